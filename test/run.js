@@ -17,7 +17,7 @@ import { spawn, spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { parseArgs } from 'node:util';
-import { checkout } from '../deploy/local/build.js';
+import { checkout, checkTypes } from '../deploy/local/build.js';
 import { exitOnUsageError, printHelp } from '../deploy/local/help.js';
 import { countFailures, hasFailed, keepEvidence, readResults, testsIn } from './runner/report.js';
 import { env, findMissingTools, mayInstall } from './runner/tools.js';
@@ -98,6 +98,11 @@ async function runVitest(natsServer, selection, parameters) {
   const directory = mkdtempSync(join(results, `${selection}-`));
   const report = join(directory, 'report.json');
   const logs = join(directory, 'running');
+  // More workers than a small machine has cores, because tests often wait for other processes.
+  const workers = `--maxWorkers=${selection === 'quick' ? 4 : 3}`;
+  // Every Node.js process parses these certificates at startup. Only the long tests that run
+  // `npm install` can need them, and npm ignores them if it has its own.
+  if (selection === 'quick' || env.npm_config_cafile) delete env.NODE_EXTRA_CA_CERTS;
   const command = [
     join(checkout, 'node_modules', 'vitest', 'vitest.mjs'),
     'run',
@@ -106,6 +111,7 @@ async function runVitest(natsServer, selection, parameters) {
     '--reporter=json',
     `--outputFile.json=${report}`,
     `--reporter=${join(checkout, 'test', 'runner', 'stuck.js')}`,
+    ...(parameters.some((word) => word.startsWith('--maxWorkers')) ? [] : [workers]),
     ...parameters,
   ];
   const child = spawn(process.execPath, command, {
@@ -174,6 +180,8 @@ function endWithNpm() {
 const { positionals, values } = parseWords();
 endWithNpm();
 step('Building', process.execPath, [join('deploy', 'local', 'build.js')]);
+// Several long tests need these declaration files, and must not write them at the same time.
+if (isLong) checkTypes('packages/testing', 'grafana');
 say('\n── Set-up');
 const natsServer = await prepareNats();
 say(`nats-server: ${natsServer}`);

@@ -1,10 +1,14 @@
-/** The configuration for all tests. Packages are imported from source, without a build. */
+/**
+ * The configuration for all tests. `npm test` builds first, and its tests import the compiled
+ * packages. If vitest is started directly, for example by an editor, they import the sources.
+ */
 import { spawnSync } from 'node:child_process';
 import { realpathSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { defineConfig } from 'vitest/config';
+import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
+import { builtModules } from './runner/built-modules.ts';
 
 // Exit if `npm test` is killed. The guards of the processes that tests started then stop those
 // processes.
@@ -16,27 +20,47 @@ process.on('disconnect', () => {
 process.channel?.unref();
 
 /** Set by `run.js`: `quick` excludes the long tests, and `long` runs only those. */
-const { CAIRN_TESTS: selection = 'all' } = process.env;
+const { CAIRN_TESTS: selection } = process.env;
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 
-const packageTests = 'packages/{*,integrations/*}/test/**/*.test.ts';
-const systemTests = 'test/**/*.test.ts';
+const all = ['packages/{*,integrations/*}/test/**/*.test.ts', 'test/**/*.test.ts'];
 const long = '**/*.long.test.ts';
+/** These tests spy on exports, which is only possible in modules that vitest has transformed. */
+const spying = ['packages/client/test/inputs.long.test.ts'];
 const isolated = [
-  // These tests inject bugs into the modules that they import.
-  'test/simulation/mutants/**/*.test.ts',
   // These tests expect warnings that the library emits only once per process.
   'packages/client/test/**/{client,conditions,awaited}.test.ts',
+  // Long tests get a new process, except for those that run clusters in virtual time.
+  `packages/!(orderer)/${long}`,
+  `test/!(simulation)/${long}`,
+  'test/*.long.test.ts',
 ];
-const generated = ['**/node_modules/**', '**/dist/**'];
+const ignored = [
+  '**/node_modules/**',
+  '**/dist/**',
+  ...(selection === 'quick' ? [long] : []),
+  ...(selection === 'long' ? ['**/!(*.long).test.ts'] : []),
+];
+
+const conditions = ['cairn-source'];
+const fromSource = {
+  resolve: { conditions },
+  ssr: { resolve: { conditions, externalConditions: conditions } },
+};
+const modules: TestProjectInlineConfiguration =
+  selection === undefined ? fromSource : { plugins: [builtModules(root)] };
+
+// From Node.js 22 on, the workers and their child processes share compiled code.
+process.env.NODE_COMPILE_CACHE ??= join(root, 'node_modules', '.cache', 'node');
 
 export default defineConfig({
   root,
-  resolve: { conditions: ['cairn-source'] },
-  ssr: { resolve: { conditions: ['cairn-source'], externalConditions: ['cairn-source'] } },
   test: {
     setupFiles: ['test/runner/setup.ts'],
+    server: { deps: { external: [/\/dist\/.*\.js$/] } },
+    // Tests allocate many short-lived objects, and all cores are already busy.
+    execArgv: ['--max-semi-space-size=32', '--no-parallel-scavenge'],
     env: {
       // The temporary directory is behind a symbolic link on macOS, and tests compare paths.
       TMPDIR: realpathSync(tmpdir()),
@@ -44,8 +68,6 @@ export default defineConfig({
       npm_command: '',
       PATH: [join(root, 'node_modules/.bin'), process.env.PATH].join(delimiter),
     },
-    // More workers than a small machine has cores, because tests often wait for other processes.
-    maxWorkers: selection === 'quick' ? 4 : 3,
     // Generous limits, so that a busy machine does not fail a test.
     testTimeout: 90_000,
     hookTimeout: 90_000,
@@ -54,22 +76,25 @@ export default defineConfig({
       {
         // These files share worker processes, because loading the modules takes longer than most tests.
         extends: true,
+        ...modules,
         test: {
           name: 'sharing',
-          include: selection === 'long' ? [] : [packageTests, systemTests],
-          exclude: [...generated, ...isolated, long],
+          include: all,
+          exclude: [...ignored, ...isolated],
           isolate: false,
-          // Caches compiled modules in node_modules, keyed by their content.
-          experimental: { fsModuleCache: true },
+          // Caches transformed sources in node_modules, keyed by their content.
+          experimental: { fsModuleCache: selection === undefined },
         },
       },
       {
         extends: true,
-        test: {
-          name: 'alone',
-          include: selection === 'long' ? [long] : [...isolated, long],
-          exclude: selection === 'quick' ? [...generated, long] : generated,
-        },
+        ...modules,
+        test: { name: 'alone', include: isolated, exclude: [...ignored, ...spying] },
+      },
+      {
+        extends: true,
+        ...fromSource,
+        test: { name: 'from source', include: spying, exclude: ignored },
       },
     ],
   },

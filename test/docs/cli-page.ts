@@ -52,8 +52,10 @@ const textOf = (option: Option): string => optionRow(option).join('\n');
 /** An option that at least this many commands share is described only once. */
 const SHARED_BY = 4;
 const uses = shown.flatMap(({ options }) => options.map(textOf));
-const isShared = (option: Option): boolean =>
-  !option.positional && uses.filter((text) => text === textOf(option)).length >= SHARED_BY;
+const sharedTexts = new Set(
+  uses.filter((text) => uses.filter((other) => other === text).length >= SHARED_BY),
+);
+const isShared = (option: Option): boolean => !option.positional && sharedTexts.has(textOf(option));
 const shared = new Map(
   shown.flatMap(({ options }) => options.filter(isShared)).map((each) => [each.flag, each]),
 );

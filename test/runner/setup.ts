@@ -1,10 +1,23 @@
-/**
- * Runs before each test file. Gives the file its own directory for the logs of the processes that
- * it starts, so that `npm test` can keep the logs of a failed file and delete the others.
- */
+/** Runs before each test file. */
 import { join, relative } from 'node:path';
 import { expect } from 'vitest';
 
+/**
+ * Vitest compares byte arrays key by key, which is slow for a block. Arrays that differ are still
+ * left to vitest.
+ */
+function areSameBytes(left: unknown, right: unknown): true | undefined {
+  if (!(left instanceof Uint8Array && right instanceof Uint8Array)) return undefined;
+  return (left.constructor === right.constructor && Buffer.compare(left, right) === 0) || undefined;
+}
+
+// A worker keeps its testers from one file to the next.
+const registered = Symbol.for('cairn.test.areSameBytes');
+if (!(registered in globalThis)) expect.addEqualityTesters([areSameBytes]);
+Object.assign(globalThis, { [registered]: true });
+
+// Each file has its own directory for the logs of the processes that it starts, so that `npm test`
+// can keep the logs of a failed file and delete the others.
 const { TEST_LOGS_ROOT: root } = process.env;
 const { testPath } = expect.getState();
 if (root !== undefined && testPath !== undefined) {
