@@ -10,7 +10,7 @@ import { type Named, type Session, show } from '@cairn/command';
 import { processTerminal, type Terminal, warningLine, withoutColor } from '@cairn/command/terminal';
 import { withTypedCommands } from '@cairn/command/typed-commands';
 import { variableIn } from '@cairn/platform';
-import { describeFailure, saveToTempFile, unlessInterrupted } from '@cairn/toolkit';
+import { CommandError, describeFailure, saveToTempFile, unlessInterrupted } from '@cairn/toolkit';
 import { CairnError, exitCodes } from '@cairn/transport';
 import { parseCommandLine } from './command-line.ts';
 import { cheatText } from './commands/cheat.ts';
@@ -35,11 +35,14 @@ function report(terminal: Terminal, error: unknown, json: boolean): number {
   const { code, message: text, exitCode } = describeFailure(error);
   // Collapse line breaks, so that text from a server cannot forge lines of CLI output.
   const message = text.replace(/\s*\n\s*/g, ' ');
+  const steps = error instanceof CommandError ? error.steps : [];
   if (json) {
-    const answer = error instanceof CairnError ? error.refusal : { error: { code, message } };
+    const own = { code, message, ...(steps.length > 0 && { steps }) };
+    const answer = error instanceof CairnError ? error.refusal : { error: own };
     terminal.print(JSON.stringify(answer));
   }
   terminal.note(`cairn: ${message}`);
+  for (const step of steps) terminal.note(`  ${step}`);
   if (error instanceof ForkError) {
     const file = saveToTempFile(`${error.refusal.channel ?? 'fork'}.evidence`, error.evidence);
     terminal.note(

@@ -1,11 +1,24 @@
 /** Manages a local cluster: its directory, processes, users, keys and channel configuration. */
 
 export * from './channels/administration.ts';
+export * from './channels/approvals.ts';
 export * from './channels/change.ts';
 export * from './channels/change-file.ts';
+export * from './channels/create.ts';
+export * from './channels/differences.ts';
+export * from './channels/file-changes.ts';
 export * from './channels/long-request.ts';
+export * from './channels/member-changes.ts';
 export * from './channels/members.ts';
+export * from './channels/numeric-settings.ts';
+export * from './channels/plan.ts';
+export * from './channels/policies.ts';
+export * from './channels/recover.ts';
+export * from './channels/recovery-review.ts';
+export * from './channels/remove.ts';
+export * from './channels/roles.ts';
 export * from './channels/stale-copies.ts';
+export * from './channels/state.ts';
 export * from './connection.ts';
 export * from './directory/access.ts';
 export * from './directory/channel-file.ts';

@@ -1,12 +1,6 @@
 /** Options and output shared by the commands that change a channel. */
 
-import {
-  type ChangeInput,
-  type ClusterDirectory,
-  isForeignOrderer,
-  type SentChange,
-  sendChange,
-} from '@cairn/cluster';
+import { type ChangeInput, changeChannel, type SentChange } from '@cairn/cluster';
 import type { ChannelSettings, Policies } from '@cairn/ledger';
 import { formatCount } from '@cairn/toolkit';
 import { z } from 'zod';
@@ -66,27 +60,14 @@ export function savedChangeResult(session: CommandSession, sent: SentChange): Re
   return savedFileResult(session, saved.file, review);
 }
 
-/** Qualifies the result of an organization's dry run. */
-export const dryRunNotes = ({ isUnsigned }: Pick<SentChange, 'isUnsigned'>): string[] =>
-  isUnsigned
-    ? ['The dry run sent no signatures, so the leader checked neither them nor the quorum.']
-    : [];
-
-/** Lists the new members that join only with their owner's consent, which no command waits for. */
-export function describeForeignJoins(
-  clusterDir: ClusterDirectory,
-  before: ChannelSettings,
-  after: ChannelSettings,
-): string[] {
-  const foreign = addedMembers(before, after).filter((name) => isForeignOrderer(clusterDir, name));
-  const command = `cairn channel join -f ${after.channel}.genesis`;
-  return foreign.map((name) => `${name} joins once its owner runs "${command}".`);
+/** Lists what remains to be done after a change, or what a dry run did not check. */
+export function changeNotes({ isUnsigned, receipt, awaitingConsent }: SentChange): string[] {
+  if (isUnsigned)
+    return ['The dry run sent no signatures, so the leader checked neither them nor the quorum.'];
+  if (receipt === null) return [];
+  const command = `cairn channel join -f ${receipt.channel}.genesis`;
+  return awaitingConsent.map((name) => `${name} joins once its owner runs "${command}".`);
 }
-
-export const addedMembers = (before: ChannelSettings, after: ChannelSettings): string[] =>
-  after.members
-    .map(({ name }) => name)
-    .filter((name) => !before.members.some((member) => member.name === name));
 
 interface PolicyInput extends ConnectionInput, ChangeInput {
   readonly action: 'add' | 'remove' | 'list';
@@ -100,16 +81,15 @@ export const withPolicies = (
   resultOf: (policies: Policies) => Result,
 ): Promise<Result> =>
   withAdministration(input, session, async (connected) => {
-    const channel = connected.client.channel(input.channel);
     if (input.action === 'list') {
       return await showChannelState(input.channel, connected, ({ config }) =>
         resultOf(config.policies),
       );
     }
     const change = (before: ChannelSettings) => ({ ...before, policies: next(before.policies) });
-    const sent = await sendChange(channel, change, input, connected.clusterDir);
+    const sent = await changeChannel(input.channel, change, input, connected);
     const saved = savedChangeResult(connected, sent);
-    return saved ?? { ...resultOf(sent.settings.policies), notes: dryRunNotes(sent) };
+    return saved ?? { ...resultOf(sent.settings.policies), notes: changeNotes(sent) };
   });
 
 export function describeFaultTolerance({ members }: ChannelSettings): string {

@@ -17,11 +17,14 @@ export interface Session {
   readonly signal: AbortSignal;
   /** True if the command can run indefinitely, like a service. */
   readonly isLongRunning?: boolean | undefined;
+  /** The value of --timeout-ms, if it is on the command line. */
+  readonly waitLimitMs?: number | undefined;
 }
 
 /** Prints the progress of a cluster operation on standard error. */
-export const observerOf = ({ terminal, signal }: Session): Observer => ({
+export const observerOf = ({ terminal, signal, waitLimitMs }: Session): Observer => ({
   signal,
+  waitLimitMs,
   onProgress: (message) => terminal.note(`  ${message}`),
   onWarning: (message) => terminal.note(warningLine(message)),
 });
@@ -201,7 +204,8 @@ export function defineCommand<Schema extends z.ZodObject>(
       const { input, warnings } = this.check(values, typed);
       for (const warning of warnings) session.terminal.note(warningLine(warning));
       const clusterDir = clusterDirectoryAt(String(input.dir ?? ''));
-      return run(input as z.output<Schema>, { ...session, clusterDir, typed });
+      const waitLimitMs = typed.includes('timeoutMs') ? Number(input.timeoutMs) : undefined;
+      return run(input as z.output<Schema>, { ...session, clusterDir, typed, waitLimitMs });
     },
   };
 }

@@ -8,6 +8,7 @@ import {
   type Target as ServerTarget,
 } from '@cairn/client';
 import {
+  type Administration,
   administratorName,
   builtInLogin,
   type Connection,
@@ -28,7 +29,7 @@ import {
   warnOfEndings,
 } from '@cairn/transport';
 import type { z } from 'zod';
-import type { Session } from './command.ts';
+import { observerOf, type Session } from './command.ts';
 import type { connectionOptions } from './options.ts';
 
 export type ConnectionInput = Readonly<
@@ -99,7 +100,7 @@ export async function connect(input: ConnectionInput, session: Session): Promise
 }
 
 /** A command's session, options and open connection, which most of its steps need together. */
-export interface ConnectedSession<Input = ConnectionInput> extends Session, Connection {
+export interface ConnectedSession<Input = ConnectionInput> extends Session, Administration {
   readonly input: Input;
 }
 
@@ -108,7 +109,13 @@ export const withConnection = async <Input extends ConnectionInput, T>(
   input: Input,
   session: Session,
   work: Work<T, ConnectedSession<Input>>,
-): Promise<T> => runAndClose({ ...session, ...(await connect(input, session)), input }, work);
+): Promise<T> => {
+  const connection = await connect(input, session);
+  return await runAndClose(
+    { ...session, ...connection, input, observer: observerOf(session) },
+    work,
+  );
+};
 
 /** Connects as the cluster's administrator, unless other credentials are given. */
 export const withAdministration: typeof withConnection = (input, session, work) => {

@@ -1,6 +1,7 @@
 /** Shows a signer what a change file would do, whose signatures it has, and how many are missing. */
 import {
   type ClusterDirectory,
+  countMissingApprovals,
   describeKey,
   differencesOf,
   governanceWarnings,
@@ -23,7 +24,7 @@ export interface Review {
   };
 }
 
-/** `approvals` must be valid. A change to the administrators has to satisfy both policies. */
+/** `approvals` must be valid. */
 export function reviewSignatures(
   clusterDir: ClusterDirectory,
   [before, after]: readonly [ChannelSettings, ChannelSettings],
@@ -38,18 +39,12 @@ export function reviewSignatures(
     const remark = approvers.includes(key) ? '' : ', which is not an administrator';
     return `  ${state}  ${describeKey(organizations, key)}${remark}`;
   });
-  const [current, next] = [before.policies.admins, after.policies.admins];
-  const isNew = next?.required !== current?.required || `${next?.keys}` !== `${current?.keys}`;
-  const notes = [`Signatures for ${after.channel}:`, ...keyLines];
-  let missing = 0;
-  for (const [which, policy] of Object.entries({ current, new: isNew ? next : undefined })) {
-    if (policy === undefined) continue;
-    const { keys, required } = policy;
-    const needed = Math.max(0, required - keys.filter((key) => signedBy.includes(key)).length);
-    const rule = `The ${which} policy requires ${formatCount(required, 'signature')}`;
-    notes.push(`  ${rule}: ${needed || 'no'} more needed.`);
-    missing = Math.max(missing, needed);
-  }
+  const { policies, missing } = countMissingApprovals(before, after, approvals);
+  const rules = policies.map(
+    ({ which, required, needed }) =>
+      `  The ${which} policy requires ${formatCount(required, 'signature')}: ${needed || 'no'} more needed.`,
+  );
+  const notes = [`Signatures for ${after.channel}:`, ...keyLines, ...rules];
   return { notes: [...notes, ...warnings.map(warningLine)], json: { signedBy, missing, warnings } };
 }
 

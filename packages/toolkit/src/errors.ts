@@ -37,11 +37,14 @@ export class CommandError extends Error {
   override readonly name = 'CommandError';
   readonly code: string;
   readonly exitCode: number;
+  /** A procedure to print below the message, one line each. It must hold no text from a server. */
+  readonly steps: readonly string[];
 
-  constructor(code: CommandErrorCode, exitCode: number, message: string) {
+  constructor(code: CommandErrorCode, exitCode: number, message: string, steps: string[] = []) {
     super(message);
     this.code = code;
     this.exitCode = exitCode;
+    this.steps = steps;
   }
 }
 
@@ -51,8 +54,8 @@ export const usageError = (message: string): CommandError =>
 export const unavailable = (code: CommandErrorCode, message: string): CommandError =>
   new CommandError(code, exitCodes.unavailable, message);
 
-export const refused = (message: string): CommandError =>
-  new CommandError('REFUSED', exitCodes.refused, message);
+export const refused = (message: string, steps?: string[]): CommandError =>
+  new CommandError('REFUSED', exitCodes.refused, message, steps);
 
 export const notFound = (message: string): CommandError =>
   new CommandError('NOT_FOUND', exitCodes.notFound, message);

@@ -6,14 +6,15 @@ import {
   keyOf,
   knownOrganizations,
   loadSigners,
+  nextAdministrators,
   type Organization,
   resolveSigningKeys,
 } from '@cairn/cluster';
 import { defineCommand } from '@cairn/command';
 import { policyAction, policyOptions, withPolicies } from '@cairn/command/change-command';
 import { argument, channelOption, list, option, text, wholeNumber } from '@cairn/command/options';
-import type { AdminPolicy, Policies } from '@cairn/ledger';
-import { notFound, usageError } from '@cairn/toolkit';
+import type { Policies } from '@cairn/ledger';
+import { usageError } from '@cairn/toolkit';
 import { z } from 'zod';
 
 const schema = z.object({
@@ -48,39 +49,6 @@ function keysIn(
     (name) =>
       `${name} is not a public key (U followed by 55 letters and digits) or a user in this cluster directory. Administrators can print their keys with "cairn admin list".`,
   );
-}
-
-/**
- * Returns the updated policy, or undefined if any cluster administrator may change the channel.
- * `own` holds the keys on this machine.
- */
-function nextPolicy(
-  before: AdminPolicy | undefined,
-  [keys, replaced]: readonly [readonly string[], readonly string[]],
-  own: readonly string[],
-  input: Input,
-  isShared: boolean,
-): AdminPolicy | undefined {
-  const { action, channel, required = before?.required ?? 1 } = input;
-  // When the first policy is created, include the administrator who runs this command, who would
-  // otherwise be locked out.
-  const present = before?.keys ?? (action === 'add' ? own : []);
-  const [added, removed] = action === 'add' ? [keys, replaced] : [[], keys];
-  const unknownKey = removed.find((key) => !present.includes(key));
-  if (unknownKey !== undefined) {
-    const message = `${unknownKey} is not an administrator of ${channel}. Run "cairn admin list -c ${channel}" to list them.`;
-    throw notFound(message);
-  }
-  const next = [...new Set([...present.filter((key) => !removed.includes(key)), ...added])].sort();
-  if (next.length === 0) return undefined;
-  if (input.required !== undefined && required > next.length) {
-    throw usageError(`--required ${required} exceeds the number of administrators.`);
-  }
-  const majorityOf = ({ length }: readonly string[]) => Math.floor(length / 2) + 1;
-  if (isShared && input.required === undefined && required === majorityOf(present)) {
-    return { keys: next, required: majorityOf(next) };
-  }
-  return { keys: next, required: Math.min(required, next.length) };
 }
 
 function resultOf(
@@ -127,7 +95,7 @@ export const adminCommand = defineCommand({
     const replaced = replaces ? keysIn({ ...input, keys: [replaces] }, session.clusterDir, []) : [];
     const own = loadSigners(input, session.clusterDir).map(keyOf);
     const next = ({ admins: before, ...others }: Policies): Policies => {
-      const admins = nextPolicy(before, [keys, replaced], own, input, organizations.length > 0);
+      const admins = nextAdministrators(before, [keys, replaced], own, input, organizations);
       return { ...others, ...(admins !== undefined && { admins }) };
     };
     const show = (policies: Policies) => resultOf(input, policies, own, organizations);

@@ -228,7 +228,8 @@ export const ordererCommand = defineCommand({
     try {
       return await unlessInterrupted(session.signal, act(input, session));
     } catch (error) {
-      if (session.signal.aborted && act === rotate) noteUnfinished(session);
+      const isCutShort = session.signal.aborted || describeFailure(error).code === 'INCOMPLETE';
+      if (isCutShort && act === rotate) noteUnfinished(session);
       throw error;
     }
   },

@@ -1,13 +1,12 @@
 /** `cairn organization`: exchanges public files with the other organizations that share a ledger. */
 import {
   addOrganization,
-  describeAllChannels,
   exportOrganization,
+  findRemainingRoles,
   fingerprintOf,
   knownOrganizations,
   type Organization,
   type OrganizationChange,
-  ownerOf,
   readOrganizationFiles,
   removeOrganization,
   replaceAdministratorKey,
@@ -122,27 +121,15 @@ function listAll({ clusterDir }: CommandSession): Result {
   return { json: { organizations }, text: sections.join('\n\n') };
 }
 
-/** Returns a sentence for each channel that still lists a key of the organization, or might. */
-const findRemainingRoles = (organization: Organization, input: Input, session: CommandSession) =>
-  withConnection(input, session, async (connection) => {
-    const sentences: string[] = [];
-    for (const { channel } of await describeAllChannels(connection, (it) => sentences.push(it))) {
-      const { config } = await connection.client.channel(channel).configuration();
-      const { admins, writers } = config.policies;
-      const isListed = (keys: readonly string[] = []) =>
-        keys.some((key) => ownerOf([organization], key));
-      const names = new Set([...config.members, ...config.nodes].map(({ name }) => `${name}`));
-      const roles = [...names].filter((name) => name.startsWith(`${organization.name}-`));
-      if (isListed(admins?.keys)) roles.push(`the administrator of ${organization.name}`);
-      if (isListed(writers?.keys)) roles.push(`a writer key of ${organization.name}`);
-      if (roles.length > 0) sentences.push(`${channel} still lists ${roles.join(' and ')}.`);
-    }
-    return sentences;
-  }).catch((error) => [`Cannot check the channels: ${describeFailure(error).message}`]);
-
 async function remove(name: string, input: Input, session: CommandSession): Promise<Result> {
   const organization = requireAddedOrganization(session.clusterDir, name);
-  const remaining = await findRemainingRoles(organization, input, session);
+  const { remaining, unowned } = await withConnection(input, session, (open) =>
+    findRemainingRoles(organization, open),
+  ).catch((error) => ({
+    remaining: [`Cannot check the channels: ${describeFailure(error).message}`],
+    unowned: [],
+  }));
+  for (const warning of unowned) session.terminal.note(warningLine(warning));
   if (remaining.length > 0) {
     const loss = `${remaining.join(' ')} Disconnecting a voter can cost a channel its quorum.`;
     await confirm(session, { loss, word: name, yes: input.yes });

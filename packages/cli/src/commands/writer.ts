@@ -1,11 +1,17 @@
 /** `cairn writer`: manages which authors can submit transactions to a channel. */
 import { existsSync } from 'node:fs';
-import { type ClusterDirectory, publicKeyOf, readUsers, resolveSigningKeys } from '@cairn/cluster';
+import {
+  type ClusterDirectory,
+  nextWriters,
+  publicKeyOf,
+  readUsers,
+  resolveSigningKeys,
+} from '@cairn/cluster';
 import { defineCommand } from '@cairn/command';
 import { policyAction, policyOptions, withPolicies } from '@cairn/command/change-command';
 import { argument, channelOption, list } from '@cairn/command/options';
-import type { Policies, WriterPolicy } from '@cairn/ledger';
-import { notFound, usageError } from '@cairn/toolkit';
+import type { Policies } from '@cairn/ledger';
+import { usageError } from '@cairn/toolkit';
 import { z } from 'zod';
 
 const schema = z.object({
@@ -30,24 +36,6 @@ function keysIn({ writers = [], action }: Input, clusterDir: ClusterDirectory): 
   const unknown = (name: string) =>
     `${name} is neither a public key (U followed by 55 letters and digits) nor a user with a signing key in ${clusterDir.directory}. Create a user with "cairn user add".`;
   return resolveSigningKeys(clusterDir, writers, unknown);
-}
-
-function nextWriters(
-  present: readonly string[],
-  keys: readonly string[],
-  { action, channel }: Input,
-): WriterPolicy {
-  if (action === 'add') return { keys: [...new Set([...present, ...keys])].sort() };
-  const unknownKey = keys.find((key) => !present.includes(key));
-  if (unknownKey !== undefined) {
-    const message = `${unknownKey} is not a writer of ${channel}. Run "cairn writer list -c ${channel}" to list the writers.`;
-    throw notFound(message);
-  }
-  const left = present.filter((key) => !keys.includes(key));
-  if (left.length > 0) return { keys: left };
-  throw usageError(
-    `${channel} would have no writers. Use "cairn writer remove all" to allow any client, or "cairn channel freeze" to allow none.`,
-  );
 }
 
 export function userNamesByKey(clusterDir: ClusterDirectory): ReadonlyMap<string, string> {

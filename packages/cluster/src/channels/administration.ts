@@ -1,22 +1,21 @@
 /** Administrative requests to orderers. */
+
 import {
   type AdministrationPorts,
   administer,
   askOrderer,
   discoverOrderers,
-  listChannels,
   requireDiscovery,
 } from '@cairn/client';
-import { unavailable } from '@cairn/toolkit';
-import {
-  type CairnError,
-  cairnError,
-  type InfoReply,
-  type JoinReply,
-  jsonIn,
-} from '@cairn/transport';
+import { type CairnError, cairnError, type JoinReply, jsonIn } from '@cairn/transport';
 import type { Connection } from '../connection.ts';
 import { readClusterFile } from '../directory/cluster-file.ts';
+import type { Observer } from '../observer.ts';
+
+/** A connection, and the means to follow and cancel the work that uses it. */
+export interface Administration extends Connection {
+  readonly observer: Observer;
+}
 
 export function noAnswerError(orderer: string): CairnError {
   const message = `${orderer} did not respond. Start it first, or run "cairn status" to list all orderers.`;
@@ -32,25 +31,6 @@ export async function requestFrom(
   const message = await administer(orderer, verb, body, ports);
   if (message !== null) return jsonIn(message);
   throw noAnswerError(orderer);
-}
-
-/**
- * Returns each channel's info from one of its orderers. Calls `onSilence` for each known channel
- * for which no orderer responds.
- */
-export async function describeAllChannels(
-  connection: Connection,
-  onSilence = (sentence: string): void => {
-    throw unavailable('NO_LEADER', sentence);
-  },
-): Promise<readonly InfoReply[]> {
-  const known = readClusterFile(connection.clusterDir)?.channels ?? [];
-  const infos = await listChannels(connection, known);
-  for (const name of known) {
-    if (infos.some(({ channel }) => channel === name)) continue;
-    onSilence(`No orderer responded for ${name}. Run "cairn status" for details.`);
-  }
-  return infos;
 }
 
 export async function ordererNames(connection: Connection): Promise<string[]> {

@@ -3,14 +3,12 @@
  * applies it. A settings change contains the channel id and identifies the block that set the
  * current settings, so signing it needs no connection.
  */
-import type { Configuration } from '@cairn/client';
 import {
   type Approval,
   type ChannelSettings,
   LedgerError,
   readApprovals,
   readSettings,
-  settingsOf,
 } from '@cairn/ledger';
 import { everyNameSchema, parseYaml } from '@cairn/settings';
 import { readTextOrFail } from '@cairn/toolkit';
@@ -85,10 +83,6 @@ export function readRecoveryFile(path: string): RecoveryFile | null {
   if (!Object.hasOwn(parseYaml(path, text, invalidFile) ?? {}, 'recovery')) return null;
   const file = parseYamlFile(path, text, recoverySchema);
   return { ...file, approvals: valid(path, readApprovals(file.approvals)) };
-}
-
-export function changeFileOf({ config, settledBy }: Configuration, channelId: string): ChangeFile {
-  return { channelId, settledBy, approvals: [], settings: settingsOf(config) };
 }
 
 /** `ownKey` is the editing administrator's key, which the header shows for use in a policy. */

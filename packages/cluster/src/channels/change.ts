@@ -1,55 +1,50 @@
 /**
- * Changes a channel's settings: signs the change locally, retries if a concurrent change wins, and
- * waits until all nodes have applied it. The orderers complete the change on their own, so the
- * command is safe to interrupt.
+ * Changes a channel's settings: reads the confirmed state, plans the change, signs and sends it, and
+ * waits for the orderers that it affects. The orderers complete a committed change on their own, so
+ * the command is safe to interrupt.
  */
 
-import { existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ChannelClient, Configuration, ConfigureOptions } from '@cairn/client';
+import type { ChannelClient, ConfigureOptions } from '@cairn/client';
 import {
   type Approval,
-  approversOf,
-  approveSettings,
-  asHash,
-  type ChannelConfig,
   type ChannelSettings,
-  decodeSeed,
-  encodeKey,
-  fromHex,
-  isApprovalOf,
   LedgerError,
-  nodeOf,
-  orThrow,
   parseConfig,
-  type Signer,
   sameSettings,
   settingsOf,
 } from '@cairn/ledger';
-import { nodeCrypto } from '@cairn/platform';
 import { writeOutput } from '@cairn/platform/files';
-import { readSeedFile } from '@cairn/settings';
-import { nullOnCairnError, until } from '@cairn/toolkit';
+import { nullOnCairnError, unavailable, until } from '@cairn/toolkit';
 import { CairnError, cairnError, type Receipt } from '@cairn/transport';
+import type { Connection } from '../connection.ts';
+import { recordConsent } from '../directory/consent.ts';
+import { knownOrganizations } from '../directory/organizations.ts';
 import { organizationOf } from '../directory/own-organization.ts';
-import { administratorName, type ClusterDirectory } from '../directory/paths.ts';
-import type { Observer } from '../observer.ts';
-import { type ChangeFile, formatChangeFile } from './change-file.ts';
+import type { ClusterDirectory } from '../directory/paths.ts';
+import { type Administration, askOrderers } from './administration.ts';
+import { howToSign, loadApprovers, type SignerInput, signApprovals } from './approvals.ts';
+import { formatChangeFile } from './change-file.ts';
+import { isForeignOrderer } from './members.ts';
+import {
+  addedMembers,
+  type ChangePlan,
+  changesVoters,
+  pendingMembershipSteps,
+  planChange,
+  voterNamesOf,
+} from './plan.ts';
+import { type ConfirmedState, clientOf, readChannelState, readConfirmedState } from './state.ts';
 
-/** Advice appended to an error that lists missing signatures. */
-export const howToSign = 'Pass the seed files with --sign-with FILE,FILE';
-
-export interface ChangeInput {
+export interface ChangeInput extends SignerInput {
   /** Null if the command does not support writing its change to a file. */
   readonly out?: string | null | undefined;
-  readonly signWith?: string | undefined;
   readonly dryRun?: boolean;
   readonly force?: boolean;
+  readonly detach?: boolean;
 }
 
-export interface SentChange {
-  readonly before: Configuration;
-  readonly settings: ChannelSettings;
+export interface SentChange extends ChangePlan {
   /** Null for a dry run, or if there was nothing to change. */
   readonly receipt: Receipt | null;
   /** True if the settings were already in effect. This is not an error, so scripts can be rerun. */
@@ -62,30 +57,49 @@ export interface SentChange {
   readonly saved?: { readonly file: string; readonly approvals: readonly Approval[] };
 }
 
-/** Like `ChannelClient.configure`, but succeeds if the settings are already in effect. */
-export async function configureIfChanged(
-  channel: ChannelClient,
+/** Gathers the facts that the plan needs, and plans the change. */
+export async function prepareChange(
+  before: ConfirmedState,
   settings: ChannelSettings,
+  connection: Connection,
+): Promise<ChangePlan> {
+  const voters = changesVoters(before.config, settings) ? voterNamesOf(settings) : [];
+  const responding = voters.filter((name) => !before.silent.includes(name));
+  // A login that may not ask for the sites can still write or review a change.
+  const answers = await askOrderers(responding, before.channel, connection).catch(
+    nullOnCairnError(),
+  );
+  const sites = new Map(answers?.map(({ orderer, site }) => [orderer, site]));
+  const [own] = knownOrganizations(connection.clusterDir);
+  return planChange(before, settings, {
+    sites,
+    ownOrderers: own ? Object.keys(own.orderers) : null,
+  });
+}
+
+/** Sends a planned change to the leader. Succeeds if the settings are already in effect. */
+export async function commitPlan(
+  plan: ChangePlan,
   options: ConfigureOptions,
-  clusterDir: ClusterDirectory,
-): Promise<Pick<SentChange, 'receipt' | 'isUnchanged' | 'isUnsigned'>> {
+  connection: Connection,
+): Promise<SentChange> {
+  const { before, settings } = plan;
   // Approvals do not cover `dryRun`, so another organization's server could apply them for real.
-  const isUnsigned = options.dryRun === true && organizationOf(clusterDir) !== null;
+  const isUnsigned = options.dryRun === true && organizationOf(connection.clusterDir) !== null;
   try {
     const sent = isUnsigned ? { ...options, approvals: [] } : options;
-    const receipt = await channel.configure(settings, sent);
-    // A removed channel may no longer serve the block, so the caller confirms a removal with each
-    // member instead.
-    if (receipt !== null && settings.removed !== true) {
-      await verifyChangeReceipt(channel, settings, receipt);
-    }
-    return { receipt, isUnchanged: false };
+    const receipt = await clientOf(before, connection).configure(settings, sent);
+    // The members of a removed channel may already be deleting the block. `remove.ts` verifies a
+    // removal before it deletes anything.
+    if (receipt !== null && settings.removed !== true)
+      await verifyReceipt(plan, receipt, connection);
+    return { ...plan, receipt, isUnchanged: false };
   } catch (error) {
     if (!(error instanceof CairnError)) throw error;
     if (isUnsigned && error.code === 'NOT_APPROVED')
-      return { receipt: null, isUnchanged: false, isUnsigned };
+      return { ...plan, receipt: null, isUnchanged: false, isUnsigned };
     if (error.code !== 'NO_CHANGE') throw error;
-    return { receipt: null, isUnchanged: true };
+    return { ...plan, receipt: null, isUnchanged: true };
   }
 }
 
@@ -100,12 +114,24 @@ const BLOCK_WAIT_MS = 5_000;
  * Verifies the receipt against the signed block. Anything with an orderer's NATS login could forge
  * a reply, but only a member can sign the block.
  */
-async function verifyChangeReceipt(
-  channel: ChannelClient,
-  settings: ChannelSettings,
+async function verifyReceipt(
+  { before, settings }: ChangePlan,
   { id, block: number, blockHash }: Receipt,
+  connection: Connection,
 ): Promise<void> {
-  const block = await until(BLOCK_WAIT_MS, () => blockOrNull(channel, number));
+  const { channelId } = before;
+  const state = await readChannelState(before.channel, connection, { channelId, waitMs: 0 });
+  if (
+    state.kind !== 'unknown' &&
+    state.settledBy === blockHash &&
+    sameSettings(state.config, settings)
+  )
+    return;
+  // A later change may already have replaced these settings.
+  const channel = clientOf(before, connection);
+  const block = await until(BLOCK_WAIT_MS, () => blockOrNull(channel, number)).catch((error) => {
+    throw failureAfterCommit(channel.name, number, error);
+  });
   if (block?.kind === 'config' && block.hash === blockHash) {
     const found = parseConfig(block.transactions[0]!.payload);
     if (!(found instanceof LedgerError) && sameSettings(found.config, settings)) return;
@@ -120,143 +146,134 @@ async function verifyChangeReceipt(
  */
 const ATTEMPTS_MAX = 100;
 
-export async function sendChange(
-  channel: ChannelClient,
-  change: (settings: ChannelSettings) => ChannelSettings,
+type Edit = (settings: ChannelSettings) => ChannelSettings;
+
+/** Makes a change from start to finish. */
+export async function changeChannel(
+  channel: string,
+  edit: Edit,
   input: ChangeInput,
-  clusterDir: ClusterDirectory,
+  context: Administration,
 ): Promise<SentChange> {
+  const sent = await sendChange(await readConfirmedState(channel, context), edit, input, context);
+  await finishChange(sent, input, context);
+  return sent;
+}
+
+/** Plans, signs and sends a change, and plans it again if a concurrent change wins. */
+export async function sendChange(
+  state: ConfirmedState,
+  edit: Edit,
+  input: ChangeInput,
+  connection: Connection,
+): Promise<SentChange> {
+  const { clusterDir } = connection;
+  const { channel, channelId } = state;
   const { out, dryRun, force } = input;
   for (let attempt = 1; ; attempt++) {
-    const before = await channel.configuration();
+    const before =
+      attempt === 1 ? state : await readConfirmedState(channel, connection, { channelId });
     const { settledBy } = before;
-    const settings = change(settingsOf(before.config));
-    const place = { channelId: channel.channelId!, settledBy };
+    const settings = edit(settingsOf(before.config));
+    const plan = await prepareChange(before, settings, connection);
     const signers = loadApprovers(input, clusterDir, before, settings);
-    const approvals = signApprovals(signers, place, settings);
+    const approvals = signApprovals(signers, before, settings);
     // Forcing a stuck membership change resends the current settings, and needs signatures too.
     if (typeof out === 'string' && (force || !sameSettings(before.config, settings))) {
-      writeOutput(out, formatChangeFile({ ...place, approvals, settings }));
-      const saved = { file: out, approvals };
-      return { before, settings, receipt: null, isUnchanged: false, saved };
+      writeOutput(out, formatChangeFile({ channelId, settledBy, approvals, settings }));
+      return { ...plan, receipt: null, isUnchanged: false, saved: { file: out, approvals } };
     }
     try {
-      const options = { settledBy, approvals, dryRun, force };
-      const sent = await configureIfChanged(channel, settings, options, clusterDir);
-      return { before, settings, ...sent, ...(typeof out === 'string' && { unwritten: out }) };
+      const sent = await commitPlan(plan, { settledBy, approvals, dryRun, force }, connection);
+      return { ...sent, ...(typeof out === 'string' && { unwritten: out }) };
     } catch (error) {
       if (!(error instanceof CairnError)) throw error;
       if (error.code === 'NOT_APPROVED') {
-        const other = '--out change.yaml to write the change to a file for others to sign';
-        const alone = out === null ? howToSign : `${howToSign}, or use ${other}`;
-        // Organizations do not share their seeds.
-        const isShared = out !== null && organizationOf(clusterDir) !== null;
-        const message = `${error.message} ${isShared ? `Use ${other}` : alone}.`;
-        throw cairnError('NOT_APPROVED', { channel: channel.name, message });
+        const message = `${error.message} ${howToApprove(input, clusterDir)}.`;
+        throw cairnError('NOT_APPROVED', { channel, message });
       }
       if (error.code !== 'CONFIG_STALE' || attempt === ATTEMPTS_MAX) throw error;
     }
   }
 }
 
-export function loadSigners(
-  { signWith }: Pick<ChangeInput, 'signWith'>,
-  clusterDir: ClusterDirectory,
-): Signer[] {
-  const own = clusterDir.signingSeed(administratorName);
-  const paths = signWith?.split(',').map((path) => path.trim()) ?? (existsSync(own) ? [own] : []);
-  return paths.map((path) => nodeCrypto.createSigner(orThrow(decodeSeed(readSeedFile(path)))));
+function howToApprove({ out }: ChangeInput, clusterDir: ClusterDirectory): string {
+  if (out === null) return howToSign;
+  const viaFile = '--out change.yaml to write the change to a file for others to sign';
+  // Organizations do not share their seeds.
+  return organizationOf(clusterDir) === null ? `${howToSign}, or use ${viaFile}` : `Use ${viaFile}`;
 }
 
-export const keyOf = (signer: Signer): string => encodeKey(signer.publicKey);
-
-export function loadApprovers(
-  input: Pick<ChangeInput, 'signWith'>,
-  clusterDir: ClusterDirectory,
-  { config }: Pick<Configuration, 'config'>,
-  settings: ChannelSettings,
-): Signer[] {
-  const keys = approversOf(config, settings);
-  return loadSigners(input, clusterDir).filter((signer) => keys.includes(keyOf(signer)));
+/** Reports the plan's warnings, and waits for the orderers that a committed change affects. */
+export async function finishChange(
+  sent: SentChange,
+  { detach }: ChangeInput,
+  context: Administration,
+): Promise<void> {
+  const { warnings, receipt, affected, awaitingConsent } = sent;
+  for (const warning of warnings) context.observer.onWarning(warning);
+  if (receipt === null) return;
+  await recordOwnConsent(sent, context).catch((error: unknown) => {
+    throw failureAfterCommit(receipt.channel, receipt.block, error);
+  });
+  if (detach || affected.length === 0 || awaitingConsent.length > 0) return;
+  await waitForMembership(receipt, affected, context);
 }
 
-type ChangePlace = Pick<ChangeFile, 'channelId' | 'settledBy'>;
+/** An organization that adds its own orderer has consented, as with `cairn channel join`. */
+async function recordOwnConsent({ before, settings }: ChangePlan, connection: Connection) {
+  const { clusterDir } = connection;
+  const own = addedMembers(before.config, settings).filter(
+    (name) => !isForeignOrderer(clusterDir, name),
+  );
+  if (own.length === 0 || organizationOf(clusterDir) === null) return;
+  const { bytes } = await clientOf(before, connection).blockOf(before.orderer, 0);
+  recordConsent(clusterDir, before.channel, bytes, own);
+}
 
-const hashesOf = ({ channelId, settledBy }: ChangePlace) => ({
-  channelId: asHash(fromHex(channelId)),
-  settledBy: asHash(fromHex(settledBy)),
-});
-
-/** Signs a change and returns the approvals in the order that a block requires. */
-export const signApprovals = (
-  signers: readonly Signer[],
-  place: ChangePlace,
-  settings: ChannelSettings,
-): Approval[] =>
-  signers
-    .map((signer) => approveSettings(nodeCrypto, signer, hashesOf(place), settings))
-    .sort(byKey);
-
-export const findOutdatedApprovals = ({ approvals, settings, ...place }: ChangeFile): Approval[] =>
-  approvals.filter((each) => !isApprovalOf(nodeCrypto, hashesOf(place), settings, each));
-
-export const byKey = (left: Approval, right: Approval): number => (left.key < right.key ? -1 : 1);
-
-/** Combines two lists of approvals. `added` wins if both have the same key. */
-export function mergeApprovals(given: readonly Approval[], added: readonly Approval[]): Approval[] {
-  return [...new Map([...given, ...added].map((each) => [each.key, each])).values()].sort(byKey);
+/** Keeps a later failure from being mistaken for a change that did not happen. */
+export function failureAfterCommit(channel: string, block: number, error: unknown): unknown {
+  if (!(error instanceof CairnError)) return error;
+  const message = `The change to ${channel} is in block ${block}, but it is unknown whether all members have applied it: ${error.message}`;
+  return cairnError(error.code, { channel, message }, error);
 }
 
 const POLL_MS = 250;
 /** Nodes usually apply a change within a second or two, so a wait this long is reported. */
 const SLOW_NOTICE_MS = 20_000;
 
-/**
- * Waits until the Raft configuration matches the settings: every member has joined with its role,
- * and removed members have left. `names` limits the wait to those orderers.
- */
+/** Waits until each of `names` has joined with its role, or has left, after the change in `block`. */
 export async function waitForMembership(
-  channel: ChannelClient,
-  observer: Observer,
-  block: number,
-  names?: readonly string[],
+  { channel, channelId, block }: Pick<Receipt, 'channel' | 'channelId' | 'block'>,
+  names: readonly string[],
+  context: Administration,
 ): Promise<void> {
-  const { signal } = observer;
-  const explain = (error: unknown): never => {
-    if (!(error instanceof CairnError)) throw error;
-    const message = `The change to ${channel.name} is in block ${block}, but it is unknown whether all members have applied it: ${error.message}`;
-    throw cairnError(error.code, { channel: channel.name, message }, error);
-  };
+  const { signal, onProgress, waitLimitMs = Number.POSITIVE_INFINITY } = context.observer;
+  const startMs = performance.now();
+  const elapsedMs = () => performance.now() - startMs;
+  const details = `run "cairn status -c ${channel}" for details`;
   let last = '';
-  let noticeAtMs = performance.now() + SLOW_NOTICE_MS;
+  let isNoticeDue = true;
   for (;;) {
-    const { config, block: newest } = await channel.configuration({ signal }).catch(explain);
-    const waiting = pendingMembershipSteps(config, names);
-    // The responding orderer may not have applied the change yet.
-    if (waiting.length + config.outgoing.length === 0 && newest >= block) return;
-    const progress = waiting.join('; ');
-    if (progress !== last && progress !== '') observer.onProgress(`${channel.name}: ${progress}`);
+    const state = await readChannelState(channel, context, {
+      channelId,
+      waitMs: waitLimitMs - elapsedMs(),
+    });
+    if (state.kind === 'unknown') throw failureAfterCommit(channel, block, state.error);
+    const waiting = pendingMembershipSteps(state.config, names);
+    // Even a stale view proves completion, provided that it includes the change.
+    if (waiting.length + state.config.outgoing.length === 0 && state.block >= block) return;
+    const progress = state.kind === 'stale' ? 'waiting for a leader' : waiting.join('; ');
+    if (progress !== last && progress !== '') onProgress(`${channel}: ${progress}`);
     last = progress;
-    if (performance.now() > noticeAtMs) {
-      const why = `run "cairn status -c ${channel.name}" for details`;
-      observer.onProgress(`${channel.name}: this is taking longer than usual; ${why}`);
-      noticeAtMs = Number.POSITIVE_INFINITY;
+    if (elapsedMs() > waitLimitMs) {
+      const message = `The change to ${channel} was committed in block ${block}, but is not complete after ${waitLimitMs} ms: ${progress || 'the voters are changing'}. The orderers continue on their own; ${details}.`;
+      throw unavailable('INCOMPLETE', message);
+    }
+    if (isNoticeDue && elapsedMs() > SLOW_NOTICE_MS) {
+      onProgress(`${channel}: this is taking longer than usual; ${details}`);
+      isNoticeDue = false;
     }
     await sleep(POLL_MS, undefined, { signal });
   }
-}
-
-/** Describes what each orderer is still waiting for. Covers all orderers unless `given` is set. */
-export function pendingMembershipSteps(config: ChannelConfig, given?: readonly string[]): string[] {
-  const { members, nodes } = config;
-  const known = new Set<string>([...members, ...nodes].map(({ name }) => name));
-  const names = given?.filter((name) => known.has(name)) ?? [...known];
-  return names.flatMap((name) => {
-    const role = members.find((member) => member.name === name)?.role;
-    const node = nodeOf(config, name);
-    if (role === undefined) return [`${name} is leaving`];
-    if (node === undefined) return [`waiting for ${name}`];
-    if (node.votes === (role === 'voter')) return [];
-    return [node.votes ? `${name} is giving up its vote` : `${name} is catching up`];
-  });
 }

@@ -1,7 +1,8 @@
 /** Resolves channel members by name, and transfers leadership. */
+
 import { existsSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
-import { announceChannel, type ChannelClient } from '@cairn/client';
+import { announceChannel } from '@cairn/client';
 import { type Member, type MemberRole, parseOrdererName } from '@cairn/ledger';
 import { notFound, refused, until } from '@cairn/toolkit';
 import { cairnError } from '@cairn/transport';
@@ -14,6 +15,7 @@ import { organizationOf } from '../directory/own-organization.ts';
 import type { ClusterDirectory } from '../directory/paths.ts';
 import { hasDataFile } from '../directory/stored-data.ts';
 import { requestFrom } from './administration.ts';
+import { type ConfirmedState, readConfirmedState } from './state.ts';
 
 /** Returns whether the orderer is outside the directory's organization. False for a single owner. */
 export function isForeignOrderer(clusterDir: ClusterDirectory, name: string): boolean {
@@ -24,11 +26,10 @@ export function isForeignOrderer(clusterDir: ClusterDirectory, name: string): bo
 /** Announces the channel to a running orderer. Returns the key in its reply, which is unsigned. */
 export async function announceTo(
   name: string,
-  channel: ChannelClient,
+  { channel, channelId }: ConfirmedState,
   { patient }: Connection,
 ): Promise<string> {
-  const { channelId } = await channel.info();
-  const answer = await announceChannel(name, { channel: channel.name, channelId }, patient);
+  const answer = await announceChannel(name, { channel, channelId }, patient);
   if (answer !== null) return answer.key;
   throw cairnError('NO_ANSWER', {
     message: `${name} did not respond. Start it first, or create it with "cairn orderer add ${name}".`,
@@ -58,13 +59,13 @@ function trustedKeyOf(clusterDir: ClusterDirectory, name: string): string | null
 export async function resolveMember(
   name: string,
   role: MemberRole,
-  channel: ChannelClient,
+  state: ConfirmedState,
   connection: Connection,
 ): Promise<Member> {
   const { clusterDir } = connection;
   const trusted = trustedKeyOf(clusterDir, name);
   const isForeign = trusted !== null && isForeignOrderer(clusterDir, name);
-  const key = isForeign ? trusted : await announceTo(name, channel, connection);
+  const key = isForeign ? trusted : await announceTo(name, state, connection);
   if (key === (trusted ?? key)) return { name: parseOrdererName(name), key, role };
   throw refused(
     `${name} reports the signing key ${key}, but its key in ${clusterDir.directory} is ${trusted}. Another process may be impersonating it, so nothing was changed. Run "cairn status" to check.`,
@@ -89,13 +90,11 @@ export async function transferLeadership(
   to: string | null,
   connection: Connection,
 ): Promise<string> {
-  const channel = connection.client.channel(name);
-  const { leader: before } = await channel.info();
-  if (before === null) throw cairnError('NO_LEADER', { channel: name });
+  const { orderer: before, channelId } = await readConfirmedState(name, connection);
   if (before === to) return before;
   await requestFrom(before, 'transfer', { channel: name, to }, connection.patient);
   const after = await until(connection.patient.timeoutMs, async () => {
-    const { leader } = await channel.info();
+    const { orderer: leader } = await readConfirmedState(name, connection, { channelId });
     return leader === before ? null : leader;
   });
   if (after !== null && (to === null || after === to)) return after;

@@ -1,88 +1,39 @@
 /**
- * Finds stale copies of a channel. An orderer that was restored from a backup, or was down for a
- * long time, can hold a ledger that has since been removed. It cannot reach a quorum and never
- * learns of the removal, so an administrator must delete the copy.
+ * Decides whether an orderer's copy of a channel may be deleted, and deletes it.
+ *
+ * Invariant: a copy is deleted only after a verified removal of the channel or of the member, or
+ * with its owner's confirmation. Members that are silent, or that have deleted their own copies,
+ * prove nothing: they may have been replaced, and this copy may be the last one.
  */
 
 import { leaveChannel } from '@cairn/client';
-import {
-  type Approval,
-  type Block,
-  type ChannelConfig,
-  type ConfigAt,
-  decodeBlock,
-  orThrow,
-  parseBlockNumber,
-  parseConfig,
-  sameSettings,
-  settingsOf,
-  startChain,
-  toHex,
-  walkConfigs,
-} from '@cairn/ledger';
-import { nodeCrypto } from '@cairn/platform';
-import { nullOnCairnError } from '@cairn/toolkit';
+import { type Approval, type ChannelConfig, orThrow, parseConfig, settingsOf } from '@cairn/ledger';
+import { notFound, nullOnCairnError, retryOnCode, until } from '@cairn/toolkit';
 import { CairnError, cairnError, type InfoReply, type JoinReply } from '@cairn/transport';
 import type { Connection } from '../connection.ts';
+import { forgetConsent } from '../directory/consent.ts';
 import { removedId } from '../directory/genesis.ts';
 import { organizationOf } from '../directory/own-organization.ts';
-import { askOrderers, ordererNames } from './administration.ts';
-import { type ChangeInput, loadApprovers, signApprovals } from './change.ts';
-
-/**
- * Returns the orderers that have data for the channel, and which of those copies are stale. `names`
- * limits the result to those orderers.
- */
-export async function findChannelCopies(
-  channel: string,
-  connection: Connection,
-  names?: readonly string[],
-) {
-  const answers = await askOrderers(await ordererNames(connection), channel, connection);
-  const holders = answers.filter(
-    ({ state, orderer }) => state === 'active' && (names?.includes(orderer) ?? true),
-  );
-  const judged = await Promise.all(holders.map((holder) => isStale(holder, answers, connection)));
-  const prepared = answers.filter(({ state }) => state === 'prepared');
-  return { holders, prepared, stale: holders.filter((_, at) => judged[at]) };
-}
-
-/**
- * A copy without a leader is stale in three cases: the cluster directory marks the channel as
- * removed; all other responding members have left the channel or hold a different ledger; or the
- * channel is still running but no longer lists this orderer.
- */
-async function isStale(
-  holder: JoinReply,
-  answers: readonly JoinReply[],
-  connection: Connection,
-): Promise<boolean> {
-  const { orderer, channel, channelId } = holder;
-  const { info } = await readOwnCopy(holder, connection);
-  if (info.leader !== null || channelId === null) return false;
-  if (removedId(connection.clusterDir, channel) === channelId) return true;
-  const names = info.members.map(({ name }) => name);
-  const members = answers.filter((each) => names.includes(each.orderer));
-  if (haveLeft(members, channelId)) return true;
-  const active = names.includes(orderer) ? await activeChannelInfo(channel, connection) : null;
-  return active?.channelId === channelId && !active.members.some(({ name }) => name === orderer);
-}
-
-/** Returns whether the members that lack this ledger have deleted it or hold a different one. */
-function haveLeft(members: readonly JoinReply[], channelId: string): boolean {
-  const others = members.filter((each) => each.channelId !== channelId);
-  const isGone = ({ state, left }: JoinReply) => state === 'active' || left.includes(channelId);
-  return others.length > 0 && others.every(isGone);
-}
-
-/** Returns the channel info if the channel has a leader, and null otherwise. */
-async function activeChannelInfo(
-  channel: string,
-  { client, timeoutMs }: Connection,
-): Promise<InfoReply | null> {
-  const info = await client.info(channel, { timeoutMs }).catch(nullOnCairnError());
-  return info?.leader === null ? null : info;
-}
+import type { ClusterDirectory } from '../directory/paths.ts';
+import {
+  type Administration,
+  askOrderers,
+  forEachConcurrently,
+  noAnswerError,
+} from './administration.ts';
+import { loadApprovers, type SignerInput, signApprovals } from './approvals.ts';
+import type { ChangeInput } from './change.ts';
+import { participantsOf } from './plan.ts';
+import {
+  type ChannelState,
+  type ConfirmedState,
+  readChannelState,
+  readFromCopy,
+  requireKnown,
+  type StaleState,
+  type UnknownState,
+  unconfirmedError,
+} from './state.ts';
 
 export type Holder = Pick<JoinReply, 'orderer' | 'channel' | 'channelId'>;
 
@@ -100,92 +51,204 @@ export async function readOwnCopy(
   return { info, config: orThrow(parseConfig(block.transactions[0]!.payload)).config };
 }
 
-/** Verifies a config block from the holder's own blocks. Returns null if the block is invalid. */
-async function verifyOwnConfig(
-  { orderer, channel: name }: Holder,
-  { channelId, configNumber }: InfoReply,
-  { client, timeoutMs }: Connection,
-): Promise<ConfigAt | null> {
-  // The reader still checks that block 0 hashes to the channel id.
-  const channel = client.channel(name, { verify: false, channelId });
-  const begin = (genesis: Block) => orThrow(startChain(nodeCrypto, genesis));
-  const options = { crypto: nodeCrypto, begin, known: () => undefined };
-  const walk = walkConfigs(options, parseBlockNumber(configNumber));
-  let step = walk.next();
-  while (step.done !== true) {
-    const { bytes } = await channel.blockOf(orderer, step.value, { timeoutMs });
-    step = walk.next(orThrow(decodeBlock(nodeCrypto, bytes)));
+export type Copy = Holder &
+  (
+    | { readonly standing: 'channelRemoved'; readonly state: ChannelState }
+    | { readonly standing: 'memberRemoved'; readonly state: ConfirmedState }
+    | { readonly standing: 'member'; readonly state: ConfirmedState }
+    | { readonly standing: 'unverified'; readonly state: StaleState | UnknownState }
+  );
+
+/** A plan that includes an `unverified` copy must describe the loss for the owner to confirm. */
+export type Deletion = Exclude<Copy, { readonly standing: 'member' }>;
+
+/** `state` describes the holder's ledger. `removedHere` is the id whose removal was verified before. */
+export function judgeCopy(holder: Holder, state: ChannelState, removedHere: string | null): Copy {
+  if (state.kind !== 'unknown' && state.config.removed)
+    return { ...holder, standing: 'channelRemoved', state };
+  if (state.kind === 'confirmed') {
+    const isListed = participantsOf(state.config).includes(holder.orderer);
+    return { ...holder, standing: isListed ? 'member' : 'memberRemoved', state };
   }
-  return step.value.ok ? step.value.states.at(-1)!.config : null;
+  const isRemoved = removedHere !== null && removedHere === holder.channelId;
+  return { ...holder, standing: isRemoved ? 'channelRemoved' : 'unverified', state };
 }
 
-/** Returns whether the ledger has ended, or has replaced these verified settings. */
-async function isObsolete(
-  { number, config }: ConfigAt,
-  channelId: string,
+/** Judges the copies in these replies. Waits for a leader only if nothing proves a removal. */
+export async function judgeCopies(
+  answers: readonly JoinReply[],
   connection: Connection,
-): Promise<boolean> {
-  const { channel, members } = config;
-  if ((await activeChannelInfo(channel, connection))?.channelId !== channelId) {
-    const names = members.map(({ name }) => name);
-    return haveLeft(await askOrderers(names, channel, connection), channelId);
-  }
-  const current = await connection.client.channel(channel, { channelId }).configuration();
-  if (current.config.removed === true) return true;
-  return current.block > number && !sameSettings(current.config, config);
+  waitMs = connection.patient.timeoutMs,
+): Promise<Copy[]> {
+  const holders = answers.filter(({ state }) => state === 'active');
+  const ledgers = new Map(holders.map(({ channelId, channel }) => [channelId!, channel]));
+  const judged = [...ledgers].map(async ([channelId, channel]) => {
+    const removedHere = removedId(connection.clusterDir, channel);
+    const judge = async (waitMs: number) => {
+      const state = await readChannelState(channel, connection, { channelId, waitMs });
+      return holders
+        .filter((each) => each.channelId === channelId)
+        .map((each) => judgeCopy(each, state, removedHere));
+    };
+    const copies = await judge(0);
+    return waitMs > 0 && copies[0]!.standing === 'unverified' ? await judge(waitMs) : copies;
+  });
+  return (await Promise.all(judged)).flat();
 }
 
-interface DeletionInput extends Pick<ChangeInput, 'signWith'> {
-  /** True if the user asked to remove the channel itself, not just this copy. */
-  readonly removesChannel?: boolean;
+/** Returns the copies on these orderers that a verified removal has made obsolete. */
+export async function findChannelCopies(
+  channel: string,
+  connection: Connection,
+  names: readonly string[],
+) {
+  const copies = await judgeCopies(await askOrderers(names, channel, connection), connection, 0);
+  return {
+    stale: copies.filter(
+      ({ standing }) => standing === 'channelRemoved' || standing === 'memberRemoved',
+    ),
+  };
+}
+
+export interface DeletionPlan {
+  readonly deletions: readonly Deletion[];
+  /** The loss that the owner must confirm before the plan is applied, or null. */
+  readonly loss: string | null;
+}
+
+/** Plans `cairn member leave`. The orderer's own belief that it was removed is not evidence. */
+export async function planLeave(
+  channel: string,
+  names: readonly string[],
+  { force }: Pick<ChangeInput, 'force'>,
+  context: Administration,
+): Promise<DeletionPlan> {
+  const { patient, observer } = context;
+  const answers = await askOrderers(names, channel, { ...context, timeoutMs: patient.timeoutMs });
+  for (const name of names) {
+    const answer = answers.find(({ orderer }) => orderer === name);
+    if (answer === undefined) throw noAnswerError(name);
+    if (answer.state === 'active' || (answer.state === 'none' && answer.left.length > 0)) continue;
+    // A mistyped name deserves its own error.
+    requireKnown(await readChannelState(channel, context, { waitMs: 0 }));
+    throw notFound(`${name} has no blocks of channel ${channel}.`);
+  }
+  let copies: Copy[] = [];
+  const isSettled = async () => {
+    copies = await judgeCopies(answers, context);
+    return copies.some(isLeaving) ? null : true;
+  };
+  await until(patient.timeoutMs, isSettled, { signal: observer.signal });
+  const member = copies.find(({ standing }) => standing === 'member');
+  if (member !== undefined) {
+    const message = isLeaving(member)
+      ? `${member.orderer} is still needed in ${channel}, because the membership change is not complete. See "cairn status -c ${channel}".`
+      : `${member.orderer} is a member of ${channel}: remove it from the channel first, or remove the channel.`;
+    throw cairnError('STILL_A_MEMBER', { channel, message });
+  }
+  return planDeletion(copies, force === true, context.clusterDir);
+}
+
+const isLeaving = ({ standing, state, orderer }: Copy): boolean =>
+  standing === 'member' && !state.config.members.some(({ name }) => name === orderer);
+
+/** Throws if a copy has no verified removal, unless the owner has asked to override that. */
+export function planDeletion(
+  copies: readonly Copy[],
+  isForced: boolean,
+  clusterDir: ClusterDirectory,
+): DeletionPlan {
+  const deletions = copies.filter((copy) => copy.standing !== 'member');
+  const unverified = deletions.filter((copy) => copy.standing === 'unverified');
+  const [first] = unverified;
+  if (first === undefined) return { deletions, loss: null };
+  const { channel, state } = first;
+  const { code, message: why } = unconfirmedError(state);
+  const names = unverified.map(({ orderer }) => orderer).join(', ');
+  const risk = `No removal could be verified, and ${names} may have the last copy of ${channel}. ${why}`;
+  const isShared = organizationOf(clusterDir) !== null;
+  if (isForced) {
+    const approval = isShared ? '' : ', and your key may sign the removal of the whole channel';
+    return { deletions, loss: `${risk} The blocks will be deleted permanently${approval}.` };
+  }
+  const withdraw = isShared
+    ? ` To stop serving it and keep the blocks, run "cairn channel withdraw -c ${channel}".`
+    : '';
+  const message = `Nothing was deleted. ${risk} Start the other members, or run "cairn recover -c ${channel}" if they are lost.${withdraw}`;
+  throw cairnError(state.kind === 'unknown' && !state.error.retryable ? code : 'NO_LEADER', {
+    channel,
+    message,
+  });
 }
 
 /**
- * An orderer without `operators` deletes a stale copy only with approvals for the channel's removal.
- * The recipient could replay those approvals against the channel, so they are signed only if the
- * user wants that removal, or if no running channel would accept them. Returns null otherwise.
+ * An orderer without `operators` that missed a removal deletes its copy only with approvals for the
+ * channel's removal. It could replay them, so for a running channel they are signed only if its
+ * settings have changed since. Returns null if they must not be signed.
  */
 async function approveDeletion(
-  holder: Holder,
-  { info, config }: Awaited<ReturnType<typeof readOwnCopy>>,
-  input: DeletionInput,
+  deletion: Deletion,
+  input: SignerInput,
   connection: Connection,
 ): Promise<Approval[] | null> {
   const { clusterDir } = connection;
-  const { channelId } = info;
+  if (organizationOf(clusterDir) !== null) return [];
+  const { info, config } = await readOwnCopy(deletion, connection);
   const settings = { ...settingsOf(config), removed: true } as const;
   const signers = loadApprovers(input, clusterDir, { config }, settings);
-  if (signers.length === 0 || organizationOf(clusterDir) !== null) return [];
-  if (config.channel !== holder.channel) return null;
-  if (!input.removesChannel && removedId(clusterDir, holder.channel) !== channelId) {
-    const verified = await verifyOwnConfig(holder, info, connection);
-    if (verified === null || toHex(verified.settledBy) !== info.settledBy) return null;
-    if (!(await isObsolete(verified, channelId, connection))) return null;
+  if (signers.length === 0) return [];
+  if (config.channel !== deletion.channel) return null;
+  if (deletion.standing === 'memberRemoved') {
+    const { orderer, state } = deletion;
+    const own = await readFromCopy({ orderer, info }, connection);
+    const isObsolete = own.block < state.block && own.settledBy !== state.settledBy;
+    if (!isObsolete || own.settledBy !== info.settledBy) return null;
   }
   return signApprovals(signers, info, settings);
 }
 
-/** Deletes a stale copy. Returns null if the orderer does not respond. */
-export async function deleteCopy(
-  holder: Holder,
-  input: DeletionInput,
+async function deleteCopy(
+  deletion: Deletion,
+  input: SignerInput,
   connection: Connection,
-): Promise<JoinReply | null> {
-  const { orderer, channel } = holder;
-  const copy = await readOwnCopy(holder, connection);
-  const approvals = await approveDeletion(holder, copy, input, connection);
-  const ended = { channelId: copy.info.channelId, approvals: approvals ?? [] };
-  try {
-    return await leaveChannel(orderer, channel, connection, ended);
-  } catch (error) {
-    if (approvals !== null || !(error instanceof CairnError) || error.code !== 'STILL_A_MEMBER')
-      throw error;
-    const message = `${orderer} requires an approval to delete ${channel}, but that approval could also remove a running channel, so it was not signed. Change any setting of ${channel} and repeat the command, or stop ${orderer} and inspect its data.`;
-    throw cairnError('STILL_A_MEMBER', { channel, message }, error);
-  }
+): Promise<void> {
+  const { orderer, channel, channelId } = deletion;
+  const { patient } = connection;
+  const leave = async (approvals: readonly Approval[]): Promise<true> => {
+    const answer = await leaveChannel(orderer, channel, patient, {
+      channelId: channelId!,
+      approvals,
+    });
+    if (answer === null) throw noAnswerError(orderer);
+    return true;
+  };
+  if (await leave([]).catch(nullOnCairnError('STILL_A_MEMBER'))) return;
+  const approvals = await approveDeletion(deletion, input, connection);
+  // An orderer that has just been removed may take a moment to learn of it.
+  const leaving = retryOnCode('STILL_A_MEMBER', patient.timeoutMs, () => leave(approvals ?? []));
+  if (await (approvals === null ? leaving.catch(nullOnCairnError('STILL_A_MEMBER')) : leaving))
+    return;
+  const message = `${orderer} requires an approval to delete ${channel}, but that approval could also remove a running channel, so it was not signed. Change any setting of ${channel} and repeat the command, or stop ${orderer} and inspect its data.`;
+  throw cairnError('STILL_A_MEMBER', { channel, message });
 }
 
-export * from './create.ts';
-export * from './differences.ts';
-export * from './numeric-settings.ts';
-export * from './state.ts';
+/** Deletes every copy that it can. A failure reports which copies were deleted. */
+export async function deleteCopies(
+  deletions: readonly Deletion[],
+  input: SignerInput,
+  connection: Connection,
+): Promise<void> {
+  const deleted: string[] = [];
+  const [failure] = await forEachConcurrently(deletions, async (deletion) => {
+    await deleteCopy(deletion, input, connection);
+    forgetConsent(connection.clusterDir, deletion.channel, [deletion.orderer]);
+    deleted.push(deletion.orderer);
+  });
+  if (failure === undefined) return;
+  if (deletions.length === 1 || !(failure instanceof CairnError)) throw failure;
+  const { channel } = deletions[0]!;
+  const others = deletions.map(({ orderer }) => orderer).filter((name) => !deleted.includes(name));
+  const done = deleted.length === 0 ? '' : `, but were deleted on ${deleted.sort().join(', ')}`;
+  const message = `Blocks of ${channel} remain on ${others.join(', ')}${done}. ${failure.message}`;
+  throw cairnError(failure.code, { channel, message }, failure);
+}

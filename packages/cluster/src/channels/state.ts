@@ -75,7 +75,7 @@ export interface StateOptions {
 export const ELECTION_WAIT_MS = 5_000;
 const POLL_MS = 250;
 /** Enough to hide a long round trip, and few enough that queueing is not taken for silence. */
-const CHANNELS_IN_FLIGHT = 64;
+export const CHANNELS_IN_FLIGHT = 64;
 
 export async function readChannelState(
   channel: string,
@@ -171,10 +171,21 @@ async function readOnce(
       return confirmedBy(await readView(answer, connection, [readFromAny, readFromCopy]));
     }
     const known = cluster?.orderers.map(({ name }) => name) ?? [];
-    const survey = await surveyChannel(connection, channel, known);
+    const survey = await surveyChannel(
+      { ...connection, channelIdOf: () => any.channelId },
+      channel,
+      known,
+    );
     const best = bestAnswer(survey, any.channelId);
     silent = silentIn(survey, best === undefined ? known : participantsIn(best.info));
-    if (best === undefined) throw unansweredError(channel, first, silent);
+    if (best === undefined) {
+      const exists =
+        any.channelId !== null || survey.answers.length > 0 || cluster?.channels.includes(channel);
+      const outageCodes = exists ? ['NO_ANSWER', 'CHANNEL_NOT_FOUND'] : ['NO_ANSWER'];
+      if (first instanceof CairnError && !outageCodes.includes(first.code)) throw first;
+      const message = `No orderer responded for ${channel}.${describeSilence(silent)} Run "cairn status" for details.`;
+      throw cairnError('NO_ANSWER', { channel, message });
+    }
     const view = await readView(best, connection, [readFromCopy, readFromAny]);
     if (isFromLeader(best.info)) return confirmedBy(view);
     return { ...view, kind: 'stale', silent, without: survey.without ?? [] };
@@ -208,16 +219,6 @@ const participantsIn = ({ members, voters }: InfoReply): string[] => [
 
 const silentIn = ({ answers, without = [] }: ChannelAnswers, names: readonly string[]): string[] =>
   names.filter((name) => !without.includes(name) && !answers.some((it) => it.orderer === name));
-
-function unansweredError(
-  channel: string,
-  first: InfoReply | CairnError,
-  silent: readonly string[],
-) {
-  if (first instanceof CairnError && first.code !== 'NO_ANSWER') return first;
-  const message = `No orderer responded for ${channel}.${describeSilence(silent)} Run "cairn status" for details.`;
-  return cairnError('NO_ANSWER', { channel, message });
-}
 
 type SettingsSource = (answer: InfoAnswer, connection: Connection) => Promise<VerifiedSettings>;
 

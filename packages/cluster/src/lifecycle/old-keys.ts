@@ -9,7 +9,8 @@ import { join } from 'node:path';
 import { orThrow, parseConfig } from '@cairn/ledger';
 import { readInput, seedIn } from '@cairn/platform';
 import { overwriteFile, removeFile } from '@cairn/platform/files';
-import { describeAllChannels } from '../channels/administration.ts';
+import { isForeignOutage, isOutside, isRemovedLedger } from '../channels/roles.ts';
+import { type ChannelState, type ConfirmedState, clientOf } from '../channels/state.ts';
 import type { Connection } from '../connection.ts';
 import { publicKeyOfSeed } from '../directory/keys.ts';
 import type { Observer } from '../observer.ts';
@@ -23,14 +24,21 @@ export function destroyFile(path: string): void {
  * Destroys every copy of the seed in the cluster directory. Returns null, or the reason why the
  * seed must be kept.
  */
-export async function destroyOldKey(key: string, connection: Connection): Promise<string | null> {
-  const asked = (await describeAllChannels(connection)).map(({ channel }) =>
-    unprovedIn(channel, key, connection),
-  );
+export async function destroyOldKey(
+  { name, key }: { readonly name: string; readonly key: string },
+  states: readonly ChannelState[],
+  connection: Connection,
+): Promise<string | null> {
+  const { clusterDir } = connection;
+  const asked = states.map((state) => {
+    if (state.kind === 'confirmed') return unprovedIn(state, key, connection);
+    const isUnrelated = isForeignOutage(state, clusterDir) && isOutside(name, state);
+    if (isUnrelated || isRemovedLedger(state, clusterDir)) return [];
+    return [`possible changes of ${state.channel}, which has no leader`];
+  });
   const needing = (await Promise.all(asked)).flat();
   if (needing.length > 0) return `it is still needed to certify ${needing.join(', ')}`;
-  const { directory } = connection.clusterDir;
-  const seeds = readdirSync(directory, { recursive: true, withFileTypes: true })
+  const seeds = readdirSync(clusterDir.directory, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile() && /\.nk(\.|$)/.test(entry.name))
     .map(({ parentPath, name }) => join(parentPath, name));
   for (const path of seeds) {
@@ -41,12 +49,14 @@ export async function destroyOldKey(key: string, connection: Connection): Promis
 }
 
 /** Lists the unproved membership changes that this key can certify, according to the leader. */
-async function unprovedIn(name: string, key: string, { client }: Connection) {
-  const channel = client.channel(name);
-  // Wait for any election. The answer below comes from the leader, if there is one by then.
-  await channel.height().catch(() => {});
-  const { leader, unproved = [] } = await channel.info();
-  if (leader === null) return [`possible changes of ${name}, which has no leader`];
+async function unprovedIn(state: ConfirmedState, key: string, connection: Connection) {
+  const {
+    channel: name,
+    config,
+    info: { unproved = [] },
+  } = state;
+  if (config.nodes.some((node) => node.key === key)) return [`the blocks of ${name}`];
+  const channel = clientOf(state, connection);
   const judged = unproved.map(async ({ block: number }) => {
     const [transaction] = (await channel.block(number)).transactions;
     const { nodes, outgoing } = orThrow(parseConfig(transaction!.payload)).config;
@@ -57,6 +67,6 @@ async function unprovedIn(name: string, key: string, { client }: Connection) {
 }
 
 export function warnKeyKept(observer: Observer, path: string, why: string): void {
-  const remedy = `Run "cairn status" for instructions. Afterwards, destroy the key with "shred -u ${path}".`;
+  const remedy = `Run "cairn status" for instructions, and keep the key until it reports no problems. Then destroy the key with "shred -u ${path}".`;
   observer.onWarning(`${path} was kept because ${why}. ${remedy}`);
 }

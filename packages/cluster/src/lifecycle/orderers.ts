@@ -5,8 +5,8 @@ import { basename, join } from 'node:path';
 import { discoverOrderers } from '@cairn/client';
 import { errnoOf, linkFile, makeDirectory, movePath, removeFile } from '@cairn/platform/files';
 import { refused, usageError } from '@cairn/toolkit';
-import { cairnError } from '@cairn/transport';
-import { describeAllChannels } from '../channels/administration.ts';
+import { requireChannelsOfOrderer } from '../channels/roles.ts';
+import { readAllChannelStates } from '../channels/state.ts';
 import type { Connection } from '../connection.ts';
 import { requireClusterFile, writeClusterFile } from '../directory/cluster-file.ts';
 import { generateMissingKeys, publicKeyOf, signingKeyOf } from '../directory/keys.ts';
@@ -74,13 +74,12 @@ function requireOrdererName(clusterDir: ClusterDirectory, name: string): void {
  * `cluster.json` last.
  */
 export async function removeOrderer(name: string, connection: Connection, observer: Observer) {
-  const { clusterDir, client } = connection;
-  for (const { channel } of await describeAllChannels(connection)) {
-    // Wait for a leader, because a lagging orderer may not know that `name` has become a member.
-    await client.channel(channel).height();
-    const { config, confirmed } = await client.channel(channel).configuration();
-    if (!confirmed) throw cairnError('NO_LEADER', { channel });
-    if (![...config.members, ...config.nodes].some((each) => each.name === name)) continue;
+  const { clusterDir } = connection;
+  // Read before stopping the orderer, whose own answers rule out channels that have no leader.
+  const states = await readAllChannelStates(connection);
+  const [serving] = requireChannelsOfOrderer(name, states, clusterDir);
+  if (serving !== undefined) {
+    const { channel } = serving;
     const remedy = `Remove it from the channel with "cairn member remove ${name} -c ${channel}"`;
     throw refused(`${name} is a member of ${channel}. ${remedy}, then run this command again.`);
   }
@@ -93,7 +92,9 @@ export async function removeOrderer(name: string, connection: Connection, observ
   await stopProcess(clusterDir, name);
   const seed = clusterDir.signingSeed(name);
   // An interrupted removal may already have destroyed or moved the seed.
-  const why = existsSync(seed) ? await destroyOldKey(publicKeyOf(seed), connection) : null;
+  const why = existsSync(seed)
+    ? await destroyOldKey({ name, key: publicKeyOf(seed) }, states, connection)
+    : null;
   const kept = await withFileLock(clusterDir, () => {
     const present = requireClusterFile(clusterDir);
     const kept = moveToRemoved(clusterDir, name);

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { withoutSpaces } from '@cairn/platform';
 import { removeFile, writeFile } from '@cairn/platform/files';
 import { notFound, readFileOrFail, refused, usageError } from '@cairn/toolkit';
-import { loadSigners } from '../channels/change.ts';
+import { loadSigners } from '../channels/approvals.ts';
 import { requireClusterFile } from '../directory/cluster-file.ts';
 import { withFileLock, withProcessLock } from '../directory/lock.ts';
 import {

@@ -20,18 +20,32 @@
 
 import { existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { askOrderer, channelStatus, hasVote, surveyChannel } from '@cairn/client';
-import { type ChannelSettings, type Member, parseOrdererName } from '@cairn/ledger';
+import { askOrderer, hasVote, surveyChannel } from '@cairn/client';
+import { type ChannelSettings, type Member, parseOrdererName, votersOf } from '@cairn/ledger';
 import { removeFile, writeFile } from '@cairn/platform/files';
 import { parseJsonFile } from '@cairn/settings';
 import { type CommandError, readTextOrFail, refused, writeSecret } from '@cairn/toolkit';
 import { CairnError, cairnError } from '@cairn/transport';
 import { z } from 'zod';
-import { describeAllChannels, forEachConcurrently } from '../channels/administration.ts';
+import {
+  type Administration,
+  askOrderers,
+  forEachConcurrently,
+  mapConcurrently,
+} from '../channels/administration.ts';
+import type { SignerInput } from '../channels/approvals.ts';
 import { sendChange, waitForMembership } from '../channels/change.ts';
 import { announceTo } from '../channels/members.ts';
-import { deleteCopy } from '../channels/stale-copies.ts';
-import type { Connection } from '../connection.ts';
+import { participantsOf } from '../channels/plan.ts';
+import { requireChannelsOfOrderer } from '../channels/roles.ts';
+import { deleteCopies, judgeCopies } from '../channels/stale-copies.ts';
+import {
+  CHANNELS_IN_FLIGHT,
+  type ConfirmedState,
+  readAllChannelStates,
+  readConfirmedState,
+} from '../channels/state.ts';
+import { isRemovedHere } from '../directory/genesis.ts';
 import { generateSeed, publicKeyOf } from '../directory/keys.ts';
 import { dataDirectoryOf } from '../directory/orderer-file.ts';
 import { organizationOf } from '../directory/own-organization.ts';
@@ -39,7 +53,6 @@ import type { ClusterDirectory } from '../directory/paths.ts';
 import { runningProcess, stopProcess } from '../directory/processes.ts';
 import { hasDataFile } from '../directory/stored-data.ts';
 import { sortedByName } from '../directory/user-lists.ts';
-import type { Observer } from '../observer.ts';
 import { destroyOldKey, warnKeyKept } from './old-keys.ts';
 import { replaceSeed } from './replace-key.ts';
 import { unfinishedRotations } from './rotate-all.ts';
@@ -54,10 +67,9 @@ type Rotation = z.output<typeof rotationSchema>;
 type Membership = Rotation['channels'][number];
 
 /** The orderer whose key is rotated, and the means to query and change its channels. */
-export interface RotationContext extends Connection {
+export interface RotationContext extends Administration {
   readonly name: string;
-  readonly input: { readonly signWith?: string | undefined };
-  readonly observer: Observer;
+  readonly input: SignerInput;
 }
 
 /**
@@ -67,21 +79,22 @@ export interface RotationContext extends Connection {
 export function refuseRotationInOrganization(clusterDir: ClusterDirectory, name = 'OLD'): void {
   const own = organizationOf(clusterDir);
   if (own === null) return;
-  const steps = [
-    [`cairn orderer add ${own}-NEW`, 'and start it'],
+  const message = 'No key was rotated. In an organization, rotate a key by replacing its orderer:';
+  throw refused(message, replacementSteps(name, own));
+}
+
+/** A replacement is a single change, so administrators can sign it in turn. */
+function replacementSteps(name: string, own: string): string[] {
+  const next = `${own}-NEW`;
+  return [
+    [`cairn orderer add ${next}`, 'and start it'],
     [`cairn organization export --out ${own}.yaml`, 'and send the file to the others'],
     [`cairn organization add ${own}.yaml`, 'every other organization'],
-    [`cairn member replace ${name} ${own}-NEW -c CHANNEL --out change.yaml`, 'for each channel'],
+    [`cairn member replace ${name} ${next} -c CHANNEL --out change.yaml`, 'for each channel'],
     ['cairn channel config sign -f change.yaml', 'the other administrators, in turn'],
     ['cairn channel config apply -f change.yaml', 'you'],
     [`cairn orderer remove ${name}`, 'destroys the old key'],
-  ];
-  throw refused(
-    [
-      'No key was rotated. In an organization, rotate a key by replacing its orderer:',
-      ...steps.map(([command, comment]) => `  ${command}    # ${comment}`),
-    ].join('\n'),
-  );
+  ].map(([command, comment]) => `${command}    # ${comment}`);
 }
 
 /**
@@ -98,8 +111,12 @@ export async function rotateKey(context: RotationContext) {
   if ((await keyNow()) === oldKey) await leaveAll(context, oldKey, channels);
   if (isHere) await restartWithNextKey(context, oldKey);
   for (const { channel } of ended) {
-    const holder = await askOrderer(name, channel, context);
-    if (holder?.state === 'active') await deleteCopy(holder, input, context);
+    const copies = await judgeCopies(await askOrderers([name], channel, context), context, 0);
+    await deleteCopies(
+      copies.filter((copy) => copy.standing === 'channelRemoved'),
+      input,
+      context,
+    );
   }
   const key = await keyNow();
   if (key === oldKey) return { name, key: null, channels: names };
@@ -108,7 +125,11 @@ export async function rotateKey(context: RotationContext) {
   // Record the public key of an orderer on another machine. Otherwise, `cairn init` would generate
   // a second seed for that orderer here.
   if (!isHere) writeFile(clusterDir.signingKey(name), `${key}\n`);
-  const why = await destroyOldKey(oldKey, context);
+  const why = await destroyOldKey(
+    { name, key: oldKey },
+    await readAllChannelStates(context),
+    context,
+  );
   const kept = isHere ? clusterDir.removedSigningSeed(oldKey) : clusterDir.signingSeed(name);
   if (why !== null) warnKeyKept(observer, kept, why);
   removeFile(clusterDir.rotation(name));
@@ -136,7 +157,9 @@ async function leaveAll(
 ): Promise<void> {
   const { name, clusterDir } = context;
   const leaveEach = () =>
-    forEachConcurrently(channels, ({ channel }) => leave(context, channel, key));
+    forEachConcurrently(channels, async ({ channel }) =>
+      leave(context, await readConfirmedState(channel, context), key),
+    );
   const isRefused = (error: unknown) =>
     error instanceof CairnError && error.code === 'QUORUM_AT_RISK';
   let failures = await leaveEach();
@@ -194,14 +217,14 @@ async function resumeRotation(context: RotationContext): Promise<ActiveRotation 
       `${fault} Delete the file, and add ${name} to any channel that it has left with "cairn member add".`,
     ),
   );
-  const infos = await describeAllChannels(context);
-  const half = infos.find(
-    (info) => info.removed && channels.some((each) => each.channel === info.channel),
+  const states = await readAllChannelStates(context, { waitMs: 0 });
+  const running = states.filter((state) => state.kind === 'confirmed');
+  const half = running.find(
+    ({ channel, config }) => config.removed && channels.some((each) => each.channel === channel),
   );
   if (half !== undefined) throw unfinishedRemoval(half.channel);
   const isOver = ({ channel }: Membership): boolean =>
-    !infos.some((info) => info.channel === channel) &&
-    existsSync(clusterDir.removedGenesis(channel));
+    isRemovedHere(clusterDir, channel) && !running.some((state) => state.channel === channel);
   const ended = channels.filter(isOver);
   return { key, channels: channels.filter((place) => !ended.includes(place)), ended };
 }
@@ -234,33 +257,49 @@ export async function checkRotation(context: RotationContext): Promise<Rotation>
       `${name} was not started by "cairn up" or "cairn orderer start". Start it with one of those commands first.`,
     );
   }
-  const asked = (await describeAllChannels(context)).map(async (info): Promise<Membership[]> => {
-    const { channel, members, removed } = info;
-    const member = members.find((each) => each.name === name);
-    if (member === undefined) return [];
-    if (removed) throw unfinishedRemoval(channel);
-    if (member.role === 'voter') await requireVoters(context, channel);
-    await leave(context, channel, key, true);
-    return [{ channel, role: member.role }];
+  const serving = requireChannelsOfOrderer(name, await readAllChannelStates(context), clusterDir);
+  const channels = await mapConcurrently(serving, CHANNELS_IN_FLIGHT, async (state) => {
+    const { channel, config } = state;
+    if (config.removed) throw unfinishedRemoval(channel);
+    const member = config.members.find((each) => each.name === name);
+    if (member === undefined) {
+      throw refused(
+        `${name} is still leaving ${channel}, and needs its key until then. See "cairn status -c ${channel}".`,
+      );
+    }
+    if (member.role === 'voter') await requireVoters(context, state);
+    await leave(context, state, key, true).catch((error) =>
+      adviseReplacement(error, name, channel),
+    );
+    return { channel, role: member.role };
   });
-  return { key, channels: (await Promise.all(asked)).flat() };
+  return { key, channels };
+}
+
+function adviseReplacement(error: unknown, name: string, channel: string): never {
+  if (!(error instanceof CairnError) || error.code !== 'NOT_APPROVED') throw error;
+  const message = `${error.message} To sign in turn without sharing seeds, replace the orderer instead: run "cairn orderer add NEW" and "cairn member replace ${name} NEW -c ${channel} --out change.yaml".`;
+  throw cairnError('NOT_APPROVED', { channel, message }, error);
 }
 
 /**
  * Checks that ordering can continue without the orderer, and that its absence does not reduce the
  * number of keys needed to sign for the channel.
  */
-async function requireVoters(context: RotationContext, channel: string): Promise<void> {
+async function requireVoters(
+  context: RotationContext,
+  { channel, config }: ConfirmedState,
+): Promise<void> {
   const { name } = context;
-  const asked = await surveyChannel(context, channel, []);
-  const { voters, members } = channelStatus(asked);
+  const voters = votersOf(config).length;
   if (voters % 2 === 0) throw refused(describeEvenVoters(context, channel, voters));
   if (voters === 1) {
     throw refused(
       `${name} is the only voter of ${channel}. Add two more voters with "cairn member add ORDERER,ORDERER -c ${channel}", run this command again, and then remove them.`,
     );
   }
-  const others = members.filter((member) => member.role === 'voter' && member.name !== name);
+  const asked = await surveyChannel(context, channel, participantsOf(config));
+  const others = config.members.filter((member) => member.role === 'voter' && member.name !== name);
   const down = others.filter((other) => !hasVote(asked, other.name));
   if (others.length - down.length > others.length / 2) return;
   const names = down.map((other) => other.name).join(', ');
@@ -283,28 +322,26 @@ function describeEvenVoters(context: RotationContext, channel: string, voters: n
 }
 
 async function change(
-  { client, clusterDir, input, observer, name }: RotationContext,
-  channelName: string,
+  context: RotationContext,
+  state: ConfirmedState,
   next: (members: readonly Member[]) => readonly Member[],
   dryRun = false,
 ): Promise<void> {
-  const channel = client.channel(channelName);
   const edit = (settings: ChannelSettings) => ({ ...settings, members: next(settings.members) });
-  const options = { ...input, out: null, dryRun };
-  const { receipt, before } = await sendChange(channel, edit, options, clusterDir);
-  if (dryRun) return;
-  const block = receipt?.block ?? before.block;
-  await waitForMembership(channel, observer, block, [name]);
+  const options = { ...context.input, out: null, dryRun };
+  // The plan's warnings are omitted, because the rotation ends with the same members as before.
+  const { receipt, before } = await sendChange(state, edit, options, context);
+  if (!dryRun) await waitForMembership(receipt ?? before, [context.name], context);
 }
 
 function leave(
   context: RotationContext,
-  channel: string,
+  state: ConfirmedState,
   key: string,
   dryRun = false,
 ): Promise<void> {
   const stays = (member: Member) => member.name !== context.name || member.key !== key;
-  return change(context, channel, (members) => members.filter(stays), dryRun);
+  return change(context, state, (members) => members.filter(stays), dryRun);
 }
 
 async function join(
@@ -313,12 +350,13 @@ async function join(
   { channel, role }: Membership,
 ): Promise<void> {
   const { name } = context;
+  const state = await readConfirmedState(channel, context);
   // The orderer has just started, so on a busy machine the first request may time out.
-  const ask = () => announceTo(name, context.client.channel(channel), context);
+  const ask = () => announceTo(name, state, context);
   await ask().catch(ask);
   // Use the known key: an attacker with the orderer's login could report a different one.
   const added = { name: parseOrdererName(name), key, role };
-  await change(context, channel, (members) =>
+  await change(context, state, (members) =>
     sortedByName([...members.filter((member) => member.name !== name), added]),
   );
 }

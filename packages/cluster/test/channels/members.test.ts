@@ -1,10 +1,6 @@
-import type { AdministrationPorts } from '@cairn/client';
-import { realClock } from '@cairn/platform';
 import { temporaryFolder } from '@cairn/test/support/folder';
-import { createMemoryBroker } from '@cairn/test/support/memory';
-import { subjectsOf } from '@cairn/transport';
-import { expect, onTestFinished, test } from 'vitest';
-import { describeKeyMismatches, transferLeadership } from '../../src/channels/members.ts';
+import { expect, test } from 'vitest';
+import { describeKeyMismatches } from '../../src/channels/members.ts';
 import { generateMissingKeys, publicKeyOf } from '../../src/directory/keys.ts';
 import { clusterDirectoryAt } from '../../src/directory/paths.ts';
 
@@ -21,29 +17,3 @@ test('a new member whose signing key differs from the one in the cluster directo
     expect.stringContaining(`orderer2 reports the signing key ${keyOf('orderer1')}`),
   ]);
 });
-
-test('a leadership transfer fails if a voter other than the requested one becomes leader', async () => {
-  const transferTo = (to: string | null) => {
-    const leaders = ['orderer1', 'orderer3'];
-    const client = { channel: () => ({ info: async () => ({ leader: leaders.shift() }) }) };
-    return transferLeadership('mychannel', to, { client, patient: acceptingOrderer() } as never);
-  };
-  expect(await transferTo(null)).toBe('orderer3');
-  expect(await transferTo('orderer3')).toBe('orderer3');
-  await expect(transferTo('orderer2')).rejects.toThrow('orderer3 took over mychannel instead of');
-});
-
-/**
- * Returns a bus and a clock for administration requests. On this bus, orderer1 accepts every
- * leadership transfer.
- */
-function acceptingOrderer(): AdministrationPorts {
-  const bus = createMemoryBroker().connect({ name: 'orderer1' });
-  onTestFinished(() => bus.close());
-  const subjects = subjectsOf('cairn');
-  bus.subscribe(subjects.admin('orderer1', 'transfer'), ({ reply }) => {
-    bus.publish(reply!, Buffer.from('{"status":200}'));
-    bus.flush();
-  });
-  return { bus, subjects, clock: realClock, timeoutMs: 60_000 };
-}

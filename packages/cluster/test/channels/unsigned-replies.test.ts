@@ -1,4 +1,5 @@
 /** Checks that administrators sign nothing that is built only from an orderer's unsigned replies. */
+
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { type Approval, type ChannelSettings, toHex } from '@cairn/ledger';
@@ -6,11 +7,13 @@ import { temporaryFolder } from '@cairn/test/support/folder';
 import { createMemoryBroker } from '@cairn/test/support/memory';
 import { answersOf, firstVoters, ModelChannel } from '@cairn/test/support/model-channel';
 import { serveScriptedChannel } from '@cairn/test/support/scripted-channel';
-import { headerNames, refusal, subjectsOf } from '@cairn/transport';
+import { cairnError, headerNames, refusal, subjectsOf } from '@cairn/transport';
 import { expect, onTestFinished, test } from 'vitest';
-import { loadSigners, sendChange } from '../../src/channels/change.ts';
+import { loadSigners } from '../../src/channels/approvals.ts';
+import { sendChange } from '../../src/channels/change.ts';
 import { resolveMember } from '../../src/channels/members.ts';
-import { deleteCopy } from '../../src/channels/stale-copies.ts';
+import { deleteCopies } from '../../src/channels/stale-copies.ts';
+import { readConfirmedState } from '../../src/channels/state.ts';
 import { createConnection } from '../../src/connection.ts';
 import { generateMissingKeys, publicKeyOf } from '../../src/directory/keys.ts';
 import { clusterDirectoryAt } from '../../src/directory/paths.ts';
@@ -40,7 +43,13 @@ function scriptedCluster({ servedAs = 'mychannel', hasAdministrator = true } = {
   for (const verb of ['join', 'leave'] as const) {
     bus.subscribe(subjects.admin('orderer1', verb), (message) => {
       requests.push(JSON.parse(Buffer.from(message.payload).toString()));
-      bus.publish(message.reply!, Buffer.from(JSON.stringify(reply)));
+      // Like an orderer that missed its removal, refuse the first request to leave.
+      const isRefused = verb === 'leave' && requests.length % 2 === 1;
+      const refused = refusal('STILL_A_MEMBER');
+      const headers = isRefused ? { [headerNames.errorCode]: `${refused.status}` } : {};
+      bus.publish(message.reply!, Buffer.from(JSON.stringify(isRefused ? refused : reply)), {
+        headers,
+      });
       bus.flush();
     });
   }
@@ -66,30 +75,40 @@ function scriptedCluster({ servedAs = 'mychannel', hasAdministrator = true } = {
   };
 }
 
+const unknown = {
+  kind: 'unknown',
+  channel: '',
+  silent: [],
+  error: cairnError('NO_ANSWER'),
+} as const;
+const removed = { standing: 'channelRemoved', state: unknown } as const;
+
 test("deleting one orderer's copy does not sign the removal of the running channel", async () => {
   const { holder, connection, requests } = scriptedCluster();
-  await deleteCopy(holder, {}, connection);
+  const state = await readConfirmedState('mychannel', connection);
+  await deleteCopies([{ ...holder, standing: 'memberRemoved', state }], {}, connection);
   expect(requests.at(-1)?.ended?.approvals).toEqual([]);
-  await deleteCopy(holder, { removesChannel: true }, connection);
+  await deleteCopies([{ ...holder, ...removed }], {}, connection);
   expect(requests.at(-1)?.ended?.approvals).toHaveLength(1);
 });
 
 test('removing a channel does not sign the removal of a channel with another name', async () => {
   const { holder, connection, requests } = scriptedCluster({ servedAs: 'old' });
-  await deleteCopy(holder, { removesChannel: true }, connection);
+  await deleteCopies([{ ...holder, ...removed }], {}, connection);
   expect(requests.at(-1)?.ended?.approvals).toEqual([]);
 });
 
 test('an organization deletes a stale copy without signing a removal', async () => {
   const { holder, connection, requests, joinOrganization } = scriptedCluster();
   joinOrganization();
-  await deleteCopy(holder, { removesChannel: true }, connection);
+  await deleteCopies([{ ...holder, ...removed }], {}, connection);
   expect(requests.at(-1)?.ended?.approvals).toEqual([]);
 });
 
 test('a new member that runs from the cluster directory must report its own key', async () => {
-  const { clusterDir, channel, connection, reportedKey } = scriptedCluster();
-  const resolve = () => resolveMember('orderer1', 'voter', channel, connection);
+  const { clusterDir, connection, reportedKey } = scriptedCluster();
+  const state = await readConfirmedState('mychannel', connection);
+  const resolve = () => resolveMember('orderer1', 'voter', state, connection);
   const configure = (name: string) =>
     write(
       clusterDir.ordererFile('orderer1'),
@@ -105,19 +124,21 @@ test('a new member that runs from the cluster directory must report its own key'
 });
 
 test('an organization neither adds nor contacts an orderer that no organization file lists', async () => {
-  const { channel, connection, requests, joinOrganization, clusterDir } = scriptedCluster();
+  const { connection, requests, joinOrganization, clusterDir } = scriptedCluster();
+  const state = await readConfirmedState('mychannel', connection);
   joinOrganization();
   write(clusterDir.administrators, `${publicKeyOf(clusterDir.signingSeed('admin'))}\n`);
-  await expect(resolveMember('orderer1', 'voter', channel, connection)).rejects.toThrow(
+  await expect(resolveMember('orderer1', 'voter', state, connection)).rejects.toThrow(
     'No organization file lists orderer1',
   );
   expect(requests).toEqual([]);
 });
 
 test("an organization's dry run sends no approvals", async () => {
-  const { clusterDir, channel, requests, joinOrganization } = scriptedCluster();
+  const { connection, requests, joinOrganization } = scriptedCluster();
+  const state = await readConfirmedState('mychannel', connection);
   const freeze = (settings: ChannelSettings) => ({ ...settings, frozen: true });
-  const dryRun = () => sendChange(channel, freeze, { dryRun: true }, clusterDir);
+  const dryRun = () => sendChange(state, freeze, { dryRun: true }, connection);
   await expect(dryRun()).rejects.toMatchObject({ code: 'NOT_APPROVED' });
   joinOrganization();
   expect(await dryRun()).toMatchObject({ receipt: null, isUnsigned: true });

@@ -13,6 +13,7 @@ import {
   clusterDirectoryAt,
   knownChannels,
   publicKeyOf,
+  readConfirmedState,
   withProcessLock,
 } from '@cairn/cluster';
 import { defineCommand, type Result, type Session } from '@cairn/command';
@@ -149,12 +150,12 @@ async function upgrade(input: Input, session: Session): Promise<Result> {
   });
   const isUpgraded = ({ fabricAdapters }: Policies): boolean =>
     (fabricAdapters?.rule ?? 1) >= newestRule.rule;
-  const { policies } = await withConnection(input, session, async ({ client }) => {
-    const reader = client.channel(channel);
+  const { policies } = await withConnection(input, session, async (connection) => {
+    const reader = connection.client.channel(channel);
     if ((await reader.transaction(START_RECORD_ID)).state !== 'committed') {
       throw usageError(`No Fabric adapter has joined ${channel}, so there is nothing to upgrade.`);
     }
-    return (await reader.configuration()).config;
+    return (await readConfirmedState(channel, connection)).config;
   });
   if (isUpgraded(policies)) return done(policies, 'already uses');
   const loss = `Adapters and other readers from releases before ${newestRule.release} will permanently stop reading ${channel}.`;

@@ -1,52 +1,42 @@
 /** `cairn channel config`, `freeze` and `unfreeze`: change the settings of a running channel. */
 
 import { existsSync } from 'node:fs';
-import type { ChannelClient, Configuration } from '@cairn/client';
 import {
-  announceTo,
+  allApprovals,
+  applyFileChange,
   type ChangeFile,
   type ChangeInput,
-  changeFileOf,
-  configureIfChanged,
+  changeChannel,
   differencesOf,
-  findOutdatedApprovals,
+  ELECTION_WAIT_MS,
   formatChangeFile,
   howToSign,
-  isForeignOrderer,
+  type KnownState,
   keyOf,
-  loadApprovers,
   loadSigners,
   mergeApprovals,
   organizationOf,
   parseChange,
+  planFileChange,
+  readBaseSettings,
   readChangeFile,
+  readConfirmedState,
+  requireEnoughApprovals,
   type SentChange,
-  sendChange,
   signApprovals,
-  waitForMembership,
+  validApprovals,
+  warnAboutChange,
   withNumericSettings,
 } from '@cairn/cluster';
-import { type CommandSession, observerOf, type Result } from '@cairn/command';
-import {
-  addedMembers,
-  describeForeignJoins,
-  dryRunNotes,
-  savedChangeResult,
-  savedFileResult,
-} from '@cairn/command/change-command';
+import type { CommandSession, Result } from '@cairn/command';
+import { changeNotes, savedChangeResult, savedFileResult } from '@cairn/command/change-command';
 import { confirm } from '@cairn/command/confirm';
 import type { ConnectedSession } from '@cairn/command/connection';
 import { type ConnectionInput, withAdministration } from '@cairn/command/connection';
 import { tick } from '@cairn/command/present';
 import { indented, type Review, reviewChange } from '@cairn/command/review';
 import { showChannelState } from '@cairn/command/show-state';
-import {
-  type Approval,
-  approversOf,
-  type ChannelSettings,
-  type Signer,
-  sameSettings,
-} from '@cairn/ledger';
+import { type Approval, type ChannelSettings, type Signer, settingsOf } from '@cairn/ledger';
 import { writeFile, writeOutput } from '@cairn/platform/files';
 import { describeFailure, formatCount, refused, usageError } from '@cairn/toolkit';
 import { CairnError, cairnError } from '@cairn/transport';
@@ -73,142 +63,61 @@ function requireFile({ file }: ChannelInput): string {
   );
 }
 
-interface ChannelSession extends ConnectedSession<ChannelInput> {
-  readonly channel: ChannelClient;
-}
+type ChannelSession = ConnectedSession<ChannelInput>;
 
-const onChannel = <T>(
-  input: ChannelInput,
-  name: string,
-  session: CommandSession,
-  work: (session: ChannelSession) => Promise<T>,
-): Promise<T> =>
-  withAdministration(input, session, (open) =>
-    work({ ...open, channel: open.client.channel(name) }),
-  );
-
-function formatSettings(configuration: Configuration, session: ChannelSession): string {
+function formatSettings(
+  { channelId, settledBy, config }: KnownState,
+  session: ChannelSession,
+): string {
   // Show the administrator's own key, which is needed to write a policy.
   const [ownKey] = loadSigners(session.input, session.clusterDir).map(keyOf);
-  return formatChangeFile(changeFileOf(configuration, session.channel.channelId!), ownKey);
+  return formatChangeFile(
+    { channelId, settledBy, approvals: [], settings: settingsOf(config) },
+    ownKey,
+  );
 }
 
-export const showConfig = (input: ChannelInput, session: CommandSession): Promise<Result> =>
-  onChannel(input, channelIn(input), session, (open) =>
-    showChannelState(open.channel.name, open, ({ block, settledBy, config, kind }) => {
+export function showConfig(input: ChannelInput, session: CommandSession): Promise<Result> {
+  const channel = channelIn(input);
+  return withAdministration(input, session, (open) =>
+    showChannelState(channel, open, (state) => {
+      const { block, settledBy, config, kind } = state;
       const json = { block, settledBy, config, confirmed: kind === 'confirmed' };
-      return { json, text: formatSettings(json, open).trimEnd() };
+      return { json, text: formatSettings(state, open).trimEnd() };
     }),
   );
+}
 
-function changeResult(
-  { dryRun }: ChannelInput,
-  before: ChannelSettings,
-  after: ChannelSettings,
-  sent: Pick<SentChange, 'receipt' | 'isUnchanged' | 'isUnsigned'>,
-): Result {
-  const { receipt, isUnchanged, isUnsigned } = sent;
-  const differences = isUnchanged ? [] : differencesOf(before, after);
+function changeResult({ dryRun }: ChannelInput, sent: SentChange): Result {
+  const { before, settings: after, receipt, isUnchanged, isUnsigned, warnings } = sent;
+  const differences = isUnchanged ? [] : differencesOf(before.config, after);
   const verdict = isUnsigned ? 'is valid' : 'would be accepted';
   const took = receipt?.duplicate ? 'already took' : 'took';
   const done = receipt === null ? verdict : `${took} effect in block ${receipt.block}`;
   const text = isUnchanged
     ? `${tick} ${after.channel} already has these settings, so nothing was changed.`
     : [...indented(differences), `${tick} The change to ${after.channel} ${done}.`];
-  return { json: { ...receipt, dryRun, differences }, text, notes: dryRunNotes(sent) };
+  return { json: { ...receipt, dryRun, differences, warnings }, text, notes: changeNotes(sent) };
 }
 
-/** Returns the approvals that count. Throws if the change was edited after someone signed it. */
-function approvalsIn(change: ChangeFile, { config }: Configuration): Approval[] {
-  const { approvals, settings } = change;
-  const [outdated] = findOutdatedApprovals(change);
-  if (outdated !== undefined) {
-    throw refused(
-      `The change was edited after ${outdated.key} signed it. Have it signed again with "cairn channel config sign".`,
-    );
-  }
-  // The channel rejects a change that carries any other signature.
-  const approvers = approversOf(config, settings);
-  return approvals.filter(({ key }) => approvers.includes(key));
-}
-
-/** Returns the file's approvals together with the local ones. */
-function allApprovals(
-  change: ChangeFile,
-  before: Configuration,
-  session: ChannelSession,
-): Approval[] {
-  const signers = loadApprovers(session.input, session.clusterDir, before, change.settings);
-  const given = approvalsIn(change, before);
-  return mergeApprovals(given, signApprovals(signers, change, change.settings));
-}
-
-/**
- * Returns the approvals to send. In an organization, the file may come from someone else, so the
- * local signature is added only if it completes the approvals, and only after confirmation. A
- * single owner is not prompted, because scripts rely on that.
- */
-async function approvalsToSend(
-  change: ChangeFile,
-  before: Configuration,
-  session: ChannelSession,
-): Promise<Approval[]> {
-  const { clusterDir, terminal, input } = session;
-  const { settings } = change;
-  const all = allApprovals(change, before, session);
-  if (organizationOf(clusterDir) === null) return all;
-  const given = mergeApprovals(approvalsIn(change, before), []);
-  // The leader reports a stale file, or repeats the receipt if the file was already applied.
-  if (before.settledBy !== change.settledBy) return given;
-  const reviewWith = (approvals: Approval[]) =>
-    reviewChange(clusterDir, before.config, settings, approvals);
-  const { effects, notes, json } = reviewWith(given);
-  if (effects.length === 0 && !input.force) return given;
-  terminal.note([...indented(effects), ...notes].join('\n'));
-  if (json.missing === 0) return given;
-  const { missing } = reviewWith(all).json;
-  if (missing > 0) {
-    const message = `The change needs ${formatCount(missing, 'more signature')} from other administrators.`;
-    throw cairnError('NOT_APPROVED', { channel: settings.channel, message });
-  }
-  const loss = 'Applying this change adds your signature to it.';
-  await confirm(session, { loss, word: settings.channel, yes: input.yes || input.dryRun === true });
-  return all;
-}
-
-/** Applies a change. Fails if the settings have changed since the file was written. */
 async function apply(change: ChangeFile, session: ChannelSession): Promise<Result> {
-  const { channel, clusterDir, input, terminal } = session;
-  const { dryRun, force } = input;
-  const { settledBy, settings } = change;
-  const before = await channel.configuration();
-  const approvals = await approvalsToSend(change, before, session);
-  const options = { settledBy, approvals, dryRun, force };
-  const sent = await configureIfChanged(channel, settings, options, clusterDir);
-  // The leader repeats the receipt of a change, even after later changes have undone it.
-  const { receipt } = sent;
-  const isRepeated = receipt?.duplicate === true && receipt.block <= before.block;
-  if (isRepeated && !sameSettings(before.config, settings)) {
-    const message = `This change took effect in block ${receipt.block}, but the settings of ${channel.name} have changed again since. Nothing was changed now. Write a new change.`;
-    throw cairnError('CONFIG_STALE', { channel: channel.name, message });
+  const { clusterDir, input, terminal } = session;
+  const plan = await planFileChange(change, input, session);
+  const { before, settings, given, approvals } = plan;
+  const added = approvals.filter(({ key }) => !given.some((each) => each.key === key));
+  if (plan.needsReview) {
+    const { effects, notes } = reviewChange(clusterDir, before.config, settings, given);
+    terminal.note([...indented(effects), ...notes].join('\n'));
+    requireEnoughApprovals(plan);
+    const loss = 'Applying this change adds your signature to it.';
+    if (added.length > 0 && !input.dryRun)
+      await confirm(session, { loss, word: settings.channel, yes: input.yes });
   }
-  const result = changeResult(input, before.config, settings, sent);
-  if (receipt === null) return result;
-  // Another organization may have written the file, or the orderer may have restarted since.
-  const joining = organizationOf(clusterDir) === null ? [] : addedMembers(before.config, settings);
-  for (const name of joining) {
-    if (isForeignOrderer(clusterDir, name)) continue;
-    await announceTo(name, channel, session).catch((error: unknown) =>
-      terminal.note(`cairn: ${describeFailure(error).message} Then run "cairn channel join".`),
-    );
-  }
-  const joins = describeForeignJoins(clusterDir, before.config, settings);
-  if (!input.detach && joins.length === 0) {
-    await waitForMembership(channel, observerOf(session), receipt.block);
-  }
-  const added = approvals.filter(({ key }) => !change.approvals.some((each) => each.key === key));
-  const notes = [...added.map(({ key }) => `Signed as ${key}.`), ...joins];
-  const deletion = `To delete your copies of the blocks, run "cairn channel remove -c ${channel.name}".`;
+  const sent = await applyFileChange(plan, input, session);
+  const result = changeResult(input, sent);
+  if (sent.receipt === null) return result;
+  const notes = [...added.map(({ key }) => `Signed as ${key}.`), ...changeNotes(sent)];
+  const deletion = `To delete your copies of the blocks, run "cairn channel remove -c ${settings.channel}".`;
   return { ...result, notes: settings.removed ? [...notes, deletion] : notes };
 }
 
@@ -218,7 +127,7 @@ const isNotApproved = (error: unknown): error is CairnError =>
 export async function applyConfig(input: ChannelInput, session: CommandSession): Promise<Result> {
   const change = readChangeFile(requireFile(input));
   const { channel } = change.settings;
-  return await onChannel(input, channel, session, (open) =>
+  return await withAdministration(input, session, (open) =>
     apply(change, open).catch((error: unknown) => {
       if (!isNotApproved(error)) throw error;
       const sign = `"cairn channel config sign -f ${input.file}"`;
@@ -230,17 +139,14 @@ export async function applyConfig(input: ChannelInput, session: CommandSession):
   );
 }
 
-function validApprovals(change: ChangeFile): Approval[] {
-  const outdated = findOutdatedApprovals(change);
-  return change.approvals.filter((approval) => !outdated.includes(approval));
-}
-
 export async function diffConfig(input: ChannelInput, session: CommandSession): Promise<Result> {
   const file = requireFile(input);
   const change = readChangeFile(file);
   const { settings } = change;
-  return await onChannel(input, settings.channel, session, (open) =>
-    showChannelState(settings.channel, open, ({ channel, config, settledBy }) => {
+  return await withAdministration(input, session, (open) =>
+    showChannelState(settings.channel, open, async (state) => {
+      const { channel, config, settledBy } = state;
+      if (state.kind === 'confirmed') await warnAboutChange(state, settings, open);
       const valid = validApprovals(change);
       const { effects, notes, json } = reviewChange(session.clusterDir, config, settings, valid);
       const isStale = settledBy !== change.settledBy;
@@ -254,25 +160,17 @@ export async function diffConfig(input: ChannelInput, session: CommandSession): 
   );
 }
 
-/** The timeout is short because signing also works offline. */
-const DIFF_TIMEOUT_MS = 2_000;
-
-/** Returns the settings that the change is based on, or null if they are unavailable. */
-async function readBaseSettings(
+/** Signing also works offline, so a failure to connect is only a warning. */
+async function readBaseIfOnline(
   change: ChangeFile,
   input: ChannelInput,
   session: CommandSession,
 ): Promise<ChannelSettings | null> {
-  const { channel } = change.settings;
-  const timeoutMs = Math.min(input.timeoutMs, DIFF_TIMEOUT_MS);
+  const timeoutMs = Math.min(input.timeoutMs, ELECTION_WAIT_MS);
   try {
-    return await onChannel({ ...input, timeoutMs }, channel, session, async (open) => {
-      const before = await open.channel.configuration();
-      if (before.settledBy === change.settledBy) return before.config;
-      // Without a leader, the orderer may be the one that is out of date.
-      if (!before.confirmed) return null;
-      throw cairnError('CONFIG_STALE', { channel });
-    });
+    return await withAdministration({ ...input, timeoutMs }, session, (open) =>
+      readBaseSettings(change, open),
+    );
   } catch (error) {
     if (error instanceof CairnError && error.code === 'CONFIG_STALE') throw error;
     session.terminal.note(`cairn: ${describeFailure(error).message}`);
@@ -304,7 +202,7 @@ export async function signConfig(input: ChannelInput, session: CommandSession): 
   const change = readChangeFile(file);
   const { settings } = change;
   const signers = requireSigners(input, session);
-  const base = await readBaseSettings(change, input, session);
+  const base = await readBaseIfOnline(change, input, session);
   const signed = signApprovals(signers, change, settings);
   const approvals = mergeApprovals(validApprovals(change), signed);
   const review = reviewChange(session.clusterDir, base ?? settings, settings, approvals);
@@ -322,8 +220,8 @@ export async function signConfig(input: ChannelInput, session: CommandSession): 
 export async function editConfig(input: ChannelInput, session: CommandSession): Promise<Result> {
   const name = channelIn(input);
   // Editing can take a long time, so no connection is kept open.
-  const { before, text } = await onChannel(input, name, session, async (open) => {
-    const before = await open.channel.configuration();
+  const { before, text } = await withAdministration(input, session, async (open) => {
+    const before = await readConfirmedState(name, open);
     return { before, text: formatSettings(before, open) };
   });
   const whatToDo = (path: string) => `apply it with "cairn channel config apply -f ${path}"`;
@@ -332,10 +230,11 @@ export async function editConfig(input: ChannelInput, session: CommandSession): 
     { name: `${name}.yaml`, text, whatToDo },
     (path, edited) =>
       // The user wrote this change, so signing it needs no confirmation.
-      onChannel({ ...input, yes: true }, name, session, async (open) => {
+      withAdministration({ ...input, yes: true }, session, async (open) => {
         const change = parseChange(path, edited);
         if (typeof input.out === 'string') {
-          const approvals = allApprovals(change, before, open);
+          await warnAboutChange(before, change.settings, open);
+          const approvals = allApprovals(change, before, input, open.clusterDir);
           writeOutput(input.out, formatChangeFile({ ...change, approvals }));
           const review = reviewChange(
             session.clusterDir,
@@ -350,7 +249,7 @@ export async function editConfig(input: ChannelInput, session: CommandSession): 
           // An earlier change may still be collecting signatures.
           let kept = `${name}.change.yaml`;
           for (let count = 2; existsSync(kept); count++) kept = `${name}.change-${count}.yaml`;
-          const approvals = allApprovals(change, before, open);
+          const approvals = allApprovals(change, before, input, open.clusterDir);
           writeFile(kept, formatChangeFile({ ...change, approvals }));
           const message = `${error.message} The change is saved in ${kept}. Have the others sign it with "cairn channel config sign", then apply it.`;
           // Return the error instead of throwing it, because there is nothing to fix in the editor.
@@ -377,9 +276,10 @@ async function changeSettings(
   session: CommandSession,
   change: (settings: ChannelSettings) => ChannelSettings,
 ): Promise<Result> {
-  const sent = await onChannel(input, channelIn(input), session, ({ channel, clusterDir }) =>
-    sendChange(channel, change, input, clusterDir),
+  const channel = channelIn(input);
+  const sent = await withAdministration(input, session, (open) =>
+    changeChannel(channel, change, input, open),
   );
   const saved = savedChangeResult(session, sent);
-  return saved ?? changeResult(input, sent.before.config, sent.settings, sent);
+  return saved ?? changeResult(input, sent);
 }

@@ -2,21 +2,13 @@
  * Shows a signer what a recovery would keep and lose. The survivor's replies are unsigned, so its
  * latest block is compared with the copies on the signer's own orderers.
  */
-import { type Connection, readClusterFile, readOwnCopy } from '@cairn/cluster';
-import { type Review, reviewSignatures } from '@cairn/command/review';
-import type { Approval } from '@cairn/ledger';
+
 import { formatCount, nullOnCairnError } from '@cairn/toolkit';
 import type { RecoverReply } from '@cairn/transport';
-
-export interface Recovery {
-  readonly channel: string;
-  readonly survivors: readonly RecoverReply[];
-  readonly chosen: RecoverReply;
-  /** The responding orderers that have blocks beyond those of `chosen`, even in a damaged copy. */
-  readonly abandoned: readonly { readonly orderer: string; readonly blocks: number }[];
-  /** Whether no other orderer is known to the channel or to the cluster. */
-  readonly isAlone: boolean;
-}
+import type { Connection } from '../connection.ts';
+import { readClusterFile } from '../directory/cluster-file.ts';
+import type { Recovery } from './recover.ts';
+import { readOwnCopy } from './stale-copies.ts';
 
 /** Returns whether `holder` serves the latest block of `copy`. Only committed blocks are served. */
 async function servesLatestBlock(
@@ -49,11 +41,10 @@ async function compareCopies(
     : null;
 }
 
-export async function reviewRecovery(
+export async function compareRecovery(
   { channel, chosen, survivors, abandoned }: Recovery,
-  approvals: readonly Approval[],
   connection: Connection,
-): Promise<Review> {
+) {
   const { clusterDir } = connection;
   const effects = [
     `${chosen.orderer} will continue as the only voter in ${channel}, after block ${chosen.blocks - 1} (${chosen.hash}).`,
@@ -76,5 +67,5 @@ export async function reviewRecovery(
     );
   }
   const { config } = await readOwnCopy(chosen, connection);
-  return { effects, ...reviewSignatures(clusterDir, [config, config], approvals, warnings) };
+  return { effects, warnings, config };
 }

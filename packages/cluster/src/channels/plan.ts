@@ -1,0 +1,100 @@
+/**
+ * Plans a change to a channel's settings. The functions are pure, and a real run, `--dry-run` and
+ * `--out` share one plan, so every check here applies to every change.
+ */
+
+import { siteRisk } from '@cairn/client';
+import { type ChannelConfig, type ChannelSettings, nodeOf, sameSettings } from '@cairn/ledger';
+import type { ConfirmedState } from './state.ts';
+
+export interface ChangePlan {
+  readonly before: ConfirmedState;
+  readonly settings: ChannelSettings;
+  /** The orderers that join, leave or change their role. The command waits for no others. */
+  readonly affected: readonly string[];
+  /** Members that need their owner's consent first. No command waits for that. */
+  readonly awaitingConsent: readonly string[];
+  readonly warnings: readonly string[];
+}
+
+/** The facts that a plan needs besides the channel's state. */
+export interface Surroundings {
+  readonly sites: ReadonlyMap<string, string | undefined>;
+  /** The orderers of the directory's organization, or null if the cluster has a single owner. */
+  readonly ownOrderers: readonly string[] | null;
+}
+
+export function planChange(
+  before: ConfirmedState,
+  settings: ChannelSettings,
+  { sites, ownOrderers }: Surroundings,
+): ChangePlan {
+  const { channel, config, silent } = before;
+  const affected = affectedBy(config, settings);
+  const added = addedMembers(config, settings);
+  // An owner consents to its own orderer by applying the change that adds it.
+  const needsConsent = (name: string) =>
+    ownOrderers !== null &&
+    nodeOf(config, name) === undefined &&
+    !(ownOrderers.includes(name) && added.includes(name));
+  const awaitingConsent =
+    affected.length === 0 ? [] : namesOf(settings.members).filter(needsConsent);
+  const voters = voterNamesOf(settings);
+  const risks = changesVoters(config, settings)
+    ? [quorumRisk(channel, voters, silent), siteRisk(channel, voters, sites)]
+    : [];
+  return {
+    before,
+    settings,
+    affected,
+    awaitingConsent,
+    warnings: risks.filter((risk) => risk !== null),
+  };
+}
+
+const namesOf = (items: readonly { readonly name: string }[]): string[] => [
+  ...new Set(items.map(({ name }) => name)),
+];
+
+/** A removed member is still a node, and may still vote, until its replacement is ready. */
+export const participantsOf = ({ members, nodes }: ChannelConfig): string[] =>
+  namesOf([...members, ...nodes]);
+
+export const voterNamesOf = ({ members }: ChannelSettings): string[] =>
+  namesOf(members.filter(({ role }) => role === 'voter')).sort();
+
+export const changesVoters = (before: ChannelSettings, after: ChannelSettings): boolean =>
+  after.removed !== true && `${voterNamesOf(before)}` !== `${voterNamesOf(after)}`;
+
+export const addedMembers = (before: ChannelSettings, after: ChannelSettings): string[] =>
+  namesOf(after.members).filter((name) => roleOf(before, name) === undefined);
+
+const roleOf = ({ members }: ChannelSettings, name: string) =>
+  members.find((member) => member.name === name)?.role;
+
+/** Sending the current settings again forces the unfinished membership change to continue. */
+function affectedBy(before: ChannelConfig, after: ChannelSettings): string[] {
+  if (sameSettings(before, after)) return participantsOf(before);
+  const names = namesOf([...before.members, ...after.members]);
+  return names.filter((name) => roleOf(before, name) !== roleOf(after, name));
+}
+
+/** The leader refuses such a change, but does not check one that is forced or written to a file. */
+function quorumRisk(channel: string, voters: readonly string[], silent: readonly string[]) {
+  const down = voters.filter((name) => silent.includes(name));
+  const up = voters.length - down.length;
+  if (2 * up > voters.length) return null;
+  return `With this change, ${channel} has only ${up} of ${voters.length} voters up (not ${down.join(', ')}), which is not a quorum.`;
+}
+
+/** Describes what each of these orderers is still waiting for. */
+export function pendingMembershipSteps(config: ChannelConfig, names: readonly string[]): string[] {
+  return names.flatMap((name) => {
+    const [role, node] = [roleOf(config, name), nodeOf(config, name)];
+    if (role === undefined)
+      return participantsOf(config).includes(name) ? [`${name} is leaving`] : [];
+    if (node === undefined) return [`waiting for ${name}`];
+    if (node.votes === (role === 'voter')) return [];
+    return [node.votes ? `${name} is giving up its vote` : `${name} is catching up`];
+  });
+}

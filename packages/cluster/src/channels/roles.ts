@@ -1,0 +1,106 @@
+/** Determines which channels still need an orderer or an organization, or might. */
+
+import type { ChannelConfig } from '@cairn/ledger';
+import { cairnError } from '@cairn/transport';
+import type { Connection } from '../connection.ts';
+import { readClusterFile } from '../directory/cluster-file.ts';
+import { removedId } from '../directory/genesis.ts';
+import { knownOrganizations, type Organization, ownerOf } from '../directory/organizations.ts';
+import { organizationOf } from '../directory/own-organization.ts';
+import type { ClusterDirectory } from '../directory/paths.ts';
+import { isForeignOrderer } from './members.ts';
+import { participantsOf } from './plan.ts';
+import { describeUnownedAdministrators } from './policies.ts';
+import {
+  type ChannelState,
+  type ConfirmedState,
+  ELECTION_WAIT_MS,
+  readAllChannelStates,
+  unconfirmedError,
+} from './state.ts';
+
+/** Whether this directory has verified the ledger's removal, or the view itself proves it. */
+export function isRemovedLedger(state: ChannelState, clusterDir: ClusterDirectory): boolean {
+  if (state.kind === 'unknown') return false;
+  if (state.config.removed === true) return true;
+  // A ledger that has a leader again was recovered after its removal.
+  return state.kind === 'stale' && removedId(clusterDir, state.channel) === state.channelId;
+}
+
+/** Whether a channel without a leader belongs to other organizations, and so blocks nothing here. */
+export function isForeignOutage(state: ChannelState, clusterDir: ClusterDirectory): boolean {
+  if (state.kind !== 'stale' || organizationOf(clusterDir) === null) return false;
+  if (readClusterFile(clusterDir)?.channels.includes(state.channel)) return false;
+  return participantsOf(state.config).every(
+    (name) => isForeignOrderer(clusterDir, name) || state.without.includes(name),
+  );
+}
+
+/** A stale view may predate the orderer's membership, so the orderer itself must report no copy. */
+export const isOutside = (name: string, state: ChannelState): boolean =>
+  state.kind === 'stale' &&
+  state.without.includes(name) &&
+  !participantsOf(state.config).includes(name);
+
+/** Returns the channels that the orderer serves, and those for which that cannot be ruled out. */
+export function channelsOfOrderer(
+  name: string,
+  states: readonly ChannelState[],
+  clusterDir: ClusterDirectory,
+) {
+  const serving = states
+    .filter((state) => state.kind === 'confirmed')
+    .filter(({ config }) => participantsOf(config).includes(name));
+  const isRuledOut = (state: ChannelState) =>
+    isOutside(name, state) ||
+    isRemovedLedger(state, clusterDir) ||
+    isForeignOutage(state, clusterDir);
+  const unconfirmed = states
+    .filter((state) => state.kind !== 'confirmed')
+    .filter((state) => !isRuledOut(state));
+  return { serving, unconfirmed };
+}
+
+/** Like `channelsOfOrderer`, but throws unless the list is complete. */
+export function requireChannelsOfOrderer(
+  name: string,
+  states: readonly ChannelState[],
+  clusterDir: ClusterDirectory,
+): ConfirmedState[] {
+  const { serving, unconfirmed } = channelsOfOrderer(name, states, clusterDir);
+  const [first] = unconfirmed;
+  if (first === undefined) return serving;
+  const { code, message: why } = unconfirmedError(first);
+  const message = `Nothing was changed, because ${first.channel} may need ${name}. ${why}`;
+  throw cairnError(code, { channel: first.channel, message });
+}
+
+/** Returns a sentence for each channel that still lists a key of the organization, or might. */
+export async function findRemainingRoles(organization: Organization, connection: Connection) {
+  const { clusterDir } = connection;
+  const all = await readAllChannelStates(connection, { waitMs: ELECTION_WAIT_MS });
+  const states = all.filter((state) => !isForeignOutage(state, clusterDir));
+  const known = states.filter((state) => state.kind !== 'unknown');
+  const unconfirmed = states.filter((state) => state.kind !== 'confirmed');
+  const organizations = knownOrganizations(clusterDir);
+  return {
+    remaining: [
+      ...known.flatMap(({ config }) => describeRoles(organization, config)),
+      ...unconfirmed.map((state) => unconfirmedError(state).message),
+    ],
+    /** These keys may be anyone's, so they call for a warning but not for a prompt. */
+    unowned: known.flatMap(({ channel, config }) =>
+      describeUnownedAdministrators(channel, config.policies.admins?.keys ?? [], organizations),
+    ),
+  };
+}
+
+function describeRoles(organization: Organization, config: ChannelConfig): string[] {
+  const { admins, writers } = config.policies;
+  const isListed = (keys: readonly string[] = []) =>
+    keys.some((key) => ownerOf([organization], key));
+  const roles = participantsOf(config).filter((name) => name.startsWith(`${organization.name}-`));
+  if (isListed(admins?.keys)) roles.push(`the administrator of ${organization.name}`);
+  if (isListed(writers?.keys)) roles.push(`a writer key of ${organization.name}`);
+  return roles.length === 0 ? [] : [`${config.channel} still lists ${roles.join(' and ')}.`];
+}
