@@ -15,11 +15,8 @@ import { type DiscoveryPorts, HINT, joinDiscovery, probe } from './discovery.ts'
 /** Only "no responders" is evidence, and NATS reports that within one round trip. */
 const PROBE_TIMEOUT_MS = 1_000;
 
-/**
- * Receives the error to report. `isSure` is false if the check was inconclusive, so that the
- * channel may exist after all.
- */
-type Answered = (answer: Refusal, isSure: boolean) => void;
+/** Receives the error to report. */
+type Answered = (answer: Refusal) => void;
 
 /**
  * Returns a function that reports `NO_LEADER` if an orderer serves or may serve the channel, and
@@ -27,12 +24,12 @@ type Answered = (answer: Refusal, isSure: boolean) => void;
  */
 export function createPresenceCheck(ports: DiscoveryPorts, subjects: Subjects, pin: ChannelPin) {
   const waiting: Answered[] = [];
-  const answerAll: Answered = (answer, isSure) => {
-    for (const done of waiting.splice(0)) done(answer, isSure);
+  const answerAll: Answered = (answer) => {
+    for (const done of waiting.splice(0)) done(answer);
   };
   const probed = ({ kind }: RequestOutcome): void => {
     const isGone = kind === 'noResponders';
-    if (!isGone || pin.served) answerAll(noLeader(pin.channel, isGone), true);
+    if (!isGone || pin.served) answerAll(noLeader(pin.channel, isGone));
     else explainAbsence(ports, pin, answerAll);
   };
   return (done: Answered): void => {
@@ -58,11 +55,11 @@ export function explainAbsence(
   { channel, channelId }: ChannelPin,
   done: Answered,
 ): Cancellable {
-  if (channelId !== null) return ports.clock.after(0, () => done(noAnswer(channel), false));
+  if (channelId !== null) return ports.clock.after(0, () => done(noAnswer(channel)));
   return joinDiscovery(ports, [], ({ services, isComplete }) => {
     const isMissing =
       isComplete && services.length > 0 && services.every((each) => each.channel !== channel);
-    done(isMissing ? noSuchChannel(channel) : noAnswer(channel), isMissing);
+    done(isMissing ? noSuchChannel(channel) : noAnswer(channel));
   });
 }
 

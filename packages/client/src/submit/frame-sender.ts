@@ -48,7 +48,7 @@ import {
 import { ENVELOPE_BYTES } from '../limits.ts';
 import type { ChannelPin } from '../pin.ts';
 import type { AskingPorts } from '../request/asking.ts';
-import { createPresenceCheck, noAnswer } from '../request/presence.ts';
+import { createPresenceCheck } from '../request/presence.ts';
 import { type Answers, answersFor, forAll, isTooLarge, silence } from './answers.ts';
 import { type LeaderWait, LeaderWatch } from './leader-watch.ts';
 import {
@@ -304,8 +304,8 @@ export class FrameSender {
       case 'noResponders': {
         this.#ports.connection.noteFailure(this.#needs.pin, 'NO_ANSWER');
         const pause = this.#plan(frame, outcome);
-        this.#checkPresence((answer, isSure) => {
-          this.#conclude(frame, open, this.#absenceFor(open, answer, isSure), pause);
+        this.#checkPresence((answer) => {
+          this.#conclude(frame, open, this.#absenceFor(open, answer), pause);
         });
       }
     }
@@ -327,14 +327,13 @@ export class FrameSender {
    * so an id that the application chose has an unknown outcome: an earlier submission with that id
    * may be on their disks.
    */
-  #absenceFor(open: readonly Pending[], answer: Refusal, isSure: boolean): Answers {
+  #absenceFor(open: readonly Pending[], answer: Refusal): Answers {
     if (answer.error.code !== 'CHANNEL_NOT_FOUND') {
       return forAll(open, { kind: 'obstacle', refusal: answer });
     }
     const channel = this.#channel;
     return open.map((pending): Answer => {
       if (pending.hasNewId) return { kind: 'obstacle', refusal: answer };
-      if (!isSure) return { kind: 'obstacle', refusal: noAnswer(channel) };
       this.#needs.settle(pending, unknownBecauseOf(answer, channel, pending.id));
       return { kind: 'obstacle', refusal: answer };
     });

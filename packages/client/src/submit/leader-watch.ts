@@ -19,6 +19,7 @@ import type { Cancellable } from '@cairn/platform/clock';
 import { type BusMessage, headerNames, type RequestOutcome, type Subjects } from '@cairn/transport';
 import type { ChannelPin } from '../pin.ts';
 import type { AskingPorts } from '../request/asking.ts';
+import { HINT } from '../request/discovery.ts';
 import { infoIn } from '../request/replies.ts';
 
 /** An orderer that takes longer than this may be paused, so the query is also sent to another. */
@@ -208,8 +209,7 @@ export class LeaderWatch {
         : connection.afterSilence(QUERY_SILENCE_MS + roundTripMs, () =>
             this.#endQuery(query, null),
           );
-    // Ask for an immediate hint, which does not require a quorum check.
-    const options = { timeoutMs: REQUEST_TIMEOUT_MS, headers: { [headerNames.waitMs]: '0' } };
+    const options = { timeoutMs: REQUEST_TIMEOUT_MS, headers: HINT };
     bus.request(this.#subject, new Uint8Array(0), options, (outcome) => {
       if (outcome.kind === 'timeout' || query.hasReply) return;
       query.hasReply = true;
