@@ -11,7 +11,7 @@
 # 4222, and orderer i on 8080 + i (HTTP) and 9100 + i (operations).
 #
 # The `init` service generates the keys, NATS users and route password once. The `founding` service
-# creates the channels when all orderers first run, and leaves existing channels unchanged.
+# creates the channels when all orderers first run, and skips existing and removed channels.
 #
 # Here all orderers share one key volume. Across machines, give each orderer only its own keys
 # (docs/operations/deploy.md).
@@ -169,7 +169,7 @@ services:
 
   founding:
     <<: *cairn
-    command: [channel, create, -f, /etc/cairn/channels, --dir, /etc/cairn]
+    command: [channel, create, -f, /channels, --skip-removed, --dir, /etc/cairn]
     environment:
       CAIRN_NATS_URL: nats://nats1:4222,nats://nats2:4222,nats://nats3:4222
       CAIRN_NKEY: /etc/cairn/keys/admin.nk
@@ -180,8 +180,8 @@ services:
       orderer3: { condition: service_started }
       orderer4: { condition: service_started }
       orderer5: { condition: service_started }
-    # The service saves each channel's genesis block in this volume.
-    volumes: ["cluster:/etc/cairn"]
+    # The service saves each channel's genesis block in the cluster volume.
+    volumes: ["cluster:/etc/cairn", "../../channels:/channels:ro"]
     # Retry until all orderers respond.
     restart: "on-failure:20"
     healthcheck: { disable: true }

@@ -233,6 +233,6 @@ describe('the service settings', () => {
       expect(users).toContain(`"${inbox}.>"`);
     }
     const definitions = services.founding!.command![3]!;
-    expect(existsSync(join(here(definitions), 'mychannel.yaml'))).toBe(true);
+    expect(services.founding!.volumes).toContain(`../../channels:${definitions}:ro`);
   });
 });

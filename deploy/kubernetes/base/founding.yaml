@@ -34,7 +34,8 @@ spec:
           containers:
             - name: found-channels
               image: cairn:local
-              args: [channel, create, --file=/etc/cairn/channels, --dir=/var/lib/cairn]
+              args:
+                [channel, create, --file=/etc/cairn/channels, --skip-removed, --dir=/var/lib/cairn]
               env:
                 - { name: CAIRN_MEMBERS, value: "orderer1,orderer2,orderer3" }
                 - name: CAIRN_NATS_URL

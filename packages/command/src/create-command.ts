@@ -6,6 +6,7 @@ import {
   type Connection,
   type CreationRequest,
   createChannel,
+  createUnlessRemoved,
   describeCreation,
   describeKey,
   differencesFrom,
@@ -19,6 +20,7 @@ import {
   readChannelState,
   rejectNameConflict,
   requireOwnMembers,
+  type SkippedChannel,
   setChannelListed,
   unconfirmedError,
 } from '@cairn/cluster';
@@ -34,6 +36,7 @@ import { warningLine } from './terminal.ts';
 
 export interface CreateInput extends ConnectionInput, CreationRequest {
   readonly out?: string | undefined;
+  readonly skipRemoved?: boolean | undefined;
   readonly json: boolean;
 }
 
@@ -156,18 +159,23 @@ async function propose(
 export const createChannels = (input: CreateInput, session: Session): Promise<Result> =>
   withAdministration(input, session, async (connection) => {
     const { terminal } = session;
+    if (input.skipRemoved && input.out !== undefined) {
+      throw usageError('--skip-removed cannot be combined with --out.');
+    }
+    const createOne = input.skipRemoved ? createUnlessRemoved : createChannel;
     const wishes = await planChannels(input, connection, observerOf(session));
     if (input.out !== undefined) return await propose(wishes, input.out, connection);
     requireOwnMembers(wishes, connection);
     const bar = wishes.length > 1 ? progressBar(terminal, 'channels', wishes.length) : null;
-    const reports = new Map<ChannelPlan, CreationReport>();
+    const reports = new Map<ChannelPlan, CreationReport | SkippedChannel>();
     let hasFailed = false;
     const create = async (wish: ChannelPlan): Promise<void> => {
       // After a failure, do not start creating any more channels.
       if (hasFailed) return;
       try {
         const unasked = await rejectNameConflict(wish, connection);
-        reports.set(wish, { ...(await createChannel(wish, connection)), unasked });
+        const report = await createOne(wish, connection);
+        reports.set(wish, report.outcome === 'skipped' ? report : { ...report, unasked });
         bar?.update(reports.size);
       } catch (error) {
         hasFailed = true;
@@ -179,6 +187,11 @@ export const createChannels = (input: CreateInput, session: Session): Promise<Re
     for (const wish of wishes) {
       const report = reports.get(wish);
       if (report === undefined) continue;
+      if (report.outcome === 'skipped') {
+        const text = `Skipped ${wish.channel}. ${report.reason}`;
+        show(terminal, { json: { channel: wish.channel, ...report }, text }, input.json);
+        continue;
+      }
       show(terminal, resultOf(report), input.json);
       await setChannelListed(connection.clusterDir, wish.channel, true);
       await warnAboutState(report, wish, connection);

@@ -77,6 +77,9 @@ const schema = z.object({
     wholeNumber(1, 99).optional(),
     'For create: number of orderers to use for "members: all"; spreads them over sites, and picks those with the fewest channels',
   ),
+  skipRemoved: toggle(
+    'For create: skip channels that were removed, instead of reusing their names',
+  ),
   yes: toggle('For join, withdraw, remove and config apply: skip the confirmation prompt', {
     alias: 'y',
   }),
@@ -179,7 +182,7 @@ export const channelCommand = defineCommand({
   },
   schema,
   modes: {
-    create: ['channel', 'file', 'members', 'replicas', 'out'],
+    create: ['channel', 'file', 'members', 'replicas', 'skipRemoved', 'out'],
     join: ['channel', 'file', 'yes'],
     withdraw: ['channel', 'yes', 'dryRun'],
     list: [],

@@ -45,6 +45,7 @@ export interface BootstrapFacts {
   readonly answers: JoinAnswers;
   readonly crypto: Crypto;
   readonly nowMs: number;
+  readonly mayReuseName?: boolean | undefined;
 }
 
 export interface BootstrapPlan {
@@ -64,6 +65,7 @@ export function planBootstrap(facts: BootstrapFacts): BootstrapPlan {
   if (existing !== null) return planCompletion(existing, answers);
   const silent = namesOf(spec.members).filter((name) => answers.get(name) == null);
   if (silent.length > 0) throw unanswered(spec.channel, silent);
+  if (facts.mayReuseName === false) rejectUsedName(facts);
   const genesis = preparedGenesis(facts) ?? newGenesis(facts);
   return { genesis, isNew: true, waiting: namesOf(genesis.config.members), lost: [], silent };
 }
@@ -80,7 +82,13 @@ function rejectRemoved({ spec: { channel }, saved, answers }: BootstrapFacts): v
   const isAnywhere = known.some(({ state }) => state === 'active');
   const hasAll = known.length === answers.size;
   if (!hasAll || isAnywhere || !known.some(({ left }) => left.includes(savedId))) return;
-  const message = `Channel ${channel} was removed. Delete its saved genesis block (${channel}.genesis) to create a new channel with this name.`;
+  const message = `Channel ${channel} was removed. To reuse the name for a new ledger, delete its saved genesis block (${channel}.genesis) and run "cairn channel create".`;
+  throw cairnError('CHANNEL_REMOVED', { channel, message });
+}
+
+function rejectUsedName({ spec: { channel }, answers }: BootstrapFacts): void {
+  if (![...answers.values()].some((answer) => answer !== null && answer.left.length > 0)) return;
+  const message = `The orderers have deleted an earlier channel named ${channel}. To reuse the name for a new ledger, run "cairn channel create" with its definition.`;
   throw cairnError('CHANNEL_REMOVED', { channel, message });
 }
 

@@ -22,6 +22,8 @@ export interface FoundingPorts extends AdministrationPorts {
   readonly kept: Uint8Array | null;
   /** Saves the genesis block durably. Called after all members prepare and before any starts. */
   readonly keep: (genesis: Uint8Array) => void;
+  /** If false, a name that a member has used before is rejected with `CHANNEL_REMOVED`. */
+  readonly mayReuseName?: boolean;
 }
 
 export interface FoundingReport {
@@ -56,10 +58,10 @@ export async function foundChannel(
   spec: ChannelWish,
   ports: FoundingPorts,
 ): Promise<FoundingReport> {
-  const { crypto, clock } = ports;
+  const { crypto, clock, mayReuseName } = ports;
   const saved = ports.kept === null ? null : orThrow(decodeGenesis(crypto, ports.kept));
   const answers = await askAll(spec, saved, ports);
-  const plan = planBootstrap({ spec, answers, crypto, nowMs: clock.wallMs(), saved });
+  const plan = planBootstrap({ spec, answers, crypto, nowMs: clock.wallMs(), saved, mayReuseName });
   const { genesis, isNew, waiting, lost } = plan;
   if (isNew) await prepareAll(genesis, answers, ports);
   if (isNew || saved === null) ports.keep(genesis.block.bytes);

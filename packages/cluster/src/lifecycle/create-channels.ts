@@ -16,8 +16,8 @@ import { LedgerError } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { writeFile } from '@cairn/platform/files';
 import { readFileOrFail } from '@cairn/toolkit';
+import { CairnError } from '@cairn/transport';
 import { type Connection, withClusterUser } from '../connection.ts';
-import { readChannelFiles } from '../directory/channel-file.ts';
 import { type ClusterFile, setChannelListed } from '../directory/cluster-file.ts';
 import { recordConsent } from '../directory/consent.ts';
 import {
@@ -29,7 +29,7 @@ import {
 } from '../directory/genesis.ts';
 import { administratorsOf } from '../directory/keys.ts';
 import { administratorName, type ClusterDirectory } from '../directory/paths.ts';
-import { type ClusterSpec, channelsDirectory } from './init.ts';
+import { type ClusterSpec, channelsDirectory, currentDefinitions } from './init.ts';
 
 /** Each channel takes several round trips, so this many are created or checked together. */
 const BATCH_CHANNELS = 16;
@@ -41,6 +41,7 @@ const BATCH_CHANNELS = 16;
 export async function createChannel(
   spec: ChannelWish,
   connection: Connection,
+  { mayReuseName = true } = {},
 ): Promise<FoundingReport> {
   const { clusterDir } = connection;
   const path = clusterDir.genesis(spec.channel);
@@ -49,7 +50,7 @@ export async function createChannel(
   try {
     const kept = existsSync(path) ? new Uint8Array(readFileOrFail(path)) : null;
     const keep = (genesis: Uint8Array) => writeFile(path, genesis);
-    const ports = { ...connection.patient, crypto: nodeCrypto, kept, keep };
+    const ports = { ...connection.patient, crypto: nodeCrypto, kept, keep, mayReuseName };
     const report = await foundChannel({ ...spec, policies }, ports);
     const { block, config } = report.genesis;
     const members = config.members.map(({ name }) => name);
@@ -60,6 +61,31 @@ export async function createChannel(
   }
 }
 
+export interface SkippedChannel {
+  readonly outcome: 'skipped';
+  readonly reason: string;
+}
+
+/**
+ * Creates a channel for a deployment that applies all its definitions at every start. A leftover
+ * definition must not start a second ledger, in which a used id would get a second receipt. The
+ * orderers are asked too, because the channel may have been removed from another machine.
+ */
+export async function createUnlessRemoved(
+  spec: ChannelWish,
+  connection: Connection,
+): Promise<FoundingReport | SkippedChannel> {
+  if (isRemovedHere(connection.clusterDir, spec.channel)) {
+    return { outcome: 'skipped', reason: `Channel ${spec.channel} was removed.` };
+  }
+  try {
+    return await createChannel(spec, connection, { mayReuseName: false });
+  } catch (error) {
+    if (!(error instanceof CairnError) || error.code !== 'CHANNEL_REMOVED') throw error;
+    return { outcome: 'skipped', reason: error.message };
+  }
+}
+
 /** Returns the channels to create, including those that have a genesis block but no definition. */
 function channelsToCreate(
   clusterDir: ClusterDirectory,
@@ -67,9 +93,9 @@ function channelsToCreate(
   directory: string,
 ): ChannelWish[] {
   const orderers = cluster.orderers.map(({ name }) => name);
-  const defined = readChannelFiles(directory)
-    .filter(({ channel }) => !isRemovedHere(clusterDir, channel))
-    .map((file) => resolveDefinition(clusterDir, file, orderers));
+  const defined = currentDefinitions(clusterDir, directory).map((file) =>
+    resolveDefinition(clusterDir, file, orderers),
+  );
   const undefinedHere = knownChannels(clusterDir)
     .filter((channel) => !defined.some((spec) => spec.channel === channel))
     .map((channel) => readGenesisConfig(clusterDir.genesis(channel)));
@@ -102,8 +128,9 @@ export async function createChannels(
       for (const [at, { channel }] of batch.entries()) {
         try {
           const { report, isAble, losses } = await results[at]!;
-          await setChannelListed(clusterDir, channel, true);
-          if (report.outcome !== 'existed') progress(describeCreation(report));
+          await setChannelListed(clusterDir, channel, report.outcome !== 'skipped');
+          if (report.outcome === 'skipped') problems.push(report.reason);
+          else if (report.outcome !== 'existed') progress(describeCreation(report));
           problems.push(...losses);
           if (isAble) able.push(channel);
         } catch (error) {
@@ -121,7 +148,8 @@ async function createAndAssess(
   empty: readonly string[],
   connection: Connection,
 ) {
-  const report = await createChannel(spec, connection);
+  const report = await createUnlessRemoved(spec, connection);
+  if (report.outcome === 'skipped') return { report, isAble: false, losses: [] };
   const lost = [
     ...new Set([...(report.outcome === 'existed' ? empty : []), ...report.lost]),
   ].sort();
