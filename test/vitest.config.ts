@@ -27,7 +27,10 @@ const root = fileURLToPath(new URL('..', import.meta.url));
 const all = ['packages/{*,integrations/*}/test/**/*.test.ts', 'test/**/*.test.ts'];
 const long = '**/*.long.test.ts';
 /** These tests spy on exports, which is only possible in modules that vitest has transformed. */
-const spying = ['packages/client/test/inputs.long.test.ts'];
+const spying = [
+  'packages/client/test/inputs.long.test.ts',
+  'packages/cli/test/outages/*.long.test.ts',
+];
 const isolated = [
   // These tests expect warnings that the library emits only once per process.
   'packages/client/test/**/{client,conditions,awaited}.test.ts',

@@ -39,7 +39,7 @@ export interface MemoryBrokerOptions {
   readonly setTimer: BusCore['setTimer'];
   readonly nowMs: BusCore['nowMs'];
   /** Selects which of a queue group's `count` members gets a message. Defaults to round robin. */
-  readonly choose?: (count: number) => number;
+  readonly choose?: (count: number, members: readonly Interest[]) => number;
   /** Defaults to 1 MiB, as in nats-server. */
   readonly payloadBytesMax?: number;
 }
@@ -105,16 +105,16 @@ export class MemoryBroker {
       if (each.queue !== null) getOrCreate(groups, each.queue, () => []).push(each);
     }
     const chosen = [...groups].flatMap(
-      ([queue, group]) => group[this.chooseOf(`${queue} ${subject}`, group.length)] ?? [],
+      ([queue, group]) => group[this.chooseOf(`${queue} ${subject}`, group)] ?? [],
     );
     return [...interests.filter(({ queue }) => queue === null), ...chosen];
   }
 
-  private chooseOf(group: string, count: number): number {
-    if (this.options.choose !== undefined) return this.options.choose(count);
+  private chooseOf(group: string, members: readonly Interest[]): number {
+    if (this.options.choose !== undefined) return this.options.choose(members.length, members);
     const turn = this.turns.get(group) ?? 0;
     this.turns.set(group, turn + 1);
-    return turn % count;
+    return turn % members.length;
   }
 
   /** Like NATS, sends an empty message with status 503 to the requesting connection only. */
