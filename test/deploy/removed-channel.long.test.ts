@@ -22,7 +22,8 @@ test('a removed channel stays removed until it is created on purpose', async () 
     cpSync(join(cluster.directory, 'keys'), join(copy, 'keys'), { recursive: true });
   }
   cpSync(join(cluster.directory, 'channels'), join(outdated, 'channels'), { recursive: true });
-  const removal = await cluster.run(['channel', 'remove', '-c', 'mychannel', '--yes']);
+  const remove = ['channel', 'remove', '-c', 'mychannel', '--yes'];
+  const removal = await cairnHere([...remove, '--dir', cluster.directory]);
   expect(removal.exitCode, removal.stderr).toBe(0);
 
   const outcomeOf = async (command: readonly string[], directory: string): Promise<string> => {

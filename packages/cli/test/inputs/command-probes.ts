@@ -304,7 +304,7 @@ const evidence: Readonly<Record<string, Evidence>> = {
   'channel config sign --dir': ['{scratch}/no-cluster', /--sign-with is missing/],
   'channel config sign --nkey': ['{missing}', /differences cannot be shown|missing/],
   'channel --replicas': ['9', /--replicas requires 9/, '-f {newDefinition}'],
-  'channel --skip-removed': { testedIn: 'test/deploy/removed-channel.long.test.ts' },
+  'channel --skip-removed': testedIn('test/deploy/removed-channel.long'),
   'channel create --out': ['{scratch}/another.genesis', /Wrote/, '-f {newDefinition}'],
   'channel join --yes': [true, /orderer1 joined mychannel/],
   'channel join --json': [true, /"state":"active"/, '--yes'],
