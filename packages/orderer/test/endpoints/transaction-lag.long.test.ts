@@ -19,13 +19,17 @@ test('no orderer reports "unknown" for a transaction that has a receipt', () => 
     const receipt = cluster.ask(subjects.submit(CHANNEL), 'hello', { 'Nats-Msg-Id': id });
     expect(receipt.status).toBe(200);
     const ask = () => cluster.request(subjects.transaction(CHANNEL), id);
-    const whileCut = [ask(), ask(), ask()];
+    const askByName = () =>
+      cluster.request(subjects.fetchFrom(CHANNEL, behind), `transaction ${id}`);
+    const whileCut = [ask(), ask(), ask(), askByName()];
     cluster.world.runFor(3);
     if (cluster.channelOf(behind).height <= receipt.json.block) lagged++;
     cluster.isCut = () => false;
     const after = [ask(), ask(), ask()];
     cluster.world.runFor(2_000);
     for (const { json } of [...whileCut, ...after]) states.add(json.state ?? json.error.code);
+    const byName = cluster.ask(subjects.fetchFrom(CHANNEL, behind), `transaction ${id}`);
+    expect(byName.json.state).toBe('committed');
     expect(cluster.ask(subjects.transaction(CHANNEL), 'never').json.state).toBe('unknown');
   }
   expect(lagged).toBeGreaterThan(4);

@@ -254,6 +254,17 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
       expect(await ask(bus, 'silent', '', { timeoutMs: 50 })).toEqual({ kind: 'timeout' });
     });
 
+    test('answers a ping after the queued messages, or when it is closed', async () => {
+      const bus = await connect();
+      const ping = () => new Promise<void>((resolve) => bus.ping!(resolve));
+      const sizes: number[] = [];
+      bus.subscribe('large', ({ payload }) => sizes.push(payload.length));
+      bus.publish('large', new Uint8Array(1_000));
+      await ping();
+      expect(sizes).toEqual([1_000]);
+      await Promise.all([ping(), bus.close()]);
+    });
+
     test('accepts one reply for a request, and ignores later replies', async () => {
       const reasons: DropReason[] = [];
       const bus = await connect('tester', { onDropped: (reason) => reasons.push(reason) });

@@ -1,4 +1,6 @@
+import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
+import { type AddressInfo, createConnection, createServer } from 'node:net';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { temporaryFolder } from '@cairn/test/support/folder';
@@ -122,6 +124,28 @@ test('reports a removed login as the reason for a lost connection', async () => 
   const next = await startNatsServer({ configuration: withUser('web'), port });
   cleanups.push(() => next.stop());
   await expect.poll(() => bus.problem, { timeout: 10_000 }).toContain('refuses this login');
+  expect(bus.isLoginRejected).toBe(true);
+});
+
+test('sends pongs while the pings of the server are queued behind a message', async () => {
+  const server = await startServer();
+  let upstream = '';
+  const slowLink = createServer({ noDelay: true }, (near) => {
+    const far = createConnection(server.port, '127.0.0.1');
+    for (const socket of [near, far]) socket.on('error', () => {});
+    near.on('data', (chunk) => (upstream += chunk)).pipe(far);
+    const trickle = setInterval(() => near.write(far.read(100) ?? far.read() ?? ''), 10);
+    near.on('close', () => clearInterval(trickle));
+    cleanups.push(() => [near.destroy(), far.destroy()]);
+  });
+  cleanups.push(() => slowLink.close());
+  await once(slowLink.listen(0, '127.0.0.1'), 'listening');
+  const servers = [`127.0.0.1:${(slowLink.address() as AddressInfo).port}`];
+  const bus = await connect(server, { servers, patchesLibrary: false });
+  bus.subscribe('large', () => {});
+  bus.publish('large', new Uint8Array(500_000));
+  await eventually(() => upstream.includes('PONG'));
+  expect(bus.connected).toBe(true);
 });
 
 /** Uses the library's own client, which validates neither reply subjects nor header blocks. */
