@@ -42,6 +42,7 @@ import { RequestSlices } from './endpoints/request-slices.ts';
 import { Traces } from './endpoints/traces.ts';
 import { ChannelRegistry, OPEN_WORK_MS, waitUntil } from './hosting/channel-registry.ts';
 import type { SharedComponents } from './hosting/hosted-channel.ts';
+import { createKeepAlive } from './hosting/keep-alive.ts';
 import { LeaderTransfers } from './hosting/leader-transfers.ts';
 import { Ticker } from './hosting/ticker.ts';
 import { ChannelBootstrap, toCreate } from './joining/bootstrap.ts';
@@ -125,6 +126,8 @@ export class Orderer {
   readonly #certifier: Certifier<Channel>;
   /** Null until the channels on disk are open. */
   #endpoints: Subscription | null = null;
+  /** Cached for one tick, because every `info` reply needs it, and it depends on all channels. */
+  #isCatchingUp: boolean | null = null;
 
   constructor(options: OrdererOptions, ports: Ports, telemetry: OrdererTelemetry = {}) {
     this.name = options.name;
@@ -217,7 +220,6 @@ export class Orderer {
       catchUp: new CatchUp(() => clock.monotonicMs()),
       channels: () => this.channels,
       channel: (name: string) => this.channel(name),
-      leads: () => this.#leaderTransfers.leads,
       problemOf: (name: string) => this.#registry.problemOf(name),
     };
   }
@@ -319,8 +321,8 @@ export class Orderer {
    */
   get diskOutlook(): DiskOutlook {
     const { diskGrowth, diskReserve } = this.#record;
-    const isCatchingUp = this.channels.some((channel) => this.blocksBehind(channel) > BEHIND_MAX);
-    const bytesPerDay = isCatchingUp ? null : diskGrowth.bytesPerDay;
+    this.#isCatchingUp ??= this.channels.some((channel) => this.blocksBehind(channel) > BEHIND_MAX);
+    const bytesPerDay = this.#isCatchingUp ? null : diskGrowth.bytesPerDay;
     return { roomBytes: diskReserve.roomBytes, bytesPerDay };
   }
 
@@ -378,7 +380,9 @@ export class Orderer {
     }
     peers.begin();
     store.clearLeft();
+    const keepAlive = createKeepAlive(ports);
     for (const place of store.channels()) {
+      keepAlive();
       this.#registry.open(place.channelId);
       if (this.whyUnopened(place.name)?.code !== 'DATA_DAMAGED') continue;
       this.bootstrap.rebuild(place, () => logOf(place.name).warn({}, STATE_REBUILT));
@@ -410,6 +414,7 @@ export class Orderer {
     const { telemetry, diskReserve, diskGrowth } = this.#record;
     const { peers, liveStates, pruner } = this.#shared;
     telemetry.ticked?.(lateMs);
+    this.#isCatchingUp = null;
     for (let step = 0; step < steps; step++) {
       peers.tick();
       liveStates.tick();

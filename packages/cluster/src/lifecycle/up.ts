@@ -60,6 +60,8 @@ export type RunningCluster = Awaited<ReturnType<typeof bringUp>>;
 const ASK_TIMEOUT_MS = 2_000;
 /** The longest wait for the next channel to elect a leader. */
 const LEADER_TIMEOUT_MS = 30_000;
+const POLL_MS = 100;
+const POLL_MS_PER_CHANNEL = 2;
 
 /** Returns the cluster and the names of its stopped processes, or null if no process is running. */
 export async function runningCluster(clusterDir: ClusterDirectory) {
@@ -130,8 +132,9 @@ async function waitForLeaders(clusterDir: ClusterDirectory, channels: readonly s
     );
     return reasons.every((reason) => reason !== null) ? true : null;
   };
+  const everyMs = POLL_MS + POLL_MS_PER_CHANNEL * channels.length;
   await withClusterUser(clusterDir, clientName, (connection) =>
-    until(LEADER_TIMEOUT_MS, () => look(connection), { progress: () => leaders.size }),
+    until(LEADER_TIMEOUT_MS, () => look(connection), { everyMs, progress: () => leaders.size }),
   );
   const led = listed.filter((channel) => leaders.has(channel));
   return { leaders: new Map(led.map((channel) => [channel, leaders.get(channel)!])), problems };

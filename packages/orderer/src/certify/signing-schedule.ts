@@ -43,10 +43,9 @@ const BEHIND_MS = 3_000;
 const RENEW_MS = 60_000;
 /** A signed tree head with time 0 is a request for the receiver's own tree head. */
 const HEAD_REQUEST = { size: 0, root: new Uint8Array(32), time: 0, signature: new Uint8Array(64) };
+/** The delay between requests doubles, because thousands of channels may be waiting together. */
 const ASK_MS = 100;
-const ASK_LATER_MS = 1_000;
-/** Number of requests sent at the short interval before switching to the long one. */
-const QUICK_REQUESTS = 10;
+const ASK_MS_MAX = 1_000;
 
 export class SigningSchedule {
   readonly #channel: ChannelRecord;
@@ -62,7 +61,8 @@ export class SigningSchedule {
   #signedAtMs = 0;
   /** When `tick` next has work to do. */
   #dueAtMs = 0;
-  #requests = 0;
+  #askAtMs = 0;
+  #askDelayMs = ASK_MS;
   #isEnded = false;
 
   constructor(channel: ChannelRecord, needs: ScheduleNeeds) {
@@ -131,7 +131,8 @@ export class SigningSchedule {
     const collected = this.#isSigned
       ? cosignatures.newest!
       : cosignatures.begin(checkpoint, state, nowMs);
-    this.#requests = 0;
+    this.#askAtMs = 0;
+    this.#askDelayMs = ASK_MS;
     this.#dueAtMs = nowMs + ASK_MS;
     this.#cosign(collected);
     return true;
@@ -176,13 +177,13 @@ export class SigningSchedule {
     const isMissing = cosignatures.isCosigner(newest) && cosignatures.ownOf(newest) === null;
     if (isMissing || nowMs - this.#signedAtMs >= RENEW_MS) this.#cosign(newest);
     const hasMajority = cosignatures.hasMajority(newest);
-    if (!hasMajority) {
+    if (!hasMajority && nowMs >= this.#askAtMs) {
       send(HEAD_REQUEST);
-      this.#requests += 1;
+      this.#askAtMs = nowMs + this.#askDelayMs;
+      this.#askDelayMs = Math.min(ASK_MS_MAX, 2 * this.#askDelayMs);
     }
-    const isUrgent = isMissing || this.#requests < QUICK_REQUESTS;
-    this.#dueAtMs =
-      nowMs + (hasMajority && !isMissing ? RENEW_MS : isUrgent ? ASK_MS : ASK_LATER_MS);
+    if (isMissing) this.#dueAtMs = nowMs + ASK_MS;
+    else this.#dueAtMs = hasMajority ? nowMs + RENEW_MS : this.#askAtMs;
   }
 
   /** This orderer's latest signed head, for members that request it, or null if there is none. */

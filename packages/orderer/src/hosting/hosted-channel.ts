@@ -61,7 +61,11 @@ export function hostChannel(store: ChannelStore, orderer: OrdererRecord, shared:
       if (event.type === 'leader') shared.peers.probes.leaderChanged();
       shared.liveStates.noticed(channel, event);
     },
-    leadershipChanged: (leads) => openEndpoints()?.setLeading(leads),
+    leadershipChanged: (leads) => {
+      if (hasEnded) return;
+      orderer.spread.setLeading(name, leads);
+      endpoints.setLeading(leads);
+    },
     leaveSharedEndpoints: () => openEndpoints()?.leave(),
     standingChanged: () => openEndpoints()?.standingChanged(),
     keepEvidence: (reason, block) => telemetry.keepEvidence?.(name, reason, block),

@@ -15,6 +15,7 @@ import type { Leadership } from '../channel/leadership.ts';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
 import type { Logger } from '../telemetry.ts';
 
+const TICK_MS = 100;
 const PAUSE_MS = 2_000;
 /** One second, which is longer than a move to another NATS server takes. */
 const UNREACHABLE_TICKS = 10;
@@ -37,18 +38,20 @@ const DISK_STALLED =
  * A leader acknowledges and serves only blocks that are on its own disk. While that disk is
  * stalled, nothing is acknowledged, even if a majority of disks is healthy.
  *
- * Invariant: a process pause does not count as a disk stall. After a pause, the write's completion
- * may simply not have been processed yet, so a write must be late on two consecutive ticks.
+ * Invariant: a paused or busy process does not count as a disk stall, because it may simply not have
+ * processed the write's completion yet. Transferring every channel would only add to its load. A
+ * late tick therefore counts no more than a punctual one.
  */
 export class StallWatch {
-  #wasLate = false;
+  #writingMs = 0;
+  #observedMs = 0;
 
   /** Called on every tick with the duration of the pending write, or 0 if there is none. */
   isStalled(writingMs: number): boolean {
-    const isLate = writingMs >= STALLED_MS;
-    const isStalled = isLate && this.#wasLate;
-    this.#wasLate = isLate;
-    return isStalled;
+    const isNewWrite = writingMs === 0 || writingMs < this.#writingMs;
+    this.#writingMs = writingMs;
+    this.#observedMs = isNewWrite ? 0 : Math.min(writingMs, this.#observedMs + TICK_MS);
+    return this.#observedMs >= STALLED_MS;
   }
 }
 
@@ -64,10 +67,6 @@ export class LeaderTransfers {
   constructor(orderer: OrdererRecord) {
     this.#orderer = orderer;
     this.#logger = orderer.logOf(null);
-  }
-
-  get leads(): number {
-    return this.#ledChannels().length;
   }
 
   /** Call this every 100 ms. */
@@ -120,7 +119,7 @@ export class LeaderTransfers {
    */
   #rebalance(): void {
     const { ports, spread } = this.#orderer;
-    const leadsMax = this.leads - IMBALANCE_MIN;
+    const leadsMax = spread.leads - IMBALANCE_MIN;
     const nowMs = ports.clock.monotonicMs();
     if (nowMs < this.#nextRebalanceAtMs || !spread.isAnyBelow(leadsMax)) return;
     this.#nextRebalanceAtMs = nowMs + PAUSE_MS + ports.random.below(PAUSE_MS);

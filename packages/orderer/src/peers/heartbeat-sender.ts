@@ -119,11 +119,11 @@ export class HeartbeatSender {
   }
 
   #stateFor(to: Peer): SenderState {
-    const { ports, diskReserve, spread, leads } = this.#orderer;
+    const { ports, diskReserve, spread } = this.#orderer;
     return {
       wallMs: ports.clock.wallMs(),
       isBelowDiskReserve: diskReserve.isLow,
-      leads: leads(),
+      leads: spread.leads,
       isDrained: spread.actsDrained,
       ...this.#needs.starts.marksFor(to),
     };

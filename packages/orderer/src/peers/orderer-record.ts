@@ -35,8 +35,6 @@ export interface OrdererRecord extends OrdererServices {
   logOf(channel: string | null): Logger;
   channels(): readonly Channel[];
   channel(name: string): Channel | undefined;
-  /** Number of channels that this orderer leads. */
-  leads(): number;
   /** Returns the code of the problem that keeps a channel from running here, if there is one. */
   problemOf(channel: string): string | undefined;
 }

@@ -21,6 +21,17 @@ export class LeaderSpread {
   /** Whether this orderer can reach the other orderers, but clients cannot reach it. */
   isUnreachable = false;
   readonly #others = new Map<string, OrdererLoad>();
+  readonly #ledChannels = new Set<string>();
+
+  /** The number of channels that this orderer leads, which every heartbeat frame reports. */
+  get leads(): number {
+    return this.#ledChannels.size;
+  }
+
+  setLeading(channel: string, leads: boolean): void {
+    if (leads) this.#ledChannels.add(channel);
+    else this.#ledChannels.delete(channel);
+  }
 
   get actsDrained(): boolean {
     return this.isDrained || this.isUnreachable;

@@ -6,9 +6,14 @@ function watching(writingMs: readonly number[]): boolean[] {
   return writingMs.map((ms) => watch.isStalled(ms));
 }
 
-test('a disk is stalled if a write is overdue at two consecutive ticks, until it finishes', () => {
-  const ms = [0, STALLED_MS - 1, STALLED_MS, STALLED_MS + 100, STALLED_MS + 200, 0, 100];
-  expect(watching(ms)).toEqual([false, false, false, true, true, false, false]);
+test('a disk is stalled once a write has been pending for ten ticks, until it finishes', () => {
+  const punctual = Array.from({ length: 10 }, (_, tick) => 100 * tick);
+  const stalled = watching([...punctual, STALLED_MS, STALLED_MS + 100, 0, 100]);
+  expect(stalled).toEqual([...punctual.map(() => false), true, true, false, false]);
+});
+
+test('a busy process whose ticks are late does not report its disk as stalled', () => {
+  expect(watching([600, 1_300, 2_100, 500, 1_400, 2_000])).not.toContain(true);
 });
 
 test('a process that was suspended does not report its disk as stalled', () => {
