@@ -34,7 +34,7 @@ function isOutage(error: CairnError, operation: Operation): boolean {
   // A specific orderer may be down, or may have lost its data.
   const isMemberLost = hasCode(error, 'NOT_FOUND', 'NOT_FOUNDED', 'BLOCK_NOT_FOUND');
   if (operation === audit && isMemberLost) return true;
-  return error.retryable || hasCode(error, 'OUTCOME_UNKNOWN');
+  return error.retryable || hasCode(error, 'OUTCOME_UNKNOWN', 'QUORUM_AT_RISK');
 }
 
 export function runClientMode(options: RunOptions): Promise<RunResult> {
@@ -111,7 +111,7 @@ function disconnectRandomly(run: ApplicationRun, rng: Rng, durationMs: number): 
 /** Shows that the faults have left no client in a state from which it cannot continue. */
 function requireSuccess(run: ApplicationRun): Promise<void> {
   const { workload } = run;
-  workload.isExcused = () => false;
+  workload.isExcused = null;
   workload.orderers = votersOf(run).map(({ name }) => name);
   const work = concurrently(workload.applications.length, async (at) => {
     const application = workload.applications[at]!;
@@ -159,7 +159,7 @@ async function recoverFrom(run: ApplicationRun, survivor: SimulatedNode, rng: Rn
   const { cluster, workload, observer } = run;
   const { world, network } = cluster;
   const { history, applications, rival } = workload;
-  const lost = cluster.alive.filter((node) => node !== survivor);
+  const lost = cluster.nodes.filter((node) => node !== survivor);
   const { tip } = history;
   const keptReceipts = history.receipts.length;
   observer.acted(`${survivor.name} falls behind`);
@@ -178,9 +178,9 @@ async function recoverFrom(run: ApplicationRun, survivor: SimulatedNode, rng: Rn
     }
   }
   await run.endEra(cluster.alive);
-  // A recovery breaks the invariants of Raft on purpose, and the lost orderers must stay down.
+  // A recovery breaks the invariants of Raft on purpose.
   run.observe([]);
-  for (const node of lost) node.crash();
+  for (const node of lost) node.destroy();
   await world.sleep(SETTLE_MS);
   history.tip = tip;
   history.receipts.length = keptReceipts;

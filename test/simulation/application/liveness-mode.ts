@@ -14,7 +14,7 @@ import { ApplicationRun } from './application-run.ts';
 import type { LedgerModel } from './ledger-model.ts';
 import { concurrently, type Operation } from './operation.ts';
 import { type FinishedCall, operations, pickOperation } from './workload.ts';
-import { contendedUpdate, fillBlock, updateManyKeys } from './writes.ts';
+import { contendedUpdate, fillBlock, LARGE_BYTES, updateManyKeys } from './writes.ts';
 
 const ROUND_TRIPS_MS = [2, 2, 30, 110, 300, 500];
 /** 1 Mbit/s. */
@@ -30,7 +30,9 @@ const BYTES_FACTOR = 1.5;
 const OVERHEAD_BYTES = 48 * 1024;
 /** The allowance for the envelope and the tree hashes of each block. */
 const BLOCK_OVERHEAD_BYTES = 500;
-/** Long enough for an election if the minority includes the leader. */
+/** The library audits a sample of its receipts later, and a proof has the transaction in base64. */
+const AUDIT_BYTES = (LARGE_BYTES * 4) / 3;
+/** Lets the orderers adapt to the faults. The applications have made no call yet. */
 const SETTLE_MS = 3_000;
 
 type Impair = (node: SimulatedNode, cluster: Cluster, rng: Rng) => void;
@@ -152,6 +154,7 @@ class LivenessMode {
     for (let operation = opening ?? pick(); world.nowMs < untilMs; operation = pick()) {
       const before = link.bytes;
       const call = await workload.perform(application, operation);
+      if (opening === fillBlock && operation !== opening) call.cost.bytes += AUDIT_BYTES;
       // Replies to abandoned requests count for the call that sent those requests.
       await world.sleep(this.#roundTripMs + rng.around(500));
       while (link.backlogMs > 0) await world.sleep(link.backlogMs);

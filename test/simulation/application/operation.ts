@@ -30,6 +30,8 @@ export interface Call {
   readonly orderers: readonly string[];
   /** An application next to the broker, which competes for keys. */
   readonly rival: Application;
+  /** False if the channel has a leader for the whole call. */
+  readonly mayBeInterrupted: boolean;
   readonly cost: Cost;
   expect(expectation: Expectation): void;
   /** Returns this call for a step that begins now, and must reflect all receipts so far. */

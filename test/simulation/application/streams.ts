@@ -19,7 +19,8 @@ function pickStart({ application, history, rng }: Call): Exclude<Start, 'next'> 
 
 function expectStart(call: Call, from: Start, first: number): void {
   call.expect((ledger, heightMin) => {
-    if (from === 'next') ledger.checkHeight(first, heightMin);
+    // After an outage, nobody knows the height at the call, and the stream errs on the early side.
+    if (from === 'next') ledger.checkHeight(first, call.mayBeInterrupted ? 1 : heightMin);
     else if (from === 'newest') ledger.checkHeight(first + 1, heightMin);
     else if (typeof from !== 'object') deepStrictEqual(first, from === 'oldest' ? 0 : from);
     else {
@@ -41,6 +42,7 @@ async function consume(call: Call, { number, hash }: Place): Promise<void> {
 
 async function readRange(call: Call): Promise<void> {
   const from = pickStart(call);
+  if (typeof from === 'object') call.cost.blocks.push(from.number);
   const to = typeof from === 'number' ? Math.min(from + 5, call.history.tip.number) : 'newest';
   let next: number | undefined;
   for await (const block of call.channel.blocks({ from, to, signal: call.limits.signal })) {
@@ -107,6 +109,8 @@ export async function follow(call: Call, follower: Follower, from: Start): Promi
   const { history, cost } = call;
   const known = history.tip.number;
   cost.waitMs += PULSE_MS;
+  // The library fetches the block of a position to verify its hash.
+  if (typeof from === 'object') cost.blocks.push(from.number);
   let start: number | undefined;
   let next: number | undefined;
   for await (const [first, last] of follower(call, from)) {

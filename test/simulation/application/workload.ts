@@ -33,8 +33,8 @@ export class Workload {
   readonly rival: Application;
   /** The orderers that calls may address by name. */
   orderers: readonly string[];
-  /** Returns whether the current faults explain an error. */
-  isExcused: (error: CairnError, operation: Operation) => boolean = () => false;
+  /** Returns whether the current faults explain an error. Null if every call must succeed. */
+  isExcused: ((error: CairnError, operation: Operation) => boolean) | null = null;
   readonly #cluster: Cluster;
   readonly #trace: Trace;
   readonly #report: Report;
@@ -75,7 +75,7 @@ export class Workload {
     } catch (error) {
       outcome = `fails with ${error instanceof CairnError ? `${error.code}: ${error.message}` : error}`;
       const isAborted = limits.signal?.aborted && error === limits.signal.reason;
-      const isExcused = error instanceof CairnError && this.isExcused(error, operation);
+      const isExcused = error instanceof CairnError && this.isExcused?.(error, operation);
       if (!isAborted && !isExcused) this.#report('progress', record, outcome);
     }
     record.endMs = world.nowMs;
@@ -102,6 +102,7 @@ export class Workload {
     return {
       ...{ application, channel, rng, limits, history, orderers, rival, cost },
       cluster: this.#cluster,
+      mayBeInterrupted: this.isExcused !== null,
       keys: this.applications.flatMap(({ keys }) => keys),
       expect: (expectation) => {
         // A receipt for a block that a recovery discarded promises nothing about the new ledger.

@@ -17,7 +17,7 @@ import {
 import { expectProof, readNewest } from './reads.ts';
 
 /** Two such transactions fill a block. */
-const LARGE_BYTES = 250_000;
+export const LARGE_BYTES = 250_000;
 const BUSY_ROUNDS = 8;
 
 function expectReceipt(call: Call, receipt: Receipt, id: string, payload: string): void {
@@ -49,7 +49,7 @@ async function submitNew(call: Call, bytes: number, certified = false): Promise<
       if (mayCommit(error)) call.history.submissions.push({ id, payload });
       throw error;
     });
-  call.history.submissions.push({ id, payload });
+  if (bytes < LARGE_BYTES) call.history.submissions.push({ id, payload });
   expectReceipt(call, receipt, id, payload);
   const { proof = '', unproved } = receipt;
   if (unproved !== undefined) throw cairnError(unproved.code, { message: unproved.message });

@@ -89,6 +89,7 @@ export class SimulatedNode {
   readonly #directories = new Map<string, number>();
   #life = 0;
   #paused = false;
+  #isDestroyed = false;
 
   constructor(
     name: NodeName,
@@ -147,7 +148,7 @@ export class SimulatedNode {
   }
 
   start(): void {
-    if (this.#process !== null) return;
+    if (this.#process !== null || this.#isDestroyed) return;
     const { broker, network } = this.#options;
     network.connect(this.name);
     this.#life += 1;
@@ -404,6 +405,12 @@ export class SimulatedNode {
     this.#report({ kind: 'crashed' });
     this.#detach();
     this.disk.crash();
+  }
+
+  /** Kills the process, and ignores all later attempts to start it. */
+  destroy(): void {
+    this.#isDestroyed = true;
+    this.crash();
   }
 
   #detach(): void {
