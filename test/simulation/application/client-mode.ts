@@ -184,9 +184,10 @@ async function recoverFrom(run: ApplicationRun, survivor: SimulatedNode, rng: Rn
   await world.sleep(SETTLE_MS);
   history.tip = tip;
   history.receipts.length = keptReceipts;
-  // Positions may be gone, and proofs need a new trusted state from an administrator.
+  // Positions and versions may be gone, and proofs need a new trusted state.
   workload.isExcused = (error, operation) =>
-    isOutage(error, operation) || hasCode(error, 'CHANNEL_MISMATCH', 'PIN_NEEDED');
+    isOutage(error, operation) ||
+    hasCode(error, 'CHANNEL_MISMATCH', 'VERSION_CONFLICT', 'PIN_NEEDED');
   await requestRecovery(run, survivor);
   await workload.drain(callRandomly(run, rng, 2_000));
 }

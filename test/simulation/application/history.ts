@@ -2,7 +2,7 @@
  * The record of all library calls in a run, which is judged against the ledger after the run.
  *
  * A recovery replaces the end of the ledger, so a run can have several ledgers. All results of a
- * call must agree with a single ledger that existed during the call.
+ * step of a call must agree with a single ledger that existed during the call.
  */
 import { AssertionError } from 'node:assert';
 import type { Place, Receipt } from '@cairn/client';
@@ -14,12 +14,15 @@ import type { LedgerModel } from './ledger-model.ts';
  */
 export type Expectation = (ledger: LedgerModel, heightMin: number) => void;
 
+export type Check = (ledger: LedgerModel) => void;
+
 export interface CallRecord {
   readonly description: string;
   readonly startMs: number;
   /** Infinite while the call is running. */
   endMs: number;
-  readonly expectations: ((ledger: LedgerModel) => void)[];
+  /** The expectations of each step. */
+  readonly steps: Check[][];
 }
 
 /** A ledger, and the time during which clients could reach it. */
@@ -56,11 +59,19 @@ export class History {
 
 /** Returns how a call contradicts the ledger, or null if it does not. */
 export function findContradiction(call: CallRecord, eras: readonly Era[]): string | null {
+  const possible = eras.filter(
+    ({ fromMs, untilMs }) => call.endMs >= fromMs && call.startMs <= untilMs,
+  );
+  return (
+    call.steps.map((checks) => judgeStep(checks, possible)).find((text) => text !== null) ?? null
+  );
+}
+
+function judgeStep(checks: readonly Check[], eras: readonly Era[]): string | null {
   const contradictions: string[] = [];
-  for (const { ledger, fromMs, untilMs } of eras) {
-    if (call.endMs < fromMs || call.startMs > untilMs) continue;
+  for (const { ledger } of eras) {
     try {
-      for (const expectation of call.expectations) expectation(ledger);
+      for (const check of checks) check(ledger);
       return null;
     } catch (error) {
       if (!(error instanceof AssertionError)) throw error;

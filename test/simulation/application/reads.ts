@@ -194,9 +194,9 @@ async function auditOrderer(call: Call): Promise<void> {
   expectInfo(call, info, info.leader === orderer);
   if (info.height === 0) return;
   const from = rng.below(info.height);
-  expectBlock(call, await channel.blockOf(orderer, from), from);
+  expectBlock(call.step(), await channel.blockOf(orderer, from), from);
   const batch = await channel.batchOf(orderer, from, 3);
-  for (const [at, bytes] of batch.entries()) expectBytes(call, from + at, bytes);
+  for (const [at, bytes] of batch.entries()) expectBytes(call.step(), from + at, bytes);
 }
 
 async function readCheckpoint(call: Call): Promise<void> {

@@ -5,7 +5,7 @@ import type { Trace } from '../trace/trace.ts';
 import type { Cluster } from '../world/cluster.ts';
 import type { Rng } from '../world/random.ts';
 import { Application } from './application.ts';
-import { type CallRecord, History } from './history.ts';
+import { type CallRecord, type Check, History } from './history.ts';
 import type { Call, Cost, Operation } from './operation.ts';
 import { reads } from './reads.ts';
 import { PULSE_MS, streams } from './streams.ts';
@@ -64,7 +64,7 @@ export class Workload {
       description,
       startMs: world.nowMs,
       endMs: Infinity,
-      expectations: [],
+      steps: [],
     };
     const cost: Cost = { blocks: [], bytes: 0, waitMs: 0 };
     this.history.calls.push(record);
@@ -99,6 +99,8 @@ export class Workload {
     const { history, orderers, rival } = this;
     const { channel, rng } = application;
     const { tip } = history;
+    const checks: Check[] = [];
+    record.steps.push(checks);
     return {
       ...{ application, channel, rng, limits, history, orderers, rival, cost },
       cluster: this.#cluster,
@@ -106,9 +108,7 @@ export class Workload {
       keys: this.applications.flatMap(({ keys }) => keys),
       expect: (expectation) => {
         // A receipt for a block that a recovery discarded promises nothing about the new ledger.
-        record.expectations.push((ledger) =>
-          expectation(ledger, ledger.hasPlace(tip) ? tip.number + 1 : 0),
-        );
+        checks.push((ledger) => expectation(ledger, ledger.hasPlace(tip) ? tip.number + 1 : 0));
       },
       step: () => this.#createCall(application, record, limits, cost),
     };

@@ -91,7 +91,7 @@ async function submitMany(call: Call): Promise<void> {
   let failure: CairnError | undefined;
   for (const [at, { outcome }] of results.entries()) {
     const { id, payload } = rows[at]!;
-    if (isReceipt(outcome)) expectReceipt(call, outcome, id, payload);
+    if (isReceipt(outcome)) expectReceipt(call.step(), outcome, id, payload);
     else {
       failure ??= new CairnError(outcome);
       expectFailure(call, new CairnError(outcome), id, payload);
@@ -104,7 +104,7 @@ async function submitMany(call: Call): Promise<void> {
 async function append(call: Call, isAtomic: boolean): Promise<void> {
   const { application, channel, history, rng, limits } = call;
   const key = rng.pick(application.keys);
-  const after = Math.max(0, (await readNewest(call, key)) - (rng.happens(0.2) ? 1 : 0));
+  const after = Math.max(0, (await readNewest(call.step(), key)) - (rng.happens(0.2) ? 1 : 0));
   const [id, next] = [history.createId('event'), versionId(key, after + 1)];
   const payload = JSON.stringify({ eventId: id });
   const ids = isAtomic ? [next, id] : [next];
@@ -124,6 +124,7 @@ async function append(call: Call, isAtomic: boolean): Promise<void> {
     expectFailure(call, error, next, payload);
     if (!hasCode(error, isAtomic ? 'BATCH_CONFLICT' : 'VERSION_CONFLICT')) throw error;
     call.expect((ledger) => {
+      if (after > 0 && !ledger.has(versionId(key, after))) return;
       ok(ledger.has(next), `a false conflict on ${next}`);
       call.cost.blocks.push(ledger.positions.get(next)!.block);
     });
