@@ -151,7 +151,7 @@ describe('a channel name', () => {
   });
 
   test('that no orderer serves gets a 404 response', async () => {
-    answerOn(served.orderers, '$SRV.PING.cairn', () => ({}));
+    answerOn(served.orderers, '$SRV.PING.cairn', () => ({ metadata: { orderer: 'orderer1' } }));
     expect(await get('/nowhere')).toMatchObject({
       status: 404,
       json: { error: { code: 'CHANNEL_NOT_FOUND' } },

@@ -77,7 +77,8 @@ export async function surveyCluster(
   servers: readonly string[],
   known: Known,
 ): Promise<ClusterStatus> {
-  const found = await discover(ports);
+  // With a known channel, the known orderers are asked by name anyway.
+  const found = await discover(ports, known.channels.length === 0 ? known.orderers : []);
   const places = found.filter(({ channel }) => channel !== undefined);
   const twice = runningTwice(found);
   const permitted = await queryPermitted(ports, channelsOf(found, known.channels), (channel) =>

@@ -17,7 +17,6 @@ import {
   toHex,
   utf8,
 } from '@cairn/ledger';
-import { getOrCreate } from '@cairn/platform';
 import {
   type BusMessage,
   CairnError,
@@ -48,7 +47,7 @@ import {
 import { Deadline } from '../request/deadline.ts';
 import { HINT, probe } from '../request/discovery.ts';
 import { notServed } from '../request/presence.ts';
-import { ReadRoute } from '../request/read-route.ts';
+import { type ReadKind, ReadRoute } from '../request/read-route.ts';
 import { ReadWindow } from '../request/read-window.ts';
 import {
   badReply,
@@ -77,11 +76,11 @@ const LEADERLESS_MAX = 2;
 /** The time that an orderer gets to reply, beyond any wait that the request allows. */
 const REPLY_MS = 1_000;
 
-/** Each kind has its own usual latency. */
-type ReadKind = 'info' | 'transaction' | 'key' | 'block' | 'tile' | 'proof';
-
-/** `transaction` has no subject per orderer, but `fetch` accepts the id after this prefix. */
-const TRANSACTION_PREFIX = utf8('transaction ');
+/** With these prefixes, `fetch` on a named orderer gives the answer of the shared subject. */
+const DETOUR_PREFIXES: Partial<Record<ReadKind, Uint8Array>> = {
+  transaction: utf8('transaction '),
+  newest: utf8('confirmed '),
+};
 
 interface FetchOptions extends Pick<BlockOptions, 'waitMs' | 'certified'> {
   readonly orderer?: string | undefined;
@@ -121,12 +120,13 @@ export class ChannelReader {
   readonly #options: ReaderOptions;
   readonly #ports: AskingPorts;
   readonly #window = new ReadWindow();
-  readonly #detours = new Map<ReadKind, DetourOption>();
+  readonly #route: ReadRoute;
   #identity: Pick<BlockNaming, 'channel' | 'channelId'> | null = null;
 
   constructor(options: ReaderOptions, ports: AskingPorts) {
     this.#options = options;
     this.#ports = ports;
+    this.#route = new ReadRoute(ports.clock, (sent) => this.#lookUpLeader(sent));
     this.verifier = new ChannelVerifier({
       ...options,
       clock: ports.clock,
@@ -195,6 +195,7 @@ export class ChannelReader {
     const leaderless: InfoReply[] = [];
     const read = this.#withRecoveryCheck((message, isDetour) => {
       const info = infoIn(message, pin);
+      this.#noteLeader(info);
       if (orderer !== undefined) return info;
       // A former leader that is asked by name answers from its own state, which may be stale.
       if (isDetour && !isFromLeader(info)) throw cairnError('NOT_LEADER');
@@ -224,6 +225,7 @@ export class ChannelReader {
     const { receiptHeight } = pin;
     const read = this.#withRecoveryCheck((message) => {
       const info = infoIn(message, pin);
+      this.#noteLeader(info);
       if (number < info.height) return info;
       if (isFromLeader(info)) return presentInfo(info, pin, receiptHeight);
       const why = `The newest block of ${channel} is unknown because no leader is reachable. Retry, or read blocks by number: at least ${info.height} exist.`;
@@ -315,7 +317,7 @@ export class ChannelReader {
     };
     // For a proof, the orderer waits twice: for the block, and then for its certification.
     const resendMs = isKnown === true || waitMs === 0 ? undefined : 2 * (waitMs + REPLY_MS);
-    const detour = options.detour && this.#detour(options.detour);
+    const detour = this.#detour(options.detour ?? null);
     const retries = { resendMs, retryForMs, finalCode, isKnown, detour };
     const request = { payload: utf8(text), headers, read, ...retries };
     return this.#ask(this.#source('fetch'), request, deadline);
@@ -369,7 +371,7 @@ export class ChannelReader {
       mustBeCertified: options.certified === true,
     };
     return this.#verified(
-      'block',
+      kindOfFetch(name),
       deadline,
       this.verifier.verify(fetching, number, deadline, rules),
     );
@@ -378,7 +380,7 @@ export class ChannelReader {
   /** After a failure, the next call must be able to reach another orderer. */
   #verified<T>(kind: ReadKind, deadline: Deadline, verifying: Promise<T>): Promise<T> {
     return deadline.wait(verifying).catch((error: unknown) => {
-      if (hasCode(error, 'VERIFICATION_FAILED')) this.#detour(kind).route.reset();
+      if (hasCode(error, 'VERIFICATION_FAILED')) this.#route.leaveDetour(kind);
       throw error;
     });
   }
@@ -414,8 +416,7 @@ export class ChannelReader {
     const isPresent = typeof name === 'number' && (isKnown || this.certified.height.covers(name));
     // The reply may take longer if the orderer has to wait for a future block.
     const resendMs = typeof name === 'number' && !isPresent ? waitMs + REPLY_MS : undefined;
-    // An orderer that is asked by name resolves `newest` and `config` without a quorum check.
-    const detour = isPresent ? this.#detour('block') : undefined;
+    const detour = this.#detour(resendMs === undefined ? kindOfFetch(name) : null);
     const request = { payload: utf8(String(name)), headers, read, isKnown, resendMs, detour };
     return this.#ask(source, request, deadline);
   }
@@ -441,27 +442,31 @@ export class ChannelReader {
     return ask(this.#ports, { pin, window, ...source, ...request }, deadline);
   }
 
-  #detour(kind: ReadKind): DetourOption {
-    return getOrCreate(this.#detours, kind, () => {
-      const { channel, subjects } = this.#options;
-      const subjectOf = kind === 'info' ? subjects.infoFrom : subjects.fetchFrom;
-      return {
-        route: new ReadRoute(this.#ports.clock, (found) => this.#findLeader(found)),
-        subjectOf: (orderer: string) => subjectOf(channel, orderer),
-        ...(kind === 'transaction' && { prefix: TRANSACTION_PREFIX }),
-      };
-    });
+  #detour(kind: ReadKind | null): DetourOption {
+    const { channel, subjects } = this.#options;
+    const subjectOf = (orderer: string) =>
+      subjects[kind === 'info' ? 'infoFrom' : 'fetchFrom'](channel, orderer);
+    const prefix = kind === null ? undefined : DETOUR_PREFIXES[kind];
+    return { route: this.#route, kind, subjectOf, prefix };
   }
 
   /** The answer is only a hint, so a failure is ignored, and must not affect the pin. */
-  #findLeader(found: (leader: string) => void): void {
+  #lookUpLeader(sent: () => void): void {
     const { channel, subjects } = this.#options;
+    const { budget, bus } = this.#ports;
     const answered = (outcome: RequestOutcome): void => {
       const info = outcome.kind === 'reply' ? jsonIn(outcome.message) : null;
-      if (!infoReplyShape.accepts(info) || info.members.length < 2) return;
-      if (info.leader !== null && isName(info.leader)) found(info.leader);
+      if (infoReplyShape.accepts(info)) this.#noteLeader(info);
     };
-    probe(this.#ports.bus, subjects.info(channel), 2 * REPLY_MS, answered, HINT);
+    budget.after(channel, 0, () => {
+      probe(bus, subjects.info(channel), 2 * REPLY_MS, answered, HINT);
+      sent();
+    });
+  }
+
+  /** A member that reports no leader may be the faulty one, so the earlier hint is kept. */
+  #noteLeader({ leader, members }: Pick<InfoReply, 'leader' | 'members'>): void {
+    if (leader !== null && isName(leader) && members.length > 1) this.#route.leader = leader;
   }
 
   #source(verb: 'fetch' | 'info', orderer?: string): Source {
@@ -478,6 +483,9 @@ export class ChannelReader {
     return { subject, unserved: () => refusal('NOT_FOUND', { channel, message }), isNamed: true };
   }
 }
+
+const kindOfFetch = (name: BlockName): ReadKind =>
+  name === 'newest' || name === 'config' ? 'newest' : 'block';
 
 function requireBytes(message: BusMessage): Uint8Array {
   if (message.header(headerNames.contentType) === contentTypes.bytes) return message.payload;

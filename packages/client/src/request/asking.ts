@@ -10,6 +10,9 @@
  *   any failure of an attempt on a detour | retry immediately on any orderer
  *   any other error, or the deadline      | reject with the latest failure
  *
+ * NATS could pick the same faulty member for every attempt, so the retry after silence or a sign of
+ * lag is addressed to the leader.
+ *
  * Retries after silence or a backoff wait for the connection's budget. Attempts are never shared
  * between calls, so a reply about the latest state is always newer than the call that receives it.
  */
@@ -34,7 +37,7 @@ import { backoffMs } from './backoff.ts';
 import type { RetryBudget } from './budget.ts';
 import type { Deadline } from './deadline.ts';
 import { explainAbsence, noAnswer } from './presence.ts';
-import type { ReadRoute } from './read-route.ts';
+import type { ReadKind, ReadRoute } from './read-route.ts';
 import type { ReadWindow } from './read-window.ts';
 import { reasonOf, withManyListeners } from './signals.ts';
 
@@ -45,6 +48,15 @@ const HEDGE_MS_MAX = 2_000;
 const ATTEMPT_LIFETIME_MS = 120_000;
 /** If two ledgers share a name, NATS picks one at random for each attempt. */
 const OTHER_LEDGER_REPLIES_MAX = 20;
+
+const OUTDATED_CODES: readonly (ErrorCode | undefined)[] = ['DISCONNECTED', 'BLOCK_NOT_FOUND'];
+/** Errors that may describe only the member that replied. */
+const LAG_CODES: readonly ErrorCode[] = [
+  'NO_LEADER',
+  'NO_ANSWER',
+  'NOT_CERTIFIED',
+  'BLOCK_NOT_FOUND',
+];
 
 export interface ChannelRequest<T> {
   readonly pin: ChannelPin;
@@ -76,9 +88,11 @@ export interface ChannelRequest<T> {
 
 export interface DetourOption {
   readonly route: ReadRoute;
+  /** Null if only retries may go to the leader. */
+  readonly kind: ReadKind | null;
   readonly subjectOf: (orderer: string) => string;
   /** Precedes the payload of a request by name. */
-  readonly prefix?: Uint8Array;
+  readonly prefix: Uint8Array | undefined;
 }
 
 export interface AskingPorts {
@@ -94,7 +108,7 @@ export interface AskingPorts {
 }
 
 /** `isUnexpected` is set if the reply did not match the request. */
-type Attempt<T> = { readonly value: T } | { readonly why: Refusal; readonly isUnexpected?: true };
+type Result<T> = { readonly value: T } | { readonly why: Refusal; readonly isUnexpected?: true };
 
 /** Rejects with the signal's reason or a `CairnError`. The request is one step of the deadline. */
 export function ask<T>(
@@ -105,6 +119,12 @@ export function ask<T>(
   return new Promise((resolve, reject) => {
     new PendingRequest(ports, request, deadline.step(), { resolve, reject }).start();
   });
+}
+
+interface Attempt {
+  readonly atMs: number;
+  /** The orderer that was addressed by name on a detour. */
+  readonly target: string | null;
 }
 
 interface Caller<T> {
@@ -122,10 +142,12 @@ class PendingRequest<T> {
   #expiry: Cancellable | null = null;
   /** The wait that leads to the next attempt. */
   #next: Cancellable | null = null;
-  #first: { readonly atMs: number; readonly target: string | null } | null = null;
+  #first: Attempt | null = null;
+  #latest: Attempt | null = null;
+  #isLeaderNext = false;
   #attempts = 0;
   #unexpectedReplies = 0;
-  /** The latest failure, or null if that was silence. */
+  /** The latest error, or null if there has been only silence. */
   #failure: Refusal | null = null;
 
   constructor(
@@ -173,44 +195,64 @@ class PendingRequest<T> {
   #transmit(): void {
     const { bus, clock, connection } = this.#ports;
     const { subject, payload, headers = {}, detour, resendMs, onRetry } = this.#request;
-    const atMs = clock.monotonicMs();
     if (++this.#attempts > 1) onRetry?.();
-    const target = this.#attempts === 1 ? (detour?.route.target ?? null) : null;
-    this.#first ??= { atMs, target };
+    const target = this.#chooseTarget();
+    const attempt = { atMs: clock.monotonicMs(), target };
+    this.#first ??= attempt;
+    this.#latest = attempt;
+    this.#isLeaderNext = false;
+    // These errors describe the last attempt, and would mislead if this one gets no reply.
+    if (OUTDATED_CODES.includes(this.#failure?.error.code)) this.#failure = null;
     flushSoon(bus);
-    const attempt = bus.request(
+    const open = bus.request(
       target === null ? subject : detour!.subjectOf(target),
       target !== null && detour?.prefix ? concatBytes(detour.prefix, payload) : payload,
       { timeoutMs: ATTEMPT_LIFETIME_MS, headers },
       (outcome) => {
-        this.#open.delete(attempt);
-        this.#guard(() => this.#received(outcome, atMs, target !== null));
+        this.#open.delete(open);
+        this.#guard(() => this.#received(outcome, attempt));
       },
     );
-    this.#open.add(attempt);
-    const usualMs = Math.max(HEDGE_MS_MIN, 3 * (detour?.route.usualMs ?? 0));
+    this.#open.add(open);
+    const usualMs = Math.max(
+      HEDGE_MS_MIN,
+      detour?.kind ? 3 * detour.route.usualMs(detour.kind) : 0,
+    );
     const hedgeMs = Math.min(HEDGE_MS_MAX, usualMs * 2 ** (this.#open.size - 1));
     this.#next = connection.afterSilence(resendMs ?? hedgeMs, () => this.#hedge());
   }
 
+  #chooseTarget(): string | null {
+    const { detour } = this.#request;
+    if (detour === undefined) return null;
+    if (this.#isLeaderNext) return detour.route.leader;
+    return this.#first === null && detour.kind !== null ? detour.route.targetOf(detour.kind) : null;
+  }
+
+  #suspectMember(): void {
+    this.#isLeaderNext = this.#latest?.target === null;
+    this.#request.detour?.route.refreshLeader();
+  }
+
   #hedge(): void {
     const { pin } = this.#request;
-    this.#failure = null;
+    this.#suspectMember();
     this.#ports.connection.noteFailure(pin, 'NO_ANSWER');
     if (this.#mayRetryIn(0)) this.#retryIn(0);
     else this.#fail();
   }
 
-  #received(outcome: RequestOutcome, sentAtMs: number, isDetour: boolean): void {
+  #received(outcome: RequestOutcome, attempt: Attempt): void {
+    const isDetour = attempt.target !== null;
     switch (outcome.kind) {
       case 'reply': {
         const result = classifyReply(this.#request, outcome.message, isDetour);
-        if ('value' in result) return this.#succeed(result.value, sentAtMs);
-        if (isDetour) return this.#leaveDetour();
-        return this.#failed(result.why, result.isUnexpected);
+        if ('value' in result) return this.#succeed(result.value, attempt);
+        if (isDetour) return this.#leaveDetour(attempt);
+        return this.#rejected(attempt, result.why, result.isUnexpected);
       }
       case 'noResponders':
-        return isDetour ? this.#leaveDetour() : this.#explainNoResponders();
+        return isDetour ? this.#leaveDetour(attempt) : this.#explainNoResponders();
       case 'disconnected':
         return this.#failed(notConnected(this.#ports.connection));
       case 'timeout':
@@ -220,25 +262,41 @@ class PendingRequest<T> {
     }
   }
 
-  #succeed(value: T, sentAtMs: number): void {
+  #succeed(value: T, attempt: Attempt): void {
     const { window, detour } = this.#request;
-    const { atMs, target } = this.#first!;
+    const first = this.#first!;
     const nowMs = this.#ports.clock.monotonicMs();
-    window?.noteReply(nowMs - sentAtMs);
-    detour?.route.noteReply(target, nowMs - atMs);
-    if (sentAtMs > atMs) {
+    window?.noteReply(nowMs - attempt.atMs);
+    if (detour?.kind) detour.route.noteReply(detour.kind, first.target, nowMs - first.atMs);
+    if (attempt !== first) {
       this.#ports.budget.reward();
-      if (target !== null) detour?.route.reset();
+      const hasOvertaken = this.#open.size > 0;
+      if (first.target !== null && detour?.kind) detour.route.leaveDetour(detour.kind);
+      else if (hasOvertaken) detour?.route.startDetour(nowMs - first.atMs);
     }
     this.#release();
     this.#caller.resolve(value);
   }
 
   /** An orderer that is asked by name speaks only for itself, so its errors decide nothing. */
-  #leaveDetour(): void {
-    this.#request.detour?.route.reset();
-    this.#stopWaiting();
-    this.#enqueue();
+  #leaveDetour(attempt: Attempt): void {
+    const { route, kind } = this.#request.detour!;
+    if (kind !== null) route.leaveDetour(kind);
+    if (attempt === this.#latest) this.#retryNow();
+  }
+
+  #rejected(attempt: Attempt, why: Refusal, isUnexpected = false): void {
+    const { finalCode, detour } = this.#request;
+    const { code } = why.error;
+    const isTransient = isRetried(this.#request, why) || code === finalCode;
+    // The late error of an earlier attempt must not postpone the next attempt.
+    if (isTransient && attempt !== this.#latest && this.#open.size > 0) {
+      this.#failure = why;
+      return;
+    }
+    if (isTransient && LAG_CODES.includes(code)) this.#suspectMember();
+    if (code === finalCode && this.#attempts === 1 && detour?.route.leader) return this.#retryNow();
+    this.#failed(why, isUnexpected);
   }
 
   /** A channel is not reported missing while its orderers are starting. */
@@ -259,10 +317,10 @@ class PendingRequest<T> {
     connection.noteFailure(pin, code);
     const isOtherLedger = code === 'CHANNEL_MISMATCH' && pin.isGiven;
     const repliesMax = isOtherLedger ? OTHER_LEDGER_REPLIES_MAX : STRANGE_REPLIES_MAX;
-    this.#failure = why;
     if ((isUnexpected || isOtherLedger) && ++this.#unexpectedReplies < repliesMax) {
       return this.#enqueue();
     }
+    this.#failure = why;
     if (!isRetried(this.#request, why)) return this.#fail();
     const pauseMs = backoffMs(random, this.#attempts, retryAfterMs);
     if (this.#mayRetryIn(pauseMs)) this.#retryIn(pauseMs);
@@ -272,6 +330,11 @@ class PendingRequest<T> {
   #mayRetryIn(pauseMs: number): boolean {
     const lastAtMs = this.#first!.atMs + (this.#request.retryForMs ?? Number.POSITIVE_INFINITY);
     return this.#ports.clock.monotonicMs() + pauseMs < Math.min(lastAtMs, this.#deadline.atMs);
+  }
+
+  #retryNow(): void {
+    this.#stopWaiting();
+    this.#enqueue();
   }
 
   #retryIn(pauseMs: number): void {
@@ -340,7 +403,7 @@ function classifyReply<T>(
   { pin, id, read }: ChannelRequest<T>,
   message: BusMessage,
   isDetour: boolean,
-): Attempt<T> {
+): Result<T> {
   const found = refusalIn(message);
   if (found !== null) {
     const { channel, channelId } = pin;

@@ -1,11 +1,13 @@
 /**
- * Tracks the latency of one kind of read, and steers those reads around a slow member.
+ * Steers the reads of a channel around a slow member.
  *
  * NATS normally picks any member, which spreads the load and prefers the local site. A slow member
- * then shows as a steady share of slow replies. In that case, reads are addressed to the leader for
- * a while, because the leader is responsive as long as the channel commits. They return to NATS's
- * choice early if the leader fails a read or is no faster.
+ * then shows as a steady share of slow replies, or as a request that its own retry overtakes. Reads
+ * then take a detour: they are addressed to the leader for a while, because the leader is responsive
+ * as long as the channel commits. A kind of read leaves the detour if the leader fails it, or is no
+ * faster.
  */
+import { getOrCreate } from '@cairn/platform';
 import type { Clock } from '@cairn/platform/clock';
 
 /** A reply is slow if it takes more than twice the usual time, plus this margin. */
@@ -16,67 +18,79 @@ const SCORE_MAX = 20;
 /** A detour lasts this many slow replies, so that trying the slow member again costs little. */
 const DETOUR_FACTOR = 100;
 const SLOW_REPLY_MS_MAX = 300;
-const LOOKUP_INTERVAL_MS = 100;
+const LOOKUP_INTERVAL_MS = 250;
 
-/** Calls back only if it finds a leader. */
-type FindLeader = (found: (leader: string) => void) => void;
+export type ReadKind = 'info' | 'transaction' | 'key' | 'block' | 'newest' | 'tile' | 'proof';
+
+interface Latency {
+  /** The latency of the fastest recent replies. It falls immediately, and rises gradually. */
+  usualMs: number;
+  score: number;
+}
 
 interface Detour {
-  readonly leader: string;
   readonly untilMs: number;
-  /** The average delay that the slow member caused. The leader must be faster than this. */
+  /** The average delay that the slow member caused. The leader must add less than this. */
   readonly savedMs: number;
+  readonly excluded: Set<ReadKind>;
 }
 
 export class ReadRoute {
+  /** A hint, which may be stale. */
+  leader: string | null = null;
   readonly #clock: Clock;
-  readonly #findLeader: FindLeader;
-  #usualMs: number | null = null;
-  #score = 0;
+  readonly #lookUp: (sent: () => void) => void;
+  readonly #latencies = new Map<ReadKind, Latency>();
   #detour: Detour | null = null;
   #nextLookupAtMs = 0;
 
-  constructor(clock: Clock, findLeader: FindLeader) {
+  /** `lookUp` sends a request whose reply sets `leader`. */
+  constructor(clock: Clock, lookUp: (sent: () => void) => void) {
     this.#clock = clock;
-    this.#findLeader = findLeader;
+    this.#lookUp = lookUp;
   }
 
-  /** The latency of the fastest recent replies. It falls immediately, and rises gradually. */
-  get usualMs(): number {
-    return this.#usualMs ?? 0;
+  usualMs(kind: ReadKind): number {
+    return this.#latencies.get(kind)?.usualMs ?? 0;
   }
 
-  /** The orderer to address, or null to let NATS choose. */
-  get target(): string | null {
+  /** Returns the orderer for a first attempt, or null to let NATS choose. */
+  targetOf(kind: ReadKind): string | null {
     const detour = this.#detour;
-    return detour !== null && this.#clock.monotonicMs() < detour.untilMs ? detour.leader : null;
+    if (detour === null || detour.excluded.has(kind)) return null;
+    return this.#clock.monotonicMs() < detour.untilMs ? this.leader : null;
   }
 
   /** `target` is where the read was first sent, and `tookMs` includes its retries. */
-  noteReply(target: string | null, tookMs: number): void {
-    this.#usualMs = Math.min(tookMs, (this.#usualMs ?? tookMs) * 1.1 + 0.1);
-    if (target !== this.target) return;
+  noteReply(kind: ReadKind, target: string | null, tookMs: number): void {
+    const latency = getOrCreate(this.#latencies, kind, () => ({ usualMs: tookMs, score: 0 }));
+    latency.usualMs = Math.min(tookMs, latency.usualMs * 1.1 + 0.1);
+    if (target !== this.targetOf(kind)) return;
     const toleratedMs = target === null ? 0 : this.#detour!.savedMs;
-    const isSlow = tookMs > 2 * this.#usualMs + JITTER_MS + toleratedMs;
-    this.#score = Math.max(0, this.#score + (isSlow ? SLOW_REPLY_SCORE : -1));
-    if (this.#score < SCORE_MAX) return;
-    this.reset();
-    if (target === null) this.#startDetour(Math.min(tookMs, SLOW_REPLY_MS_MAX));
+    const isSlow = tookMs > 2 * latency.usualMs + JITTER_MS + toleratedMs;
+    latency.score = Math.max(0, latency.score + (isSlow ? SLOW_REPLY_SCORE : -1));
+    if (latency.score < SCORE_MAX) return;
+    latency.score = 0;
+    if (target === null) this.startDetour(tookMs);
+    else this.leaveDetour(kind);
   }
 
-  /** Lets NATS choose again. */
-  reset(): void {
-    this.#detour = null;
-    this.#score = 0;
+  startDetour(slowReplyMs: number): void {
+    const slowMs = Math.min(slowReplyMs, SLOW_REPLY_MS_MAX);
+    const untilMs = this.#clock.monotonicMs() + DETOUR_FACTOR * slowMs;
+    this.#detour = { untilMs, savedMs: slowMs / 3, excluded: new Set() };
+    this.refreshLeader();
   }
 
-  #startDetour(slowMs: number): void {
-    const nowMs = this.#clock.monotonicMs();
-    if (nowMs < this.#nextLookupAtMs) return;
-    this.#nextLookupAtMs = nowMs + LOOKUP_INTERVAL_MS;
-    this.#findLeader((leader) => {
-      this.#detour = { leader, untilMs: nowMs + DETOUR_FACTOR * slowMs, savedMs: slowMs / 3 };
-      this.#score = 0;
+  leaveDetour(kind: ReadKind): void {
+    this.#detour?.excluded.add(kind);
+  }
+
+  refreshLeader(): void {
+    if (this.#clock.monotonicMs() < this.#nextLookupAtMs) return;
+    this.#nextLookupAtMs = Number.POSITIVE_INFINITY;
+    this.#lookUp(() => {
+      this.#nextLookupAtMs = this.#clock.monotonicMs() + LOOKUP_INTERVAL_MS;
     });
   }
 }

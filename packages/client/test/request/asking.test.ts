@@ -67,6 +67,16 @@ test.each([50, 400, 60_000])('reads avoid a member that takes %i ms', async (del
   expect(await reading).toBe('unknown');
 });
 
+test('a retry goes to the leader, however often NATS picks a silent member', async () => {
+  const { time, channel, read, orderers } = start();
+  for (const _ of times(30, String)) {
+    orderers[2]!.subscribe(subjectsOf().transaction(CHANNEL), () => {}, { queue: 'q' });
+  }
+  const states = channel.info().then(() => Promise.all(times(4, () => read({ timeoutMs: 600 }))));
+  await time.pass(1_000);
+  expect(new Set(await states)).toEqual(new Set(['unknown']));
+});
+
 test('reads stay spread over members that are equally far away', async () => {
   const { time, sent, read } = start({ orderer1: 300, orderer2: 320, orderer3: 350 });
   times(50, () => read());

@@ -31,6 +31,9 @@ import { handleTreeRead, treeReadOf, usageOfTreeRead } from './tree-reads.ts';
 /** Lets a client address a lookup to one orderer, for which `transaction` has no subject. */
 const TRANSACTION_PREFIX = 'transaction ';
 
+/** Makes an orderer that is asked by name confirm the block's number with a quorum check. */
+const CONFIRMED = /^confirmed (newest|config)$/;
+
 const NEWEST_UNKNOWN =
   'The newest block is unknown because no leader is reachable. Retry, fetch a block by its number, or ask one orderer by name.';
 
@@ -57,7 +60,9 @@ export function handleFetch(
 ): void {
   const { channel } = context;
   const { identity, visible } = channel;
-  const text = utf8Decode(request.payload)?.trim() ?? '';
+  const body = utf8Decode(request.payload)?.trim() ?? '';
+  const confirmedName = CONFIRMED.exec(body)?.[1];
+  const text = confirmedName ?? body;
   if (text.startsWith(TRANSACTION_PREFIX)) {
     return handleTransaction(context, request, text.slice(TRANSACTION_PREFIX.length));
   }
@@ -102,7 +107,8 @@ export function handleFetch(
         respondRefusal(request, identity, 'REPLY_TOO_LARGE', { message });
       }
     });
-  if (whyLeft === null || !['newest', 'config'].includes(text)) return answer(number);
+  const isLocal = whyLeft === null && confirmedName === undefined;
+  if (isLocal || !['newest', 'config'].includes(text)) return answer(number);
   context.askLeader(request, user, (known) => {
     if (known !== null) answer(text === 'newest' ? known.height - 1 : known.configNumber);
     else respondRefusal(request, identity, 'NO_LEADER', { message: NEWEST_UNKNOWN });

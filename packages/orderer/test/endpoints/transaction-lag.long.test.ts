@@ -22,12 +22,15 @@ test('no orderer reports "unknown" for a transaction that has a receipt', () => 
     const askByName = () =>
       cluster.request(subjects.fetchFrom(CHANNEL, behind), `transaction ${id}`);
     const whileCut = [ask(), ask(), ask(), askByName()];
+    const newest = cluster.request(subjects.fetchFrom(CHANNEL, behind), 'confirmed newest');
     cluster.world.runFor(3);
     if (cluster.channelOf(behind).height <= receipt.json.block) lagged++;
     cluster.isCut = () => false;
     const after = [ask(), ask(), ask()];
     cluster.world.runFor(2_000);
     for (const { json } of [...whileCut, ...after]) states.add(json.state ?? json.error.code);
+    const found = newest.json.block?.number ?? newest.json.error.code;
+    expect([receipt.json.block, 'NO_LEADER']).toContain(found);
     const byName = cluster.ask(subjects.fetchFrom(CHANNEL, behind), `transaction ${id}`);
     expect(byName.json.state).toBe('committed');
     expect(cluster.ask(subjects.transaction(CHANNEL), 'never').json.state).toBe('unknown');
