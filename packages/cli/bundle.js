@@ -31,6 +31,20 @@ const keepPlaces = {
   },
 };
 
+/**
+ * Importing `node:http` reads all its exports, which from Node.js 22 on loads a WebSocket client.
+ * `require` does not.
+ */
+const HTTP_SHIM = '\0http.cjs';
+const requireHttp = {
+  name: 'require-http',
+  resolveId: {
+    filter: { id: /^(node:)?http$/ },
+    handler: (_id, _importer, { kind }) => (kind === 'import-statement' ? HTTP_SHIM : null),
+  },
+  load: (id) => (id === HTTP_SHIM ? "module.exports = require('node:http');" : null),
+};
+
 /** The licences of all libraries in the bundle, as they demand it. */
 function licencesOf(chunks) {
   const modules = chunks.flatMap(({ moduleIds }) => moduleIds);
@@ -57,7 +71,7 @@ const bundle = await rolldown({
   tsconfig: false,
   // A part of it is native code.
   external: ['lmdb'],
-  plugins: [keepPlaces],
+  plugins: [keepPlaces, requireHttp],
   logLevel: 'silent',
 });
 const { output } = await bundle.generate({ format: 'esm', chunkFileNames: '[name]-[hash].js' });

@@ -14,11 +14,10 @@ import {
   encodeSeed,
   isName,
   LedgerError,
-  nobleCrypto,
   orThrow,
   SEED_BYTES,
 } from '@cairn/ledger';
-import { seedIn, withoutSpaces } from '@cairn/platform';
+import { nodeCrypto, seedIn, withoutSpaces } from '@cairn/platform';
 import { writeFile } from '@cairn/platform/files';
 import { readSeedFile } from '@cairn/settings';
 import {
@@ -35,7 +34,7 @@ import { administratorName, type ClusterDirectory, spareAdministratorName } from
 export const publicKeyOf = (seedFile: string): string => publicKeyOfSeed(readSeedFile(seedFile));
 
 export const publicKeyOfSeed = (seed: string): string =>
-  encodeKey(nobleCrypto.createSigner(orThrow(decodeSeed(seed))).publicKey);
+  encodeKey(nodeCrypto.createSigner(orThrow(decodeSeed(seed))).publicKey);
 
 /** Returns the public signing key for a name, or null if the cluster directory does not have it. */
 export function signingKeyOf(clusterDir: ClusterDirectory, name: string): string | null {
