@@ -53,9 +53,7 @@ beforeAll(async () => {
   mkdirSync(project);
   writeFileSync(join(project, 'package.json'), '{ "type": "module" }');
   const packing = [join(checkout, 'deploy', 'release', 'pack.js'), '--built', '--to', '..'];
-  const tarballs = done(process.execPath, ...packing)
-    .trim()
-    .split('\n');
+  const tarballs = done(process.execPath, ...packing).match(/^.+\.tgz$/gm)!;
   hasOldCompiler = run('npm', ...install, ...tarballs, ...oldCompiler).status === 0;
   if (!hasOldCompiler) done('npm', ...install, ...tarballs);
   const outputFile = join(directory.path, 'up.log');

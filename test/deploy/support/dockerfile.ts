@@ -117,14 +117,13 @@ async function buildStage(plan: StagePlan, surroundings: Surroundings): Promise<
 
 /** Copies the files that would be sent to the Docker engine. */
 function copyContext(context: string, clean: string): void {
-  const isIgnored = ignoredBy(readFileSync(join(context, '.dockerignore'), 'utf8'));
+  const patterns = readFileSync(join(context, '.dockerignore'), 'utf8');
+  const isIgnored = ignoredBy(patterns);
   const isWanted = (path: string): boolean => {
     const name = relative(context, path);
     if (name === '' || !isIgnored(name)) return true;
     // Skip a whole directory only if no later pattern could include something in it.
-    return (
-      lstatSync(path).isDirectory() && ['deploy', 'grafana', 'packages', 'test'].includes(name)
-    );
+    return patterns.includes(`\n!${name}/`);
   };
   mkdirSync(clean, { recursive: true });
   for (const entry of readdirSync(context)) {
