@@ -21,10 +21,8 @@ function run(script: string, word: string) {
   });
 }
 
-/** Ignore the compiler's state files, because other tests build this checkout concurrently. */
-const watched = allFiles.filter((path) => !path.endsWith('.tsbuildinfo'));
 const written = (): string[] =>
-  watched.map((path) => `${path} ${statSync(join(checkout, path)).mtimeMs}`);
+  allFiles.map((path) => `${path} ${statSync(join(checkout, path)).mtimeMs}`);
 
 describe.each(Object.entries<string>(scripts))('npm run %s', (_name, script) => {
   test('-- --help prints help and touches nothing', { timeout: 90_000 }, () => {

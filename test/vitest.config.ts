@@ -34,6 +34,8 @@ const spying = [
 const isolated = [
   // These tests expect warnings that the library emits only once per process.
   'packages/client/test/**/{client,conditions,awaited}.test.ts',
+  // The syntax trees of the whole repository would slow down every later test in the worker.
+  'test/tidy.test.ts',
   // Long tests get a new process, except for those that run clusters in virtual time.
   `packages/!(orderer)/${long}`,
   `test/!(simulation)/${long}`,

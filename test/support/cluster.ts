@@ -115,6 +115,7 @@ export class TestCluster {
   readonly #closers: (() => Promise<unknown>)[] = [];
   /** The CLI that runs each orderer. */
   readonly #programs: Map<string, string>;
+  readonly #paused = new Set<GuardedProcess | null>();
   #nats: TestNatsServer | null = null;
   /** The proxy between the broker and the orderers. */
   #distance: LatencyProxy | null = null;
@@ -236,10 +237,12 @@ export class TestCluster {
 
   pause(name: string): void {
     this.process(name).signal('SIGSTOP');
+    this.#paused.add(this.process(name));
   }
 
   continue(name: string): void {
     this.process(name).signal('SIGCONT');
+    this.#paused.delete(this.process(name));
   }
 
   /** Returns the body of `/readyz` regardless of its status, or null if there is no response. */
@@ -254,6 +257,7 @@ export class TestCluster {
 
   /** Returns null if there is no response. */
   async metrics(name: string): Promise<Samples | null> {
+    if (this.#paused.has(this.#orderer(name).current)) return null;
     try {
       return await this.#orderer(name).metrics(AbortSignal.timeout(2_000));
     } catch {

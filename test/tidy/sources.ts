@@ -51,8 +51,17 @@ export interface SourceFile {
 function sourceOf(path: string): SourceFile {
   const text = textOf(path);
   const [, lang] = /\.(ts|tsx|js)$/.exec(path) as unknown as [string, 'ts' | 'tsx' | 'js'];
-  const tree: object = parseAst(text.replace(/^#!/, '//'), { lang });
-  return { path, text, lines: text.split('\n'), tree: tree as SyntaxNode };
+  let tree: object | undefined;
+  return {
+    path,
+    text,
+    lines: text.split('\n'),
+    // Parsing every file takes seconds, and several tests need only the text.
+    get tree() {
+      tree ??= parseAst(text.replace(/^#!/, '//'), { lang });
+      return tree as SyntaxNode;
+    },
+  };
 }
 
 export const sources: readonly SourceFile[] = allFiles
