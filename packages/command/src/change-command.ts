@@ -1,6 +1,6 @@
 /** Options and output shared by the commands that change a channel. */
 
-import { type ChangeInput, changeChannel, type SentChange } from '@cairn/cluster';
+import { type ChangeInput, changeChannel, remainingVoters, type SentChange } from '@cairn/cluster';
 import type { ChannelSettings, Policies } from '@cairn/ledger';
 import { formatCount } from '@cairn/toolkit';
 import { z } from 'zod';
@@ -61,12 +61,16 @@ export function savedChangeResult(session: CommandSession, sent: SentChange): Re
 }
 
 /** Lists what remains to be done after a change, or what a dry run did not check. */
-export function changeNotes({ isUnsigned, receipt, awaitingConsent }: SentChange): string[] {
+export function changeNotes(sent: SentChange): string[] {
+  const { isUnsigned, receipt, awaitingConsent } = sent;
   if (isUnsigned)
     return ['The dry run sent no signatures, so the leader checked neither them nor the quorum.'];
   if (receipt === null) return [];
   const command = `cairn channel join -f ${receipt.channel}.genesis`;
-  return awaitingConsent.map((name) => `${name} joins once its owner runs "${command}".`);
+  return [
+    ...awaitingConsent.map((name) => `${name} joins once its owner runs "${command}".`),
+    ...remainingVoters(sent).map((name) => `${name} still votes until then.`),
+  ];
 }
 
 interface PolicyInput extends ConnectionInput, ChangeInput {

@@ -1,35 +1,24 @@
-/** `cairn channel create`. Completes an interrupted creation, but never changes a channel. */
-import type { FoundingReport } from '@cairn/client';
 import {
-  assessChannel,
   type ChannelPlan,
   type Connection,
+  type CreationReport,
   type CreationRequest,
-  createChannel,
-  createUnlessRemoved,
+  createPlannedChannels,
   describeCreation,
   describeKey,
-  differencesFrom,
-  ELECTION_WAIT_MS,
-  forEachConcurrently,
   governanceWarnings,
   knownOrganizations,
   type Organization,
   planChannels,
   proposeChannel,
-  readChannelState,
   rejectNameConflict,
-  requireOwnMembers,
-  type SkippedChannel,
-  setChannelListed,
-  unconfirmedError,
+  reviewCreation,
 } from '@cairn/cluster';
 import { type ChannelConfig, toHex } from '@cairn/ledger';
 import { writeFile } from '@cairn/platform/files';
 import { usageError } from '@cairn/toolkit';
-import { cairnError } from '@cairn/transport';
-import { observerOf, type Result, type Session, show } from './command.ts';
-import { type ConnectedSession, type ConnectionInput, withAdministration } from './connection.ts';
+import { type Result, type Session, show } from './command.ts';
+import { type ConnectionInput, withAdministration } from './connection.ts';
 import { factTable, tick } from './present.ts';
 import { progressBar } from './progress.ts';
 import { warningLine } from './terminal.ts';
@@ -44,8 +33,6 @@ function unaskedNotes(channel: string, unasked: readonly string[]): string[] {
   const warning = `${unasked.join(', ')} did not respond, and may already have a channel named ${channel}. Check "cairn status" once all orderers are back, before applications use this name.`;
   return unasked.length === 0 ? [] : [warningLine(warning)];
 }
-
-type CreationReport = FoundingReport & { readonly unasked: readonly string[] };
 
 function resultOf(report: CreationReport): Result {
   const { genesis, outcome, silent, unasked } = report;
@@ -74,37 +61,6 @@ function resultOf(report: CreationReport): Result {
     text: `${tick} ${describeCreation(report)} (${channelId})`,
     notes: [...notes, ...(outcome === 'founded' ? unaskedNotes(channel, unasked) : [])],
   };
-}
-
-/** How many channels to create concurrently. This lets orderers batch their initial writes. */
-const CONCURRENCY = 16;
-
-async function warnAboutState(
-  report: FoundingReport,
-  wish: ChannelPlan,
-  session: ConnectedSession,
-): Promise<void> {
-  const { terminal } = session;
-  const { channel } = wish;
-  const { isAble, losses } = await assessChannel(report, session);
-  if (losses.length > 0 && !isAble) {
-    throw cairnError('DATA_LOST', { channel, message: losses.join(' ') });
-  }
-  for (const loss of losses) terminal.note(loss);
-  if (report.outcome === 'founded') return;
-  const options = { channelId: toHex(report.genesis.block.hash), waitMs: ELECTION_WAIT_MS };
-  const state = await readChannelState(channel, session, options);
-  if (state.kind !== 'confirmed') {
-    const why = unconfirmedError(state).message;
-    return terminal.note(warningLine(`${channel} was not compared with its definition. ${why}`));
-  }
-  const lines = differencesFrom(state, wish);
-  if (lines.length === 0) return;
-  terminal.note(warningLine(`The settings of ${channel} differ from its definition:`));
-  for (const line of lines) terminal.note(`  ${line}`);
-  terminal.note(
-    `  A definition applies only at creation. Use "cairn channel config edit -c ${channel}" to change settings and "cairn member" to change members.`,
-  );
 }
 
 /** Shows everything that an organization agrees to by joining, and the owner of each key. */
@@ -162,28 +118,13 @@ export const createChannels = (input: CreateInput, session: Session): Promise<Re
     if (input.skipRemoved && input.out !== undefined) {
       throw usageError('--skip-removed cannot be combined with --out.');
     }
-    const createOne = input.skipRemoved ? createUnlessRemoved : createChannel;
-    const wishes = await planChannels(input, connection, observerOf(session));
+    const wishes = await planChannels(input, connection, connection.observer);
     if (input.out !== undefined) return await propose(wishes, input.out, connection);
-    requireOwnMembers(wishes, connection);
     const bar = wishes.length > 1 ? progressBar(terminal, 'channels', wishes.length) : null;
-    const reports = new Map<ChannelPlan, CreationReport | SkippedChannel>();
-    let hasFailed = false;
-    const create = async (wish: ChannelPlan): Promise<void> => {
-      // After a failure, do not start creating any more channels.
-      if (hasFailed) return;
-      try {
-        const unasked = await rejectNameConflict(wish, connection);
-        const report = await createOne(wish, connection);
-        reports.set(wish, report.outcome === 'skipped' ? report : { ...report, unasked });
-        bar?.update(reports.size);
-      } catch (error) {
-        hasFailed = true;
-        throw error;
-      }
-    };
-    const [failure] = await forEachConcurrently(wishes, create, CONCURRENCY);
-    bar?.stop();
+    const creating = createPlannedChannels(wishes, input, connection, (count) =>
+      bar?.update(count),
+    );
+    const { reports, failure } = await creating.finally(() => bar?.stop());
     for (const wish of wishes) {
       const report = reports.get(wish);
       if (report === undefined) continue;
@@ -193,8 +134,7 @@ export const createChannels = (input: CreateInput, session: Session): Promise<Re
         continue;
       }
       show(terminal, resultOf(report), input.json);
-      await setChannelListed(connection.clusterDir, wish.channel, true);
-      await warnAboutState(report, wish, connection);
+      await reviewCreation(report, wish, connection);
     }
     if (failure !== undefined) throw failure;
     return {};

@@ -7,6 +7,7 @@ import {
   governanceWarnings,
   knownOrganizations,
   loadSigners,
+  nextAdministrators,
   type OrganizationFile,
   organizationText,
   publicKeyOf,
@@ -69,6 +70,20 @@ beforeAll(async () => {
     await done(party, `organization export --route localhost:${index + 1} --out @${party}.yaml`);
   }
   await done('acme', 'organization add @globex.yaml');
+});
+
+test('rotate-key prints each step of a replacement on its own line', async () => {
+  const { text } = await as('acme', 'orderer rotate-key acme-1');
+  expect(text.split('\n').filter((line) => line.startsWith('  cairn '))).toHaveLength(7);
+});
+
+test('removing an administrator whose key was replaced points to the key that is still listed', () => {
+  const organizations = knownOrganizations(clusterDirectoryAt(at('acme')));
+  const [current, old] = [fileOf('globex').administrator, fileOf('initech').administrator];
+  const edit = { action: 'remove', channel: 'trade' } as const;
+  const remove = () =>
+    nextAdministrators({ keys: [old], required: 1 }, [[current], []], [], edit, organizations);
+  expect(remove).toThrow(`"cairn admin remove ${old} -c trade"`);
 });
 
 test('an organization has prefixed logins, one administrator who is the operator, and no channel', async () => {

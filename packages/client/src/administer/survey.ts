@@ -197,13 +197,20 @@ export async function listChannels(
   return infos.filter((info) => info !== null);
 }
 
-export async function discoverChannels(ports: DiscoveryPorts): Promise<readonly string[]> {
-  return channelsOf(await discover(ports), []);
+/** Waits longer for the `expected` orderers, which may be farther away than the first to reply. */
+export async function discoverChannels(
+  ports: DiscoveryPorts,
+  expected: readonly string[] = [],
+): Promise<readonly string[]> {
+  return channelsOf(await discover(ports, expected), []);
 }
 
 /** Returns the names of all running orderers, including those that serve no channel. */
-export async function discoverOrderers(ports: DiscoveryPorts): Promise<readonly string[]> {
-  return [...new Set((await discover(ports)).map(({ orderer }) => orderer))].sort();
+export async function discoverOrderers(
+  ports: DiscoveryPorts,
+  expected: readonly string[] = [],
+): Promise<readonly string[]> {
+  return [...new Set((await discover(ports, expected)).map(({ orderer }) => orderer))].sort();
 }
 
 const channelsOf = (found: readonly DiscoveredService[], known: readonly string[]): string[] =>

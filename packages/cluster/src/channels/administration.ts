@@ -10,6 +10,7 @@ import {
 import { type CairnError, cairnError, type JoinReply, jsonIn } from '@cairn/transport';
 import type { Connection } from '../connection.ts';
 import { readClusterFile } from '../directory/cluster-file.ts';
+import { knownOrganizations } from '../directory/organizations.ts';
 import type { Observer } from '../observer.ts';
 
 /** A connection, and the means to follow and cancel the work that uses it. */
@@ -33,8 +34,15 @@ export async function requestFrom(
   throw noAnswerError(orderer);
 }
 
+/** Returns the orderers in the directory and in its organization files, running or not. */
+export function listedOrderers({ clusterDir }: Connection): string[] {
+  const own = readClusterFile(clusterDir)?.orderers.map(({ name }) => name) ?? [];
+  const shared = knownOrganizations(clusterDir).flatMap(({ orderers }) => Object.keys(orderers));
+  return [...new Set([...own, ...shared])];
+}
+
 export async function ordererNames(connection: Connection): Promise<string[]> {
-  const known = readClusterFile(connection.clusterDir)?.orderers.map(({ name }) => name) ?? [];
+  const known = listedOrderers(connection);
   const names = [...new Set([...known, ...(await discoverOrderers(connection))])];
   if (names.length === 0) await requireDiscovery(connection);
   return names;

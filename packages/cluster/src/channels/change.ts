@@ -30,6 +30,7 @@ import {
   addedMembers,
   type ChangePlan,
   changesVoters,
+  orderersToAwait,
   pendingMembershipSteps,
   planChange,
   voterNamesOf,
@@ -210,14 +211,14 @@ export async function finishChange(
   { detach }: ChangeInput,
   context: Administration,
 ): Promise<void> {
-  const { warnings, receipt, affected, awaitingConsent } = sent;
+  const { warnings, receipt } = sent;
   for (const warning of warnings) context.observer.onWarning(warning);
   if (receipt === null) return;
   await recordOwnConsent(sent, context).catch((error: unknown) => {
     throw failureAfterCommit(receipt.channel, receipt.block, error);
   });
-  if (detach || affected.length === 0 || awaitingConsent.length > 0) return;
-  await waitForMembership(receipt, affected, context);
+  const names = detach ? [] : orderersToAwait(sent);
+  if (names.length > 0) await waitForMembership(receipt, names, context);
 }
 
 /** An organization that adds its own orderer has consented, as with `cairn channel join`. */

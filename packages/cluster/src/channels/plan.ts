@@ -4,7 +4,13 @@
  */
 
 import { siteRisk } from '@cairn/client';
-import { type ChannelConfig, type ChannelSettings, nodeOf, sameSettings } from '@cairn/ledger';
+import {
+  type ChannelConfig,
+  type ChannelSettings,
+  nodeOf,
+  sameSettings,
+  votersOf,
+} from '@cairn/ledger';
 import type { ConfirmedState } from './state.ts';
 
 export interface ChangePlan {
@@ -50,6 +56,26 @@ export function planChange(
     awaitingConsent,
     warnings: risks.filter((risk) => risk !== null),
   };
+}
+
+/** Returns the departing voters that keep their votes, one for each voter that awaits consent. */
+export function remainingVoters({
+  before: { config },
+  settings,
+  awaitingConsent,
+}: ChangePlan): string[] {
+  const wanted = voterNamesOf(settings);
+  const departing = votersOf(config).filter(({ name }) => !wanted.includes(name));
+  // The ledger prefers nodes that still have their data.
+  const current = departing.filter((node) => nodeOf(config, node.name) === node);
+  const vacancies = wanted.filter((name) => awaitingConsent.includes(name)).length;
+  return namesOf([...current, ...departing]).slice(0, vacancies);
+}
+
+/** Returns the affected orderers whose progress does not depend on anyone's consent. */
+export function orderersToAwait(plan: ChangePlan): string[] {
+  const blocked = [...plan.awaitingConsent, ...remainingVoters(plan)];
+  return plan.affected.filter((name) => !blocked.includes(name));
 }
 
 const namesOf = (items: readonly { readonly name: string }[]): string[] => [

@@ -28,7 +28,7 @@ import { until } from '@cairn/toolkit';
 import { CairnError, cairnError, type InfoReply } from '@cairn/transport';
 import type { Connection } from '../connection.ts';
 import { readClusterFile } from '../directory/cluster-file.ts';
-import { mapConcurrently } from './administration.ts';
+import { listedOrderers, mapConcurrently } from './administration.ts';
 
 type VerifiedSettings = Omit<Configuration, 'confirmed'>;
 
@@ -106,7 +106,9 @@ export async function readAllChannelStates(
   { waitMs = connection.patient.timeoutMs }: Pick<StateOptions, 'waitMs'> = {},
 ): Promise<ChannelState[]> {
   const listed = readClusterFile(connection.clusterDir)?.channels ?? [];
-  const names = [...new Set([...listed, ...(await discoverChannels(connection))])].sort();
+  const names = [
+    ...new Set([...listed, ...(await discoverChannels(connection, listedOrderers(connection)))]),
+  ].sort();
   if (names.length === 0) await requireDiscovery(connection);
   // The channels share one wait, so that an outage does not cost a timeout for each of them.
   let deadlineMs = Number.POSITIVE_INFINITY;
@@ -170,7 +172,7 @@ async function readOnce(
       const answer = { orderer: first.leader!, info: first };
       return confirmedBy(await readView(answer, connection, [readFromAny, readFromCopy]));
     }
-    const known = cluster?.orderers.map(({ name }) => name) ?? [];
+    const known = cluster === null ? [] : listedOrderers(connection);
     const survey = await surveyChannel(
       { ...connection, channelIdOf: () => any.channelId },
       channel,

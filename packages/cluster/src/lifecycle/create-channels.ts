@@ -12,11 +12,19 @@ import {
   foundChannel,
   surveyChannel,
 } from '@cairn/client';
-import { LedgerError } from '@cairn/ledger';
+import { LedgerError, toHex } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { writeFile } from '@cairn/platform/files';
 import { readFileOrFail } from '@cairn/toolkit';
-import { CairnError } from '@cairn/transport';
+import { CairnError, cairnError } from '@cairn/transport';
+import { type Administration, forEachConcurrently } from '../channels/administration.ts';
+import {
+  type ChannelPlan,
+  differencesFrom,
+  rejectNameConflict,
+  requireOwnMembers,
+} from '../channels/create.ts';
+import { ELECTION_WAIT_MS, readChannelState, unconfirmedError } from '../channels/state.ts';
 import { type Connection, withClusterUser } from '../connection.ts';
 import { type ClusterFile, setChannelListed } from '../directory/cluster-file.ts';
 import { recordConsent } from '../directory/consent.ts';
@@ -192,4 +200,69 @@ export async function assessChannel(
     .filter(isMember)
     .map((name) => `${name} has lost its data for ${channel}: ${remedy}`);
   return { isAble, losses };
+}
+
+/** How many channels to create concurrently. This lets orderers batch their initial writes. */
+const CONCURRENCY = 16;
+
+export type CreationReport = FoundingReport & { readonly unasked: readonly string[] };
+
+/** Creates the channels, and starts no more after a failure. Returns what was done until then. */
+export async function createPlannedChannels(
+  plans: readonly ChannelPlan[],
+  { skipRemoved }: { readonly skipRemoved?: boolean | undefined },
+  connection: Connection,
+  onCreated: (count: number) => void,
+) {
+  requireOwnMembers(plans, connection);
+  const createOne = skipRemoved ? createUnlessRemoved : createChannel;
+  const reports = new Map<ChannelPlan, CreationReport | SkippedChannel>();
+  let hasFailed = false;
+  const create = async (plan: ChannelPlan): Promise<void> => {
+    if (hasFailed) return;
+    try {
+      const unasked = await rejectNameConflict(plan, connection);
+      const report = await createOne(plan, connection);
+      reports.set(plan, report.outcome === 'skipped' ? report : { ...report, unasked });
+      onCreated(reports.size);
+    } catch (error) {
+      hasFailed = true;
+      throw error;
+    }
+  };
+  const [failure] = await forEachConcurrently(plans, create, CONCURRENCY);
+  for (const plan of plans) {
+    const isCreated = reports.has(plan) && reports.get(plan)?.outcome !== 'skipped';
+    if (isCreated) await setChannelListed(connection.clusterDir, plan.channel, true);
+  }
+  return { reports, failure };
+}
+
+/** Reports lost data, and how a channel that already existed differs from its definition. */
+export async function reviewCreation(
+  report: FoundingReport,
+  wish: ChannelPlan,
+  context: Administration,
+): Promise<void> {
+  const { observer } = context;
+  const { channel } = wish;
+  const { isAble, losses } = await assessChannel(report, context);
+  if (losses.length > 0 && !isAble) {
+    throw cairnError('DATA_LOST', { channel, message: losses.join(' ') });
+  }
+  for (const loss of losses) observer.onWarning(loss);
+  if (report.outcome === 'founded') return;
+  const options = { channelId: toHex(report.genesis.block.hash), waitMs: ELECTION_WAIT_MS };
+  const state = await readChannelState(channel, context, options);
+  if (state.kind !== 'confirmed') {
+    const why = unconfirmedError(state).message;
+    return observer.onWarning(`${channel} was not compared with its definition. ${why}`);
+  }
+  const lines = differencesFrom(state, wish);
+  if (lines.length === 0) return;
+  observer.onWarning(`The settings of ${channel} differ from its definition:`);
+  for (const line of lines) observer.onProgress(line);
+  observer.onProgress(
+    `A definition applies only at creation. Use "cairn channel config edit -c ${channel}" to change settings and "cairn member" to change members.`,
+  );
 }

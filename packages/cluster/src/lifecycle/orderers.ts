@@ -83,7 +83,7 @@ export async function removeOrderer(name: string, connection: Connection, observ
     const remedy = `Remove it from the channel with "cairn member remove ${name} -c ${channel}"`;
     throw refused(`${name} is a member of ${channel}. ${remedy}, then run this command again.`);
   }
-  const running = await discoverOrderers(connection);
+  const running = await discoverOrderers(connection, [name]);
   if (runningProcess(clusterDir, name) === null && running.includes(name)) {
     throw refused(
       `${name} is still running, but was not started from this cluster directory. Stop it first.`,
