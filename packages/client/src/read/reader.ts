@@ -254,9 +254,10 @@ export class ChannelReader {
     const read = this.#withRecoveryCheck(createKeyReplyParser(crypto, pin, query));
     const payload = utf8(formatKeyQuery(query));
     const request = { payload, headers: pinHeaders(pin), read, detour: this.#detour('key') };
-    const page = await this.#ask(this.#source('fetch'), request, deadline);
-    const verifying = this.verifier.verifyExcerpts(page.entries, deadline);
-    return { ...page, entries: await this.#verified('key', deadline, verifying) };
+    return this.#readVerified('key', deadline, async () => {
+      const page = await this.#ask(this.#source('fetch'), request, deadline);
+      return { ...page, entries: await this.verifier.verifyExcerpts(page.entries, deadline) };
+    });
   }
 
   /**
@@ -364,24 +365,23 @@ export class ChannelReader {
   }
 
   #fetchVerified(name: BlockName, deadline: Deadline, options: FetchOptions) {
-    const fetching = this.#fetch(name, deadline, options);
     const number = typeof name === 'number' ? name : null;
-    const rules = {
-      isNamed: options.orderer !== undefined,
-      mustBeCertified: options.certified === true,
-    };
-    return this.#verified(
-      kindOfFetch(name),
-      deadline,
-      this.verifier.verify(fetching, number, deadline, rules),
+    const isNamed = options.orderer !== undefined;
+    const rules = { isNamed, mustBeCertified: options.certified === true };
+    return this.#readVerified(kindOfFetch(name), deadline, () =>
+      this.verifier.verify(this.#fetch(name, deadline, options), number, deadline, rules),
     );
   }
 
-  /** After a failure, the next call must be able to reach another orderer. */
-  #verified<T>(kind: ReadKind, deadline: Deadline, verifying: Promise<T>): Promise<T> {
-    return deadline.wait(verifying).catch((error: unknown) => {
-      if (hasCode(error, 'VERIFICATION_FAILED')) this.#route.leaveDetour(kind);
-      throw error;
+  #readVerified<T>(kind: ReadKind, deadline: Deadline, read: () => Promise<T>): Promise<T> {
+    const { recoveries } = this.certified;
+    return deadline.wait(read()).catch((error: unknown) => {
+      if (!hasCode(error, 'VERIFICATION_FAILED')) throw error;
+      // The next read must be able to reach another orderer.
+      this.#route.leaveDetour(kind);
+      if (recoveries === this.certified.recoveries) throw error;
+      // The data may have arrived before a recovery discarded it.
+      return deadline.wait(read());
     });
   }
 

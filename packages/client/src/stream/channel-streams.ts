@@ -15,6 +15,7 @@ import type { AskingPorts } from '../request/asking.ts';
 import { Deadline } from '../request/deadline.ts';
 import { headerIn } from '../request/replies.ts';
 import { findLast } from '../search.ts';
+import { hasCode } from '../verify/fork-error.ts';
 import { nullIfMissing } from '../verify/tree-source.ts';
 import type { LiveStream } from './live-stream.ts';
 import { type Check, type StreamRange, streamBlocks } from './stream.ts';
@@ -172,6 +173,7 @@ export class ChannelStreams {
     const verify = verifier.createStreamVerifier(({ number, hash }) =>
       this.#requireNotLost({ number, hash: toHex(hash) }),
     );
+    let { recoveries } = verifier.certified;
     return async (bytes, number, isShared) => {
       const block = this.#sharedBlocks.get(bytes) ?? verifier.signatures.read(bytes, number);
       if (isShared) this.#sharedBlocks.set(bytes, block);
@@ -181,8 +183,16 @@ export class ChannelStreams {
         const message = `Block ${number} of ${channel} does not follow the block with the hash ${after.hash}. Compare the members with \`cairn verify\`.`;
         throw cairnError('VERIFICATION_FAILED', { channel, message });
       }
-      const verification = await verify(block, isShared);
-      return this.reader.toVerifiedBlock(isShared ? copyOf(block) : block, verification);
+      try {
+        const verification = await verify(block, isShared);
+        return this.reader.toVerifiedBlock(isShared ? copyOf(block) : block, verification);
+      } catch (error) {
+        const isSameHistory = recoveries === verifier.certified.recoveries;
+        if (isSameHistory || !hasCode(error, 'VERIFICATION_FAILED')) throw error;
+        // The block may have arrived before a recovery discarded it, so request it once more.
+        recoveries = verifier.certified.recoveries;
+        return null;
+      }
     };
   }
 

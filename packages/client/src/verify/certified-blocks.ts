@@ -262,7 +262,7 @@ export class CertifiedBlocks {
       const attempt = prefetched ?? this.#fetchRange(number, this.#fetchSharedTile);
       const range = await attempt.catch(nullIfUnanswered);
       if (matches(range)) return range;
-      const recovery = await (range === null ? this.followRecovery() : this.#awaitRecovery());
+      const recovery = await this.#awaitRecovery();
       if (recoveries !== this.#recoveries) return this.requireHash(number, hash, deadline);
       if (recovery === 'unproved') throw unapprovedRecoveryError(channel, number);
     }

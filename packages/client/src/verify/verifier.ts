@@ -72,6 +72,8 @@ export class BlockVerifier {
   readonly #walks = new Map<number, Promise<ChainState>>();
   /** The hashes of the known recovery blocks, by block number. */
   readonly #recoveries = new Map<number, Hash>();
+  /** Counts the times that a recovery has replaced cached states. */
+  #generation = 0;
   /** Recent heads of excerpts, by hash and signature, and the state under which each was verified. */
   readonly #signedHeads = new Map<string, ChainState>();
 
@@ -151,11 +153,14 @@ export class BlockVerifier {
   }
 
   async #retryAfterRecovery<T>(block: Block | BlockHead, verify: () => Promise<T>): Promise<T> {
+    const generation = this.#generation;
     try {
       return await verify();
     } catch (error) {
       const isUnverified = error instanceof CairnError && error.code === 'VERIFICATION_FAILED';
-      if (!isUnverified || !(await this.#applyNewRecovery(block))) throw error;
+      if (isUnverified) await this.#findRecoveries(block);
+      // A concurrent call may have found the recovery first.
+      if (!isUnverified || generation === this.#generation) throw error;
       return await verify();
     }
   }
@@ -240,7 +245,24 @@ export class BlockVerifier {
     return states.at(-1)!;
   }
 
+  /** Returns the number of the earliest recovery that is not known yet, or null. */
+  #firstNewOf(recoveries: ReadonlyMap<number, Hash>): number | null {
+    const numbers = [...recoveries].flatMap(([number, hash]) => {
+      const known = this.#recoveries.get(number);
+      return known !== undefined && equalBytes(known, hash) ? [] : [number];
+    });
+    return numbers.length === 0 ? null : Math.min(...numbers);
+  }
+
+  /** Drops the chain states that a new recovery has invalidated, however it was found. */
   #cache(states: readonly ChainState[], recoveries: ReadonlyMap<number, Hash>): void {
+    const since = this.#firstNewOf(recoveries);
+    if (since !== null) {
+      this.#generation++;
+      for (const known of [this.#states, this.#recoveries]) {
+        for (const each of [...known.keys()]) if (each >= since) known.delete(each);
+      }
+    }
     for (const state of states) this.#states.set(state.number, state);
     for (const [number, hash] of recoveries) this.#recoveries.set(number, hash);
   }
@@ -268,29 +290,15 @@ export class BlockVerifier {
     return { states: found.states, recoveries };
   }
 
-  /**
-   * Looks for a `cairn recover` that is not known yet, and drops the cached chain states that it
-   * invalidated. Returns true if a recovery was found.
-   */
-  async #applyNewRecovery(block: Block | BlockHead): Promise<boolean> {
+  /** Looks for a `cairn recover` that is not known yet. Nothing else may replace cached states. */
+  async #findRecoveries(block: Block | BlockHead): Promise<void> {
     const { number, kind, configNumber } = block.header;
-    if (this.#states.size === 0) return false;
+    if (this.#states.size === 0) return;
     const given = kind === 'config' && 'body' in block ? block : undefined;
     const start = given ? number : configNumber;
     const way = await this.#walkFrom(start, given, new Map()).catch(() => null);
-    if (way === null) return false;
-    const isNew = ([each, hash]: readonly [number, Hash]): boolean => {
-      const known = this.#recoveries.get(each);
-      return known === undefined || !equalBytes(known, hash);
-    };
-    const first = [...way.recoveries].filter(isNew).map(([each]) => each);
-    if (first.length === 0) return false;
-    const since = Math.min(...first);
-    for (const known of [this.#states, this.#recoveries]) {
-      for (const each of [...known.keys()]) if (each >= since) known.delete(each);
-    }
+    if (way === null || this.#firstNewOf(way.recoveries) === null) return;
     this.#cache(way.states, way.recoveries);
-    return true;
   }
 
   async #fetch(number: BlockNumber): Promise<Block> {

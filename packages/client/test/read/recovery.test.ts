@@ -102,6 +102,17 @@ describe('after a recovery that administrators approved, an application', () => 
     expect(await settled(world, read())).toEqual([...after.blocks.keys()]);
   });
 
+  test('gets no false alarm while the new history has no checkpoint yet', async () => {
+    const { before, after } = recovered();
+    const world = stage();
+    const script = play(world, before);
+    const channel = world.client.channel(CHANNEL);
+    await settled(world, channel.block(1));
+    Object.assign(script, { channel: after, certified: 0 });
+    world.time.after(1_000, () => recover(script, after));
+    expect(numberAndCertified(await settled(world, channel.block(7)))).toEqual([7, true]);
+  });
+
   test('that has resumed is told if the recovery discards its position before the next block', async () => {
     const [before, after] = [grown(7), recovered().after];
     const world = stage();
