@@ -80,6 +80,7 @@ export function createConnection(
     clock: realClock,
     client: createClient(bus, { ...ports, prefix, user: user ?? undefined }),
     timeoutMs: Math.min(timeoutMs, ASK_TIMEOUT_MS),
+    patienceMs: timeoutMs,
     patient: { bus, subjects, clock: realClock, timeoutMs, operator },
   };
 }

@@ -54,4 +54,5 @@ export * from './lifecycle/stop.ts';
 export * from './lifecycle/survey.ts';
 export * from './lifecycle/up.ts';
 export * from './lifecycle/users.ts';
+export * from './lifecycle/withdraw.ts';
 export * from './observer.ts';

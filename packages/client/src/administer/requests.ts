@@ -14,12 +14,15 @@ import {
   type Subjects,
   signOperatorRequest,
 } from '@cairn/transport';
+import { PING } from '../request/discovery.ts';
 
 export interface AdministrationPorts {
   readonly bus: Pick<Bus, 'request' | 'flush'>;
   readonly subjects: Subjects;
   readonly clock: Clock;
   readonly timeoutMs: number;
+  /** Extends `timeoutMs` up to this limit while all orderers are slow. */
+  readonly patienceMs?: number;
   /** Signs requests to orderers that have the `operators` setting. */
   readonly operator?: {
     /** Returns the keys to try, in order. Called only if an orderer asks for a signature. */
@@ -76,14 +79,42 @@ async function requestWithRetries(
   }
 }
 
+type RequestPorts = Pick<AdministrationPorts, 'bus' | 'clock' | 'timeoutMs' | 'patienceMs'>;
+
+const pings = new WeakMap<object, { readonly sentMs: number; readonly ended: Promise<unknown> }>();
+
+/** Waits for the quickest orderer. Every channel replies, so concurrent callers share a ping. */
+function pingAny({ bus, clock, timeoutMs }: RequestPorts, limitMs: number): Promise<unknown> {
+  const [recent, sentMs] = [pings.get(bus), clock.monotonicMs()];
+  if (recent !== undefined && sentMs - recent.sentMs < timeoutMs / 2) return recent.ended;
+  const ended = requestOnce(PING, new Uint8Array(0), { bus, clock, timeoutMs: limitMs });
+  pings.set(bus, { sentMs, ended });
+  return ended;
+}
+
+/**
+ * With `patienceMs`, an orderer counts as silent only once a much later ping has been answered. One
+ * orderer that hangs then costs little time, and a slow network is not taken for an outage.
+ */
 export function requestOnce(
   subject: string,
   payload: Uint8Array,
-  { bus, timeoutMs }: Pick<AdministrationPorts, 'bus' | 'timeoutMs'>,
+  ports: RequestPorts,
   headers?: HeaderRecord,
 ): Promise<RequestOutcome> {
+  const { bus, clock, timeoutMs, patienceMs = 0 } = ports;
   return new Promise((resolve) => {
-    bus.request(subject, payload, { timeoutMs, ...(headers && { headers }) }, resolve);
+    const giveUp = (): void => {
+      request.cancel();
+      resolve({ kind: 'timeout' });
+    };
+    const ping = () => void pingAny(ports, patienceMs).then(giveUp, giveUp);
+    const overdue = patienceMs > timeoutMs ? clock.after(timeoutMs, ping) : null;
+    const options = { timeoutMs: Math.max(timeoutMs, patienceMs), ...(headers && { headers }) };
+    const request = bus.request(subject, payload, options, (outcome) => {
+      overdue?.cancel();
+      resolve(outcome);
+    });
     bus.flush();
   });
 }

@@ -48,7 +48,7 @@ const REPLIES_PER_MS_MAX = 4;
 const DENIAL_CHECK_MS = 500;
 const DENIAL_WAIT_MS = 2_000;
 /** Every orderer replies on this subject, regardless of its channels. */
-const PING = `$SRV.PING.${serviceName}`;
+export const PING = `$SRV.PING.${serviceName}`;
 const NOTHING = new Uint8Array(0);
 
 /** Makes an orderer answer `info` from its own state, without a quorum check. */

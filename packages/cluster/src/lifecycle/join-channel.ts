@@ -30,7 +30,7 @@ import {
   describeStaleView,
   ELECTION_WAIT_MS,
   readChannelState,
-  readConfirmedState,
+  unconfirmedError,
 } from '../channels/state.ts';
 import type { Connection } from '../connection.ts';
 import { requireClusterFile, setChannelListed } from '../directory/cluster-file.ts';
@@ -38,8 +38,6 @@ import { forgetConsent, recordConsent } from '../directory/consent.ts';
 import { invalidDefinition, readGenesisConfig } from '../directory/genesis.ts';
 import { administratorsOf } from '../directory/keys.ts';
 import { knownOrganizations, ownerOf } from '../directory/organizations.ts';
-
-export { applyWithdrawal, planWithdrawal } from './withdraw.ts';
 
 type Answers = ReadonlyMap<string, JoinReply | null>;
 
@@ -150,29 +148,33 @@ export interface JoinReport {
 }
 
 /**
- * Returns the settings to which the owner consents. Resuming a copy needs no leader, because the
- * channel may be unable to elect one without that copy.
+ * Returns the settings to which the owner consents. A new copy needs confirmed settings. Starting or
+ * resuming a copy does not, because the channel may be unable to elect a leader without that copy.
  */
 async function readSettings(
   { block, config }: Genesis,
-  hasCopy: boolean,
+  own: readonly JoinReply[],
   connection: Connection,
 ): Promise<JoinProposal> {
   const [{ channel }, channelId] = [config, toHex(block.hash)];
-  const state = hasCopy
-    ? await readChannelState(channel, connection, { channelId, waitMs: ELECTION_WAIT_MS })
-    : await readConfirmedState(channel, connection, { channelId });
+  const copies = own.filter((reply) => reply.channelId === channelId);
+  const isResuming = copies.some(({ state, withdrawn }) => state === 'prepared' || withdrawn);
+  const options = { channelId, ...(isResuming && { waitMs: ELECTION_WAIT_MS }) };
+  const state = await readChannelState(channel, connection, options);
   switch (state.kind) {
     case 'confirmed':
       return { config: state.config };
-    case 'stale':
+    case 'stale': {
+      const members = namesOf(state.config.members);
+      const needsCopy = own.some((it) => members.includes(it.orderer) && !copies.includes(it));
+      if (!isResuming && (needsCopy || copies.length === 0)) throw unconfirmedError(state);
       return { config: state.config, caveat: describeStaleView(state) };
-    case 'unknown':
-      if (!state.error.retryable) throw state.error;
-      return {
-        config,
-        caveat: `No member of ${channel} responded, so these are its initial settings.`,
-      };
+    }
+    case 'unknown': {
+      if (!isResuming || !state.error.retryable) throw state.error;
+      const caveat = `No member of ${channel} responded, so these are its initial settings.`;
+      return { config, caveat };
+    }
   }
 }
 
@@ -214,7 +216,11 @@ export async function joinChannel(
   const isRunning = isStarted || isLost || founders.length === 0;
   const hasCopy = (name: string) => before.get(name)?.channelId === channelId;
   const proposal: JoinProposal = isRunning
-    ? await readSettings(genesis, own.some(hasCopy), connection)
+    ? await readSettings(
+        genesis,
+        own.flatMap((name) => before.get(name) ?? []),
+        connection,
+      )
     : genesis;
   // Without confirmed settings, only the orderers that have already consented once take part.
   const isMember = (name: string) => namesOf(proposal.config.members).includes(name);

@@ -144,7 +144,7 @@ export function cairnError(
 export function channelMismatch(channel: string, wanted: string, found: string): Refusal {
   const message =
     `Here, the channel ${channel} has the id ${found}, not ${wanted}: the old channel was removed, or another ` +
-    'cluster has it. Use the new id and read from block 0, or check the server address.';
+    'cluster has it, or two ledgers share the name. Check the server address and `cairn status`. If the channel was re-created, use the new id and read from block 0.';
   return refusal('CHANNEL_MISMATCH', { channel, channelId: found, message });
 }
 
