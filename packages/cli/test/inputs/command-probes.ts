@@ -166,6 +166,7 @@ const upAndDown = testedIn('test/cli/up-and-down.long');
 const fabric = testedIn('packages/integrations/fabric/test/command.long');
 const organizations = testedIn('packages/cli/test/commands/organization');
 const organizationsGuide = testedIn('test/docs/organizations.long');
+const consent = testedIn('packages/cli/test/outages/organizations.long');
 const FUTURE = '2998-01-01';
 const savesChange = ['{scratch}/out.yaml', /Wrote the change/, '--no-dry-run'] as const;
 
@@ -306,6 +307,9 @@ const evidence: Readonly<Record<string, Evidence>> = {
   'channel --replicas': ['9', /--replicas requires 9/, '-f {newDefinition}'],
   'channel --skip-removed': testedIn('test/deploy/removed-channel.long'),
   'channel create --out': ['{scratch}/another.genesis', /Wrote/, '-f {newDefinition}'],
+  'channel withdraw --channel': consent,
+  'channel withdraw --dry-run': consent,
+  'channel withdraw --yes': consent,
   'channel join --yes': [true, /orderer1 joined mychannel/],
   'channel join --json': [true, /"state":"active"/, '--yes'],
   'organization --route': ['localhost:1', /no PEM certificate/],

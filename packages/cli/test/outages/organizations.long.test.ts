@@ -1,0 +1,138 @@
+/** Consent, dead channels and namesakes among organizations, in virtual time. */
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { exitCodes } from '@cairn/transport';
+import { expect, test } from 'vitest';
+import { Deployment } from './deployment.ts';
+import { enterState } from './states.ts';
+
+const SUBMIT = 'submit -c trade --author {seed} payment';
+const start = () => Deployment.start('organizations');
+
+/** Loses the disk of an orderer that joined with release 0.8, which did not pin channels. */
+function loseDiskAndConsent(it: Deployment): void {
+  const file = it.directory().ordererFile('acme-1');
+  writeFileSync(file, readFileSync(file, 'utf8').replace(/^channels:[\s\S]*/m, ''));
+  it.loseDisk('acme-1');
+}
+
+test('consent survives a lost disk', async () => {
+  const it = await start();
+  it.loseDisk('acme-1');
+  await it.must('orderer start acme-1');
+  expect(await it.must('status')).toContain('3 of 3 voters up');
+});
+
+test('an orderer without consent is not called catching up, and does not block replace-key', async () => {
+  const it = await start();
+  loseDiskAndConsent(it);
+  it.wait(5_000);
+  for (const line of ['orderer start acme-1', 'up --detach', 'status']) {
+    const text = await it.must(line);
+    expect(text).toMatch(/consent.*cairn channel join -f/);
+    expect(text).not.toMatch(/catching up|receives them/);
+  }
+  rmSync(it.directory().signingSeed('admin'));
+  await it.must('organization replace-key --yes');
+  await it.must('channel join -f @trade.genesis --yes');
+  it.wait(5_000);
+  expect(await it.must('status')).toContain('3 of 3 voters up');
+});
+
+test('an owner withdraws from a dead channel, keeps its blocks, and can resume', async () => {
+  const it = await start();
+  it.write('books.yaml', 'channel: books\nmembers: [acme-1]');
+  await it.must('channel create -f @books.yaml');
+  it.host.kill('globex-1', 'globex-2');
+  it.wait(5_000);
+  expect((await it.run('channel withdraw -c trade')).text).toMatch(/view of acme-1.*--yes/);
+  await it.must('channel withdraw --channel trade --dry-run');
+  expect((await it.run('status')).exitCode).toBe(exitCodes.unavailable);
+
+  const { genesis, keptOn } = JSON.parse(
+    (await it.run('channel withdraw -c trade --yes --json')).out,
+  );
+  expect(keptOn).toEqual(['acme-1']);
+  await it.must('orderer restart acme-1 --force');
+  await it.must('status');
+  expect((await it.run('status -c trade')).text).toContain('acme-1 has withdrawn');
+
+  expect(await it.must(`channel join -f ${genesis} --yes`)).toContain('initial settings');
+  it.startOrderer('globex-1');
+  expect(await it.must(SUBMIT)).toContain('block 2');
+});
+
+test('a withdrawn copy is deleted only with confirmation', async () => {
+  const it = await start();
+  it.host.kill('globex-1', 'globex-2');
+  await it.must('channel withdraw -c trade --yes');
+  for (const line of ['member leave acme-1 -c trade', 'channel remove -c trade --yes']) {
+    const { exitCode, text } = await it.run(line);
+    expect(exitCode, text).not.toBe(0);
+  }
+  await it.must('member leave acme-1 -c trade --force --yes');
+  expect(it.storedHeights(['acme-1']).size).toBe(0);
+});
+
+test("another party's dead channel fails none of our commands", async () => {
+  const it = await start();
+  it.host.kill('globex-1', 'globex-2');
+  it.wait(5_000);
+  expect(await it.must('status', 'initech')).toContain('trade has no leader');
+  await it.must('orderer add initech-2', 'initech');
+  await it.must('orderer remove initech-1', 'initech');
+});
+
+test('a removed member is listed for as long as it votes', async () => {
+  const it = await start();
+  await it.must('member add initech-1 -c trade');
+  await it.must('member remove globex-2 -c trade --detach');
+  it.wait(5_000);
+  expect(it.voters).toContain('globex-2');
+  expect(await it.must('status')).toMatch(
+    /3 of 3 voters up[\s\S]*globex-2 +follower +removed, still votes/,
+  );
+  expect(await it.must('channel info -c trade')).toMatch(/globex-2 +leaving +still votes/);
+  await it.must('orderer stop acme-1');
+});
+
+test('no request reaches a namesake', async () => {
+  const it = await start();
+  await enterState(it, 'a namesake ledger exists');
+  it.host.answersFirst = 'initech-1';
+  await it.run(SUBMIT);
+  expect(it.host.orderer('initech-1')!.channel('trade')!.height).toBe(1);
+  expect(await it.must('fetch 1 -c trade')).toContain('first');
+  expect((await it.run('status')).exitCode).toBe(exitCodes.unavailable);
+});
+
+test('creating a channel names the orderers that could not be asked', async () => {
+  const it = await start();
+  it.host.kill('initech-1');
+  it.write('books.yaml', 'channel: books\nmembers: [acme-1]');
+  expect(await it.must('channel create -f @books.yaml')).toContain('initech-1 did not respond');
+});
+
+test('a known channel whose members are down is unavailable, and a typo is not found', async () => {
+  const it = await start();
+  it.host.kill('acme-1', 'globex-1', 'globex-2');
+  for (const line of ['fetch 1', 'status', 'channel info']) {
+    expect((await it.run(`${line} -c trade`)).exitCode, line).toBe(exitCodes.unavailable);
+    expect((await it.run(`${line} -c trad`)).exitCode, line).toBe(exitCodes.notFound);
+  }
+});
+
+test('leaving and removing end the consent, and the name can be used again', async () => {
+  const it = await start();
+  const settingsOf = (name: string) => readFileSync(it.directory().ordererFile(name), 'utf8');
+  it.write('books.yaml', 'channel: books\nmembers: [acme-1]');
+  await it.must('channel create -f @books.yaml');
+  await it.must('member replace acme-1 acme-2 -c books');
+  await it.must('member leave acme-1 -c books');
+  expect(settingsOf('acme-1')).not.toContain('books');
+  expect(settingsOf('acme-2')).toContain('books');
+  await it.must('channel remove -c books --yes');
+  expect(settingsOf('acme-2')).not.toContain('books');
+  await it.must('channel create -f @books.yaml');
+  await it.must('orderer restart acme-1 --force');
+  await it.must('submit -c books payment');
+});
