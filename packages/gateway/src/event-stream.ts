@@ -6,14 +6,18 @@
  * An orderer may share this event loop, so the streams of a process take turns to write, and each
  * write carries all the events that are ready.
  */
-import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { respond } from '@cairn/http';
+import { Prefetch } from './prefetch.ts';
+import type { StreamAccount } from './stream-memory.ts';
 
 /** Clients may assume that a connection is dead if it is silent for longer than this. */
 const COMMENT_EVERY_MS = 5_000;
 const RECONNECT_AFTER_MS = 1_000;
 /** No further event is added to a write of this size. */
-const CHUNK_CHARACTERS_MAX = 64 * 1024;
+export const CHUNK_CHARACTERS_MAX = 64 * 1024;
+/** A large event is written in pieces, so that a slow client can be told from a stalled one. */
+const PIECE_CHARACTERS_MAX = 128 * 1024;
 /**
  * Limits all streams together to 4,000 writes per second. A late round does not make up for lost
  * time, because a burst of writes would slow down a process that is already busy.
@@ -38,47 +42,64 @@ function takeTurn(write: () => void): void {
   else waitingTurns.push(write);
 }
 
+export interface OpenStream {
+  /** Aborted when the stream must produce no more events. */
+  readonly signal: AbortSignal;
+  readonly account: StreamAccount;
+  readonly close: () => void;
+}
+
+/** Waits for an event and for a turn, and returns all the events that are ready by then. */
+async function collectChunk(events: Prefetch<string>, signal: AbortSignal) {
+  const silence = setTimeout(events.interrupt, COMMENT_EVERY_MS);
+  let step = await events.next();
+  clearTimeout(silence);
+  let text = step === null && !signal.aborted ? ': nothing new\n\n' : '';
+  await new Promise<void>(takeTurn);
+  const turnEnd = setImmediate(events.interrupt);
+  while (step !== null && step.done !== true) {
+    text += step.value;
+    step = text.length < CHUNK_CHARACTERS_MAX ? await events.next() : null;
+  }
+  clearImmediate(turnEnd);
+  return { text, isLast: step !== null };
+}
+
 /**
- * Streams `events`. Calls `ended` when they finish or fail, or when the client disconnects.
+ * Streams `events`. Closes the stream when they finish or fail, or when the client disconnects.
  * `startId` is sent without an event, so that a client can resume even before its first block.
  */
 export function eventStreamResponse(
   events: AsyncIterator<string>,
   startId: number | null,
-  ended: () => void,
+  { signal, account, close }: OpenStream,
 ): Response {
   const preamble = `retry: ${RECONNECT_AFTER_MS}\n${startId === null ? '' : `id: ${startId}\n`}\n`;
-  let coming: Promise<IteratorResult<string>> | null = null;
-  /** Returns the next event, or null if `limit` resolves first. */
-  const nextBefore = async (limit: Promise<null>) => {
-    // An error ends the body, and the client reconnects with Last-Event-ID.
-    coming ??= events.next().catch(() => endOfEvents);
-    const step = await Promise.race([coming, limit]);
-    if (step !== null) coming = null;
-    return step;
-  };
+  // An error ends the body, and the client reconnects with Last-Event-ID.
+  const source = new Prefetch(events);
+  // The events may be waiting for memory.
+  signal.addEventListener('abort', source.interrupt);
+  let [text, isLast, written] = ['', false, 0];
   const body = new ReadableStream<Uint8Array>(
     {
       start: (controller) => controller.enqueue(Buffer.from(preamble)),
       pull: async (controller) => {
-        let timer: NodeJS.Timeout | undefined;
-        const silence = new Promise<null>((resolve) => {
-          timer = setTimeout(resolve, COMMENT_EVERY_MS, null);
-        });
-        let step = await nextBefore(silence);
-        clearTimeout(timer);
-        let chunk = step === null ? ': nothing new\n\n' : '';
-        await new Promise<void>(takeTurn);
-        for (const turnEnd = setImmediate(null); step !== null && step.done !== true; ) {
-          chunk += step.value;
-          step = chunk.length < CHUNK_CHARACTERS_MAX ? await nextBefore(turnEnd) : null;
+        account.setWriting(false);
+        if (written === text.length) {
+          account.releaseEvents(written);
+          [text, written] = ['', 0];
+          if (!isLast && !signal.aborted) ({ text, isLast } = await collectChunk(source, signal));
         }
-        if (chunk !== '') controller.enqueue(Buffer.from(chunk));
-        if (step === null) return;
-        controller.close();
-        ended();
+        if (text === '') {
+          close();
+          return controller.close();
+        }
+        const piece = text.slice(written, written + PIECE_CHARACTERS_MAX);
+        written += piece.length;
+        account.setWriting(true);
+        controller.enqueue(Buffer.from(piece));
       },
-      cancel: ended,
+      cancel: close,
     },
     { highWaterMark: 0 },
   );
@@ -93,7 +114,7 @@ const eventFields = {
 /** Returns a complete, non-streaming response with events that are already available. */
 export const eventsResponse = (events: string): Response => respond(events, eventFields);
 
-const endOfEvents = { done: true, value: undefined } as const;
+export const endOfEvents = { done: true, value: undefined } as const;
 
 /** Serializes `data` itself, because a line break in caller-supplied text would end the event. */
 export function eventText(name: string, data: object, id?: string): string {

@@ -38,6 +38,7 @@ import { openapiOf } from './openapi.ts';
 import { soleValueOf } from './parameters.ts';
 import { CALLER_GONE, RequestRecorder } from './request-recorder.ts';
 import type { Log, Route, RouteContext, RouteRequest } from './route.ts';
+import { StreamMemory } from './stream-memory.ts';
 import { streamRoutes } from './stream-routes.ts';
 import { submitRoute } from './submit-route.ts';
 import { transactionEventsRoute } from './transaction-events-route.ts';
@@ -124,6 +125,7 @@ export class Gateway {
       liveStates: this.#liveStates,
       streams: this.#streams,
       streamShares: new HardQuota(streamsMax),
+      streamMemory: new StreamMemory(),
       users,
       hasAccessLog: options.recorder?.isLogging === true,
       log,
@@ -195,8 +197,11 @@ function createApp(
   });
   const served = local === undefined ? routes : [...routes, ...localRoutes(local)];
   for (const route of served) addRoute(app, route, context, recorder);
-  const openapi = openapiOf(served, version);
-  app.get('/openapi.json', () => json(200, openapi));
+  let openapi: object | undefined;
+  app.get('/openapi.json', () => {
+    openapi ??= openapiOf(served, version);
+    return json(200, openapi);
+  });
   serveConsole(app, frontPage(name, version, isSecure));
   const fallback = createFallback(served);
   app.notFound(async ({ req, env }) => recorder.answered(env, await fallback.fetch(req.raw, env)));

@@ -13,6 +13,7 @@ import {
 } from '@cairn/transport';
 import { z } from 'zod';
 import { eventText } from './event-stream.ts';
+import { Prefetch } from './prefetch.ts';
 
 const STATE_BYTES_MAX = 64 * 1024;
 /** Holds more events than one election produces. A viewer that lags further loses the oldest. */
@@ -96,15 +97,13 @@ export class LiveStates {
     signal: AbortSignal,
   ): AsyncGenerator<string> {
     const waiting: string[] = [];
-    let wake = (): void => {};
+    const source = new Prefetch(blocks[Symbol.asyncIterator]());
     const leave = this.#join(channel, (events) => {
       waiting.push(...events);
       if (waiting.length > WAITING_MAX) waiting.splice(0, waiting.length - WAITING_MAX);
-      wake();
+      source.interrupt();
     });
     signal.addEventListener('abort', leave, { once: true });
-    const iterator = blocks[Symbol.asyncIterator]();
-    let block: Promise<IteratorResult<string>> | null = null;
     let chunk = '';
     let dueMs = 0;
     try {
@@ -117,15 +116,11 @@ export class LiveStates {
           chunk = '';
           continue;
         }
-        block ??= iterator.next();
-        const woken = new Promise<null>((resolve) => {
-          wake = () => resolve(null);
-        });
-        const timer = chunk === '' ? undefined : setTimeout(wake, restMs);
-        const arrived = await Promise.race([block, woken]).finally(() => clearTimeout(timer));
+        const timer = chunk === '' ? undefined : setTimeout(source.interrupt, restMs);
+        const arrived = await source.next();
+        clearTimeout(timer);
         if (arrived === null) continue;
         if (arrived.done === true) break;
-        block = null;
         chunk += arrived.value;
       }
       if (chunk !== '') yield chunk;

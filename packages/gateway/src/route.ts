@@ -7,6 +7,7 @@ import type { Channels } from './channels.ts';
 import type { HttpUsers } from './http-users.ts';
 import type { Identity } from './identity.ts';
 import type { LiveStates } from './live-states.ts';
+import type { StreamMemory } from './stream-memory.ts';
 
 export interface RouteParameter {
   readonly name: string;
@@ -50,6 +51,7 @@ export interface RouteContext {
   /** For each open event stream, the function that closes it and its Authorization header. */
   readonly streams: Map<() => void, string | undefined>;
   readonly streamShares: HardQuota;
+  readonly streamMemory: StreamMemory;
   readonly users: HttpUsers;
   readonly hasAccessLog: boolean;
   readonly log: Log;

@@ -4,10 +4,13 @@ import type { ChannelClient } from '@cairn/client';
 import { throttled } from '@cairn/http';
 import { CairnError, cairnError } from '@cairn/transport';
 import { z } from 'zod';
-import { blockEvent, blockEvents } from './block-events.ts';
-import { eventStreamResponse, eventsResponse } from './event-stream.ts';
+import { blockEvent, blockFormat } from './block-events.ts';
+import { READ_TIMEOUT_MS } from './channels.ts';
+import { EventCursor } from './event-cursor.ts';
+import { eventStreamResponse, eventsResponse, type OpenStream } from './event-stream.ts';
 import { badHeader, channelParameters, malformed, parameter, parseChannel } from './parameters.ts';
 import type { Route, RouteContext, RouteRequest } from './route.ts';
+import { StreamAccount } from './stream-memory.ts';
 
 /** A block number. The id of an `ended` event also has the id of the ledger. */
 const EVENT_ID = /^(\d{1,16})(?:@([0-9a-f]{64}))?$/;
@@ -15,7 +18,7 @@ const EVENT_ID = /^(\d{1,16})(?:@([0-9a-f]{64}))?$/;
 const lastEventIdHeader = parameter(
   'header',
   'Last-Event-ID',
-  'The id of the last event received, which is a block number. The stream resumes after that block without gaps. If the block does not exist, the response is 404.',
+  'The id of the last event received, which is a block number. The stream resumes after that block without gaps. If the block does not exist, the response is 404. A number cannot reveal that `cairn recover` replaced the block.',
   z.string().regex(EVENT_ID).optional(),
 );
 
@@ -29,7 +32,7 @@ export const lastEventIdQuery = parameter(
 const streamParameters = [...channelParameters, lastEventIdHeader, lastEventIdQuery];
 
 const RECENT_BLOCKS_MAX = 50;
-const RECENT_TIMEOUT_MS = 1_500;
+const RECENT_TIMEOUT_MS = 2_000;
 
 const once = parameter(
   'query',
@@ -71,12 +74,12 @@ export const streamRoutes: readonly Route[] = [
 
 /**
  * Opens an event stream that counts toward the caller's quota, and that ends when the caller loses
- * access. `signal` is aborted when the stream ends.
+ * access.
  */
 export async function admitStream(
-  { streams, streamShares }: RouteContext,
+  { streams, streamShares, streamMemory }: RouteContext,
   request: RouteRequest,
-  open: (signal: AbortSignal, end: () => void) => Promise<Response>,
+  open: (stream: OpenStream) => Promise<Response>,
 ): Promise<Response> {
   const { name } = request.caller;
   if (!streamShares.take(name)) throw new CairnError(throttled());
@@ -88,10 +91,20 @@ export async function admitStream(
     streamShares.giveBack(name);
   };
   streams.set(end, request.header('Authorization'));
-  try {
-    return await open(gone.signal, end);
-  } catch (error) {
+  // After `end`, the last events may still be unread.
+  const account = new StreamAccount(streamMemory, request.caller, gone.signal);
+  const close = (): void => {
     end();
+    account.close();
+    request.signal.removeEventListener('abort', close);
+  };
+  // The body of a pipelined request is not canceled when its connection closes.
+  request.signal.addEventListener('abort', close);
+  try {
+    request.signal.throwIfAborted();
+    return await open({ signal: gone.signal, account, close });
+  } catch (error) {
+    close();
     throw error;
   }
 }
@@ -99,9 +112,9 @@ export async function admitStream(
 /** `isLive` adds the events of elections and of the next block. */
 function stream(context: RouteContext, request: RouteRequest, isLive: boolean): Promise<Response> {
   const { seen, selector } = parseResumePoint(request);
-  return admitStream(context, request, async (signal, end) => {
+  return admitStream(context, request, async (opened) => {
     const { reading } = request;
-    const { channel, ...start } = await context.channels.use(selector, async (channel) => {
+    const { channel, last, height } = await context.channels.use(selector, async (channel) => {
       if (seen === null) {
         // Elections are watched when there is no leader. A stale height repeats blocks, but skips none.
         const height = isLive
@@ -114,9 +127,12 @@ function stream(context: RouteContext, request: RouteRequest, isLive: boolean): 
       if (leader !== null && seen >= height) await channel.requireBlock(seen, reading);
       return { channel, last: seen, height };
     });
-    let events = blockEvents(channel, start, signal);
-    if (isLive) events = context.liveStates.mergeWithBlocks(channel.name, events, signal);
-    return eventStreamResponse(events, seen === null ? start.last : null, end);
+    const start = { position: { number: last, hash: null }, height };
+    const blocks = new EventCursor(channel, blockFormat(channel), start, opened);
+    const events = isLive
+      ? context.liveStates.mergeWithBlocks(channel.name, blocks, opened.signal)
+      : blocks;
+    return eventStreamResponse(events, seen === null ? last : null, opened);
   });
 }
 
@@ -139,19 +155,19 @@ async function recentBlocks(
   seen: number | null,
   { signal }: RouteRequest,
 ): Promise<readonly string[]> {
-  const late = AbortSignal.timeout(RECENT_TIMEOUT_MS);
   const blocks: string[] = [];
   try {
     const { height } = await channel.info({ timeoutMs: RECENT_TIMEOUT_MS, signal });
     const first = Math.max((seen ?? height - 1) + 1, height - RECENT_BLOCKS_MAX);
     if (first >= height) return blocks;
+    const late = AbortSignal.timeout(READ_TIMEOUT_MS);
     for await (const block of channel.followHeaders({ from: first, until: late, signal })) {
       blocks.push(blockEvent(block));
       if (block.number >= height - 1) break;
     }
   } catch (error) {
     const isSilent = error instanceof CairnError && error.code === 'NO_ANSWER';
-    if (!isSilent && !late.aborted) throw error;
+    if (!isSilent) throw error;
   }
   return blocks;
 }

@@ -1,13 +1,10 @@
-/**
- * The route that streams verified transactions as Server-Sent Events. An event holds all matches of
- * one block, and clients discard an incomplete event, so they never see part of an atomic batch.
- */
-import { setImmediate } from 'node:timers/promises';
-import { jsonOfGroup, KEY_PATTERN, type TransactionGroup } from '@cairn/client';
-import { getOrCreate } from '@cairn/platform';
-import { CairnError } from '@cairn/transport';
+/** The route that streams verified transactions as Server-Sent Events. */
+import { type ChannelClient, KEY_PATTERN } from '@cairn/client';
+import { BLOCK_BYTES_MAX } from '@cairn/ledger';
+import { CairnError, cairnError } from '@cairn/transport';
 import { z } from 'zod';
-import { eventStreamResponse, eventText } from './event-stream.ts';
+import { EventCursor, type StreamStart } from './event-cursor.ts';
+import { endOfEvents, eventStreamResponse } from './event-stream.ts';
 import {
   badHeader,
   channelParameters,
@@ -18,6 +15,7 @@ import {
 } from './parameters.ts';
 import type { Route, RouteContext, RouteRequest } from './route.ts';
 import { admitStream, lastEventIdQuery } from './stream-routes.ts';
+import { transactionFormat } from './transaction-events.ts';
 
 /** The hash lets the gateway reject a position of a re-created channel, or of a lost block. */
 const POSITION = /^(0|[1-9]\d{0,14}):([0-9a-f]{64})$/;
@@ -73,61 +71,61 @@ function streamTransactions(context: RouteContext, request: RouteRequest): Promi
   if (keyPrefix && !KEY_PATTERN.test(keyPrefix)) {
     throw malformed('keyPrefix must be the beginning of a key, without wildcards or a version.');
   }
-  return admitStream(context, request, (signal, end) =>
+  return admitStream(context, request, (stream) =>
     context.channels.use(parseChannel(request), async (channel) => {
-      // The library would wait for a leader indefinitely.
-      const from = start === 'next' ? await channel.height(request.reading) : start;
-      const groups = channel.followTransactions({ from, keyPrefix, until: signal });
-      // Releases the buffered blocks even if the client has stopped reading.
-      signal.addEventListener('abort', () => void groups.return?.());
-      // An invalid position is reported with an HTTP status, which stops EventSource.
-      const first = await groups.next();
-      return eventStreamResponse(transactionEvents(first, groups, keyPrefix), null, end);
+      try {
+        const located = await locate(channel, start, request);
+        const events = new EventCursor(
+          channel,
+          transactionFormat(channel, keyPrefix),
+          located,
+          stream,
+        );
+        return eventStreamResponse(events, null, stream);
+      } catch (error) {
+        // EventSource stops after an error status, but reconnects after an empty stream.
+        if (typeof start !== 'object' || !hasCode(error, 'NO_LEADER')) throw error;
+        return eventStreamResponse({ next: async () => endOfEvents }, null, stream);
+      }
     }),
   );
 }
 
-/** Streams that are up to date receive a block at nearly the same time, so few events are needed. */
-const CACHED_CHARACTERS_MAX = 1024 * 1024;
-const cachedEvents = new Map<string, Promise<string>>();
-let cachedCharacters = 0;
+const hasCode = (error: unknown, code: CairnError['code']): boolean =>
+  error instanceof CairnError && error.code === code;
 
-async function* transactionEvents(
-  first: IteratorResult<TransactionGroup>,
-  groups: AsyncIterator<TransactionGroup>,
-  keyPrefix = '*',
-): AsyncGenerator<string> {
-  try {
-    for (let step = first; step.done !== true; step = await groups.next()) {
-      const group = step.value;
-      const key = `${group.position.hash} ${group.transactions[0]?.certified} ${keyPrefix}`;
-      const event = await getOrCreate(cachedEvents, key, () => encodeEvent(group));
-      // Suspended generators refer to the group, which takes several times the memory of its event.
-      Object.assign(group.transactions, { length: 0 });
-      yield event;
+/** Finds the block after which a stream starts. Opens no stream of blocks for a valid start. */
+async function locate(
+  channel: ChannelClient,
+  start: ReturnType<typeof parseStart>,
+  { caller, reading }: RouteRequest,
+): Promise<StreamStart> {
+  const info = start === 'next' ? null : await channel.info(reading);
+  const known = info?.height ?? (await channel.height(reading));
+  const first = typeof start === 'object' ? start.number + 1 : start === 'next' ? known : start;
+  // No position precedes the genesis block, which has no transactions of applications.
+  const number = first === 'oldest' ? 0 : Math.max(first - 1, 0);
+  if (number >= known && info?.leader === null) {
+    throw cairnError('NO_LEADER', { channel: channel.name });
+  }
+  const height = Math.max(known, number + 1);
+  const readHash = async (): Promise<string> => {
+    if (number >= known) await channel.requireBlock(number, reading);
+    await caller.reserveInTurn(2 * BLOCK_BYTES_MAX);
+    try {
+      return (await channel.block(number, { signal: reading.signal })).hash;
+    } finally {
+      caller.release(2 * BLOCK_BYTES_MAX);
     }
-  } catch (error) {
-    if (!(error instanceof CairnError) || error.retryable) throw error;
-    yield eventText('ended', error.refusal);
+  };
+  if (typeof start !== 'object') return { position: { number, hash: await readHash() }, height };
+  const hash = await readHash().catch((error: unknown) => {
+    if (!hasCode(error, 'BLOCK_NOT_FOUND')) throw error;
+  });
+  if (hash !== start.hash) {
+    // The library's error tells a re-created channel from blocks that a recovery discarded.
+    for await (const _ of channel.followTransactions({ from: start, signal: reading.signal }))
+      break;
   }
-}
-
-/** A block can have thousands of signatures, and an orderer may share this event loop. */
-const SIGNATURES_PER_TURN = 64;
-
-async function encodeEvent(group: TransactionGroup): Promise<string> {
-  if (cachedCharacters > CACHED_CHARACTERS_MAX) {
-    cachedEvents.clear();
-    cachedCharacters = 0;
-  }
-  let verified = 0;
-  for (const { authorVerified } of group.transactions) {
-    if (authorVerified !== undefined && ++verified % SIGNATURES_PER_TURN === 0)
-      await setImmediate();
-  }
-  const { number, hash } = group.position;
-  const data = { status: 200, ...jsonOfGroup(group) };
-  const event = eventText('transactions', data, `${number}:${hash}`);
-  cachedCharacters += event.length;
-  return event;
+  return { position: start, height };
 }

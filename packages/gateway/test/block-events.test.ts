@@ -2,9 +2,40 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import type { ChannelClient, FollowOptions } from '@cairn/client';
 import { cairnError } from '@cairn/transport';
-import { expect, onTestFinished, test } from 'vitest';
-import { blockEvents, LOGGED_EVENTS_MAX } from '../src/block-events.ts';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { blockFormat } from '../src/block-events.ts';
+import { LOGGED_BLOCKS_MAX } from '../src/block-log.ts';
+import { EventCursor } from '../src/event-cursor.ts';
 import { eventStreamResponse } from '../src/event-stream.ts';
+import { STALLED_STREAM_MS, StreamAccount, StreamMemory } from '../src/stream-memory.ts';
+
+function openStream(memory = new StreamMemory(), name = 'caller') {
+  const stop = new AbortController();
+  const usage = { bytes: 0 };
+  const close = (): void => {
+    stop.abort();
+    account.close();
+  };
+  const release = (bytes: number): void => {
+    usage.bytes -= bytes;
+  };
+  const reserve = (bytes: number): boolean => {
+    usage.bytes += bytes;
+    return true;
+  };
+  const account = new StreamAccount(
+    memory,
+    { name, reserve, release, disconnect: close },
+    stop.signal,
+  );
+  onTestFinished(close);
+  return { signal: stop.signal, account, close, usage };
+}
+
+function fakeReviews(): void {
+  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval', 'performance'] });
+  onTestFinished(() => void vi.useRealTimers());
+}
 
 /** A channel whose header streams the test feeds. `encoded` counts the serialized headers. */
 function scriptedChannel(height: number) {
@@ -13,6 +44,7 @@ function scriptedChannel(height: number) {
   const headerOf = (number: number) => ({
     number,
     hash: `hash-${number}`,
+    previousHash: `hash-${number - 1}`,
     toJSON: () => ++state.encoded,
   });
   async function* followHeaders(options: FollowOptions) {
@@ -28,19 +60,19 @@ function scriptedChannel(height: number) {
       state.open.splice(state.open.indexOf(options), 1);
     }
   }
-  const channel = { channelId: 'ab', followHeaders } as unknown as ChannelClient;
+  const info = async () => ({ height: state.height });
+  const channel = { channelId: 'ab', info, followHeaders } as unknown as ChannelClient;
   const grow = async (count: number) => {
     state.height += count;
     for (const wake of waiting) wake();
     waiting.clear();
     await turn();
   };
-  const open = (last = state.height - 1) => {
-    const stop = new AbortController();
-    onTestFinished(() => stop.abort());
-    const events = blockEvents(channel, { last, height: state.height }, stop.signal);
+  const open = (last = state.height - 1, stream = openStream(), height = state.height) => {
+    const start = { position: { number: last, hash: null }, height };
+    const events = new EventCursor(channel, blockFormat(channel), start, stream);
     const nextIds = async () => idsIn((await events.next()).value ?? '');
-    return { nextIds, close: () => stop.abort() };
+    return { nextIds, ...stream };
   };
   return { state, grow, open };
 }
@@ -65,9 +97,11 @@ test('a stream that is behind reads on its own until it reaches the log', async 
   const { state, grow, open } = scriptedChannel(5);
   const stream = open(2);
   expect([await stream.nextIds(), await stream.nextIds()]).toEqual([['3'], ['4']]);
+  expect(state.open).toHaveLength(2);
   await grow(3);
-  expect([await stream.nextIds(), state.open.length]).toEqual([['5'], 2]);
-  expect([await stream.nextIds(), state.open.length]).toEqual([['6', '7'], 1]);
+  expect(await stream.nextIds()).toEqual(['5', '6', '7']);
+  await turn();
+  expect(state.open).toHaveLength(1);
 });
 
 test('a stalled stream delays no other, and resumes after the hash of its last block', async () => {
@@ -76,14 +110,14 @@ test('a stalled stream delays no other, and resumes after the hash of its last b
   const firsts = Promise.all([stalled.nextIds(), fast.nextIds()]);
   await grow(1);
   await firsts;
-  for (const count of [LOGGED_EVENTS_MAX, 2]) {
+  for (const count of [LOGGED_BLOCKS_MAX, 2]) {
     await grow(count);
     expect(await fast.nextIds()).toHaveLength(count);
   }
   expect(await stalled.nextIds()).toEqual(['6']);
   expect(state.open[1]!.from).toEqual({ number: 5, hash: 'hash-5' });
-  expect([await stalled.nextIds(), await stalled.nextIds()]).toEqual([['7'], ['8']]);
-  expect(await stalled.nextIds()).toHaveLength(LOGGED_EVENTS_MAX - 1);
+  expect(await stalled.nextIds()).toEqual(['7']);
+  expect(await stalled.nextIds()).toHaveLength(LOGGED_BLOCKS_MAX);
 });
 
 test('every stream receives its remaining blocks before the channel ends', async () => {
@@ -111,8 +145,79 @@ test('after an interruption, new streams get no logged blocks, which a recovery 
   expect(await later).toEqual(['6']);
 });
 
+test('streams that opened during an outage share one log afterward', async () => {
+  const { state, grow, open } = scriptedChannel(5);
+  const streams = Array.from({ length: 4 }, () => {
+    const stream = open();
+    state.open.at(-1)!.onConnectionChange!(false, cairnError('NO_ANSWER'));
+    return stream;
+  });
+  expect(state.open).toHaveLength(4);
+  await grow(2);
+  expect(state.open).toHaveLength(1);
+  for (const { nextIds } of streams) expect(await nextIds()).toEqual(['5', '6']);
+});
+
+test('a stream that is behind does not join a log that a recovery has invalidated', async () => {
+  const { state, grow, open } = scriptedChannel(5);
+  const stream = open(3);
+  state.error = cairnError('CHANNEL_MISMATCH');
+  await grow(3);
+  Object.assign(state, { error: null, height: 5 });
+  expect(await stream.nextIds()).toEqual(['4']);
+  await grow(1);
+  expect(await stream.nextIds()).toEqual(['5']);
+});
+
+test('streams that are behind take turns to read, and another caller does not wait', async () => {
+  fakeReviews();
+  const { state, open } = scriptedChannel(50);
+  const memory = new StreamMemory();
+  const streams = Array.from({ length: 5 }, () => open(0, openStream(memory)));
+  const firsts = Promise.all(streams.map((stream) => stream.nextIds()));
+  await turn();
+  expect(state.open).toHaveLength(1 + 3);
+  expect(await open(0, openStream(memory, 'other')).nextIds()).toEqual(['1']);
+  vi.advanceTimersByTime(2_000);
+  expect(await firsts).toEqual(streams.map(() => ['1']));
+  for (const stream of streams.slice(1)) stream.close();
+  expect(await streams[0]!.nextIds()).toEqual(['2']);
+});
+
+test('readers of a silent channel let the readers of another channel go first', async () => {
+  fakeReviews();
+  const memory = new StreamMemory();
+  const silent = scriptedChannel(1);
+  for (let count = 0; count < 3; count++) void silent.open(0, openStream(memory), 50).nextIds();
+  await turn();
+  const first = scriptedChannel(50).open(0, openStream(memory)).nextIds();
+  await turn();
+  vi.advanceTimersByTime(5_000);
+  expect(await first).toEqual(['1']);
+});
+
+test('a stalled stream is disconnected only when another stream needs its memory', async () => {
+  fakeReviews();
+  const memory = new StreamMemory();
+  const streams = [openStream(memory), openStream(memory), openStream(memory)] as const;
+  const [stalled, slow, waiting] = streams;
+  for (const { account } of [stalled, slow]) {
+    await account.reserveEvents(8e6);
+    account.setWriting(true);
+  }
+  vi.advanceTimersByTime(2 * STALLED_STREAM_MS);
+  const reserved = waiting.account.reserveEvents(8e6);
+  await turn();
+  expect(streams.map(({ usage }) => usage.bytes)).toEqual([8e6, 8e6, 0]);
+  slow.account.setWriting(true);
+  vi.advanceTimersByTime(1_000);
+  await reserved;
+  expect(streams.map(({ usage }) => usage.bytes)).toEqual([0, 8e6, 8e6]);
+  expect(streams.map(({ signal }) => signal.aborted)).toEqual([true, false, false]);
+});
+
 function readerOf(events: AsyncIterator<string>) {
-  const reader = eventStreamResponse(events, null, () => {}).body!.getReader();
+  const reader = eventStreamResponse(events, null, openStream()).body!.getReader();
   onTestFinished(() => reader.cancel());
   return async () => Buffer.from((await reader.read()).value ?? []).toString();
 }

@@ -1,9 +1,11 @@
-/** Measures the memory that a gateway holds for a consumer that has stopped reading. */
+/** Measures the memory that a gateway holds for consumers that have stopped reading. */
 import { get } from 'node:http';
+import { connect } from 'node:net';
 import { setImmediate as turn } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { type ChannelClient, isReceipt } from '@cairn/client';
+import { MEMORY_BYTES_MAX } from '@cairn/http';
 import { startCluster, type TestCluster } from '@cairn/test/support/cluster';
 import { until } from '@cairn/test/support/until';
 import { type Bus, connectNatsBus, inboxPrefixOf, subjectsOf } from '@cairn/transport';
@@ -17,15 +19,17 @@ const DEFINITION = `channel: mychannel
 members: [orderer1]
 batch: { maxTransactions: 5000, preferredBytes: 600000 }
 `;
-/** Fills the socket buffers, the orderer's window and the buffer of the shared stream. */
-const BLOCKS = 18;
+/** Fills the socket buffers and the shared log. */
+const BLOCKS = 4;
+const STREAMS = 500;
 
 let cluster: TestCluster;
 let channel: ChannelClient;
 let bus: Bus;
 let served: ServedGateway;
-const streams = { opened: 0, closed: 0 };
 let written = 0;
+/** All tests share the baseline, so memory that closed streams still hold counts too. */
+let baselineBytes = 0;
 
 beforeAll(async () => {
   cluster = await startCluster({ orderers: 1, channels: { mychannel: DEFINITION } });
@@ -36,19 +40,8 @@ beforeAll(async () => {
     inboxPrefix: inboxPrefixOf('client'),
     name: 'gateway',
   });
-  const subscribe = bus.subscribe.bind(bus);
-  bus.subscribe = (subject, ...rest) => {
-    const subscription = subscribe(subject, ...rest);
-    // The connection keeps one wildcard subscription for all replies.
-    if (subject.endsWith('*')) return subscription;
-    streams.opened++;
-    const close = () => {
-      streams.closed++;
-      subscription.close();
-    };
-    return { ...subscription, close };
-  };
-  served = await serveGateway({ bus, subjects: subjectsOf('cairn', 'client') });
+  served = await serveGateway({ bus, subjects: subjectsOf('cairn', 'client'), streamsMax: 2_000 });
+  baselineBytes = await heldBytes();
 }, 120_000);
 
 afterAll(async () => {
@@ -80,23 +73,39 @@ async function heldBytes(): Promise<number> {
   return heapUsed + external;
 }
 
-/** Waits until the block that the gateway may still be encoding has been released. */
-async function expectBounded(before: number, title: string): Promise<void> {
-  let addedMib = 0;
-  const measure = async () => {
-    addedMib = ((await heldBytes()) - before) / MIB;
-    return addedMib;
-  };
-  await expect.poll(measure, { interval: 500 }).toBeLessThan(16);
-  process.stdout.write(`A stalled consumer of ${title} adds ${addedMib.toFixed(1)} MiB.\n`);
+/** Opens streams whose clients read nothing after the response headers. */
+async function stall(path: string): Promise<void> {
+  const { port, pathname } = new URL(served.url);
+  const buffer = Buffer.alloc(12);
+  for (let count = 0; count < STREAMS; count++) {
+    const status = await new Promise((resolve, reject) => {
+      const callback = () => {
+        resolve(buffer.toString());
+        return false;
+      };
+      const socket = connect({
+        host: '127.0.0.1',
+        port: Number(port),
+        onread: { buffer, callback },
+      });
+      socket
+        .on('error', reject)
+        .write(`GET ${pathname}/mychannel/${path} HTTP/1.1\r\nHost: localhost\r\n\r\n`);
+      onTestFinished(() => void socket.destroy());
+    });
+    expect(status).toBe('HTTP/1.1 200');
+  }
 }
 
-/** Opens a stream that reads nothing until `readAll` is called. */
+/** Opens a stream from another address, which reads nothing until `readAll` is called. */
 async function open(from: 'next' | 'oldest') {
   const skipped = from === 'next' ? written : 0;
   const url = `${served.url}/mychannel/transaction-events?from=${from}`;
   const response = await new Promise<NodeJS.ReadableStream>((resolve, reject) => {
-    const request = get(url, { agent: false }, resolve).on('error', reject);
+    const request = get(url, { agent: false, localAddress: '127.0.0.2' }, resolve).on(
+      'error',
+      reject,
+    );
     onTestFinished(() => void request.destroy());
   });
   let received = 0;
@@ -114,24 +123,32 @@ async function open(from: 'next' | 'oldest') {
   return { readAll };
 }
 
-test('a stalled consumer of new blocks adds at most 16 MiB, and delays no other consumer', async () => {
-  const reading = await open('next');
-  await reading.readAll();
-  // One-time costs, such as compiled code, belong to the baseline.
-  await write(2).then(reading.readAll);
-  const before = await heldBytes();
-  const stalled = await open('next');
-  await write(BLOCKS).then(reading.readAll);
-  await expectBounded(before, 'new blocks');
-  await stalled.readAll();
-}, 180_000);
-
-test('a stalled consumer of old blocks adds at most 16 MiB', async () => {
-  await until('the earlier streams have ended', () => streams.closed === streams.opened);
-  const { closed } = streams;
-  const before = await heldBytes();
-  await open('oldest');
-  // The gateway gives up its stream once the orderer's window has been full for a few seconds.
-  await until('the consumer has stalled', () => streams.closed > closed, PATIENCE_MS);
-  await expectBounded(before, 'old blocks');
-}, 180_000);
+// Only Linux has a second loopback address by default.
+test.skipIf(process.platform !== 'linux').each([
+  ['transaction-events?from=next', BLOCKS, 'next'],
+  ['transaction-events?from=oldest', 0, 'oldest'],
+  ['events?lastEventId=0', 1, 'next'],
+  ['live', 1, 'next'],
+] as const)(
+  '500 stalled streams of %s stay within the quota, and other callers are served',
+  async (path, blocks, from) => {
+    await stall(path);
+    const reading = await open(from);
+    let peakBytes = 0;
+    for (let step = 0; step < Math.max(blocks, 3); step++) {
+      if (step < blocks) await write(1);
+      await reading.readAll();
+      peakBytes = Math.max(peakBytes, (await heldBytes()) - baselineBytes);
+    }
+    process.stdout.write(`Stalled streams of ${path} add ${(peakBytes / MIB).toFixed(1)} MiB.\n`);
+    expect(peakBytes).toBeLessThan(MEMORY_BYTES_MAX / 2);
+    // The address of the stalled streams can still submit and read.
+    const url = `${served.url}/mychannel`;
+    const submitted = await fetch(`${url}/transactions?id=t${++written}`, {
+      method: 'POST',
+      body: 'pay',
+    });
+    expect([submitted.status, (await fetch(`${url}/blocks?limit=1`)).status]).toEqual([200, 200]);
+  },
+  240_000,
+);

@@ -10,7 +10,7 @@ import { AccessLogFile } from '../src/access-log-file.ts';
 import { type GatewayOptions, routes } from '../src/gateway.ts';
 import { RequestRecorder } from '../src/request-recorder.ts';
 import { transactionEventSchema } from '../src/schemas.ts';
-import { serveGateway } from './support/served-gateway.ts';
+import { answerOn, infoOf, serveGateway, subjects } from './support/served-gateway.ts';
 
 let ledger: ObservedLedger;
 
@@ -170,4 +170,28 @@ test('streams that are up to date share one stream from the orderer', async () =
   // A stall of this process can restart the shared stream.
   const requests = publish.mock.calls.filter(([subject]) => subject.includes('.deliver'));
   expect(requests.length).toBeLessThan(responses.length);
+});
+
+test('a stream reports the position of a block that its filter skips', async () => {
+  const { open } = await serve();
+  const response = await open('keyPrefix=unused');
+  const { block, blockHash } = await ledger.channel.submit('skipped');
+  let text = '';
+  for await (const chunk of response.body!) {
+    text += Buffer.from(chunk);
+    if (text.includes(blockHash)) break;
+  }
+  expect(text).toContain(`id: ${block}:${blockHash}`);
+  expect(text).not.toContain('payload');
+});
+
+test('a position that cannot be checked without a leader makes EventSource reconnect', async () => {
+  const { url, orderers, close } = await serveGateway();
+  onTestFinished(close);
+  const info = { ...infoOf('mychannel', 'ab'.repeat(32)), leader: null, state: 'follower' };
+  answerOn(orderers, subjects.info('mychannel'), () => info);
+  const response = await fetch(
+    `${url}/mychannel/transaction-events?lastEventId=5:${'0'.repeat(64)}`,
+  );
+  expect([response.status, await response.text()]).toEqual([200, 'retry: 1000\n\n']);
 });

@@ -43,6 +43,10 @@ export interface Caller {
   reserve(bytes: number): boolean;
   /** Reserves the most that a read can need. Waits for the quota, and then throws `THROTTLED`. */
   reserveInTurn(bytes: number): Promise<void>;
+  /** Returns reserved memory before the response ends, as a stream must. */
+  release(bytes: number): void;
+  /** Closes the connection without waiting for the client to read. */
+  disconnect(): void;
 }
 
 export function throttled(): Refusal {

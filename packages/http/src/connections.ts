@@ -52,6 +52,7 @@ interface Connection {
   /** The socket that carries the requests. With TLS, it is replaced after the handshake. */
   socket: Socket;
   isFirst: boolean;
+  readonly disconnect: () => void;
   /** The in-flight requests, each with a function that releases its resources. */
   readonly requests: Map<ServerResponse, () => void>;
 }
@@ -94,7 +95,8 @@ export class Connections {
     }
     const requests = new Map<ServerResponse, () => void>();
     const closed = new AbortController();
-    const connection = { name, address, socket, closed, requests, isFirst: true };
+    const disconnect = (): void => void connection.socket.destroy();
+    const connection = { name, address, socket, closed, requests, disconnect, isFirst: true };
     const endpoints = this.#server instanceof TlsServer ? endpointsOf(socket) : null;
     if (endpoints === null) this.#open.set(socket, connection);
     else this.#handshakes.set(endpoints, connection);
@@ -146,7 +148,7 @@ export class Connections {
   begin({ socket }: IncomingMessage, response: ServerResponse): Caller | Refusal | null {
     const connection = this.#open.get(socket);
     if (connection === undefined || socket.destroyed) return null;
-    const { name, address, requests, isFirst } = connection;
+    const { name, address, requests, isFirst, disconnect } = connection;
     const { signal } = connection.closed;
     connection.isFirst = false;
     if (requests.size >= PIPELINED_MAX) {
@@ -173,8 +175,23 @@ export class Connections {
       if (requests.has(response)) reserved += bytes;
       else this.#memory.giveBack(name, bytes);
     };
+    const release = (bytes: number): void => {
+      if (!requests.has(response)) return;
+      reserved -= bytes;
+      this.#memory.giveBack(name, bytes);
+    };
     const arrivedAtMs = performance.now();
-    return { name, address, signal, isFirst, arrivedAtMs, reserve, reserveInTurn };
+    return {
+      name,
+      address,
+      signal,
+      isFirst,
+      arrivedAtMs,
+      reserve,
+      reserveInTurn,
+      release,
+      disconnect,
+    };
   }
 
   /** Called after the response is written. Buffered bytes count against the caller's quota. */

@@ -21,16 +21,24 @@ export class MemoryQuota {
     (waiters) => waiters.size === 0,
   );
 
-  constructor(totalBytes: number) {
+  readonly #waitMs: number | null;
+
+  /** If `waitMs` is null, callers wait for as long as it takes. */
+  constructor(totalBytes: number, waitMs: number | null = QUOTA_WAIT_MS) {
+    this.#waitMs = waitMs;
     this.#shares = new HardQuota(totalBytes);
     this.#headroomBytes = Math.floor(totalBytes / 4);
+  }
+
+  get isContended(): boolean {
+    return this.#waiting.size > 0;
   }
 
   take(caller: string, bytes: number): boolean {
     return bytes === 0 || this.#shares.take(caller, bytes);
   }
 
-  /** Resolves to false after `QUOTA_WAIT_MS`, or if `signal` is aborted by the waiter's turn. */
+  /** Resolves to false after the longest wait, or if `signal` is aborted by the waiter's turn. */
   async takeInTurn(caller: string, bytes: number, signal: AbortSignal): Promise<boolean> {
     if (this.#waiting.find(caller) === undefined && this.#takeEstimate(caller, bytes)) return true;
     return await new Promise((resolve) => {
@@ -42,7 +50,8 @@ export class MemoryQuota {
         resolve(isTaken);
       };
       const waiter = { bytes, signal, settle };
-      const timer = setTimeout(settle, QUOTA_WAIT_MS, false).unref();
+      const timer =
+        this.#waitMs === null ? undefined : setTimeout(settle, this.#waitMs, false).unref();
       waiters.add(waiter);
     });
   }

@@ -1,6 +1,5 @@
 import { utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import * as platform from '@cairn/platform';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { afterEach, expect, test, vi } from 'vitest';
 import { WatchedFile } from '../src/watched-file.ts';
@@ -22,15 +21,13 @@ function watch(text: string) {
 test('an unchanged file is read again only after a failure, which is reported once', () => {
   const { file } = watch('one');
   skipOneHour();
-  const read = vi.spyOn(platform, 'readTextFile').mockImplementation(() => {
+  // Every read checks the decoded bytes, and can fail there without a change to the file.
+  const read = vi.spyOn(Buffer.prototype, 'subarray').mockImplementation(() => {
     throw new Error('EMFILE');
   });
-  expect([file.refresh(), file.refresh(), `${file.content}`]).toEqual([
-    true,
-    false,
-    'Error: EMFILE',
-  ]);
+  const failures = [file.refresh(), file.refresh(), `${file.content}`];
   read.mockReset();
+  expect(failures).toEqual([true, false, 'Error: EMFILE']);
   expect([file.refresh(), file.content]).toEqual([true, 'one']);
   read.mockClear();
   expect(file.refresh()).toBe(false);

@@ -1,0 +1,265 @@
+/**
+ * Produces the events of one stream. A stream that is up to date takes its blocks from the shared
+ * log, and one that is behind reads from an orderer until it has caught up.
+ *
+ * Invariant: a cursor that waits holds only its position and the memory that it has reserved. It is
+ * not a generator, because a suspended generator would keep its last block and event alive.
+ */
+import type { ChannelClient } from '@cairn/client';
+import { BlockLog, type LoggedBlock, type Position, type SourceOptions } from './block-log.ts';
+import { CHUNK_CHARACTERS_MAX, endOfEvents, type OpenStream } from './event-stream.ts';
+
+const PROGRESS_INTERVAL_MS = 1_000;
+/** Each turn starts with a few requests, and discards the blocks in flight when it ends. */
+const READER_TURN_MS = 2_000;
+/** A reader gives up its memory if its client has read nothing for this long. */
+const READER_STALLED_MS = 1_000;
+/** A reader that receives nothing for this long lets others go first, since its channel may be down. */
+const READER_PATIENCE_MS = 5_000;
+
+export interface PendingEvent {
+  /** An upper bound for the length of the text. */
+  readonly bytes: number;
+  encode(): string | Promise<string>;
+}
+
+export interface EventFormat<Block extends LoggedBlock> {
+  /** The log that new streams of each channel join. */
+  readonly logs: WeakMap<ChannelClient, BlockLog<Block>>;
+  follow(options: SourceOptions): AsyncIterableIterator<Block>;
+  /** Returns null to skip the block. */
+  select(block: Block): PendingEvent | null;
+  /** Returns an event that reports only a position: the start, or a skipped block. */
+  progress(position: Position): string;
+  /** Returns the last event, or null if the client should reconnect. */
+  ended(error: unknown, position: Position): string | null;
+}
+
+export interface StreamStart {
+  readonly position: Position;
+  /** The number of blocks that are known to exist. */
+  readonly height: number;
+}
+
+interface Reader<Block> {
+  readonly blocks: AsyncIterator<Block>;
+  readonly stop: AbortController;
+  /** A turn starts with its first block. */
+  startedAtMs: number | null;
+  /** Null unless the cursor is waiting for a block. */
+  askedAtMs: number | null;
+  isTurnOver: boolean;
+}
+
+export class EventCursor<Block extends LoggedBlock> implements AsyncIterableIterator<string> {
+  readonly #channel: ChannelClient;
+  readonly #format: EventFormat<Block>;
+  readonly #stream: Omit<OpenStream, 'close'>;
+  #log: BlockLog<Block>;
+  #reader: Reader<Block> | null = null;
+  #patienceMs = READER_PATIENCE_MS;
+  #position: Position;
+  #isReported = false;
+  #progressDueAtMs = 0;
+  /** Memory that has been reserved for the next events. */
+  #creditBytes = 0;
+  #state: 'idle' | 'producing' | 'ended' = 'idle';
+  #resolveWait = (): void => {};
+  readonly #wake = (): void => {
+    if (this.#log.isJoinable) this.#mergeLog();
+    this.#resolveWait();
+  };
+
+  constructor(
+    channel: ChannelClient,
+    format: EventFormat<Block>,
+    { position, height }: StreamStart,
+    stream: Omit<OpenStream, 'close'>,
+  ) {
+    this.#channel = channel;
+    this.#format = format;
+    this.#stream = stream;
+    this.#position = position;
+    this.#log = this.#joinLog(height);
+    const leave = (): void => {
+      this.#log.leave(this.#wake);
+      this.#closeReader();
+      this.#resolveWait();
+    };
+    if (stream.signal.aborted) leave();
+    else stream.signal.addEventListener('abort', leave);
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
+
+  /** Returns one or more events. The caller releases their memory once they are written. */
+  async next(): Promise<IteratorResult<string>> {
+    if (this.#state === 'ended') return endOfEvents;
+    this.#state = 'producing';
+    try {
+      while (!this.#stream.signal.aborted) {
+        const value = await this.#step();
+        if (!value) continue;
+        this.#state = 'idle';
+        this.#progressDueAtMs = performance.now() + PROGRESS_INTERVAL_MS;
+        return { done: false, value };
+      }
+      return endOfEvents;
+    } catch (error) {
+      this.#state = 'ended';
+      const value = this.#format.ended(error, this.#position);
+      return value === null ? endOfEvents : { done: false, value };
+    }
+  }
+
+  /** Returns the next events, or no text if another step is needed. */
+  #step(): string | Promise<string> | Promise<void> {
+    if (!this.#isReported && performance.now() >= this.#progressDueAtMs) {
+      this.#isReported = true;
+      return this.#format.progress(this.#position);
+    }
+    const index = this.#log.indexAfter(this.#position);
+    if (index === 'missing') return this.#readFromOrderer();
+    this.#closeReader();
+    if (index !== 'future') return this.#readFromLog(index);
+    if (this.#log.failure !== null) throw this.#log.failure.error;
+    return new Promise<void>((resolve) => {
+      const timer = this.#isReported
+        ? undefined
+        : setTimeout(resolve, Math.max(1, this.#progressDueAtMs - performance.now()));
+      this.#resolveWait = () => resolve(clearTimeout(timer));
+    });
+  }
+
+  /** After a wait for memory, the next step selects again, because the log may have moved on. */
+  #readFromLog(first: number): Promise<string> | Promise<void> {
+    const { blocks } = this.#log;
+    const events: (PendingEvent | null)[] = [];
+    const bytesMax = this.#creditBytes || CHUNK_CHARACTERS_MAX;
+    let bytes = 0;
+    for (let at = first; at < blocks.length && bytes < bytesMax; at++) {
+      const event = this.#format.select(blocks[at]!);
+      events.push(event);
+      bytes += event?.bytes ?? 0;
+    }
+    return this.#reserve(bytes) ?? this.#encode(events, blocks[first + events.length - 1]!);
+  }
+
+  async #readFromOrderer(): Promise<string> {
+    // Holding memory for events while waiting for a turn could block the current readers.
+    this.#settleCredit(0);
+    if (this.#reader?.isTurnOver) this.#closeReader();
+    const reader = this.#reader ?? (await this.#openReader());
+    reader.askedAtMs = performance.now();
+    const { done, value: block } = await reader.blocks.next();
+    reader.askedAtMs = null;
+    reader.startedAtMs ??= performance.now();
+    if (done === true || reader !== this.#reader) {
+      this.#closeReader();
+      return '';
+    }
+    if (!this.#log.isJoinable) await this.#replaceLog();
+    const event = this.#format.select(block);
+    await this.#reserve(event?.bytes ?? 0);
+    return this.#encode([event], block);
+  }
+
+  #reserve(bytes: number): Promise<void> | null {
+    const neededBytes = bytes - this.#creditBytes;
+    if (neededBytes <= 0) return null;
+    this.#creditBytes = bytes;
+    return this.#stream.account.reserveEvents(neededBytes);
+  }
+
+  #settleCredit(usedBytes: number): void {
+    this.#stream.account.releaseEvents(this.#creditBytes - usedBytes);
+    this.#creditBytes = 0;
+  }
+
+  async #encode(
+    events: readonly (PendingEvent | null)[],
+    { number, hash }: Position,
+  ): Promise<string> {
+    let text = '';
+    for (const event of events) {
+      const encoded = event?.encode() ?? '';
+      text += typeof encoded === 'string' ? encoded : await encoded;
+    }
+    this.#position = { number, hash };
+    this.#isReported = events.at(-1) !== null;
+    this.#settleCredit(text.length);
+    return text;
+  }
+
+  #joinLog(height: number): BlockLog<Block> {
+    const { logs, follow } = this.#format;
+    const current = logs.get(this.#channel);
+    const log = current?.isJoinable ? current : new BlockLog(follow, height);
+    logs.set(this.#channel, log);
+    log.join(this.#wake);
+    return log;
+  }
+
+  /** Each stream that opens during an outage starts a log. Afterward, one log is enough. */
+  #mergeLog(): void {
+    const { logs } = this.#format;
+    const current = logs.get(this.#channel);
+    if (current === this.#log) return;
+    if (current?.isJoinable) this.#switchLog(current.height);
+    else logs.set(this.#channel, this.#log);
+  }
+
+  #switchLog(height: number): void {
+    this.#log.leave(this.#wake);
+    this.#log = this.#joinLog(height);
+  }
+
+  /** A stream that has not reached the log must not receive blocks that a recovery discarded. */
+  async #replaceLog(): Promise<void> {
+    const { signal } = this.#stream;
+    const { height } = await this.#channel.info({ signal });
+    signal.throwIfAborted();
+    this.#switchLog(height);
+  }
+
+  async #openReader(): Promise<Reader<Block>> {
+    const { account, signal } = this.#stream;
+    await account.reserveReader((stalledMs, isWanted) => this.#reviewReader(stalledMs, isWanted));
+    signal.throwIfAborted();
+    const { number, hash } = this.#position;
+    const from = hash === null ? number + 1 : { number, hash };
+    const stop = new AbortController();
+    const blocks = this.#format.follow({ from, until: stop.signal });
+    this.#reader = {
+      blocks,
+      stop,
+      startedAtMs: null,
+      askedAtMs: null,
+      isTurnOver: false,
+    };
+    return this.#reader;
+  }
+
+  #reviewReader(stalledMs: number, isWanted: boolean): void {
+    const reader = this.#reader;
+    if (reader === null) return;
+    const nowMs = performance.now();
+    reader.isTurnOver = isWanted && nowMs - (reader.startedAtMs ?? nowMs) >= READER_TURN_MS;
+    if (this.#state !== 'producing') {
+      if (stalledMs > (isWanted ? 0 : READER_STALLED_MS) || reader.isTurnOver) this.#closeReader();
+    } else if (isWanted && nowMs - (reader.askedAtMs ?? nowMs) >= this.#patienceMs) {
+      // The next turn is longer, so that a slow orderer or archive gets enough time eventually.
+      this.#patienceMs *= 2;
+      this.#closeReader();
+    }
+  }
+
+  #closeReader(): void {
+    this.#reader?.stop.abort();
+    this.#reader?.blocks.return?.().catch(() => {});
+    this.#reader = null;
+    this.#stream.account.releaseReader();
+  }
+}
