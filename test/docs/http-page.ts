@@ -109,7 +109,7 @@ Every orderer and every \`cairn gateway\` serves the following routes for all ch
 of all responses. If the gateway requires tokens, send the header \`Authorization: Bearer TOKEN\`.
 
 An error response has an HTTP status and a JSON body, as described in [Error codes](errors.md). Any route can return 400,
-401, 403, 421 or 429.
+401, 403, 421 or 429, and a retryable 503 if the token cannot be checked.
 
 Blocks and tiles have an \`ETag\`. A read returns 304 if \`If-None-Match\` lists that tag, and 412 if \`If-Match\` does not.
 
@@ -204,7 +204,26 @@ To process every transaction exactly once, follow these rules, as [follow.py](..
 
 All event streams of a gateway share a budget of 4,000 socket writes per second, and each write carries the events that are
 ready. With 200 busy streams, an event can therefore wait for about 50 ms, and with 2,000 for about 500 ms. Add gateways to shorten
-the wait. A consumer that stops reading delays no other consumer, and holds less than 16 MiB of the gateway's memory.
+the wait.
+
+A browser's \`EventSource\` reconnects after a lost connection, but closes permanently after any error status, including a
+retryable 429 or 503. If its \`readyState\` is \`CLOSED\`, create a new one, and pass the saved id as \`lastEventId\`.
+
+**Only \`/transaction-events\` detects a recovery when it resumes.** The ids of the \`block\` events of \`/events\` and \`/live\` are plain
+block numbers. If \`cairn recover\` replaced blocks while you were disconnected, those streams continue in the new history. To detect
+that, compare each block's \`previousHash\` with the hash of the last block that you received.
+
+### Slow consumers
+
+Event streams count toward the [memory quota](limits.md#requests) of their IP address, and leave part of it for other requests:
+
+| Use | Limit for one address | At the limit |
+|---|---|---|
+| Unread events | 20 MiB | Streams wait. A consumer that has read nothing for 5 seconds is disconnected, and can resume with \`Last-Event-ID\`. |
+| Reading older blocks | 3 streams at a time, at 8 MiB each | Streams take turns of 2 seconds. |
+
+Behind a proxy, all consumers share one address, so many stalled consumers can delay the others. The quota does not include the
+buffers of each connection, or the latest blocks of each followed channel (about 8 MiB), which all of its streams share.
 
 ## Protect a body in transit
 
@@ -212,6 +231,7 @@ Send \`Content-Digest: sha-256=:BASE64:\` (RFC 9530) as a header or a trailer to
 submitted. \`sha-512\`, \`sha\` and \`md5\` also work, and a field with none of these is rejected. A body that does not match its digest
 gets 400 \`BODY_MISMATCH\`. A body that is shorter than its \`Content-Length\` is never submitted. A longer one is rejected if
 the extra bytes arrive with it, but only a digest detects that case reliably, because HTTP treats them as the next request.
+A \`Repr-Digest\` with one of these algorithms is checked too.
 
 ## Unsupported parameters
 
