@@ -385,6 +385,26 @@ describe('conflicts and rejections', () => {
     expect([textOf(await call), (await rival).code]).toEqual(['saw 2', 'BATCH_CONFLICT']);
   });
 
+  test('a client that may not write cannot reserve a key', async () => {
+    const author = nodeCrypto.createSigner(new Uint8Array(32).fill(7));
+    const writers = { keys: [encodeKey(author.publicKey)] };
+    await configure(({ policies }) => ({ policies: { ...policies, writers } }));
+    const append = (after: number) =>
+      channel.submitAtomic([{ key: 'hot', after, payload: `{"eventId":"${after}"}` }], { author });
+    const unsigned = await stallOnSlowKey(() => errorOf(add('unsigned', ['hot', 'slow'])));
+    await append(0);
+    unsigned.finish();
+    const first = await holdNextBatch();
+    expect(first.reservation).toBeDefined();
+    first.send();
+    const second = await holdNextBatch();
+    batches = [];
+    await append(1);
+    expect(batches).toHaveLength(1);
+    second.send();
+    expect((await unsigned.result).code).toBe('NOT_SIGNED');
+  });
+
   test('a timeout after a conflict reports the conflict as its cause', async () => {
     const call = errorOf(add('distant', ['hot'], { timeoutMs: MANUAL_MS }));
     const first = await holdNextBatch();
