@@ -113,6 +113,7 @@ export const foreignNames: Exceptions = {
 
 /** Files that search a message for words, because the error has no field with the same fact. */
 export const messageReaders: Exceptions = {
+  'packages/transport/src/protocol/batch-frame.ts': 'removes its own prefix, and decides nothing',
   'packages/command/src/command.ts': "zod's issues",
   'packages/integrations/fabric/src/command.ts':
     'the parse error of a leader from an older release',

@@ -1,15 +1,15 @@
 /** Applications pass their own objects to the library, and copy, wrap and modify its results. */
 import { nodeCrypto } from '@cairn/platform';
-import { startTestLedger, type TestLedger } from '@cairn/testing';
+import { type ObservedLedger, startObservedLedger } from '@cairn/test/support/observed-ledger';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { ReceiptAudit } from '../src/submit/receipt-audit.ts';
 import { timed } from '../src/submit/timed-receipt.ts';
 import { receiptOf } from './support/scripted-orderer.ts';
 import { VirtualTime } from './support/virtual-time.ts';
 
-let ledger: TestLedger;
+let ledger: ObservedLedger;
 beforeAll(async () => {
-  ledger = await startTestLedger();
+  ledger = await startObservedLedger();
 });
 afterAll(() => ledger.close());
 
