@@ -100,9 +100,6 @@ async function runVitest(natsServer, selection, parameters) {
   const logs = join(directory, 'running');
   // More workers than a small machine has cores, because tests often wait for other processes.
   const workers = `--maxWorkers=${selection === 'quick' ? 4 : 3}`;
-  // Every Node.js process parses these certificates at startup. Only the long tests that run
-  // `npm install` can need them, and npm ignores them if it has its own.
-  if (selection === 'quick' || env.npm_config_cafile) delete env.NODE_EXTRA_CA_CERTS;
   const command = [
     join(checkout, 'node_modules', 'vitest', 'vitest.mjs'),
     'run',

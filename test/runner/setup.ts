@@ -23,3 +23,8 @@ const { testPath } = expect.getState();
 if (root !== undefined && testPath !== undefined) {
   process.env.TEST_LOGS = join(root, relative(join(import.meta.dirname, '..', '..'), testPath));
 }
+
+// Every Node.js process parses these certificates at startup, and only npm needs them.
+const installsPackages =
+  /\/(generated-clients|clone-install|dockerfile|packages|watch\/[\w-]+)\.long\./;
+if (!installsPackages.test(testPath ?? '')) delete process.env.NODE_EXTRA_CA_CERTS;

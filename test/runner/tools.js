@@ -75,6 +75,11 @@ async function checkPrometheus() {
 export async function findMissingTools(isLong) {
   return [
     checkTool('git', 'the tests that read a git history cannot run'),
+    checkTool('pkill', 'the cleanup after a killed test is not tested', 'procps', [
+      'sh',
+      '-c',
+      'command -v pkill',
+    ]),
     checkTool('strace', 'the tests that trace disk writes cannot run'),
     checkTool('faketime', 'the tests of orderers with wrong clocks cannot run'),
     checkTool('gcc', 'the tests that intercept disk calls cannot run'),

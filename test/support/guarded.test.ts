@@ -1,4 +1,4 @@
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -33,8 +33,10 @@ function runs(pid: number): boolean {
   }
 }
 
+const hasPkill = spawnSync('sh', ['-c', 'command -v pkill']).status === 0;
+
 describe.skipIf(process.platform !== 'linux')('A guarded process', () => {
-  test('exits with the test process, even after SIGKILL', async () => {
+  test.runIf(hasPkill)('exits with the test process, even after SIGKILL', async () => {
     const support = join(import.meta.dirname, '..', 'dist', 'support');
     const child = spawn(process.execPath, ['--input-type=module', '-e', holder(support)], {
       stdio: ['ignore', 'pipe', 'ignore'],
