@@ -39,7 +39,7 @@ import type { Deadline } from './deadline.ts';
 import { explainAbsence, noAnswer } from './presence.ts';
 import type { ReadKind, ReadRoute } from './read-route.ts';
 import type { ReadWindow } from './read-window.ts';
-import { reasonOf, withManyListeners } from './signals.ts';
+import { closeCallbacksOf, reasonOf, withManyListeners } from './signals.ts';
 
 /** The bounds of the silence after which a prompt request is sent again. */
 const HEDGE_MS_MIN = 500;
@@ -137,7 +137,6 @@ class PendingRequest<T> {
   readonly #request: ChannelRequest<T>;
   readonly #deadline: Deadline;
   readonly #caller: Caller<T>;
-  readonly #signals: readonly AbortSignal[];
   readonly #open = new Set<Cancellable>();
   #expiry: Cancellable | null = null;
   /** The wait that leads to the next attempt. */
@@ -160,14 +159,13 @@ class PendingRequest<T> {
     this.#request = request;
     this.#deadline = deadline;
     this.#caller = caller;
-    this.#signals = deadline.signal
-      ? [ports.closed, withManyListeners(deadline.signal)]
-      : [ports.closed];
   }
 
   start(): void {
     if (this.#rejectIfAborted()) return;
-    for (const signal of this.#signals) signal.addEventListener('abort', this.#rejectIfAborted);
+    const { signal } = this.#deadline;
+    closeCallbacksOf(this.#ports.closed).add(this.#rejectIfAborted);
+    if (signal) withManyListeners(signal).addEventListener('abort', this.#rejectIfAborted);
     // Node.js keeps one list of timers per duration, so whole milliseconds are cheaper.
     const timeoutMs = Math.ceil(this.#deadline.remainingMs());
     if (Number.isFinite(timeoutMs))
@@ -357,9 +355,11 @@ class PendingRequest<T> {
   }
 
   readonly #rejectIfAborted = (): boolean => {
-    const signal = this.#signals.find(({ aborted }) => aborted);
-    if (signal !== undefined) this.#reject(reasonOf(signal));
-    return signal !== undefined;
+    const { closed } = this.#ports;
+    const signal = closed.aborted ? closed : this.#deadline.signal;
+    if (!signal?.aborted) return false;
+    this.#reject(reasonOf(signal));
+    return true;
   };
 
   /** An exception must reach the caller, and not the timer or the bus that ran the step. */
@@ -383,7 +383,8 @@ class PendingRequest<T> {
   }
 
   #release(): void {
-    for (const signal of this.#signals) signal.removeEventListener('abort', this.#rejectIfAborted);
+    closeCallbacksOf(this.#ports.closed).delete(this.#rejectIfAborted);
+    this.#deadline.signal?.removeEventListener('abort', this.#rejectIfAborted);
     for (const attempt of this.#open) attempt.cancel();
     this.#expiry?.cancel();
     this.#stopWaiting();

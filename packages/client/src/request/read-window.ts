@@ -19,8 +19,10 @@ export class ReadWindow {
 
   /** Calls `send` when the window has room, which may be immediately. */
   enter(send: () => void): void {
-    this.#queued.add(send);
-    this.#admit();
+    const isFull = this.#queued.size > 0 || this.#inFlight.size >= this.#limit;
+    if (isFull) return void this.#queued.add(send);
+    this.#inFlight.add(send);
+    send();
   }
 
   /** Removes a read, whether it is queued or in flight. */
@@ -36,7 +38,7 @@ export class ReadWindow {
 
   #admit(): void {
     // A read can leave from within `send`, which would recurse once per queued read.
-    if (this.#isAdmitting) return;
+    if (this.#isAdmitting || this.#queued.size === 0) return;
     this.#isAdmitting = true;
     for (const send of this.#queued) {
       if (this.#inFlight.size >= this.#limit) break;

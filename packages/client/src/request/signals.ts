@@ -1,5 +1,6 @@
 /** Helpers for waits that end when the application aborts its signal or closes the client. */
 import { setMaxListeners } from 'node:events';
+import { getOrCreate } from '@cairn/platform';
 import type { Cancellable } from '@cairn/platform/clock';
 
 export const reasonOf = (signal: AbortSignal): unknown =>
@@ -19,6 +20,21 @@ export function withManyListeners(signal: AbortSignal): AbortSignal {
   }
   return signal;
 }
+
+const callbacksBySignal = new WeakMap<AbortSignal, Set<() => void>>();
+
+/**
+ * Returns the callbacks that run when the client is closed. They share one listener, because adding
+ * a listener takes time in proportion to the number of listeners.
+ */
+export const closeCallbacksOf = (closed: AbortSignal): Set<() => void> =>
+  getOrCreate(callbacksBySignal, closed, () => {
+    const callbacks = new Set<() => void>();
+    closed.addEventListener('abort', () => {
+      for (const callback of callbacks) callback();
+    });
+    return callbacks;
+  });
 
 export interface EitherSignal {
   readonly signal: AbortSignal;
