@@ -11,9 +11,9 @@ const urlAt = (index: number) => `${cluster.clusterJson().orderers[index]!.http}
 const isFrozen = async () =>
   JSON.parse(await done('channel info -c mychannel --json')).config.frozen;
 
-async function createAudit(member: string) {
-  const file = join(cluster.dir, 'audit.yaml');
-  writeFileSync(file, `channel: audit\nmembers: [${member}]\n`);
+async function createBooks(member: string) {
+  const file = join(cluster.dir, 'books.yaml');
+  writeFileSync(file, `channel: books\nmembers: [${member}]\n`);
   return JSON.parse(await commandsIn(cluster.dir).done('channel', 'create', '-f', file, '--json'));
 }
 
@@ -21,16 +21,16 @@ let firstId: string;
 
 beforeAll(async () => {
   cluster = await startLocalCluster(3);
-  firstId = (await createAudit('orderer3')).channelId;
+  firstId = (await createBooks('orderer3')).channelId;
   await done('orderer kill orderer3');
 });
 
 afterAll(() => cluster?.close());
 
 test('a channel whose members are down is an outage for a caller that knows its id', async () => {
-  const reply = await fetch(`${urlAt(0)}/audit/blocks/0?channelId=${firstId}`);
+  const reply = await fetch(`${urlAt(0)}/books/blocks/0?channelId=${firstId}`);
   expect(await reply.json()).toMatchObject({ status: 503, error: { retryable: true } });
-  expect((await fetch(`${urlAt(0)}/audti/blocks/0`)).status).toBe(404);
+  expect((await fetch(`${urlAt(0)}/boks/blocks/0`)).status).toBe(404);
 });
 
 test('with a minority down, a change succeeds, and stopping another voter is refused', async () => {
@@ -52,13 +52,13 @@ test('with a majority down, changes fail with the cause, and the advice of docto
 });
 
 test("a member's REST API never commits to a namesake", async () => {
-  renameSync(join(cluster.dir, 'channels', 'audit.genesis'), join(cluster.dir, 'first.genesis'));
-  const { channelId, unasked } = await createAudit('orderer1');
+  renameSync(join(cluster.dir, 'channels', 'books.genesis'), join(cluster.dir, 'first.genesis'));
+  const { channelId, unasked } = await createBooks('orderer1');
   expect(unasked).toEqual(['orderer3']);
-  expect((await run('orderer start orderer3')).stderr).toContain('another ledger named audit');
+  expect((await run('orderer start orderer3')).stderr).toContain('another ledger named books');
   const ids = new Set<string>();
   for (let count = 0; count < 12; count++) {
-    const reply = await fetch(`${urlAt(0)}/audit/transactions`, { method: 'POST', body: 'entry' });
+    const reply = await fetch(`${urlAt(0)}/books/transactions`, { method: 'POST', body: 'entry' });
     if (reply.ok) ids.add(((await reply.json()) as { channelId: string }).channelId);
   }
   expect([...ids]).toEqual([channelId]);
