@@ -1,3 +1,4 @@
+/** `cairn channel create`. Completes an interrupted creation, but never changes a channel. */
 import {
   type ChannelPlan,
   type Connection,
