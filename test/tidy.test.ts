@@ -106,6 +106,16 @@ describe('source files', () => {
     expect(found.sort()).toEqual(Object.keys(exceptions.messageReaders).sort());
   });
 
+  test("of administration read and change a channel's settings in one place each", () => {
+    const own = packageSources.filter(({ path }) =>
+      /^packages\/(cli|command|cluster)\//.test(path),
+    );
+    const callersOf = (call: string) =>
+      own.filter(({ text }) => text.includes(call)).map(({ path }) => path);
+    expect(callersOf('.configuration(')).toEqual(['packages/cluster/src/channels/state.ts']);
+    expect(callersOf('.configure(')).toEqual(['packages/cluster/src/channels/change.ts']);
+  });
+
   test('in packages do not use the console', () => {
     const written = placesOf(
       packageSources,

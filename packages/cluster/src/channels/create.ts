@@ -20,11 +20,10 @@ import { usageError } from '@cairn/toolkit';
 import { cairnError } from '@cairn/transport';
 import type { Connection } from '../connection.ts';
 import { type ChannelFile, readChannelFile, readChannelFiles } from '../directory/channel-file.ts';
-import { readClusterFile } from '../directory/cluster-file.ts';
 import { readGenesisConfig, resolveDefinition } from '../directory/genesis.ts';
 import { knownOrganizations } from '../directory/organizations.ts';
 import type { Observer } from '../observer.ts';
-import { askOrderers, ordererNames } from './administration.ts';
+import { askOrderers, listedOrderers, ordererNames } from './administration.ts';
 import { differencesOf } from './differences.ts';
 import type { ConfirmedState } from './state.ts';
 
@@ -62,7 +61,7 @@ export async function planChannels(
     const wishes = placed.map((file) => resolveDefinition(clusterDir, file, []));
     return wishes.map((wish) => ({ ...wish, acceptsAnyMembers: true }));
   }
-  const all = knownOrderers(connection);
+  const all = listedOrderers(connection);
   return files.map((file) => {
     const wish = resolveDefinition(clusterDir, file, members ?? all);
     const acceptsAnyMembers = file.members === 'all' && members === undefined;
@@ -116,13 +115,6 @@ async function assignMembers(
   });
 }
 
-/** The orderers of this directory, and of the organizations that it has added. */
-function knownOrderers({ clusterDir }: Connection): string[] {
-  const own = readClusterFile(clusterDir)?.orderers.map(({ name }) => name) ?? [];
-  const shared = knownOrganizations(clusterDir).flatMap(({ orderers }) => Object.keys(orderers));
-  return [...new Set([...own, ...shared])];
-}
-
 /**
  * Rejects a name that another channel uses, because the two would share NATS subjects. Returns the
  * known orderers that could not be asked, any of which may have a channel with this name.
@@ -134,7 +126,7 @@ export async function rejectNameConflict(
   const isMember = (name: string) => members.some((member) => member.name === name);
   // The members are asked when they are prepared, and all of them must respond then.
   const isNew = connection.channelIdOf(channel) === null;
-  const others = isNew ? knownOrderers(connection).filter((name) => !isMember(name)) : [];
+  const others = isNew ? listedOrderers(connection).filter((name) => !isMember(name)) : [];
   const asked = await surveyChannel(connection, channel, others);
   const { answers, without = [], consent } = asked;
   const keeper = others.find((name) => consent?.get(name) === 'withdrawn');
