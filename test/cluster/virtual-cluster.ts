@@ -1,4 +1,5 @@
 /** Real orderers and a cluster directory, on the in-memory bus and disk and in virtual time. */
+import { readFileSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import timers from 'node:timers/promises';
 import {
@@ -15,7 +16,7 @@ import {
   setChannelListed,
   writeClusterFile,
 } from '@cairn/cluster';
-import { parseOrdererName } from '@cairn/ledger';
+import { decodeSeed, orThrow, parseOrdererName } from '@cairn/ledger';
 import { Orderer } from '@cairn/orderer';
 import { type Clock, nodeCrypto, realClock, realRandom } from '@cairn/platform';
 import { subjectsOf } from '@cairn/transport';
@@ -111,12 +112,12 @@ export class VirtualCluster {
   #open(name: string): void {
     const lifetime = new AbortController();
     const bus = this.#broker.connect({ name });
-    const [signer] = loadSigners({ signWith: this.clusterDir.signingSeed(name) }, this.clusterDir);
+    const seed = readFileSync(this.clusterDir.signingSeed(name), 'utf8').trim();
     const identity = {
       name: parseOrdererName(name),
       prefix: 'cairn',
       version: '0.0.0',
-      signer: signer!,
+      signer: nodeCrypto.createSigner(orThrow(decodeSeed(seed))),
     };
     // The spare orderer shares a site with the third voter.
     const site = `site-${name === 'd' ? 'c' : name}`;
