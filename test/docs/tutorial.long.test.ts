@@ -17,7 +17,7 @@ let output = '';
 
 async function shell(script: string): Promise<string> {
   const kept = Object.entries(process.env).filter(
-    ([name]) => !/^(CAIRN_|NATS_URL|npm_|NODE_)/.test(name),
+    ([name]) => !/^(CAIRN_|NATS_URL|npm_|NODE_(?!EXTRA_CA_CERTS))/.test(name),
   );
   const npm = { npm_config_prefer_offline: 'true', npm_config_audit: 'false' };
   const env = { ...Object.fromEntries(kept), ...npm };
