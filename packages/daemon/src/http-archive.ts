@@ -30,7 +30,12 @@ import { CacheEvidence, QUESTION } from './cache-evidence.ts';
 const IDLE_TIMEOUT_MS = 1_000;
 /** The inactivity timeout when verifying an archived copy, which no client is waiting for. */
 const VERIFY_IDLE_TIMEOUT_MS = 5_000;
-const REQUEST_TIMEOUT_MS = 10_000;
+/**
+ * A response must deliver `PROGRESS_BYTES` within each such period. A minimum rate lets a large range
+ * cross a slow link, and still bounds the time that a server can hold a request.
+ */
+const PROGRESS_TIMEOUT_MS = 10_000;
+const PROGRESS_BYTES = 128 * 1024;
 /**
  * The connection limit per host. DNS lookups share a thread pool with disk I/O, so connections are
  * kept alive and few are opened at a time.
@@ -63,7 +68,7 @@ export class HttpArchive implements Archive {
       if (isOver) return;
       isOver = true;
       clearTimeout(idleTimer);
-      clearTimeout(whole);
+      clearTimeout(progressTimer);
       if (!isRead) request.destroy();
       if (answer === null) this.read(read, done);
       else done(answer);
@@ -71,7 +76,7 @@ export class HttpArchive implements Archive {
     const giveUp = (): void => end(networkFailure(isConnected(request) ? 'slow' : 'silent'));
     const idleMs = question === null ? IDLE_TIMEOUT_MS : VERIFY_IDLE_TIMEOUT_MS;
     const idleTimer = setTimeout(giveUp, idleMs);
-    const whole = setTimeout(giveUp, REQUEST_TIMEOUT_MS);
+    const progressTimer = setTimeout(giveUp, PROGRESS_TIMEOUT_MS);
     request.on('socket', (socket) => {
       idleTimer.refresh();
       for (const step of socket.connecting ? STEPS : [])
@@ -90,6 +95,7 @@ export class HttpArchive implements Archive {
         Math.min(Number.isInteger(promised) ? promised : Infinity, to - from),
       );
       let length = 0;
+      let dueBytes = PROGRESS_BYTES;
       // Only a full response is checked for an HTML error page, because a range from the middle of
       // a file can start with HTML that a client submitted.
       const type = response.statusCode === 200 ? response.headers['content-type'] : null;
@@ -99,6 +105,10 @@ export class HttpArchive implements Archive {
         const fitting = chunk.subarray(0, body.length - length);
         body.set(fitting, length);
         length += fitting.length;
+        if (length >= dueBytes) {
+          dueBytes = length + PROGRESS_BYTES;
+          progressTimer.refresh();
+        }
         // The server has sent more than was requested.
         if (fitting.length < chunk.length) end(found());
       });

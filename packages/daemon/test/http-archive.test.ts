@@ -1,0 +1,47 @@
+/** Reads from a slow web server, in virtual time. */
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+import { once } from 'node:events';
+import { createServer, type IncomingMessage } from 'node:http';
+import type { ArchiveAnswer } from '@cairn/orderer/ports';
+import { listenDuringTest } from '@cairn/test/support/listen';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { HttpArchive } from '../src/http-archive.ts';
+
+const CHUNKS = 60;
+const CHUNK_INTERVAL_MS = 500;
+
+/** Resolves with the client's side of the next response, which shows when a chunk has arrived. */
+const nextResponse = (): Promise<IncomingMessage> =>
+  new Promise((resolve) => {
+    const onResponse = (event: unknown) =>
+      resolve((event as { response: IncomingMessage }).response);
+    subscribe('http.client.response.finish', onResponse);
+    onTestFinished(() => void unsubscribe('http.client.response.finish', onResponse));
+  });
+
+async function readInChunks(chunkBytes: number): Promise<ArchiveAnswer> {
+  const server = createServer();
+  const address = `http://127.0.0.1:${await listenDuringTest(server)}`;
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const read = { address, path: 'file', from: 0, to: CHUNKS * chunkBytes, question: null };
+  const answer = new Promise<ArchiveAnswer>((resolve) => new HttpArchive().read(read, resolve));
+  const [, outgoing] = await once(server, 'request');
+  outgoing.flushHeaders();
+  const incoming = await nextResponse();
+  for (let sent = 0; sent < CHUNKS && !incoming.socket.destroyed; sent++) {
+    outgoing.write(Buffer.alloc(chunkBytes));
+    await once(incoming, 'data');
+    vi.advanceTimersByTime(CHUNK_INTERVAL_MS);
+  }
+  outgoing.end();
+  return await answer;
+}
+
+test('a range that arrives steadily for 30 seconds is read completely', async () => {
+  expect(await readInChunks(16_000)).toHaveLength(CHUNKS * 16_000);
+});
+
+test('a server cannot hold a request by sending single bytes', async () => {
+  expect(await readInChunks(1)).toMatchObject({ cause: 'slow' });
+});
