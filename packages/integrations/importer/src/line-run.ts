@@ -60,7 +60,8 @@ export class LineRun {
 
   /**
    * Yields each line's outcome. Gives up after `idleTimeoutMs` without an outcome, not counting
-   * time spent waiting for input. Throws if an error applies to all lines.
+   * time spent waiting for input, for a lookup or for the caller. Throws if an error applies to all
+   * lines.
    */
   async *outcomes(
     channel: ChannelClient,
@@ -71,13 +72,14 @@ export class LineRun {
     const outcomes = channel.submitMany(this.#submissions(), options);
     const ledger = new LedgerLookup(channel);
     let idleSinceMs = performance.now();
+    let isHandlingOutcome = false;
     const timer = setInterval(() => {
-      if (this.open.length === 0) idleSinceMs = performance.now();
+      if (isHandlingOutcome || this.open.length === 0) idleSinceMs = performance.now();
       else if (performance.now() - idleSinceMs >= idleTimeoutMs) void outcomes.return?.();
     }, POLL_INTERVAL_MS);
     try {
       for await (const { outcome: given } of outcomes) {
-        idleSinceMs = performance.now();
+        isHandlingOutcome = true;
         throwIfFatal(given);
         const line = this.open[0]!;
         const isConflict = !isReceipt(given) && given.error.code === 'ID_CONFLICT';
@@ -90,6 +92,8 @@ export class LineRun {
         const { id, number } = line;
         const skipped: Skipped = { skipped: true, channel: channel.name, id, line: number };
         yield { line: number, outcome: outcome ?? skipped };
+        isHandlingOutcome = false;
+        idleSinceMs = performance.now();
       }
       while (this.open.length > 0) {
         const { number: line, id } = this.open.shift()!;
