@@ -15,6 +15,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { damages } from '@cairn/test/support/file-faults';
+import { cairnError } from '@cairn/transport';
 import { credentials } from '@grpc/grpc-js';
 import { common, orderer } from '@hyperledger/fabric-protos';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
@@ -523,7 +524,8 @@ describe('an adapter', () => {
   });
 
   test('joins and leaves channels for osnadmin', async () => {
-    const adapter = await start();
+    const cairn = log.client();
+    const adapter = await start('one', { cairn });
     const admin = certify({ name: 'admin', issuer: tlsRoot });
     const call = async (method: string, path: string, form?: FormData) => {
       const body = form && new Response(form);
@@ -548,6 +550,8 @@ describe('an adapter', () => {
       status: 200,
       json: { systemChannel: null, channels: null },
     });
+    vi.spyOn(cairn, 'info').mockRejectedValueOnce(cairnError('NO_ANSWER'));
+    expect(await call('POST', '', form)).toMatchObject({ status: 503 });
     expect(await call('POST', '', form)).toMatchObject({
       status: 201,
       json: { name: 'trial', height: 1 },

@@ -50,7 +50,8 @@ async function join(adapter: Adapter, request: IncomingMessage): Promise<Reply> 
     }
     const isKnown = error instanceof Rejected || error instanceof CairnError;
     if (!isKnown) throw error;
-    return failed(400, `cannot join: ${error.message}`);
+    const isUnavailable = error instanceof CairnError && (error.retryable || error.status >= 500);
+    return failed(isUnavailable ? 503 : 400, `cannot join: ${error.message}`);
   }
 }
 
