@@ -2,7 +2,6 @@
  * Requests that an orderer can take arbitrarily long to complete. The caller waits only while the
  * orderer's process is alive, because a process that has exited will never reply.
  */
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { administer } from '@cairn/client';
 import { until } from '@cairn/toolkit';
 import { cairnError, jsonIn } from '@cairn/transport';
@@ -11,6 +10,7 @@ import { requestFrom } from './administration.ts';
 
 const REQUEST_TIMEOUT_MS = 24 * 60 * 60 * 1000;
 const PING_INTERVAL_MS = 1_000;
+const PINGS_PER_TIMEOUT_MIN = 4;
 /** A busy orderer can be slow to report its service id. */
 const DISCOVERY_TIMEOUT_MS = 10_000;
 const ALL_SERVICES = '$SRV.PING.cairn';
@@ -56,19 +56,24 @@ async function findServiceId(orderer: string, { bus }: Connection): Promise<stri
   return id;
 }
 
-async function untilSilent(
+/** Pings overlap, because a round trip can take longer than their interval. Abort to stop them. */
+export function untilSilent(
   process: string,
-  { bus, patient }: Connection,
+  { bus, patient: { timeoutMs } }: Connection,
   signal: AbortSignal,
 ): Promise<void> {
-  let heardMs = performance.now();
-  while (performance.now() - heardMs < patient.timeoutMs) {
-    await sleep(Math.min(PING_INTERVAL_MS, patient.timeoutMs), undefined, { signal });
-    const isHeard = await new Promise<boolean>((resolve) => {
-      const done = ({ kind }: { readonly kind: string }) => resolve(kind === 'reply');
-      bus.request(`${ALL_SERVICES}.${process}`, NOTHING, { timeoutMs: PING_INTERVAL_MS }, done);
+  return new Promise((resolve) => {
+    const silence = setTimeout(resolve, timeoutMs);
+    const ping = (): void => {
+      bus.request(`${ALL_SERVICES}.${process}`, NOTHING, { timeoutMs }, ({ kind }) => {
+        if (kind === 'reply' && !signal.aborted) silence.refresh();
+      });
       bus.flush();
+    };
+    const pings = setInterval(ping, Math.min(PING_INTERVAL_MS, timeoutMs / PINGS_PER_TIMEOUT_MIN));
+    signal.addEventListener('abort', () => {
+      clearTimeout(silence);
+      clearInterval(pings);
     });
-    if (isHeard) heardMs = performance.now();
-  }
+  });
 }
