@@ -14,6 +14,7 @@ import {
   renameSync,
   rmdirSync,
   rmSync,
+  symlinkSync,
   truncateSync,
   utimesSync,
   writeFileSync,
@@ -27,6 +28,7 @@ import {
   type Bus,
   type BusMessage,
   connectNatsBus,
+  type ErrorCode,
   headerNames,
   refusal,
   subjectsOf,
@@ -47,6 +49,8 @@ let folder: GuardedDirectory;
 let channel: ModelChannel;
 /** The numbers of the blocks that can no longer be read from any orderer. */
 let lost: ReadonlySet<number> = new Set();
+/** The error with which the orderer rejects a request for one of those blocks. */
+let lostCode: ErrorCode = 'ARCHIVE_DAMAGED';
 /** The number of recent blocks that the checkpoint does not cover yet. */
 let unsigned = 0;
 
@@ -81,7 +85,7 @@ function pacedDeliveries(of: Bus): Bus {
   const subscribe: Bus['subscribe'] = (subject, handle, ...rest) => {
     const fetch = (message: BusMessage): void => {
       if (!lost.has(Number(utf8Decode(message.payload)))) return handle(message);
-      const refused = refusal('ARCHIVE_UNREACHABLE', { channel: 'mychannel' });
+      const refused = refusal(lostCode, { channel: 'mychannel' });
       of.publish(message.reply!, utf8(JSON.stringify(refused)), {
         headers: { [headerNames.errorCode]: `${refused.status}` },
       });
@@ -217,28 +221,43 @@ test('lost and damaged files are reported and restored', async () => {
   expect(await verify()).toMatchObject({ exitCode: 0 });
 });
 
-test('an unrecoverable file is reported, and later files are still restored', async () => {
-  channel.grow(500);
+test('partial files that cannot be listed are not removed', async () => {
+  await archive();
+  rmSync(at('blocks', '001.p'), { recursive: true });
+  // A link to itself makes the listing fail, even for root.
+  symlinkSync('001.p', at('blocks', '001.p'));
+  channel.grow(256);
   expect(await archive()).toMatchObject({ exitCode: 0 });
-  const before = contents();
-  lost = new Set([300]);
-  onTestFinished(() => {
-    lost = new Set();
-  });
-  rmSync(at('blocks', '001'));
-  const blocks = readFileSync(at('blocks', '002'));
-  // Corrupt a signature, which no hash covers.
-  blocks[1024 + 150]! ^= 1;
-  writeFileSync(at('blocks', '002'), blocks);
-  expect(await archive('--check')).toMatchObject({
-    exitCode: 5,
-    text: expect.stringContaining(
-      `${at('blocks', '001')}: no orderer or other archive has all of the blocks. All other files are intact.`,
-    ),
-  });
-  const { '/blocks/001': _lost, ...others } = before;
-  expect(contents()).toEqual(others);
+  expect(readdirSync(at('blocks'))).toContain('001.p');
 });
+
+test.each([
+  ['ARCHIVE_DAMAGED', 5, ': no orderer or other archive has all of the blocks. Restore'],
+  ['ARCHIVE_UNREACHABLE', 4, ' now: an orderer or archive that may have the blocks'],
+] as const)(
+  'a repair that fails with %s exits with %i, and restores later files',
+  async (code, exitCode, reason) => {
+    lostCode = code;
+    channel.grow(500);
+    expect(await archive()).toMatchObject({ exitCode: 0 });
+    const before = contents();
+    lost = new Set([300]);
+    onTestFinished(() => {
+      lost = new Set();
+    });
+    rmSync(at('blocks', '001'));
+    const blocks = readFileSync(at('blocks', '002'));
+    // Corrupt a signature, which no hash covers.
+    blocks[1024 + 150]! ^= 1;
+    writeFileSync(at('blocks', '002'), blocks);
+    expect(await archive('--check')).toMatchObject({
+      exitCode,
+      text: expect.stringContaining(`${at('blocks', '001')}${reason}`),
+    });
+    const { '/blocks/001': _lost, ...others } = before;
+    expect(contents()).toEqual(others);
+  },
+);
 
 const hasBuckets =
   existsSync('/dev/fuse') &&

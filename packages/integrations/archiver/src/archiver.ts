@@ -65,8 +65,10 @@ export interface CopyResult {
   readonly directory: string;
   /** The number of blocks in the archive. */
   readonly blocks: number;
-  /** Files that cannot be repaired, because no orderer can serve their blocks. */
+  /** Files that cannot be repaired, because the orderers report their blocks as lost. */
   readonly lost: readonly string[];
+  /** Files that were not repaired, because a member or an archive did not respond. */
+  readonly unrepaired: readonly string[];
   /** Files that were missing or damaged and have been repaired. */
   readonly repaired: readonly string[];
   /**
@@ -78,10 +80,7 @@ export interface CopyResult {
 
 type Progress = (done: number, total: number) => void;
 
-/**
- * Error codes for a block that no orderer can serve. Release 0.4 uses only the first code in this
- * list.
- */
+/** Error codes for a block that no orderer can serve. */
 const UNAVAILABLE_CODES: readonly string[] = ['ARCHIVE_UNREACHABLE', 'ARCHIVE_DAMAGED'];
 
 const TRIES_MAX = 8;
@@ -104,6 +103,7 @@ export class Archiver {
   /** The verifier for files that already exist. Null until the chain state has been fetched. */
   #verifier: ChainVerifier | null = null;
   readonly #lost: string[] = [];
+  readonly #unrepaired: string[] = [];
   readonly #repaired: string[] = [];
   /** Whether the files being written replace files that the archive should already contain. */
   #isRepairing = false;
@@ -126,7 +126,13 @@ export class Archiver {
     const height = withRest ? await this.#height() : 0;
     const checkpoint = await this.#checkpointCovering(height ?? 0);
     const { size } = checkpoint;
-    const same = { directory, height, lost: this.#lost, repaired: this.#repaired };
+    const same = {
+      directory,
+      height,
+      lost: this.#lost,
+      unrepaired: this.#unrepaired,
+      repaired: this.#repaired,
+    };
     const complete = size - (size % TILE_WIDTH);
     if (!withRest && this.#tiles !== null && this.#tiles.size >= complete) {
       return { ...same, blocks: this.#tiles.size };
@@ -243,8 +249,8 @@ export class Archiver {
   }
 
   /**
-   * Repairs a block file. If no orderer can serve its blocks, records the file as lost and prepares
-   * to verify the files after it.
+   * Repairs a block file. If no orderer can serve its blocks, records the file and prepares to
+   * verify the files after it.
    */
   async #repairBlocks(file: BlockFile, hashes: readonly Uint8Array[]): Promise<void> {
     const verifier = this.#verifier;
@@ -253,7 +259,8 @@ export class Archiver {
       await this.#copyBlocks(file, hashes);
     } catch (error) {
       if (!(error instanceof CairnError) || !UNAVAILABLE_CODES.includes(error.code)) throw error;
-      this.#lost.push(this.#files.nameOf(blockFilePath(file)));
+      const isLost = [error.code, error.refusal.error.cause].includes('ARCHIVE_DAMAGED');
+      (isLost ? this.#lost : this.#unrepaired).push(this.#files.nameOf(blockFilePath(file)));
       // Every member has block 0.
       this.#verifier = verifier ?? (await this.#verifierBefore(Math.max(from, 1)));
       this.#verifier.skipTo(from + TILE_WIDTH - 1, hashes.at(-1)!);
@@ -468,7 +475,9 @@ export class Archiver {
     isSelected: (width: number) => boolean,
   ): Promise<{ readonly replaced: string[]; readonly hasOthers: boolean }> {
     const folder = `${blockFilePath({ index, width: TILE_WIDTH })}.p`;
-    const names = await readdir(join(this.#options.directory, folder)).catch(() => []);
+    const names = await readdir(join(this.#options.directory, folder)).catch(() => null);
+    // A directory that cannot be listed may hold such files, and a missing one needs no removal.
+    if (names === null) return { replaced: [], hasOthers: true };
     const widths = names.filter((name) => /^[1-9]\d*$/.test(name)).map(Number);
     const selected = widths.filter((width) => width < TILE_WIDTH && isSelected(width));
     const replaced: string[] = [];

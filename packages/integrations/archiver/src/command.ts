@@ -95,9 +95,10 @@ async function archive(
     );
   if (input.once) {
     const copied = await copyAll(await begin(input.check));
-    const { blocks, directory, height, lost, repaired } = copied;
+    const { blocks, directory, height, lost, unrepaired, repaired } = copied;
     const json = { channel: name, blocks, directory, ...(repaired.length > 0 && { repaired }) };
-    if (lost.length > 0) return { json: { ...json, lost }, failure: lostFiles(lost) };
+    const failure = repairFailure(copied);
+    if (failure !== null) return { json: { ...json, lost, unrepaired }, failure };
     if (height === null) {
       const message = `Archived ${formatCount(blocks, 'block')}, but ${name} has no leader, so newer blocks may exist. Repeat this command once it has a leader.`;
       return { json, failure: unavailable('NO_LEADER', message) };
@@ -116,9 +117,11 @@ async function archive(
     archiver = null;
     await requirePlace();
     const next = before ?? (await begin(!isChecked));
-    const { blocks, directory, lost } = await (before ? next.copy(false) : copyAll(next));
+    const copied = await (before ? next.copy(false) : copyAll(next));
+    const { blocks, directory } = copied;
     archiver = next;
-    if (!isChecked && lost.length > 0) terminal.note(`cairn: ${lostFiles(lost).message}`);
+    const failure = isChecked ? null : repairFailure(copied);
+    if (failure !== null) terminal.note(`cairn: ${failure.message}`);
     isChecked = true;
     if (before === null) {
       const sentence = `${name}: ${formatCount(blocks, 'block')} in ${directory}; archiving new blocks, 256 at a time, until Ctrl-C.`;
@@ -157,9 +160,14 @@ async function retryTransient(
 
 const FILES_SHOWN_MAX = 20;
 
-function lostFiles(files: readonly string[]): CommandError {
-  const sentence = `Cannot repair ${formatList(files, FILES_SHOWN_MAX)}: no orderer or other archive has all of the blocks. All other files are intact.`;
-  return verificationFailed(`${sentence} Restore the listed files from a backup of the archive.`);
+function repairFailure({ lost, unrepaired }: CopyResult): CommandError | null {
+  const retry =
+    unrepaired.length === 0
+      ? null
+      : `Cannot repair ${formatList(unrepaired, FILES_SHOWN_MAX)} now: an orderer or archive that may have the blocks cannot be read. Run "cairn doctor", and then repeat this command.`;
+  if (lost.length === 0) return retry === null ? null : unavailable('INCOMPLETE', retry);
+  const sentence = `Cannot repair ${formatList(lost, FILES_SHOWN_MAX)}: no orderer or other archive has all of the blocks. Restore the listed files from a backup of the archive.`;
+  return verificationFailed(`${sentence} ${retry ?? 'All other files are intact.'}`);
 }
 
 function unsigned(first: number, last: number): CommandError {
