@@ -41,17 +41,19 @@ const { genesis } = channel;
 const messageOf = (work: Promise<unknown>): Promise<string> =>
   work.then(String, (error: unknown) => describeFailure(error).message);
 
+function proveAt(url: string): Promise<string> {
+  const source = { crypto, read: channel.read, checkpoint: channel.checkpoint() };
+  const prove = async () => proveTransaction(source, channel.blocks[2]!, 0, []);
+  return proveWithWitness({ url, prove, fetch: async () => null, timeoutMs: 100 });
+}
+
 const readers: Readonly<Record<string, (url: string) => Promise<string>>> = {
   'cairn verify --archive': async (url) => {
     const file = join(temporaryFolder(), 'genesis');
     writeFileSync(file, genesis);
     return (await cairn(['verify', '--archive', url, '--genesis', file])).notes;
   },
-  'cairn prove --witness': (url) => {
-    const source = { crypto, read: channel.read, checkpoint: channel.checkpoint() };
-    const prove = async () => proveTransaction(source, channel.blocks[2]!, 0, []);
-    return messageOf(proveWithWitness({ url, prove, fetch: async () => null, timeoutMs: 100 }));
-  },
+  'cairn prove --witness': (url) => messageOf(proveAt(url)),
   'cairn witness --from': (url) => {
     const fetch = fetchFromLog(url, (address) => boundedGet(address, 30_000));
     return messageOf(new LightClient({ genesis, fetch }).update());
@@ -80,6 +82,18 @@ describe.each(Object.entries(readers))('%s', (_, read) => {
   test('does not report unparsable text as an internal error', async () => {
     expect(await read(await serverOf(200, 'OK'))).not.toMatch(/internal error/);
   });
+});
+
+test.each([
+  [400, 'BAD_REPLY'],
+  [429, 'NO_ANSWER'],
+  [502, 'NO_ANSWER'],
+])('status %i from a proxy is reported as %s', async (status, code) => {
+  const url = await serverOf(status, PAGE);
+  const archive = httpSource(url, new AbortController().signal);
+  await expect(archive.open('checkpoint')).rejects.toMatchObject({ code });
+  await expect(fetchFromLog(url)('checkpoint')).rejects.toMatchObject({ code });
+  await expect(proveAt(url)).rejects.toMatchObject({ code });
 });
 
 test('files are read even if the server sends all of them as text/html', async () => {

@@ -102,6 +102,10 @@ export function classifyStatus(status: number, location?: string | null): Networ
   return networkFailure('failed', detail);
 }
 
+/** Returns the error code for an unexpected HTTP status. Outages and rate limits are retryable. */
+export const errorCodeOfStatus = (status: number): 'NO_ANSWER' | 'BAD_REPLY' =>
+  status >= 500 || status === 408 || status === 429 ? 'NO_ANSWER' : 'BAD_REPLY';
+
 const PAGE = /^\s*<(!doctype|!--|\?xml|html|head|body|meta|script|title)/i;
 const PAGE_PREFIX_BYTES = 256;
 

@@ -1,6 +1,11 @@
 /** An HTTP transport for light clients, which reads from a gateway or a cache in front of one. */
 
-import { classifyBody, classifyError, classifyStatus } from '@cairn/platform/network';
+import {
+  classifyBody,
+  classifyError,
+  classifyStatus,
+  errorCodeOfStatus,
+} from '@cairn/platform/network';
 import { CairnError, cairnError, isRefusal } from '@cairn/transport/errors';
 import type { LightFetch } from './tree-source.ts';
 
@@ -24,19 +29,21 @@ export function fetchFromLog(log: string, get: Fetch = fetchWithTimeout): LightF
       const message = `${base} cannot be read: ${classifyError(cause).text}.`;
       throw cairnError('NO_ANSWER', { message }, cause);
     };
-    const badReply = ({ text }: { readonly text: string }): CairnError =>
-      cairnError('BAD_REPLY', { message: `${base} did not return "${request}": ${text}.` });
     const response = await get(`${base}/${request.replace(' ', '/')}`).catch(unanswered);
     const { status, headers } = response;
+    const unexpected = ({ text }: { readonly text: string }): CairnError =>
+      cairnError(errorCodeOfStatus(status), {
+        message: `${base} did not return "${request}": ${text}.`,
+      });
     if (response.ok && status !== 204) {
       const body = new Uint8Array(await response.arrayBuffer().catch(unanswered));
       const page = classifyBody(headers.get('content-type'), body);
-      if (page !== null) throw badReply(page);
+      if (page !== null) throw unexpected(page);
       return body;
     }
     if (status === 404 && request.startsWith('handover')) return null;
     const refusal: unknown = await response.json().catch(() => null);
     if (isRefusal(refusal)) throw new CairnError(refusal);
-    throw badReply(classifyStatus(status, headers.get('location')));
+    throw unexpected(classifyStatus(status, headers.get('location')));
   };
 }

@@ -16,6 +16,7 @@ import {
   classifyBody,
   classifyError,
   classifyStatus,
+  errorCodeOfStatus,
   type NetworkFailure,
   readAtMost,
 } from '@cairn/platform';
@@ -86,13 +87,13 @@ export function httpSource(address: string, signal: AbortSignal): ArchiveSource 
       const found = classifyStatus(status, headers.get('location'));
       if (found.cause === 'notAllowed') notAllowed.set(url, found.text);
       if (found.cause === 'missing' || found.cause === 'notAllowed') return null;
-      throw badReply(url, found);
+      throw responseError(url, status, found);
     },
   };
 }
 
-const badReply = (url: string, { text }: NetworkFailure): Error =>
-  cairnError('BAD_REPLY', { message: `${url} cannot be read: ${text}.` });
+const responseError = (url: string, status: number, { text }: NetworkFailure): Error =>
+  cairnError(errorCodeOfStatus(status), { message: `${url} cannot be read: ${text}.` });
 
 /**
  * Throws if the server returned an HTML page instead of the file, which would otherwise be reported
@@ -103,7 +104,7 @@ async function* filePieces(url: string, response: Response, unanswered: (cause: 
   try {
     for await (const piece of response.body ?? []) {
       const page = classifyBody(type, piece);
-      if (page !== null) throw badReply(url, page);
+      if (page !== null) throw responseError(url, response.status, page);
       // Check only the first chunk: a later chunk may start with a payload that contains HTML.
       type = null;
       yield piece;

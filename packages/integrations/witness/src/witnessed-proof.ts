@@ -4,7 +4,13 @@
  */
 import { addWitness, type LightFetch } from '@cairn/client/verification';
 import { LedgerError, orThrow, parseCheckpoint, parseProof } from '@cairn/ledger';
-import { classifyBody, classifyError, classifyStatus, nodeCrypto } from '@cairn/platform';
+import {
+  classifyBody,
+  classifyError,
+  classifyStatus,
+  errorCodeOfStatus,
+  nodeCrypto,
+} from '@cairn/platform';
 import { retryOnCode } from '@cairn/toolkit';
 import { CairnError, cairnError, type ErrorCode } from '@cairn/transport';
 import { boundedGet } from './http-log.ts';
@@ -57,7 +63,10 @@ async function readCheckpoint(address: string): Promise<string> {
     throw cairnError('NOT_CERTIFIED', { message });
   }
   if (status !== 200)
-    throw unreadable('BAD_REPLY', classifyStatus(status, headers.get('location')).text);
+    throw unreadable(
+      errorCodeOfStatus(status),
+      classifyStatus(status, headers.get('location')).text,
+    );
   const body = Buffer.from(await response.arrayBuffer());
   const page = classifyBody(headers.get('content-type'), body);
   if (page !== null) throw unreadable('BAD_REPLY', page.text);
