@@ -38,8 +38,8 @@ import type { RetryBudget } from './budget.ts';
 import type { Deadline } from './deadline.ts';
 import { explainAbsence, noAnswer } from './presence.ts';
 import type { ReadKind, ReadRoute } from './read-route.ts';
-import type { ReadWindow } from './read-window.ts';
-import { closeCallbacksOf, reasonOf, withManyListeners } from './signals.ts';
+import type { ReadWindow, WindowSlot } from './read-window.ts';
+import { reasonOf, whenClosed, withManyListeners } from './signals.ts';
 
 /** The bounds of the silence after which a prompt request is sent again. */
 const HEDGE_MS_MIN = 500;
@@ -138,6 +138,8 @@ class PendingRequest<T> {
   readonly #deadline: Deadline;
   readonly #caller: Caller<T>;
   readonly #open = new Set<Cancellable>();
+  readonly #slot: WindowSlot = { send: null, isInFlight: false };
+  #closing: Cancellable | null = null;
   #expiry: Cancellable | null = null;
   /** The wait that leads to the next attempt. */
   #next: Cancellable | null = null;
@@ -164,7 +166,7 @@ class PendingRequest<T> {
   start(): void {
     if (this.#rejectIfAborted()) return;
     const { signal } = this.#deadline;
-    closeCallbacksOf(this.#ports.closed).add(this.#rejectIfAborted);
+    this.#closing = whenClosed(this.#ports.closed, this.#rejectIfAborted);
     if (signal) withManyListeners(signal).addEventListener('abort', this.#rejectIfAborted);
     // Node.js keeps one list of timers per duration, so whole milliseconds are cheaper.
     const timeoutMs = Math.ceil(this.#deadline.remainingMs());
@@ -176,7 +178,7 @@ class PendingRequest<T> {
   #enqueue(): void {
     const { window } = this.#request;
     if (window === undefined) this.#send();
-    else window.enter(this.#send);
+    else window.enter(this.#slot, this.#send);
   }
 
   readonly #send = (): void => {
@@ -379,11 +381,11 @@ class PendingRequest<T> {
   /** Also frees the read's place in the window, so that a pausing read delays no others. */
   #stopWaiting(): void {
     this.#next?.cancel();
-    this.#request.window?.leave(this.#send);
+    this.#request.window?.leave(this.#slot);
   }
 
   #release(): void {
-    closeCallbacksOf(this.#ports.closed).delete(this.#rejectIfAborted);
+    this.#closing?.cancel();
     this.#deadline.signal?.removeEventListener('abort', this.#rejectIfAborted);
     for (const attempt of this.#open) attempt.cancel();
     this.#expiry?.cancel();

@@ -11,24 +11,32 @@ const READS_MAX = 1_024;
 /** Longer than a linearizable read between continents, so only queuing explains a slower reply. */
 const CONGESTED_MS = 2_500;
 
+/** One read's place in the window. Only the window changes it. */
+export interface WindowSlot {
+  /** Set while the read is queued. */
+  send: (() => void) | null;
+  isInFlight: boolean;
+}
+
 export class ReadWindow {
-  readonly #queued = new Set<() => void>();
-  readonly #inFlight = new Set<() => void>();
+  readonly #queued = new Set<WindowSlot>();
+  #inFlight = 0;
   #limit = READS_INITIAL;
   #isAdmitting = false;
 
   /** Calls `send` when the window has room, which may be immediately. */
-  enter(send: () => void): void {
-    const isFull = this.#queued.size > 0 || this.#inFlight.size >= this.#limit;
-    if (isFull) return void this.#queued.add(send);
-    this.#inFlight.add(send);
-    send();
+  enter(slot: WindowSlot, send: () => void): void {
+    slot.send = send;
+    if (this.#queued.size === 0 && this.#hasRoom) this.#start(slot);
+    else this.#queued.add(slot);
   }
 
   /** Removes a read, whether it is queued or in flight. */
-  leave(send: () => void): void {
-    if (this.#inFlight.delete(send)) this.#admit();
-    else this.#queued.delete(send);
+  leave(slot: WindowSlot): void {
+    if (!slot.isInFlight) return void this.#queued.delete(slot);
+    slot.isInFlight = false;
+    this.#inFlight--;
+    this.#admit();
   }
 
   noteReply(tookMs: number): void {
@@ -36,15 +44,26 @@ export class ReadWindow {
     else if (this.#queued.size > 0) this.#limit = Math.min(READS_MAX, this.#limit + 1);
   }
 
+  get #hasRoom(): boolean {
+    return this.#inFlight < this.#limit;
+  }
+
+  #start(slot: WindowSlot): void {
+    const { send } = slot;
+    slot.send = null;
+    slot.isInFlight = true;
+    this.#inFlight++;
+    send?.();
+  }
+
   #admit(): void {
     // A read can leave from within `send`, which would recurse once per queued read.
     if (this.#isAdmitting || this.#queued.size === 0) return;
     this.#isAdmitting = true;
-    for (const send of this.#queued) {
-      if (this.#inFlight.size >= this.#limit) break;
-      this.#queued.delete(send);
-      this.#inFlight.add(send);
-      send();
+    for (const slot of this.#queued) {
+      if (!this.#hasRoom) break;
+      this.#queued.delete(slot);
+      this.#start(slot);
     }
     this.#isAdmitting = false;
   }

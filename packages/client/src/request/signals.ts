@@ -21,19 +21,33 @@ export function withManyListeners(signal: AbortSignal): AbortSignal {
   return signal;
 }
 
-const callbacksBySignal = new WeakMap<AbortSignal, Set<() => void>>();
+interface CloseListener {
+  callback: (() => void) | null;
+}
 
-/**
- * Returns the callbacks that run when the client is closed. They share one listener, because adding
- * a listener takes time in proportion to the number of listeners.
- */
-export const closeCallbacksOf = (closed: AbortSignal): Set<() => void> =>
-  getOrCreate(callbacksBySignal, closed, () => {
-    const callbacks = new Set<() => void>();
+const listenersBySignal = new WeakMap<AbortSignal, Set<CloseListener>>();
+
+/** Like `addEventListener`, whose time grows with the number of listeners. */
+export function whenClosed(closed: AbortSignal, callback: () => void): Cancellable {
+  const listeners = listenersOf(closed);
+  const listener: CloseListener = { callback };
+  listeners.add(listener);
+  return {
+    cancel: () => {
+      listeners.delete(listener);
+      // A long-lived Set can retain deleted entries until the next full garbage collection.
+      listener.callback = null;
+    },
+  };
+}
+
+const listenersOf = (closed: AbortSignal): Set<CloseListener> =>
+  getOrCreate(listenersBySignal, closed, () => {
+    const listeners = new Set<CloseListener>();
     closed.addEventListener('abort', () => {
-      for (const callback of callbacks) callback();
+      for (const { callback } of listeners) callback?.();
     });
-    return callbacks;
+    return listeners;
   });
 
 export interface EitherSignal {
