@@ -1,8 +1,9 @@
 import { encodeKey, toBase64, toHex } from '@cairn/ledger';
-import { nodeCrypto } from '@cairn/platform';
+import { nodeCrypto, realClock } from '@cairn/platform';
 import { describe, expect, test } from 'vitest';
 import { toFetchResult } from '../../src/fetch-result.ts';
 import { ChannelBootstrap } from '../../src/joining/bootstrap.ts';
+import { Consent } from '../../src/joining/consent.ts';
 import { INVITED_MAX } from '../../src/joining/invited-channels.ts';
 import { MemoryCluster, subjects } from '../support/memory-cluster.ts';
 
@@ -127,16 +128,17 @@ function invited(
   const { genesis, nodes } = new MemoryCluster({ seed: 88, orderers: 3, channels });
   const begun: string[] = [];
   const named = new Set<string>();
+  const store = {
+    created,
+    prepared: () => new Map(),
+    channels: () => [],
+    left: () => [],
+    storedHeight: () => 0,
+    hasLeft: () => hasLeft,
+    isReplacing: () => false,
+  } as never;
   const bootstrap = new ChannelBootstrap({
-    store: {
-      created,
-      prepared: () => new Map(),
-      channels: () => [],
-      left: () => [],
-      storedHeight: () => 0,
-      hasLeft: () => hasLeft,
-      isReplacing: () => false,
-    } as never,
+    store,
     crypto: nodeCrypto,
     identity: { ordererName, publicKey: encodeKey(nodes[2]!.signer.publicKey), directory: 9 },
     begin: ({ config }, done) => {
@@ -145,7 +147,7 @@ function invited(
     },
     dataLostMs: null,
     hasOperators: false,
-    pinnedId: () => undefined,
+    consent: new Consent(store, realClock, false),
     fetch: (orderer, channel, _request, done) =>
       done(toFetchResult(fetchable.includes(orderer) ? genesis.get(channel)!.bytes : null)),
     channel: (name) => (named.has(name) ? ({ membership: { isNamed: true } } as never) : undefined),
