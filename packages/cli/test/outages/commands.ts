@@ -108,7 +108,7 @@ export const rows: Readonly<Record<string, Row>> = {
   },
   'orderer rotate-key --all': {
     ...rotation,
-    line: 'orderer rotate-key --all',
+    line: 'orderer rotate-key {first} --all',
     isDone: (it) => it.voters.length === 3 && it.voters.every((name) => hasNewKey(it, name)),
   },
   'orderer start': {

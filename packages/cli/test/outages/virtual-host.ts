@@ -36,7 +36,8 @@ interface VirtualProcess {
 export const COMMAND = 'command';
 /** Above the largest pid of any supported system. */
 const FIRST_PID = 10_000_000;
-const COMMAND_MS_MAX = 900_000;
+/** Rotating five keys takes hundreds of round trips, each over 2 s while everyone is slow. */
+const COMMAND_MS_MAX = 2_400_000;
 const EPOCH_MS = Date.now();
 
 const limits = {
