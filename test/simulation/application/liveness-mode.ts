@@ -3,10 +3,12 @@
  * succeed within bounds on its time and its bytes. The bounds do not depend on how slow the minority
  * is. Each application runs one operation at a time, so all bytes on its link belong to that one.
  */
+import { utf8 } from '@cairn/ledger';
+import { CairnError, type RequestOutcome, refusal, refusalIn } from '@cairn/transport';
 import { ExitChecker } from '../faults/exit-checker.ts';
 import { FaultBudget } from '../faults/fault-budget.ts';
 import type { RunOptions, RunResult } from '../runs/run.ts';
-import type { Cluster } from '../world/cluster.ts';
+import { type Cluster, subjects } from '../world/cluster.ts';
 import type { SimulatedNode } from '../world/node.ts';
 import { createRng, type Rng } from '../world/random.ts';
 import type { Application } from './application.ts';
@@ -23,8 +25,10 @@ const SLOW_BYTES_PER_MS = 125;
 const PROCESSING_MS = 10;
 /** The allowance for timers that fire on a tick. */
 const TICKS_MS = 300;
-/** The allowance for noticing that a request went to a faulty member. */
-const DETECTION_MS = 1_500;
+/** The allowance for noticing a faulty member. An idle stream has a heartbeat every two seconds. */
+const DETECTION_MS = 2_500;
+/** A follower that cannot reach the leader takes this long to reject a read. */
+const LATE_ERRORS_MS = 3_000;
 const BYTES_FACTOR = 1.5;
 /** The allowance for small requests, such as checkpoints, tiles, config blocks and probes. */
 const OVERHEAD_BYTES = 48 * 1024;
@@ -37,8 +41,11 @@ const SETTLE_MS = 3_000;
 
 type Impair = (node: SimulatedNode, cluster: Cluster, rng: Rng) => void;
 
+const slowDownLink: Impair = ({ name }, { network }, rng) =>
+  network.addDelay(name, rng.pick([150, 400]));
+
 const minorityFaults: Readonly<Record<string, Impair>> = {
-  'has a slow link': ({ name }, { network }, rng) => network.addDelay(name, rng.pick([150, 400])),
+  'has a slow link': slowDownLink,
   'has a slow disk': ({ disk }) => {
     disk.behaviour.meanMs = 300;
   },
@@ -52,6 +59,26 @@ const minorityFaults: Readonly<Record<string, Impair>> = {
     for (const other of nodes) if (other.name !== name) network.setCut(other.name, name, true);
   },
   'is down': (node) => node.crash(),
+};
+
+/** The library retries at the leader, which would hide a follower that gives up too early. */
+const bareReads: Operation = {
+  name: 'bare reads',
+  roundTrips: Number.POSITIVE_INFINITY,
+  obeys: [],
+  run: ({ application: { bus }, channel }) =>
+    concurrently(6, async () => {
+      const outcome = await new Promise<RequestOutcome>((resolve) =>
+        bus.request(
+          subjects.transaction(channel.name),
+          utf8('unused'),
+          { timeoutMs: 5_000 },
+          resolve,
+        ),
+      );
+      const why = outcome.kind === 'reply' ? refusalIn(outcome.message) : refusal('NO_ANSWER');
+      if (why !== null) throw new CairnError(why);
+    }),
 };
 
 interface Measurement extends FinishedCall {
@@ -72,6 +99,7 @@ class LivenessMode {
   readonly #durationMs: number;
   readonly #roundTripMs: number;
   readonly #measurements: Measurement[] = [];
+  #slowMembers = 0;
   #minority: readonly SimulatedNode[] = [];
 
   constructor(options: RunOptions) {
@@ -99,6 +127,7 @@ class LivenessMode {
         this.#work(applications[at]!, openings[at]),
       );
       await workload.drain(work, this.#durationMs);
+      if (this.#minority.length === 0) await workload.perform(workload.rival, bareReads);
       const ledger = await run.judge(cluster.alive);
       for (const each of this.#measurements) this.#checkBounds(each, ledger);
     });
@@ -141,6 +170,7 @@ class LivenessMode {
       const [fault, impair] = this.#rng.pick(Object.entries(minorityFaults));
       observer.acted(`${node.name} ${fault}`);
       impair(node, cluster, this.#rng);
+      if (impair === slowDownLink) this.#slowMembers += 1;
       workload.orderers = workload.orderers.filter((name) => name !== node.name);
     }
   }
@@ -157,6 +187,7 @@ class LivenessMode {
       if (opening === fillBlock && operation !== opening) call.cost.bytes += AUDIT_BYTES;
       // Replies to abandoned requests count for the call that sent those requests.
       await world.sleep(this.#roundTripMs + rng.around(500));
+      if (operation === updateManyKeys) await world.sleep(LATE_ERRORS_MS);
       while (link.backlogMs > 0) await world.sleep(link.backlogMs);
       const traffic = { bytes: link.bytes - before, bytesPerMs: link.bytesPerMs };
       const height = workload.history.tip.number + 1;
@@ -170,7 +201,8 @@ class LivenessMode {
       ...cost.blocks.flatMap((number) => blocks[number] ?? []),
       ...blocks.slice(cost.streamedFrom ?? height, height),
     ].reduce((sum, block) => sum + block.bytes.length + BLOCK_OVERHEAD_BYTES, cost.bytes);
-    const bytesMax = Math.ceil(BYTES_FACTOR * neededBytes + OVERHEAD_BYTES);
+    // A slow member may still answer a request that another member has answered already.
+    const bytesMax = Math.ceil((BYTES_FACTOR + this.#slowMembers) * neededBytes + OVERHEAD_BYTES);
     if (bytes > bytesMax) {
       this.#run.report(
         'progress',

@@ -63,7 +63,7 @@ export const pickRecent = <T>(rng: Rng, items: readonly T[]): T =>
   rng.pick(rng.happens(0.7) ? items.slice(-3) : items);
 
 /** Like `Promise.all`, but leaves no task running after a failure. */
-export async function concurrently(count: number, task: (at: number) => Promise<void>) {
+export async function concurrently(count: number, task: (at: number) => Promise<unknown>) {
   const outcomes = await Promise.allSettled(Array.from({ length: count }, (_, at) => task(at)));
   for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason;
 }

@@ -14,6 +14,8 @@ import {
   pickRecent,
 } from './operation.ts';
 
+const SPREAD_MS_MAX = 1_000;
+
 const pickReceipt = ({ rng, history }: Call) => pickRecent(rng, history.receipts);
 
 function pickId(call: Call): string {
@@ -67,14 +69,23 @@ async function readHeight(call: Call): Promise<void> {
   call.expect((ledger, heightMin) => ledger.checkHeight(height, heightMin));
 }
 
-/** Each read begins while earlier ones are in flight, whose replies may be too old for it. */
-function readOverlapping(call: Call): Promise<void> {
-  const { rng, cluster, keys } = call;
-  const [key, spreadMs] = [rng.pick(keys), rng.pick([1, 30, 500])];
-  call.cost.waitMs += spreadMs;
-  return concurrently(12, async (at) => {
-    await cluster.world.sleep(rng.below(spreadMs));
-    await (at % 2 === 0 ? readNewest(call.step(), key) : readHeight(call.step()));
+/**
+ * Each read begins while earlier ones are in flight. Another application commits in between, so the
+ * replies to the earlier reads are too old for the later ones.
+ */
+async function readOverlapping(call: Call): Promise<void> {
+  const { rng, rival, history, limits } = call;
+  const { world } = call.cluster;
+  const [key, startMs] = [rng.pick(call.keys), world.nowMs];
+  await readHeight(call.step());
+  const latencyMs = Math.min(world.nowMs - startMs, SPREAD_MS_MAX);
+  call.cost.waitMs += latencyMs;
+  await concurrently(6, async (at) => {
+    await world.sleep((at * latencyMs) / 6);
+    if (at % 2 === 1) history.acknowledge(await rival.channel.submit('between reads', limits));
+    await concurrently(2, (kind) =>
+      kind === 0 ? readNewest(call.step(), key) : readHeight(call.step()),
+    );
   });
 }
 
@@ -231,7 +242,7 @@ export const reads: readonly Operation[] = [
     run: async (call) => void (await readNewest(call, call.rng.pick(call.keys))),
   },
   { name: 'height', roundTrips: 6, obeys: ALL_LIMITS, run: readHeight },
-  { name: 'overlapping reads', roundTrips: 8, obeys: [], run: readOverlapping },
+  { name: 'overlapping reads', roundTrips: 15, obeys: [], run: readOverlapping },
   { name: 'history', roundTrips: 14, obeys: ['signal'], run: readHistory },
   { name: 'lookup', roundTrips: 9, obeys: ALL_LIMITS, run: lookUp },
   { name: 'transaction', roundTrips: 6, obeys: ALL_LIMITS, run: readState },

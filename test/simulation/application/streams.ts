@@ -95,7 +95,7 @@ export const followers = {
         );
         for (const each of transactions) ledger.checkTransaction(each.id, each);
       });
-      yield [from === 'oldest' && position.number === 0 ? 0 : first, position];
+      yield [from === 'oldest' && previous === undefined ? 0 : first, position];
       previous = position.number;
     }
   },
@@ -123,6 +123,8 @@ export async function follow(call: Call, follower: Follower, from: Start): Promi
     if (last.number <= known || last.number < first) continue;
     // The orderer has sent ahead, and continues until it learns that the stream is closed.
     cost.streamedFrom = next;
+    // After a retry, the library searches backward for the first block that is new enough.
+    if (from === 'next') cost.blocks.push(...range(Math.max(0, 2 * known - next - 1), start - 1));
     return start;
   }
   throw new Error('The stream ended by itself.');

@@ -1,5 +1,6 @@
 /** The catalog of mutants that the simulator must detect. */
 
+import { applicationMutants } from './application-mutants.ts';
 import { archiveMutants } from './archive-mutants.ts';
 import { atomicMutants } from './atomic-mutants.ts';
 import { certificateMutants } from './certificate-mutants.ts';
@@ -30,6 +31,7 @@ export const mutants: readonly Mutant[] = [
   ...certificateMutants,
   ...archiveMutants,
   ...releaseMutants,
+  ...applicationMutants,
 ];
 
 export function mutantNamed(name: string): Mutant {

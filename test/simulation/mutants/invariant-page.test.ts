@@ -13,11 +13,15 @@ function invariantsReportedIn(directory: string): string[] {
   return readdirSync(folder)
     .filter((file) => !file.endsWith('.test.ts'))
     .map((file) => readFileSync(join(folder, file), 'utf8'))
-    .flatMap((text) => text.match(/(?<=')(?:I-\d+|promise \d+|liveness)(?=')/g) ?? []);
+    .flatMap(
+      (text) => text.match(/(?<=')(?:I-\d+|promise \d+|liveness|model|progress)(?=')/g) ?? [],
+    );
 }
 
 test('the page has exactly one row for each invariant that the simulator reports', () => {
-  const reported = new Set(['oracle', 'clients', 'faults', 'runs'].flatMap(invariantsReportedIn));
+  const reported = new Set(
+    ['application', 'oracle', 'clients', 'faults', 'runs'].flatMap(invariantsReportedIn),
+  );
   expect(rows.map(({ invariant }) => invariant).sort()).toEqual([...reported].sort());
 });
 

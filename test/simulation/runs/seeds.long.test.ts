@@ -1,5 +1,5 @@
 /**
- * Runs a few fixed seeds of the `light` and `swarm` profiles for two simulated minutes each.
+ * Runs a few fixed seeds of the main profiles.
  * `.ci/run` runs more of them, and `npm run sim` runs a campaign of new seeds.
  */
 import { join } from 'node:path';
@@ -7,8 +7,6 @@ import { pathToFileURL } from 'node:url';
 import { expect, test } from 'vitest';
 import { checkout } from '../../docs/checkout.ts';
 import type { Failure } from './run.ts';
-
-const SAFETY_MS = 120_000;
 
 /** Imports the built module, because its workers are separate processes. */
 async function importWorkerPool(): Promise<typeof import('./worker-pool.ts')> {
@@ -19,18 +17,20 @@ async function importWorkerPool(): Promise<typeof import('./worker-pool.ts')> {
 const firstSeeds = (count: number): number[] => Array.from({ length: count }, (_, at) => at + 1);
 
 test.each([
-  { profile: 'light', seeds: firstSeeds(8) },
+  { profile: 'light', seeds: firstSeeds(8), seconds: 120 },
   // Seed 322 signs with real Ed25519, as one seed in a hundred does.
-  { profile: 'swarm', seeds: [1, 322] },
+  { profile: 'swarm', seeds: [1, 322], seconds: 120 },
+  { profile: 'client', seeds: firstSeeds(10), seconds: 10 },
+  { profile: 'liveness', seeds: firstSeeds(10), seconds: 10 },
 ])(
-  '$seeds.length seeds of $profile keep every guarantee for two minutes',
+  '$seeds.length seeds of $profile keep every guarantee for $seconds seconds',
   { timeout: 600_000 },
-  async ({ profile, seeds }) => {
+  async ({ profile, seeds, seconds }) => {
     const { runInPool } = await importWorkerPool();
     const failures = new Map<number, Failure | 'died' | null>();
     await runInPool({
       workers: 2,
-      jobs: seeds.map((seed) => ({ seed, profile, safetyMs: SAFETY_MS })),
+      jobs: seeds.map((seed) => ({ seed, profile, safetyMs: seconds * 1_000 })),
       done: ({ seed }, outcome) =>
         failures.set(seed, outcome === 'died' ? outcome : outcome.result.failure),
     });

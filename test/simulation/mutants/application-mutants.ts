@@ -1,0 +1,127 @@
+/** Mutants that only runs with the client library detect: lost progress, stale reads and gaps. */
+import type { Mutant } from './mutant.ts';
+
+const slow = { bug: 'slow is not dead', expects: ['progress'], profile: 'liveness' };
+const stale = { bug: 'linearizable reads', expects: ['model'], profile: 'liveness' };
+const gap = { bug: 'complete streams', expects: ['model'], profile: 'client' };
+
+export const applicationMutants: readonly Mutant[] = [
+  {
+    ...slow,
+    name: 'quorum check restarted at each tick',
+    does: 'a retransmission discards the quorum check that callers are waiting for',
+    file: 'packages/orderer/src/state/quorum-checks.ts',
+    find: 'if (this.#rounds.length > 0) this.#startRound();',
+    replace: `if (this.#rounds.length === 0) return;
+      this.#queued.push(...this.#rounds.splice(0).flatMap(({ callers }) => callers));
+      this.#startRound();`,
+  },
+  {
+    ...slow,
+    name: 'distant leader abandoned',
+    does: 'a follower waits only 500 ms for the leader to confirm a read',
+    file: 'packages/orderer/src/endpoints/linearizable-reads.ts',
+    find: 'REPLY_TIMEOUT_ELECTIONS = 3;',
+    replace: 'REPLY_TIMEOUT_ELECTIONS = 0.5;',
+  },
+  {
+    ...slow,
+    name: 'late reply to a read dropped',
+    does: 'the retry of a read cancels its earlier attempts',
+    file: 'packages/client/src/request/asking.ts',
+    find: '#hedge(): void {',
+    replace: '#hedge(): void { for (const open of this.#open) open.cancel(); this.#open.clear();',
+  },
+  {
+    ...slow,
+    name: 'download taken for silence',
+    does: 'a block is requested again while it is still arriving',
+    file: 'packages/client/src/connect/connection.ts',
+    find: 'bus.ping === undefined ? done() : bus.ping(done);',
+    replace: 'done();',
+  },
+  {
+    ...slow,
+    name: 'slow stream restarted',
+    does: 'a stream is restarted while a large block is still arriving',
+    file: 'packages/client/src/stream/delivery.ts',
+    find: 'this.#source.ports.connection.afterSilence(',
+    replace: 'this.#source.ports.clock.after(',
+  },
+  {
+    ...slow,
+    name: 'late receipt dropped',
+    does: 'a submission attempt expires while it is still being uploaded',
+    file: 'packages/client/src/submit/frame-sender.ts',
+    find: '{ timeoutMs: openMs, headers }',
+    replace: '{ timeoutMs, headers }',
+  },
+  {
+    ...slow,
+    name: 'slow member not avoided',
+    does: 'reads keep going to a slow member',
+    file: 'packages/client/src/request/read-route.ts',
+    find: 'detour.untilMs ? this.leader : null;',
+    replace: '0 ? this.leader : null;',
+  },
+  {
+    ...slow,
+    name: 'retry sent to any member',
+    does: 'every retry of a read can reach the same faulty member',
+    file: 'packages/client/src/request/asking.ts',
+    find: 'if (this.#isLeaderNext) return detour.route.leader;',
+    replace: '',
+  },
+  {
+    ...slow,
+    name: 'stream kept by a stalled follower',
+    does: 'a follower whose disk has stalled keeps sending heartbeats instead of blocks',
+    file: 'packages/orderer/src/endpoints/deliver.ts',
+    find: 'campaigns.isStalled && !isLeader',
+    replace: 'false',
+  },
+  {
+    ...slow,
+    name: 'key reads limited to three seconds',
+    does: 'an update gives up on reads that are making progress',
+    file: 'packages/client/src/keys/update-reads.ts',
+    find: 'timeoutMs: remainingMsOf(calls)',
+    replace: 'timeoutMs: 3_000',
+  },
+  {
+    ...slow,
+    name: 'distant updater starved',
+    does: 'an update that keeps losing never reserves its keys',
+    file: 'packages/client/src/keys/update-batch.ts',
+    find: 'if (!this.#isOverdue) return null;',
+    replace: 'if (this.#calls.size >= 0) return null;',
+  },
+  {
+    ...stale,
+    name: 'height shared with a later call',
+    does: 'a call joins a request that was sent before the call began',
+    file: 'packages/client/src/read/reader.ts',
+    find: 'async height(deadline: Deadline): Promise<number> { return (await this.#confirmedInfo(deadline)).height;',
+    replace: `#pending: Promise<InfoReply> | null = null;
+      async height(deadline: Deadline): Promise<number> {
+        this.#pending ??= this.#confirmedInfo(deadline).finally(() => { this.#pending = null; });
+        return (await this.#pending).height;`,
+  },
+
+  {
+    ...gap,
+    name: 'position without its hash',
+    does: 'a resumed stream continues after a recovery has discarded its position',
+    file: 'packages/client/src/stream/channel-streams.ts',
+    find: 'return start === 0 ? null : { number, hash };',
+    replace: 'return null;',
+  },
+  {
+    ...gap,
+    name: 'start by the clock of the client',
+    does: "a stream compares the client's clock with block timestamps to find its start",
+    file: 'packages/client/src/stream/channel-streams.ts',
+    find: 'return term > known.term || timestampMs >= beganMs;',
+    replace: 'return timestampMs >= beganMs - leaderNowMs + this.ports.clock.wallMs();',
+  },
+];
