@@ -214,6 +214,7 @@ describe('new tick settings', () => {
     expect(gapMs()).toBeLessThan(500);
     change({ raft: { tickMs: 100, electionTicks: 30, heartbeatTicks: 2 } });
     cluster.world.runFor(100);
-    expect(gapMs()).toBeGreaterThan(2_900);
+    // The last heartbeat can be two ticks old, and the first tick can follow it immediately.
+    expect(gapMs()).toBeGreaterThan((30 - 2 - 1) * 100);
   });
 });
