@@ -135,7 +135,7 @@ test("a former member's departure does not justify deleting the last copy", () =
     const context = cluster.connect();
     expect(await findChannelCopies('audit', context, ['a'])).toEqual({ stale: [] });
     await expect(leave(cluster, 'a')).rejects.toThrow(/Nothing was deleted.*b did not respond/);
-    await expect(planRemoval('audit', {}, context)).rejects.toThrow('Nothing was deleted');
+    await expect(planRemoval('audit', context)).rejects.toThrow('Nothing was deleted');
     expect(await planRecovery('audit', { force: false }, context)).toMatchObject({
       chosen: { orderer: 'a' },
       silent: ['b'],
@@ -150,7 +150,7 @@ test('a verified removal justifies deleting a copy that missed it, until the cha
     await cluster.changeMembers('audit', ['c'], []);
     const context = { ...cluster.connect(), input: {} };
     await expect(leave(cluster, 'a', true)).rejects.toMatchObject({ code: 'STILL_A_MEMBER' });
-    const plan = await planRemoval('audit', {}, context);
+    const plan = await planRemoval('audit', context);
     assert(plan.step === 'commit');
     const { next } = await commitRemoval(plan, {}, context);
     expect(await completeRemoval(next!, {}, context)).toEqual(['a', 'b']);

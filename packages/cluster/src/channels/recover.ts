@@ -120,7 +120,7 @@ async function planFromCopies(
   }
   if (removedId(connection.clusterDir, channel) !== chosen.channelId) return recovery;
   throw refused(
-    `${channel} was removed after the copy on ${chosen.orderer} was made. Delete that copy with "cairn channel remove -c ${channel}", or add --force to bring the channel back.`,
+    `According to ${connection.clusterDir.removedGenesis(channel)}, ${channel} was removed after the copy on ${chosen.orderer} was made. Add --force to bring the channel back, or delete that copy with "cairn member leave ${chosen.orderer} -c ${channel}".`,
   );
 }
 

@@ -23,17 +23,19 @@ import type { ClusterDirectory } from '../directory/paths.ts';
 import { type Administration, askOrderers, ordererNames } from './administration.ts';
 import { type ChangeInput, failureAfterCommit, sendChange } from './change.ts';
 import { isForeignOrderer } from './members.ts';
-import { participantsOf, voterNamesOf } from './plan.ts';
+import { participantsOf } from './plan.ts';
 import {
   type Copy,
   type Deletion,
   deleteCopies,
   type Holder,
   judgeCopies,
-  planDeletion,
   readOwnCopy,
+  unverifiedError,
 } from './stale-copies.ts';
 import { type ConfirmedState, unconfirmedError } from './state.ts';
+
+type RemovedCopy = Extract<Copy, { readonly standing: 'channelRemoved' }>;
 
 /** The next step of a removal. The owner must confirm `loss` first, unless it is null. */
 export type RemovalPlan = { readonly channel: string; readonly loss: string | null } & (
@@ -41,7 +43,11 @@ export type RemovalPlan = { readonly channel: string; readonly loss: string | nu
   /** The channel has not started, so its orderers only forget the genesis block. */
   | { readonly step: 'cancel'; readonly prepared: readonly Holder[] }
   | { readonly step: 'commit'; readonly state: ConfirmedState }
-  | { readonly step: 'delete'; readonly ledger: Copy; readonly deletions: readonly Deletion[] }
+  | {
+      readonly step: 'delete';
+      readonly ledger: RemovedCopy;
+      readonly deletions: readonly Deletion[];
+    }
 );
 
 type Step<Name> = Extract<RemovalPlan, { readonly step: Name }>;
@@ -49,11 +55,7 @@ type Step<Name> = Extract<RemovalPlan, { readonly step: Name }>;
 const listOf = (holders: readonly Holder[]): string =>
   holders.map(({ orderer }) => orderer).join(', ');
 
-export async function planRemoval(
-  channel: string,
-  { force }: ChangeInput,
-  connection: Connection,
-): Promise<RemovalPlan> {
+export async function planRemoval(channel: string, connection: Connection): Promise<RemovalPlan> {
   const { clusterDir } = connection;
   const names = await ordererNames(connection);
   const answers = await askOrderers(names, channel, connection);
@@ -81,18 +83,16 @@ export async function planRemoval(
         loss: describeLoss(ledger.state, clusterDir),
       };
     case 'channelRemoved': {
+      const deletions = own.filter((copy) => copy.standing === 'channelRemoved');
       // Other organizations may have decided the removal without this one.
-      const isAgreed = organizationOf(clusterDir) === null || own.length === 0;
-      const loss = `${channel} was already removed. Its remaining blocks on ${listOf(own)} will be deleted.`;
-      const { deletions } = planDeletion(own, false, clusterDir);
+      const isAgreed = organizationOf(clusterDir) === null || deletions.length === 0;
+      const loss = `${channel} was already removed. Its remaining blocks on ${listOf(deletions)} will be deleted.`;
       return { channel, step: 'delete', ledger, deletions, loss: isAgreed ? null : loss };
     }
     case 'unverified': {
-      if (!own.some((copy) => copy.channelId === channelId)) throw unconfirmedError(ledger.state);
-      const isForced = force === true || isAbandoned(ledger, answers);
-      const { deletions, loss } = planDeletion(own, isForced, clusterDir);
-      const record = `This directory will treat ${channel} as removed, including any copy that returns later.`;
-      return { channel, step: 'delete', ledger, deletions, loss: `${loss} ${record}` };
+      const held = own.filter((copy) => copy.channelId === channelId);
+      if (held.length === 0) throw unconfirmedError(ledger.state);
+      throw unverifiedError(held, ledger.state, clusterDir);
     }
   }
 }
@@ -152,19 +152,6 @@ function describeLoss(
   return `${loss} To archive the latest blocks first, run "cairn archive -c ${channel} --to DIRECTORY --once".`;
 }
 
-/**
- * Whether every known member responds, and too many have deleted the ledger for it to elect a
- * leader. That proves no removal, but the owner's confirmation is then enough without `--force`.
- */
-function isAbandoned({ state }: Copy, answers: readonly JoinReply[]): boolean {
-  if (state.kind !== 'stale' || state.silent.length > 0) return false;
-  const voters = voterNamesOf(state.config);
-  const gone = answers.filter(
-    ({ orderer, left }) => voters.includes(orderer) && left.includes(state.channelId),
-  );
-  return 2 * gone.length >= voters.length;
-}
-
 /** Takes back the consent to a channel that no responding orderer has started. */
 export async function cancelCreation(
   { channel, prepared }: Step<'cancel'>,
@@ -197,10 +184,10 @@ export async function commitRemoval(
   if (input.dryRun || input.out !== undefined) return { sent, next: null };
   const { block } = sent.receipt ?? sent.before;
   // A receipt is unsigned, so the deletion is planned from the verified block.
-  const next = await planRemoval(channel, {}, connection).catch((error: unknown) => {
+  const next = await planRemoval(channel, connection).catch((error: unknown) => {
     throw failureAfterCommit(channel, block, error);
   });
-  if (next.step === 'delete' && next.ledger.standing === 'channelRemoved') return { sent, next };
+  if (next.step === 'delete') return { sent, next };
   const message = `An orderer reported that block ${block} removes ${channel}, but that could not be verified, so no blocks were deleted. Repeat the command.`;
   throw cairnError('NO_ANSWER', { channel, message });
 }
@@ -213,12 +200,6 @@ export async function completeRemoval(
 ): Promise<string[]> {
   const { channel, channelId, state } = ledger;
   const { clusterDir } = context;
-  if (ledger.standing === 'unverified') {
-    if (input.detach) throw unconfirmedError(ledger.state);
-    await deleteCopies(deletions, input, context);
-    await forgetLedger(ledger, clusterDir);
-    return deletions.map(({ orderer }) => orderer);
-  }
   await forgetLedger(ledger, clusterDir);
   if (input.detach) return [];
   const members = state.kind === 'confirmed' ? await waitUntilKnown(state, context) : [];
@@ -236,9 +217,9 @@ export async function completeRemoval(
   return all.map(({ orderer }) => orderer);
 }
 
-/** Records the removal, which later justifies deleting a copy that was restored from a backup. */
+/** Records a verified removal, which later helps to recognize a copy that was restored from a backup. */
 async function forgetLedger(
-  { channel, channelId }: Copy,
+  { channel, channelId }: RemovedCopy,
   clusterDir: ClusterDirectory,
 ): Promise<void> {
   if ((savedChannelIds(clusterDir)(channel) ?? channelId) !== channelId) return;

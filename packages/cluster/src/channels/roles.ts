@@ -23,8 +23,13 @@ import {
 export function isRemovedLedger(state: ChannelState, clusterDir: ClusterDirectory): boolean {
   if (state.kind === 'unknown') return false;
   if (state.config.removed === true) return true;
-  // A ledger that has a leader again was recovered after its removal.
-  return state.kind === 'stale' && removedId(clusterDir, state.channel) === state.channelId;
+  if (state.kind !== 'stale' || removedId(clusterDir, state.channel) !== state.channelId)
+    return false;
+  // The record outlives a recovery from another directory, so it counts only for a ledger that can
+  // never elect a leader.
+  const { silent, without, info } = state;
+  const gone = info.voters.filter(({ name }) => without.includes(name));
+  return silent.length === 0 && 2 * gone.length >= info.voters.length;
 }
 
 /** Whether a channel without a leader belongs to other organizations, and so blocks nothing here. */

@@ -12,18 +12,19 @@ import { notFound, nullOnCairnError, retryOnCode, until } from '@cairn/toolkit';
 import { CairnError, cairnError, type InfoReply, type JoinReply } from '@cairn/transport';
 import type { Connection } from '../connection.ts';
 import { forgetConsent } from '../directory/consent.ts';
-import { removedId } from '../directory/genesis.ts';
 import { organizationOf } from '../directory/own-organization.ts';
 import type { ClusterDirectory } from '../directory/paths.ts';
 import {
   type Administration,
   askOrderers,
   forEachConcurrently,
+  listedOrderers,
   noAnswerError,
 } from './administration.ts';
 import { loadApprovers, type SignerInput, signApprovals } from './approvals.ts';
 import type { ChangeInput } from './change.ts';
 import { participantsOf } from './plan.ts';
+import { isRemovedLedger } from './roles.ts';
 import {
   type ChannelState,
   type ConfirmedState,
@@ -62,15 +63,34 @@ export type Copy = Holder &
 /** A plan that includes an `unverified` copy must describe the loss for the owner to confirm. */
 export type Deletion = Exclude<Copy, { readonly standing: 'member' }>;
 
-/** `state` describes the holder's ledger. `removedHere` is the id whose removal was verified before. */
-export function judgeCopy(holder: Holder, state: ChannelState, removedHere: string | null): Copy {
+/**
+ * Whether the orderers bear out the directory's record of a removal: all of them respond, and each
+ * voter without a copy reports that it deleted this ledger. In an organization's directory, release
+ * 0.8 also recorded removals that it had not verified.
+ */
+async function isRemovalCorroborated(
+  state: ChannelState,
+  connection: Connection,
+): Promise<boolean> {
+  const { clusterDir } = connection;
+  if (state.kind !== 'stale' || organizationOf(clusterDir) !== null) return false;
+  if (!isRemovedLedger(state, clusterDir)) return false;
+  const voters = state.info.voters.map(({ name }) => name);
+  const names = [...new Set([...listedOrderers(connection), ...voters])];
+  const answers = await askOrderers(names, state.channel, connection);
+  const isAccountedFor = ({ orderer, channelId, left }: JoinReply) =>
+    !voters.includes(orderer) || [channelId, ...left].includes(state.channelId);
+  return answers.length === names.length && answers.every(isAccountedFor);
+}
+
+/** `state` describes the holder's ledger. `isRemoved` means that its removal was verified before. */
+function judgeCopy(holder: Holder, state: ChannelState, isRemoved: boolean): Copy {
   if (state.kind !== 'unknown' && state.config.removed)
     return { ...holder, standing: 'channelRemoved', state };
   if (state.kind === 'confirmed') {
     const isListed = participantsOf(state.config).includes(holder.orderer);
     return { ...holder, standing: isListed ? 'member' : 'memberRemoved', state };
   }
-  const isRemoved = removedHere !== null && removedHere === holder.channelId;
   return { ...holder, standing: isRemoved ? 'channelRemoved' : 'unverified', state };
 }
 
@@ -83,12 +103,12 @@ export async function judgeCopies(
   const holders = answers.filter(({ state }) => state === 'active');
   const ledgers = new Map(holders.map(({ channelId, channel }) => [channelId!, channel]));
   const judged = [...ledgers].map(async ([channelId, channel]) => {
-    const removedHere = removedId(connection.clusterDir, channel);
     const judge = async (waitMs: number) => {
       const state = await readChannelState(channel, connection, { channelId, waitMs });
+      const isRemoved = await isRemovalCorroborated(state, connection);
       return holders
         .filter((each) => each.channelId === channelId)
-        .map((each) => judgeCopy(each, state, removedHere));
+        .map((each) => judgeCopy(each, state, isRemoved));
     };
     const copies = await judge(0);
     return waitMs > 0 && copies[0]!.standing === 'unverified' ? await judge(waitMs) : copies;
@@ -153,7 +173,7 @@ const isLeaving = ({ standing, state, orderer }: Copy): boolean =>
   standing === 'member' && !state.config.members.some(({ name }) => name === orderer);
 
 /** Throws if a copy has no verified removal, unless the owner has asked to override that. */
-export function planDeletion(
+function planDeletion(
   copies: readonly Copy[],
   isForced: boolean,
   clusterDir: ClusterDirectory,
@@ -162,23 +182,30 @@ export function planDeletion(
   const unverified = deletions.filter((copy) => copy.standing === 'unverified');
   const [first] = unverified;
   if (first === undefined) return { deletions, loss: null };
-  const { channel, state } = first;
-  const { code, message: why } = unconfirmedError(state);
-  const names = unverified.map(({ orderer }) => orderer).join(', ');
-  const risk = `No removal could be verified, and ${names} may have the last copy of ${channel}. ${why}`;
+  if (!isForced) throw unverifiedError(unverified, first.state, clusterDir);
   const isShared = organizationOf(clusterDir) !== null;
-  if (isForced) {
-    const approval = isShared ? '' : ', and your key may sign the removal of the whole channel';
-    return { deletions, loss: `${risk} The blocks will be deleted permanently${approval}.` };
-  }
-  const withdraw = isShared
-    ? ` To stop serving it and keep the blocks, run "cairn channel withdraw -c ${channel}".`
-    : '';
-  const message = `Nothing was deleted. ${risk} Start the other members, or run "cairn recover -c ${channel}" if they are lost.${withdraw}`;
-  throw cairnError(state.kind === 'unknown' && !state.error.retryable ? code : 'NO_LEADER', {
-    channel,
-    message,
-  });
+  const approval = isShared ? '' : ', and your key may sign the removal of the whole channel';
+  const risk = describeRisk(unverified, first.state);
+  return { deletions, loss: `${risk} The blocks will be deleted permanently${approval}.` };
+}
+
+const describeRisk = (holders: readonly Holder[], state: StaleState | UnknownState): string =>
+  `No removal could be verified, and ${holders.map(({ orderer }) => orderer).join(', ')} may have the last copy of ${state.channel}. ${unconfirmedError(state).message}`;
+
+export function unverifiedError(
+  holders: readonly Holder[],
+  state: StaleState | UnknownState,
+  clusterDir: ClusterDirectory,
+): CairnError {
+  const { channel } = state;
+  const withdraw =
+    organizationOf(clusterDir) !== null
+      ? ` To stop serving it and keep the blocks, run "cairn channel withdraw -c ${channel}".`
+      : '';
+  const remedy = `Start the other members, or run "cairn recover -c ${channel}" if they are lost.${withdraw}`;
+  const message = `Nothing was deleted. ${describeRisk(holders, state)} ${remedy} Only "cairn member leave" with --force deletes an unverified copy.`;
+  const isFinal = state.kind === 'unknown' && !state.error.retryable;
+  return cairnError(isFinal ? state.error.code : 'NO_LEADER', { channel, message });
 }
 
 /**

@@ -190,7 +190,7 @@ async function readOnce(
     }
     const view = await readView(best, connection, [readFromCopy, readFromAny]);
     if (isFromLeader(best.info)) return confirmedBy(view);
-    return { ...view, kind: 'stale', silent, without: survey.without ?? [] };
+    return { ...view, kind: 'stale', silent, without: withoutCopy(survey) };
   } catch (error) {
     return { kind: 'unknown', channel, silent, error: returnCairnError(error) };
   }
@@ -219,8 +219,16 @@ const participantsIn = ({ members, voters }: InfoReply): string[] => [
   ...new Set([...members, ...voters].map(({ name }) => name)),
 ];
 
-const silentIn = ({ answers, without = [] }: ChannelAnswers, names: readonly string[]): string[] =>
-  names.filter((name) => !without.includes(name) && !answers.some((it) => it.orderer === name));
+const withoutCopy = ({ without = [], namesakes = [] }: ChannelAnswers): string[] => [
+  ...without,
+  ...namesakes,
+];
+
+const silentIn = (survey: ChannelAnswers, names: readonly string[]): string[] =>
+  names.filter(
+    (name) =>
+      !withoutCopy(survey).includes(name) && !survey.answers.some((it) => it.orderer === name),
+  );
 
 type SettingsSource = (answer: InfoAnswer, connection: Connection) => Promise<VerifiedSettings>;
 

@@ -27,7 +27,7 @@ export async function removeChannel(input: ChannelInput, session: Session): Prom
 async function remove(removal: Removal): Promise<Result> {
   const { channel, input, observer } = removal;
   const { dryRun, out, yes } = input;
-  const plan = await planRemoval(channel, input, removal);
+  const plan = await planRemoval(channel, removal);
   const { loss } = plan;
   if (plan.step === 'none') return resultOf(removal, 'is removed');
   if (out !== undefined && plan.step !== 'commit') {
@@ -69,12 +69,7 @@ async function complete(
   const deletedOn = await completeRemoval(plan, removal.input, removal);
   if (removal.input.detach)
     return resultOf(removal, 'no longer accepts transactions; its blocks are kept');
-  const isVerified = plan.ledger.standing === 'channelRemoved';
-  return resultOf(
-    removal,
-    isVerified ? 'is removed' : 'is removed from your responding orderers only',
-    deletedOn,
-  );
+  return resultOf(removal, 'is removed', deletedOn);
 }
 
 function resultOf(
