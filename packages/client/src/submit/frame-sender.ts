@@ -155,7 +155,8 @@ export class FrameSender {
   get limits(): FrameLimits {
     const limits = frameLimits(this.#ports.bus.payloadBytesMax);
     const transactionsMax = Math.min(limits.transactionsMax, this.#route.transactionsMax);
-    return { bodyBytesMax: limits.bodyBytesMax, transactionsMax };
+    const bodyBytesMax = Math.min(limits.bodyBytesMax, this.#route.bodyBytesMax);
+    return { bodyBytesMax, transactionsMax };
   }
 
   /** Sends a new frame. The caller flushes the bus, so that several frames go out together. */
@@ -213,7 +214,7 @@ export class FrameSender {
     }
   }
 
-  /** Checks the size again, because the server's limit may be lower after a reconnect. */
+  /** Checks the size again, because the limits may be lower after a reconnect. */
   #fits(open: readonly Pending[]): boolean {
     const { payloadBytesMax } = this.#ports.bus;
     if (open.length === 1) return open[0]!.bodyBytes <= payloadBytesMax - ENVELOPE_BYTES;
@@ -297,7 +298,7 @@ export class FrameSender {
         this.#replied(attempt, outcome.message);
         break;
       case 'disconnected': {
-        const pause = this.#plan(frame, outcome);
+        const pause = this.#plan(frame, { kind: 'disconnected', bytes: bytesOf(open) });
         this.#conclude(frame, open, forAll(open, silence('DISCONNECTED', CONNECTION_LOST)), pause);
         break;
       }
@@ -343,7 +344,7 @@ export class FrameSender {
     const { frame, open, startMs } = attempt;
     const tookMs = this.#ports.clock.monotonicMs() - startMs;
     const isRefused = message.header(headerNames.errorCode) !== undefined;
-    const pause = this.#plan(frame, { kind: 'reply', tookMs, isRefused });
+    const pause = this.#plan(frame, { kind: 'reply', bytes: bytesOf(open), tookMs, isRefused });
     this.#window.answered();
     const answers = this.#readReply(attempt, message, tookMs);
     if (open.length > 1 && answers.every(isTooLarge)) return this.#sendSmaller(frame, open);
@@ -398,7 +399,7 @@ export class FrameSender {
   #handleLateReply(attempt: Attempt, message: BusMessage): void {
     const { frame, open, startMs } = attempt;
     const tookMs = this.#ports.clock.monotonicMs() - startMs;
-    this.#plan(frame, { kind: 'reply', tookMs, isRefused: false });
+    this.#plan(frame, { kind: 'reply', bytes: bytesOf(open), tookMs, isRefused: false });
     for (const [at, answer] of this.#readReply(attempt, message, tookMs).entries()) {
       const verdict = verdictOf(answer, true);
       if (verdict.kind === 'settled' && !open[at]!.settled) this.#apply(open[at]!, verdict);

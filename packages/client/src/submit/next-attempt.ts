@@ -9,7 +9,7 @@
  *   tooLarge      too many transactions              the same orderer, in halves  none
  *   unanswered    no reply, or the leader changed    the leader, by name          none
  *   newLeader     the leader changed during a pause  the leader, by name          none
- *   disconnected  the connection was lost            the same orderer             jitter
+ *   disconnected  the connection was lost            the same orderer, in parts   jitter
  *   noResponders  the subject has no subscriber      the current leader           leader
  *
  * The values in the last column are described at `PauseKind`.
@@ -25,6 +25,11 @@ import { backoffMs } from '../request/backoff.ts';
 const ATTEMPT_TIMEOUT_MS_MAX = 4_000;
 /** The decay factor that is applied to `slowestMs` on each reply. */
 const LATENCY_DECAY = 0.95;
+/** A lost connection divides the size of a frame by this factor, down to `FRAME_BYTES_MIN`. */
+const SHRINK_FACTOR = 4;
+const FRAME_BYTES_MIN = 32 * 1024;
+/** With Cairn's settings, NATS may drop a connection that takes two seconds to upload a message. */
+const UPLOAD_MS_MAX = 1_500;
 const UNLIMITED = Number.POSITIVE_INFINITY;
 
 /** Routing information learned from earlier attempts, shared by all frames of the channel. */
@@ -36,19 +41,35 @@ export interface Route {
    * large, and reset when the leader or the connection is lost.
    */
   readonly transactionsMax: number;
+  /**
+   * The maximum size of a frame. It is lowered when the connection is lost, because the frame may
+   * be too large for a slow link, and raised when a reply proves that the link is fast enough.
+   */
+  readonly bodyBytesMax: number;
   /** The highest recent reply latency, with exponential decay. */
   readonly slowestMs: number;
 }
 
-export const FIRST_ROUTE: Route = { orderer: null, transactionsMax: UNLIMITED, slowestMs: 0 };
+export const FIRST_ROUTE: Route = {
+  orderer: null,
+  transactionsMax: UNLIMITED,
+  bodyBytesMax: UNLIMITED,
+  slowestMs: 0,
+};
 
 export type FrameEvent =
-  | { readonly kind: 'reply'; readonly tookMs: number; readonly isRefused: boolean }
+  | {
+      readonly kind: 'reply';
+      readonly bytes: number;
+      readonly tookMs: number;
+      readonly isRefused: boolean;
+    }
   | { readonly kind: 'tooLarge'; readonly transactions: number }
   /** `orderer` is the target of the attempt. `leader` is null if no leader is known. */
   | { readonly kind: 'unanswered'; readonly orderer: string | null; readonly leader: string | null }
   | { readonly kind: 'newLeader'; readonly leader: string }
-  | { readonly kind: 'disconnected' | 'noResponders' };
+  | { readonly kind: 'disconnected'; readonly bytes: number }
+  | { readonly kind: 'noResponders' };
 
 /**
  * `jitter` is a randomized backoff that grows with the number of attempts. `asked` uses the delay
@@ -69,8 +90,9 @@ export function nextAttempt(event: FrameEvent, route: Route, timeouts: number): 
     case 'reply': {
       const orderer = event.isRefused ? null : route.orderer;
       const slowestMs = Math.max(event.tookMs, route.slowestMs * LATENCY_DECAY);
-      const { transactionsMax } = route;
-      return { route: { orderer, transactionsMax, slowestMs }, timeouts: 0, pause: 'asked' };
+      const provenBytes = Math.floor((event.bytes * UPLOAD_MS_MAX) / Math.max(1, event.tookMs));
+      const bodyBytesMax = Math.max(route.bodyBytesMax, provenBytes);
+      return { route: { ...route, orderer, bodyBytesMax, slowestMs }, timeouts: 0, pause: 'asked' };
     }
     case 'tooLarge': {
       const half = Math.max(1, Math.floor(event.transactions / 2));
@@ -84,8 +106,18 @@ export function nextAttempt(event: FrameEvent, route: Route, timeouts: number): 
     }
     case 'newLeader':
       return { route: { ...route, orderer: event.leader }, timeouts, pause: 'none' };
-    case 'disconnected':
-      return { route: { ...route, transactionsMax: UNLIMITED }, timeouts, pause: 'jitter' };
+    case 'disconnected': {
+      const partBytes = Math.max(FRAME_BYTES_MIN, Math.ceil(event.bytes / SHRINK_FACTOR));
+      const bodyBytesMax = Math.min(
+        route.bodyBytesMax,
+        event.bytes > partBytes ? partBytes : UNLIMITED,
+      );
+      return {
+        route: { ...route, transactionsMax: UNLIMITED, bodyBytesMax },
+        timeouts,
+        pause: 'jitter',
+      };
+    }
     case 'noResponders':
       return { route: { ...FIRST_ROUTE, slowestMs: route.slowestMs }, timeouts, pause: 'leader' };
   }

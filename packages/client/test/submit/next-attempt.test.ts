@@ -10,20 +10,38 @@ import {
   type Route,
 } from '../../src/submit/next-attempt.ts';
 
-const route: Route = { orderer: 'one', transactionsMax: 10, slowestMs: 100 };
+const route: Route = { orderer: 'one', transactionsMax: 10, bodyBytesMax: 100_000, slowestMs: 100 };
 const transactionsMax = Number.POSITIVE_INFINITY;
 
 test.each<[FrameEvent, Partial<Route>, number, PauseKind]>([
-  [{ kind: 'reply', tookMs: 5, isRefused: false }, { slowestMs: 95 }, 0, 'asked'],
-  [{ kind: 'reply', tookMs: 300, isRefused: true }, { orderer: null, slowestMs: 300 }, 0, 'asked'],
+  [{ kind: 'reply', bytes: 100, tookMs: 5, isRefused: false }, { slowestMs: 95 }, 0, 'asked'],
+  [
+    { kind: 'reply', bytes: 100, tookMs: 300, isRefused: true },
+    { orderer: null, slowestMs: 300 },
+    0,
+    'asked',
+  ],
+  [
+    { kind: 'reply', bytes: 20_000, tookMs: 100, isRefused: false },
+    { bodyBytesMax: 300_000 },
+    0,
+    'asked',
+  ],
   [{ kind: 'tooLarge', transactions: 9 }, { transactionsMax: 4 }, 2, 'none'],
   [{ kind: 'tooLarge', transactions: 50 }, {}, 2, 'none'],
   [{ kind: 'unanswered', orderer: 'one', leader: 'one' }, {}, 3, 'none'],
   [{ kind: 'unanswered', orderer: 'one', leader: 'two' }, { orderer: 'two' }, 0, 'none'],
   [{ kind: 'unanswered', orderer: 'one', leader: null }, { orderer: null }, 0, 'none'],
   [{ kind: 'newLeader', leader: 'two' }, { orderer: 'two' }, 2, 'none'],
-  [{ kind: 'disconnected' }, { transactionsMax }, 2, 'jitter'],
-  [{ kind: 'noResponders' }, { orderer: null, transactionsMax }, 2, 'leader'],
+  [
+    { kind: 'disconnected', bytes: 200_000 },
+    { transactionsMax, bodyBytesMax: 50_000 },
+    2,
+    'jitter',
+  ],
+  [{ kind: 'disconnected', bytes: 40_000 }, { transactionsMax, bodyBytesMax: 32_768 }, 2, 'jitter'],
+  [{ kind: 'disconnected', bytes: 100 }, { transactionsMax }, 2, 'jitter'],
+  [{ kind: 'noResponders' }, { ...FIRST_ROUTE, slowestMs: 100 }, 2, 'leader'],
 ])('the event %j changes the route by %o', (event, changed, timeouts, pause) => {
   const next = { route: { ...route, ...changed }, timeouts, pause };
   expect(nextAttempt(event, route, 2)).toEqual(next);

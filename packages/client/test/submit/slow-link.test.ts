@@ -63,6 +63,32 @@ test('frames that take seconds to upload are sent once', async () => {
   expect(heard).toHaveLength(2);
 });
 
+test.each([true, false])(
+  'a frame that breaks the connection is resent in parts (ordered: %s)',
+  async (ordered) => {
+    const world = stage();
+    const committed: string[] = [];
+    serveBatch(world, ({ ids, message }) => {
+      const uploadMs = message.payload.length / 125;
+      if (uploadMs > 2_000) {
+        world.clientBus.disconnect();
+        world.time.after(100, () => world.clientBus.reconnect());
+      } else {
+        committed.push(...ids);
+        const reply = utf8(ids.map((id) => JSON.stringify(receiptOf(id))).join('\n'));
+        world.time.after(uploadMs, () => world.ordererBus.publish(message.reply!, reply));
+      }
+      return 'silence';
+    });
+    const ids = Array.from({ length: 40 }, (_, at) => `payment-${at}`);
+    const items = ids.map((id) => ({ id, payload: 'x'.repeat(10_000) }));
+    const call = world.client.channel(CHANNEL).submitMany(items, { ordered });
+    const [results] = await Promise.all([call, world.time.pass(11_000)]);
+    expect(results.map(({ outcome }) => outcome)).toEqual(ids.map((id) => receiptOf(id)));
+    expect([...new Set(committed)]).toEqual(ids);
+  },
+);
+
 test('a late receipt or conflict counts, and ends the resends', async () => {
   const world = stage();
   const heard = serveSlowly(world, 5_000, (id) =>

@@ -93,6 +93,8 @@ export interface PooledBus extends Bus {
 }
 
 const lineEnd = Uint8Array.of(0x0d, 0x0a);
+const lineEndAndPong = utf8('\r\nPONG\r\n');
+const bytesPerPong = 16 * 1024;
 const inboxPrefixDefault = '_INBOX';
 /** Publishing fails while this many bytes are waiting for a slow server. */
 const outboundBytesMax = 16 * 1024 * 1024;
@@ -275,6 +277,7 @@ class NatsBus implements PooledBus, ServerPool, BusCore {
   problem: string | null = null;
   isLoginRejected = false;
   private closing = false;
+  private bytesSincePong = 0;
   private lastPayloadBytesMax = payloadBytesMaxDefault;
 
   constructor(options: NatsBusOptions, connection: NatsConnection) {
@@ -367,8 +370,19 @@ class NatsBus implements PooledBus, ServerPool, BusCore {
         ? `PUB ${subjects} ${bytes}\r\n`
         : `HPUB ${subjects} ${headerBytes} ${bytes}\r\n${headerBlock}`;
     const pieces = isPieces(payload) ? payload : [payload];
-    this.protocol.sendCommand(Buffer.from(command), ...pieces, lineEnd);
+    this.protocol.sendCommand(Buffer.from(command), ...pieces, this.endMessage(bytes));
     return true;
+  }
+
+  /**
+   * A pong would queue behind an entire upload, and the server would drop a slow link as stale. The
+   * server's pings are therefore answered in advance, between messages.
+   */
+  private endMessage(bytes: number): Uint8Array {
+    this.bytesSincePong += bytes;
+    if (this.bytesSincePong < bytesPerPong) return lineEnd;
+    this.bytesSincePong = 0;
+    return lineEndAndPong;
   }
 
   private obstacleTo(bytes: number): DropReason | null {

@@ -252,6 +252,26 @@ describe('connecting', () => {
   });
 });
 
+test('a long upload answers pings in advance, between its messages', async () => {
+  const server = await startServer();
+  let uploaded = '';
+  const proxy = createServer((near) => {
+    const far = createConnection(server.port, '127.0.0.1');
+    near.on('data', (chunk) => {
+      uploaded += chunk;
+    });
+    for (const socket of [near, far]) socket.on('error', () => {});
+    near.pipe(far).pipe(near);
+  }).listen(0, '127.0.0.1');
+  cleanups.push(() => proxy.close());
+  await once(proxy, 'listening');
+  const { port } = proxy.address() as AddressInfo;
+  const bus = await connect(server, { servers: [`nats://127.0.0.1:${port}`] });
+  for (let sent = 0; sent < 5; sent++) bus.publish('news', new Uint8Array(10_000));
+  await settled(bus);
+  expect(uploaded.match(/^(PUB|PONG)/gm)!.join(' ')).toContain('PUB PUB PONG PUB PUB PONG PUB');
+});
+
 describe('a misbehaving server or client', () => {
   test('a slow consumer that is disconnected reconnects automatically', async () => {
     const server = await startServer('max_pending: 1100000\nwrite_deadline: "200ms"');
