@@ -46,6 +46,8 @@ export class HttpArchive implements Archive {
   readonly #http: HttpAgent;
   readonly #https: HttpsAgent;
   readonly #caches = new CacheEvidence();
+  /** How long each archive took to respond to its latest verification. */
+  readonly #latenciesMs = new Map<string, number>();
 
   /** Omit `ca` to trust the default CAs of Node.js, including `NODE_EXTRA_CA_CERTS`. */
   constructor({ ca }: Pick<AgentOptions, 'ca'> = {}) {
@@ -74,8 +76,8 @@ export class HttpArchive implements Archive {
       else done(answer);
     };
     const giveUp = (): void => end(networkFailure(isConnected(request) ? 'slow' : 'silent'));
-    const idleMs = question === null ? IDLE_TIMEOUT_MS : VERIFY_IDLE_TIMEOUT_MS;
-    const idleTimer = setTimeout(giveUp, idleMs);
+    const startMs = performance.now();
+    const idleTimer = setTimeout(giveUp, this.#idleTimeoutMs(read));
     const progressTimer = setTimeout(giveUp, PROGRESS_TIMEOUT_MS);
     request.on('socket', (socket) => {
       idleTimer.refresh();
@@ -86,6 +88,7 @@ export class HttpArchive implements Archive {
     request.on('error', (error) => end(request.reusedSocket ? null : classifyError(error)));
     request.on('response', (response) => {
       idleTimer.refresh();
+      if (question !== null) this.#latenciesMs.set(address, performance.now() - startMs);
       response.on('error', (error) => end(classifyError(error)));
       if (isCached(response)) return end(networkFailure('cached'));
       const answer = answerWithoutBody(response, read);
@@ -115,6 +118,13 @@ export class HttpArchive implements Archive {
       response.on('end', () => end(response.complete ? found() : networkFailure('closed'), true));
     });
     request.end();
+  }
+
+  /** An archive that is fast enough to permit pruning must also be able to serve readers. */
+  #idleTimeoutMs({ address, question }: ArchiveRead): number {
+    if (question !== null) return VERIFY_IDLE_TIMEOUT_MS;
+    const latencyMs = this.#latenciesMs.get(address) ?? 0;
+    return Math.min(VERIFY_IDLE_TIMEOUT_MS, Math.max(IDLE_TIMEOUT_MS, 2 * latencyMs));
   }
 
   #request({ address, path, from, to, question }: ArchiveRead): ClientRequest {

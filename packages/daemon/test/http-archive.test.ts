@@ -45,3 +45,21 @@ test('a range that arrives steadily for 30 seconds is read completely', async ()
 test('a server cannot hold a request by sending single bytes', async () => {
   expect(await readInChunks(1)).toMatchObject({ cause: 'slow' });
 });
+
+test('a slow archive that passes verification also serves readers', async () => {
+  const server = createServer((_, response) => {
+    vi.advanceTimersByTime(2_000);
+    response.end('block');
+  });
+  const address = `http://127.0.0.1:${await listenDuringTest(server)}`;
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const archive = new HttpArchive();
+  const read = (question: string | null) =>
+    new Promise((resolve) =>
+      archive.read({ address, path: 'file', from: 0, to: 5, question }, resolve),
+    );
+  expect(await read(null)).toMatchObject({ cause: 'slow' });
+  expect(await read('1')).toHaveLength(5);
+  expect(await read(null)).toHaveLength(5);
+});
