@@ -41,10 +41,10 @@ const { genesis } = channel;
 const messageOf = (work: Promise<unknown>): Promise<string> =>
   work.then(String, (error: unknown) => describeFailure(error).message);
 
-function proveAt(url: string): Promise<string> {
+function proveAt(url: string, timeoutMs = 100): Promise<string> {
   const source = { crypto, read: channel.read, checkpoint: channel.checkpoint() };
   const prove = async () => proveTransaction(source, channel.blocks[2]!, 0, []);
-  return proveWithWitness({ url, prove, fetch: async () => null, timeoutMs: 100 });
+  return proveWithWitness({ url, prove, fetch: async () => null, timeoutMs });
 }
 
 const readers: Readonly<Record<string, (url: string) => Promise<string>>> = {
@@ -94,6 +94,13 @@ test.each([
   await expect(archive.open('checkpoint')).rejects.toMatchObject({ code });
   await expect(fetchFromLog(url)('checkpoint')).rejects.toMatchObject({ code });
   await expect(proveAt(url)).rejects.toMatchObject({ code });
+});
+
+test('the wait for a witness continues after a transient error', async () => {
+  const statuses = [404, 502, 403];
+  const server = createServer((_, response) => response.writeHead(statuses.shift()!).end());
+  const url = `http://127.0.0.1:${await listenDuringTest(server)}`;
+  await expect(proveAt(url, 60_000)).rejects.toThrow('status 403');
 });
 
 test('files are read even if the server sends all of them as text/html', async () => {

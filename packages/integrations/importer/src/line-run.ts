@@ -144,10 +144,13 @@ export class LineRun {
       if (outcome.duplicate) this.duplicates++;
       this.firstBlock = Math.min(this.firstBlock, outcome.block);
       this.lastBlock = Math.max(this.lastBlock, outcome.block);
-    } else if (outcome.error.retryable) this.unknown++;
+    } else if (isUnresolved(outcome)) this.unknown++;
     else if (this.rejected++ === 0) this.exitCode = exitCodeOf(outcome.status);
   }
 }
+
+/** An orderer's internal error is no fault of the line, so the line should be submitted again. */
+const isUnresolved = ({ error }: Refusal): boolean => error.retryable || error.code === 'INTERNAL';
 
 /** Throws if the outcome is a rejection that would also apply to every other line. */
 function throwIfFatal(outcome: Outcome): void {

@@ -78,13 +78,27 @@ async function handleFailure(options: RunOptions, lease: Lease, report: Report, 
   if (caught instanceof LeaseLost) return;
   const { channel, database } = options;
   const lost =
-    suggestsDivergence(caught) && (await findLostBlocks(channel, database).catch(() => null));
+    suggestsDivergence(caught) &&
+    (await findLostBlocks(channel, database).catch((failure: unknown) =>
+      explainUnfinishedCheck(caught, failure),
+    ));
   const error = (lost || explained(caught)) as Error;
-  const isTemporary = error instanceof CairnError ? error.retryable : isTransient(error);
+  const isTemporary = isRetryable(error);
   if (isTemporary) report('database', error);
   else lease.problem = error.message;
   await lease.recordProblem();
   if (!isTemporary) throw error;
+}
+
+const isRetryable = (error: unknown): boolean =>
+  error instanceof CairnError ? error.retryable : isTransient(error);
+
+/** Keeps the original error code, because an orderer could otherwise hide a fault by timing out. */
+function explainUnfinishedCheck(original: CairnError, failure: unknown): CairnError {
+  if (original.retryable || !isRetryable(failure)) return original;
+  const { refusal } = original;
+  const message = `${refusal.error.message} The check for blocks lost in a recovery did not finish. Restart the connector to repeat the check.`;
+  return new CairnError({ ...refusal, error: { ...refusal.error, message } });
 }
 
 async function work(options: RunOptions, lease: Lease, report: Report): Promise<void> {
@@ -123,7 +137,7 @@ async function work(options: RunOptions, lease: Lease, report: Report): Promise<
 }
 
 /** Returns true if the channel's blocks may differ from those that a reader has seen. */
-const suggestsDivergence = (error: unknown): boolean =>
+const suggestsDivergence = (error: unknown): error is CairnError =>
   error instanceof CairnError &&
   ['CHANNEL_MISMATCH', 'VERIFICATION_FAILED', 'BLOCK_NOT_FOUND', 'PIN_NEEDED'].includes(error.code);
 

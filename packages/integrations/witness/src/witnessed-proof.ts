@@ -27,15 +27,24 @@ export interface WitnessedProofOptions {
 }
 
 const PAUSE_MS = 500;
-const ANSWER_TIMEOUT_MS = 5_000;
+const ANSWER_TIMEOUT_MS_MIN = 5_000;
 
 export async function proveWithWitness(options: WitnessedProofOptions): Promise<string> {
   const { url, prove, fetch, timeoutMs } = options;
   const { origin } = orThrow(parseProof(nodeCrypto, await prove())).checkpoint;
   const base = url.replace(/\/+$/, '');
   const address = `${base}${checkpointPath(origin)}`;
+  const deadlineMs = performance.now() + timeoutMs;
+  let hasPolled = false;
+  const remainingMs = (): number => Math.ceil(deadlineMs - performance.now());
+  const poll = () => readCheckpoint(address, Math.max(ANSWER_TIMEOUT_MS_MIN, remainingMs()));
   const finish = async (): Promise<string> => {
-    const checkpoint = await readCheckpoint(address);
+    // The first poll is not retried, so that a wrong address is reported immediately.
+    const polling = hasPolled
+      ? retryOnCode('NO_ANSWER', remainingMs(), poll, { everyMs: PAUSE_MS })
+      : poll();
+    hasPolled = true;
+    const checkpoint = await polling;
     // Fetch the proof after the checkpoint, so that the proof includes every voter change up to
     // that checkpoint.
     return await addWitness(await prove(), checkpoint, fetch, nodeCrypto);
@@ -49,10 +58,10 @@ export async function proveWithWitness(options: WitnessedProofOptions): Promise<
   }
 }
 
-async function readCheckpoint(address: string): Promise<string> {
+async function readCheckpoint(address: string, timeoutMs: number): Promise<string> {
   const unreadable = (code: ErrorCode, text: string, cause?: unknown) =>
     cairnError(code, { message: `Cannot read from the witness at ${address}: ${text}.` }, cause);
-  const response = await boundedGet(address, ANSWER_TIMEOUT_MS).catch((cause: unknown) => {
+  const response = await boundedGet(address, timeoutMs).catch((cause: unknown) => {
     throw cause instanceof CairnError
       ? cause
       : unreadable('NO_ANSWER', classifyError(cause).text, cause);

@@ -131,6 +131,12 @@ function answerFor(error: unknown, log: Log): Answer {
 
 /** Validates a message, and returns a function that orders it. */
 function check(options: Service, read: ReadEnvelope, message: Buffer): () => Promise<void> {
+  if (options.lost.has(read.channelId)) {
+    throw new Rejection(
+      'SERVICE_UNAVAILABLE',
+      'This adapter could not resume the channel. Use another adapter.',
+    );
+  }
   const channel = options.channels.get(read.channelId);
   if (channel === undefined) throw new Rejected(`This orderer has no channel "${read.channelId}".`);
   const { configuration } = channel;

@@ -34,6 +34,7 @@ async function answer(options: Service, call: Call, message: Buffer): Promise<St
   try {
     const request = readEnvelope(inOrder(message));
     requireFresh(options, call, message);
+    if (options.lost.has(request.channelId)) return 'SERVICE_UNAVAILABLE';
     const channel = options.channels.get(request.channelId);
     if (channel === undefined) return 'NOT_FOUND';
     const labels = labelsOf(request.channelId);

@@ -22,6 +22,8 @@ export type Status = keyof typeof statuses;
 export interface Service {
   /** The channels of the adapter, keyed by name. */
   readonly channels: ReadonlyMap<string, FollowedChannel>;
+  /** The channels that the adapter has joined but could not resume. */
+  readonly lost: ReadonlyMap<string, string>;
   readonly signer: BlockSigner;
   /** If true, each Deliver request must contain the hash of the client's TLS certificate. */
   readonly needsCertificates?: boolean;

@@ -95,7 +95,7 @@ export async function serveAdapter(options: ServeOptions): Promise<RunningAdapte
     metrics.add('front_certificate_expire_timestamp_seconds', { certificate }, expiresMs / 1000);
   }
   const adapter = new Adapter(options);
-  const { channels } = adapter;
+  const { channels, lost } = adapter;
   const onError = (error: unknown): void => logFailure(log, error);
   const onHandshakeError = (reason: string, address: string | undefined): void => {
     log.warn({ address, reason }, 'TLS handshake failed');
@@ -105,7 +105,7 @@ export async function serveAdapter(options: ServeOptions): Promise<RunningAdapte
     const all = [...channels.values()].flatMap((each) => each.configuration?.tlsAuthorities ?? []);
     return all.map(({ raw }) => new X509Certificate(raw)).join('');
   };
-  const service = { channels, signer, needsCertificates, metrics, log };
+  const service = { channels, lost, signer, needsCertificates, metrics, log };
   const methods = {
     '/orderer.AtomicBroadcast/Broadcast': broadcast.bind(null, service),
     '/orderer.AtomicBroadcast/Deliver': deliver.bind(null, service),
