@@ -184,7 +184,7 @@ class LivenessMode {
     for (let operation = opening ?? pick(); world.nowMs < untilMs; operation = pick()) {
       const before = link.bytes;
       const call = await workload.perform(application, operation);
-      if (opening === fillBlock && operation !== opening) call.cost.bytes += AUDIT_BYTES;
+      if (opening === fillBlock) call.cost.bytes += AUDIT_BYTES;
       // Replies to abandoned requests count for the call that sent those requests.
       await world.sleep(this.#roundTripMs + rng.around(500));
       if (operation === updateManyKeys) await world.sleep(LATE_ERRORS_MS);

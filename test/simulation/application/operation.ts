@@ -42,7 +42,7 @@ export interface Call {
 export interface Cost {
   /** The blocks that it has to download. */
   readonly blocks: number[];
-  /** The first block that a stream did not consume, but may have received. */
+  /** The first block that the call did not consume, but may have received. */
   streamedFrom?: number;
   bytes: number;
   /** Time spent waiting for the application, for new blocks or for certification. */

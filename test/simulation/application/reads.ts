@@ -130,11 +130,19 @@ async function readState(call: Call): Promise<void> {
 }
 
 async function readBlock(call: Call): Promise<void> {
-  const { block: number } = pickReceipt(call);
+  const { block: number, blockHash: hash } = pickReceipt(call);
   const name = call.rng.pick<BlockName>([number, number, 'newest', 'oldest', 'config']);
   const certified = call.rng.happens(0.2);
   if (certified) call.cost.waitMs += CERTIFICATION_MS;
-  const block = await call.channel.block(name, { certified, ...call.limits });
+  const block = await call.channel.block(name, { certified, ...call.limits }).catch((error) => {
+    if (name !== number || !hasCode(error, 'BLOCK_NOT_FOUND')) throw error;
+    // Only a recovery can discard a block that has a receipt.
+    call.expect((ledger) => ok(!ledger.hasPlace({ number, hash }), `it denied block ${number}`));
+    return null;
+  });
+  if (block === null) return;
+  // A second attempt may be answered with a newer block.
+  if (name === 'newest') call.cost.streamedFrom = block.number + 1;
   expectBlock(call, block, name === number ? number : block.number);
   call.expect((ledger, heightMin) => {
     ok(block.certified || !certified, 'the block is not certified');
