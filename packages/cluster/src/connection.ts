@@ -34,6 +34,12 @@ export interface ConnectionTarget extends Pick<ServerTarget, 'servers'> {
   readonly signWith?: string | undefined;
 }
 
+interface Successor {
+  readonly channel: string;
+  readonly channelId: string;
+  readonly genesis: Uint8Array;
+}
+
 /**
  * An open connection. Its `timeoutMs` is short, because it applies to requests to all orderers,
  * some of which may be down.
@@ -44,6 +50,8 @@ export interface Connection extends ConnectionTarget, AdministrationPorts, Surve
   readonly clusterDir: ClusterDirectory;
   /** Returns the id in the directory's genesis block. `client` sends it with every request. */
   readonly channelIdOf: (channel: string) => string | null;
+  /** The ledgers that `channelIdOf` returns instead of deleted ones, by the deleted ledger's id. */
+  readonly successors: Map<string, Successor>;
   /** Ports with the user's full timeout, for requests that a specific orderer must answer. */
   readonly patient: AdministrationPorts;
 }
@@ -61,7 +69,12 @@ export function createConnection(
   const { prefix, user } = subjects;
   // With another server, the directory may belong to an unrelated cluster with the same names.
   const isOwnCluster = cluster !== null || organizationOf(clusterDir) !== null;
-  const channelIdOf = isOwnCluster ? savedChannelIds(clusterDir) : () => null;
+  const savedIdOf = isOwnCluster ? savedChannelIds(clusterDir) : () => null;
+  const successors = new Map<string, Successor>();
+  const channelIdOf = (channel: string) => {
+    const savedId = savedIdOf(channel);
+    return savedId && (successors.get(savedId)?.channelId ?? savedId);
+  };
   const ports = { clock: realClock, random: realRandom, crypto, timeoutMs, channelIdOf };
   const signers = () => {
     const own = [clusterDir.signingSeed(administratorName)].filter((path) => existsSync(path));
@@ -73,6 +86,7 @@ export function createConnection(
     bus,
     operator,
     channelIdOf,
+    successors,
     clusterDir,
     servers,
     subjects,

@@ -15,6 +15,7 @@ export * from './channels/plan.ts';
 export * from './channels/policies.ts';
 export * from './channels/recover.ts';
 export * from './channels/recovery-review.ts';
+export * from './channels/recreated.ts';
 export * from './channels/remove.ts';
 export * from './channels/roles.ts';
 export * from './channels/stale-copies.ts';

@@ -10,18 +10,22 @@ import {
 import {
   type Administration,
   administratorName,
+  adviseOnSavedGenesis,
   builtInLogin,
   type Connection,
   type ConnectionTarget,
   clusterDirectoryAt,
   createConnection,
+  describeRecreated,
   existingLoginSeed,
+  probeRecreated,
   readClusterFile,
   requireClusterFile,
   runAndClose,
   type Work,
 } from '@cairn/cluster';
 import {
+  CairnError,
   certificateFileExpiresMs,
   credentialsExpireMs,
   type Ending,
@@ -111,11 +115,30 @@ export const withConnection = async <Input extends ConnectionInput, T>(
   work: Work<T, ConnectedSession<Input>>,
 ): Promise<T> => {
   const connection = await connect(input, session);
-  return await runAndClose(
-    { ...session, ...connection, input, observer: observerOf(session) },
-    work,
-  );
+  const open = { ...session, ...connection, input, observer: observerOf(session) };
+  const channel = 'channel' in input ? input.channel : undefined;
+  if (typeof channel !== 'string') return await runAndClose(open, work);
+  return await runAndClose(open, async () => {
+    if (await probeRecreated(channel, open))
+      open.observer.onWarning(describeRecreated(open.clusterDir, channel));
+    try {
+      return await work(open);
+    } catch (error) {
+      throw explainMismatch(error, channel, open);
+    }
+  });
 };
+
+/** Names the genesis file if the rejected id came from it, because the user never typed that id. */
+function explainMismatch(error: unknown, channel: string, connection: Connection): unknown {
+  if (!(error instanceof CairnError) || error.code !== 'CHANNEL_MISMATCH') return error;
+  const { refusal } = error;
+  const savedId = connection.channelIdOf(channel);
+  if (savedId === null || savedId === refusal.channelId || !error.message.includes(savedId))
+    return error;
+  const message = `${refusal.error.message} ${adviseOnSavedGenesis(connection.clusterDir, channel)}`;
+  return new CairnError({ ...refusal, error: { ...refusal.error, message } });
+}
 
 /** Connects as the cluster's administrator, unless other credentials are given. */
 export const withAdministration: typeof withConnection = (input, session, work) => {

@@ -7,14 +7,16 @@ import {
   hasReported,
   isFork,
   type MemberStatus,
-  surveyCluster,
 } from '@cairn/client';
 import {
   type Connection,
+  describeRecreated,
+  describeWithdrawn,
   fetchReadiness,
   firstProblem,
   isForeignStatus,
   readClusterFile,
+  surveyCurrentLedgers,
   unfinishedRotations,
 } from '@cairn/cluster';
 import { defineCommand, type Result } from '@cairn/command';
@@ -56,7 +58,7 @@ const SAMPLE_INTERVAL_MS = 1_000;
 
 export function statusOf(connection: Connection, only?: string): Promise<ClusterStatus> {
   const { cluster, servers } = connection;
-  return surveyCluster(connection, servers, {
+  return surveyCurrentLedgers(connection, servers, {
     channels: only === undefined ? (cluster?.channels ?? []) : [only],
     orderers: cluster?.orderers.map(({ name }) => name) ?? [],
   });
@@ -176,7 +178,17 @@ async function localNotes(connection: Connection, status: ClusterStatus): Promis
   const shared = [...examineOrganizationFiles(clusterDir), ...(await examinePartners(connection))]
     .filter(({ state }) => state !== 'ok')
     .map(({ subject, message, remedy }) => `${subject}: ${message} ${remedy}`);
-  const notes = [...rotations, ...shared, ...(await archiveNotes(connection, status))];
+  const recreated = [...connection.successors.values()].map(({ channel }) =>
+    describeRecreated(clusterDir, channel),
+  );
+  const withdrawn = await describeWithdrawn(connection);
+  const notes = [
+    ...recreated,
+    ...withdrawn,
+    ...rotations,
+    ...shared,
+    ...(await archiveNotes(connection, status)),
+  ];
   const silent = await silentOrdererNotes(connection, status);
   return [...silent, ...notes.map(warningLine)];
 }

@@ -7,9 +7,13 @@ import {
   type ProblemCode,
   remedies,
   siteRisk,
-  surveyCluster,
 } from '@cairn/client';
-import { type Connection, isForeignStatus } from '@cairn/cluster';
+import {
+  type Connection,
+  describeWithdrawn,
+  isForeignStatus,
+  surveyCurrentLedgers,
+} from '@cairn/cluster';
 import { formatBytes, formatCount } from '@cairn/toolkit';
 import {
   CLOCK_OFF_MS_MAX,
@@ -29,8 +33,12 @@ export async function examineCluster(
   known: Known,
   archives: readonly OrdererArchives[],
 ): Promise<Finding[]> {
-  const status = await surveyCluster(connection, [], known);
-  if (status.channels.length === 0) return [explainNoChannels(status)];
+  const status = await surveyCurrentLedgers(connection, [], known);
+  const withdrawn = (await describeWithdrawn(connection)).map((message) =>
+    finding('cluster', 'orderers', 'ok', message),
+  );
+  if (status.channels.length === 0)
+    return withdrawn.length > 0 ? withdrawn : [explainNoChannels(status)];
   // Map each running orderer to a channel through which it can be queried.
   const places = new Map(
     status.channels.flatMap(({ channel, members }) =>
@@ -44,6 +52,16 @@ export async function examineCluster(
       isForeignStatus(connection.clusterDir, channel)
         ? checkChannel(channel).map(asWarning)
         : checkChannel(channel),
+    ),
+    ...withdrawn,
+    ...[...connection.successors.values()].map(({ channel }) =>
+      finding(
+        'channel',
+        channel,
+        'warning',
+        'It was re-created from another directory.',
+        `Delete the outdated ${connection.clusterDir.genesis(channel)}.`,
+      ),
     ),
     ...checkSites(status),
     ...status.channels.flatMap((channel) => checkOldBlocks(channel, archives)),

@@ -117,7 +117,7 @@ export const baselines: Readonly<Record<string, readonly [words: string, output:
   'member replace --all': ['orderer2 orderer1 --all --dry-run', /already a member of pair/],
   'member replace': [`orderer1 orderer2 ${C} --dry-run`, /would be orderer2\./],
   'member transfer-leader': [`orderer1 ${C}`, /orderer1 leads mychannel/],
-  'member leave': [`orderer2 ${C} --dry-run`, /orderer2 would delete/],
+  'member leave': ['orderer2 -c guarded --dry-run', /orderer2 would delete/],
   'admin add': [`client ${C} --dry-run`, /would need 1 of these 3/],
   'admin remove': ['app -c guarded --dry-run', /would need 1 of these 2/],
   'admin list': ['-c guarded', /needs 1 of these 3/],

@@ -124,6 +124,8 @@ beforeAll(async () => {
   await done('archive -c mychannel --to {archive} --once');
   await done('channel freeze -c mychannel --out {change}');
   await done('channel freeze -c frozen');
+  await done('member add orderer2 -c guarded');
+  await done('member remove orderer2 -c guarded');
   await done('admin add app -c guarded');
   await done('writer add app,client -c guarded');
   const { path } = JSON.parse(await done('orderer backup orderer1 --json'));

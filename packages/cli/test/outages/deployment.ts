@@ -5,11 +5,13 @@
 import { cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import {
+  clientName,
   clusterDirectoryAt,
   launch,
   natsServerName,
   publicKeyOf,
   savedChannelIds,
+  withClusterUser,
 } from '@cairn/cluster';
 import { encodeKey, toHex } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
@@ -17,6 +19,7 @@ import { makeAuthority } from '@cairn/test/support/authority';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { cairn } from '@cairn/test/support/session';
 import { afterAll, expect } from 'vitest';
+import { examineCluster } from '../../src/doctor/cluster.ts';
 import { type DiskContent, VirtualHost } from './virtual-host.ts';
 
 /** Commands run as acme, which owns `first` and `spare` in both layouts. */
@@ -108,6 +111,16 @@ export class Deployment {
     const { exitCode, text } = await this.run(line, owner);
     expect(exitCode, `${line}: ${text}`).toBe(0);
     return text;
+  }
+
+  /** Returns the findings of `doctor` about the channels. */
+  async examine(): Promise<string> {
+    const findings = await this.host.drive(
+      withClusterUser(this.directory(), clientName, (connection) =>
+        examineCluster(connection, { channels: [], orderers: [] }, []),
+      ),
+    );
+    return findings.map(({ message, remedy }) => `${message} ${remedy}`).join('\n');
   }
 
   wait(durationMs: number): void {

@@ -68,9 +68,15 @@ test('a withdrawn copy is deleted only with confirmation', async () => {
   for (const line of ['member leave acme-1 -c trade', 'channel remove -c trade --yes']) {
     const { exitCode, text } = await it.run(line);
     expect(exitCode, text).not.toBe(0);
+    expect(text).toContain('You have withdrawn');
+  }
+  for (const text of [(await it.run('status')).text, await it.examine()]) {
+    expect(text).toContain('its blocks are kept on acme-1');
+    expect(text).not.toContain('channel create');
   }
   await it.must('member leave acme-1 -c trade --force --yes');
   expect(it.storedHeights(['acme-1']).size).toBe(0);
+  expect(await it.examine()).not.toContain('are kept');
 });
 
 test("another party's dead channel fails none of our commands", async () => {

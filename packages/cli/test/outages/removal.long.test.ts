@@ -1,8 +1,9 @@
 /** Removed, re-created and lost channels in a cluster with one owner, in virtual time. */
-import { existsSync, renameSync } from 'node:fs';
+import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { exitCodes } from '@cairn/transport';
 import { expect, test } from 'vitest';
 import { Deployment } from './deployment.ts';
+import { COMMAND } from './virtual-host.ts';
 
 const start = () => Deployment.start('oneOwner');
 
@@ -46,6 +47,88 @@ test('the leftover copy of a re-created channel is deleted without a prompt', as
   await it.must('channel create -f @trade.yaml');
   it.startOrderer('orderer3');
   it.wait(5_000);
+  expect(await it.examine()).toContain('cairn member leave');
   await it.must('member leave orderer3 -c trade');
   await it.must('status');
+});
+
+const SUBMIT = 'submit -c trade --author {seed} payment';
+
+/** Leaves the directory as if the commands had run in another one. Returns the outdated file. */
+async function recreateElsewhere(it: Deployment): Promise<string> {
+  const path = it.directory().genesis('trade');
+  const outdated = readFileSync(path);
+  await it.must('channel remove -c trade --yes');
+  await it.must('channel create -f @channels');
+  rmSync(it.directory().removedGenesis('trade'));
+  writeFileSync(path, outdated);
+  it.wait(3_000);
+  return path;
+}
+
+test('commands follow a channel that was re-created from another directory', async () => {
+  const it = await start();
+  const path = await recreateElsewhere(it);
+  for (const line of [SUBMIT, 'status']) expect(await it.must(line)).toContain(path);
+  expect(await it.examine()).toContain(path);
+  await it.must('orderer rotate-key orderer1');
+  await it.must('channel remove -c trade --yes');
+  expect((await it.run('status')).text).toContain('No channels');
+});
+
+test('while an orderer is silent, commands name the outdated genesis file instead', async () => {
+  const it = await start();
+  const path = await recreateElsewhere(it);
+  it.host.kill('orderer5');
+  for (const line of [
+    SUBMIT,
+    'status',
+    'channel remove -c trade --yes',
+    'orderer rotate-key orderer1',
+  ]) {
+    const { exitCode, text } = await it.run(line);
+    expect(exitCode, text).not.toBe(0);
+    expect(text).toMatch(/channels\/trade\.genesis.*delete that file/);
+  }
+  rmSync(path);
+  await it.must(SUBMIT);
+});
+
+test('an orderer is needed while the other voters are slow, but not once they have stopped', async () => {
+  const it = await start();
+  it.host.kill('orderer3');
+  it.host.delayMs = (from, to) => (from === 'orderer1' && to === COMMAND ? 20_000 : 1);
+  expect((await it.run('orderer stop orderer2')).text).toContain(
+    'orderer1 did not respond in time',
+  );
+  expect(it.host.orderer('orderer2')).toBeDefined();
+  it.host.kill('orderer1');
+  await it.must('orderer stop orderer2');
+});
+
+test('a channel without any copy blocks only its members, and can be replaced', async () => {
+  const it = await start();
+  it.write('books.yaml', 'channel: books\nmembers: [orderer4]');
+  await it.must('channel create -f @books.yaml');
+  it.loseDisk('orderer4');
+  it.startOrderer('orderer4');
+  await it.must('orderer remove orderer5');
+  await it.must('orderer rotate-key orderer1');
+  const path = it.directory().genesis('books');
+  expect(await expectUnavailable(it, 'orderer remove orderer4')).toContain(`delete ${path}`);
+  rmSync(path);
+  await it.must('channel create -f @books.yaml');
+  await it.must('channel remove -c books --yes');
+  await it.must('orderer remove orderer4');
+});
+
+test('a channel that was recovered onto a later member is not reported as lost', async () => {
+  const it = await start();
+  await it.must('member add orderer4 -c trade');
+  for (const name of ['orderer1', 'orderer2', 'orderer3']) it.loseDisk(name);
+  it.wait(5_000);
+  await it.must('recover --all --yes');
+  // The original members are asked before the leader's invitation reaches them.
+  it.host.delayMs = (...ends) => (ends.includes(COMMAND) ? 1 : 2_000);
+  expect(await it.must('up --detach')).not.toContain('mount or restore');
 });

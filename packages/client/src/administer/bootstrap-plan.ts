@@ -117,8 +117,12 @@ function existingGenesis({ spec, saved, answers, crypto }: BootstrapFacts): Gene
   );
   if (other === undefined) return first;
   const [one, two] = [first, other].map(({ block }) => toHex(block.hash));
+  const remedy =
+    other === saved
+      ? ` If the channel was removed and re-created from another directory, delete its saved genesis block (channels/${spec.channel}.genesis).`
+      : '';
   throw cairnError('CHANNEL_EXISTS', {
-    message: `There are two channels named ${spec.channel}, with channel ids ${one} and ${two}.`,
+    message: `There are two channels named ${spec.channel}, with channel ids ${one} and ${two}.${remedy}`,
   });
 }
 

@@ -24,6 +24,8 @@ export interface FoundingPorts extends AdministrationPorts {
   readonly keep: (genesis: Uint8Array) => void;
   /** If false, a name that a member has used before is rejected with `CHANNEL_REMOVED`. */
   readonly mayReuseName?: boolean;
+  /** Lists the orderers to ask if no original member has the saved ledger, which may have moved. */
+  readonly listOrderers?: () => Promise<readonly string[]>;
 }
 
 export interface FoundingReport {
@@ -93,6 +95,12 @@ async function askAll(
     const known = (await Promise.all(asked)).flat().map(({ name }) => `${name}`);
     next = new Set(known.filter((name) => !answers.has(name)));
   }
+  if (saved === null) return answers;
+  const savedId = toHex(saved.block.hash);
+  if ([...answers.values()].some((answer) => answer?.channelId === savedId)) return answers;
+  const others = ((await ports.listOrderers?.()) ?? []).filter((name) => !answers.has(name));
+  for (const answer of await Promise.all(others.map((name) => askOrderer(name, channel, ports))))
+    if (answer?.channelId === savedId) answers.set(answer.orderer, answer);
   return answers;
 }
 

@@ -115,6 +115,8 @@ export interface ChannelAnswers {
   readonly consent?: ReadonlyMap<string, ConsentState>;
   /** Orderers that serve a ledger other than the expected one under this name. */
   readonly namesakes?: readonly string[];
+  /** Orderers whose request timed out. Unlike those that NATS reports absent, they may be running. */
+  readonly overdue?: readonly string[];
   /** Orderer names for which more than one process responds. */
   readonly runningTwice?: readonly string[];
 }
@@ -198,11 +200,17 @@ export function canFormQuorum(asked: ChannelAnswers): boolean {
   return 2 * voters.filter(({ part }) => part === 'up' || part === 'apart').length > voters.length;
 }
 
-/** Whether ordering would stop without this orderer. False if ordering has already stopped. */
+/** Whether ordering could stop without this orderer. False if ordering is known to have stopped. */
 export function isNeeded(asked: ChannelAnswers, orderer: string): boolean {
-  const { up, quorum, leader } = channelStatus(asked);
-  const isOrdering = leader !== null || up >= quorum;
-  return isOrdering && up <= quorum && hasVote(asked, orderer);
+  const { quorum, leader } = channelStatus(asked);
+  const possible = votersOf(asked).filter(
+    ({ name, part }) => part === 'up' || asked.overdue?.includes(name),
+  );
+  const mayBeOrdering = leader !== null || possible.length >= quorum;
+  const remaining = possible.filter(({ name, part }) => part === 'up' && name !== orderer);
+  return (
+    mayBeOrdering && remaining.length < quorum && possible.some(({ name }) => name === orderer)
+  );
 }
 
 /** Combines the channels' statuses. Passwords are removed from the `servers` URLs. */
@@ -316,14 +324,18 @@ const withdrawnMessage = (name: string, channel: string): string =>
   `${name} has withdrawn from ${channel}, and keeps its blocks: it resumes when its owner runs "cairn channel join".`;
 
 /** Orderers without the channel prove nothing about the orderers that did not answer. */
-function unanswered({ channel, without = [], consent }: ChannelAnswers): Problem[] {
+function unanswered({ channel, without = [], consent, namesakes }: ChannelAnswers): Problem[] {
   const withdrawn = without.find((name) => consent?.get(name) === 'withdrawn');
   return found({
     NO_CONSENT: withdrawn && withdrawnMessage(withdrawn, channel),
     NOT_FOUNDED:
+      namesakes === undefined &&
       without.length > 0 &&
-      `No running orderer has ${channel}: it has not started on ${without.join(', ')}. If it existed before, start its members, or mount or restore their data directories. Otherwise, create it with "cairn channel create", or among organizations with "cairn channel join".`,
-    NO_ANSWER: `No orderer answers for ${channel}: all are down, it does not exist, or this user may not read it.`,
+      `No running orderer has ${channel}: it has not started on ${without.join(', ')}. If it existed before, start its members, or mount or restore their data directories. Otherwise, create it with "cairn channel create", or among organizations with "cairn channel join". To replace a permanently lost ledger, first delete channels/${channel}.genesis.`,
+    NO_ANSWER:
+      namesakes !== undefined
+        ? `No orderer answers for the ledger in channels/${channel}.genesis. If ${channel} was removed and re-created from another directory, delete that file. Otherwise, start its members.`
+        : `No orderer answers for ${channel}: all are down, it does not exist, or this user may not read it.`,
   }).slice(0, 1);
 }
 

@@ -24,7 +24,8 @@ export const remedies = {
   EXCHANGE_UNPROVED:
     'If their keys are lost, give auditors a trusted state: "cairn channel info -c CHANNEL --state".',
   MEMBER_LAGS: 'Wait; if it does not catch up, check its disk.',
-  CHANNEL_ID_DIFFERS: 'Read "Two ledgers with one name" in docs/operations/recover.md.',
+  CHANNEL_ID_DIFFERS:
+    'Delete a leftover copy of a removed channel with "cairn member leave". Otherwise, read "Two ledgers with one name" in docs/operations/recover.md.',
   TIME_AHEAD:
     'A majority of the clocks was ahead, or still is: correct them. The timestamps recover automatically.',
   CLOCK_OFF: 'Run a time service (chrony, systemd-timesyncd) on its machine.',

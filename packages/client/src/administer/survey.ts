@@ -61,12 +61,13 @@ const ROUNDS_MAX = 4;
 const CHANNELS_IN_FLIGHT = 64;
 const NOTHING = new Uint8Array(0);
 
-/** One orderer's reply, or null if it did not respond. */
-type InfoResult = Omit<InfoAnswer, 'orderer'> | 'NOT_FOUNDED' | ConsentState | null;
+/** One orderer's reply, `overdue` after a timeout, or null if it is absent. */
+type InfoResult = Omit<InfoAnswer, 'orderer'> | 'NOT_FOUNDED' | ConsentState | 'overdue' | null;
 
 /** Ranks replies from processes that share a name, preferring the one active in the channel. */
 function rankOf(result: InfoResult): number {
-  if (result === null) return -3;
+  if (result === null) return -4;
+  if (result === 'overdue') return -3;
   if (typeof result === 'string') return -2;
   return result.info.state === 'stopped' ? -1 : result.info.height;
 }
@@ -152,6 +153,7 @@ export async function surveyChannel(
   const without: string[] = [];
   const consent = new Map<string, ConsentState>();
   const namesakes: string[] = [];
+  const overdue: string[] = [];
   let names = [...new Set([...participantsIn(first), ...orderers])];
   // The first request reaches one random orderer, which may have lost its data or be waiting for an
   // election. That is no evidence about the others.
@@ -164,7 +166,8 @@ export async function surveyChannel(
       const orderer = names[at]!;
       asked.add(orderer);
       if (result === null) continue;
-      if (typeof result === 'string') {
+      if (result === 'overdue') overdue.push(orderer);
+      else if (typeof result === 'string') {
         without.push(orderer);
         if (result !== 'NOT_FOUNDED') consent.set(orderer, result);
       } else if (isNamesake(result.info)) namesakes.push(orderer);
@@ -179,6 +182,7 @@ export async function surveyChannel(
     without,
     ...(consent.size > 0 && { consent }),
     ...(namesakes.length > 0 && { namesakes }),
+    ...(overdue.length > 0 && { overdue }),
     ...(twice.length > 0 && { runningTwice: twice }),
     ...(!isOrderer && { ownClockMs: clock.wallMs() }),
   };
@@ -245,6 +249,7 @@ async function askInfo(
   headers?: HeaderRecord,
 ): Promise<InfoResult> {
   const outcome = await requestOnce(subject, NOTHING, ports, headers);
+  if (outcome.kind === 'timeout') return 'overdue';
   if (outcome.kind !== 'reply') return null;
   const { message } = outcome;
   const refusal = refusalIn(message);

@@ -6,7 +6,7 @@
  */
 
 import { askOrderer, leaveChannel } from '@cairn/client';
-import { removeFile } from '@cairn/platform/files';
+import { removeFile, writeFile } from '@cairn/platform/files';
 import { formatCount, nullOnCairnError, refused, until } from '@cairn/toolkit';
 import { cairnError, type JoinReply } from '@cairn/transport';
 import type { Connection } from '../connection.ts';
@@ -33,7 +33,12 @@ import {
   readOwnCopy,
   unverifiedError,
 } from './stale-copies.ts';
-import { type ConfirmedState, unconfirmedError } from './state.ts';
+import {
+  adviseOnLostChannel,
+  type ConfirmedState,
+  namesakeError,
+  unconfirmedError,
+} from './state.ts';
 
 type RemovedCopy = Extract<Copy, { readonly standing: 'channelRemoved' }>;
 
@@ -122,14 +127,17 @@ function planWithoutCopies(
   channel: string,
   answers: readonly JoinReply[],
   silent: readonly string[],
-  { clusterDir, channelIdOf }: Connection,
+  connection: Connection,
 ): RemovalPlan {
+  const { clusterDir, channelIdOf } = connection;
   const prepared = answers.filter(({ state }) => state === 'prepared');
   if (prepared.length > 0) {
     const loss = `${channel} has not started on any responding orderer. ${listOf(prepared)} will forget it. If it has started on a member that is not responding, it loses these votes.`;
     return { channel, step: 'cancel', prepared, loss };
   }
   if (isRemovedHere(clusterDir, channel)) return { channel, step: 'none', loss: null };
+  const namesakes = answers.filter(({ state }) => state === 'active').map(({ orderer }) => orderer);
+  if (namesakes.length > 0) throw namesakeError(channel, namesakes, silent, connection);
   const found = `No responding orderer has a channel named ${channel}.`;
   if (silent.length > 0 && channelIdOf(channel) !== null) {
     throw cairnError('NO_ANSWER', {
@@ -137,9 +145,11 @@ function planWithoutCopies(
       message: `${found} Start ${silent.join(', ')} and repeat the command.`,
     });
   }
-  throw cairnError('CHANNEL_NOT_FOUND', {
-    message: `${found} Run "cairn channel list" to list the channels.`,
-  });
+  const remedy =
+    channelIdOf(channel) === null
+      ? 'Run "cairn channel list" to list the channels.'
+      : adviseOnLostChannel(channel, connection);
+  throw cairnError('CHANNEL_NOT_FOUND', { message: `${found} ${remedy}` });
 }
 
 function describeLoss(
@@ -200,7 +210,7 @@ export async function completeRemoval(
 ): Promise<string[]> {
   const { channel, channelId, state } = ledger;
   const { clusterDir } = context;
-  await forgetLedger(ledger, clusterDir);
+  await forgetLedger(ledger, context);
   if (input.detach) return [];
   const members = state.kind === 'confirmed' ? await waitUntilKnown(state, context) : [];
   // A member may have started during the wait.
@@ -220,9 +230,14 @@ export async function completeRemoval(
 /** Records a verified removal, which later helps to recognize a copy that was restored from a backup. */
 async function forgetLedger(
   { channel, channelId }: RemovedCopy,
-  clusterDir: ClusterDirectory,
+  { clusterDir, successors }: Connection,
 ): Promise<void> {
-  if ((savedChannelIds(clusterDir)(channel) ?? channelId) !== channelId) return;
+  const savedId = savedChannelIds(clusterDir)(channel);
+  if (savedId !== null && savedId !== channelId) {
+    const successor = successors.get(savedId);
+    if (successor?.channelId !== channelId) return;
+    writeFile(clusterDir.genesis(channel), successor.genesis);
+  }
   markChannelRemoved(clusterDir, channel);
   await setChannelListed(clusterDir, channel, false);
 }

@@ -1,10 +1,11 @@
 /** Determines which channels still need an orderer or an organization, or might. */
 
+import { existsSync } from 'node:fs';
 import type { ChannelConfig } from '@cairn/ledger';
 import { cairnError } from '@cairn/transport';
 import type { Connection } from '../connection.ts';
 import { readClusterFile } from '../directory/cluster-file.ts';
-import { removedId } from '../directory/genesis.ts';
+import { readGenesisConfig, removedId } from '../directory/genesis.ts';
 import { knownOrganizations, type Organization, ownerOf } from '../directory/organizations.ts';
 import { organizationOf } from '../directory/own-organization.ts';
 import type { ClusterDirectory } from '../directory/paths.ts';
@@ -41,11 +42,20 @@ export function isForeignOutage(state: ChannelState, clusterDir: ClusterDirector
   );
 }
 
-/** A stale view may predate the orderer's membership, so the orderer itself must report no copy. */
-export const isOutside = (name: string, state: ChannelState): boolean =>
-  state.kind === 'stale' &&
-  state.without.includes(name) &&
-  !participantsOf(state.config).includes(name);
+/**
+ * A stale view may predate the orderer's membership, so the orderer itself must report no copy. If no
+ * orderer has a view, the saved genesis block stands in for one.
+ */
+export function isOutside(
+  name: string,
+  state: ChannelState,
+  clusterDir: ClusterDirectory,
+): boolean {
+  if (state.kind === 'confirmed' || !state.without.includes(name)) return false;
+  if (state.kind === 'stale') return !participantsOf(state.config).includes(name);
+  const saved = clusterDir.genesis(state.channel);
+  return existsSync(saved) && !participantsOf(readGenesisConfig(saved)).includes(name);
+}
 
 /** Returns the channels that the orderer serves, and those for which that cannot be ruled out. */
 export function channelsOfOrderer(
@@ -57,7 +67,7 @@ export function channelsOfOrderer(
     .filter((state) => state.kind === 'confirmed')
     .filter(({ config }) => participantsOf(config).includes(name));
   const isRuledOut = (state: ChannelState) =>
-    isOutside(name, state) ||
+    isOutside(name, state, clusterDir) ||
     isRemovedLedger(state, clusterDir) ||
     isForeignOutage(state, clusterDir);
   const unconfirmed = states

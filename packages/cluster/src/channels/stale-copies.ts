@@ -36,7 +36,7 @@ import {
   unconfirmedError,
 } from './state.ts';
 
-export type Holder = Pick<JoinReply, 'orderer' | 'channel' | 'channelId'>;
+export type Holder = Pick<JoinReply, 'orderer' | 'channel' | 'channelId' | 'withdrawn'>;
 
 /**
  * Reads an orderer's own copy without verifying it. Other orderers may not have its blocks. Do not
@@ -202,7 +202,9 @@ export function unverifiedError(
     organizationOf(clusterDir) !== null
       ? ` To stop serving it and keep the blocks, run "cairn channel withdraw -c ${channel}".`
       : '';
-  const remedy = `Start the other members, or run "cairn recover -c ${channel}" if they are lost.${withdraw}`;
+  const remedy = holders.every(({ withdrawn }) => withdrawn)
+    ? `You have withdrawn from ${channel}, so its blocks are kept but not served.`
+    : `Start the other members, or run "cairn recover -c ${channel}" if they are lost.${withdraw}`;
   const message = `Nothing was deleted. ${describeRisk(holders, state)} ${remedy} Only "cairn member leave" with --force deletes an unverified copy.`;
   const isFinal = state.kind === 'unknown' && !state.error.retryable;
   return cairnError(isFinal ? state.error.code : 'NO_LEADER', { channel, message });

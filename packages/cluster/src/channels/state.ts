@@ -28,7 +28,9 @@ import { until } from '@cairn/toolkit';
 import { CairnError, cairnError, type InfoReply } from '@cairn/transport';
 import type { Connection } from '../connection.ts';
 import { readClusterFile } from '../directory/cluster-file.ts';
+import { organizationOf } from '../directory/own-organization.ts';
 import { listedOrderers, mapConcurrently } from './administration.ts';
+import { adviseOnSavedGenesis, followRecreated } from './recreated.ts';
 
 type VerifiedSettings = Omit<Configuration, 'confirmed'>;
 
@@ -58,6 +60,8 @@ export interface UnknownState {
   readonly kind: 'unknown';
   readonly channel: string;
   readonly silent: readonly string[];
+  /** The orderers that reported having no copy, if no orderer reported one. */
+  readonly without: readonly string[];
   readonly error: CairnError;
 }
 
@@ -143,6 +147,20 @@ export const describeStaleView = ({ channel, orderer, block, silent }: StaleStat
 const describeSilence = (silent: readonly string[]): string =>
   silent.length === 0 ? '' : ` ${silent.join(', ')} did not respond.`;
 
+/** The error for a name under which only ledgers other than the saved one respond. */
+export function namesakeError(
+  channel: string,
+  namesakes: readonly string[],
+  silent: readonly string[],
+  { clusterDir }: Connection,
+): CairnError {
+  const message = `Another ledger named ${channel} runs on ${namesakes.join(', ')}.${describeSilence(silent)} ${adviseOnSavedGenesis(clusterDir, channel)}`;
+  return cairnError(silent.length > 0 ? 'NO_ANSWER' : 'CHANNEL_MISMATCH', { channel, message });
+}
+
+export const adviseOnLostChannel = (channel: string, { clusterDir }: Connection): string =>
+  `Mount or restore a member's data directory. If the blocks are permanently lost, delete ${clusterDir.genesis(channel)} and run "cairn channel create" to start an empty ledger, which you can keep or remove.`;
+
 /** Returns the client for the ledger that the state describes, and not for a namesake. */
 export const clientOf = (
   { channel, channelId }: Pick<View, 'channel' | 'channelId'>,
@@ -165,6 +183,7 @@ async function readOnce(
 ): Promise<ChannelState> {
   const { client, cluster, timeoutMs } = connection;
   let silent: readonly string[] = [];
+  let without: readonly string[] = [];
   try {
     const any = client.channel(channel, { channelId });
     const first = await any.info({ timeoutMs }).catch(returnCairnError);
@@ -181,9 +200,33 @@ async function readOnce(
     const best = bestAnswer(survey, any.channelId);
     silent = silentIn(survey, best === undefined ? known : participantsIn(best.info));
     if (best === undefined) {
+      if (
+        channelId === undefined &&
+        survey.answers.length === 0 &&
+        survey.namesakes !== undefined
+      ) {
+        if (await followRecreated(channel, connection))
+          return await readOnce(channel, connection.channelIdOf(channel)!, connection);
+        throw namesakeError(channel, survey.namesakes, silent, connection);
+      }
+      without = (survey.without ?? []).filter((name) => survey.consent?.get(name) !== 'withdrawn');
       const exists =
         any.channelId !== null || survey.answers.length > 0 || cluster?.channels.includes(channel);
       const outageCodes = exists ? ['NO_ANSWER', 'CHANNEL_NOT_FOUND'] : ['NO_ANSWER'];
+      const isLost =
+        any.channelId !== null &&
+        known.length > 0 &&
+        survey.answers.length === 0 &&
+        survey.consent === undefined &&
+        silent.length === 0;
+      if (isLost && channelId === undefined && organizationOf(connection.clusterDir) === null) {
+        const message = `No orderer of this cluster has a copy of ${channel}. ${adviseOnLostChannel(channel, connection)}`;
+        const code =
+          first instanceof CairnError && !outageCodes.includes(first.code)
+            ? first.code
+            : 'NO_ANSWER';
+        throw cairnError(code, { channel, message });
+      }
       if (first instanceof CairnError && !outageCodes.includes(first.code)) throw first;
       const message = `No orderer responded for ${channel}.${describeSilence(silent)} Run "cairn status" for details.`;
       throw cairnError('NO_ANSWER', { channel, message });
@@ -192,7 +235,7 @@ async function readOnce(
     if (isFromLeader(best.info)) return confirmedBy(view);
     return { ...view, kind: 'stale', silent, without: withoutCopy(survey) };
   } catch (error) {
-    return { kind: 'unknown', channel, silent, error: returnCairnError(error) };
+    return { kind: 'unknown', channel, silent, without, error: returnCairnError(error) };
   }
 }
 

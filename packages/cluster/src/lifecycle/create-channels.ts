@@ -17,7 +17,11 @@ import { nodeCrypto } from '@cairn/platform';
 import { writeFile } from '@cairn/platform/files';
 import { readFileOrFail } from '@cairn/toolkit';
 import { CairnError, cairnError } from '@cairn/transport';
-import { type Administration, forEachConcurrently } from '../channels/administration.ts';
+import {
+  type Administration,
+  forEachConcurrently,
+  ordererNames,
+} from '../channels/administration.ts';
 import {
   type ChannelPlan,
   differencesFrom,
@@ -58,7 +62,15 @@ export async function createChannel(
   try {
     const kept = existsSync(path) ? new Uint8Array(readFileOrFail(path)) : null;
     const keep = (genesis: Uint8Array) => writeFile(path, genesis);
-    const ports = { ...connection.patient, crypto: nodeCrypto, kept, keep, mayReuseName };
+    const listOrderers = () => ordererNames(connection);
+    const ports = {
+      ...connection.patient,
+      crypto: nodeCrypto,
+      kept,
+      keep,
+      mayReuseName,
+      listOrderers,
+    };
     const report = await foundChannel({ ...spec, policies }, ports);
     const { block, config } = report.genesis;
     const members = config.members.map(({ name }) => name);

@@ -32,7 +32,7 @@ export async function destroyOldKey(
   const { clusterDir } = connection;
   const asked = states.map((state) => {
     if (state.kind === 'confirmed') return unprovedIn(state, key, connection);
-    const isUnrelated = isForeignOutage(state, clusterDir) && isOutside(name, state);
+    const isUnrelated = isForeignOutage(state, clusterDir) && isOutside(name, state, clusterDir);
     if (isUnrelated || isRemovedLedger(state, clusterDir)) return [];
     return [`possible changes of ${state.channel}, which has no leader`];
   });

@@ -11,8 +11,10 @@ import {
   isNeeded,
   surveyChannel,
 } from '@cairn/client';
+import { listFileStems } from '@cairn/toolkit';
 import { BEHIND_MAX } from '@cairn/transport';
 import { forEachConcurrently } from '../channels/administration.ts';
+import { followRecreated } from '../channels/recreated.ts';
 import { type Connection, withClusterUser } from '../connection.ts';
 import { readClusterFile } from '../directory/cluster-file.ts';
 import { organizationOf } from '../directory/own-organization.ts';
@@ -34,7 +36,12 @@ export async function surveyChannels(
   const orderers = connection.cluster?.orderers.map(({ name }) => name) ?? [];
   const surveys: ChannelAnswers[] = [];
   const survey = async ([at, channel]: [number, string]): Promise<void> => {
-    surveys[at] = await surveyChannel(connection, channel, orderers);
+    const asked = await surveyChannel(connection, channel, orderers);
+    const hasSwitched =
+      asked.answers.length === 0 &&
+      asked.namesakes !== undefined &&
+      (await followRecreated(channel, connection));
+    surveys[at] = hasSwitched ? await surveyChannel(connection, channel, orderers) : asked;
   };
   const failures = await forEachConcurrently([...channels.entries()], survey, CHANNELS_IN_FLIGHT);
   if (failures.length > 0) throw failures[0];
@@ -50,6 +57,18 @@ export function isForeignStatus(clusterDir: ClusterDirectory, status: ChannelSta
   if (cluster === null || cluster.channels.includes(status.channel)) return false;
   const own = cluster.orderers.map(({ name }) => name);
   return status.members.every((member) => !own.includes(member.name) || awaitsConsent(member));
+}
+
+/** Returns a sentence for each withdrawn channel whose blocks are kept. No orderer advertises these. */
+export async function describeWithdrawn(connection: Connection): Promise<string[]> {
+  const { clusterDir, cluster } = connection;
+  const own = cluster?.orderers.map(({ name }) => name) ?? [];
+  const channels = listFileStems(clusterDir.channelsDirectory, '.withdrawn');
+  return (await surveyChannels(connection, channels)).flatMap(({ channel, consent }) => {
+    const holders = own.filter((name) => consent?.get(name) === 'withdrawn');
+    if (holders.length === 0) return [];
+    return `You have withdrawn from ${channel}, and its blocks are kept on ${holders.join(', ')}. To resume, run "cairn channel join -f ${clusterDir.withdrawnGenesis(channel)}".`;
+  });
 }
 
 /** Returns a sentence for each channel that the orderer receives only after `cairn channel join`. */
@@ -81,7 +100,12 @@ export async function describeQuorumRisk(
   if (needing.length === 0) return null;
   const channels = needing.map(({ channel }) => channel).join(', ');
   const { up, voters, quorum } = channelStatus(needing[0]!);
-  return `Stopping ${orderer} would halt ordering in ${channels}: ${up} of ${voters} voters are up, and ${quorum} are needed.`;
+  const { overdue } = needing[0]!;
+  const doubt =
+    overdue === undefined
+      ? ''
+      : ` ${overdue.join(', ')} did not respond in time, but may be running.`;
+  return `Stopping ${orderer} would halt ordering in ${channels}: ${up} of ${voters} voters are up, and ${quorum} are needed.${doubt}`;
 }
 
 /**

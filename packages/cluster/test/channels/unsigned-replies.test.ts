@@ -77,6 +77,7 @@ function scriptedCluster({ servedAs = 'mychannel', hasAdministrator = true } = {
 
 const unknown = {
   kind: 'unknown',
+  without: [],
   channel: '',
   silent: [],
   error: cairnError('NO_ANSWER'),
