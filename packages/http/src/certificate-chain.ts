@@ -15,8 +15,8 @@ export interface ChainDefect {
 }
 
 const TLS_CURVES = ['prime256v1', 'secp384r1', 'secp521r1'];
-/** The extended key usages `serverAuth` and `anyExtendedKeyUsage`. */
-const SERVER_USAGES = ['1.3.6.1.5.5.7.3.1', '2.5.29.37.0'];
+/** OpenSSL clients do not accept `anyExtendedKeyUsage` in its place. */
+const SERVER_AUTH_USAGE = '1.3.6.1.5.5.7.3.1';
 
 const broken = (reason: string): ChainDefect => ({ isBroken: true, reason });
 const doubtful = (reason: string): ChainDefect => ({ isBroken: false, reason });
@@ -63,7 +63,7 @@ function* checkServerCertificate(own: X509Certificate, previous?: X509Certificat
     const reason = `has a key on the curve ${curve}, which common TLS clients do not support. Use P-256, P-384 or RSA`;
     yield curve.startsWith('brainpool') ? doubtful(reason) : broken(reason);
   }
-  if (own.keyUsage?.some((usage) => SERVER_USAGES.includes(usage)) === false) {
+  if (own.keyUsage?.includes(SERVER_AUTH_USAGE) === false) {
     yield broken('is not for servers: its extended key usage lacks serverAuth');
   }
   const namesOf = (certificate?: X509Certificate) => certificate?.subjectAltName?.split(', ') ?? [];

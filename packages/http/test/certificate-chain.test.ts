@@ -39,6 +39,7 @@ test.each<[string, Chain, RegExp]>([
   ['an expired issuer', [leaf, expired(lower), upper], /^broken: .*"CN=lower".*valid only/],
   ['an issuer with another key', [leaf, namesake, upper], /^broken: lacks/],
   ['an issuer that is no authority', [leaf, altered(lower, { ca: false }), upper], /^broken/],
+  ['only anyExtendedKeyUsage', withLeaf({ keyUsage: ['2.5.29.37.0'] }), /^broken: .*serverAuth/],
   ['a client certificate', withLeaf({ keyUsage: ['1.3.6.1.5.5.7.3.2'] }), /^broken: .*serverAuth/],
   [
     'an unsupported curve',
