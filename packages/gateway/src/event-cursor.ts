@@ -8,6 +8,7 @@
 import type { ChannelClient } from '@cairn/client';
 import { BlockLog, type LoggedBlock, type Position, type SourceOptions } from './block-log.ts';
 import { CHUNK_CHARACTERS_MAX, endOfEvents, type OpenStream } from './event-stream.ts';
+import { type ReaderKind, SMALL_EVENT_BYTES } from './stream-memory.ts';
 
 const PROGRESS_INTERVAL_MS = 1_000;
 /** Each turn starts with a few requests, and discards the blocks in flight when it ends. */
@@ -16,6 +17,8 @@ const READER_TURN_MS = 2_000;
 const READER_STALLED_MS = 1_000;
 /** A reader that receives nothing for this long lets others go first, since its channel may be down. */
 const READER_PATIENCE_MS = 5_000;
+/** A catch-up gets one turn for this many small blocks. Any other read is a replay. */
+const CATCH_UP_BLOCKS_MAX = 128;
 
 export interface PendingEvent {
   /** An upper bound for the length of the text. */
@@ -42,6 +45,7 @@ export interface StreamStart {
 }
 
 interface Reader<Block> {
+  readonly kind: ReaderKind;
   readonly blocks: AsyncIterator<Block>;
   readonly stop: AbortController;
   /** A turn starts with its first block. */
@@ -57,6 +61,8 @@ export class EventCursor<Block extends LoggedBlock> implements AsyncIterableIter
   readonly #stream: Omit<OpenStream, 'close'>;
   #log: BlockLog<Block>;
   #reader: Reader<Block> | null = null;
+  /** Reset when the stream reaches the log. */
+  #hasHadTurn = false;
   #patienceMs = READER_PATIENCE_MS;
   #position: Position;
   #isReported = false;
@@ -123,6 +129,7 @@ export class EventCursor<Block extends LoggedBlock> implements AsyncIterableIter
     const index = this.#log.indexAfter(this.#position);
     if (index === 'missing') return this.#readFromOrderer();
     this.#closeReader();
+    this.#hasHadTurn = false;
     if (index !== 'future') return this.#readFromLog(index);
     if (this.#log.failure !== null) throw this.#log.failure.error;
     return new Promise<void>((resolve) => {
@@ -162,7 +169,13 @@ export class EventCursor<Block extends LoggedBlock> implements AsyncIterableIter
     }
     if (!this.#log.isJoinable) await this.#replaceLog();
     const event = this.#format.select(block);
-    await this.#reserve(event?.bytes ?? 0);
+    const bytes = event?.bytes ?? 0;
+    if (reader.kind === 'catchUp' && bytes > SMALL_EVENT_BYTES) {
+      // A large event may wait for memory, and other catch-ups would wait with it.
+      this.#closeReader();
+      return '';
+    }
+    await this.#reserve(bytes);
     return this.#encode([event], block);
   }
 
@@ -226,13 +239,19 @@ export class EventCursor<Block extends LoggedBlock> implements AsyncIterableIter
 
   async #openReader(): Promise<Reader<Block>> {
     const { account, signal } = this.#stream;
-    await account.reserveReader((stalledMs, isWanted) => this.#reviewReader(stalledMs, isWanted));
+    const missing = this.#log.height - this.#log.blocks.length - (this.#position.number + 1);
+    const kind = this.#hasHadTurn || missing > CATCH_UP_BLOCKS_MAX ? 'replay' : 'catchUp';
+    this.#hasHadTurn = true;
+    await account.reserveReader(kind, (stalledMs, isWanted) =>
+      this.#reviewReader(stalledMs, isWanted),
+    );
     signal.throwIfAborted();
     const { number, hash } = this.#position;
     const from = hash === null ? number + 1 : { number, hash };
     const stop = new AbortController();
     const blocks = this.#format.follow({ from, until: stop.signal });
     this.#reader = {
+      kind,
       blocks,
       stop,
       startedAtMs: null,

@@ -6,26 +6,34 @@
  *   events                        | the socket has accepted them       | a stalled client is cut off
  *   its own read from an orderer  | it has caught up, or has stalled   | the readers take turns
  *
- * The two pools are separate, because a reader needs memory for events to finish its turn. Both also
- * count toward the caller's quota, and are small enough to leave room for the caller's requests.
+ * The pools are separate, because a reader needs memory for events to finish its turn, and because a
+ * short catch-up must not queue behind replays. All of them also count toward the caller's quota, and
+ * are small enough to leave room for the caller's requests.
  */
 import { type Caller, MEMORY_BYTES_MAX, MemoryQuota, throttled } from '@cairn/http';
 import { CairnError } from '@cairn/transport';
 
 const EVENT_POOL_BYTES = (MEMORY_BYTES_MAX * 5) / 16;
-const READER_POOL_BYTES = MEMORY_BYTES_MAX / 2;
+/** One address gets two readers for replays, and one for short catch-ups. */
+const REPLAY_POOL_BYTES = (MEMORY_BYTES_MAX * 6) / 16;
+const CATCH_UP_POOL_BYTES = (MEMORY_BYTES_MAX * 3) / 16;
 /** The orderer's window of unacknowledged messages, and the largest decoded block. */
 const READER_BYTES = 8 * 1024 * 1024;
 /** Events up to this size do not queue behind large ones. */
-const SMALL_EVENT_BYTES = 16 * 1024;
+export const SMALL_EVENT_BYTES = 128 * 1024;
 export const STALLED_STREAM_MS = 5_000;
 const REVIEW_EVERY_MS = 250;
+
+export type ReaderKind = 'catchUp' | 'replay';
 
 type StreamCaller = Pick<Caller, 'name' | 'reserve' | 'release' | 'disconnect'>;
 
 export class StreamMemory {
   readonly events = new MemoryQuota(EVENT_POOL_BYTES, null);
-  readonly readers = new MemoryQuota(READER_POOL_BYTES, null);
+  readonly readers: Record<ReaderKind, MemoryQuota> = {
+    catchUp: new MemoryQuota(CATCH_UP_POOL_BYTES, null),
+    replay: new MemoryQuota(REPLAY_POOL_BYTES, null),
+  };
   readonly #accounts = new Set<StreamAccount>();
   #timer: NodeJS.Timeout | undefined;
 
@@ -52,7 +60,7 @@ export class StreamAccount {
   /** Counts reviews instead of reading a clock, so that a busy process is not blamed on a client. */
   #stalledMs = 0;
   #eventBytes = 0;
-  #reviewReader: ReviewReader | null = null;
+  #reader: { readonly pool: MemoryQuota; readonly review: ReviewReader } | null = null;
   readonly #memory: StreamMemory;
   readonly #caller: StreamCaller;
   readonly #signal: AbortSignal;
@@ -88,17 +96,18 @@ export class StreamAccount {
     this.#release(this.#memory.events, released);
   }
 
-  async reserveReader(review: ReviewReader): Promise<void> {
-    const { readers } = this.#memory;
-    const isTaken = await readers.takeInTurn(this.#caller.name, READER_BYTES, this.#signal);
-    this.#charge(readers, READER_BYTES, isTaken);
-    this.#reviewReader = review;
+  async reserveReader(kind: ReaderKind, review: ReviewReader): Promise<void> {
+    const pool = this.#memory.readers[kind];
+    const isTaken = await pool.takeInTurn(this.#caller.name, READER_BYTES, this.#signal);
+    this.#charge(pool, READER_BYTES, isTaken);
+    this.#reader = { pool, review };
   }
 
   releaseReader(): void {
-    if (this.#reviewReader === null) return;
-    this.#reviewReader = null;
-    this.#release(this.#memory.readers, READER_BYTES);
+    if (this.#reader === null) return;
+    const { pool } = this.#reader;
+    this.#reader = null;
+    this.#release(pool, READER_BYTES);
   }
 
   setWriting(isWriting: boolean): void {
@@ -107,9 +116,10 @@ export class StreamAccount {
   }
 
   review(): void {
-    const { events, readers } = this.#memory;
-    this.#reviewReader?.(this.#stalledMs, readers.isContended);
-    const isInTheWay = this.#signal.aborted || (events.isContended && this.#eventBytes > 0);
+    const { name } = this.#caller;
+    this.#reader?.review(this.#stalledMs, this.#reader.pool.isContendedFor(name));
+    const isInTheWay =
+      this.#signal.aborted || (this.#eventBytes > 0 && this.#memory.events.isContendedFor(name));
     if (isInTheWay && this.#stalledMs >= STALLED_STREAM_MS) this.#caller.disconnect();
     if (this.#isWriting) this.#stalledMs += REVIEW_EVERY_MS;
   }

@@ -38,14 +38,14 @@ function fakeReviews(): void {
 }
 
 /** A channel whose header streams the test feeds. `encoded` counts the serialized headers. */
-function scriptedChannel(height: number) {
+function scriptedChannel(height: number, eventBytes = 0) {
   const state = { height, encoded: 0, error: null as Error | null, open: [] as FollowOptions[] };
   const waiting = new Set<() => void>();
   const headerOf = (number: number) => ({
     number,
     hash: `hash-${number}`,
     previousHash: `hash-${number - 1}`,
-    toJSON: () => ++state.encoded,
+    toJSON: () => `${++state.encoded}`.padEnd(eventBytes),
   });
   async function* followHeaders(options: FollowOptions) {
     const { from, until = options.signal! } = options;
@@ -171,12 +171,12 @@ test('a stream that is behind does not join a log that a recovery has invalidate
 
 test('streams that are behind take turns to read, and another caller does not wait', async () => {
   fakeReviews();
-  const { state, open } = scriptedChannel(50);
+  const { state, open } = scriptedChannel(500);
   const memory = new StreamMemory();
-  const streams = Array.from({ length: 5 }, () => open(0, openStream(memory)));
+  const streams = Array.from({ length: 4 }, () => open(0, openStream(memory)));
   const firsts = Promise.all(streams.map((stream) => stream.nextIds()));
   await turn();
-  expect(state.open).toHaveLength(1 + 3);
+  expect(state.open).toHaveLength(1 + 2);
   expect(await open(0, openStream(memory, 'other')).nextIds()).toEqual(['1']);
   vi.advanceTimersByTime(2_000);
   expect(await firsts).toEqual(streams.map(() => ['1']));
@@ -188,9 +188,9 @@ test('readers of a silent channel let the readers of another channel go first', 
   fakeReviews();
   const memory = new StreamMemory();
   const silent = scriptedChannel(1);
-  for (let count = 0; count < 3; count++) void silent.open(0, openStream(memory), 50).nextIds();
+  for (let count = 0; count < 2; count++) void silent.open(0, openStream(memory), 500).nextIds();
   await turn();
-  const first = scriptedChannel(50).open(0, openStream(memory)).nextIds();
+  const first = scriptedChannel(500).open(0, openStream(memory)).nextIds();
   await turn();
   vi.advanceTimersByTime(5_000);
   expect(await first).toEqual(['1']);
@@ -214,6 +214,38 @@ test('a stalled stream is disconnected only when another stream needs its memory
   await reserved;
   expect(streams.map(({ usage }) => usage.bytes)).toEqual([0, 8e6, 8e6]);
   expect(streams.map(({ signal }) => signal.aborted)).toEqual([true, false, false]);
+});
+
+test('a stalled stream is disconnected for another address only if the pool is full', async () => {
+  fakeReviews();
+  const memory = new StreamMemory();
+  const stalled = openStream(memory, 'stalled');
+  await stalled.account.reserveEvents(1e6);
+  stalled.account.setWriting(true);
+  const isDisconnectedBy = async (names: string[]) => {
+    for (const name of names)
+      openStream(memory, name)
+        .account.reserveEvents(8e6)
+        ?.catch(() => {});
+    await turn();
+    vi.advanceTimersByTime(2 * STALLED_STREAM_MS);
+    return stalled.signal.aborted;
+  };
+  expect(await isDisconnectedBy(['busy', 'busy', 'busy'])).toBe(false);
+  expect(await isDisconnectedBy(['second', 'third'])).toBe(true);
+});
+
+test.each([
+  ['many blocks', 500, 0],
+  ['a few large blocks', 10, 200_000],
+])('a short catch-up does not wait for replays of %s', async (_, height, eventBytes) => {
+  fakeReviews();
+  const memory = new StreamMemory();
+  const replayed = scriptedChannel(height, eventBytes);
+  const firsts = Array.from({ length: 6 }, () => replayed.open(0, openStream(memory)).nextIds());
+  expect(await firsts[0]).toEqual(['1']);
+  const { nextIds } = scriptedChannel(500).open(487, openStream(memory));
+  for (let number = 488; number < 500; number++) expect(await nextIds()).toEqual([`${number}`]);
 });
 
 function readerOf(events: AsyncIterator<string>) {

@@ -14,6 +14,7 @@ interface Waiter {
 
 export class MemoryQuota {
   readonly #shares: HardQuota;
+  readonly #totalBytes: number;
   /** Estimates leave this much free, so that admitted reads can still take their results' size. */
   readonly #headroomBytes: number;
   readonly #waiting = new Lanes<Set<Waiter>>(
@@ -26,12 +27,18 @@ export class MemoryQuota {
   /** If `waitMs` is null, callers wait for as long as it takes. */
   constructor(totalBytes: number, waitMs: number | null = QUOTA_WAIT_MS) {
     this.#waitMs = waitMs;
+    this.#totalBytes = totalBytes;
     this.#shares = new HardQuota(totalBytes);
     this.#headroomBytes = Math.floor(totalBytes / 4);
   }
 
-  get isContended(): boolean {
-    return this.#waiting.size > 0;
+  /** True if `caller` waits, or if the pool is full. Another caller's exhausted share is neither. */
+  isContendedFor(caller: string): boolean {
+    const freeBytes = this.#totalBytes - this.#headroomBytes - this.#shares.used;
+    for (const [name, [first]] of this.#waiting) {
+      if (name === caller || (first !== undefined && first.bytes > freeBytes)) return true;
+    }
+    return false;
   }
 
   take(caller: string, bytes: number): boolean {
