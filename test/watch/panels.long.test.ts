@@ -183,7 +183,8 @@ describe.skipIf(program === null)('Grafana shows', { timeout: 90_000 }, () => {
       ),
       'Credentials expire in (stat)': 'credentials never [green]',
       'HTTPS expires in (stat)': 'never [green]',
-      'Access problems (stat)': 'dropped lines 0 [green], failing issuers 0 [green]',
+      'Access problems (stat)':
+        'dropped lines 0 [green], failing issuers 0 [green], closed APIs 0 [green]',
     }));
   });
 

@@ -45,7 +45,7 @@ for unit; do
         cat "${each#-}"
       done
     } >"/run/$unit.env"
-    env -i PATH="$PATH" setsid sh -c 'set -a; . "$1"; set +a; eval "exec setpriv --reuid=$2 --clear-groups --no-new-privs $3"' \
+    env -i PATH="$PATH" setsid sh -c 'set -a; . "$1"; set +a; eval "exec setpriv --reuid=$2 --regid=$(id -g "$2") --clear-groups --no-new-privs $3"' \
       start "/run/$unit.env" "$user" "$(values ExecStart)" </dev/null >>"/var/log/$unit.log" 2>&1 &
     echo $! >"$running"
   }

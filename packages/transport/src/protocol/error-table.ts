@@ -315,7 +315,8 @@ const errorTable = {
     status: 503,
     retryAfterMs: 200,
     trueOfId: 'never',
-    meaning: 'An id of this atomic batch is still being ordered, or one of its keys is briefly reserved for another client.',
+    meaning:
+      'An id of this atomic batch is still being ordered, or one of its keys is briefly reserved for another client.',
     whatToDo: 'Submit the same batch again. The client library does so until its timeout.',
   },
   STOPPING: {
