@@ -220,7 +220,10 @@ Event streams count toward the [memory quota](limits.md#requests) of their IP ad
 | Use | Limit for one address | At the limit |
 |---|---|---|
 | Unread events | 20 MiB | Streams wait. A consumer that has read nothing for 5 seconds is disconnected, and can resume with \`Last-Event-ID\`. |
-| Reading older blocks | 3 streams at a time, at 8 MiB each | Streams take turns of 2 seconds. |
+| Catching up on at most 128 older blocks, with events of up to 128 KiB | 1 stream at a time, at 8 MiB | A stream gets one turn of up to 2 seconds, and then continues as a replay. |
+| Replaying more or larger blocks | 2 streams at a time, at 8 MiB each | Streams take turns of 2 seconds. |
+
+A stalled consumer is disconnected only if streams of its own address are waiting, or if the event memory of all addresses is full.
 
 Behind a proxy, all consumers share one address, so many stalled consumers can delay the others. The quota does not include the
 buffers of each connection, or the latest blocks of each followed channel (about 8 MiB), which all of its streams share.

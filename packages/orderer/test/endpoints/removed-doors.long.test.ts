@@ -111,7 +111,8 @@ function followersOfLeaving(seed: number): readonly Follower[] {
   }
   cluster.world.runFor(500);
   cluster.ask(submit, 'after');
-  cluster.world.runFor(100);
+  // The last block of the removal may still be pending, so wait for it and not for a fixed time.
+  cluster.world.runUntil(() => followers.every(({ numbers }) => numbers.length >= 6), 2_000);
   return followers;
 }
 
