@@ -181,7 +181,7 @@ describe('packages', () => {
     expect(declared).toEqual(imported);
   });
 
-  test('are all in the diagram in the README, which has at most 20 arrows and no cycle', () => {
+  test('are all in the architecture diagram, which has at most 20 arrows and no cycle', () => {
     const drawn = new Set(arrows.flatMap(({ from, to }) => [from, to]).flatMap(packagesAt));
     expect([...drawn].sort()).toEqual(packageNames.toSorted());
     expect(arrows.length).toBeLessThanOrEqual(20);

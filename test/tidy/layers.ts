@@ -1,10 +1,11 @@
-/** Reads the package layers from the diagram in the README, which is their only definition. */
+/** Reads the package layers from their only definition, the diagram on the architecture page. */
 import { packageFolders } from '../docs/checkout.ts';
 import { textOf } from './sources.ts';
 
 export const packageNames: readonly string[] = [...packageFolders.keys()];
 
-const diagram = /```mermaid\n([\s\S]*?)```/.exec(textOf('README.md'))?.[1] ?? '';
+const page = textOf('docs/internals/architecture.md');
+const diagram = /```mermaid\nflowchart([\s\S]*?)```/.exec(page)?.[1] ?? '';
 
 /** The packages in each box of the diagram. */
 const layers: ReadonlyMap<string, readonly string[]> = new Map(
