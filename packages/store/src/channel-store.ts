@@ -16,7 +16,7 @@
  * orderers need them to verify the chain. Pruned log entries are derived from the list of terms.
  */
 
-import { utf8 } from '@cairn/ledger';
+import { HASH_BYTES, utf8 } from '@cairn/ledger';
 import type { Index } from '@cairn/raft';
 import { advance } from './advance.ts';
 import { type Disk, type DiskOperation, remove } from './disk.ts';
@@ -27,7 +27,7 @@ import { IdIndex, type IndexResources } from './id-index/id-index.ts';
 import { NO_LEGACY_INDEX } from './id-index/manifest.ts';
 import type { IndexUpdate } from './id-index/update.ts';
 import { numberedKey, soleKey, TABLES } from './keys.ts';
-import { entryFrom, indexOfNumber, numberOfIndex } from './log-places.ts';
+import { configBlockFrom, entryFrom, indexOfNumber, numberOfIndex } from './log-places.ts';
 import { operationsFor, putState, putsForBlock, removedFrom } from './operations.ts';
 import { neededBlock, neededLogRecord, neededNumber, readFork } from './reading.ts';
 import {
@@ -41,7 +41,7 @@ import {
   readIntact,
 } from './records.ts';
 import { resumeIn, SCRUB_PARTS, SCRUB_START, type ScrubPosition } from './scrub-position.ts';
-import { CUT_BLOCKS, operationsForRoots, TreeStore } from './stored-tree.ts';
+import { CUT_BLOCKS, nextCutAfter, operationsForRoots, TreeStore } from './stored-tree.ts';
 import type {
   ChannelPlace,
   ChannelState,
@@ -204,12 +204,7 @@ export class StoredChannel implements ChannelPlace {
    * block before a config block.
    */
   isPruned(number: number): boolean {
-    return (
-      number < this.kept &&
-      !this.#durable.configBlocks.some(
-        (config) => config.number === number || config.number === number + 1,
-      )
-    );
+    return number < this.kept && configBlockFrom(this.#durable.configBlocks, number) > number + 1;
   }
 
   /**
@@ -402,20 +397,37 @@ export class StoredChannel implements ChannelPlace {
     const { entries, blocks } = SCRUB_PARTS;
     const { committed } = this;
     const { commit } = this.#durable.hard;
-    for (let number = Math.max(1, resumeIn(entries, from)); number <= commit; number += 1) {
+    const firstEntry = Math.max(this.firstEntry, resumeIn(entries, from));
+    for (let number = firstEntry; number <= commit; number += 1) {
       yield stepOf({ part: entries, number }, () => {
         this.#entryAt(number as Index);
         return RECORD_BYTES;
       });
     }
-    for (let number = resumeIn(blocks, from); number <= committed; number += 1) {
-      yield stepOf({ part: blocks, number }, () => this.checkBlock(number));
-    }
+    let number = resumeIn(blocks, from);
+    for (; number < this.kept; number = nextCutAfter(number)) yield* this.#scrubPruned(number);
+    for (; number <= committed; number += 1) yield this.#scrubBlock(number);
     for (const sweep = this.tree.sweep(); ; ) {
       const step = stepOf({ part: blocks, number: committed }, () => sweep.next().value ?? 0);
       if (step.bytes === 0 && step.damage === null) return;
       yield step;
     }
+  }
+
+  /** Checks the hashes up to the next multiple of 256 in one step, and then any other blocks. */
+  *#scrubPruned(first: number): Generator<ScrubStep, void> {
+    let hashes: (Uint8Array | null)[] = [];
+    yield stepOf({ part: SCRUB_PARTS.blocks, number: first }, () => {
+      hashes = this.tree.hashes(first, nextCutAfter(first));
+      return hashes.length * HASH_BYTES;
+    });
+    for (let at = 0; at < hashes.length; at += 1) {
+      if (hashes[at] === null || !this.isPruned(first + at)) yield this.#scrubBlock(first + at);
+    }
+  }
+
+  #scrubBlock(number: number): ScrubStep {
+    return stepOf({ part: SCRUB_PARTS.blocks, number }, () => this.checkBlock(number));
   }
 
   /** Returns the number of bytes read. Throws `RECORD_DAMAGED` if the block needs a repair. */

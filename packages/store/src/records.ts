@@ -75,8 +75,15 @@ export class RecordReader {
   /** Returns a copy of the next `length` bytes. */
   bytes(length: number): Uint8Array {
     const copy = new Uint8Array(length);
-    for (let at = 0; at < length; at += 1) copy[at] = this.u8();
+    const [source, start] = [this.#source, this.#position];
+    assert(length <= this.remaining, 'a stored record must contain all of its fields');
+    for (let at = 0; at < length; at += 1) copy[at] = source[start + at]!;
+    this.#position += length;
     return copy;
+  }
+
+  skip(length: number): void {
+    this.#position += length;
   }
 
   text(length: number): string {
@@ -92,16 +99,22 @@ export interface Form<T> {
   read(payload: RecordReader): T;
 }
 
+type Decoder<T> = Pick<Form<T>, 'read'>;
+
 export const isSound = (key: Uint8Array, record: Uint8Array): boolean =>
   crc32(record, crc32(key)) === CHECKED;
 
 /** Decodes a record. Returns null if the record is missing or does not match its checksum. */
-export function open<T>(key: Uint8Array, record: Uint8Array | undefined, form: Form<T>): T | null {
+export function open<T>(
+  key: Uint8Array,
+  record: Uint8Array | undefined,
+  form: Decoder<T>,
+): T | null {
   return record !== undefined && isSound(key, record) ? form.read(new RecordReader(record)) : null;
 }
 
 /** Reads a record from the disk. Returns null if it is missing or does not match its checksum. */
-export const readIntact = <T>(disk: Disk, key: Uint8Array, form: Form<T>): T | null =>
+export const readIntact = <T>(disk: Disk, key: Uint8Array, form: Decoder<T>): T | null =>
   open(key, disk.get(key), form);
 
 export function put<T>(key: Uint8Array, form: Form<T>, value: T): DiskOperation {
@@ -348,6 +361,17 @@ export const FORMS = {
   handover: sized,
   growth,
 } as const;
+
+/** Decodes only the items [from, to) of a record in the form `FORMS.hashes`. */
+export const hashesBetween = (from: number, to: number): Decoder<Uint8Array[]> => ({
+  read(payload) {
+    assert(to <= payload.u32(), 'a stored record must contain all of its hashes');
+    payload.skip(from * HASH_BYTES);
+    const hashes: Uint8Array[] = [];
+    for (let at = from; at < to; at += 1) hashes.push(payload.bytes(HASH_BYTES));
+    return hashes;
+  },
+});
 
 type Value<Table extends keyof typeof FORMS> =
   (typeof FORMS)[Table] extends Form<infer T> ? Readonly<T> : never;

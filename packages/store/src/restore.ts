@@ -21,7 +21,7 @@ import { DATA_FILE } from './lmdb-file.ts';
 import { type Salvage, salvageRecords } from './salvage.ts';
 import { Store } from './store.ts';
 import { removeUnfinished } from './unfinished.ts';
-import { allUnverified } from './unverified.ts';
+import { allUnverified, unverifiedFrom } from './unverified.ts';
 import { attempt, verifyStore } from './verify.ts';
 
 type OnProgress = (fraction: number) => void;
@@ -35,7 +35,7 @@ export interface RestoreOptions {
   readonly replacedName: string | null;
   /** Whether to restore the remaining records if damaged pages have lost some. */
   readonly isLossAccepted?: boolean;
-  /** Reports progress as a fraction from 0 to 1. The last tenth is the check of the id indexes. */
+  /** Reports progress as a fraction from 0 to 1. */
   readonly onProgress?: OnProgress;
 }
 
@@ -67,21 +67,25 @@ export async function restoreData(options: RestoreOptions): Promise<Restored> {
       throw new StoreError('DATA_FILE_EXISTS', message, { path: to });
     }
     prepareDirectory(unfinished, false);
-    const onCopyProgress = (fraction: number): void => onProgress(0.9 * fraction);
-    const salvage = await copyChecked(from, join(unfinished, DATA_FILE), onCopyProgress).then(
+    const stage =
+      (start: number, end: number): OnProgress =>
+      (fraction) =>
+        onProgress(start + fraction * (end - start));
+    const salvage = await copyChecked(from, join(unfinished, DATA_FILE), stage(0, 0.4)).then(
       () => null,
       (error) => salvageAfter(error, from, unfinished),
     );
-    const damage = await describeDamage(unfinished);
+    const { damage, intactSlots } = await checkRecords(unfinished, stage(0.4, 0.9));
     if (salvage === 'doubtful') damage.unshift('the data file, whose latest write may be missing');
     if (salvage !== null && damage.length > 0 && !isLossAccepted) {
       const message = `The backup ${from} has damaged pages, which affect ${damage.join(', ')}.`;
       throw new StoreError('DATA_FILE_DAMAGED', message, { path: from, record: LOST_RECORDS });
     }
-    await changeData(unfinished, allUnverified);
+    // The orderer checks a channel again only to find the damage that it must repair.
+    const verified = [...intactSlots].map((slot) => unverifiedFrom(slot, null));
+    await changeData(unfinished, (disk) => [...allUnverified(disk), ...verified]);
     await renumberData(unfinished, number);
-    const onCheckProgress = (fraction: number): void => onProgress(0.9 + fraction / 10);
-    const damagedIndexes = await checkIndexes(unfinished, number, onCheckProgress);
+    const damagedIndexes = await checkIndexes(unfinished, number, stage(0.9, 1));
     if (replacedName !== null && existsSync(target)) movePath(target, join(to, replacedName));
     movePath(join(unfinished, DATA_FILE), target);
     return { damagedIndexes, damage };
@@ -123,22 +127,44 @@ async function salvageAfter(error: unknown, from: string, directory: string): Pr
 }
 
 const LISTED_MAX = 20;
+const PROGRESS_BLOCKS = 1_024;
 
-/** Reads every record, and describes the damage outside the id indexes as ranges. */
-async function describeDamage(directory: string): Promise<string[]> {
-  const ranges: (StoreErrorDetails & { last?: number })[] = [];
+type DamagedRange = StoreErrorDetails & { last?: number };
+
+/** Reads every record outside the id indexes. Returns the damage, and the channels that have none. */
+async function checkRecords(directory: string, onProgress: OnProgress) {
+  const ranges: DamagedRange[] = [];
+  const intactSlots = new Set<number>();
   let unlisted = 0;
+  const note = (details: StoreErrorDetails): void => {
+    const { channel, record, number } = details;
+    const range = ranges.at(-1) ?? {};
+    const isNext = number !== undefined && number - 1 === (range.last ?? range.number);
+    if (isNext && range.channel === channel && range.record === record) range.last = number;
+    else if (ranges.length < LISTED_MAX) ranges.push({ ...details });
+    else unlisted += 1;
+  };
   await withLmdbDisk({ directory, fatal, readOnly: true, fullCheck: false }, (disk) => {
-    for (const finding of verifyStore(disk)) {
-      if (finding.type !== 'damage' || isIndexDamage(finding.error as unknown)) continue;
-      const { channel, record, number } = finding.error.details;
-      const range = ranges.at(-1) ?? {};
-      const isNext = number !== undefined && number - 1 === (range.last ?? range.number);
-      if (isNext && range.channel === channel && range.record === record) range.last = number;
-      else if (ranges.length < LISTED_MAX) ranges.push({ ...finding.error.details });
-      else unlisted += 1;
+    const { channelCount = 1 } = readStoreRecord(currentFormatView(disk)) ?? {};
+    let current = { slot: -1, height: 1 };
+    for (const finding of verifyStore(disk, { skipsIndexes: true })) {
+      if (finding.type === 'channel') {
+        current = { slot: finding.channel.slot, height: finding.view.newestNumber + 1 };
+        intactSlots.add(current.slot);
+      } else if (finding.type === 'damage' && !isIndexDamage(finding.error as unknown)) {
+        // An error from LMDB specifies no channel, so all damage counts against the latest one.
+        intactSlots.delete(current.slot);
+        note(finding.error.details);
+      } else if (finding.type === 'block' || finding.type === 'elsewhere') {
+        if (finding.number % PROGRESS_BLOCKS !== 0) continue;
+        onProgress((current.slot + finding.number / current.height) / channelCount);
+      }
     }
   });
+  return { damage: describeDamage(ranges, unlisted), intactSlots };
+}
+
+function describeDamage(ranges: readonly DamagedRange[], unlisted: number): string[] {
   const listed = ranges.map(({ channel, record = 'data file', number, last }) => {
     if (channel === undefined) return record === 'store' ? `channel number ${number}` : record;
     if (last !== undefined) return `${record}s ${number} to ${last} of ${channel}`;

@@ -17,7 +17,7 @@ import {
   tableRange,
 } from './keys.ts';
 import { allIn, lastIntactKey, recordsIn } from './reading.ts';
-import { FORMS, isSound, put, readIntact } from './records.ts';
+import { FORMS, hashesBetween, isSound, put, readIntact } from './records.ts';
 import type { ChannelPlace, HashAt, SubtreeRoot, TreePart } from './types.ts';
 
 export interface TreeChannel extends ChannelPlace {
@@ -150,6 +150,8 @@ export function operationsForRoots(
  * would need a third page, so the first hash has a small record of its own.
  */
 export const CUT_BLOCKS = 256;
+/** Returns the first block of the next group of blocks that are pruned together. */
+export const nextCutAfter = (number: number): number => number - (number % CUT_BLOCKS) + CUT_BLOCKS;
 /** The placeholder for a hash that was lost with a damaged record. */
 const NONE = new Uint8Array(HASH_BYTES);
 
@@ -191,16 +193,16 @@ class OldHashes {
    * Returns the hashes from block `from` up to `to` or the end of the record. Lost hashes are null.
    */
   from(from: number, to: number): (Uint8Array | null)[] {
-    const part = partOf(from);
-    return this.#stored(part)
-      .slice(from - part.first, to - part.first)
-      .map((hash) => (equalBytes(hash, NONE) ? null : hash));
+    const { record, first, end } = partOf(from);
+    const key = numberedKey(this.#slot, TABLES.hashes, record);
+    const form = hashesBetween(from - first, Math.min(to, end) - first);
+    const hashes = readIntact(this.#disk, key, form);
+    if (hashes === null) return Array.from({ length: Math.min(to, end) - from }, () => null);
+    return hashes.map((hash) => (equalBytes(hash, NONE) ? null : hash));
   }
 
-  #stored({ record, first, end }: Part): readonly Uint8Array[] {
-    const key = numberedKey(this.#slot, TABLES.hashes, record);
-    const hashes = readIntact(this.#disk, key, FORMS.hashes);
-    return hashes ?? Array.from({ length: end - first }, () => NONE);
+  #stored({ first, end }: Part): Uint8Array[] {
+    return this.from(first, end).map((hash) => hash ?? NONE);
   }
 
   /**

@@ -15,6 +15,7 @@ import { FIRST_FORMAT } from './legacy/first-release-format.ts';
 import { entryFrom } from './log-places.ts';
 import { neededLogRecord, readChannelState, recordsIn } from './reading.ts';
 import { FORMS, open } from './records.ts';
+import { CUT_BLOCKS } from './stored-tree.ts';
 import type { ChannelPlace, ChannelState, ChannelView, SubtreeRoot } from './types.ts';
 
 export type StoreFinding =
@@ -42,7 +43,10 @@ type ChannelFinding =
  * Throws the same errors as `Store.open`, because no channel can be found without the store's
  * metadata.
  */
-export function* verifyStore(given: Disk): Generator<StoreFinding, void> {
+export function* verifyStore(
+  given: Disk,
+  { skipsIndexes = false } = {},
+): Generator<StoreFinding, void> {
   const disk = currentFormatView(given);
   const store = neededStoreRecord(disk);
   const { directory } = store;
@@ -50,10 +54,14 @@ export function* verifyStore(given: Disk): Generator<StoreFinding, void> {
   yield { type: 'store', formatVersion, directory };
   const { places, unreadable } = readCatalog(disk, store);
   for (const error of unreadable) yield { type: 'damage', error };
-  for (const channel of places) yield* verifyChannel(disk, channel);
+  for (const channel of places) yield* verifyChannel(disk, channel, skipsIndexes);
 }
 
-function* verifyChannel(disk: Disk, channel: ChannelPlace): Generator<StoreFinding, void> {
+function* verifyChannel(
+  disk: Disk,
+  channel: ChannelPlace,
+  skipsIndex: boolean,
+): Generator<StoreFinding, void> {
   const opened = attempt(() => {
     const state = readChannelState(disk, channel);
     return { state, stored: new StoredChannel(disk, channel, state, NO_WRITES) };
@@ -64,7 +72,15 @@ function* verifyChannel(disk: Disk, channel: ChannelPlace): Generator<StoreFindi
   }
   const { state, stored } = opened;
   yield { type: 'channel', channel, view: stored.load() };
-  for (let number = 0; number <= state.newestNumber; number += 1) {
+  for (let first = 0; first < stored.kept; first += CUT_BLOCKS) {
+    const hashes = attempt(() => stored.tree.hashes(first, first + CUT_BLOCKS));
+    for (let number = first; number < first + CUT_BLOCKS; number += 1) {
+      const hash = hashes instanceof StoreError ? null : hashes[number - first];
+      if (hash && stored.isPruned(number)) yield { type: 'elsewhere', channel, number, hash };
+      else yield found(() => verifiedBlock(stored, channel, number));
+    }
+  }
+  for (let number = stored.kept; number <= state.newestNumber; number += 1) {
     yield found(() => verifiedBlock(stored, channel, number));
   }
   yield found(() => {
@@ -72,7 +88,7 @@ function* verifyChannel(disk: Disk, channel: ChannelPlace): Generator<StoreFindi
     return { type: 'log', channel, records: state.last - state.first + 1 };
   });
   const countIds = () => verifyIndex(disk, channel, state.legacyIndex, stored.index.manifest);
-  yield found(() => ({ type: 'index', channel, records: countIds() }));
+  if (!skipsIndex) yield found(() => ({ type: 'index', channel, records: countIds() }));
   for (const record of recordsIn(disk, channel, TABLES.subtree)) {
     yield found(() => soundSubtree(channel, record));
   }

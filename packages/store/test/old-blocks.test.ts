@@ -2,11 +2,12 @@
 
 import type { Index, Term } from '@cairn/raft';
 import { MemoryDisk } from '@cairn/test/support/memory';
-import { beforeEach, describe, expect, test } from 'vitest';
+import { beforeEach, describe, expect, test, vi } from 'vitest';
 import {
   type ChannelStore,
   type DiskOperation,
   type EntryToWrite,
+  SCRUB_PARTS,
   Store,
   verifyStore,
 } from '../src/index.ts';
@@ -242,6 +243,25 @@ describe('in the pruned range', () => {
     damage(1);
     const damages = [...verifyStore(disk)].filter(({ type }) => type === 'damage');
     expect(damages).toHaveLength(255);
+  });
+
+  test.each([
+    ['a scrub', () => [...channel.scrub()]],
+    ['offline verification', () => [...verifyStore(disk)]],
+  ])('%s reads the hashes once, and again only for each retained block', (_, check) => {
+    const get = vi.spyOn(disk, 'get');
+    check();
+    const reads = get.mock.calls.filter(([key]) => key[REST_AT - 1] === TABLES.hashes);
+    expect(reads).toHaveLength(2 + STAY.length);
+  });
+
+  test('a scrub takes no step for a pruned block or its log entry', () => {
+    const numbersIn = (part: number): number[] =>
+      [...channel.scrub()].flatMap(({ position }) =>
+        position.part === part ? position.number : [],
+      );
+    expect(numbersIn(SCRUB_PARTS.entries)[0]).toBe(indexOf(256));
+    expect(numbersIn(SCRUB_PARTS.blocks).filter((number) => number < 256)).toEqual([0, ...STAY]);
   });
 
   test('damage to the record of the first retained block (`kept`) has no effect', () => {

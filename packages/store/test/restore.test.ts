@@ -7,6 +7,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { type DiskOperation, downgradeData, openLmdbDisk, restoreData } from '../src/index.ts';
 import { numberedKey, slotRange, TABLES } from '../src/keys.ts';
 import { changeData } from '../src/lmdb-disk.ts';
+import { allUnverified } from '../src/unverified.ts';
 import { nextWrite, openStore } from './support/fixture.ts';
 
 let folder: string;
@@ -42,10 +43,20 @@ function damageKey(key: Uint8Array): void {
 
 async function openRestored() {
   const disk = await open(join(folder, 'data'));
-  const { index, directory } = await openStore(disk);
+  const { index, directory, unverified } = await openStore(disk);
   await disk.close();
-  return { manifest: index.manifest, directory };
+  return { manifest: index.manifest, directory, unverified };
 }
+
+test('an intact backup is checked with progress reports, and is not marked for another check', async () => {
+  await changeData(from, allUnverified);
+  const fractions: number[] = [];
+  const onProgress = (fraction: number) => fractions.push(fraction);
+  await restoreData({ from, to: join(folder, 'data'), number: 9, replacedName: null, onProgress });
+  expect(fractions).toEqual(fractions.toSorted((one, other) => one - other));
+  expect(fractions).toContain(0.4);
+  expect((await openRestored()).unverified).toBeNull();
+});
 
 test('a damaged key in the id index is reported, and the backup is restored', async () => {
   damageKey(numberedKey(0, TABLES.indexPage, 2));
@@ -76,6 +87,7 @@ test('damaged blocks in intact pages are named as ranges', async () => {
   const keys = [1, 2, 3, 5].map((number) => numberedKey(0, TABLES.block, number));
   await changeData(from, () => keys.map((key) => ({ type: 'put', key, value: Uint8Array.of(1) })));
   expect((await restore()).damage).toEqual(['blocks 1 to 3 of mychannel', 'block 5 of mychannel']);
+  expect((await openRestored()).unverified).not.toBeNull();
 });
 
 test('a backup with a damaged free list is restored with all its blocks', async () => {
