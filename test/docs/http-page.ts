@@ -245,9 +245,6 @@ of blocks, \`order=desc\` on a list, or \`after\` on a plain submission. The sam
 Other unknown query parameters, such as cache busters, have no effect. A successful response lists their names in the
 \`Cairn-Ignored-Parameters\` header.
 
-**A gateway of release 0.6 ignores \`reverse\` on a key's history**, and returns the oldest
-versions with status 200. [Upgrade](../operations/upgrade.md#perform-a-rolling-upgrade) every gateway before you use it.
-
 ## Export without gaps
 
 The last page of a range has \`complete: true\` if the range is final. Otherwise, blocks can still be added to the

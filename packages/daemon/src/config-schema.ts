@@ -142,7 +142,7 @@ const ordererFields = z.strictObject({
     .min(1, 'must list at least one key, or be omitted')
     .optional()
     .describe(
-      'Public signing keys (not login keys) of the owners of this orderer. If set, only they can drain it, back it up, or make it join, leave or recover a channel. Default: any administrator login can. Release 0.7 rejects this setting.',
+      'Public signing keys (not login keys) of the owners of this orderer. If set, only they can drain it, back it up, or make it join, leave or recover a channel. Default: any administrator login can.',
     ),
   channels: z
     .array(
