@@ -72,6 +72,22 @@ describe('an orderer with a lost disk', () => {
     await expectWhole();
   }, 120_000);
 
+  test("is seeded from another member's backup, and then votes", async () => {
+    const { path } = JSON.parse(await done('orderer', 'backup', 'orderer1', '--json'));
+    await done('orderer', 'stop', 'orderer3');
+    rmSync(data('orderer3'), { recursive: true });
+    await submit(50);
+    await done('orderer', 'restore', path, 'orderer3');
+    expect(await done('verify', '--data', data('orderer3'))).toContain('mychannel');
+    await done('orderer', 'start', 'orderer3');
+    await expectWhole();
+    // Without the source of the backup, a quorum needs the seeded member.
+    await done('orderer', 'stop', 'orderer1');
+    await submit(10);
+    await done('orderer', 'start', 'orderer1');
+    await expectWhole();
+  }, 120_000);
+
   test('recovers from an old copy that was restored by hand', async () => {
     const old = join(directory.path, 'old.mdb');
     const { path } = JSON.parse(await done('backup', 'orderer1', '--json'));

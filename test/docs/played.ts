@@ -178,7 +178,10 @@ export const elsewhere: readonly Elsewhere[] = [
     where: 'test/cli/maintenance.long.test.ts',
     commands: [/^cairn recover /, /^cairn orderer restore PATH orderer4/],
   },
-  { where: 'test/cli/lost-disks.long.test.ts', commands: [/^cairn .*--state/] },
+  {
+    where: 'test/cli/lost-disks.long.test.ts',
+    commands: [/^cairn .*--state/, /^cairn orderer restore PATH orderer3$/],
+  },
   { where: 'test/cli/local-cluster.long.test.ts', commands: [/^cairn bench /, /^nats /] },
   { where: 'test/cli/oidc.long.test.ts', commands: [/client_credentials/] },
   { where: 'test/cli/proofs.test.ts', commands: [/languages\/proof|--policy/] },

@@ -1,9 +1,11 @@
 /** Every implementation must give the expected verdict on every Ed25519 edge case. */
 import { readFileSync } from 'node:fs';
+import { SignatureThreads } from '@cairn/daemon';
 import {
   type Crypto,
   checkPublicKey,
   fromHex,
+  hasIdentityR,
   LedgerError,
   nobleCrypto,
   toHex,
@@ -63,4 +65,18 @@ describe.each(implementations)('%s', (name, crypto) => {
   test.each(vectors.signatures)('signature: $name', ({ message, signature, accepted }) => {
     expect(verifier.verify(fromHex(message), fromHex(signature))).toBe(accepted);
   });
+});
+
+test('the signature threads agree, and leave the identity as R to the main thread', async () => {
+  const signed = vectors.signatures.map(({ message, signature }) => ({
+    author: signerKey,
+    message: fromHex(message),
+    signature: fromHex(signature),
+  }));
+  const threads = new SignatureThreads(1);
+  const verdicts = await new Promise((done) => threads.verify(signed, done));
+  await threads.close();
+  expect(verdicts).toEqual(
+    vectors.signatures.map((it) => it.accepted && !hasIdentityR(fromHex(it.signature))),
+  );
 });

@@ -1,6 +1,7 @@
 /**
  * Verifies signatures in worker threads, because the event loop is busy ordering and the libuv pool
- * is busy with LMDB commits.
+ * is busy with LMDB commits. The threads use libsodium if it is installed, and otherwise
+ * `node:crypto`. They receive only keys and signatures on which both libraries agree.
  *
  * Invariants:
  * - Every call is answered, in call order, because followers step Raft in the callback.
@@ -17,12 +18,14 @@ import {
   hasIdentityR,
   isCanonicalSignature,
   LedgerError,
+  PUBLIC_KEY_BYTES,
   SIGNATURE_BYTES,
   type SignedMessage,
   toHex,
 } from '@cairn/ledger';
 import type { Signatures } from '@cairn/orderer/ports';
 import { getOrCreate, keyObjectOf, nodeCrypto } from '@cairn/platform';
+import { sodiumPath } from '@cairn/platform/sodium';
 
 interface Call {
   readonly isValid: boolean[];
@@ -43,7 +46,7 @@ interface Thread {
 }
 
 /**
- * The number of signatures per batch, which is about two milliseconds of work. That outweighs the
+ * The number of signatures per batch, which is one or two milliseconds of work. That outweighs the
  * cost of messaging a thread, and adds little latency.
  */
 const BATCH = 32;
@@ -58,15 +61,19 @@ const KEYS_MAX = 1_000;
 
 /** Inline JavaScript, so that the worker runs the same from sources, builds and bundles. */
 const PROGRAM = `
-const { parentPort } = require('node:worker_threads');
+const { parentPort, workerData: sodiumPath } = require('node:worker_threads');
 const { verify } = require('node:crypto');
+const sodium = sodiumPath === null ? null : require(sodiumPath);
 parentPort.on('message', ({ keys, keyAt, ends, bytes }) => {
   let start = 0;
   parentPort.postMessage(ends.map((end, at) => {
-    const signature = bytes.subarray(start, start + ${SIGNATURE_BYTES});
-    const message = bytes.subarray(start + ${SIGNATURE_BYTES}, end);
+    const author = bytes.subarray(start, (start += ${PUBLIC_KEY_BYTES}));
+    const signature = bytes.subarray(start, (start += ${SIGNATURE_BYTES}));
+    const message = bytes.subarray(start, end);
     start = end;
-    return verify(null, message, keys[keyAt[at]], signature);
+    return sodium === null
+      ? verify(null, message, keys[keyAt[at]], signature)
+      : sodium.crypto_sign_verify_detached(signature, message, author);
   }));
 });`;
 
@@ -78,17 +85,26 @@ function packTasks(tasks: readonly Task[]) {
     keys,
     keyAt: tasks.map(({ key }) => keys.indexOf(key)),
     ends: tasks.map(({ signed }) => {
-      end += SIGNATURE_BYTES + signed.message.length;
+      end += PUBLIC_KEY_BYTES + SIGNATURE_BYTES + signed.message.length;
       return end;
     }),
-    bytes: concatBytes(...tasks.flatMap(({ signed }) => [signed.signature, signed.message])),
+    bytes: concatBytes(
+      ...tasks.flatMap(({ signed }) => [signed.author, signed.signature, signed.message]),
+    ),
   };
+}
+
+/** Lets tests replace the code of the threads. */
+interface ThreadCode {
+  readonly program?: string;
+  readonly findSodium?: () => string | null;
 }
 
 export class SignatureThreads implements Signatures {
   readonly #threadsMax: number;
   readonly #backlogThreadsMax: number;
   readonly #program: string;
+  readonly #findSodium: () => string | null;
   readonly #threads = new Set<Thread>();
   /** Unanswered calls, oldest first. */
   readonly #calls: Call[] = [];
@@ -97,10 +113,14 @@ export class SignatureThreads implements Signatures {
   #isClosed = false;
 
   /** By default, one core is left for the event loop unless there is a backlog. */
-  constructor(threadsMax?: number, program = PROGRAM) {
+  constructor(
+    threadsMax?: number,
+    { program = PROGRAM, findSodium = sodiumPath }: ThreadCode = {},
+  ) {
     this.#threadsMax = threadsMax ?? Math.max(1, availableParallelism() - 1);
     this.#backlogThreadsMax = threadsMax ?? availableParallelism();
     this.#program = program;
+    this.#findSodium = findSodium;
   }
 
   get threadIds(): readonly number[] {
@@ -161,7 +181,8 @@ export class SignatureThreads implements Signatures {
   }
 
   #start(): Thread {
-    const worker = new Worker(this.#program, { eval: true, execArgv: [] });
+    const workerData = this.#findSodium();
+    const worker = new Worker(this.#program, { eval: true, execArgv: [], workerData });
     worker.unref();
     const thread: Thread = { worker, tasks: [] };
     this.#threads.add(thread);

@@ -1,5 +1,6 @@
 import { fromHex, nobleCrypto, type SignedMessage, utf8 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
+import { sodiumPath } from '@cairn/platform/sodium';
 import { afterEach, expect, test } from 'vitest';
 import { SignatureThreads } from '../src/signature-threads.ts';
 
@@ -26,8 +27,11 @@ test('no thread starts until a signature must be verified', async () => {
   expect(threads.threadIds).toHaveLength(1);
 });
 
-test('the threads give the same verdicts as the main thread', async () => {
-  threads = new SignatureThreads(1);
+test.each([
+  ['with', sodiumPath],
+  ['without', () => null],
+])('the threads give the same verdicts as the main thread %s libsodium', async (_, findSodium) => {
+  threads = new SignatureThreads(1, { findSodium });
   const flipped = Array.from({ length: 64 }, (_, place) => ({
     ...good,
     signature: good.signature.map((byte, at) => (at === place ? byte ^ (1 << (at % 8)) : byte)),
@@ -79,7 +83,7 @@ test('results arrive in call order, however long each verification takes', async
 
 test('a thread that exits is replaced, and every call gets a result', async () => {
   const program = "require('node:worker_threads').parentPort.on('message', () => process.exit(1))";
-  threads = new SignatureThreads(1, program);
+  threads = new SignatureThreads(1, { program });
   const found = verify([good, bad, ...Array.from({ length: 40 }, () => good)]);
   const [first] = threads.threadIds;
   expect((await found).filter((isValid) => !isValid)).toHaveLength(1);

@@ -16,6 +16,11 @@ export interface Sodium {
   crypto_sign_verify_detached(signature: Uint8Array, message: Uint8Array, key: Uint8Array): boolean;
 }
 
+/** Returns the file that a worker thread must load, or null if libsodium cannot be loaded. */
+export function sodiumPath(): string | null {
+  return loadSodium() === null ? null : createRequire(import.meta.url).resolve('sodium-native');
+}
+
 /** Returns null if the optional package is missing, or has no native code for this machine. */
 export function loadSodium(): Sodium | null {
   try {

@@ -36,10 +36,13 @@ export class CatchUp {
    * entries are blocks, except for one no-op per term.
    */
   behind(channel: Follower): number {
-    const { applied, commit } = channel.standing;
+    return this.knownCommit(channel) - channel.standing.applied;
+  }
+
+  knownCommit(channel: Follower): number {
     const known = this.#leaderCommits.get(channel);
     const { tickMs, electionTicks } = channel.config.raft;
     const isFresh = known && this.#monotonicMs() - known.atMs <= tickMs * electionTicks;
-    return Math.max(commit, isFresh ? known.commit : 0) - applied;
+    return Math.max(channel.standing.commit, isFresh ? known.commit : 0);
   }
 }

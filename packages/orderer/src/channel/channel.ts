@@ -73,6 +73,7 @@ import {
   Submissions,
 } from '../submissions/submissions.ts';
 import type { ChannelCounters } from '../telemetry.ts';
+import { BlockLogger } from './block-logger.ts';
 import { Campaigns } from './campaigns.ts';
 import { ForkWatch, forkedAt } from './fork-watch.ts';
 import { JoiningNodes, type JoinRequest } from './join-requests.ts';
@@ -134,6 +135,7 @@ export class Channel {
   readonly #settings: SettingsChanges;
   readonly #termLimit: TermLimit;
   readonly #appends: UnverifiedAppends;
+  readonly #blockLogger: BlockLogger;
   #hasFetchedPrunedBlocks = false;
 
   constructor(record: ChannelRecord) {
@@ -181,6 +183,7 @@ export class Channel {
     this.#settings = new SettingsChanges(record, this.certification, this.#proposer);
     this.#termLimit = new TermLimit(record);
     this.#appends = new UnverifiedAppends(record);
+    this.#blockLogger = new BlockLogger(host.logger, raft);
   }
 
   // State.
@@ -551,6 +554,7 @@ export class Channel {
   #apply(entries: readonly Entry[]): void {
     const { backlog } = this.#record;
     const nowMs = this.#clock.monotonicMs();
+    const commit = this.#host.knownCommit();
     for (const { index } of entries) {
       const { timestampMs: previousMs, config: before } = this.#record.log.base.state;
       const { term, kind, block, state } = this.#record.log.advance(index);
@@ -567,8 +571,7 @@ export class Channel {
           this.#host.diskGrowth.committed(block.header.timestampMs, block.bytes.length);
         }
         if (this.#raft.isLeader) this.#host.publishEvent(encodeHeaderReply(block, this.naming));
-        const text = `Writing block [${block.header.number}] (Raft index: ${index}) to ledger`;
-        this.#host.logger.info({ term: this.#raft.term }, text);
+        this.#blockLogger.applied(block.header.number, index, commit, nowMs);
       }
       this.submissions.committed(index, term, block, nowMs);
     }

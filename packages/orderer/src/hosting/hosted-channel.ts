@@ -56,6 +56,7 @@ export function hostChannel(store: ChannelStore, orderer: OrdererRecord, shared:
         guard(() => done(isValid));
         turns.markDirty(channel);
       }),
+    knownCommit: () => orderer.catchUp.knownCommit(channel),
     publishEvent: (payload) => ports.bus.publish(subjects.events(name), payload),
     noticed: (event) => {
       if (event.type === 'leader') shared.peers.probes.leaderChanged();

@@ -94,6 +94,8 @@ export interface ChannelHost extends OrdererServices {
   readonly verifySignatures: Signatures['verify'];
   /** Queues a write; `persisted(seq)` follows once it is on disk. */
   write(seq: number, write: ChannelWrite): void;
+  /** Returns the highest known commit index, which is the leader's during a catch-up. */
+  knownCommit(): number;
   publishEvent(payload: Uint8Array): void;
   /** Forwards a Raft event to clients that are watching the channel's state. */
   noticed(event: RaftEvent): void;

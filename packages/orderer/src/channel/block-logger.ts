@@ -1,0 +1,52 @@
+/**
+ * Logs the blocks that a channel applies. A member that is catching up logs its progress instead,
+ * because a line for each block of a long history would flood the log.
+ */
+import type { Index } from '@cairn/raft';
+import { BEHIND_MAX } from '@cairn/transport';
+import type { Logger } from '../telemetry.ts';
+
+const PROGRESS_INTERVAL_MS = 10_000;
+
+interface CatchUpProgress {
+  readonly startedMs: number;
+  /** The catch-up ends with the first block at or after this index. */
+  targetIndex: number;
+  nextLineMs: number;
+}
+
+export class BlockLogger {
+  readonly #logger: Pick<Logger, 'info'>;
+  readonly #raft: { readonly term: number };
+  #catchUp: CatchUpProgress | null = null;
+
+  constructor(logger: Pick<Logger, 'info'>, raft: { readonly term: number }) {
+    this.#logger = logger;
+    this.#raft = raft;
+  }
+
+  /** `commit` is the highest index that is known to be committed, even if it is not stored yet. */
+  applied(number: number, index: Index, commit: number, nowMs: number): void {
+    if (commit - index > BEHIND_MAX) {
+      this.#catchUp ??= { startedMs: nowMs, targetIndex: commit, nextLineMs: nowMs };
+      this.#catchUp.targetIndex = commit;
+    }
+    const catchUp = this.#catchUp;
+    if (catchUp === null) {
+      this.#log(`Writing block [${number}] (Raft index: ${index}) to ledger`);
+    } else if (index >= catchUp.targetIndex) {
+      this.#catchUp = null;
+      const seconds = Math.round((nowMs - catchUp.startedMs) / 1_000);
+      this.#log(`Caught up at block [${number}] after ${seconds} s`);
+    } else if (nowMs >= catchUp.nextLineMs) {
+      catchUp.nextLineMs = nowMs + PROGRESS_INTERVAL_MS;
+      this.#log(
+        `Catching up at block [${number}], about ${catchUp.targetIndex - index} blocks left`,
+      );
+    }
+  }
+
+  #log(text: string): void {
+    this.#logger.info({ term: this.#raft.term }, text);
+  }
+}
