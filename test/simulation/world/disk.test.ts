@@ -1,6 +1,6 @@
 import type { DiskOperation } from '@cairn/store';
 import { describe, expect, test } from 'vitest';
-import { observerOf } from '../oracle/observer.ts';
+import { type DiskTransaction, observerOf } from '../oracle/observer.ts';
 import { SimulatedDisk } from './disk.ts';
 import { DiskContent } from './disk-content.ts';
 import { createRng } from './random.ts';
@@ -15,7 +15,9 @@ const put = (text: string, value: string): DiskOperation => ({
 
 function openDisk(seed = 1) {
   const world = new World();
-  const disk = new SimulatedDisk(world, createRng(seed, 'disk'), 'orderer1', observerOf([]));
+  const issued: DiskTransaction[] = [];
+  const observer = observerOf([{ diskIssued: (_, transaction) => void issued.push(transaction) }]);
+  const disk = new SimulatedDisk(world, createRng(seed, 'disk'), 'orderer1', observer);
   const errors: string[] = [];
   const open = () =>
     disk.open({
@@ -23,7 +25,7 @@ function openDisk(seed = 1) {
       moment: () => true,
       fatal: (error) => errors.push((error as Error & { code: string }).code),
     });
-  return { world, disk, errors, open };
+  return { world, disk, errors, issued, open };
 }
 
 describe('a simulated disk', () => {
@@ -53,6 +55,25 @@ describe('a simulated disk', () => {
       kept.add(there.filter(Boolean).length);
     }
     expect([...kept].sort()).toEqual([0, 1, 2, 3]);
+  });
+
+  test('reports a channel as rebuilt only if its creation survived the crash', () => {
+    const name = Buffer.concat([Buffer.alloc(40), Buffer.from('\x01a')]);
+    const creation: DiskOperation[] = [
+      { type: 'put', key: key('\x02\0\0\0\x01'), value: name },
+      { type: 'put', key: key('\x10\0\0\0\x01S'), value: Buffer.alloc(48) },
+    ];
+    const outcomes = new Set<boolean>();
+    for (let seed = 1; seed <= 10; seed++) {
+      const { disk, issued, open } = openDisk(seed);
+      open().commit(creation, () => {});
+      disk.crash();
+      const hasSurvived = disk.content.keys().length > 0;
+      open().commit(creation, () => {});
+      expect(issued[1]!.rebuiltChannels).toEqual(hasSurvived ? ['a'] : []);
+      outcomes.add(hasSurvived);
+    }
+    expect(outcomes.size).toBe(2);
   });
 
   test('that fakes syncs loses the unsynced writes in a crash, unless it resumes real syncs first', () => {

@@ -180,6 +180,7 @@ export class SimulatedDisk {
     this.#pending = [];
     this.#syncing = false;
     for (const { operations } of survived) this.#apply(operations);
+    for (const { transaction } of lost) this.#reader.forget(transaction);
     const isFoundOut = this.#truth !== null;
     if (this.#truth !== null) this.#become(this.#truth);
     this.#truth = null;

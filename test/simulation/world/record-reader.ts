@@ -60,6 +60,8 @@ class SlotRecords {
 /** Decodes one node's transactions, and remembers its channel names. */
 export class RecordReader {
   readonly #names = new Map<number, string>();
+  /** The sequence number of the transaction that first used each slot. */
+  readonly #createdIn = new Map<number, number>();
 
   /** Reads only the channel names, because other records may be damaged. */
   learn(operations: readonly DiskOperation[]): void {
@@ -86,7 +88,11 @@ export class RecordReader {
     for (const operation of operations) {
       if (operation.type !== 'put') continue;
       const { key } = operation;
-      if (key[0] === CHANNEL && this.#names.has(u32(key, 1))) renumbered.push(u32(key, 1));
+      if (key[0] === CHANNEL) {
+        const slot = u32(key, 1);
+        if (this.#names.has(slot)) renumbered.push(slot);
+        else this.#createdIn.set(slot, seq);
+      }
       const again = this.#learnName(operation);
       if (again !== null) resetChannels.push(again);
       this.#sort(operation.key, operation.value, slots);
@@ -100,6 +106,15 @@ export class RecordReader {
       channels.push(writeOf(channel, records.state, records));
     }
     return { seq, resetChannels, rebuiltChannels, channels, operations: operations.length };
+  }
+
+  /** Forgets the slots of a lost transaction, which are free again after the crash. */
+  forget({ seq }: DiskTransaction): void {
+    for (const [slot, createdIn] of this.#createdIn) {
+      if (createdIn !== seq) continue;
+      this.#createdIn.delete(slot);
+      this.#names.delete(slot);
+    }
   }
 
   /** Returns the blocks that the operations would delete or overwrite on this disk. */
