@@ -1,4 +1,4 @@
-/** Mutants that only runs with the client library detect: lost progress, stale reads and gaps. */
+/** Mutants that an application would notice: lost progress, stale reads and gaps in streams. */
 import type { Mutant } from './mutant.ts';
 
 const slow = { bug: 'slow is not dead', expects: ['progress'], profile: 'liveness' };
@@ -97,6 +97,26 @@ export const applicationMutants: readonly Mutant[] = [
     replace: 'if (this.#calls.size >= 0) return null;',
   },
   {
+    name: 'retries without a budget',
+    bug: slow.bug,
+    does: 'every waiting call polls by itself, so a restart of many channels causes a storm',
+    file: 'packages/client/src/request/budget.ts',
+    find: 'this.#tokens--;',
+    replace: '',
+    expects: ['scenario'],
+    scenario: 'restart storm',
+  },
+  {
+    name: 'reply of the leader shared with a later read',
+    bug: stale.bug,
+    does: 'a follower answers a read with the reply to a request that it sent before the read',
+    file: 'packages/orderer/src/endpoints/linearizable-reads.ts',
+    find: 'this.#queued.push(...callbacks);',
+    replace: '(this.#requests.at(-1)!.callbacks as OnLeaderAnswer[]).push(...callbacks);',
+    expects: ['scenario'],
+    scenario: 'height in transit',
+  },
+  {
     ...stale,
     name: 'height shared with a later call',
     does: 'a call joins a request that was sent before the call began',
@@ -107,7 +127,6 @@ export const applicationMutants: readonly Mutant[] = [
         this.#pending ??= this.#confirmedInfo(deadline).finally(() => { this.#pending = null; });
         return (await this.#pending).height;`,
   },
-
   {
     ...gap,
     name: 'position without its hash',

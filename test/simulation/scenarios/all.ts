@@ -13,6 +13,7 @@ import { releaseScenarios } from './release-scenarios.ts';
 import { removalScenarios } from './removal-scenarios.ts';
 import { replicationScenarios } from './replication-scenarios.ts';
 import type { Scenario } from './scenario.ts';
+import { waitingScenarios } from './waiting-scenarios.ts';
 import { writerScenarios } from './writer-scenarios.ts';
 
 export const scenarios: readonly Scenario[] = [
@@ -25,6 +26,7 @@ export const scenarios: readonly Scenario[] = [
   ...refusalScenarios,
   ...keyScenarios,
   ...heightScenarios,
+  ...waitingScenarios,
   ...catchUpScenarios,
   ...writerScenarios,
   ...operatorScenarios,

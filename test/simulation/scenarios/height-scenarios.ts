@@ -84,4 +84,24 @@ export const heightScenarios: readonly Scenario[] = [
       harness.finish();
     },
   },
+  {
+    key: 'height in transit',
+    name: "a follower does not answer a new read with the leader's reply to an earlier one",
+    bugs: ['promise 4'],
+    play(harness) {
+      harness.begin();
+      const { cluster } = harness;
+      harness.interceptor.rule = dropping(
+        ({ to, message }) => to === 'orderer3' && message.type === 'append',
+      );
+      cluster.network.clog('orderer1', 'orderer3', cluster.world.nowMs + 90);
+      const bus = cluster.connectClient('earlier-reader');
+      for (let count = 0; count < REPETITIONS; count++) {
+        bus.request(subjects.info(CHANNEL), new Uint8Array(0), { timeoutMs: 10_000 }, () => {});
+      }
+      harness.run(20);
+      checkReads(harness, harness.committed('latest', 'orderer1').reply!.block! + 1);
+      harness.finish();
+    },
+  },
 ];
