@@ -165,7 +165,7 @@ const chain: Section = {
       title: 'Lag behind the leader',
       description:
         'Committed blocks that a member has not acknowledged to the current leader. A member that has been down since before the election is omitted.',
-      width: 6,
+      width: 8,
       unit: 'short',
       queries: [
         [maxBy(['channel', 'peer'], ofChannel('cairn_raft_follower_lag_blocks')), '{{peer}}'],
@@ -175,7 +175,7 @@ const chain: Section = {
       title: 'Blocks to certify',
       description:
         'Committed blocks that are not yet certified, and how many seconds they have waited. Both stay near 0 while a quorum is running.',
-      width: 6,
+      width: 8,
       unit: 'short',
       queries: [
         [
@@ -189,20 +189,9 @@ const chain: Section = {
       ],
     }),
     graph({
-      title: 'Old blocks',
-      description:
-        'The height that all archives have reached, and the first unpruned block on each orderer. Empty without an archive.',
-      width: 6,
-      unit: 'short',
-      queries: [
-        [`min by (channel) (${ofChannel('cairn_archive_height')})`, 'archived'],
-        [perOrderer(ofChannel('cairn_archive_kept_block')), '{{instance}} from'],
-      ],
-    }),
-    graph({
       title: 'Transactions and blocks',
       description: 'Committed per second.',
-      width: 6,
+      width: 8,
       unit: 'count:/s',
       queries: [
         [
@@ -231,6 +220,7 @@ const submissions: Section = {
         [quantileOf(0.5, ['channel'], submitBuckets), 'p50'],
         [quantileOf(0.99, ['channel'], submitBuckets), 'p99'],
       ],
+      noData: 'No submissions reported.',
     }),
     graph({
       title: 'Disk, p99',
@@ -244,6 +234,7 @@ const submissions: Section = {
           '{{instance}}',
         ],
       ],
+      noData: 'No disk writes reported.',
     }),
     graph({
       title: 'Rejections by reason',
@@ -331,17 +322,39 @@ const faults: Section = {
   ],
 };
 
+const archive: Section = {
+  title: 'Archive and pruning',
+  height: 6,
+  isCollapsed: true,
+  panels: [
+    graph({
+      title: 'Old blocks',
+      description:
+        'The height that all archives have reached, and the first unpruned block on each orderer.',
+      width: 24,
+      unit: 'short',
+      queries: [
+        [`min by (channel) (${ofChannel('cairn_archive_height')})`, 'archived'],
+        [perOrderer(ofChannel('cairn_archive_kept_block')), '{{instance}} from'],
+      ],
+      noData: 'The channel reports no archive.',
+    }),
+  ],
+};
+
+const noConnector = 'Prometheus does not scrape "cairn postgres" for this channel.';
 const tables = (metric: string): string =>
   perChannel(ofAny(`cairn_postgres_${metric}`, 'channel=~"$channel"'));
 
 const postgres: Section = {
   title: 'Tables in PostgreSQL',
   height: 6,
+  isCollapsed: true,
   panels: [
     graph({
       title: 'PostgreSQL',
       description:
-        'Committed blocks that "cairn postgres" has not copied yet, and pending or rejected outbox rows. Empty unless "cairn postgres" is running.',
+        'Committed blocks that "cairn postgres" has not copied yet, and pending or rejected outbox rows.',
       width: 16,
       unit: 'short',
       queries: [
@@ -349,6 +362,7 @@ const postgres: Section = {
         [tables('waiting_rows'), 'rows waiting'],
         [tables('refused_rows'), 'rows rejected'],
       ],
+      noData: noConnector,
     }),
     graph({
       title: 'Oldest waiting row',
@@ -356,6 +370,7 @@ const postgres: Section = {
       width: 8,
       unit: 's',
       queries: [[tables('waiting_seconds'), 'waits']],
+      noData: noConnector,
     }),
   ],
 };
@@ -366,5 +381,5 @@ export const channel: Frame = {
   description: 'One channel in detail.',
   variables: ['channel'],
   isOfOne: true,
-  sections: [now, leadership, members, chain, submissions, idIndex, faults, postgres],
+  sections: [now, leadership, members, chain, submissions, idIndex, faults, archive, postgres],
 };

@@ -16,6 +16,8 @@ export interface Section {
   /** The height of each panel in grid units of 30 pixels. */
   readonly height: number;
   readonly panels: readonly PlacedPanel[];
+  /** Set for optional features, whose panels are empty on a default cluster. */
+  readonly isCollapsed?: boolean;
 }
 
 /** Wraps a finished panel as a builder. */
@@ -24,20 +26,19 @@ const asIs = (panel: Panel) => ({ build: () => panel });
 export function placeSections(builder: DashboardBuilder, sections: readonly Section[]): void {
   let y = 0;
   let id = 1;
-  for (const { title, height, panels } of sections) {
-    const row = new RowBuilder(title).id(id++).gridPos({ x: 0, y, w: COLUMNS, h: 1 });
+  for (const { title, height, panels, isCollapsed = false } of sections) {
+    const row = new RowBuilder(title).id(id++).gridPos({ x: 0, y, w: COLUMNS, h: 1 }).build();
+    const place = { x: 0, y: y + 1 };
+    const placed = panels.map((panel) => {
+      if (place.x + panel.width > COLUMNS) Object.assign(place, { x: 0, y: place.y + height });
+      const built = panel.build({ ...place, h: height, id: id++ });
+      place.x += panel.width;
+      return built;
+    });
+    // Grafana stores the panels of a collapsed row inside the row, where they take no space.
+    const added = isCollapsed ? [{ ...row, collapsed: true, panels: placed }] : [row, ...placed];
     // `withRow` would compute its own position, so the row is added as a panel.
-    builder.withPanel(asIs(row.build() as unknown as Panel));
-    y += 1;
-    let x = 0;
-    for (const panel of panels) {
-      if (x + panel.width > COLUMNS) {
-        x = 0;
-        y += height;
-      }
-      builder.withPanel(asIs(panel.build({ x, y, h: height, id: id++ })));
-      x += panel.width;
-    }
-    y += height;
+    for (const panel of added) builder.withPanel(asIs(panel as Panel));
+    y = isCollapsed ? y + 1 : place.y + height;
   }
 }

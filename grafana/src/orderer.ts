@@ -149,6 +149,7 @@ const disk: Section = {
         [quantileOf(0.99, ['instance'], persistBuckets), each],
         [quantileOf(0.5, [], persistBuckets), 'p50'],
       ],
+      noData: 'No disk writes reported.',
     }),
     graph({
       title: 'Data',
@@ -178,7 +179,9 @@ const disk: Section = {
       width: 6,
       unit: 'short',
       decimals: 0,
-      queries: [[perOrderer(ofOrderer('cairn_store_disk_left_days')), each]],
+      // The comparison drops NaN, which an orderer reports until it has an estimate.
+      queries: [[`${perOrderer(ofOrderer('cairn_store_disk_left_days'))} >= 0`, each]],
+      noData: 'No estimate yet. It needs an hour of growth.',
     }),
   ],
 };
@@ -215,6 +218,7 @@ const nats: Section = {
           '{{instance}} cannot read {{peer}}',
         ],
       ],
+      noData: 'No incompatible releases reported.',
     }),
   ],
 };
@@ -262,6 +266,7 @@ const network: Section = {
           '{{instance}} does not hear {{peer}}',
         ],
       ],
+      noData: 'No silent peers reported.',
     }),
   ],
 };
@@ -282,6 +287,7 @@ const rest: Section = {
       width: 8,
       unit: 'reqps',
       queries: [[sumBy(['status'], responses()), '{{status}}']],
+      noData: 'No requests reported.',
     }),
     graph({
       title: 'Failed HTTP requests',
@@ -295,6 +301,7 @@ const rest: Section = {
           '{{status}} {{operation}}',
         ],
       ],
+      noData: 'No failed requests reported.',
     }),
     stat({
       title: 'HTTPS expires in',

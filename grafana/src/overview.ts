@@ -223,6 +223,7 @@ const work: Section = {
           '{{channel}}',
         ],
       ],
+      noData: 'No submissions reported.',
     }),
     graph({
       title: 'Rejections',

@@ -114,6 +114,8 @@ const legend = (): VizLegendOptionsBuilder =>
 export interface Graph extends Common {
   /** Draws steps instead of slopes, for discrete values such as a member count. */
   readonly steps?: boolean;
+  /** Explains an empty graph, if the graph can be empty on a healthy cluster. */
+  readonly noData?: string;
 }
 
 /** Creates a time series panel whose axis starts at 0. */
@@ -126,6 +128,7 @@ export function graph(panel: Graph): PlacedPanel {
     .lineInterpolation(panel.steps ? LineInterpolation.StepAfter : LineInterpolation.Linear)
     .legend(legend())
     .tooltip(new VizTooltipOptionsBuilder().mode(TooltipDisplayMode.Multi));
+  if (panel.noData !== undefined) builder.noValue(panel.noData);
   return placed(builder, panel, range);
 }
 

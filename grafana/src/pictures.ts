@@ -1,11 +1,12 @@
 /**
  * `npm run pictures` takes the screenshots for the documentation. It runs five orderers under load
- * with Prometheus, and captures the dashboard previews in headless Chromium before, during and
- * after a leader failure.
+ * with Prometheus, and captures the dashboard previews in headless Chromium during and after a
+ * leader failure.
  *
- *   npm run pictures                 write all screenshots to docs/pictures
- *   npm run pictures -- --console    capture only the web console
- *   npm run pictures -- --preview    serve the dashboard previews until you press Ctrl-C
+ *   npm run pictures                    write all screenshots to docs/pictures
+ *   npm run pictures -- --console       capture only the web console
+ *   npm run pictures -- --dashboards    capture only the dashboards
+ *   npm run pictures -- --preview       serve the dashboard previews until you press Ctrl-C
  */
 import { execFile, spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -27,12 +28,15 @@ const cairnProgram = join(checkout, 'packages', 'cli', 'bin', 'cairn.js');
 const pictures = join(checkout, 'docs', 'pictures');
 
 const CHANNEL = 'mychannel';
-const WINDOW_SECONDS = 180;
-const WARM_UP_MS = (WINDOW_SECONDS + 20) * 1000;
+/** The graphs omit the first scrapes, from which no rates can be computed. */
+const SETTLE_MS = 15_000;
+const HEALTHY_MS = 50_000;
 /** Long enough for the alerts to fire. */
 const DOWN_MS = 80_000;
 const BACK_MS = 50_000;
 const WIDTH = 1600;
+/** The README shows the channel dashboard down to the end of its Ledger row. */
+const README_HEIGHT = 1150;
 
 const say = (line: string): void => void process.stdout.write(`${line}\n`);
 
@@ -66,15 +70,18 @@ function ensureChromium(): string {
 interface Shot {
   readonly dashboard: string;
   readonly file: string;
+  /** The start of the time range, in Unix seconds. */
+  readonly from: number;
   readonly channel?: string;
+  /** Crops the picture. By default, it shows the whole dashboard. */
+  readonly height?: number;
 }
 
 async function shoot(browser: Browser, previewUrl: string, shot: Shot): Promise<void> {
-  const { dashboard, file, channel } = shot;
+  const { dashboard, file, from, channel, height } = shot;
   const chosen = channel === undefined ? '' : `&channel=${channel}`;
   const to = Math.floor(Date.now() / 1000) - 1;
-  const page = await browser.newPage({ viewport: { width: WIDTH, height: 1000 } });
-  const from = to - WINDOW_SECONDS;
+  const page = await browser.newPage({ viewport: { width: WIDTH, height: height ?? 1000 } });
   await page.goto(`${previewUrl}/?dashboard=${dashboard}${chosen}&from=${from}&to=${to}`);
   await page.waitForFunction('document.body.dataset.state !== undefined', null, {
     timeout: 60_000,
@@ -84,33 +91,32 @@ async function shoot(browser: Browser, previewUrl: string, shot: Shot): Promise<
     string
   >;
   if (state !== 'drawn') throw new Error(`${file}: ${state}`);
-  await page.screenshot({ path: join(pictures, file), fullPage: true });
+  await page.screenshot({ path: join(pictures, file), fullPage: height === undefined });
   await page.close();
   say(`docs/pictures/${file}  (panels without data: ${empty})`);
 }
 
-/** Captures the dashboards before, during and after a leader failure. */
+/** Captures the dashboards during and after a leader failure. */
 async function takeAll(browser: Browser, previewUrl: string, stage: Stage): Promise<void> {
   const { prometheusUrl, cairn } = stage;
-  const channelShot = (when: string): Shot => ({
-    dashboard: 'channel',
-    channel: CHANNEL,
-    file: `channel-${when}.png`,
-  });
-  await sleep(WARM_UP_MS);
-  await shoot(browser, previewUrl, channelShot('before'));
+  await sleep(SETTLE_MS);
+  const from = Math.floor(Date.now() / 1000);
+  const take = (shot: Omit<Shot, 'from'>) => shoot(browser, previewUrl, { ...shot, from });
+  const ofChannel = { dashboard: 'channel', channel: CHANNEL };
+  await sleep(HEALTHY_MS);
   const [leading] = await ask(prometheusUrl, `cairn_raft_is_leader{channel="${CHANNEL}"} == 1`);
   const leader = leading?.labels.instance ?? '';
   say(`kill ${leader}`);
   await cairn('kill', leader);
   await sleep(DOWN_MS);
-  await shoot(browser, previewUrl, channelShot('during'));
-  await shoot(browser, previewUrl, { dashboard: 'overview', file: 'overview.png' });
+  await take({ ...ofChannel, file: 'channel-during.png' });
+  await take({ dashboard: 'overview', file: 'overview.png' });
   say(`start ${leader}`);
   await cairn('start', leader);
   await sleep(BACK_MS);
-  await shoot(browser, previewUrl, channelShot('after'));
-  await shoot(browser, previewUrl, { dashboard: 'orderer', file: 'orderer.png' });
+  await take({ ...ofChannel, file: 'channel.png', height: README_HEIGHT });
+  await take({ ...ofChannel, file: 'channel-after.png' });
+  await take({ dashboard: 'orderer', file: 'orderer.png' });
 }
 
 interface Stage {
@@ -173,8 +179,8 @@ async function withBrowser(work: (browser: Browser) => Promise<void>): Promise<v
 
 async function main(): Promise<void> {
   const flag = { type: 'boolean', default: false } as const;
-  const { values } = parseArgs({ options: { preview: flag, console: flag } });
-  if (!values.preview) await withBrowser(takeConsole);
+  const { values } = parseArgs({ options: { preview: flag, console: flag, dashboards: flag } });
+  if (!values.preview && !values.dashboards) await withBrowser(takeConsole);
   if (values.console) return;
   const isPreview = values.preview;
   const directory = mkdtempSync(join(tmpdir(), 'cairn-pictures-'));

@@ -20,6 +20,8 @@ export interface Panel {
   readonly type: string;
   readonly title: string;
   readonly description?: string;
+  /** The panels of a collapsed row. */
+  readonly panels?: readonly Panel[];
   readonly gridPos: {
     readonly x: number;
     readonly y: number;
@@ -66,9 +68,9 @@ export const dashboards: readonly Dashboard[] = readdirSync(dashboardsFolder)
   .sort()
   .map((name) => JSON.parse(readFileSync(join(dashboardsFolder, name), 'utf8')) as Dashboard);
 
-/** Excludes section headings. */
+/** Excludes section headings, and includes the panels of collapsed rows. */
 export const panelsOf = ({ panels }: Dashboard): readonly Panel[] =>
-  panels.filter(({ type }) => type !== 'row');
+  panels.flatMap((panel) => (panel.type === 'row' ? (panel.panels ?? []) : [panel]));
 
 export interface Rule {
   readonly record?: string;

@@ -141,7 +141,8 @@ describe.each(dashboards.map((each) => [each.title, each] as const))('%s', (_tit
 
   test('gives every panel a unique id and position', () => {
     const all = dashboard.panels;
-    expect(new Set(all.map(({ id }) => id)).size).toBe(all.length);
+    const ids = [...new Set([...all, ...panels])].map(({ id }) => id);
+    expect(new Set(ids).size).toBe(ids.length);
     const overlap = ({ gridPos: a }: Panel, { gridPos: b }: Panel) =>
       a.x < b.x + b.w && b.x < a.x + a.w && a.y < b.y + b.h && b.y < a.y + a.h;
     const pairs = all.flatMap((one, at) => all.slice(at + 1).map((other) => [one, other] as const));
@@ -198,6 +199,14 @@ test("the blog's three panels are on the overview, and use the blog's metric nam
       'count by (channel) (consensus_etcdraft_is_leader{channel=~"$channel"})',
     ]),
   );
+});
+
+test('the rows of optional features are collapsed', () => {
+  const collapsed = dashboards.flatMap(({ panels }) => panels.filter((row) => row.panels?.length));
+  expect(collapsed).toMatchObject([
+    { title: 'Archive and pruning', collapsed: true },
+    { title: 'Tables in PostgreSQL', collapsed: true },
+  ]);
 });
 
 test('leader changes are annotated on every panel of the channel dashboard', () => {

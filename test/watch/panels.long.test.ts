@@ -217,19 +217,8 @@ describe.skipIf(program === null)('Grafana shows', { timeout: 90_000 }, () => {
       .flatMap(({ key, content }) => (Object(content).text === 'No data' ? [key] : []));
   }
 
-  test('data in every panel with the default variables, as after following a link', async () => {
-    // These need an archive, PostgreSQL, an hour of history, a mix of releases or a failure.
-    const titles = [
-      'Old blocks',
-      'PostgreSQL',
-      'Oldest waiting row',
-      'Days left',
-      'Incompatible releases',
-      'Silent peers',
-      'Failed HTTP requests',
-    ];
-    const allowed = titles.map((title) => `${title} (timeseries)`);
-    expect((await checkAllPanels()).filter((key) => !allowed.includes(key))).toEqual([]);
+  test('data or an explanation in every panel with the default variables, as after following a link', async () => {
+    expect(await checkAllPanels()).toEqual([]);
   });
 
   test('a stopped leader', async () => {

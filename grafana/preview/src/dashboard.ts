@@ -11,6 +11,7 @@ interface Dashboard {
   readonly title: string;
   readonly panels: readonly (Panel & {
     title: string;
+    collapsed?: boolean;
     gridPos: Record<'x' | 'y' | 'w' | 'h', number>;
   })[];
   readonly templating: { readonly list: readonly Variable[] };
@@ -33,7 +34,8 @@ export async function renderDashboard(prometheus: string, parameters: Record<str
   });
   const rendered = panels.map(async (panel) => {
     const content: Content | null = panel.type === 'row' ? null : await renderPanel(panel, view);
-    return { title: panel.title, gridPos: panel.gridPos, content };
+    const title = panel.collapsed ? `${panel.title} (collapsed)` : panel.title;
+    return { title, gridPos: panel.gridPos, content };
   });
   const [allPanels, allMarks] = await Promise.all([Promise.all(rendered), Promise.all(marks)]);
   return { title, view, times: timesOf(view), panels: allPanels, marks: allMarks.flat() };
