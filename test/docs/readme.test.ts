@@ -20,7 +20,10 @@ import { until } from '../support/until.ts';
 import { checkout } from './checkout.ts';
 import { transcriptIn, withoutWhatChanges, wordsOf } from './transcript.ts';
 
-const steps = transcriptIn(readFileSync(join(checkout, 'README.md'), 'utf8'));
+/** The audit guide continues where the README ends. */
+const steps = ['README.md', 'docs/guides/audit.md'].flatMap((page) =>
+  transcriptIn(readFileSync(join(checkout, page), 'utf8')),
+);
 
 describe("the README's transcript", () => {
   let cluster: TestCluster;

@@ -1,5 +1,5 @@
 /**
- * Parses a transcript in a Markdown page. Lines that start with `$ ` are commands, and the lines
+ * Parses the transcripts in a Markdown page. Lines that start with `$ ` are commands, and the lines
  * after them are their output.
  *
  * Values that vary between runs, such as hashes, times, terms and the leader, are normalized before
@@ -13,7 +13,7 @@ export interface TranscriptStep {
   readonly output: string;
 }
 
-const fence = /^```console\n([\s\S]*?)^```$/m;
+const fence = /^```console\n([\s\S]*?)^```$/gm;
 
 /** Splits words as a shell does, supporting only spaces and single quotes. */
 export function wordsOf(command: string): string[] {
@@ -21,7 +21,7 @@ export function wordsOf(command: string): string[] {
 }
 
 export function transcriptIn(markdown: string): TranscriptStep[] {
-  const text = fence.exec(markdown)?.[1] ?? '';
+  const text = Array.from(markdown.matchAll(fence), ([, lines]) => lines).join('');
   return text.split(/^\$ /m).flatMap((step) => {
     const [command = '', ...output] = step.trimEnd().split('\n');
     const [program, ...words] = wordsOf(command);
