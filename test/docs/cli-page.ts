@@ -15,6 +15,10 @@ An option that does not apply to the selected action is a usage error, and so is
 input. If you repeat a setting such as \`--dir\`, \`--server\` or \`--port\`, the last value wins. Options that cannot change
 the result, such as \`--server\` in an offline check or \`--yes\` where nothing is asked, only cause a warning.
 
+A time is an age such as \`30m\`, a date or time such as \`2026-12-24T18:00\`, or Unix milliseconds. Without an offset, it is in
+the local time zone, and a date means midnight. Zone names are rejected, and so is a local time that daylight saving skips
+or repeats.
+
 The CLI takes the NATS address from the first of these that is set: \`--server\`, \`CAIRN_NATS_URL\`, \`NATS_URL\`, the context
 given by \`--context\`, or the local cluster's \`cluster.json\`. It takes its credentials from \`--creds\`, \`--nkey\`,
 \`--context\`, or the local cluster's client key.

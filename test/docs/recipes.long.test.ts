@@ -151,6 +151,7 @@ test("every program in the client library's README runs as printed", async () =>
     expect.stringMatching(/^exported block 0\n(exported block \d+\n)+The .*\.\n$/),
     expect.stringMatching(/^account-7 1 \{ eventId: 'deposit-1', amount: 100 \}\n/),
     expect.stringMatching(/^\d+ account-7@1 \{ eventId: 'deposit-1', amount: 100 \}\n/m),
+    expect.stringMatching(/^followed to block \d+\n$/),
     expect.stringMatching(/^pay 4 to bob: block \d+, signed by 1 voters\n$/),
     'block 1, duplicate: true\n',
   ]);
