@@ -229,11 +229,11 @@ const sections: readonly Section[] = [
         ],
       },
       {
-        file: ['orderer', 'repair/scrub'],
+        file: ['orderer', 'hosting/scrub'],
         limits: [
           [
-            'SCRUB_BYTES_PER_TICK_MAX',
-            'Bytes that the scrub reads per 100 ms. If that rate is too low for the data file, one pass takes longer than a day. A pass resumes after a restart.',
+            'SCRUB_BYTES_PER_SECOND_MAX',
+            'Bytes that the scrub reads per second. If that rate is too low for the data file, one pass takes longer than a day. A pass resumes after a restart.',
           ],
         ],
       },

@@ -206,6 +206,15 @@ spec:
             summary: Data of {{ $labels.channel }} is damaged on {{ $labels.instance }}
             description: "{{ $value }} records of {{ $labels.channel }} on {{ $labels.instance }} fail their checksums and have not been repaired. Other orderers serve them."
             runbook_url: docs/operations/alerts.md#cairndatadamaged
+        - alert: CairnScrubOverdue
+          expr: cairn_store_scrub_age_seconds > 3 * 86400
+          for: 10m
+          labels:
+            severity: warning
+          annotations:
+            summary: The scrub is overdue on {{ $labels.instance }}
+            description: "{{ $labels.instance }} has not completed a check of its stored records for {{ $value | humanizeDuration }}. Damage on its disk can go unnoticed."
+            runbook_url: docs/operations/alerts.md#cairnscruboverdue
         - alert: CairnClocksApart
           expr: |
             max without (channel) (abs(cairn_ledger_clock_offset_seconds)) > 10

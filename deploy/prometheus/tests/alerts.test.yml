@@ -70,6 +70,8 @@ tests:
         values: "1x240"
       - series: 'cairn_channel_forked{job="cairn",channel="mychannel",instance="orderer1"}'
         values: "0x240"
+      - series: 'cairn_store_scrub_age_seconds{job="cairn",instance="orderer1"}'
+        values: "86400x240"
       - series: 'cairn_store_damaged_records{job="cairn",channel="mychannel",instance="orderer1"}'
         values: "0x240"
       - series: 'cairn_ledger_clock_skewed_total{job="cairn",channel="mychannel",instance="orderer1"}'
@@ -151,6 +153,8 @@ tests:
         alertname: CairnNotCertified
       - eval_time: 50m
         alertname: CairnDataDamaged
+      - eval_time: 50m
+        alertname: CairnScrubOverdue
       - eval_time: 50m
         alertname: CairnClocksApart
       - eval_time: 50m
@@ -819,6 +823,29 @@ tests:
               summary: "Data of mychannel is damaged on orderer1"
               runbook_url: docs/operations/alerts.md#cairndatadamaged
               description: "2 records of mychannel on orderer1 fail their checksums and have not been repaired. Other orderers serve them."
+  - name: "a scrub that has taken four days, and one that is on schedule"
+    interval: 1m
+    input_series:
+      - series: 'cairn_store_scrub_age_seconds{job="cairn",instance="orderer1"}'
+        values: "345600x20 0x10"
+      - series: 'cairn_store_scrub_age_seconds{job="cairn",instance="orderer2"}'
+        values: "86400+60x30"
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: CairnScrubOverdue
+      - eval_time: 15m
+        alertname: CairnScrubOverdue
+        exp_alerts:
+          - exp_labels:
+              job: cairn
+              instance: orderer1
+              severity: warning
+            exp_annotations:
+              summary: "The scrub is overdue on orderer1"
+              runbook_url: docs/operations/alerts.md#cairnscruboverdue
+              description: "orderer1 has not completed a check of its stored records for 4d 0h 0m 0s. Damage on its disk can go unnoticed."
+      - eval_time: 25m
+        alertname: CairnScrubOverdue
   - name: "a clock that is off while nothing is ordered, and blocks dated ahead"
     interval: 15s
     input_series:

@@ -44,6 +44,8 @@ import { ChannelRegistry, OPEN_WORK_MS, waitUntil } from './hosting/channel-regi
 import type { SharedComponents } from './hosting/hosted-channel.ts';
 import { createKeepAlive } from './hosting/keep-alive.ts';
 import { LeaderTransfers } from './hosting/leader-transfers.ts';
+import { Repairs } from './hosting/repairs.ts';
+import { Scrub } from './hosting/scrub.ts';
 import { Ticker } from './hosting/ticker.ts';
 import { ChannelBootstrap, toCreate } from './joining/bootstrap.ts';
 import { Consent } from './joining/consent.ts';
@@ -54,10 +56,10 @@ import type { ArchiveSettings, Ports } from './ports.ts';
 import type { ChannelPruner } from './pruning/channel-pruner.ts';
 import { Pruner } from './pruning/pruner.ts';
 import { type Release, thisRelease } from './release.ts';
-import { BackgroundWork } from './resources/background-work.ts';
 import { DiskGrowth } from './resources/disk-growth.ts';
 import { DiskReserve, logDiskState } from './resources/disk-reserve.ts';
 import { LeaderSpread } from './resources/leader-spread.ts';
+import { Pacer } from './resources/pacer.ts';
 import { SigningPace } from './resources/signing-pace.ts';
 import type { Identity } from './state/channel-record.ts';
 import type { ChannelLimits } from './state/orderer-services.ts';
@@ -124,6 +126,8 @@ export class Orderer {
   readonly #registry: ChannelRegistry;
   readonly #leaderTransfers: LeaderTransfers;
   readonly #certifier: Certifier<Channel>;
+  readonly #scrub: Scrub<Channel>;
+  readonly #repairs = new Repairs(() => this.channels);
   /** Null until the channels on disk are open. */
   #endpoints: Subscription | null = null;
   /** Cached for one tick, because every `info` reply needs it, and it depends on all channels. */
@@ -145,6 +149,16 @@ export class Orderer {
     this.#shared = this.#createSharedComponents();
     this.#registry = new ChannelRegistry(this.#record, this.#shared);
     this.#leaderTransfers = new LeaderTransfers(this.#record);
+    this.#scrub = new Scrub({
+      clock: ports.clock,
+      disk: ports.disk,
+      pacer: this.#shared.pacer,
+      store: this.store,
+      diskReserve: this.#record.diskReserve,
+      channels: () => this.channels,
+      channel: (name) => this.channel(name),
+      guard: (channel, work) => this.#record.turns.guard(channel, work),
+    });
     this.#certifier = new Certifier({
       ordererName: this.name,
       fetch: (...request) => this.#shared.peers.fetch(...request),
@@ -245,10 +259,11 @@ export class Orderer {
     const record = this.#record;
     const { ports, turns, crypto, ordererName, version, subjects, traces } = record;
     const { bus, clock } = ports;
+    const pacer = new Pacer(clock);
     return {
       signatures: new SignaturesOnce(ports.signatures ?? signaturesHere(crypto)),
-      background: new BackgroundWork(clock),
-      pruner: new Pruner(record, this.#options.archive),
+      pacer,
+      pruner: new Pruner(record, pacer, this.#options.archive),
       peers: new Peers(record),
       liveStates: new LiveStates(record),
       ticker: new Ticker({
@@ -331,6 +346,11 @@ export class Orderer {
     return this.#record.ports.disk.diskBytes();
   }
 
+  /** The time since the scrub last completed a pass, or since this process started. */
+  get scrubAgeMs(): number {
+    return this.#scrub.ageMs;
+  }
+
   /** Whether free disk space is so low that all writes are suspended. */
   get isDiskFull(): boolean {
     return this.#record.ports.disk.isOpen && this.#record.diskReserve.isSpent;
@@ -387,6 +407,7 @@ export class Orderer {
       if (this.whyUnopened(place.name)?.code !== 'DATA_DAMAGED') continue;
       this.bootstrap.rebuild(place, () => logOf(place.name).warn({}, STATE_REBUILT));
     }
+    this.#scrub.start();
     this.#endpoints = serveOrderer({
       orderer: this.#record,
       operators: operators && new Operators(operators, crypto, ports),
@@ -412,13 +433,14 @@ export class Orderer {
   /** Runs the orderer-wide tasks for `steps` intervals of 100 ms. */
   #tick(lateMs: number, steps: number): void {
     const { telemetry, diskReserve, diskGrowth } = this.#record;
-    const { peers, liveStates, pruner } = this.#shared;
+    const { peers, liveStates, pruner, pacer } = this.#shared;
     telemetry.ticked?.(lateMs);
     this.#isCatchingUp = null;
     for (let step = 0; step < steps; step++) {
       peers.tick();
       liveStates.tick();
       this.#leaderTransfers.tick();
+      this.#repairs.tick();
       pruner.tick();
       if (diskReserve.isSpent) continue;
       diskGrowth.tick();
@@ -430,6 +452,7 @@ export class Orderer {
     this.#certifier.tick();
     // Send all messages from this tick in one write.
     peers.outbound.flush();
+    pacer.tick();
   }
 
   /**
@@ -454,7 +477,7 @@ export class Orderer {
     if (this.stopping) return;
     this.#registry.isStopping = true;
     this.store.close();
-    this.#shared.background.close();
+    this.#shared.pacer.close();
     const { clock } = this.#record.ports;
     const isTransferred = () => this.#leaderTransfers.leaveAll();
     const isAnswered = () => this.channels.every((each) => each.submissions.openRequests === 0);
@@ -465,14 +488,13 @@ export class Orderer {
 
   #close(done: () => void): void {
     const { ports, diskReserve, diskGrowth, turns } = this.#record;
-    const { ticker, endpointServices, liveStates, peers, pruner } = this.#shared;
+    const { ticker, endpointServices, liveStates, peers } = this.#shared;
     ticker.stop();
     this.#registry.closeAll();
     this.#endpoints?.close();
     endpointServices.slices.close();
     liveStates.close();
     peers.close();
-    pruner.close();
     ports.bus.flush();
     if (!diskReserve.isSpent) diskGrowth.store();
     turns.end(done);

@@ -53,7 +53,7 @@ import type {
   StoredBlock,
   StoredEntry,
 } from './types.ts';
-import { readUnverified, unverifiedFrom } from './unverified.ts';
+import { readUnverified, type UnverifiedMark, unverifiedFrom } from './unverified.ts';
 
 /** The number of blocks deleted per transaction. Deleting 256 would delay other writes by 10 ms. */
 const REMOVED_TOGETHER = 16;
@@ -338,13 +338,13 @@ export class StoredChannel implements ChannelPlace {
     this.#disk.commit([number === null ? remove(key) : put(key, FORMS.doubted, number)], done);
   }
 
-  /** The position from which the records must be checked, or null if no check is required. */
-  get unverified(): ScrubPosition | null {
+  /** The records that must be checked, or null if no check is required. */
+  get unverified(): UnverifiedMark | null {
     return readUnverified(this.#disk, this.slot);
   }
 
-  markUnverified(position: ScrubPosition | null, done: () => void): void {
-    this.#disk.commit([unverifiedFrom(this.slot, position)], done);
+  markUnverified(mark: UnverifiedMark | null, done: () => void): void {
+    this.#disk.commit([unverifiedFrom(this.slot, mark)], done);
   }
 
   /**
@@ -362,29 +362,35 @@ export class StoredChannel implements ChannelPlace {
   }
 
   /**
-   * Rewrites a damaged committed block, which the caller must have verified. For a pruned block,
+   * Rewrites damaged committed blocks, which the caller must have verified. For a pruned block,
    * only the hash is written.
    */
-  repairBlock(block: StoredBlock, done: () => void): void {
+  repairBlocks(blocks: readonly StoredBlock[], done: () => void): void {
     const { hard, terms } = this.#durable;
-    const { number, hash } = block;
-    const index = indexOfNumber(terms, number);
-    assert(index <= hard.commit, 'only a committed block is repaired');
-    const isOld = number < this.kept && hash !== undefined;
-    const old = this.tree.old.add(isOld ? [{ number, hash }] : []);
-    const puts = this.isPruned(number) ? [] : putsForBlock(this.slot, block, index);
+    const puts = blocks.flatMap((block) => {
+      const index = indexOfNumber(terms, block.number);
+      assert(index <= hard.commit, 'only a committed block is repaired');
+      return this.isPruned(block.number) ? [] : putsForBlock(this.slot, block, index);
+    });
+    const old = this.tree.old.add(
+      blocks.flatMap(({ number, hash }) => (number < this.kept && hash ? { number, hash } : [])),
+    );
     this.#disk.commit([...old.operations, ...puts], () => {
       old.written();
       done();
     });
   }
 
-  /** Rewrites a committed entry's record, deriving it from the terms and the config blocks. */
-  repairEntry(index: Index, done: () => void): void {
-    assert(index <= this.#durable.hard.commit, 'only a committed entry is repaired');
-    if (index < this.firstEntry) return done();
-    const key = numberedKey(this.slot, TABLES.log, index);
-    this.#disk.commit([put(key, FORMS.log, entryFrom(this.#durable, index))], done);
+  /** Rewrites the records of committed entries, deriving them from the terms and config blocks. */
+  repairEntries(indexes: readonly Index[], done: () => void): void {
+    const puts = indexes.flatMap((index) => {
+      assert(index <= this.#durable.hard.commit, 'only a committed entry is repaired');
+      if (index < this.firstEntry) return [];
+      const key = numberedKey(this.slot, TABLES.log, index);
+      return put(key, FORMS.log, entryFrom(this.#durable, index));
+    });
+    if (puts.length === 0) done();
+    else this.#disk.commit(puts, done);
   }
 
   /**

@@ -31,4 +31,5 @@ export type {
   SubtreeRoot,
 } from './types.ts';
 export { BACKUPS, isUnfinishedBackup } from './unfinished.ts';
+export type { UnverifiedMark } from './unverified.ts';
 export { type StoreFinding, verifyStore } from './verify.ts';

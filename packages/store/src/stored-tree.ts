@@ -72,6 +72,11 @@ export class TreeStore {
     return readIntact(this.#disk, key, FORMS.number)?.hash ?? null;
   }
 
+  /** Returns whether the hashes of two blocks are in the same record of pruned hashes. */
+  sharesRecord(one: number, other: number): boolean {
+    return one < this.#channel.kept && partOf(one).record === partOf(other).record;
+  }
+
   /** Returns the root of `256 ** level` blocks, or null if its record is missing or damaged. */
   root(level: number, index: number): Uint8Array | null {
     return readIntact(this.#disk, subtreeKey(this.#channel.slot, level, index), FORMS.subtree);

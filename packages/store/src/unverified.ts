@@ -9,21 +9,33 @@ import { type Disk, type DiskOperation, remove } from './disk.ts';
 import { slotRange, soleKey, TABLES } from './keys.ts';
 import { hasRecords } from './reading.ts';
 import { fields, open, put, text, u32, u64 } from './records.ts';
-import { SCRUB_START, type ScrubPosition } from './scrub-position.ts';
+import { SCRUB_PARTS, SCRUB_START, type ScrubPosition } from './scrub-position.ts';
 
+export interface UnverifiedMark extends ScrubPosition {
+  /** Set if only the blocks from the position up to this one must be checked. */
+  readonly lastBlock?: number;
+}
+
+/**
+ * A position among the blocks has no `id`, so that field holds `lastBlock`. Release 0.8 ignores it
+ * there, and checks all later blocks too.
+ */
 const form = fields({ part: u32, number: u64(), id: text });
 
 /** Returns null if the channel is not marked. A damaged mark restarts the check. */
-export function readUnverified(disk: Disk, slot: number): ScrubPosition | null {
+export function readUnverified(disk: Disk, slot: number): UnverifiedMark | null {
   const key = soleKey(slot, TABLES.unverified);
   const record = disk.get(key);
-  return record === undefined ? null : (open(key, record, form) ?? SCRUB_START);
+  if (record === undefined) return null;
+  const position = open(key, record, form) ?? SCRUB_START;
+  const { part, number, id } = position;
+  return part === SCRUB_PARTS.blocks && id ? { part, number, lastBlock: Number(id) } : position;
 }
 
-/** Returns the write that marks a channel from `position` on, or removes the mark if it is null. */
-export function unverifiedFrom(slot: number, position: ScrubPosition | null): DiskOperation {
+/** Returns the write that marks a channel, or removes its mark if `mark` is null. */
+export function unverifiedFrom(slot: number, mark: UnverifiedMark | null): DiskOperation {
   const key = soleKey(slot, TABLES.unverified);
-  return position === null ? remove(key) : put(key, form, { id: '', ...position });
+  return mark === null ? remove(key) : put(key, form, { id: `${mark.lastBlock ?? ''}`, ...mark });
 }
 
 /**

@@ -183,7 +183,7 @@ describe('in the pruned range', () => {
     disk.damage(numberedKey(channel.slot, TABLES.hashes, record), (value) => value.subarray(1));
   };
   const repaired = (number: number): void =>
-    channel.repairBlock({ number, bytes: bytesOf(number), hash: hashOf(number) }, () => {});
+    channel.repairBlocks([{ number, bytes: bytesOf(number), hash: hashOf(number) }], () => {});
   const count = (table: number): number =>
     disk.range({ ...tableRange(channel.slot, table), limit: 1_000 }).length;
 
@@ -274,7 +274,7 @@ describe('in the pruned range', () => {
   test('repairing the log entry of a pruned block writes nothing', () => {
     let isDone = false;
     written = [];
-    channel.repairEntry(indexOf(7), () => {
+    channel.repairEntries([indexOf(7)], () => {
       isDone = true;
     });
     expect([isDone, written]).toEqual([true, []]);

@@ -81,7 +81,7 @@ describe('a block hash', () => {
     const hashes = [{ number: 1, hash: hashOf(1) }];
     channel.tree.complete({ hashes, roots: [] }, () => {});
     expect(channel.tree.hashes(1, 2)).toEqual([null]);
-    channel.repairBlock({ number: 1, bytes: new Uint8Array(20), hash: hashOf(1) }, () => {});
+    channel.repairBlocks([{ number: 1, bytes: new Uint8Array(20), hash: hashOf(1) }], () => {});
     expect(channel.tree.hashes(1, 2)).toEqual([hashOf(1)]);
   });
 });

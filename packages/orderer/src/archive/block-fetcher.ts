@@ -87,18 +87,34 @@ export class BlockFetcher {
 
   /** Returns the verified bytes of a cached block, or null on a cache miss. */
   find(number: number): Uint8Array | null {
+    return this.#find(number, (bytes, { verified }) => {
+      if (!verified.has(number) && !this.#options.isBlock(number, bytes)) return null;
+      verified.add(number);
+      return bytes;
+    });
+  }
+
+  /**
+   * Like `find`, for a reader that needs only part of the verification. `verify` receives untrusted
+   * bytes, and returns null to reject them. The block remains unverified for other readers.
+   */
+  findWith<Result>(number: number, verify: (bytes: Uint8Array) => Result | null): Result | null {
+    return this.#find(number, (bytes) => verify(bytes));
+  }
+
+  #find<Result>(number: number, verify: (bytes: Uint8Array, piece: Piece) => Result | null) {
     for (const piece of this.#pieces) {
       const bytes = piece.blocks[number - piece.first];
       if (bytes === undefined) continue;
-      if (!piece.verified.has(number) && !this.#options.isBlock(number, bytes)) {
+      const result = verify(bytes, piece);
+      if (result === null) {
         this.#options.cache.leave(piece);
         continue;
       }
       piece.readAtMs = this.#options.clock.monotonicMs();
-      piece.verified.add(number);
       piece.unread.delete(number);
       if (piece.isHalfRead() && !piece.hasPrefetched) this.#readAhead(piece);
-      return bytes;
+      return result;
     }
     return null;
   }

@@ -66,6 +66,13 @@ export class KnownDamage {
     return this.count > (this.#others.has(ID_INDEX) ? 1 : 0);
   }
 
+  /** Whether blocks are damaged, and nothing else except perhaps the id index. */
+  get affectsOnlyBlocks(): boolean {
+    return (
+      this.blocks.count > 0 && this.count - this.blocks.count === Number(this.#others.has(ID_INDEX))
+    );
+  }
+
   /** A human-readable list of the damaged records, or null if there are none. */
   get summary(): string | null {
     if (this.count === 0) return null;

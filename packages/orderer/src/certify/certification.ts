@@ -30,7 +30,7 @@ import type { MemberId } from '@cairn/raft';
 import type { InfoDelay } from '@cairn/transport';
 import { Reads, type WaitEnded, type WaitRefusal } from '../blocks/visible.ts';
 import type { Head } from '../frames/index.ts';
-import { STEP_MS } from '../resources/background-work.ts';
+import { sleep, type Task } from '../resources/task.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
 import { ChannelTree } from './channel-tree.ts';
 import { CheckpointSignatures, type Collected, type SignedHead } from './checkpoint-signatures.ts';
@@ -159,25 +159,37 @@ export class Certification {
    * until the tree is complete or a block is damaged.
    */
   complete(isOver: (blocksRead: number) => boolean): void {
+    if (this.#extendTree(isOver)) this.completeSoon();
+  }
+
+  /** Returns true if the tree is still incomplete, and can be extended further. */
+  #extendTree(isOver: (blocksRead: number) => boolean): boolean {
     try {
       this.tree.complete(isOver);
-      if (!this.tree.isComplete) this.completeSoon();
+      return !this.tree.isComplete;
     } catch (error) {
       // A damaged block must be repaired first.
       if (this.#channel.damage.note(error) === null) throw error;
+      return false;
     }
   }
 
-  /** Queues one step of the backfill, which `BackgroundWork` paces. */
+  /** Continues the backfill in the background. */
   completeSoon(): void {
     if (this.#isCompleting) return;
     this.#isCompleting = true;
-    const { host, clock } = this.#channel;
-    host.runInBackground(() => {
+    this.#channel.host.runInBackground(this.#backfill(), () => {
       this.#isCompleting = false;
-      const untilMs = clock.monotonicMs() + STEP_MS;
-      this.complete(() => clock.monotonicMs() >= untilMs);
     });
+  }
+
+  *#backfill(): Task {
+    for (;;) {
+      const { size } = this.tree;
+      if (!this.#extendTree(() => this.tree.size > size)) return;
+      // The tree does not grow while a batch of its hashes is being written.
+      yield this.tree.size > size ? undefined : sleep(this.#channel.clock, 1);
+    }
   }
 
   /**

@@ -15,7 +15,7 @@ import type { OrdererRecord } from '../peers/orderer-record.ts';
 import type { Peers } from '../peers/peers.ts';
 import type { Signatures } from '../ports.ts';
 import type { Pruner } from '../pruning/pruner.ts';
-import type { BackgroundWork } from '../resources/background-work.ts';
+import type { Pacer } from '../resources/pacer.ts';
 import type { ChannelHost } from '../state/orderer-services.ts';
 import { problemOf } from '../state/problem.ts';
 import { silentChannelObserver } from '../telemetry.ts';
@@ -24,7 +24,7 @@ import type { Ticker } from './ticker.ts';
 /** The orderer-wide components that serve every open channel. */
 export interface SharedComponents {
   readonly ticker: Ticker;
-  readonly background: BackgroundWork;
+  readonly pacer: Pacer;
   readonly peers: Peers;
   readonly pruner: Pruner;
   readonly liveStates: LiveStates;
@@ -50,7 +50,8 @@ export function hostChannel(store: ChannelStore, orderer: OrdererRecord, shared:
     markDirty: () => turns.markDirty(channel),
     write: (seq, write) => turns.issue(channel, seq, write),
     ticksChanged: (tickMs) => shared.ticker.retime(channel, tickMs),
-    runInBackground: (step) => shared.background.add(() => !hasEnded && guard(step)),
+    runInBackground: (task, ended) =>
+      shared.pacer.run(task, (work) => !hasEnded && guard(work), ended),
     verifySignatures: (signed, done) =>
       shared.signatures.verify(signed, (isValid) => {
         guard(() => done(isValid));

@@ -312,6 +312,10 @@ export const metricTable = {
     ({ channel }) => Number(channel.damage.isChecking),
     1,
   ),
+  cairn_store_scrub_age_seconds: once(
+    'Time since the scrub last completed a pass over all stored records, or since the orderer started.',
+    ({ orderer }) => orderer.scrubAgeMs / 1000,
+  ),
   cairn_store_blocks_repaired_total: perChannel(
     'Damaged blocks that were replaced with a copy from another member or an archive.',
     ({ channel }) => channel.counters.blocksRepaired,

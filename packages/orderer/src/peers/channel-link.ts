@@ -51,7 +51,8 @@ export function createLink(
       outbound.addHead(channel(), to, head);
       turns.endSoon();
     },
-    fetchBlock: (from, number, done) => peers.fetch(from, channel().name, `${number}`, done),
+    fetchBlock: (from, number, done, blocksMax) =>
+      peers.fetch(from, channel().name, `${number}`, done, blocksMax),
     catchUpBytesMax: () => catchUpBytesOf(orderer.channels().length),
   };
 }

@@ -14,8 +14,6 @@ import { AcknowledgementSeal } from '../joining/acknowledgements.ts';
 import { Invitations } from '../joining/invitations.ts';
 import { LostData } from '../joining/lost-data.ts';
 import { Starts } from '../joining/starts.ts';
-import { Repairs } from '../repair/repairs.ts';
-import { Scrub } from '../repair/scrub.ts';
 import { ClockExchange } from './clock-exchange.ts';
 import { Inbound } from './inbound.ts';
 import { NewerConfigs } from './newer-configs.ts';
@@ -91,8 +89,6 @@ export class Peers {
       this.#inbound,
       invitations,
       probes,
-      new Scrub(orderer),
-      new Repairs(() => orderer.channels()),
       this.#starts,
       newerConfigs,
     ];
@@ -129,10 +125,19 @@ export class Peers {
     this.#inbound.close();
   }
 
-  /** Sends a `fetch` request to another orderer. */
-  fetch(orderer: string, channel: string, request: string, done: FetchCallback): void {
+  /** Sends a `fetch` request to another orderer. The reply has up to `blocksMax` blocks. */
+  fetch(
+    orderer: string,
+    channel: string,
+    request: string,
+    done: FetchCallback,
+    blocksMax = 1,
+  ): void {
     const { ports, subjects } = this.#orderer;
-    const headers = { [headerNames.accept]: contentTypes.bytes };
+    const headers = {
+      [headerNames.accept]: contentTypes.bytes,
+      ...(blocksMax > 1 && { [headerNames.blocksMax]: `${blocksMax}` }),
+    };
     const open = this.#orderer.channel(channel);
     const peer = open === undefined ? null : this.table.of(open, orderer);
     const sentAtMs = ports.clock.monotonicMs();

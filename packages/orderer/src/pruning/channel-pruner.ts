@@ -29,9 +29,16 @@ import { unlessDamaged } from '../blocks/damage.ts';
 import type { Channel } from '../channel/channel.ts';
 import { orNull } from '../errors.ts';
 import type { ArchiveAnswer, ArchiveSettings, Random } from '../ports.ts';
+import type { Task } from '../resources/task.ts';
 import type { Logger } from '../telemetry.ts';
 import { ArchivedCopy, type Doubt } from './archived-copy.ts';
-import { type BlocksToRead, type ReadBackNeeds, type ReadOutcome, readBack } from './read-back.ts';
+import {
+  type BlocksToRead,
+  type ReadBackNeeds,
+  type ReadOutcome,
+  readArchive,
+  readBack,
+} from './read-back.ts';
 
 export type PruningSettings = ArchiveSettings & { readonly keepMs: number };
 
@@ -56,12 +63,6 @@ interface PruneBlocker {
   /** One of a few fixed phrases, without names, for use as a metric label. */
   readonly clause: string;
 }
-
-/** One unit of pruning work. It calls `done` once, unless the channel closes or fails first. */
-export type Step = (done: () => void) => void;
-
-/** Receives the total size of the blocks, or null if any is unavailable. */
-type OnReadBack = (bytes: number | null) => void;
 
 export const HOUR_MS = 3_600_000;
 /** Retry interval for reading a checkpoint, checking a missing block, and a failed prune. */
@@ -127,18 +128,18 @@ export class ChannelPruner {
     );
   }
 
-  /** Returns the next step to run, or null if nothing is due. */
-  next(): Step | null {
+  /** Returns the next task to run, or null if nothing is due. */
+  next(): Task | null {
     const { clock, whyAway } = this.#needs;
     const nowMs = clock.monotonicMs();
     const due = this.#copies.find(
       (copy) => this.#isDue(copy, nowMs) && whyAway(copy.address) === null,
     );
-    if (due !== undefined) return (done) => this.#visit(due, done);
+    if (due !== undefined) return this.#visit(due);
     const blocker = this.#findBlocker();
     this.#blocked = blocker && { ...blocker, sinceMs: this.#blocked?.sinceMs ?? nowMs };
     if (nowMs < this.#nextPruneAtMs || !this.#canPrune()) return null;
-    return (done) => this.#verifyAndPrune(done);
+    return this.#verifyAndPrune();
   }
 
   #isDue(copy: ArchivedCopy, nowMs: number): boolean {
@@ -248,47 +249,38 @@ export class ChannelPruner {
    * Reads an archive's checkpoint. Once an hour, also spot-checks one block, because the archive
    * might hold the only copy of the pruned blocks.
    */
-  #visit(copy: ArchivedCopy, done: () => void): void {
+  *#visit(copy: ArchivedCopy): Task {
     const { clock, random, settings } = this.#needs;
-    this.#readCheckpoint(copy, (answer) => {
-      const isMissing = 'cause' in answer && answer.cause === 'missing';
-      if ('cause' in answer && !isMissing) {
-        this.#noteUnread(copy, answer);
-        return done();
-      }
-      copy.unreadable = null;
-      const nowMs = clock.monotonicMs();
-      const checkpoint =
-        'cause' in answer ? null : orNull(parseCheckpoint(utf8Decode(answer) ?? ''));
-      copy.saw(checkpoint === null ? 0 : completeIn(checkpoint.size), nowMs);
-      copy.isOther = checkpoint !== null && this.#hasDiverged(checkpoint);
-      if (nowMs < copy.visitAtMs) return done();
-      copy.visitAtMs = nowMs + (settings.durableAfterMs ?? HOUR_MS);
-      const { kept } = this.#store;
-      const block = copy.missed ?? copy.doubt?.block ?? (kept === 0 ? null : random.below(kept));
-      copy.missed = null;
-      if (block === null) return done();
-      this.#readBack(copy, block, block + 1, () => done());
-    });
+    const answer = yield* this.#readCheckpoint(copy);
+    if ('cause' in answer && answer.cause !== 'missing') return this.#noteUnread(copy, answer);
+    copy.unreadable = null;
+    const nowMs = clock.monotonicMs();
+    const checkpoint = 'cause' in answer ? null : orNull(parseCheckpoint(utf8Decode(answer) ?? ''));
+    copy.saw(checkpoint === null ? 0 : completeIn(checkpoint.size), nowMs);
+    copy.isOther = checkpoint !== null && this.#hasDiverged(checkpoint);
+    if (nowMs < copy.visitAtMs) return;
+    copy.visitAtMs = nowMs + (settings.durableAfterMs ?? HOUR_MS);
+    const { kept } = this.#store;
+    const block = copy.missed ?? copy.doubt?.block ?? (kept === 0 ? null : random.below(kept));
+    copy.missed = null;
+    if (block !== null) yield* this.#readBack(copy, block, block + 1);
   }
 
   /**
    * Reads the archive's checkpoint. A copy from an HTTP cache is good enough for tracking progress,
    * but is never sufficient grounds for pruning.
    */
-  #readCheckpoint(copy: ArchivedCopy, take: (answer: ArchiveAnswer) => void): void {
+  *#readCheckpoint(copy: ArchivedCopy): Task<ArchiveAnswer> {
     const { archive, random } = this.#needs;
     const path = `${this.#channel.identity.channelId}/checkpoint`;
     const range = { address: copy.address, path, from: 0, to: CHECKPOINT_BYTES_MAX };
-    archive.read({ ...range, question: newQuestion(random) }, (answer) => {
-      const isFound = !('cause' in answer);
-      if (isFound) copy.isAskable = true;
-      if (isFound || !(isUnproved(answer) || answer.cause === 'missing')) return take(answer);
-      archive.read({ ...range, question: null }, (stored) => {
-        copy.isAskable = 'cause' in stored || isUnproved(answer);
-        take(stored);
-      });
-    });
+    const answer = yield* readArchive(archive, { ...range, question: newQuestion(random) });
+    const isFound = !('cause' in answer);
+    if (isFound) copy.isAskable = true;
+    if (isFound || !(isUnproved(answer) || answer.cause === 'missing')) return answer;
+    const stored = yield* readArchive(archive, { ...range, question: null });
+    copy.isAskable = 'cause' in stored || isUnproved(answer);
+    return stored;
   }
 
   /** Returns whether the checkpoint's blocks are not a prefix of the channel's blocks. */
@@ -300,18 +292,17 @@ export class ChannelPruner {
     return unlessDamaged(() => !equalBytes(tree.storedRootAt(size), root), damage) ?? false;
   }
 
-  /** Reads the blocks in [from, to) back from the archive. */
-  #readBack(copy: ArchivedCopy, from: number, to: number, done: OnReadBack): void {
+  /** Reads the blocks in [from, to) back. Returns their size, or null if any is unavailable. */
+  *#readBack(copy: ArchivedCopy, from: number, to: number): Task<number | null> {
     const { address, isAskable } = copy;
     const { channelId } = this.#channel.identity;
     const question = isAskable ? newQuestion(this.#needs.random) : null;
     const isBlock: BlocksToRead['isBlock'] = (number, bytes) => this.#isBlock(number, bytes);
-    readBack(this.#needs, { address, channelId, from, to, question, isBlock }, (found) => {
-      const isProved = isAskable || found.bytes === undefined;
-      const outcome = isProved ? found : { failure: networkFailure('unasked') };
-      this.#note(copy, outcome, from);
-      done(outcome.bytes ?? null);
-    });
+    const found = yield* readBack(this.#needs, { address, channelId, from, to, question, isBlock });
+    const isProved = isAskable || found.bytes === undefined;
+    const outcome = isProved ? found : { failure: networkFailure('unasked') };
+    this.#note(copy, outcome, from);
+    return outcome.bytes ?? null;
   }
 
   /**
@@ -387,31 +378,24 @@ export class ChannelPruner {
     if (isOld && block !== this.#store.doubted) this.#store.markDoubted(block, () => {});
   }
 
-  #verifyAndPrune(done: () => void): void {
+  *#verifyAndPrune(): Task {
+    const { clock, settings, left } = this.#needs;
     const { kept } = this.#store;
-    this.#nextPruneAtMs = this.#needs.clock.monotonicMs() + TRY_AGAIN_MS;
-    if (!this.#isTreeIntact()) return done();
-    const readFrom = (at: number, bytes: number): void => {
-      const copy = this.#copies[at];
-      if (copy === undefined) return this.#prune(bytes, done);
-      this.#readBack(copy, kept, kept + TILE_WIDTH, (read) =>
-        read === null ? done() : readFrom(at + 1, read),
-      );
-    };
-    readFrom(0, 0);
-  }
-
-  #prune(bytes: number, done: () => void): void {
-    const { settings, left } = this.#needs;
+    this.#nextPruneAtMs = clock.monotonicMs() + TRY_AGAIN_MS;
+    if (!this.#isTreeIntact()) return;
+    let bytes = 0;
+    for (const copy of this.#copies) {
+      const read = yield* this.#readBack(copy, kept, kept + TILE_WIDTH);
+      if (read === null) return;
+      bytes = read;
+    }
     // Check again, because reading the blocks back takes time.
-    if (!this.#canPrune() || !this.#isTreeIntact()) return done();
+    if (!this.#canPrune() || !this.#isTreeIntact()) return;
     const sinceMs = this.#newestOfNext!.timestampMs + settings.keepMs;
     this.#nextPruneAtMs = Number.NEGATIVE_INFINITY;
-    this.#store.cut(() => {
-      left(sinceMs, bytes);
-      this.#logProgress();
-      done();
-    });
+    yield (resume) => this.#store.cut(resume);
+    left(sinceMs, bytes);
+    this.#logProgress();
   }
 
   /**

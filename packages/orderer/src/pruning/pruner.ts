@@ -11,6 +11,8 @@ import type { Channel } from '../channel/channel.ts';
 import type { PruningInfo } from '../endpoints/context.ts';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
 import type { Archive, ArchiveSettings } from '../ports.ts';
+import type { Pacer } from '../resources/pacer.ts';
+import type { Task } from '../resources/task.ts';
 import { ChannelPruner, type ChannelPrunerNeeds, type PruningSettings } from './channel-pruner.ts';
 
 type OrdererFields = Pick<OrdererRecord, 'diskGrowth' | 'ports' | 'turns' | 'logOf'>;
@@ -20,15 +22,21 @@ const BACKOFF_MS = 60_000;
 
 export class Pruner {
   readonly #orderer: OrdererFields;
+  readonly #pacer: Pick<Pacer, 'run'>;
   readonly #settings: ArchiveSettings | undefined;
   readonly #channels = new Map<Channel, ChannelPruner>();
   readonly #backoffs = new Map<string, Backoff>();
   readonly #heardAtMs = new Map<string, number>();
-  /** The channel whose step is running. */
+  /** The channel whose task is running. */
   #busy: Channel | null = null;
   #lookedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(orderer: OrdererFields, settings: ArchiveSettings | undefined) {
+  constructor(
+    orderer: OrdererFields,
+    pacer: Pick<Pacer, 'run'>,
+    settings: ArchiveSettings | undefined,
+  ) {
+    this.#pacer = pacer;
     this.#orderer = orderer;
     this.#settings = settings;
   }
@@ -45,11 +53,6 @@ export class Pruner {
   remove(channel: Channel): void {
     this.#channels.delete(channel);
     if (this.#busy === channel) this.#busy = null;
-  }
-
-  /** Stops pruning before the disk is closed. */
-  close(): void {
-    this.#channels.clear();
   }
 
   /** Called when an archive responded to a reader but did not have the block. */
@@ -83,34 +86,24 @@ export class Pruner {
   }
 
   #begin(): void {
-    for (const [channel, pruner] of [...this.#channels]) {
-      const step = this.#run(channel, () => pruner.next());
-      if (step == null) continue;
+    for (const [channel, pruner] of this.#channels) {
+      const guard = (work: () => void): boolean =>
+        this.#channels.has(channel) && this.#orderer.turns.guard(channel, work);
+      let task = null as Task | null;
+      guard(() => (task = pruner.next()));
+      if (task === null) continue;
       this.#busy = channel;
-      this.#run(channel, () => step(() => this.#ended(channel, pruner)));
-      return;
+      return this.#pacer.run(task, guard, (isComplete) => this.#ended(channel, pruner, isComplete));
     }
   }
 
-  /** Moves the channel to the end of the rotation and starts the next step. */
-  #ended(channel: Channel, pruner: ChannelPruner): void {
+  /** Moves the channel to the end of the rotation and starts the next task. */
+  #ended(channel: Channel, pruner: ChannelPruner, isComplete: boolean): void {
+    if (this.#busy !== channel) return;
     this.#channels.delete(channel);
     this.#channels.set(channel, pruner);
     this.#busy = null;
-    this.#orderer.ports.clock.soon(() => {
-      if (this.#busy === null) this.#begin();
-    });
-  }
-
-  /** Runs `work`, unless the channel has been closed in the meantime. */
-  #run<Result>(channel: Channel, work: () => Result): Result | undefined {
-    if (!this.#channels.has(channel)) return undefined;
-    let result: Result | undefined;
-    const isSound = this.#orderer.turns.guard(channel, () => {
-      result = work();
-    });
-    if (!isSound && this.#busy === channel) this.#busy = null;
-    return result;
+    if (isComplete) this.#begin();
   }
 
   #needsOf(channel: Channel, archive: Archive, settings: PruningSettings): ChannelPrunerNeeds {
@@ -128,13 +121,10 @@ export class Pruner {
               this.#heardAtMs.set(request.address, clock.monotonicMs());
               this.#backoffs.delete(request.address);
             }
-            this.#run(channel, () => done(answer));
+            done(answer);
           }),
       },
-      clock: {
-        monotonicMs: () => clock.monotonicMs(),
-        after: (delayMs, work) => clock.after(delayMs, () => void this.#run(channel, work)),
-      },
+      clock,
       whyAway: (address) => {
         const backoff = this.#backoffs.get(address);
         return backoff !== undefined && clock.monotonicMs() < backoff.untilMs ? backoff.why : null;

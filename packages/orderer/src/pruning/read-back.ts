@@ -1,8 +1,8 @@
 /**
  * Reads consecutive blocks from one archive file and verifies each of them.
  *
- * A file holds up to 160 MiB, so it is read in small pieces, one at a time. To give ordering
- * priority, each piece is followed by a pause twenty times as long as the piece took, up to 400 ms.
+ * A file holds up to 160 MiB, so it is read in small pieces, one at a time. Pruning never ends and is
+ * never urgent, so it stays far below the pacer's limit: each piece is followed by a pause twenty times as long as the piece took, up to 400 ms.
  * On a busy machine, pieces take longer and the rate drops to 2.5 MB/s. An idle machine reads
  * several times as much.
  */
@@ -15,14 +15,13 @@ import {
 } from '@cairn/ledger';
 import { type NetworkFailure, networkFailure } from '@cairn/platform';
 import { archivedFileOf, isOfFile } from '../archive/archives.ts';
-import type { Archive, Clock } from '../ports.ts';
+import type { Archive, ArchiveAnswer, ArchiveRead, Clock } from '../ports.ts';
+import { resultOf, sleep, type Task } from '../resources/task.ts';
 
 export interface ReadBackNeeds {
   readonly archive: Archive;
   readonly clock: Pick<Clock, 'after' | 'monotonicMs'>;
 }
-
-type OnBytes = (bytes: Uint8Array) => void;
 
 export interface BlocksToRead {
   readonly address: string;
@@ -49,9 +48,8 @@ export type ReadOutcome =
   | { readonly bytes: number; readonly lacks?: never; readonly failure?: never };
 
 /**
- * Maximum size of a piece, unless a single block is larger. A piece is verified in one event loop
- * iteration. Larger buffers would live long enough to need a full garbage collection, which costs
- * more than all the other work.
+ * Maximum size of a piece, unless a single block is larger. Larger buffers would live long enough to
+ * need a full garbage collection, which costs more than all the other work.
  */
 const PIECE_BYTES_MAX = 1024 * 1024;
 /**
@@ -68,49 +66,44 @@ const PAUSE_MS_MAX = 400;
 const TRIES = 3;
 const TRY_AGAIN_MS = 1_000;
 
-/**
- * Each step runs in its own callback, so the caller's `isBlock` and `done` must catch their own
- * errors.
- */
-export function readBack(
+export const readArchive = (archive: Archive, request: ArchiveRead): Task<ArchiveAnswer> =>
+  resultOf((done) => archive.read(request, done));
+
+export function* readBack(
   { archive, clock }: ReadBackNeeds,
   { address, channelId, from, to, question, isBlock }: BlocksToRead,
-  done: (outcome: ReadOutcome) => void,
-): void {
+): Task<ReadOutcome> {
   const path = archivedFileOf(channelId, from);
-  const first = from - (from % TILE_WIDTH);
-  const read = (range: ByteRange, number: number, then: OnBytes, tries = TRIES): void => {
-    const { start, end } = range;
-    archive.read({ address, path, from: start, to: end, question }, (answer) => {
-      if (!('cause' in answer)) {
-        if (answer.length >= end - start) then(answer);
-        else done({ lacks: number, failure: networkFailure('damaged') });
-      } else if (answer.cause === 'missing') done({ lacks: number, failure: answer });
-      else if (isOfFile(answer) || tries === 1) done({ failure: answer });
-      else clock.after(TRY_AGAIN_MS, () => read(range, number, then, tries - 1));
-    });
-  };
-  const readPiece = (ranges: readonly ByteRange[], number: number): void => {
-    const { start } = ranges[number - first]!;
+  const damagedAt = (lacks: number) => ({ lacks, failure: networkFailure('damaged') });
+  /** Reads a range that starts with block `number`, or with the file's table of lengths. */
+  function* read({ start, end }: ByteRange, number: number): Task<Uint8Array | ReadOutcome> {
+    for (let tries = 1; ; tries += 1) {
+      const answer = yield* readArchive(archive, { address, path, from: start, to: end, question });
+      if (!('cause' in answer)) return answer.length >= end - start ? answer : damagedAt(number);
+      if (answer.cause === 'missing') return { lacks: number, failure: answer };
+      if (isOfFile(answer) || tries === TRIES) return { failure: answer };
+      yield sleep(clock, TRY_AGAIN_MS);
+    }
+  }
+  const lengths = yield* read({ start: 0, end: BLOCK_LENGTHS_BYTES }, from);
+  if (!('length' in lengths)) return lengths;
+  const ranges = blockRangesIn(lengths, TILE_WIDTH);
+  if (ranges instanceof LedgerError) return damagedAt(from);
+  const rangeOf = (number: number): ByteRange => ranges[number % TILE_WIDTH]!;
+  for (let number = from; number < to; ) {
+    const { start } = rangeOf(number);
     const beganAtMs = clock.monotonicMs();
     let next = number + 1;
-    while (next < to && ranges[next - first]!.end - start <= PIECE_BYTES_MAX) next += 1;
-    read({ start, end: ranges[next - 1 - first]!.end }, number, (bytes) => {
-      for (let at = number; at < next; at += 1) {
-        const range = ranges[at - first]!;
-        const isThere = isBlock(at, bytes.subarray(range.start - start, range.end - start));
-        if (!isThere) return done({ lacks: at, failure: networkFailure('damaged') });
-      }
-      const pauseMs = PAUSE_FACTOR * (clock.monotonicMs() - beganAtMs);
-      clock.after(Math.min(PAUSE_MS_MAX, pauseMs), () => {
-        if (next < to) readPiece(ranges, next);
-        else done({ bytes: ranges[to - 1 - first]!.end - ranges[from - first]!.start });
-      });
-    });
-  };
-  read({ start: 0, end: BLOCK_LENGTHS_BYTES }, from, (beginning) => {
-    const ranges = blockRangesIn(beginning, TILE_WIDTH);
-    if (ranges instanceof LedgerError) done({ lacks: from, failure: networkFailure('damaged') });
-    else readPiece(ranges, from);
-  });
+    while (next < to && rangeOf(next).end - start <= PIECE_BYTES_MAX) next += 1;
+    const piece = yield* read({ start, end: rangeOf(next - 1).end }, number);
+    if (!('length' in piece)) return piece;
+    for (; number < next; number += 1) {
+      const range = rangeOf(number);
+      const bytes = piece.subarray(range.start - start, range.end - start);
+      if (!isBlock(number, bytes)) return damagedAt(number);
+      yield;
+    }
+    yield sleep(clock, Math.min(PAUSE_MS_MAX, PAUSE_FACTOR * (clock.monotonicMs() - beganAtMs)));
+  }
+  return { bytes: rangeOf(to - 1).end - rangeOf(from).start };
 }

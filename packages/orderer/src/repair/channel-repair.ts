@@ -5,16 +5,19 @@
  *   --------- | --------------------------------------- | -------------------- | ---------------
  *   healthy   | no check runs, and no damage is known   | daily `Scrub`        | no problem
  *   checking  | the channel is opened with the mark, or | read every record    | DATA_UNVERIFIED,
- *             | a second block or entry is damaged      | now, and repair      | or the damage
+ *             | a second record is damaged              | now, and repair      | or the damage
  *   repairing | a read, the scrub or the check finds    | `RepairPass`,        | DATA_DAMAGED
  *             | damage                                  | `IndexRebuild`       |
  *   waiting   | a pass has repaired nothing             | retry after a pause  | DATA_DAMAGED
  *
- * A salvage, a restore, or any damage outside the id index marks the channel as unverified on disk.
- * The mark is removed only in the healthy state, so a restart never hides a problem.
+ * A salvage, the restore of a damaged backup, or any damage outside the id index marks the channel
+ * as unverified on disk. The mark always covers all known damage, and is removed only in the healthy
+ * state, so a restart never hides a problem. Unless a full check is outstanding, the mark covers
+ * only the range of the damaged blocks, so a block that nobody can supply does not cost a full check
+ * at every restart.
  */
-import { ID_INDEX, SCRUB_PARTS, SCRUB_START, type ScrubPosition } from '@cairn/store';
-import { STEP_MS } from '../resources/background-work.ts';
+import { ID_INDEX, SCRUB_PARTS, SCRUB_START, type UnverifiedMark } from '@cairn/store';
+import type { Task } from '../resources/task.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
 import { IndexRebuild } from './index-rebuild.ts';
 import { RepairPass } from './repair-pass.ts';
@@ -25,11 +28,12 @@ const STORE_POSITION_MS = 10_000;
 export class ChannelRepair {
   readonly #channel: ChannelRecord;
   readonly #indexRebuild: IndexRebuild;
-  /** The position in the mark on disk, or null if there is no mark. */
-  #mark: ScrubPosition | null;
-  /** Whether the channel was opened with the mark, and has not been healthy since. */
-  #wasMarked: boolean;
-  /** Whether a check has started since the channel was last healthy. */
+  /** The mark that is on disk or about to be written, or null if there is none. */
+  #mark: UnverifiedMark | null;
+  #isMarkQueued = false;
+  /** The mark with which the channel was opened, until the channel is healthy. */
+  #initialMark: UnverifiedMark | null;
+  /** Whether a full check has started since the channel was last healthy. */
   #hasChecked = false;
   #checkedBlocks = 0;
   #pass: { readonly run: RepairPass; readonly sinceMs: number } | null = null;
@@ -42,7 +46,7 @@ export class ChannelRepair {
     this.#channel = channel;
     this.#indexRebuild = new IndexRebuild(channel);
     this.#mark = channel.store.unverified;
-    this.#wasMarked = this.#mark !== null;
+    this.#initialMark = this.#mark;
     if (this.#mark !== null) this.#check(this.#mark);
   }
 
@@ -77,47 +81,65 @@ export class ChannelRepair {
   get isRecovering(): boolean {
     const { state } = this;
     const isRefilling = state === 'repairing' && this.#channel.damage.blocks.count > 0;
-    return this.#wasMarked && (state === 'checking' || isRefilling);
+    return this.#initialMark !== null && (state === 'checking' || isRefilling);
   }
 
   /** Called when damage is found in a kind of record. */
   found(record: string): void {
     if (record === ID_INDEX) return this.#indexRebuild.start();
-    const { damage } = this.#channel;
     this.#retryAtMs = null;
     this.#hasNewDamage = true;
-    this.#setMark(SCRUB_START);
-    // One record can be a flipped bit. A second one suggests that a whole range is lost.
-    if (!this.#hasChecked && damage.blocks.count + damage.entries.count > 1)
-      this.#check(SCRUB_START);
+    this.#markDamage();
   }
 
-  #check(from: ScrubPosition): void {
-    const { damage, store, host, clock } = this.#channel;
-    const steps = store.scrub(from);
-    let storeAtMs = clock.monotonicMs() + STORE_POSITION_MS;
-    damage.isChecking = true;
-    this.#hasChecked = true;
+  /** Updates the mark for the known damage, and starts a full check if the damage calls for one. */
+  #markDamage(): void {
+    const { damage } = this.#channel;
+    const { blocks } = damage;
+    const needsCheck = !this.#hasChecked && this.#isWidespread();
+    if (needsCheck && !damage.isChecking) this.#check(SCRUB_START);
+    if (needsCheck || damage.isChecking || !damage.affectsOnlyBlocks)
+      return this.#setMark(SCRUB_START);
+    const [number, lastBlock] = [blocks.ranges[0]!.first, blocks.ranges.at(-1)!.last];
+    this.#setMark({ part: SCRUB_PARTS.blocks, number, lastBlock });
+  }
+
+  /** One damaged record can be a flipped bit. A second one suggests that a whole range is lost. */
+  #isWidespread(): boolean {
+    const { blocks, entries } = this.#channel.damage;
+    if (blocks.count + entries.count <= 1) return false;
+    if (entries.count > 0) return true;
+    const [first, last] = [blocks.ranges[0]!.first, blocks.ranges.at(-1)!.last];
+    const { number = 0, lastBlock = -1 } = this.#initialMark ?? {};
+    const wasKnown = first >= number && last <= lastBlock;
+    return !wasKnown && !this.#channel.store.tree.sharesRecord(first, last);
+  }
+
+  #check(mark: UnverifiedMark): void {
+    this.#channel.damage.isChecking = true;
+    this.#hasChecked ||= mark.lastBlock === undefined;
     this.#checkedBlocks = 0;
-    const proceed = (): void => {
-      const untilMs = clock.monotonicMs() + STEP_MS;
-      for (let step = steps.next(); step.done !== true; step = steps.next()) {
-        const { position } = step.value;
-        if (step.value.damage !== null) damage.note(step.value.damage);
-        if (position.part === SCRUB_PARTS.blocks) this.#checkedBlocks = position.number + 1;
-        if (clock.monotonicMs() < untilMs) continue;
-        // After a restart, the check must find any known damage again.
-        if (untilMs >= storeAtMs && damage.count === 0) {
-          storeAtMs = untilMs + STORE_POSITION_MS;
-          this.#setMark(position);
-        }
-        return host.runInBackground(proceed);
+    this.#channel.host.runInBackground(this.#readRecords(mark));
+  }
+
+  *#readRecords(mark: UnverifiedMark): Task {
+    const { damage, store, host, clock } = this.#channel;
+    let storeAtMs = clock.monotonicMs() + STORE_POSITION_MS;
+    for (const { position, damage: error } of store.scrub(mark)) {
+      if (error !== null) damage.note(error);
+      if (position.part === SCRUB_PARTS.blocks) this.#checkedBlocks = position.number + 1;
+      if (position.number > (mark.lastBlock ?? Number.POSITIVE_INFINITY)) break;
+      // After a restart, the check must find any known damage again.
+      if (this.#hasChecked && damage.count === 0 && clock.monotonicMs() >= storeAtMs) {
+        storeAtMs = clock.monotonicMs() + STORE_POSITION_MS;
+        this.#setMark(position);
       }
-      damage.isChecking = false;
-      if (damage.affectsChain) host.logger.error({ code: 'DATA_DAMAGED' }, this.problem!.message);
-      this.settle();
-    };
-    host.runInBackground(proceed);
+      yield;
+    }
+    damage.isChecking = false;
+    if (!damage.affectsChain) return this.settle();
+    host.logger.error({ code: 'DATA_DAMAGED' }, this.problem!.message);
+    this.#markDamage();
   }
 
   /** Removes the mark if the data is healthy. */
@@ -125,17 +147,21 @@ export class ChannelRepair {
     if (this.#mark === null || this.state !== 'healthy') return;
     if (this.#hasChecked) this.#channel.host.logger.info({}, VERIFIED);
     this.#hasChecked = false;
-    this.#wasMarked = false;
+    this.#initialMark = null;
     this.#setMark(null);
   }
 
-  #setMark(position: ScrubPosition | null): void {
-    if (position === this.#mark) return;
+  #setMark(mark: UnverifiedMark | null): void {
+    if (isSameMark(mark, this.#mark)) return;
+    this.#mark = mark;
+    if (!this.#isMarkQueued) this.#channel.host.runInBackground(this.#writeMark());
+    this.#isMarkQueued = true;
+  }
+
+  *#writeMark(): Task {
     const { store, host } = this.#channel;
-    this.#mark = position;
-    host.runInBackground(() => {
-      if (!host.diskReserve.isSpent) store.markUnverified(position, () => {});
-    });
+    this.#isMarkQueued = false;
+    if (!host.diskReserve.isSpent) yield (resume) => store.markUnverified(this.#mark, resume);
   }
 
   /** Whether `step` has work to do. */
@@ -146,36 +172,37 @@ export class ChannelRepair {
     return hasDamage && clock.monotonicMs() >= (this.#retryAtMs ?? -Infinity);
   }
 
-  /** Repairs one batch in the background. `done` is not called if the channel is closed first. */
+  /** Repairs one batch in the background. `done` may not be called if the channel closes. */
   step(done: (hasMore: boolean) => void): void {
     const { host, clock, damage } = this.#channel;
     if (this.#pass === null) this.#hasNewDamage = false;
     this.#pass ??= { run: new RepairPass(this.#channel), sinceMs: clock.monotonicMs() };
     const { run, sinceMs } = this.#pass;
-    const task = run.step();
-    const finish = (hasMore: boolean): void => {
+    let hasMore = false;
+    function* repairBatch(): Task {
+      hasMore = yield* run.step();
+    }
+    host.runInBackground(repairBatch(), () => {
       const nowMs = clock.monotonicMs();
       if (run.hasRepaired) this.#retryAtMs = null;
       if (!hasMore) this.#pass = null;
       const isStuck = host.diskReserve.isLow || !(run.hasRepaired || this.#hasNewDamage);
-      // Long passes that achieve nothing take at most half of the time.
-      if (!hasMore && isStuck && damage.blocks.count > 0)
+      if (!hasMore && isStuck && damage.blocks.count > 0) {
+        // Long passes that achieve nothing take at most half of the time.
         this.#retryAtMs = nowMs + Math.max(RETRY_MS, nowMs - sinceMs);
+        if (!damage.isChecking) this.#markDamage();
+      }
       this.settle();
       done(hasMore);
-    };
-    const resume = (): void =>
-      host.runInBackground(() => {
-        const isOk = host.guard(() => {
-          const next = task.next();
-          if (next.done === true) finish(next.value);
-          else next.value(resume);
-        });
-        if (!isOk) finish(false);
-      });
-    resume();
+    });
   }
 }
+
+const isSameMark = (one: UnverifiedMark | null, other: UnverifiedMark | null): boolean =>
+  one?.part === other?.part &&
+  one?.number === other?.number &&
+  one?.id === other?.id &&
+  one?.lastBlock === other?.lastBlock;
 
 const SOURCE = 'a member or an archive to supply the blocks';
 const VERIFIED = 'Every record of the channel has been checked, and none is missing or damaged';

@@ -26,34 +26,14 @@ import { toIndex } from '@cairn/raft';
 import { decodeStored, toStored, unlessDamaged } from '../blocks/damage.ts';
 import { describeBlocks } from '../blocks/known-damage.ts';
 import type { NumberRange } from '../blocks/number-ranges.ts';
+import type { Task } from '../resources/task.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
 import { type BlockSource, type Copies, sourcesOf } from './block-sources.ts';
 
-const BATCH_BLOCKS_MAX = 32;
+const BATCH_BLOCKS_MAX = 64;
 /** The number of blocks in a batch adapts to this size. */
 const BATCH_BYTES = 2 * 1024 * 1024;
 const BATCH_ENTRIES = 1_000;
-
-/** Sequential code that yields each operation that it waits for. */
-export type Task<Result = void> = Generator<(resume: () => void) => void, Result, void>;
-
-function* resultOf<Result>(start: (done: (result: Result) => void) => void): Task<Result> {
-  let result: Result;
-  yield (resume) =>
-    start((value) => {
-      result = value;
-      resume();
-    });
-  return result!;
-}
-
-function* writeAll<Item>(items: Item[], write: (item: Item, done: () => void) => void): Task {
-  let pending = items.length;
-  if (pending === 0) return;
-  yield (resume) => {
-    for (const item of items) write(item, () => --pending === 0 && resume());
-  };
-}
 
 const descending = ({ first, last }: NumberRange, countMax: number): number[] =>
   Array.from({ length: Math.min(last - first + 1, countMax) }, (_, at) => last - at);
@@ -89,7 +69,7 @@ export class RepairPass {
 
   *#repairEntries(indexes: number[]): Task {
     const { damage, store } = this.#channel;
-    yield* writeAll(indexes, (index, done) => store.repairEntry(toIndex(index), done));
+    yield (resume) => store.repairEntries(indexes.map(toIndex), resume);
     for (const index of indexes) damage.entries.delete(index);
     this.hasRepaired = true;
   }
@@ -100,27 +80,28 @@ export class RepairPass {
     this.#end = batch.at(-1)!;
     this.#batchBlocks = Math.min(2 * this.#batchBlocks, BATCH_BLOCKS_MAX);
     if (this.#hashOf(range.last) === null) yield* this.#fetchHashes(range.last);
-    let wanted = this.#wantedAmong(batch);
+    let wanted = yield* this.#wantedAmong(batch);
     for (const source of this.#sources) {
       if (wanted.length === 0) return;
-      const copies = yield* resultOf<Copies | null>((done) => source.fetch(wanted, done));
+      const copies = yield* source.fetch(wanted);
       const others = this.#sources.filter((each) => each !== source);
       if (copies === null) this.#sources = others;
-      else if (yield* this.#write(this.#verify(wanted, copies), source)) {
+      else if (yield* this.#write(yield* this.#verify(wanted, copies), source)) {
         this.#sources = [source, ...others];
-        wanted = this.#wantedAmong(batch);
+        wanted = yield* this.#wantedAmong(batch);
       }
     }
   }
 
   /** Returns the blocks to request: those that are still damaged and can be verified. */
-  #wantedAmong(batch: readonly number[]): number[] {
+  *#wantedAmong(batch: readonly number[]): Task<number[]> {
     const { damage, store } = this.#channel;
-    const damaged = batch.filter((number) => {
-      const isIntact = this.#isIntact(number);
-      if (isIntact) damage.blocks.delete(number);
-      return !isIntact;
-    });
+    const damaged: number[] = [];
+    for (const number of batch) {
+      yield;
+      if (this.#isIntact(number)) damage.blocks.delete(number);
+      else damaged.push(number);
+    }
     // A pruned successor is not on this disk, so it is fetched too.
     const next = (damaged[0] ?? -1) + 1;
     if (next > 0 && store.isPruned(next)) damaged.unshift(next);
@@ -158,7 +139,7 @@ export class RepairPass {
     this.#tile = { index, hashes: [] };
     const path = tilePath({ level: 'entries', index, width: TILE_WIDTH }) as `tile/${string}`;
     for (const { fetchTile } of this.#sources) {
-      const tile = fetchTile && (yield* resultOf<Uint8Array | null>((to) => fetchTile(path, to)));
+      const tile = fetchTile && (yield* fetchTile(path));
       const found = tile && hashesInEntryTile(tile, TILE_WIDTH);
       if (!found || !equalBytes(root, merkleRoot(crypto, blockLeaves(crypto, found), TILE_WIDTH)))
         continue;
@@ -169,10 +150,11 @@ export class RepairPass {
     }
   }
 
-  #verify(wanted: readonly number[], copies: Copies): Block[] {
+  *#verify(wanted: readonly number[], copies: Copies): Task<Block[]> {
     const { crypto, blocks } = this.#channel;
     const verified: Block[] = [];
     for (const number of wanted) {
+      yield;
       const next = verified.at(-1)?.header;
       const hash = next?.number === number + 1 ? next.previousHash : this.#hashOf(number);
       const bytes = copies.get(number);
@@ -190,7 +172,7 @@ export class RepairPass {
     const { damage, store, counters, host } = this.#channel;
     const blocks = verified.map(toStored).filter(({ number }) => damage.blocks.has(number));
     if (blocks.length === 0) return false;
-    yield* writeAll(blocks, (block, done) => store.repairBlock(block, done));
+    yield (resume) => store.repairBlocks(blocks, resume);
     counters.blocksRepaired += blocks.length;
     this.hasRepaired = true;
     const range = describeBlocks({ first: blocks.at(-1)!.number, last: blocks[0]!.number });

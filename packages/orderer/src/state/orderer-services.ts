@@ -13,6 +13,7 @@ import type { DiskGrowth } from '../resources/disk-growth.ts';
 import type { DiskReserve } from '../resources/disk-reserve.ts';
 import type { LeaderSpread } from '../resources/leader-spread.ts';
 import type { SigningPace } from '../resources/signing-pace.ts';
+import type { Task } from '../resources/task.ts';
 import type { ChannelObserver, Logger } from '../telemetry.ts';
 
 export interface QueueLimits {
@@ -68,8 +69,13 @@ export interface ChannelLink {
   sendCommitNotice(to: MemberId, notice: CommitNotice): void;
   /** Sends this orderer's signed tree head. Heads for the same orderer share a frame. */
   sendHead(to: string, head: Head): void;
-  /** Requests a block or a tile of hashes. */
-  fetchBlock(from: string, number: number | `tile/${string}`, done: FetchCallback): void;
+  /** Requests a tile of hashes, or up to `blocksMax` consecutive blocks (by default, one). */
+  fetchBlock(
+    from: string,
+    number: number | `tile/${string}`,
+    done: FetchCallback,
+    blocksMax?: number,
+  ): void;
   /**
    * Returns the limit on committed bytes in flight to one member. The limit shrinks as the number
    * of channels grows, because they share connections.
@@ -83,8 +89,8 @@ export interface ChannelHost extends OrdererServices {
   readonly observer: ChannelObserver;
   /** Runs `work`. If it throws, the channel fails on this orderer and this returns false. */
   guard(work: () => void): boolean;
-  /** Queues a step of maintenance. It is dropped if the channel or the orderer stops first. */
-  runInBackground(step: () => void): void;
+  /** Passes a task to the `Pacer`. The task is abandoned if it throws, or if the channel ends. */
+  runInBackground(task: Task, ended?: (isComplete: boolean) => void): void;
   /**
    * Requests a processing pass for the channel. The pass runs after all pending input has been
    * handled.

@@ -13,7 +13,6 @@ function pausesFor(blockMs: number): readonly number[] {
   const pauses: number[] = [];
   const clock = {
     monotonicMs: () => nowMs,
-    soon: (work: () => void) => work(),
     after: (delayMs: number, work: () => void) => {
       pauses.push(delayMs);
       work();
@@ -31,11 +30,10 @@ function pausesFor(blockMs: number): readonly number[] {
   };
   const range = { from: 0, to: TILE_WIDTH, question: null };
   const blocks = { address: 'http://archive', channelId: 'ab', ...range, isBlock };
-  let bytes: unknown;
-  readBack({ archive, clock }, blocks, (outcome) => {
-    bytes = outcome;
-  });
-  expect(bytes).toEqual({ bytes: TILE_WIDTH * BLOCK_BYTES });
+  const task = readBack({ archive, clock }, blocks);
+  let next = task.next();
+  for (; next.done !== true; next = task.next()) next.value?.(() => {});
+  expect(next.value).toEqual({ bytes: TILE_WIDTH * BLOCK_BYTES });
   return pauses;
 }
 

@@ -1,8 +1,8 @@
 /** A damaged id index is repaired without an operator, and no id is ordered twice meanwhile. */
-import { toHex } from '@cairn/ledger';
+import { HEADER_BYTES, toHex } from '@cairn/ledger';
 import { verifyStore } from '@cairn/store';
 import { MemoryDisk } from '@cairn/test/support/memory';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { type ClusterOptions, MemoryCluster, subjects } from '../support/memory-cluster.ts';
 
 const NAME = 'orderer1';
@@ -74,8 +74,9 @@ class Fixture {
   }
 
   expectRepaired(): void {
-    this.until(() => this.channel.damage.count > 0);
-    this.until(() => this.channel.damage.count === 0);
+    // A damaged filter is found and repaired in one turn, so the count may never be seen above 0.
+    const repaired = vi.spyOn(this.channel.damage, 'indexRepaired');
+    this.until(() => repaired.mock.calls.length > 0 && this.channel.damage.count === 0);
     this.cluster.world.runFor(100);
     const disk = new MemoryDisk({ schedule: () => {} }, this.cluster.node(NAME).content);
     expect([...verifyStore(disk)].filter(({ type }) => type === 'damage')).toEqual([]);
@@ -153,6 +154,23 @@ describe('with pruning', () => {
     cluster.archive.silent.clear();
     fixture.expectRepaired();
     expect(fixture.submit(520)).toMatchObject({ block: 520, duplicate: true });
+  });
+
+  test('a rebuild rejects altered transactions, and ignores a bad signature without serving it', () => {
+    const fixture = withPruning(1);
+    const { cluster } = fixture;
+    const channelId = toHex(fixture.channel.channelId);
+    const blocks = cluster.blocksOf(NAME).map(({ bytes }) => Uint8Array.from(bytes));
+    fixture.archive();
+    fixture.until(() => fixture.store.kept === 256);
+    cluster.archive.damage(ARCHIVE, channelId, 100);
+    fixture.restartWithFlip('m');
+    fixture.until(() => /supply block 100\.$/.test(fixture.channel.repair.problem?.message ?? ''));
+    blocks[101]![HEADER_BYTES]! ^= 1;
+    cluster.archive.fill(ARCHIVE, channelId, blocks);
+    fixture.expectRepaired();
+    expect(fixture.channel.fetcher.find(100)).not.toBeNull();
+    expect(fixture.channel.fetcher.find(101)).toBeNull();
   });
 
   test('an orderer without an archive gets the pruned blocks from the other members', () => {

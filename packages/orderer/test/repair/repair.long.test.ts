@@ -1,7 +1,7 @@
 /** Gaps of any size are found and repaired, and an orderer reports a problem until they are. */
 import { toHex } from '@cairn/ledger';
-import { SCRUB_START } from '@cairn/store';
-import { beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { SCRUB_PARTS, SCRUB_START } from '@cairn/store';
+import { beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
 import { channelFacts } from '../../src/readiness.ts';
 import { createScenario, type Scenario, startWith, VICTIM } from '../support/damage-trial.ts';
 import { MemoryCluster, subjects } from '../support/memory-cluster.ts';
@@ -188,6 +188,46 @@ test('damage that a read has found is still reported after a restart', () => {
   restart();
   cluster.world.runFor(100);
   expect(problem().message).toMatch(/^Damaged on this disk: block 400\./);
+});
+
+test('a restart checks only the blocks that are known to be damaged, until other damage appears', () => {
+  for (const name of OTHERS) lose(name, 'B', 100, 120);
+  salvage(VICTIM, 'B', 5, 300);
+  cluster.world.runFor(5_000);
+  for (let start = 0; start < 2; start++) {
+    expect(storeOf().unverified).toEqual({ part: SCRUB_PARTS.blocks, number: 100, lastBlock: 120 });
+    restart();
+    const checkBlock = vi.spyOn(storeOf(), 'checkBlock');
+    cluster.world.runFor(3_000);
+    expect(channel().damage.summary).toBe('blocks 100 to 120');
+    expect(new Set(checkBlock.mock.calls.flat()).size).toBe(22);
+  }
+  lose(VICTIM, 'B', 400, 500, 50);
+  read(400);
+  cluster.world.runFor(5_000);
+  expect(channel().counters.blocksRepaired).toBe(3);
+});
+
+test('a damaged record of pruned hashes is repaired without a full check', () => {
+  storeOf().cut(() => {});
+  cluster.world.runFor(500);
+  lose(VICTIM, 'E', 1, 1);
+  for (const { damage } of channel().scrub()) channel().damage.note(damage);
+  expect(channel().damage.summary).toBe('blocks 1 to 255');
+  expect(channel().repair.state).toBe('repairing');
+  expectRepaired();
+});
+
+test('a gap is fetched in batches', () => {
+  let requests = 0;
+  cluster.delayMsOf = ({ subject }) => {
+    if (OTHERS.some((name) => subject === subjects.fetchFrom('mychannel', name))) requests += 1;
+    return 0;
+  };
+  salvage(VICTIM, 'B', 3, 502);
+  expectRepaired();
+  expect(requests).toBeGreaterThan(0);
+  expect(requests).toBeLessThan(25);
 });
 
 test('a gap is repaired from members whose replies outlast the first timeout', () => {

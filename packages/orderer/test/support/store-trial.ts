@@ -277,11 +277,11 @@ class Member {
     for (const { damage } of channel.scrub()) {
       const { record, number } = damage?.details ?? {};
       if (record === 'entry')
-        repairs.push(written((it) => channel.repairEntry(number as Index, it)));
+        repairs.push(written((it) => channel.repairEntries([number as Index], it)));
       if (record !== 'block' || !peer.has(number!)) continue;
       const entry = this.#ledger.entries.find(({ block }) => block?.number === number);
       const block = entry?.block ?? { number: 0, bytes: this.#ledger.blocks[0]! };
-      repairs.push(written((done) => channel.repairBlock(block, done)));
+      repairs.push(written((done) => channel.repairBlocks([block], done)));
       this.#held.add(number!);
     }
     // The scrub makes some repairs itself, and a second scrub must not overtake those writes.

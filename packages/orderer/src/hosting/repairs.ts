@@ -2,18 +2,20 @@
  * Lets the damaged channels take turns, one batch at a time. The memory for repairs is therefore
  * independent of the number of channels, and a large gap does not delay the other channels.
  */
-import type { ChannelRepair } from './channel-repair.ts';
+import type { ChannelRepair } from '../repair/channel-repair.ts';
+
+type Repair = Pick<ChannelRepair, 'isDue' | 'settle' | 'step'>;
 
 /** Looking at a thousand channels is not free, so it is done once a second. */
 const LOOK_TICKS = 10;
 
 export class Repairs {
-  readonly #channels: () => readonly { readonly repair: ChannelRepair }[];
+  readonly #channels: () => readonly { readonly repair: Repair }[];
   /** The first one has its turn. */
-  #queue: ChannelRepair[] = [];
+  #queue: Repair[] = [];
   #ticks = 0;
 
-  constructor(channels: () => readonly { readonly repair: ChannelRepair }[]) {
+  constructor(channels: () => readonly { readonly repair: Repair }[]) {
     this.#channels = channels;
   }
 
