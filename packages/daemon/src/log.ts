@@ -8,7 +8,6 @@
 
 import type { Logger } from '@cairn/orderer';
 import { StartError } from '@cairn/orderer/errors';
-import { getOrCreate } from '@cairn/platform';
 import pino from 'pino';
 import type { OrdererConfig } from './config.ts';
 import { type LogFile, openLogFile, standardOutput } from './log-file.ts';
@@ -56,15 +55,14 @@ export function createLog(config: Pick<OrdererConfig, 'name' | 'log'>): ProcessL
     if (line.charAt(LEVEL_AT) >= WARNING || waiting.length >= BATCH_LENGTH_MAX) writeBatch();
   };
   const root = pino({ level, base: { node: config.name } }, { write });
-  const channels = new Map<string, pino.Logger>();
   return {
-    channelLog: (channel) =>
-      channel === null ? root : getOrCreate(channels, channel, () => root.child({ channel })),
+    // A child inherits the level from the root, so no registry has to keep the children.
+    channelLog: (channel) => (channel === null ? root : root.child({ channel })),
     get level() {
       return root.level as LogLevel;
     },
     set level(next: LogLevel) {
-      for (const log of [root, ...channels.values()]) log.level = next;
+      root.level = next;
     },
     reopen() {
       writeBatch();

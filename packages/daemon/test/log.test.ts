@@ -12,6 +12,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryFolder } from '@cairn/test/support/folder';
+import { isCollected } from '@cairn/test/support/garbage';
 import { until } from '@cairn/test/support/until';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
 import { createLog } from '../src/log.ts';
@@ -83,6 +84,12 @@ describe('a log', () => {
     } finally {
       vi.useRealTimers();
     }
+  });
+
+  test('does not keep the logger of a removed channel', async () => {
+    const log = create();
+    expect(await isCollected(new WeakRef(log.channelLog('mychannel')))).toBe(true);
+    log.flush();
   });
 
   test('changes its level at run time, including for existing channel loggers', async () => {

@@ -65,14 +65,16 @@ export interface ChangeRefusal {
 
 export type ChangeOutcome = Receipt | 'wouldBeAccepted' | ChangeRefusal;
 
+type SettingsBlock = Pick<ConfigAt, 'number' | 'settledBy'>;
+
 type ReplyToChange = (outcome: ChangeOutcome) => void;
 
 export class SettingsChanges {
   readonly #channel: ChannelRecord;
   readonly #certification: Certification;
   readonly #proposer: Proposer;
-  /** Configurations that changed the settings, keyed by the hash that administrators signed. */
-  readonly #known = new Map<string, ConfigAt>();
+  /** The blocks that changed the settings, keyed by the hash that administrators signed. */
+  readonly #known = new Map<string, SettingsBlock>();
   /** The configuration that introduced the current settings. */
   #settled: ConfigAt | null = null;
   #awaited: { readonly change: string; readonly reply: ReplyToChange } | null = null;
@@ -142,7 +144,7 @@ export class SettingsChanges {
     this.#settled = config;
     if (before === null) return null;
     const key = this.#keyOf(before.settledBy, config.config);
-    this.#known.set(key, config);
+    this.#known.set(key, { number: config.number, settledBy: config.settledBy });
     return key;
   }
 
@@ -189,7 +191,7 @@ export class SettingsChanges {
     return `${voters.length - down.length} of ${voters.length} voters would be up (not ${names}): the channel would stop.`;
   }
 
-  #receiptOf({ number, settledBy }: ConfigAt, duplicate: boolean): Receipt {
+  #receiptOf({ number, settledBy }: SettingsBlock, duplicate: boolean): Receipt {
     const { log, channelId } = this.#channel;
     const identity = { channel: log.config.channel, channelId: toHex(channelId) };
     const place = { block: number, index: 0, blockHash: toHex(settledBy) };

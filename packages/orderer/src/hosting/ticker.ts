@@ -19,7 +19,7 @@
 import type { Cancellable } from '@cairn/platform';
 import type { Channel } from '../channel/channel.ts';
 import type { Clock } from '../ports.ts';
-import { TickCount } from '../state/quiescence.ts';
+import { type Quiescence, TickCount } from '../state/quiescence.ts';
 
 const PHASES = 10;
 /** Number of channels added to a phase before the next phase is used. */
@@ -59,8 +59,8 @@ interface Armed {
 
 interface Bucket {
   readonly count: TickCount;
-  /** Channels indexed by their slot in `count`. */
-  readonly channels: Channel[];
+  /** Keyed by quiescence, so that a tick does not touch the channels that it skips. */
+  readonly channels: Map<Quiescence, Channel>;
 }
 
 export interface TickerNeeds {
@@ -99,15 +99,16 @@ export class Ticker {
     const phase = Math.floor(this.#added++ / CHANNELS_PER_PHASE) % PHASES;
     const key = `${tickMs}/${phase}`;
     const known = this.#buckets.get(key);
-    const bucket = known ?? { count: new TickCount(() => this.#wake()), channels: [] };
-    bucket.channels[channel.quiescence.follow(bucket.count)] = channel;
+    const bucket = known ?? { count: new TickCount(() => this.#wake()), channels: new Map() };
+    channel.quiescence.follow(bucket.count);
+    bucket.channels.set(channel.quiescence, channel);
     this.#wake();
     if (known !== undefined) return;
     this.#buckets.set(key, bucket);
     const beat: Beat = {
       everyMs: tickMs,
       dueAtMs: this.#originMs + (phase * tickMs) / PHASES,
-      quietSteps: () => bucket.count.quietTicks,
+      quietSteps: () => quietTicksOf(bucket),
       work: (_lateMs, steps, nextAtMs) => {
         bucket.count.number = Math.floor((nextAtMs - this.#originMs) / tickMs) - 1;
         for (let step = 0; step < steps; step++) this.#tick(bucket);
@@ -119,13 +120,12 @@ export class Ticker {
 
   /** Called when a channel's configuration changes its tick length. */
   retime(channel: Channel, tickMs: number): void {
-    channel.quiescence.leave();
-    this.add(channel, tickMs);
+    if (this.remove(channel)) this.add(channel, tickMs);
   }
 
-  /** Stops ticking the channel. */
-  remove(channel: Channel): void {
-    channel.quiescence.leave();
+  /** Stops ticking the channel. Returns false if the channel was not being ticked. */
+  remove({ quiescence }: Channel): boolean {
+    return [...this.#buckets.values()].some(({ channels }) => channels.delete(quiescence));
   }
 
   stop(): void {
@@ -192,10 +192,17 @@ export class Ticker {
 
   #tick({ count, channels }: Bucket): void {
     count.ticks += 1;
-    for (let slot = 0; slot < channels.length; slot++) {
-      if (count.isDue(slot)) this.#needs.onTick(channels[slot]!);
+    for (const quiescence of channels.keys()) {
+      if (quiescence.isDue) this.#needs.onTick(channels.get(quiescence)!);
     }
   }
+}
+
+/** Returns the number of ticks that can be skipped before any channel of the bucket needs one. */
+function quietTicksOf({ channels }: Bucket): number {
+  let ticks = Number.POSITIVE_INFINITY;
+  for (const { quietTicks } of channels.keys()) ticks = Math.min(ticks, quietTicks);
+  return ticks;
 }
 
 /** Returns the time of the next step that an idle orderer cannot sleep through. */

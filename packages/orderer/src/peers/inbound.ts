@@ -118,7 +118,8 @@ export class Inbound {
     this.#byName.delete(name);
     const start = readU32(channelId, 0);
     const others = this.#byIdPrefix.get(start)?.filter((channel) => channel.name !== name);
-    this.#byIdPrefix.set(start, others ?? []);
+    if (others?.length) this.#byIdPrefix.set(start, others);
+    else this.#byIdPrefix.delete(start);
   }
 
   close(): void {

@@ -10,63 +10,42 @@
 
 import type { RaftCore } from '@cairn/raft';
 
-/**
- * The tick counter for a group of channels that tick together (a phase, see `ticker.ts`), and the
- * tick at which each of those channels is next due.
- */
+/** The tick counter for a group of channels that tick together (a phase, see `ticker.ts`). */
 export class TickCount {
   ticks = 0;
   /** The current tick's number since the orderer started, including ticks that it slept through. */
   number = 0;
   readonly woken: () => void;
-  /**
-   * The tick at which each channel is due, indexed by slot. It is 0 if the channel is not
-   * quiescent.
-   */
-  readonly dueAt: number[] = [];
 
   constructor(woken: () => void) {
     this.woken = woken;
-  }
-
-  isDue(slot: number): boolean {
-    return this.ticks >= this.dueAt[slot]!;
-  }
-
-  /** The number of ticks that can be skipped before any channel needs a tick. */
-  get quietTicks(): number {
-    let first = Number.POSITIVE_INFINITY;
-    for (const dueAt of this.dueAt) if (dueAt < first) first = dueAt;
-    return Math.max(0, first - this.ticks - 1);
   }
 }
 
 export class Quiescence {
   #count = new TickCount(() => {});
-  #slot = 0;
+  /** The tick at which the channel is next due, or 0 if the channel is not quiescent. */
+  #dueAt = 0;
   #applied = 0;
 
-  /**
-   * Permanently releases the channel's slot in the tick counter, so that the channel is never due
-   * again.
-   */
-  leave(): void {
-    this.#count.dueAt[this.#slot] = Number.POSITIVE_INFINITY;
-  }
-
-  /**
-   * Joins a group of channels that tick together (a phase), and returns this channel's slot in the
-   * group.
-   */
-  follow(count: TickCount): number {
+  /** Joins a group of channels that tick together (a phase). */
+  follow(count: TickCount): void {
     this.#count = count;
     this.#applied = count.ticks;
-    this.#slot = count.dueAt.push(0) - 1;
-    return this.#slot;
+    this.#dueAt = 0;
   }
 
   get isQuiescent(): boolean {
-    return this.#count.dueAt[this.#slot]! > 0;
+    return this.#dueAt > 0;
+  }
+
+  get isDue(): boolean {
+    return this.#count.ticks >= this.#dueAt;
+  }
+
+  /** The number of ticks that can be skipped before the channel needs a tick. */
+  get quietTicks(): number {
+    return Math.max(0, this.#dueAt - this.#count.ticks - 1);
   }
 
   /**
@@ -87,7 +66,7 @@ export class Quiescence {
   /** Ends quiescence, so that the next tick is applied as soon as it occurs. */
   end(): void {
     if (!this.isQuiescent) return;
-    this.#count.dueAt[this.#slot] = 0;
+    this.#dueAt = 0;
     this.#count.woken();
   }
 
@@ -99,6 +78,6 @@ export class Quiescence {
 
   /** Starts quiescence. The next `ticks` ticks are skipped unless `end` is called first. */
   begin(ticks: number): void {
-    this.#count.dueAt[this.#slot] = this.#count.ticks + ticks + 1;
+    this.#dueAt = this.#count.ticks + ticks + 1;
   }
 }

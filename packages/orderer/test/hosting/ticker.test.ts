@@ -1,3 +1,4 @@
+import { isCollected } from '@cairn/test/support/garbage';
 import { World } from '@cairn/test/support/world';
 import { describe, expect, test } from 'vitest';
 import type { Channel } from '../../src/channel/channel.ts';
@@ -122,4 +123,23 @@ describe('ticks', () => {
     world.runFor(50 * TICK_MS);
     expect(ticks.map(({ length }) => length)).toEqual([1, 51]);
   });
+});
+
+test('a removed channel is neither ticked nor kept in memory, even after a change of its tick length', async () => {
+  const { world, ticks, channels, ticker } = ticking(1);
+  const addAndRemove = () => {
+    const channel = { quiescence: new Quiescence() } as Channel;
+    channels.push(channel.quiescence);
+    ticks.push([]);
+    ticker.add(channel, TICK_MS);
+    ticker.retime(channel, 2 * TICK_MS);
+    ticker.remove(channel);
+    channel.quiescence.end();
+    ticker.retime(channel, TICK_MS);
+    return new WeakRef(channel);
+  };
+  const removed = addAndRemove();
+  world.runFor(2 * TICK_MS + 1);
+  expect(ticks).toEqual([[1, 1], []]);
+  expect(await isCollected(removed)).toBe(true);
 });
