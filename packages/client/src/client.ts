@@ -133,6 +133,18 @@ export class Client {
     });
   }
 
+  /**
+   * Releases the memory of a channel that the application no longer uses, such as a removed one.
+   * The `ChannelClient` keeps working, but the next call of `channel` returns a new one, which knows
+   * nothing about the ledger: neither its id nor the blocks that were verified.
+   */
+  release(channel: ChannelClient): void {
+    if (!(channel instanceof ChannelClient)) {
+      throw malformed('release takes a channel that client.channel returned.');
+    }
+    for (const [key, known] of this.#channels) if (known === channel) this.#channels.delete(key);
+  }
+
   /** Describes the ledger that currently has this name, ignoring pinned ids. Caches nothing. */
   info(name: string, options: ReadOptions = {}): Promise<InfoReply> {
     checkChannelName(name);

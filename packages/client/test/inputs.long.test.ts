@@ -121,6 +121,7 @@ const calls: Readonly<Record<string, Invoke>> = {
 };
 
 const withoutOptions = [
+  'release',
   'constructor',
   'close',
   'connected',

@@ -6,6 +6,9 @@
  * confirmed its id. A request without a channel id is served by the ledger that currently has the
  * name. A request with a channel id is served only by that ledger. If the gateway's owner has
  * pinned a name to a ledger, no other ledger ever serves that name.
+ *
+ * Channel clients are released when another channel is first used, so that removed channels do not
+ * accumulate: immediately if they have left the in-process orderer, and otherwise once they are idle.
  */
 import type { ChannelClient, Client } from '@cairn/client';
 import { isName } from '@cairn/ledger';
@@ -28,7 +31,7 @@ export interface ChannelSelector {
 }
 
 interface CachedChannel {
-  readonly channel: ChannelClient;
+  readonly channelId: string;
   /**
    * The channel id that the in-process orderer reported for this name when the entry was cached.
    * That id may belong to an old ledger, so the cached channel is used until the orderer reports a
@@ -43,6 +46,11 @@ const ATTEMPTS_MAX = 3;
 /** NATS picks one of two ledgers with the same name at random, and the wrong one does nothing. */
 const PINNED_ATTEMPTS_MAX = 12;
 
+/** The gateway cannot tell a remote channel that was removed from one whose members are down. */
+const IDLE_MS = 3_600_000;
+/** Ids outlive their clients, because a known id shows that a silent channel exists. */
+const KNOWN_IDS_MAX = 10_000;
+
 /** Returns the only ledger that may serve a name, or null if the name is not pinned. */
 export type PinLookup = (channel: string) => string | null;
 
@@ -51,6 +59,8 @@ export class Channels {
   readonly #client: Client;
   readonly #orderer: LocalOrderer | null;
   readonly #known = new Map<string, CachedChannel>();
+  /** The time from which each client may be released, unless the in-process orderer serves it. */
+  readonly #expiresAtMs = new Map<ChannelClient, number>();
 
   constructor(client: Client, orderer: LocalOrderer | null, pinnedIdOf: PinLookup = () => null) {
     this.#pinnedIdOf = pinnedIdOf;
@@ -73,7 +83,7 @@ export class Channels {
       const channel =
         pinnedId === null
           ? await this.#resolve({ name, channelId }, timeoutMs)
-          : this.#client.channel(name, { channelId: pinnedId });
+          : this.#open(name, pinnedId);
       try {
         if (channelId === null || channel.channelId === channelId) return await work(channel);
         // If the cached id is stale, this request fails with the current id, which causes a retry.
@@ -100,10 +110,8 @@ export class Channels {
     }
     const ownId = this.#orderer?.channelIdOf(name) ?? null;
     const known = this.#known.get(name);
-    if (ownId !== null && known?.staleLocalId !== ownId) {
-      return this.#client.channel(name, { channelId: ownId });
-    }
-    if (known !== undefined) return known.channel;
+    if (ownId !== null && known?.staleLocalId !== ownId) return this.#open(name, ownId);
+    if (known !== undefined) return this.#open(name, known.channelId);
     // The client caches a channel for each id, so it must not be given a caller's unconfirmed id.
     const info = await this.#client.info(name, { timeoutMs }).catch((error: unknown) => {
       const isMissing = error instanceof CairnError && error.code === 'CHANNEL_NOT_FOUND';
@@ -115,8 +123,29 @@ export class Channels {
   }
 
   #cache(name: string, channelId: string): ChannelClient {
+    this.#known.delete(name);
+    this.#known.set(name, { channelId, staleLocalId: this.#orderer?.channelIdOf(name) ?? null });
+    if (this.#known.size > KNOWN_IDS_MAX) this.#known.delete(this.#known.keys().next().value!);
+    return this.#open(name, channelId);
+  }
+
+  #open(name: string, channelId: string): ChannelClient {
     const channel = this.#client.channel(name, { channelId });
-    this.#known.set(name, { channel, staleLocalId: this.#orderer?.channelIdOf(name) ?? null });
+    const nowMs = performance.now();
+    if (!this.#expiresAtMs.has(channel)) this.#releaseExpired(nowMs);
+    this.#expiresAtMs.set(channel, this.#isLocal(channel) ? nowMs : nowMs + IDLE_MS);
     return channel;
+  }
+
+  #releaseExpired(nowMs: number): void {
+    for (const [channel, expiresAtMs] of this.#expiresAtMs) {
+      if (expiresAtMs > nowMs || this.#isLocal(channel)) continue;
+      this.#expiresAtMs.delete(channel);
+      this.#client.release(channel);
+    }
+  }
+
+  #isLocal({ name, channelId }: ChannelClient): boolean {
+    return this.#orderer?.channelIdOf(name) === channelId;
   }
 }

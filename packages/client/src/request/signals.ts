@@ -41,6 +41,26 @@ export function whenClosed(closed: AbortSignal, callback: () => void): Cancellab
   };
 }
 
+const collected = new FinalizationRegistry<Cancellable>((listener) => listener.cancel());
+
+/**
+ * Like `whenClosed`, but does not keep `target` alive. An object with work in progress is reachable
+ * from its timers and requests, and any other object needs no closing. `close` must not refer to
+ * `target`, so it cannot be a closure in one of the target's methods.
+ */
+export function closeWhileReachable<T extends object>(
+  closed: AbortSignal,
+  target: T,
+  close: (target: T) => void,
+): void {
+  const reference = new WeakRef(target);
+  const listener = whenClosed(closed, () => {
+    const reachable = reference.deref();
+    if (reachable !== undefined) close(reachable);
+  });
+  collected.register(target, listener);
+}
+
 const listenersOf = (closed: AbortSignal): Set<CloseListener> =>
   getOrCreate(listenersBySignal, closed, () => {
     const listeners = new Set<CloseListener>();

@@ -9,6 +9,7 @@ import { type Refusal, type Subjects, unknownBecauseOf } from '@cairn/transport'
 import { ENVELOPE_BYTES } from '../limits.ts';
 import type { ChannelPin } from '../pin.ts';
 import type { AskingPorts } from '../request/asking.ts';
+import { closeWhileReachable } from '../request/signals.ts';
 import { DeadlineWatch } from './deadlines.ts';
 import { FrameSender } from './frame-sender.ts';
 import type { OpenIds } from './open-ids.ts';
@@ -60,7 +61,11 @@ export class Submitter {
     this.#sender = new FrameSender({ subjects, pin, settle, released }, ports);
     const expired = (pending: Pending) => this.#giveUp(pending, 'DEADLINE_PASSED');
     this.#deadlines = new DeadlineWatch(ports.clock, expired);
-    ports.closed.addEventListener('abort', () => this.#close(), { once: true });
+    closeWhileReachable(ports.closed, this, Submitter.#closeOne);
+  }
+
+  static #closeOne(submitter: Submitter): void {
+    submitter.#close();
   }
 
   get limits(): FrameLimits {

@@ -1,6 +1,7 @@
 import { getEventListeners } from 'node:events';
+import { isCollected } from '@cairn/test/support/garbage';
 import { describe, expect, test } from 'vitest';
-import { eitherSignal } from '../../src/request/signals.ts';
+import { closeWhileReachable, eitherSignal } from '../../src/request/signals.ts';
 
 describe('a combination of two signals', () => {
   test("is aborted as soon as either signal is, with that signal's reason", () => {
@@ -22,4 +23,18 @@ describe('a combination of two signals', () => {
     for (let i = 0; i < 100; i++) eitherSignal(long, new AbortController().signal).release();
     expect(getEventListeners(long, 'abort')).toEqual([]);
   });
+});
+
+test('closing reaches an object that is still in use, and does not keep an unused one alive', async () => {
+  const controller = new AbortController();
+  const closed: object[] = [];
+  const watch = (target: object) => {
+    closeWhileReachable(controller.signal, target, (each) => closed.push(each));
+    return new WeakRef(target);
+  };
+  const used = { name: 'used' };
+  watch(used);
+  expect(await isCollected(watch({ name: 'unused' }))).toBe(true);
+  controller.abort();
+  expect(closed).toEqual([used]);
 });
