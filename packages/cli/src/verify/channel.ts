@@ -12,7 +12,7 @@ import {
 } from '@cairn/command/given-file';
 import { tick } from '@cairn/command/present';
 import { withProgress } from '@cairn/command/progress';
-import { formatCount, unavailable } from '@cairn/toolkit';
+import { formatCount, formatNumber, unavailable } from '@cairn/toolkit';
 import { CairnError } from '@cairn/transport';
 import { failureOf } from './faults.ts';
 import {
@@ -29,7 +29,7 @@ interface Certificate {
   readonly problem: string | null;
 }
 
-function membersResult(
+export function membersResult(
   channel: string,
   audit: MembersAudit,
   answers: readonly InfoAnswer[],
@@ -39,24 +39,37 @@ function membersResult(
   // Take the member list from the orderer with the most blocks.
   const [newest] = answers.toSorted((one, other) => other.info.height - one.info.height);
   const named = newest?.info.members.map(({ name }) => name) ?? [];
-  const missing = named.filter((name) => !answers.some(({ orderer }) => orderer === name));
-  const certified = Math.min(certifiedHeight, verified);
+  const silent = named.filter((name) => !answers.some(({ orderer }) => orderer === name));
+  const lost = members.filter(({ missingFrom }) => missingFrom !== undefined);
+  const missing = [...silent, ...lost.map(({ name }) => name)];
+  const height = Math.max(0, ...members.map((member) => member.height));
+  const isCutShort = lost.length > 0 && verified < height;
+  // An audit that ended early may not have reached the certified block.
+  const certified = isCutShort ? 0 : Math.min(certifiedHeight, verified);
   // `finding` is the first finding or null. Scripts written for release 0.1 read it.
   const json = { channel, ...audit, finding: findings[0] ?? null, missing, certified };
   if (findings.length > 0) {
     return { json, failure: failureOf(findings, ({ member }) => `${channel} on ${member}`) };
   }
-  const lines = members.map(({ name, height }) => {
+  if (isCutShort) {
+    const message = `Verified ${formatNumber(verified)} of the ${formatCount(height, 'block')} of ${channel}, but no member that has the rest answers. Check "cairn status", and verify again.`;
+    return { json, failure: unavailable('NOT_RUNNING', message) };
+  }
+  const lines = members.map(({ name, height, missingFrom }) => {
+    if (missingFrom !== undefined) {
+      return `- ${name} stopped answering: missing from block ${missingFrom} on`;
+    }
     const behind = named.includes(name) ? `${verified - height} behind` : 'removed since';
     return `${tick} ${name}: ${formatCount(height, 'block')}${height < verified ? `, ${behind}` : ''}`;
   });
-  const all = members.length + missing.length;
-  const whole = missing.length === 0 ? `all ${all}` : `${members.length} of ${all}`;
+  const all = members.length + silent.length;
+  const whole = missing.length === 0 ? `all ${all}` : `${all - missing.length} of ${all}`;
   const isShort = members.some(({ height, kept }) => height < verified || kept !== undefined);
-  const where = isShort ? 'every orderer that has them' : whole;
+  const holders = lost.length > 0 ? 'answering orderer' : 'orderer';
+  const where = isShort ? `every ${holders} that has them` : whole;
   const text = [
     ...lines,
-    ...missing.map((name) => `- ${name} did not answer`),
+    ...silent.map((name) => `- ${name} did not answer`),
     `${tick} ${channel}: ${formatCount(verified, 'block')} verified from the bytes, the same on ${where}.`,
   ];
   const archived = Math.min(...members.map(({ kept = 0 }) => kept));
@@ -88,7 +101,7 @@ export async function verifyMembers(
   channel: string,
   input: TrustInput,
 ): Promise<Result> {
-  const { client, cluster, timeoutMs, terminal } = session;
+  const { client, cluster, timeoutMs, terminal, signal } = session;
   const orderers = cluster?.orderers.map(({ name }) => name) ?? [];
   const { answers } = await surveyChannel(session, channel, orderers);
   if (answers.length === 0) {
@@ -109,8 +122,9 @@ export async function verifyMembers(
   const newest =
     certifiedHeight === 0 ? null : await certifiedBlock(certified, certifiedHeight - 1);
   const unverified = client.channel(channel, { verify: false, channelId });
+  const note = (message: string) => terminal.note(`  ${message}`);
   const audit = await withProgress(terminal, `verifying ${channel}`, height, (progress) =>
-    auditMembers(unverified, members, progress, newest),
+    auditMembers(unverified, members, progress, newest, { signal, note }),
   );
   const findings = [...stoppedOn(answers), ...others, ...audit.findings];
   // Reuse the light client from before the audit, so that it detects if the orderers switched to a

@@ -19,7 +19,7 @@ import {
   toHex,
 } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
-import { type Disk, type StoreFinding, verifyStore } from '@cairn/store';
+import { type Disk, type StoreFinding, TreeStore, verifyStore } from '@cairn/store';
 import type { Fault } from './faults.ts';
 import { SignatureLookahead } from './signature-lookahead.ts';
 
@@ -48,12 +48,16 @@ class StoredChannelAuditor {
   readonly chain = new ChainAuditor(null);
   readonly #channel: Stored<'channel'>['channel'];
   readonly #frontier = new Frontier();
-  readonly #roots = new Map<string, Hash>();
+  readonly #tree: TreeStore;
+  /** Each root is compared when it completes, so that memory does not grow with the chain. */
+  readonly #wrongRoots = new Set<string>();
   /** The config blocks that change the set of voters, by number. */
   readonly #voterChanges = new Map<number, { hash: Hash; before: readonly Node[] }>();
 
-  constructor({ channel, view }: Stored<'channel'>) {
+  constructor(disk: Disk, { channel, view }: Stored<'channel'>) {
     this.#channel = channel;
+    // Only roots are read, and they do not depend on which blocks are committed or pruned.
+    this.#tree = new TreeStore(disk, { ...channel, committed: 0, kept: 0 });
     this.height = view.newestNumber + 1;
   }
 
@@ -91,7 +95,8 @@ class StoredChannelAuditor {
     const { hash, number, config } = this.chain.state!;
     this.verified = number + 1;
     for (const { level, index, root } of this.#frontier.append(crypto, hash)) {
-      this.#roots.set(`${level}/${index}`, root);
+      const stored = this.#tree.root(level, index);
+      if (stored !== null && !equalBytes(stored, root)) this.#wrongRoots.add(`${level}/${index}`);
     }
     const { nodes, outgoing } = config.config;
     if (config.number !== number || outgoing.length === 0) return;
@@ -99,9 +104,8 @@ class StoredChannelAuditor {
     this.#voterChanges.set(number, { hash, before });
   }
 
-  checkRoot({ level, index, root }: Stored<'subtree'>): string | null {
-    const right = this.#roots.get(`${level}/${index}`);
-    if (right === undefined || equalBytes(right, root)) return null;
+  checkRoot({ level, index }: Stored<'subtree'>): string | null {
+    if (!this.#wrongRoots.has(`${level}/${index}`)) return null;
     const width = TILE_WIDTH ** level;
     return `the stored root of blocks ${index * width} to ${(index + 1) * width - 1} is wrong`;
   }
@@ -149,7 +153,6 @@ function checkFinding(
   }
   if (!('channel' in finding)) return null;
   const { name: channel } = finding.channel;
-  if (finding.type === 'channel') auditors.set(channel, new StoredChannelAuditor(finding));
   const auditor = auditors.get(channel)!;
   const found = (number: number | null, message: string | null): DataFinding | null =>
     message === null ? null : { channel, number, message };
@@ -167,7 +170,7 @@ function checkFinding(
  */
 export function auditData(
   directory: string,
-  progress: (verified: number, height: number) => void,
+  progress: (checked: number, height: number) => void,
   onCheckProgress: (doneBytes: number, totalBytes: number) => void = () => {},
 ) {
   const auditDisk = async (disk: Disk) => {
@@ -176,12 +179,14 @@ export function auditData(
     const lookahead = new SignatureLookahead();
     for await (const batch of lookahead.readAhead(inBatches(verifyStore(disk)), blockIn)) {
       for (const finding of batch) {
+        if (finding.type === 'channel') {
+          auditors.set(finding.channel.name, new StoredChannelAuditor(disk, finding));
+        }
         const fault = checkFinding(auditors, finding, lookahead.crypto);
         if (fault !== null) findings.push(fault);
-        if (finding.type !== 'block') continue;
-        const { verified, height } = auditors.get(finding.channel.name)!;
-        progress(verified, height);
       }
+      const last = batch.findLast((each) => each.type === 'block' || each.type === 'elsewhere');
+      if (last !== undefined) progress(last.number + 1, auditors.get(last.channel.name)!.height);
     }
     return { channels: [...auditors.values()].map(({ audit }) => audit), findings };
   };

@@ -7,18 +7,11 @@
  * most members have.
  */
 import type { ChannelClient, InfoReply } from '@cairn/client';
-import { type ChainState, TILE_WIDTH, toHex, verifyNext } from '@cairn/ledger';
+import { type ChainState, toHex, verifyNext } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
-import { CairnError } from '@cairn/transport';
 import type { Fault } from './faults.ts';
+import { CopyReader, type MemberHeight, type Patience, type Row } from './member-copies.ts';
 import { SignatureLookahead } from './signature-lookahead.ts';
-
-export interface MemberHeight {
-  readonly name: string;
-  readonly height: number;
-  /** The first block that the member has not pruned. Omitted if it has all blocks. */
-  readonly kept?: number;
-}
 
 export interface Finding extends Fault {
   readonly member: string;
@@ -63,97 +56,6 @@ export function membersOfLedger(
       message: `it has a different ledger with this name, with the channel id ${info.channelId} instead of ${channelId}`,
     }));
   return { channelId, members, others };
-}
-
-/** One member's copy of a block: its bytes, or the reason why it could not be read. */
-interface Copy {
-  readonly member: string;
-  readonly fetched: Uint8Array | string;
-}
-
-interface Row {
-  readonly number: number;
-  readonly copies: readonly Copy[];
-}
-
-const isBadBlock = (error: unknown): error is CairnError =>
-  error instanceof CairnError && ['VERIFICATION_FAILED', 'DATA_DAMAGED'].includes(error.code);
-
-async function fetchFrom(channel: ChannelClient, member: string, number: number): Promise<Copy> {
-  try {
-    return { member, fetched: (await channel.blockOf(member, number)).bytes };
-  } catch (error) {
-    if (isBadBlock(error)) return { member, fetched: error.message };
-    throw error;
-  }
-}
-
-/** The minimum number of blocks that are fetched together from each member. */
-const ROWS_MIN = 16;
-
-/**
- * Returns the members that have the block on disk. If all have pruned it, every member would read
- * the same archive, so only one member per archive file is returned.
- */
-function holdersOf(members: readonly MemberHeight[], number: number): readonly MemberHeight[] {
-  const all = members.filter(({ height }) => number < height);
-  const onDisk = all.filter(({ kept = 0 }) => number >= kept);
-  const file = Math.floor(number / TILE_WIDTH);
-  return onDisk.length > 0 || all.length === 0 ? onDisk : [all[file % all.length]!];
-}
-
-/**
- * Fetches the copies of one or more consecutive blocks, starting at `from` and ending before
- * `height`. All of these blocks are requested from the members that hold the first one.
- */
-async function fetchRows(
-  channel: ChannelClient,
-  members: readonly MemberHeight[],
-  from: number,
-  height: number,
-): Promise<Row[]> {
-  const holders = holdersOf(members, from);
-  const boundaries = members.flatMap(({ height, kept = 0 }) => [height, kept]);
-  const nextFile = (Math.floor(from / TILE_WIDTH) + 1) * TILE_WIDTH;
-  const end = Math.min(height, nextFile, ...boundaries.filter((number) => number > from));
-  const batches = await Promise.all(
-    holders.map(({ name }) =>
-      channel.batchOf(name, from, end - from).catch((error): Uint8Array[] => {
-        if (isBadBlock(error)) return [];
-        throw error;
-      }),
-    ),
-  );
-  // Batches are short if blocks are large or damaged, or if an orderer predates batches. The
-  // remaining copies are then requested individually and concurrently.
-  const shortest = Math.min(end - from, ...batches.map(({ length }) => length));
-  const length = Math.min(end - from, Math.max(shortest, ROWS_MIN));
-  const fetchRow = async (offset: number): Promise<Row> => {
-    const number = from + offset;
-    const copies = holders.map(({ name: member }, at) => {
-      const fetched = batches[at]![offset];
-      return fetched === undefined ? fetchFrom(channel, member, number) : { member, fetched };
-    });
-    return { number, copies: await Promise.all(copies) };
-  };
-  return await Promise.all(Array.from({ length }, (_, offset) => fetchRow(offset)));
-}
-
-/** Yields the copies of all blocks in order, and fetches the next rows in the meantime. */
-async function* readRows(
-  channel: ChannelClient,
-  members: readonly MemberHeight[],
-  height: number,
-): AsyncGenerator<Row[], void, undefined> {
-  const fetch = (from: number) =>
-    from < height ? fetchRows(channel, members, from, height) : null;
-  for (let next = fetch(0); next !== null; ) {
-    const rows: Row[] = await next;
-    next = fetch(rows.at(-1)!.number + 1);
-    // A failure is handled in the next iteration, and must not count as unhandled until then.
-    next?.catch(() => {});
-    yield rows;
-  }
 }
 
 const firstCopyIn = ({ copies }: Row): Uint8Array | undefined =>
@@ -211,17 +113,18 @@ export async function auditMembers(
   members: readonly MemberHeight[],
   progress: (verified: number, height: number) => void,
   certified: CertifiedBlock | null = null,
+  patience: Patience = {},
 ): Promise<MembersAudit> {
-  const height = Math.max(0, ...members.map((member) => member.height));
+  const reader = new CopyReader(channel, members, patience);
   const findings: Finding[] = [];
   const forked = new Set<string>();
   let state: ChainState | null = null;
   let verified = 0;
   const lookahead = new SignatureLookahead();
-  for await (const rows of lookahead.readAhead(readRows(channel, members, height), firstCopyIn)) {
+  for await (const rows of lookahead.readAhead(reader.rows(), firstCopyIn)) {
     for (const { number, copies } of rows) {
       const row = { number, copies: copies.filter(({ member }) => !forked.has(member)) };
-      progress(number + 1, height);
+      progress(number + 1, reader.height);
       // The chain cannot be verified past a block that has no valid copy.
       if (verified < number) {
         findings.push(...unreadableIn(row));
@@ -238,5 +141,5 @@ export async function auditMembers(
       findings.push(...compared.holders.map((member) => ({ member, number, message })));
     }
   }
-  return { members, verified, channelId: channel.channelId, findings };
+  return { members: reader.members, verified, channelId: channel.channelId, findings };
 }

@@ -22,6 +22,7 @@ import {
   transactionSigningBytes,
 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
+import { fastestCrypto } from '@cairn/platform/sodium';
 
 /** Starting threads takes longer than verifying this many signatures inline. */
 const INLINE_SIGNATURES = 1_000;
@@ -40,6 +41,7 @@ const fingerprint = ({ author, message, signature }: SignedMessage): string =>
 
 export class SignatureLookahead {
   readonly #inlineSignatures: number;
+  readonly #inline: Crypto;
   #threads: SignatureThreads | null = null;
   #signatureCount = 0;
   /** The valid signatures of the batch that the caller is processing. */
@@ -51,7 +53,7 @@ export class SignatureLookahead {
   readonly crypto: Crypto = {
     ...nodeCrypto,
     createVerifier: (author) => {
-      const { publicKey, verify } = nodeCrypto.createVerifier(author);
+      const { publicKey, verify } = this.#inline.createVerifier(author);
       return {
         publicKey,
         verify: (message, signature) =>
@@ -61,8 +63,9 @@ export class SignatureLookahead {
     },
   };
 
-  constructor(inlineSignatures = INLINE_SIGNATURES) {
+  constructor(inlineSignatures = INLINE_SIGNATURES, inline = fastestCrypto()) {
     this.#inlineSignatures = inlineSignatures;
+    this.#inline = inline;
   }
 
   /** Yields the batches in order, each once the signatures of its blocks have been verified. */

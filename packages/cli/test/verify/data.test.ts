@@ -28,7 +28,10 @@ beforeAll(() => {
 });
 
 /** Audits an orderer's store after `change` has corrupted it. */
-async function audited(change: (stored: ChannelStore) => Promise<void>) {
+async function audited(
+  change: (stored: ChannelStore) => Promise<void>,
+  progress = (_: number) => {},
+) {
   const directory = temporaryFolder();
   const disk = await openLmdbDisk({ directory, mapBytes: 1024 ** 3, fatal });
   const store = Store.open(disk, { directory: () => 5 });
@@ -61,7 +64,7 @@ async function audited(change: (stored: ChannelStore) => Promise<void>) {
   await change(stored);
   store.close();
   await disk.close();
-  const { findings, channels } = await auditData(directory, () => {});
+  const { findings, channels } = await auditData(directory, progress);
   expect(channels).toMatchObject([{ height: 600 }]);
   const { verified, elsewhere } = channels[0]!;
   return {
@@ -77,11 +80,14 @@ test('a tree that matches the blocks passes', async () => {
   expect(await audited(async () => {})).toEqual({ counts: [600, 0], findings: [] });
 });
 
-test('pruned blocks are verified by their hashes', async () => {
+test('pruned blocks are verified by their hashes, and count as progress', async () => {
   const configs = channel.blocks.filter(({ header: { kind } }) => kind === 'config');
   const here = new Set(configs.flatMap(({ header: { number } }) => [number - 1, number]));
   const elsewhere = 256 - [...here].filter((number) => number >= 0).length;
-  expect(await audited(cut)).toEqual({ counts: [600, elsewhere], findings: [] });
+  const reported: number[] = [];
+  const result = await audited(cut, (checked) => reported.push(checked));
+  expect(result).toEqual({ counts: [600, elsewhere], findings: [] });
+  expect(reported.filter((checked) => checked > 100 && checked < 200)).not.toEqual([]);
 });
 
 test('a wrong stored hash of a pruned block is detected by the Merkle root or by the link from the next block', async () => {

@@ -15,7 +15,9 @@ import {
 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { verifyChain } from '@cairn/test/support/verify-chain';
+import { cairnError, type ErrorCode } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
+import { membersResult } from '../../src/verify/channel.ts';
 import { auditMembers, compareCopies, membersOfLedger } from '../../src/verify/members.ts';
 
 const signer = nodeCrypto.createSigner(new Uint8Array(32).fill(7));
@@ -150,4 +152,62 @@ test('a member with a different ledger of the same name is reported, and the aud
   });
   expect(others).toMatchObject([{ member: 'a', number: null }]);
   expect(membersOfLedger(answers, 'old').members).toEqual([{ name: 'a', height: 9 }]);
+});
+
+describe('a member that stops answering during the audit', () => {
+  const chain = [genesis.bytes, blockOne('x').bytes];
+
+  /** Audits orderer1, which fails `failures` times at block 1, and orderer2, which is behind. */
+  async function audited(code: ErrorCode, failures: number, laterHeight: number) {
+    let failed = 0;
+    const channel = {
+      channelId: 'ab',
+      infoOf: async () => ({ height: laterHeight }),
+      batchOf: async (member: string, from: number, blocksMax: number) => {
+        if (member === 'orderer1' && from === 1 && failed++ < failures) throw cairnError(code);
+        return chain.slice(from, from + blocksMax);
+      },
+    } as unknown as ChannelClient;
+    const members = [2, 1].map((height, at) => ({ name: `orderer${at + 1}`, height }));
+    const notes: string[] = [];
+    const retryForMs = failures === Infinity ? 0 : Infinity;
+    const patience = { retryForMs, everyMs: 0, note: (text: string) => notes.push(text) };
+    const audit = await auditMembers(channel, members, () => {}, null, patience);
+    const answers = members.map(({ name, height }) => ({
+      orderer: name,
+      info: { height, members },
+    }));
+    const certificate = { height: 2, problem: null };
+    return { ...membersResult('mychannel', audit, answers as never, certificate), notes };
+  }
+
+  test.each(['NOT_FOUND', 'NO_ANSWER', 'DISCONNECTED'] as const)(
+    'is retried after %s',
+    async (code) => {
+      const { json, notes } = await audited(code, 3, 2);
+      expect(json).toMatchObject({ verified: 2, missing: [], findings: [] });
+      expect(notes).toEqual([expect.stringContaining('orderer1 does not answer')]);
+    },
+  );
+
+  test('is reported as missing from that block on, and the others supply the rest', async () => {
+    const { json, text } = await audited('NOT_FOUND', Infinity, 5);
+    expect(json).toMatchObject({ verified: 2, missing: ['orderer1'], findings: [] });
+    expect(text).toEqual([
+      '- orderer1 stopped answering: missing from block 1 on',
+      expect.stringContaining('orderer2: 2 blocks'),
+      expect.stringContaining('2 blocks verified from the bytes, the same on 1 of 2.'),
+    ]);
+  });
+
+  test('fails the audit as incomplete if no other member has the rest', async () => {
+    const { json, failure } = await audited('NOT_FOUND', Infinity, 1);
+    expect(json).toMatchObject({ verified: 1, certified: 0, findings: [] });
+    expect(failure?.message).toContain('Verified 1 of the 2 blocks');
+  });
+
+  test('is not blamed for a lost connection to NATS', async () => {
+    const audit = audited('DISCONNECTED', Infinity, 2);
+    await expect(audit).rejects.toMatchObject({ code: 'DISCONNECTED' });
+  });
 });

@@ -27,7 +27,7 @@ test('the main thread rechecks only the signature that the worker threads reject
     },
   }));
   const blocks = withFalseSignature(50).slice(0, 51);
-  const lookahead = new SignatureLookahead(0);
+  const lookahead = new SignatureLookahead(0, nodeCrypto);
   let state: ChainState | null = null;
   const faults: unknown[] = [];
   for await (const batch of lookahead.readAhead([blocks.slice(0, 9), blocks.slice(9)], (b) => b)) {
