@@ -246,9 +246,20 @@ const name =
     throw wrongField(`${what} is not a valid name`);
   };
 
+/**
+ * Consecutive configurations repeat nearly all of their keys, so each key is decoded once, and all
+ * configurations share one copy of its string.
+ */
+const decodedKeys = new Map<string, string>();
+const DECODED_KEYS_MAX = 10_000;
+
 const encodedKey: Read<string> = (value) => {
   if (typeof value !== 'string') throw new LedgerError('BAD_KEY', 'a key must be a string');
+  const known = decodedKeys.get(value);
+  if (known !== undefined) return known;
   orThrow(decodeKey(value));
+  if (decodedKeys.size >= DECODED_KEYS_MAX) decodedKeys.clear();
+  decodedKeys.set(value, value);
   return value;
 };
 

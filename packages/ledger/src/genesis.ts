@@ -129,7 +129,16 @@ export function configOf(block: Block): ChannelConfig | LedgerError {
   return document instanceof LedgerError ? document : document.config;
 }
 
+/** Several rules read the document of the same block, and a block is never modified. */
+const documents = new WeakMap<Block, ConfigDocument | LedgerError>();
+
 export function documentOf(block: Block): ConfigDocument | LedgerError {
+  const document = documents.get(block) ?? parseDocument(block);
+  documents.set(block, document);
+  return document;
+}
+
+function parseDocument(block: Block): ConfigDocument | LedgerError {
   if (block.header.kind !== 'config')
     return wrongField('a data block does not contain a configuration');
   const { id, author, payload } = transactionAt(block.body, 0);

@@ -126,3 +126,10 @@ describe('block 0', () => {
     expectReturned(checkGenesis(crypto, later), 'BAD_GENESIS');
   });
 });
+
+test('the configuration of a block is parsed once, and equals a fresh parse', () => {
+  const [block, copy] = [{ ...genesis }, { ...genesis }];
+  expect(configOf(block)).toBe(configOf(block));
+  expect(configOf(copy)).not.toBe(configOf(block));
+  expect(configOf(copy)).toEqual(configOf(block));
+});

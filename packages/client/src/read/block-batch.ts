@@ -1,6 +1,16 @@
-/** Batches: messages that carry the canonical bytes of several consecutive blocks, concatenated. */
-import { BODY_OFFSET, decodeHeader, HEADER_BYTES, LedgerError } from '@cairn/ledger';
+/** Messages that carry several blocks: a batch of consecutive blocks, or a configuration history. */
+import {
+  BODY_OFFSET,
+  blockHash,
+  type Crypto,
+  decodeBlock,
+  decodeHeader,
+  HEADER_BYTES,
+  LedgerError,
+  type WalkedBlock,
+} from '@cairn/ledger';
 import { type BusMessage, headerNames } from '@cairn/transport';
+import { badReply } from '../request/replies.ts';
 
 /** The number of blocks that the client requests per message. */
 export const BATCH_BLOCKS_MAX = 256;
@@ -22,4 +32,31 @@ export function splitBatch(message: BusMessage, blocksMax = BATCH_BLOCKS_MAX): U
     rest = rest.subarray(length);
   }
   return [...blocks, rest];
+}
+
+/**
+ * Splits a reply into the requested block's bytes and the unverified history that follows them.
+ * The history is empty if the orderer is of release 0.8 or earlier.
+ */
+export function splitHistory(crypto: Crypto, message: BusMessage) {
+  const { payload } = message;
+  const end = payload.length - Number(message.header(headerNames.historyBytes) ?? 0);
+  const history: WalkedBlock[] = [];
+  for (let rest = payload.subarray(end); rest.length > 0; ) {
+    const block = firstInHistory(crypto, rest);
+    if (block instanceof LedgerError) {
+      throw badReply(`its configuration history is malformed: ${block.message}`);
+    }
+    history.push(block);
+    rest = rest.subarray('bytes' in block ? block.bytes.length : HEADER_BYTES);
+  }
+  return { bytes: payload.subarray(0, end), history };
+}
+
+function firstInHistory(crypto: Crypto, bytes: Uint8Array): WalkedBlock | LedgerError {
+  const headerBytes = bytes.subarray(0, HEADER_BYTES);
+  const header = decodeHeader(headerBytes);
+  if (header instanceof LedgerError) return header;
+  if (header.kind === 'data') return { header, hash: blockHash(crypto, headerBytes) };
+  return decodeBlock(crypto, bytes.subarray(0, BODY_OFFSET + header.bodyBytes));
 }

@@ -16,6 +16,7 @@ import {
   type Transaction,
   toHex,
   utf8,
+  type WalkedBlock,
 } from '@cairn/ledger';
 import {
   type BusMessage,
@@ -63,7 +64,7 @@ import {
   type VerifiedExcerpt,
 } from '../verify/channel-verifier.ts';
 import { hasCode } from '../verify/fork-error.ts';
-import { splitBatch } from './block-batch.ts';
+import { splitBatch, splitHistory } from './block-batch.ts';
 import { createKeyReplyParser, type KeyPage } from './key-replies.ts';
 import { asBuffer, createVerifiedBlock, type VerifiedBlock } from './verified-block.ts';
 
@@ -132,6 +133,7 @@ export class ChannelReader {
       clock: ports.clock,
       timeoutMs: ports.timeoutMs,
       fetch: (number) => this.#fetch(number, Deadline.perStep(ports), { exists: true }),
+      fetchHistory: (number, from) => this.#fetchHistory(number, from),
       read: (...request) => this.tree(...request),
     });
   }
@@ -419,6 +421,25 @@ export class ChannelReader {
     const detour = this.#detour(resendMs === undefined ? kindOfFetch(name) : null);
     const request = { payload: utf8(String(name)), headers, read, isKnown, resendMs, detour };
     return this.#ask(source, request, deadline);
+  }
+
+  /** Fetches a block that is known to exist, and its configuration history down to `from`. */
+  #fetchHistory(number: number, from: number): Promise<WalkedBlock[]> {
+    const { crypto, pin } = this.#options;
+    const read = (message: BusMessage) => {
+      requireBytes(message);
+      const { bytes, history } = splitHistory(crypto, message);
+      return [this.verifier.signatures.read(bytes, number), ...history];
+    };
+    const headers = {
+      [headerNames.accept]: contentTypes.bytes,
+      [headerNames.waitMs]: String(READ_WAIT_MS),
+      [headerNames.historyFrom]: String(from),
+      ...pinHeaders(pin),
+    };
+    const payload = utf8(String(number));
+    const request = { payload, headers, read, isKnown: true, detour: this.#detour('block') };
+    return this.#ask(this.#source('fetch'), request, Deadline.perStep(this.#ports));
   }
 
   #ask<T>(

@@ -20,7 +20,6 @@
  */
 import {
   type Block,
-  type BlockHead,
   type BlockNumber,
   type ChainState,
   type Crypto,
@@ -28,11 +27,18 @@ import {
   type Hash,
   sameConfig,
   TILE_WIDTH,
+  type WalkedBlock,
 } from '@cairn/ledger';
 import { Deadline } from '../request/deadline.ts';
+import { ReadWindow } from '../request/read-window.ts';
 import { CertifiedBlocks, type CertifiedBlocksOptions } from './certified-blocks.ts';
 import { type CertifiedRange, isInRange } from './verified-tiles.ts';
-import { type BlockExcerpt, BlockVerifier, type VerifierOptions } from './verifier.ts';
+import {
+  type BlockExcerpt,
+  BlockVerifier,
+  type FetchHistory,
+  type VerifierOptions,
+} from './verifier.ts';
 
 export interface ChannelVerifierOptions
   extends Omit<VerifierOptions, 'fetch'>,
@@ -41,6 +47,7 @@ export interface ChannelVerifierOptions
   readonly verify: boolean;
   /** Fetches a block that is known to exist. The result is untrusted. */
   readonly fetch: (number: number) => Promise<Block>;
+  readonly fetchHistory: FetchHistory;
 }
 
 export interface Verification {
@@ -59,6 +66,8 @@ export class ChannelVerifier {
   readonly certified: CertifiedBlocks;
   readonly signatures: BlockVerifier;
   readonly #options: ChannelVerifierOptions;
+  /** Each block of a configuration history may need its own tiles, which could fill a slow link. */
+  readonly #historyWindow = new ReadWindow();
   /** How the blocks that several streams share were last verified. */
   readonly #steps = new WeakMap<
     Block,
@@ -79,7 +88,12 @@ export class ChannelVerifier {
       await this.#isCertified(block, Deadline.perStep(options));
       return block.bytes;
     };
-    this.signatures = new BlockVerifier({ ...options, fetch });
+    const fetchHistory: FetchHistory = async (number, from) => {
+      const blocks = await options.fetchHistory(number, from);
+      await Promise.all(checkTogether(blocks, (block) => this.#isCertifiedInTurn(block)));
+      return blocks;
+    };
+    this.signatures = new BlockVerifier({ ...options, fetch }, fetchHistory);
   }
 
   /**
@@ -121,17 +135,8 @@ export class ChannelVerifier {
     if (!this.#options.verify) return excerpts.map((each) => ({ ...each, certified: false }));
     const isSameBlock = ({ head }: T, at: number): boolean =>
       at > 0 && equalBytes(excerpts[at - 1]!.head.hash, head.hash);
-    // Blocks in different tiles are checked concurrently, because each tile takes a round trip. A
-    // check waits for the one before it in its tile, or for the first, so that it can reuse tiles.
-    const checks: Promise<boolean>[] = [];
-    const latestByTile = new Map<number, Promise<boolean>>();
-    for (const [at, excerpt] of excerpts.entries()) {
-      const tile = Math.floor(excerpt.head.header.number / TILE_WIDTH);
-      const check = () => this.#isCertified(excerpt.head, deadline);
-      if (isSameBlock(excerpt, at)) checks.push(checks[at - 1]!);
-      else checks.push((latestByTile.get(tile) ?? checks[0])?.then(check) ?? check());
-      latestByTile.set(tile, checks[at]!);
-    }
+    const heads = excerpts.map(({ head }) => head);
+    const checks = checkTogether(heads, (head) => this.#isCertified(head, deadline));
     const certified = await Promise.all(checks);
     for (const [at, excerpt] of excerpts.entries()) {
       await signatures.verifyExcerpt(excerpt, certified[at]! || isSameBlock(excerpt, at));
@@ -184,8 +189,22 @@ export class ChannelVerifier {
     return after;
   }
 
+  /** The timeout of the check starts only when the window admits it. */
+  async #isCertifiedInTurn(block: WalkedBlock): Promise<boolean> {
+    const { clock } = this.#options;
+    const slot = { send: null, isInFlight: false };
+    await new Promise<void>((resolve) => this.#historyWindow.enter(slot, resolve));
+    const startMs = clock.monotonicMs();
+    try {
+      return await this.#isCertified(block, Deadline.perStep(this.#options));
+    } finally {
+      this.#historyWindow.noteReply(clock.monotonicMs() - startMs);
+      this.#historyWindow.leave(slot);
+    }
+  }
+
   async #isCertified(
-    { header: { number }, hash }: BlockHead,
+    { header: { number }, hash }: WalkedBlock,
     deadline: Deadline,
     isRequired = false,
     prefetched?: Promise<CertifiedRange | null>,
@@ -195,6 +214,30 @@ export class ChannelVerifier {
     await this.certified.requireHash(number, hash, deadline, prefetched);
     return true;
   }
+}
+
+/**
+ * Returns whether each block is certified. Blocks in different tiles are checked concurrently,
+ * because each tile takes a round trip. A check waits for the one before it in its tile, or for the
+ * first, so that it can reuse tiles. A certified block vouches for the previous hash in its header.
+ */
+function checkTogether(
+  blocks: readonly WalkedBlock[],
+  isCertified: (block: WalkedBlock) => Promise<boolean>,
+): Promise<boolean>[] {
+  const checks: Promise<boolean>[] = [];
+  const latestByTile = new Map<number, Promise<boolean>>();
+  for (const [at, block] of blocks.entries()) {
+    const tile = Math.floor(block.header.number / TILE_WIDTH);
+    const check = () => isCertified(block);
+    const last = blocks[at - 1];
+    if (last && equalBytes(last.hash, block.hash)) checks.push(checks[at - 1]!);
+    else if (last && equalBytes(last.header.previousHash, block.hash)) {
+      checks.push(checks[at - 1]!.then((isVouchedFor) => isVouchedFor || check()));
+    } else checks.push((latestByTile.get(tile) ?? checks[0])?.then(check) ?? check());
+    latestByTile.set(tile, checks[at]!);
+  }
+  return checks;
 }
 
 /** The hash determines everything but the configuration, which a stream's first block only claims. */

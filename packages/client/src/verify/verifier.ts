@@ -38,6 +38,7 @@ import {
   verifyBlockRules,
   verifyInclusion,
   verifyProposer,
+  type WalkedBlock,
   walkConfigs,
 } from '@cairn/ledger';
 import { CairnError, cairnError } from '@cairn/transport/errors';
@@ -63,10 +64,17 @@ export interface VerifierOptions {
   readonly fetch: (number: BlockNumber) => Promise<Uint8Array>;
 }
 
+/**
+ * Fetches block `number`, followed by any number of the blocks that `walkConfigs` will need next,
+ * down to block `from`. The blocks are untrusted, but each hash must be computed from its header.
+ */
+export type FetchHistory = (number: number, from: number) => Promise<WalkedBlock[]>;
+
 const SIGNED_HEADS_MAX = 1_000;
 
 export class BlockVerifier {
   readonly #options: VerifierOptions;
+  readonly #fetchHistory: FetchHistory | undefined;
   /** The chain state after each verified config block, by block number. */
   readonly #states = new Map<number, ChainState>();
   readonly #walks = new Map<number, Promise<ChainState>>();
@@ -77,8 +85,9 @@ export class BlockVerifier {
   /** Recent heads of excerpts, by hash and signature, and the state under which each was verified. */
   readonly #signedHeads = new Map<string, ChainState>();
 
-  constructor(options: VerifierOptions) {
+  constructor(options: VerifierOptions, fetchHistory?: FetchHistory) {
     this.#options = options;
+    this.#fetchHistory = fetchHistory;
   }
 
   /**
@@ -276,15 +285,17 @@ export class BlockVerifier {
     const { crypto } = this.#options;
     const begin = (genesis: Block) => this.#begin(genesis);
     const recoveries = new Map<number, Hash>();
-    const note = (block: Block): Block => {
+    const note = (block: WalkedBlock): WalkedBlock => {
       const { header, hash } = block;
-      if (header.kind === 'config' && isRecovery(block)) recoveries.set(header.number, hash);
+      const isConfig = header.kind === 'config' && 'body' in block;
+      if (isConfig && isRecovery(block)) recoveries.set(header.number, hash);
       return block;
     };
     const walker = { crypto, begin, known: (each: number) => from.get(each) };
     const walk = walkConfigs(walker, number, given && note(given));
+    const fetch = this.#createWalkSource([...from.keys()].filter((each) => each < number));
     let step = walk.next();
-    while (step.done !== true) step = walk.next(note(await this.#fetch(step.value)));
+    while (step.done !== true) step = walk.next(note(await fetch(step.value)));
     const found = step.value;
     if (!found.ok) throw this.#failed(found.number, found.message, found.reason);
     return { states: found.states, recoveries };
@@ -299,6 +310,18 @@ export class BlockVerifier {
     const way = await this.#walkFrom(start, given, new Map()).catch(() => null);
     if (way === null || this.#firstNewOf(way.recoveries) === null) return;
     this.#cache(way.states, way.recoveries);
+  }
+
+  /** Returns a function that supplies the blocks of one walk, which can end at a `known` block. */
+  #createWalkSource(known: readonly number[]): (number: BlockNumber) => Promise<WalkedBlock> {
+    const hasGenesis = this.#options.genesis !== null;
+    const from = known.reduce((next, each) => Math.max(next, each + 1), hasGenesis ? 1 : 0);
+    let upcoming: WalkedBlock[] = [];
+    return async (number) => {
+      if (this.#fetchHistory === undefined || number < from) return this.#fetch(number);
+      if (upcoming[0]?.header.number !== number) upcoming = await this.#fetchHistory(number, from);
+      return upcoming.shift()!;
+    };
   }
 
   async #fetch(number: BlockNumber): Promise<Block> {

@@ -1,13 +1,13 @@
 /**
  * The `fetch` endpoint, which returns a block by number or name, as JSON or canonical bytes, or a
- * batch that starts with that block. `tree-reads.ts` handles requests about the block tree, and
- * `key-reads.ts` handles requests for the versions of a key.
+ * batch or configuration history that starts with that block. `tree-reads.ts` handles requests
+ * about the block tree, and `key-reads.ts` handles requests for the versions of a key.
  *
  * Invariant: a request that waits for its block retains only its reply subject and a few parsed
  * values, never the message.
  */
 
-import { numberIn, utf8Decode } from '@cairn/ledger';
+import { concatBytes, numberIn, utf8Decode } from '@cairn/ledger';
 import {
   accepts,
   contentTypes,
@@ -22,6 +22,7 @@ import { blockReply } from '../blocks/block-json.ts';
 import type { Channel } from '../channel/channel.ts';
 import { BAD_BLOCKS_MAX, fillBatch, readBlocksMax } from './block-batch.ts';
 import { answerWhenVisible } from './block-reads.ts';
+import { BAD_HISTORY_FROM, historyOf, readHistoryFrom } from './config-history.ts';
 import { type EndpointContext, type PendingRead, senderOf } from './context.ts';
 import { handleKeyRead } from './key-reads.ts';
 import { respondJson, respondRefusal } from './replies.ts';
@@ -84,28 +85,24 @@ export function handleFetch(
   if (blocksMax === null) {
     return respondRefusal(request, identity, 'BAD_HEADER', { message: BAD_BLOCKS_MAX });
   }
+  const wantsBytes = accepts(request.header(headerNames.accept), contentTypes.bytes);
+  const historyFrom = readHistoryFrom(request);
+  if (historyFrom !== null && (Number.isNaN(historyFrom) || !wantsBytes || blocksMax > 1)) {
+    return respondRefusal(request, identity, 'BAD_HEADER', { message: BAD_HISTORY_FROM });
+  }
   // Treat a forwarded request like one sent to any orderer. Orderers of release 0.3 forward a
   // request if their own copy of the block is damaged.
   const isShared = whyLeft !== null || request.header(headerNames.damagedOn) !== undefined;
   const user = senderOf(request);
   const pending = { context, request, user, isShared, waitMs, whyLeft: whyLeft ?? (() => null) };
-  const wantsBytes = accepts(request.header(headerNames.accept), contentTypes.bytes);
   request.release();
   if (treeRead !== null) return handleTreeRead(pending, treeRead);
   if (keyQuery !== null) return handleKeyRead(pending, keyQuery);
   const answer = (known: number): void =>
     answerWhenVisible(pending, known, () => {
-      if (!wantsBytes) {
-        const reply = blockReply(visible.with(known).blockOf(known), context.channel.naming);
-        return respondJson(request, identity, reply);
-      }
-      const { payload, count } = fillBatch(context, known, visible.bytesOf(known), blocksMax);
-      const headers = { [headerNames.contentType]: contentTypes.bytes };
-      if (count > 1) request.respond(payload, { ...headers, [headerNames.blockCount]: `${count}` });
-      else if (!request.respond(payload, headers)) {
-        const message = `The block has ${payload.length} bytes, which exceeds the max_payload of this NATS server: set it to 1MB.`;
-        respondRefusal(request, identity, 'REPLY_TOO_LARGE', { message });
-      }
+      if (wantsBytes) return respondBytes(pending, known, blocksMax, historyFrom);
+      const reply = blockReply(visible.with(known).blockOf(known), context.channel.naming);
+      respondJson(request, identity, reply);
     });
   const isLocal = whyLeft === null && confirmedName === undefined;
   if (isLocal || !['newest', 'config'].includes(text)) return answer(number);
@@ -113,4 +110,25 @@ export function handleFetch(
     if (known !== null) answer(text === 'newest' ? known.height - 1 : known.configNumber);
     else respondRefusal(request, identity, 'NO_LEADER', { message: NEWEST_UNKNOWN });
   });
+}
+
+function respondBytes(
+  { context, request }: PendingRead,
+  number: number,
+  blocksMax: number,
+  historyFrom: number | null,
+): void {
+  const { identity, visible } = context.channel;
+  const { payload, count } = fillBatch(context, number, visible.bytesOf(number), blocksMax);
+  const history = historyFrom === null ? [] : historyOf(context, payload, historyFrom);
+  const headers = { [headerNames.contentType]: contentTypes.bytes };
+  if (count > 1) request.respond(payload, { ...headers, [headerNames.blockCount]: `${count}` });
+  else if (history.length > 0) {
+    const reply = concatBytes(payload, ...history);
+    const historyBytes = `${reply.length - payload.length}`;
+    request.respond(reply, { ...headers, [headerNames.historyBytes]: historyBytes });
+  } else if (!request.respond(payload, headers)) {
+    const message = `The block has ${payload.length} bytes, which exceeds the max_payload of this NATS server: set it to 1MB.`;
+    respondRefusal(request, identity, 'REPLY_TOO_LARGE', { message });
+  }
 }
