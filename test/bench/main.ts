@@ -3,6 +3,7 @@ import { accessBench } from './access.ts';
 import { type Bench, say } from './bench.ts';
 import { callsBench } from './calls/calls.ts';
 import { certifiedBench } from './certified.ts';
+import { churnBench } from './churn/churn.ts';
 import { consoleBench } from './console/console.ts';
 import { consumersBench } from './consumers/consumers.ts';
 import { distanceBench } from './distance.ts';
@@ -39,6 +40,7 @@ const benches: readonly Bench[] = [
   restartBench,
   sizingBench,
   scaleBench,
+  churnBench,
   mixedBench,
   consoleBench,
   fabricBench,
