@@ -20,7 +20,6 @@ COPY packages/transport/package.json packages/transport/
 COPY packages/orderer/package.json packages/orderer/
 COPY packages/daemon/package.json packages/daemon/
 COPY packages/http/package.json packages/http/
-COPY packages/settings/package.json packages/settings/
 COPY packages/client/package.json packages/client/
 COPY packages/console/package.json packages/console/
 COPY packages/gateway/package.json packages/gateway/
@@ -32,7 +31,6 @@ COPY packages/integrations/archiver/package.json packages/integrations/archiver/
 COPY packages/integrations/witness/package.json packages/integrations/witness/
 COPY packages/integrations/importer/package.json packages/integrations/importer/
 COPY packages/cluster/package.json packages/cluster/
-COPY packages/command/package.json packages/command/
 COPY packages/cli/package.json packages/cli/
 COPY packages/testing/package.json packages/testing/
 COPY grafana/package.json grafana/

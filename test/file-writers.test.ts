@@ -19,7 +19,7 @@ function writersIn(text: string): string[] {
 
 const allowed = {
   // Probes whether standard output is still open.
-  'packages/command/src/output-reader.ts': ['writeSync'],
+  'packages/cli/src/terminal/output-reader.ts': ['writeSync'],
   // Appends to the access log, which must not wait for the disk and may be a pipe.
   'packages/gateway/src/access-log-file.ts': ['write'],
   // Creates a short alias for a socket in a private temporary directory.

@@ -107,9 +107,7 @@ describe('source files', () => {
   });
 
   test("of administration read and change a channel's settings in one place each", () => {
-    const own = packageSources.filter(({ path }) =>
-      /^packages\/(cli|command|cluster)\//.test(path),
-    );
+    const own = packageSources.filter(({ path }) => /^packages\/(cli|cluster)\//.test(path));
     const callersOf = (call: string) =>
       own.filter(({ text }) => text.includes(call)).map(({ path }) => path);
     expect(callersOf('.configuration(')).toEqual(['packages/cluster/src/channels/state.ts']);
@@ -197,12 +195,10 @@ describe('packages', () => {
     expect(allowedImports('orderer')).toEqual(['ledger', 'platform', 'raft', 'store', 'transport']);
   });
 
-  test('of integrations use the server and the command line only in their commands', () => {
+  test('of integrations depend only on the client and the utilities', () => {
     const allowed = [...packagesAt('Utilities'), 'client', ...allowedImports('client')];
-    const others = packageSources
-      .filter(({ path }) => /^packages\/integrations\/\w+\/src\/(?!command)/.test(path))
-      .flatMap(specifiersIn);
-    expect(cairnPackagesIn(others).filter((name) => !allowed.includes(name))).toEqual([]);
+    const reached = packagesAt('Integrations').flatMap(allowedImports);
+    expect(reached.filter((name) => !allowed.includes(name))).toEqual([]);
   });
 
   test('import each other only through their exports', () => {

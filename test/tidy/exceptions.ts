@@ -22,13 +22,13 @@ export const otherReaders: Exceptions = {
   'packages/cli/src/commands/guard.ts': 'a pipe from the command that started it',
   'packages/cli/src/commands/logs.ts': 'a log, which may be cut off anywhere',
   'packages/cli/src/commands/submit.ts': 'a payload: its bytes are data',
-  'packages/command/src/confirm.ts': 'an answer that is typed at a terminal',
+  'packages/cli/src/framework/confirm.ts': 'an answer that is typed at a terminal',
   'packages/cluster/src/lifecycle/old-keys.ts': 'seeds that Cairn wrote',
   'packages/toolkit/src/files.ts': 'bytes for others, and files that Cairn writes',
   'packages/cluster/src/directory/processes.ts': 'what the kernel says of processes',
   'packages/cluster/src/lifecycle/start.ts': 'the log of a process',
   'packages/integrations/importer/src/line-input.ts': 'bytes that `textParts` decodes',
-  'packages/command/src/given-file.ts': 'bytes that `decodeText` decodes',
+  'packages/cli/src/given-file.ts': 'bytes that `decodeText` decodes',
   'packages/cluster/src/directory/move-directory.ts': 'the binary files of a backup',
   'packages/integrations/fabric/src/adapter/block-store.ts': 'a block count that the store wrote',
   'packages/integrations/fabric/src/adapter/adapter.ts': 'the id of a channel that it wrote',
@@ -114,12 +114,11 @@ export const foreignNames: Exceptions = {
 /** Files that search a message for words, because the error has no field with the same fact. */
 export const messageReaders: Exceptions = {
   'packages/transport/src/protocol/batch-frame.ts': 'removes its own prefix, and decides nothing',
-  'packages/command/src/command.ts': "zod's issues",
-  'packages/integrations/fabric/src/command.ts':
-    'the parse error of a leader from an older release',
+  'packages/cli/src/framework/command.ts': "zod's issues",
+  'packages/cli/src/commands/fabric.ts': 'the parse error of a leader from an older release',
   'packages/cli/src/doctor/nats.ts': 'an expiry, which OpenSSL or the NATS server may report',
   'packages/client/src/verify/verify-proof.ts': 'the SyntaxError of parseEditedJson',
   'packages/integrations/postgres/src/database.ts': 'errors of `pg` that have no code',
   'packages/platform/src/edited-json.ts': 'the SyntaxError of JSON.parse',
-  'packages/settings/src/issues.ts': "zod's issues",
+  'packages/toolkit/src/settings/issues.ts': "zod's issues",
 };

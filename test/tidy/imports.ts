@@ -174,6 +174,9 @@ const layersWithin: Readonly<Record<string, readonly RegExp[]>> = {
     /^(doctor|logs)\//,
     /^verify\//,
     /^[a-z-]+\.ts$/,
+    /^framework\//,
+    /^terminal\//,
+    /^compat\//,
   ],
   cluster: [
     /^(index|rotation)\.ts$/,

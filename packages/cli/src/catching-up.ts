@@ -5,11 +5,11 @@ import {
   hasReported,
   type MemberStatus,
 } from '@cairn/client';
-import { columns } from '@cairn/command/present';
-import { formatTimeLeft } from '@cairn/command/progress';
-import { paint } from '@cairn/command/terminal';
 import { formatNumber } from '@cairn/toolkit';
 import { BEHIND_MAX } from '@cairn/transport';
+import { columns } from './terminal/present.ts';
+import { formatTimeLeft } from './terminal/progress.ts';
+import { paint } from './terminal/terminal.ts';
 
 interface Sample {
   readonly atMs: number;

@@ -5,7 +5,6 @@
 
 import { spawnSync } from 'node:child_process';
 import { dirname } from 'node:path';
-import type { Session } from '@cairn/command';
 import { removeTree, writeFile } from '@cairn/platform/files';
 import {
   CommandError,
@@ -15,6 +14,7 @@ import {
   usageError,
 } from '@cairn/toolkit';
 import { CairnError } from '@cairn/transport';
+import type { Session } from './framework/command.ts';
 
 export interface EditedText {
   readonly name: string;

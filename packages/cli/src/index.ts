@@ -9,8 +9,8 @@ export {
   findNatsServer,
   natsServerEnvironment,
 } from '@cairn/cluster';
-export type { Command, Option, Session } from '@cairn/command';
-export { type Terminal, terminalOn } from '@cairn/command/terminal';
 export { commands } from './commands/index.ts';
 export { cairnVersion } from './commands/version.ts';
+export type { Command, Option, Session } from './framework/command.ts';
 export { main, run } from './main.ts';
+export { type Terminal, terminalOn } from './terminal/terminal.ts';

@@ -6,17 +6,17 @@
 import { localClusterDirectory } from '@cairn/client';
 import { ForkError } from '@cairn/client/verification';
 import { clusterDirectoryAt, readClusterFile } from '@cairn/cluster';
-import { type Named, type Session, show } from '@cairn/command';
-import { processTerminal, type Terminal, warningLine, withoutColor } from '@cairn/command/terminal';
-import { withTypedCommands } from '@cairn/command/typed-commands';
-import { variableIn } from '@cairn/platform';
+import { exitCodes, variableIn } from '@cairn/platform';
 import { CommandError, describeFailure, saveToTempFile, unlessInterrupted } from '@cairn/toolkit';
-import { CairnError, exitCodes } from '@cairn/transport';
-import { parseCommandLine } from './command-line.ts';
+import { CairnError } from '@cairn/transport';
 import { cheatText } from './commands/cheat.ts';
 import { commands, topics } from './commands/index.ts';
 import { cairnVersion } from './commands/version.ts';
+import { type Named, type Session, show } from './framework/command.ts';
+import { parseCommandLine } from './framework/command-line.ts';
+import { withTypedCommands } from './framework/typed-commands.ts';
 import { bypassProxyForLoopback } from './proxy-variables.ts';
+import { processTerminal, type Terminal, warningLine, withoutColor } from './terminal/terminal.ts';
 import { describeUnknownVariables } from './unknown-variables.ts';
 
 function namesForCompletion(

@@ -3,8 +3,8 @@
  * tokens or an access log. Other unknown variables are ignored, because scripts define their own.
  */
 import { nearestOf } from '@cairn/client';
-import type { Command } from '@cairn/command';
 import { ordererSettings } from '@cairn/daemon/config';
+import type { Command } from './framework/command.ts';
 
 const PROTECTIVE = /^CAIRN_(HTTP|.*(TLS|SSL|CERT))/;
 /** Kubernetes defines such variables for every Service, such as `cairn-https`. */

@@ -1,10 +1,10 @@
 /** How `cairn status` reports catch-up progress and disk space. */
 import { type ClusterStatus, channelStatus } from '@cairn/client';
-import { withoutColor } from '@cairn/command/terminal';
 import type { InfoReply } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
 import { CatchingUp } from '../src/catching-up.ts';
 import { statusView } from '../src/commands/status.ts';
+import { withoutColor } from '../src/terminal/terminal.ts';
 
 const names = ['orderer1', 'orderer2', 'orderer3'];
 

@@ -16,7 +16,6 @@ import {
   readHttpUsers,
   readUsers,
 } from '@cairn/cluster';
-import { readReceipt } from '@cairn/command/given-file';
 import { loadOrdererConfig } from '@cairn/daemon/config';
 import { openLines } from '@cairn/importer';
 import { encodeSeed, formatNote, proveTransaction, settingsOf } from '@cairn/ledger';
@@ -28,6 +27,7 @@ import { readTextOrFail } from '@cairn/toolkit';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { readLocalCluster } from '../../client/src/connect/local-cluster.ts';
 import { readNatsContext } from '../../client/src/connect/nats-context.ts';
+import { readReceipt } from '../src/given-file.ts';
 import { savedAgain } from './support/saved-again.ts';
 
 const checkout = fileURLToPath(new URL('../../../', import.meta.url));

@@ -11,7 +11,7 @@ import {
 } from '@cairn/client';
 import { decodeSeed, orThrow } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
-import { readSeedFile } from '@cairn/settings';
+import { readSeedFile } from '@cairn/toolkit';
 import {
   type Bus,
   connectNatsBus,

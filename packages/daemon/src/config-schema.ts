@@ -9,7 +9,7 @@
  */
 import { hostNamesSchema, listenerSchema } from '@cairn/http/settings';
 import { checkPublicKey, decodeKey, LedgerError } from '@cairn/ledger';
-import { nameSchema } from '@cairn/settings';
+import { nameSchema } from '@cairn/toolkit';
 import { SITE_PATTERN } from '@cairn/transport';
 import { z } from 'zod';
 

@@ -11,15 +11,13 @@ import { dirname, resolve } from 'node:path';
 import { type Environment, readTextFile, TextError, variableIn } from '@cairn/platform';
 import { accessErrorOf, FileError } from '@cairn/platform/files';
 import {
-  describeIssues,
-  linesOfValues,
-  type PlaceOf,
   parseYaml,
+  parseYamlFile,
   readCredsFile,
   readSeedFile,
+  type SettingOverrides,
   SettingsError,
-  validateSettings,
-} from '@cairn/settings';
+} from '@cairn/toolkit';
 import type { NatsCredentials } from '@cairn/transport';
 import {
   type OrdererConfig,
@@ -48,9 +46,9 @@ function readText(path: string): string {
   }
 }
 
-function parseYamlMap(path: string, text: string): PlainObject {
-  const invalid = (message: string) => new SettingsError('CONFIG_INVALID', message);
-  const value = parseYaml(path, text, invalid);
+const invalid = (message: string) => new SettingsError('CONFIG_INVALID', message);
+
+function requireMap(path: string, value: unknown): PlainObject {
   if (!isPlainObject(value)) throw invalid(`${path} contains no settings: it must be a YAML map.`);
   return value;
 }
@@ -149,7 +147,7 @@ function valueAt(value: unknown, [key, ...rest]: readonly string[]): unknown {
 /** Returns every setting with the source of its value. Throws like `loadOrdererConfig`. */
 export function settingsInUse(path: string, environment: Environment): readonly SettingInUse[] {
   const config = loadOrdererConfig(path, environment);
-  const file = parseYamlMap(path, readText(path));
+  const file = requireMap(path, parseYaml(path, readText(path), invalid));
   return ordererSettings.map((setting) => {
     const { variable } = setting;
     const source = valueAt(file, setting.path) === undefined ? 'default' : 'file';
@@ -158,28 +156,22 @@ export function settingsInUse(path: string, environment: Environment): readonly 
   });
 }
 
-/** Returns a function that locates a setting: its environment variable, or its line in the file. */
-function placesOf(text: string, environment: Environment): PlaceOf {
-  const lineOf = linesOfValues(text);
-  return (at) => {
+const environmentOverrides = (file: string, environment: Environment): SettingOverrides => ({
+  apply: (value) => withEnvironment(requireMap(file, value), environment),
+  placeOf: (at) => {
     const isThere = ({ path }: Setting): boolean => path.every((key, depth) => at[depth] === key);
     const given = ordererSettings.find(
       (setting) => isThere(setting) && variableIn(environment, setting.variable) !== undefined,
     );
-    return given?.variable ?? lineOf(at);
-  };
-}
+    return given?.variable;
+  },
+});
 
 /** Loads the file at `path` and applies the environment's overrides. Throws a `SettingsError`. */
 export function loadOrdererConfig(path: string, environment: Environment): OrdererConfig {
-  const text = readText(path);
-  const raw = withEnvironment(parseYamlMap(path, text), environment);
-  const parsed = validateSettings(ordererFileSchema, raw);
-  if (!parsed.success) {
-    const places = placesOf(text, environment);
-    throw new SettingsError('CONFIG_INVALID', describeIssues(path, parsed.error.issues, places));
-  }
-  const config = withAbsolutePaths(parsed.data, dirname(resolve(path)));
+  const overrides = environmentOverrides(path, environment);
+  const parsed = parseYamlFile(path, readText(path), ordererFileSchema, invalid, overrides);
+  const config = withAbsolutePaths(parsed, dirname(resolve(path)));
   checkFiles(path, config);
   return config;
 }

@@ -34,7 +34,6 @@ import {
 import { writeFile } from '@cairn/platform/files';
 import { fastestCrypto } from '@cairn/platform/sodium';
 import { version } from '@cairn/platform/version';
-import { readSeedFile } from '@cairn/settings';
 import {
   dataSetAsideMs,
   drawDirectory,
@@ -42,6 +41,7 @@ import {
   openDataDirectory,
   StoreError,
 } from '@cairn/store';
+import { readSeedFile } from '@cairn/toolkit';
 import {
   CLOCK_OFF_MS_MAX,
   connectNatsBus,

@@ -1,8 +1,8 @@
 import { chmodSync, chownSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { encodeKey, encodeSeed, nobleCrypto } from '@cairn/ledger';
-import { readSeedFile, SettingsError } from '@cairn/settings';
 import { temporaryFolder } from '@cairn/test/support/folder';
+import { readSeedFile, SettingsError } from '@cairn/toolkit';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { loadOrdererConfig } from '../src/config.ts';
 import { keepMsOf, ordererSettings, variableName } from '../src/config-schema.ts';

@@ -7,7 +7,7 @@ import { dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { makeDirectory, openFile } from '@cairn/platform/files';
-import { SettingsError } from '@cairn/settings';
+import { SettingsError } from '@cairn/toolkit';
 import type { Log } from './route.ts';
 import { standardStreamOf } from './settings.ts';
 

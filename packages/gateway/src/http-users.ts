@@ -11,8 +11,7 @@ import { createHash } from 'node:crypto';
 import { dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { WatchedFile } from '@cairn/http';
-import { parseEditedJson } from '@cairn/platform/edited-json';
-import { describeIssues, validateSettings } from '@cairn/settings';
+import { parseJsonFile } from '@cairn/toolkit';
 import { fullAccess, type Refusal, refusal } from '@cairn/transport';
 import type { z } from 'zod';
 import { expired, type Identity, unauthenticated } from './identity.ts';
@@ -32,17 +31,7 @@ const REPLACEMENT_WAIT_MS = 2_000;
 const REPLACEMENT_POLL_MS = 50;
 
 const watchJson = <Schema extends z.ZodType>(path: string, schema: Schema) =>
-  new WatchedFile(path, (text): z.output<Schema> => {
-    let value: unknown;
-    try {
-      value = parseEditedJson(text);
-    } catch (error) {
-      throw new Error(`${path} ${(error as SyntaxError).message}.`);
-    }
-    const parsed = validateSettings(schema, value);
-    if (!parsed.success) throw new Error(describeIssues(path, parsed.error.issues));
-    return parsed.data;
-  });
+  new WatchedFile(path, (text) => parseJsonFile(path, text, schema, (fault) => new Error(fault)));
 
 const watchFiles = (path: string) => ({
   users: watchJson(path, httpUsersSchema),

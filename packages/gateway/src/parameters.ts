@@ -7,7 +7,7 @@ import {
   parseUrlTime,
   URL_TIME_RULE,
 } from '@cairn/ledger';
-import { nameSchema } from '@cairn/settings';
+import { nameSchema } from '@cairn/toolkit';
 import {
   CairnError,
   cairnError,

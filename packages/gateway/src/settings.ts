@@ -1,6 +1,6 @@
 /** The schemas of the users file and the access file. This entry point loads no HTTP server. */
 import { dirname, join } from 'node:path';
-import { nameSchema } from '@cairn/settings';
+import { nameSchema } from '@cairn/toolkit';
 import { z } from 'zod';
 
 const userSchema = z.strictObject({

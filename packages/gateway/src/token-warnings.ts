@@ -1,7 +1,7 @@
 /** Finds likely mistakes in token files. Earlier releases accept such files, so they stay valid. */
 import { WatchedFile } from '@cairn/http';
 import { toStandardJson } from '@cairn/platform/edited-json';
-import { validateSettings } from '@cairn/settings';
+import { validateSettings } from '@cairn/toolkit';
 import { findRepeatedField } from './repeated-field.ts';
 import { accessFileBeside, httpAccessSchema } from './settings.ts';
 

@@ -20,7 +20,7 @@ test('an invalid value in the file is reported', () => {
   writeFileSync(path, JSON.stringify({ tokensRequired: true, users: [user] }));
   new HttpUsers(path, events).refresh();
   expect(reasons).toEqual([
-    `${path}: "users.0.maySubmit" must be true or false; unknown key "users.0.colour".`,
+    `${path}: line 1: "users.0.maySubmit" must be true or false; line 1: unknown key "users.0.colour".`,
   ]);
 });
 

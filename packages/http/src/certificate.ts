@@ -3,10 +3,11 @@
  * needs no restart. The last valid pair stays in use while the files are unusable, which is normal
  * for a moment, because the two files cannot be replaced at the same time.
  */
+
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
-import { TextError } from '@cairn/platform';
-import { certificatesExpireMs, exitCodes } from '@cairn/transport';
+import { exitCodes, OperationalError, TextError } from '@cairn/platform';
+import { certificatesExpireMs } from '@cairn/transport';
 import { type Chain, type ChainDefect, findChainDefects } from './certificate-chain.ts';
 import { WatchedFile } from './watched-file.ts';
 
@@ -33,7 +34,7 @@ export interface RenewalEvents {
   readonly rejected: (reason: string) => void;
 }
 
-export class CertificateError extends Error {
+export class CertificateError extends OperationalError {
   override readonly name = 'CertificateError';
   readonly code = 'CONFIG_INVALID';
   readonly exitCode = exitCodes.usage;

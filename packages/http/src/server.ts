@@ -5,6 +5,7 @@
  * Before a request reaches a route, `connections.ts` counts it, `request-turns.ts` schedules it and
  * `request-guard.ts` validates its headers.
  */
+
 import {
   createServer,
   type IncomingMessage,
@@ -14,8 +15,8 @@ import {
 } from 'node:http';
 import { createServer as createSecureServer, Server as SecureServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
-import { getOrCreate, realClock } from '@cairn/platform';
-import { contentTypes, exitCodes, type Refusal } from '@cairn/transport';
+import { exitCodes, getOrCreate, OperationalError, realClock } from '@cairn/platform';
+import { contentTypes, type Refusal } from '@cairn/transport';
 import { getRequestListener } from '@hono/node-server';
 import type { Hono } from 'hono';
 import { applyIfMatch } from './caching.ts';
@@ -30,7 +31,7 @@ import { RequestTurns } from './request-turns.ts';
 import { BODY_TIMEOUT_MS, HEADERS_TIMEOUT_MS, IDLE_TIMEOUT_MS } from './settings.ts';
 
 /** Thrown if the server cannot listen on its address. The message names the setting to fix. */
-export class ListenError extends Error {
+export class ListenError extends OperationalError {
   override readonly name = 'ListenError';
   readonly code = 'PORT_IN_USE';
   readonly exitCode = exitCodes.unavailable;

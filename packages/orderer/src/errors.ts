@@ -2,8 +2,9 @@
  * The orderer's errors. A violated invariant stops the affected channel, or the whole process if
  * the violation is not specific to a channel. A startup error explains what to fix.
  */
+
 import { LedgerError } from '@cairn/ledger';
-import { exitCodes } from '@cairn/transport';
+import { exitCodes, OperationalError } from '@cairn/platform';
 
 /**
  * Thrown when an invariant that protects data is violated. The work that threw it must not
@@ -32,7 +33,7 @@ const exitCodeOf = {
 export type StartErrorCode = keyof typeof exitCodeOf;
 
 /** Thrown when the orderer cannot start. The message explains what to do. */
-export class StartError extends Error {
+export class StartError extends OperationalError {
   override readonly name = 'StartError';
   readonly code: StartErrorCode;
   readonly exitCode: number;

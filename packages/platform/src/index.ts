@@ -1,11 +1,12 @@
 /**
  * Adapters for the Node.js runtime: clock, randomness, cryptography, text and key files,
- * network errors.
+ * network errors and exit codes.
  *
  * Published declarations must refer to `@cairn/platform/clock` instead of this file, whose types
  * require Node.js and would not compile in a browser project.
  */
 export * from './clock.ts';
+export * from './errors.ts';
 export * from './freed-memory.ts';
 export * from './genesis-file.ts';
 export * from './get-or-create.ts';

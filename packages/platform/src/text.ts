@@ -6,16 +6,18 @@
  * spreadsheets and Windows PowerShell. Any other encoding is rejected with the line and byte
  * position, because a wrong guess would silently change the text.
  */
+
 import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
 import { withoutCopyArtifacts } from './copy-artifacts.ts';
+import { exitCodes, OperationalError } from './errors.ts';
 import { openInput, withDescriptor } from './files/open.ts';
 
 /** An encoding error. The message is addressed to the author of the text. */
-export class TextError extends Error {
+export class TextError extends OperationalError {
   override readonly name = 'TextError';
   readonly code = 'TEXT_INVALID';
-  readonly exitCode = 2;
+  readonly exitCode = exitCodes.usage;
 }
 
 type Encoding = 'utf-8' | 'utf-16le' | 'utf-16be';

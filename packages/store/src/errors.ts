@@ -1,5 +1,6 @@
 /** Storage errors. `code` is stable, and `message` tells the operator what to do. */
 
+import { exitCodes, OperationalError } from '@cairn/platform';
 import type { ChannelPlace } from './types.ts';
 
 export type StoreErrorCode =
@@ -28,6 +29,24 @@ export type StoreErrorCode =
   /** The caller violated an invariant that protects data. This is always a bug. */
   | 'RULE_BROKEN';
 
+const exitCodeOf: Readonly<Record<StoreErrorCode, number>> = {
+  DATA_DIRECTORY_IN_USE: exitCodes.unavailable,
+  DATA_FILE_UNUSABLE: exitCodes.notFound,
+  DATA_FILE_EXISTS: exitCodes.refused,
+  LMDB_MISSING: exitCodes.unavailable,
+  DATA_FILE_DAMAGED: exitCodes.verificationFailed,
+  RECORD_DAMAGED: exitCodes.verificationFailed,
+  BLOCK_ELSEWHERE: exitCodes.refused,
+  STORE_TOO_NEW: exitCodes.refused,
+  STORE_TOO_OLD: exitCodes.refused,
+  STORE_MISSING: exitCodes.notFound,
+  CHANNEL_EXISTS: exitCodes.refused,
+  CHANNEL_UNKNOWN: exitCodes.refused,
+  WRITE_FAILED: exitCodes.refused,
+  WRITE_STALLED: exitCodes.refused,
+  RULE_BROKEN: exitCodes.refused,
+};
+
 export interface StoreErrorDetails {
   readonly pid?: number | null;
   readonly path?: string;
@@ -37,7 +56,7 @@ export interface StoreErrorDetails {
   readonly record?: string;
 }
 
-export class StoreError extends Error {
+export class StoreError extends OperationalError {
   override readonly name = 'StoreError';
   readonly code: StoreErrorCode;
   readonly details: StoreErrorDetails;
@@ -51,6 +70,10 @@ export class StoreError extends Error {
     super(message, cause === undefined ? undefined : { cause });
     this.code = code;
     this.details = details;
+  }
+
+  get exitCode(): number {
+    return exitCodeOf[this.code];
   }
 }
 

@@ -1,16 +1,12 @@
 /**
- * Describes why a command failed: a message, a stable error code and an exit code. An error without
- * a code is a bug, and is reported as an internal error without a stack trace.
+ * Describes why a command failed: a message, a stable error code and an exit code. Expected
+ * failures are a `CairnError`, an `OperationalError` or an error of the operating system. Any other
+ * error is a bug, and is reported as an internal error without a stack trace.
  */
 
+import { exitCodes, OperationalError } from '@cairn/platform';
 import { systemReason } from '@cairn/platform/files';
-import {
-  adviceFor,
-  CairnError,
-  type ErrorCode,
-  exitCodeOfError,
-  exitCodes,
-} from '@cairn/transport';
+import { adviceFor, CairnError, type ErrorCode, exitCodeOfError } from '@cairn/transport';
 
 export type CommandErrorCode =
   | 'USAGE'
@@ -33,7 +29,7 @@ export type CommandErrorCode =
   | 'INCOMPLETE'
   | 'INTERRUPTED';
 
-export class CommandError extends Error {
+export class CommandError extends OperationalError {
   override readonly name = 'CommandError';
   readonly code: string;
   readonly exitCode: number;
@@ -87,19 +83,6 @@ export interface Failure {
   readonly message: string;
 }
 
-/**
- * The exit codes of `StoreError` codes. Any other `StoreError` gets the exit code for a rejected
- * request.
- */
-const storeExitCodes: Readonly<Record<string, number>> = {
-  DATA_DIRECTORY_IN_USE: exitCodes.unavailable,
-  DATA_FILE_UNUSABLE: exitCodes.notFound,
-  LMDB_MISSING: exitCodes.unavailable,
-  STORE_MISSING: exitCodes.notFound,
-  DATA_FILE_DAMAGED: exitCodes.verificationFailed,
-  RECORD_DAMAGED: exitCodes.verificationFailed,
-};
-
 function withFullStop(text: string): string {
   return /[.!?]$/.test(text) ? text : `${text}.`;
 }
@@ -114,24 +97,15 @@ function sentenceOf({ refusal: { error } }: CairnError): string {
   return `${withFullStop(capitalised(error.message))}${known}${adviceFor(error)}`;
 }
 
-/** The fields of errors from commands, other packages, the store and the operating system. */
-interface Thrown extends Partial<Failure> {
-  readonly name?: string;
-  readonly syscall?: string;
-  readonly path?: string;
-}
-
 export function describeFailure(error: unknown): Failure {
   if (error instanceof CairnError) {
     return { code: error.code, exitCode: exitCodeOfError(error), message: sentenceOf(error) };
   }
-  const thrown = Object(error) as Thrown;
-  const { name, code, exitCode, syscall, path, message = String(error) } = thrown;
-  if (code !== undefined && exitCode !== undefined) return { code, exitCode, message };
-  // Match by name, because importing the class would load LMDB and slow down every command.
-  if (code !== undefined && name === 'StoreError') {
-    return { code, exitCode: storeExitCodes[code] ?? exitCodes.refused, message };
+  if (error instanceof OperationalError) {
+    const { code, exitCode, message } = error;
+    return { code, exitCode, message };
   }
+  const { code, syscall, path, message = String(error) } = Object(error) as NodeJS.ErrnoException;
   // Reading a key file checks only the format of the seed. The checksum is verified later, when the
   // seed is used.
   if (code === 'BAD_SEED') {

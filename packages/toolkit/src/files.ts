@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { constants, existsSync, readdirSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { readInput, readTextFile, shownPath, TextError } from '@cairn/platform';
+import { exitCodes, readInput, readTextFile, shownPath, TextError } from '@cairn/platform';
 import {
   accessErrorOf,
   errnoOf,
@@ -15,7 +15,6 @@ import {
   systemReason,
   writeFile,
 } from '@cairn/platform/files';
-import { exitCodes } from '@cairn/transport';
 import { CommandError } from './errors.ts';
 
 export type Writer = (path: string, text: string) => void;

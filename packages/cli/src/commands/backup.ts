@@ -10,8 +10,13 @@ import {
   requestLong,
   requireOrderer,
 } from '@cairn/cluster';
-import { defineCommand, shellWord } from '@cairn/command';
-import { withAdministration } from '@cairn/command/connection';
+import { realRandom } from '@cairn/platform';
+import { drawDirectory, LOST_RECORDS, restoreData, StoreError } from '@cairn/store';
+import { refused, usageError } from '@cairn/toolkit';
+import type { BackupReply } from '@cairn/transport';
+import { z } from 'zod';
+import { defineCommand, shellWord } from '../framework/command.ts';
+import { withAdministration } from '../framework/connection.ts';
 import {
   argument,
   commonOptions,
@@ -22,15 +27,10 @@ import {
   setting,
   text,
   toggle,
-} from '@cairn/command/options';
-import { tick } from '@cairn/command/present';
-import { withProgress } from '@cairn/command/progress';
-import { withTypedCommands } from '@cairn/command/typed-commands';
-import { realRandom } from '@cairn/platform';
-import { drawDirectory, LOST_RECORDS, restoreData, StoreError } from '@cairn/store';
-import { refused, usageError } from '@cairn/toolkit';
-import type { BackupReply } from '@cairn/transport';
-import { z } from 'zod';
+} from '../framework/options.ts';
+import { withTypedCommands } from '../framework/typed-commands.ts';
+import { tick } from '../terminal/present.ts';
+import { withProgress } from '../terminal/progress.ts';
 
 export const backupCommand = defineCommand({
   name: 'orderer backup',

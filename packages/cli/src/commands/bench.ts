@@ -1,15 +1,16 @@
 /** `cairn bench`: generates load over several connections and reports throughput and latency. */
 import type { ChannelClient, Client } from '@cairn/client';
-import { defineCommand } from '@cairn/command';
-import { connect } from '@cairn/command/connection';
-import { channelOption, connectionOptions, option, wholeNumber } from '@cairn/command/options';
-import { factTable } from '@cairn/command/present';
-import { withProgress } from '@cairn/command/progress';
-import { paint } from '@cairn/command/terminal';
 import { BLOCK_BYTES_MAX } from '@cairn/ledger';
+import { exitCodes } from '@cairn/platform';
 import { formatCount, formatNumber, formatRange } from '@cairn/toolkit';
-import { CairnError, errorRow, exitCodeOf, exitCodes, isErrorCode } from '@cairn/transport';
+import { CairnError, errorRow, exitCodeOf, isErrorCode } from '@cairn/transport';
 import { z } from 'zod';
+import { defineCommand } from '../framework/command.ts';
+import { connect } from '../framework/connection.ts';
+import { channelOption, connectionOptions, option, wholeNumber } from '../framework/options.ts';
+import { factTable } from '../terminal/present.ts';
+import { withProgress } from '../terminal/progress.ts';
+import { paint } from '../terminal/terminal.ts';
 
 /**
  * The limit on in-flight bytes per connection. With much more in flight, the client rejects

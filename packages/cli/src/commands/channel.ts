@@ -1,10 +1,9 @@
 /** `cairn channel`: creates channels and changes their settings at run time. */
 
 import { readChangeFile, readDefinitions, readRecoveryFile } from '@cairn/cluster';
-import { type CommandSession, defineCommand, type Result } from '@cairn/command';
-import { changeOptions } from '@cairn/command/change-command';
-import { createChannels } from '@cairn/command/create-channels';
-import { readGenesis } from '@cairn/command/given-file';
+import { usageError } from '@cairn/toolkit';
+import { z } from 'zod';
+import { type CommandSession, defineCommand, type Result } from '../framework/command.ts';
 import {
   argument,
   connectionOptions,
@@ -16,9 +15,9 @@ import {
   text,
   toggle,
   wholeNumber,
-} from '@cairn/command/options';
-import { usageError } from '@cairn/toolkit';
-import { z } from 'zod';
+} from '../framework/options.ts';
+import { readGenesis } from '../given-file.ts';
+import { changeOptions } from './channel/change.ts';
 import {
   applyConfig,
   channelIn,
@@ -29,6 +28,7 @@ import {
   showConfig,
   signConfig,
 } from './channel/config.ts';
+import { createChannels } from './channel/create.ts';
 import { join, withdraw } from './channel/join.ts';
 import { runRecoveryStep } from './channel/recovery-file.ts';
 import { removeChannel } from './channel/remove.ts';

@@ -1,11 +1,11 @@
 /** `cairn cheat`: the most common commands on one screen. A test checks that each one parses. */
 
-import { defineCommand } from '@cairn/command';
-import { jsonOption } from '@cairn/command/options';
-import { columns } from '@cairn/command/present';
-import { paint, type Terminal } from '@cairn/command/terminal';
-import { typedCommand } from '@cairn/command/typed-commands';
 import { z } from 'zod';
+import { defineCommand } from '../framework/command.ts';
+import { jsonOption } from '../framework/options.ts';
+import { typedCommand } from '../framework/typed-commands.ts';
+import { columns } from '../terminal/present.ts';
+import { paint, type Terminal } from '../terminal/terminal.ts';
 
 type Line = readonly [command: string, meaning: string];
 

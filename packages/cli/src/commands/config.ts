@@ -2,8 +2,11 @@
 
 import { hasLogin, localClusterDirectory } from '@cairn/client';
 import { type OrdererSetup, requireOrderer, setupInCluster, setupOfFile } from '@cairn/cluster';
-import { type Command, type CommandSession, defineCommand } from '@cairn/command';
-import { targetOf } from '@cairn/command/connection';
+import { settingsInUse } from '@cairn/daemon/config';
+import { withoutSecrets } from '@cairn/transport';
+import { z } from 'zod';
+import { type Command, type CommandSession, defineCommand } from '../framework/command.ts';
+import { targetOf } from '../framework/connection.ts';
 import {
   argument,
   connectionOptions,
@@ -11,12 +14,9 @@ import {
   optionalOrdererArgument,
   optionalText,
   setting,
-} from '@cairn/command/options';
-import { columns } from '@cairn/command/present';
-import { paint } from '@cairn/command/terminal';
-import { settingsInUse } from '@cairn/daemon/config';
-import { withoutSecrets } from '@cairn/transport';
-import { z } from 'zod';
+} from '../framework/options.ts';
+import { columns } from '../terminal/present.ts';
+import { paint } from '../terminal/terminal.ts';
 
 const schema = z.object({
   action: argument(

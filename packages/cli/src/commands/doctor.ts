@@ -1,12 +1,7 @@
 /** `cairn doctor`: checks an installation without changing anything. */
 
-import { defineCommand } from '@cairn/command';
-import { connectionOptions, optionalText, setting } from '@cairn/command/options';
-import { tick } from '@cairn/command/present';
-import { paint } from '@cairn/command/terminal';
-import { withTypedCommands } from '@cairn/command/typed-commands';
+import { exitCodes } from '@cairn/platform';
 import { formatCount } from '@cairn/toolkit';
-import { exitCodes } from '@cairn/transport';
 import { z } from 'zod';
 import { examine } from '../doctor/examine.ts';
 import {
@@ -15,6 +10,11 @@ import {
   type Finding,
   isProblem,
 } from '../doctor/finding.ts';
+import { defineCommand } from '../framework/command.ts';
+import { connectionOptions, optionalText, setting } from '../framework/options.ts';
+import { withTypedCommands } from '../framework/typed-commands.ts';
+import { tick } from '../terminal/present.ts';
+import { paint } from '../terminal/terminal.ts';
 
 const NAMES_MAX = 5;
 

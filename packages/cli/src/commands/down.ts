@@ -1,9 +1,9 @@
 /** `cairn down`: stops the processes of the local cluster and keeps its data. */
 
 import { isRunning, stopCluster, unrecordedProcesses } from '@cairn/cluster';
-import { defineCommand } from '@cairn/command';
-import { commonOptions } from '@cairn/command/options';
 import { z } from 'zod';
+import { defineCommand } from '../framework/command.ts';
+import { commonOptions } from '../framework/options.ts';
 
 export const downCommand = defineCommand({
   name: 'down',

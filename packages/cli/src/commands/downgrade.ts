@@ -1,12 +1,12 @@
 /** `cairn orderer downgrade`: prepares a data directory for a rollback to release 0.5. */
 
-import { defineCommand } from '@cairn/command';
-import { argument, commonOptions } from '@cairn/command/options';
-import { tick } from '@cairn/command/present';
-import { withProgress } from '@cairn/command/progress';
 import { downgradeData, StoreError } from '@cairn/store';
 import { refused } from '@cairn/toolkit';
 import { z } from 'zod';
+import { defineCommand } from '../framework/command.ts';
+import { argument, commonOptions } from '../framework/options.ts';
+import { tick } from '../terminal/present.ts';
+import { withProgress } from '../terminal/progress.ts';
 
 export const downgradeCommand = defineCommand({
   name: 'orderer downgrade',

@@ -2,13 +2,14 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { requestFrom } from '@cairn/cluster';
-import { defineCommand } from '@cairn/command';
-import type { ConnectedSession } from '@cairn/command/connection';
-import { withAdministration } from '@cairn/command/connection';
-import { connectionOptions, ordererArgument } from '@cairn/command/options';
-import { tick } from '@cairn/command/present';
-import { cairnError, type DrainReply, exitCodes } from '@cairn/transport';
+import { exitCodes } from '@cairn/platform';
+import { cairnError, type DrainReply } from '@cairn/transport';
 import { z } from 'zod';
+import { defineCommand } from '../framework/command.ts';
+import type { ConnectedSession } from '../framework/connection.ts';
+import { withAdministration } from '../framework/connection.ts';
+import { connectionOptions, ordererArgument } from '../framework/options.ts';
+import { tick } from '../terminal/present.ts';
 
 const schema = z.object({ orderer: ordererArgument, ...connectionOptions });
 

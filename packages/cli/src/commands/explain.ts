@@ -1,12 +1,12 @@
 /** `cairn explain`: prints entries from the error table. */
 
-import { defineCommand } from '@cairn/command';
-import { argument, jsonOption } from '@cairn/command/options';
-import { paint } from '@cairn/command/terminal';
-import { withTypedCommands } from '@cairn/command/typed-commands';
 import { notFound } from '@cairn/toolkit';
 import { errorCodes, errorRow, isErrorCode } from '@cairn/transport';
 import { z } from 'zod';
+import { defineCommand } from '../framework/command.ts';
+import { argument, jsonOption } from '../framework/options.ts';
+import { withTypedCommands } from '../framework/typed-commands.ts';
+import { paint } from '../terminal/terminal.ts';
 
 export const explainCommand = defineCommand({
   name: 'explain',

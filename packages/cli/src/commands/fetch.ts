@@ -9,9 +9,13 @@ import {
   type VerifiedBlock,
 } from '@cairn/client';
 import type { ClusterDirectory } from '@cairn/cluster';
-import { defineCommand, type Result } from '@cairn/command';
-import type { ConnectedSession } from '@cairn/command/connection';
-import { withConnection } from '@cairn/command/connection';
+import { encodeKey } from '@cairn/ledger';
+import { writeOutput } from '@cairn/platform/files';
+import { formatCount, nameSchema, notFound, usageError } from '@cairn/toolkit';
+import { z } from 'zod';
+import { defineCommand, type Result } from '../framework/command.ts';
+import type { ConnectedSession } from '../framework/connection.ts';
+import { withConnection } from '../framework/connection.ts';
 import {
   argument,
   blockName,
@@ -19,14 +23,9 @@ import {
   connectionOptions,
   option,
   text,
-} from '@cairn/command/options';
-import { blockView, transactionView } from '@cairn/command/present';
-import type { Terminal } from '@cairn/command/terminal';
-import { encodeKey } from '@cairn/ledger';
-import { writeOutput } from '@cairn/platform/files';
-import { nameSchema } from '@cairn/settings';
-import { formatCount, notFound, usageError } from '@cairn/toolkit';
-import { z } from 'zod';
+} from '../framework/options.ts';
+import { blockView, transactionView } from '../terminal/present.ts';
+import type { Terminal } from '../terminal/terminal.ts';
 import { userNamesByKey } from './writer.ts';
 
 const SHOWN_TRANSACTIONS_MAX = 20;

@@ -1,8 +1,12 @@
 /** `cairn follow` prints verified blocks or their transactions, in order and exactly once. */
 
 import { jsonOfGroup, KEY_PATTERN } from '@cairn/client';
-import { defineCommand } from '@cairn/command';
-import { withConnection } from '@cairn/command/connection';
+import { type Cancellable, type Clock, exitCodes, realClock } from '@cairn/platform';
+import { usageError } from '@cairn/toolkit';
+import type { Bus } from '@cairn/transport';
+import { z } from 'zod';
+import { defineCommand } from '../framework/command.ts';
+import { withConnection } from '../framework/connection.ts';
 import {
   blockName,
   channelOption,
@@ -10,14 +14,10 @@ import {
   option,
   toggle,
   wholeNumber,
-} from '@cairn/command/options';
-import { blockLine, transactionLine } from '@cairn/command/present';
-import type { Terminal } from '@cairn/command/terminal';
-import { type Cancellable, type Clock, realClock } from '@cairn/platform';
-import { usageError } from '@cairn/toolkit';
-import { type Bus, exitCodes } from '@cairn/transport';
-import { z } from 'zod';
+} from '../framework/options.ts';
 import { timeSchema } from '../since.ts';
+import { blockLine, transactionLine } from '../terminal/present.ts';
+import type { Terminal } from '../terminal/terminal.ts';
 
 const afterSchema = z
   .string()

@@ -5,8 +5,13 @@
  * streams and stop it. SIGHUP reopens the access log and reloads the certificate.
  */
 import type { Connection } from '@cairn/cluster';
-import { defineCommand, type Result, type Session } from '@cairn/command';
-import { withConnection } from '@cairn/command/connection';
+import { logLevels } from '@cairn/daemon/config';
+import type { LocalControls, RunningGateway } from '@cairn/gateway';
+import { version } from '@cairn/platform/version';
+import { untilInterrupted, usageError } from '@cairn/toolkit';
+import { z } from 'zod';
+import { defineCommand, type Result, type Session } from '../framework/command.ts';
+import { withConnection } from '../framework/connection.ts';
 import {
   connectionOptions,
   hostsOption,
@@ -16,13 +21,8 @@ import {
   text,
   toggle,
   wholeNumber,
-} from '@cairn/command/options';
-import { urlOf } from '@cairn/command/present';
-import { logLevels } from '@cairn/daemon/config';
-import type { LocalControls, RunningGateway } from '@cairn/gateway';
-import { version } from '@cairn/platform/version';
-import { untilInterrupted, usageError } from '@cairn/toolkit';
-import { z } from 'zod';
+} from '../framework/options.ts';
+import { urlOf } from '../terminal/present.ts';
 
 const { json: _, ...connection } = connectionOptions;
 

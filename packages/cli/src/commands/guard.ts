@@ -1,9 +1,9 @@
 /** `cairn guard` (hidden): stops a foreground cluster when the command that started it exits. */
 
 import { runGuard } from '@cairn/cluster';
-import { defineCommand } from '@cairn/command';
-import { commonOptions } from '@cairn/command/options';
 import { z } from 'zod';
+import { defineCommand } from '../framework/command.ts';
+import { commonOptions } from '../framework/options.ts';
 
 export const guardCommand = defineCommand({
   name: 'guard',

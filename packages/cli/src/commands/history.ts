@@ -1,19 +1,19 @@
 /** `cairn history`: prints the verified versions of a key. */
 import { jsonOfCommitted } from '@cairn/client';
-import { defineCommand } from '@cairn/command';
-import { withConnection } from '@cairn/command/connection';
+import { exitCodes } from '@cairn/platform';
+import { notFound, usageError } from '@cairn/toolkit';
+import { z } from 'zod';
+import { defineCommand } from '../framework/command.ts';
+import { withConnection } from '../framework/connection.ts';
 import {
   channelOption,
   connectionOptions,
   option,
   toggle,
   wholeNumber,
-} from '@cairn/command/options';
-import { transactionLine } from '@cairn/command/present';
-import { notFound, usageError } from '@cairn/toolkit';
-import { exitCodes } from '@cairn/transport';
-import { z } from 'zod';
+} from '../framework/options.ts';
 import { timeSchema } from '../since.ts';
+import { transactionLine } from '../terminal/present.ts';
 
 export const historyCommand = defineCommand({
   name: 'history',

@@ -1,11 +1,8 @@
 /** The list of all commands. */
 
-import { archiveCommand } from '@cairn/archiver/command';
-import type { Command } from '@cairn/command';
-import { fabricCommand } from '@cairn/fabric/command';
-import { postgresCommand } from '@cairn/postgres/command';
-import { witnessCommand } from '@cairn/witness/command';
+import type { Command } from '../framework/command.ts';
 import { adminCommand } from './admin.ts';
+import { archiveCommand } from './archive.ts';
 import { backupCommand, restoreCommand } from './backup.ts';
 import { benchCommand } from './bench.ts';
 import { channelCommand } from './channel.ts';
@@ -16,6 +13,7 @@ import { downCommand } from './down.ts';
 import { downgradeCommand } from './downgrade.ts';
 import { drainCommand, undrainCommand } from './drain.ts';
 import { explainCommand } from './explain.ts';
+import { fabricCommand } from './fabric.ts';
 import { fetchCommand } from './fetch.ts';
 import { followCommand } from './follow.ts';
 import { gatewayCommand } from './gateway.ts';
@@ -27,6 +25,7 @@ import { memberCommand } from './member.ts';
 import { killCommand, restartCommand, startCommand, stopCommand } from './one-orderer.ts';
 import { ordererCommand } from './orderer.ts';
 import { organizationCommand } from './organization.ts';
+import { postgresCommand } from './postgres.ts';
 import { proveCommand } from './prove.ts';
 import { recoverCommand } from './recover.ts';
 import { statusCommand } from './status.ts';
@@ -36,6 +35,7 @@ import { upCommand } from './up.ts';
 import { userCommand } from './user.ts';
 import { verifyCommand } from './verify.ts';
 import { versionCommand } from './version.ts';
+import { witnessCommand } from './witness.ts';
 import { writerCommand } from './writer.ts';
 
 /** The commands that `--help` lists, in display order. */

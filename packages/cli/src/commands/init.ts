@@ -7,11 +7,11 @@ import {
   prepareCluster,
   runningNames,
 } from '@cairn/cluster';
-import { defineCommand, shellWord } from '@cairn/command';
-import { clusterOptions, clusterPrefixOption, dirDefault, option } from '@cairn/command/options';
-import { paint, warningLine } from '@cairn/command/terminal';
 import { clusterMismatch, formatCount } from '@cairn/toolkit';
 import { z } from 'zod';
+import { defineCommand, shellWord } from '../framework/command.ts';
+import { clusterOptions, clusterPrefixOption, dirDefault, option } from '../framework/options.ts';
+import { paint, warningLine } from '../terminal/terminal.ts';
 
 /** Warns about edited channel definitions, which have no effect on existing channels. */
 export const editNotes = (channels: readonly string[]): string[] =>

@@ -6,17 +6,17 @@ import {
   requireClusterFile,
   requireOrderer,
 } from '@cairn/cluster';
-import { type CommandSession, defineCommand } from '@cairn/command';
+import { exitCodes } from '@cairn/platform';
+import { linesOf } from '@cairn/toolkit';
+import { z } from 'zod';
+import { type CommandSession, defineCommand } from '../framework/command.ts';
 import {
   dirOption,
   option,
   optionalOrdererArgument,
   toggle,
   wholeNumber,
-} from '@cairn/command/options';
-import { linesOf } from '@cairn/toolkit';
-import { exitCodes } from '@cairn/transport';
-import { z } from 'zod';
+} from '../framework/options.ts';
 import { LogFile } from '../logs/log-file.ts';
 import { merged, prettyLine } from '../logs/log-line.ts';
 

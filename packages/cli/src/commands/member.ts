@@ -16,29 +16,29 @@ import {
   transferLeadership,
   withProcessLock,
 } from '@cairn/cluster';
-import { type CommandSession, defineCommand, type Result, show } from '@cairn/command';
-import {
-  changeNotes,
-  changeOptions,
-  describeFaultTolerance,
-  outOption,
-  savedChangeResult,
-} from '@cairn/command/change-command';
-import { confirm } from '@cairn/command/confirm';
-import type { ConnectedSession } from '@cairn/command/connection';
-import { withAdministration } from '@cairn/command/connection';
+import { usageError } from '@cairn/toolkit';
+import { z } from 'zod';
+import { type CommandSession, defineCommand, type Result, show } from '../framework/command.ts';
+import { confirm } from '../framework/confirm.ts';
+import type { ConnectedSession } from '../framework/connection.ts';
+import { withAdministration } from '../framework/connection.ts';
 import {
   argument,
   connectionOptions,
   names,
   optionalChannelOption,
   toggle,
-} from '@cairn/command/options';
-import { tick } from '@cairn/command/present';
-import { warningLine } from '@cairn/command/terminal';
-import { quotedCommand } from '@cairn/command/typed-commands';
-import { usageError } from '@cairn/toolkit';
-import { z } from 'zod';
+} from '../framework/options.ts';
+import { quotedCommand } from '../framework/typed-commands.ts';
+import { tick } from '../terminal/present.ts';
+import { warningLine } from '../terminal/terminal.ts';
+import {
+  changeNotes,
+  changeOptions,
+  describeFaultTolerance,
+  outOption,
+  savedChangeResult,
+} from './channel/change.ts';
 
 const schema = z.object({
   action: argument(

@@ -12,18 +12,18 @@ import {
   waitForCatchUp,
   withProcessLock,
 } from '@cairn/cluster';
-import { type CommandSession, defineCommand, type Result } from '@cairn/command';
+import { nullOnCairnError, unavailable } from '@cairn/toolkit';
+import { cairnError } from '@cairn/transport';
+import { z } from 'zod';
+import { type CommandSession, defineCommand, type Result } from '../framework/command.ts';
 import {
   commonOptions,
   ordererArgument,
   setting,
   toggle,
   wholeNumber,
-} from '@cairn/command/options';
-import { warningLine } from '@cairn/command/terminal';
-import { nullOnCairnError, unavailable } from '@cairn/toolkit';
-import { cairnError } from '@cairn/transport';
-import { z } from 'zod';
+} from '../framework/options.ts';
+import { warningLine } from '../terminal/terminal.ts';
 
 const options = { orderer: ordererArgument, ...commonOptions };
 

@@ -15,15 +15,18 @@ import {
   type Work,
   withProcessLock,
 } from '@cairn/cluster';
+import { loadOrdererConfig } from '@cairn/daemon/config';
+import { exitCodes } from '@cairn/platform';
+import { describeFailure, unlessInterrupted, untilInterrupted, usageError } from '@cairn/toolkit';
+import { z } from 'zod';
 import {
   type CommandSession,
   defineCommand,
   observerOf,
   type Result,
   type Session,
-} from '@cairn/command';
-import { changeOptions } from '@cairn/command/change-command';
-import { withAdministration } from '@cairn/command/connection';
+} from '../framework/command.ts';
+import { withAdministration } from '../framework/connection.ts';
 import {
   argument,
   clusterPrefixOption,
@@ -33,14 +36,11 @@ import {
   optionalText,
   setting,
   toggle,
-} from '@cairn/command/options';
-import { tick } from '@cairn/command/present';
-import type { Terminal } from '@cairn/command/terminal';
-import { quotedCommand, typedCommand } from '@cairn/command/typed-commands';
-import { loadOrdererConfig } from '@cairn/daemon/config';
-import { describeFailure, unlessInterrupted, untilInterrupted, usageError } from '@cairn/toolkit';
-import { exitCodes } from '@cairn/transport';
-import { z } from 'zod';
+} from '../framework/options.ts';
+import { quotedCommand, typedCommand } from '../framework/typed-commands.ts';
+import { tick } from '../terminal/present.ts';
+import type { Terminal } from '../terminal/terminal.ts';
+import { changeOptions } from './channel/change.ts';
 
 /**
  * Exits without running any more code, because that code could acknowledge data that is not on

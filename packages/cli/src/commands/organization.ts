@@ -14,9 +14,11 @@ import {
   requireOrganization,
   routeSchema,
 } from '@cairn/cluster';
-import { type CommandSession, defineCommand, type Result } from '@cairn/command';
-import { confirm } from '@cairn/command/confirm';
-import { withConnection } from '@cairn/command/connection';
+import { describeFailure, usageError } from '@cairn/toolkit';
+import { z } from 'zod';
+import { type CommandSession, defineCommand, type Result } from '../framework/command.ts';
+import { confirm } from '../framework/confirm.ts';
+import { withConnection } from '../framework/connection.ts';
 import {
   argument,
   connectionOptions,
@@ -26,12 +28,10 @@ import {
   optionalText,
   text,
   toggle,
-} from '@cairn/command/options';
-import { factTable, tick } from '@cairn/command/present';
-import { warningLine } from '@cairn/command/terminal';
-import { typedCommand } from '@cairn/command/typed-commands';
-import { describeFailure, usageError } from '@cairn/toolkit';
-import { z } from 'zod';
+} from '../framework/options.ts';
+import { typedCommand } from '../framework/typed-commands.ts';
+import { factTable, tick } from '../terminal/present.ts';
+import { warningLine } from '../terminal/terminal.ts';
 
 const schema = z.object({
   action: argument(

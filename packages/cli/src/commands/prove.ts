@@ -5,9 +5,12 @@
 
 import type { ChannelClient } from '@cairn/client';
 import { addHandovers } from '@cairn/client/verification';
-import { defineCommand } from '@cairn/command';
-import { withConnection } from '@cairn/command/connection';
-import { genesisSourceOf, stateIn, withStateFileName } from '@cairn/command/given-file';
+import { nodeCrypto } from '@cairn/platform';
+import { writeOutput } from '@cairn/platform/files';
+import { proveWithWitness } from '@cairn/witness';
+import { z } from 'zod';
+import { defineCommand } from '../framework/command.ts';
+import { withConnection } from '../framework/connection.ts';
 import {
   argument,
   channelOption,
@@ -16,13 +19,10 @@ import {
   option,
   stateOption,
   text,
-} from '@cairn/command/options';
-import type { Terminal } from '@cairn/command/terminal';
-import { typedCommand } from '@cairn/command/typed-commands';
-import { nodeCrypto } from '@cairn/platform';
-import { writeOutput } from '@cairn/platform/files';
-import { proveWithWitness } from '@cairn/witness';
-import { z } from 'zod';
+} from '../framework/options.ts';
+import { typedCommand } from '../framework/typed-commands.ts';
+import { genesisSourceOf, stateIn, withStateFileName } from '../given-file.ts';
+import type { Terminal } from '../terminal/terminal.ts';
 
 /** The default interval at which a witness polls a channel. */
 const WITNESS_INTERVAL_MS = 10_000;

@@ -12,24 +12,24 @@ import {
   recoverChannel,
   requireApprovals,
 } from '@cairn/cluster';
-import { defineCommand, type Result, type Session } from '@cairn/command';
-import { changeOptions, outOption, savedFileResult } from '@cairn/command/change-command';
-import { confirm } from '@cairn/command/confirm';
-import type { ConnectedSession } from '@cairn/command/connection';
-import { withAdministration } from '@cairn/command/connection';
-import {
-  connectionOptions,
-  optionalChannelOption,
-  optionalOrdererArgument,
-  toggle,
-} from '@cairn/command/options';
-import { columns, tick } from '@cairn/command/present';
-import { type Review, reviewSignatures } from '@cairn/command/review';
 import type { Approval } from '@cairn/ledger';
 import { writeOutput } from '@cairn/platform/files';
 import { unavailable, usageError } from '@cairn/toolkit';
 import { CairnError } from '@cairn/transport';
 import { z } from 'zod';
+import { defineCommand, type Result, type Session } from '../framework/command.ts';
+import { confirm } from '../framework/confirm.ts';
+import type { ConnectedSession } from '../framework/connection.ts';
+import { withAdministration } from '../framework/connection.ts';
+import {
+  connectionOptions,
+  optionalChannelOption,
+  optionalOrdererArgument,
+  toggle,
+} from '../framework/options.ts';
+import { columns, tick } from '../terminal/present.ts';
+import { changeOptions, outOption, savedFileResult } from './channel/change.ts';
+import { type Review, reviewSignatures } from './channel/review.ts';
 
 const schema = z.object({
   orderer: optionalOrdererArgument(

@@ -19,29 +19,29 @@ import {
   surveyCurrentLedgers,
   unfinishedRotations,
 } from '@cairn/cluster';
-import { defineCommand, type Result } from '@cairn/command';
-import type { ConnectedSession } from '@cairn/command/connection';
-import { withConnection } from '@cairn/command/connection';
-import { connectionOptions, setting, text, toggle } from '@cairn/command/options';
-import { columns, noChannels } from '@cairn/command/present';
-import { paint, warningLine } from '@cairn/command/terminal';
-import { withTypedCommands } from '@cairn/command/typed-commands';
-import {
-  areTablesHealthy,
-  schemaOption,
-  tablesState,
-  tablesView,
-  withDatabase,
-} from '@cairn/postgres/command';
-import { nameSchema } from '@cairn/settings';
-import { formatCount, unlessInterrupted } from '@cairn/toolkit';
-import { cairnError, DISK_DAYS_WANTED, exitCodes } from '@cairn/transport';
+import { exitCodes } from '@cairn/platform';
+import { formatCount, nameSchema, unlessInterrupted } from '@cairn/toolkit';
+import { cairnError, DISK_DAYS_WANTED } from '@cairn/transport';
 import { z } from 'zod';
 import { CatchingUp, isCatchingUp } from '../catching-up.ts';
 import { unreportedArchiveFindings } from '../doctor/archives.ts';
 import { firstFullDisk } from '../doctor/cluster.ts';
 import { examineOrdererFiles } from '../doctor/orderer.ts';
 import { examineOrganizationFiles, examinePartners } from '../doctor/organization.ts';
+import { defineCommand, type Result } from '../framework/command.ts';
+import type { ConnectedSession } from '../framework/connection.ts';
+import { withConnection } from '../framework/connection.ts';
+import { connectionOptions, setting, text, toggle } from '../framework/options.ts';
+import { withTypedCommands } from '../framework/typed-commands.ts';
+import { columns, noChannels } from '../terminal/present.ts';
+import { paint, warningLine } from '../terminal/terminal.ts';
+import {
+  areTablesHealthy,
+  schemaOption,
+  tablesState,
+  tablesView,
+  withDatabase,
+} from './postgres-tables.ts';
 
 const schema = z.object({
   channel: setting(nameSchema.optional(), 'Show only this channel', { alias: 'c' }),

@@ -7,9 +7,17 @@ import { constants, existsSync, statSync } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
 import type { ChannelClient, Receipt } from '@cairn/client';
 import { authorFile, type ClusterDirectory } from '@cairn/cluster';
-import { defineCommand, flagsFor, type Result, type Session, shellWord } from '@cairn/command';
-import { withConnection } from '@cairn/command/connection';
-import { readTextInput } from '@cairn/command/given-file';
+import { isAccessible, saveToTempFile, usageError } from '@cairn/toolkit';
+import { CairnError, withoutSecrets } from '@cairn/transport';
+import { z } from 'zod';
+import {
+  defineCommand,
+  flagsFor,
+  type Result,
+  type Session,
+  shellWord,
+} from '../framework/command.ts';
+import { withConnection } from '../framework/connection.ts';
 import {
   argument,
   channelOption,
@@ -21,13 +29,11 @@ import {
   text,
   toggle,
   wholeNumber,
-} from '@cairn/command/options';
-import { tick } from '@cairn/command/present';
-import { paint } from '@cairn/command/terminal';
-import { submitLines } from '@cairn/importer/command';
-import { isAccessible, saveToTempFile, usageError } from '@cairn/toolkit';
-import { CairnError, withoutSecrets } from '@cairn/transport';
-import { z } from 'zod';
+} from '../framework/options.ts';
+import { readTextInput } from '../given-file.ts';
+import { tick } from '../terminal/present.ts';
+import { paint } from '../terminal/terminal.ts';
+import { submitLines } from './submit-lines.ts';
 
 const idPrefixSchema = z
   .string()

@@ -1,12 +1,12 @@
 /** `cairn tour`, run by `npm start`: starts a cluster and demonstrates it. */
 
 import { bringUp, runningCluster, stopCluster } from '@cairn/cluster';
-import { defineCommand } from '@cairn/command';
-import { clusterOptions, natsDownloadOptions, toggle } from '@cairn/command/options';
-import { paint } from '@cairn/command/terminal';
+import { exitCodes } from '@cairn/platform';
 import { unlessInterrupted } from '@cairn/toolkit';
-import { exitCodes } from '@cairn/transport';
 import { z } from 'zod';
+import { defineCommand } from '../framework/command.ts';
+import { clusterOptions, natsDownloadOptions, toggle } from '../framework/options.ts';
+import { paint } from '../terminal/terminal.ts';
 import { heading, walk } from '../tour/tour.ts';
 import { problemNotes, runUntilInterrupted } from './up.ts';
 

@@ -12,12 +12,12 @@ import {
   runningNames,
   stopCluster,
 } from '@cairn/cluster';
-import { type CommandSession, defineCommand, show } from '@cairn/command';
-import { clusterOptions, natsDownloadOptions, setting } from '@cairn/command/options';
-import { paint, warningLine } from '@cairn/command/terminal';
+import { exitCodes } from '@cairn/platform';
 import { clusterMismatch, untilInterrupted } from '@cairn/toolkit';
-import { exitCodes } from '@cairn/transport';
 import { z } from 'zod';
+import { type CommandSession, defineCommand, show } from '../framework/command.ts';
+import { clusterOptions, natsDownloadOptions, setting } from '../framework/options.ts';
+import { paint, warningLine } from '../terminal/terminal.ts';
 import { editNotes } from './init.ts';
 
 export const fact = (name: string, value: string): string =>

@@ -21,8 +21,11 @@ import {
   type UserSpec,
   userBlock,
 } from '@cairn/cluster';
-import { type CommandSession, defineCommand, type Result } from '@cairn/command';
-import { canAsk, confirm } from '@cairn/command/confirm';
+import { usageError } from '@cairn/toolkit';
+import type { UserAccess } from '@cairn/transport';
+import { z } from 'zod';
+import { type CommandSession, defineCommand, type Result } from '../framework/command.ts';
+import { canAsk, confirm } from '../framework/confirm.ts';
 import {
   argument,
   clusterPrefixOption,
@@ -30,14 +33,11 @@ import {
   names,
   option,
   toggle,
-} from '@cairn/command/options';
-import { columns, tick } from '@cairn/command/present';
-import { warningLine } from '@cairn/command/terminal';
-import { quotedCommand, typedCommand } from '@cairn/command/typed-commands';
-import { usageError } from '@cairn/toolkit';
-import type { UserAccess } from '@cairn/transport';
-import { z } from 'zod';
+} from '../framework/options.ts';
+import { quotedCommand, typedCommand } from '../framework/typed-commands.ts';
 import { durationMsSchema } from '../since.ts';
+import { columns, tick } from '../terminal/present.ts';
+import { warningLine } from '../terminal/terminal.ts';
 
 const DEFAULT_OVERLAP_MS = 3_600_000;
 

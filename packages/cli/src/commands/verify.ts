@@ -4,9 +4,10 @@
  * and `../verify` implements the modes.
  */
 
-import { defineCommand, type Result, type Session } from '@cairn/command';
-import { withConnection } from '@cairn/command/connection';
-import { readGenesis, stateIn, withStateFileName } from '@cairn/command/given-file';
+import { nameSchema, usageError } from '@cairn/toolkit';
+import { z } from 'zod';
+import { defineCommand, type Result, type Session } from '../framework/command.ts';
+import { withConnection } from '../framework/connection.ts';
 import {
   connectionOptions,
   connects,
@@ -15,17 +16,15 @@ import {
   stateOption,
   text,
   wholeNumber,
-} from '@cairn/command/options';
-import { tick } from '@cairn/command/present';
-import { schemaOption, verifyMirror } from '@cairn/postgres/command';
-import { nameSchema } from '@cairn/settings';
-import { usageError } from '@cairn/toolkit';
-import { z } from 'zod';
+} from '../framework/options.ts';
+import { readGenesis, stateIn, withStateFileName } from '../given-file.ts';
+import { tick } from '../terminal/present.ts';
 import { verifyArchiveAt } from '../verify/archive.ts';
 import { verifyMembers } from '../verify/channel.ts';
 import { verifyData } from '../verify/directory.ts';
 import { verifyEvidenceFile, verifyProofFile } from '../verify/proof.ts';
 import { verifyReceipt } from '../verify/receipt.ts';
+import { schemaOption, verifyMirror } from './postgres-tables.ts';
 
 const schema = z.object({
   channel: option(

@@ -1,9 +1,9 @@
 /** `cairn version`: prints the Cairn and Node.js versions. */
 
-import { defineCommand } from '@cairn/command';
-import { jsonOption } from '@cairn/command/options';
 import { commit, version } from '@cairn/platform/version';
 import { z } from 'zod';
+import { defineCommand } from '../framework/command.ts';
+import { jsonOption } from '../framework/options.ts';
 
 /** The version that all packages share. */
 export const cairnVersion = (): string => version;

@@ -7,12 +7,12 @@ import {
   readUsers,
   resolveSigningKeys,
 } from '@cairn/cluster';
-import { defineCommand } from '@cairn/command';
-import { policyAction, policyOptions, withPolicies } from '@cairn/command/change-command';
-import { argument, channelOption, list } from '@cairn/command/options';
 import type { Policies } from '@cairn/ledger';
 import { usageError } from '@cairn/toolkit';
 import { z } from 'zod';
+import { defineCommand } from '../framework/command.ts';
+import { argument, channelOption, list } from '../framework/options.ts';
+import { policyAction, policyOptions, withPolicies } from './channel/change.ts';
 
 const schema = z.object({
   action: policyAction,

@@ -16,10 +16,10 @@ import {
   setupOfFile,
   unfinishedRotations,
 } from '@cairn/cluster';
-import type { CommandSession, Session } from '@cairn/command';
-import { type ConnectionInput, withConnection } from '@cairn/command/connection';
 import type { OrdererConfig } from '@cairn/daemon/config';
 import { CairnError } from '@cairn/transport';
+import type { CommandSession, Session } from '../framework/command.ts';
+import { type ConnectionInput, withConnection } from '../framework/connection.ts';
 import { probeArchives } from './archives.ts';
 import { examineCluster } from './cluster.ts';
 import { type Finding, finding, isProblem } from './finding.ts';

@@ -14,16 +14,21 @@ import {
   readStore,
   tryBind,
 } from '@cairn/cluster';
-import { urlOf } from '@cairn/command/present';
 import { loadOrdererConfig, natsLoginOf, type OrdererConfig } from '@cairn/daemon/config';
 import { Certificate, CertificateError } from '@cairn/http/certificate';
 import type { ReadinessCode } from '@cairn/orderer';
 import { accessErrorOf } from '@cairn/platform/files';
 import { freeBytesAt } from '@cairn/platform/free-space';
-import { SettingsError } from '@cairn/settings';
-import { CommandError, describeFailure, formatBytes, systemReason } from '@cairn/toolkit';
+import {
+  CommandError,
+  describeFailure,
+  formatBytes,
+  SettingsError,
+  systemReason,
+} from '@cairn/toolkit';
 import { defaultSubjectPrefix, endingSoon } from '@cairn/transport';
 import { z } from 'zod';
+import { urlOf } from '../terminal/present.ts';
 import { type Diagnosis, type Finding, finding } from './finding.ts';
 import { nearestExisting } from './startup.ts';
 

@@ -1,7 +1,7 @@
 /** Parses and formats the lines of an orderer's log (pino JSON). */
 
-import { paint, type Style } from '@cairn/command/terminal';
 import { parseJson } from '@cairn/transport';
+import { paint, type Style } from '../terminal/terminal.ts';
 
 const levels: ReadonlyMap<unknown, readonly [name: string, style: Style]> = new Map([
   [10, ['trace', 'dim']],

@@ -13,15 +13,15 @@ import {
   requireClusterFile,
   withClusterUser,
 } from '@cairn/cluster';
-import { type CommandSession, type Session, shellWord } from '@cairn/command';
-import { blockView } from '@cairn/command/present';
-import { progressBar } from '@cairn/command/progress';
-import { paint } from '@cairn/command/terminal';
-import { quotedCommand, typedCommand } from '@cairn/command/typed-commands';
 import { formatCount } from '@cairn/toolkit';
 import { CairnError } from '@cairn/transport';
 import { statusOf, statusView } from '../commands/status.ts';
 import { addressLines, fact } from '../commands/up.ts';
+import { type CommandSession, type Session, shellWord } from '../framework/command.ts';
+import { quotedCommand, typedCommand } from '../framework/typed-commands.ts';
+import { blockView } from '../terminal/present.ts';
+import { progressBar } from '../terminal/progress.ts';
+import { paint } from '../terminal/terminal.ts';
 import { verifyMembers } from '../verify/channel.ts';
 import { tourInput } from './input.ts';
 

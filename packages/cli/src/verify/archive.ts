@@ -1,11 +1,11 @@
 /** `cairn verify --archive`: verifies an archive against the genesis block. */
 
 import { auditArchive, directorySource, httpSource } from '@cairn/archiver';
-import type { Result, Session } from '@cairn/command';
-import { readTrust, type TrustInput } from '@cairn/command/given-file';
-import { summarizeErrors, tick } from '@cairn/command/present';
-import { withProgress } from '@cairn/command/progress';
 import { formatCount, verificationFailed } from '@cairn/toolkit';
+import type { Result, Session } from '../framework/command.ts';
+import { readTrust, type TrustInput } from '../given-file.ts';
+import { summarizeErrors, tick } from '../terminal/present.ts';
+import { withProgress } from '../terminal/progress.ts';
 
 /** `address` is the directory given to `cairn archive --to`, or the URL at which it is served. */
 export async function verifyArchiveAt(

@@ -2,18 +2,12 @@
 import { type ChannelClient, type InfoAnswer, surveyChannel } from '@cairn/client';
 import type { LightClient } from '@cairn/client/verification';
 import type { Connection } from '@cairn/cluster';
-import type { Result, Session } from '@cairn/command';
-import {
-  genesisFor,
-  readGenesis,
-  stateErrorIn,
-  stateIn,
-  type TrustInput,
-} from '@cairn/command/given-file';
-import { tick } from '@cairn/command/present';
-import { withProgress } from '@cairn/command/progress';
 import { formatCount, formatNumber, unavailable } from '@cairn/toolkit';
 import { CairnError } from '@cairn/transport';
+import type { Result, Session } from '../framework/command.ts';
+import { genesisFor, readGenesis, stateErrorIn, stateIn, type TrustInput } from '../given-file.ts';
+import { tick } from '../terminal/present.ts';
+import { withProgress } from '../terminal/progress.ts';
 import { failureOf } from './faults.ts';
 import {
   auditMembers,

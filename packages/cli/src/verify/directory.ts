@@ -1,10 +1,10 @@
 /** `cairn verify --data`: audits the data directory of a stopped orderer, and reports the result. */
 
-import type { Result, Session } from '@cairn/command';
-import { readGenesis, type TrustInput } from '@cairn/command/given-file';
-import { tick } from '@cairn/command/present';
-import { withProgress } from '@cairn/command/progress';
 import { formatCount, verificationFailed } from '@cairn/toolkit';
+import type { Result, Session } from '../framework/command.ts';
+import { readGenesis, type TrustInput } from '../given-file.ts';
+import { tick } from '../terminal/present.ts';
+import { withProgress } from '../terminal/progress.ts';
 import { failureOf } from './faults.ts';
 
 export async function verifyData(

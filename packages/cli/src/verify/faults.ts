@@ -1,7 +1,7 @@
 /** Reports the faults that an audit has found. */
 
-import { summarizeErrors } from '@cairn/command/present';
 import { verificationFailed } from '@cairn/toolkit';
+import { summarizeErrors } from '../terminal/present.ts';
 
 export interface Fault {
   /** The block, or null if the fault is not specific to one. */

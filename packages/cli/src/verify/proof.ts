@@ -1,16 +1,5 @@
 /** `cairn verify --proof` and `--evidence`: offline verification of files from other parties. */
 import { type VerifiedProof, verifyEvidence, verifyProof } from '@cairn/client/verification';
-import { type Result, shellWord } from '@cairn/command';
-import {
-  genesisSourceOf,
-  policyFileError,
-  readGenesis,
-  readPolicy,
-  requireKind,
-  stateIn,
-  type TrustInput,
-} from '@cairn/command/given-file';
-import { clip, readableText, tick } from '@cairn/command/present';
 import { basisText, LedgerError } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import {
@@ -21,6 +10,17 @@ import {
   verificationFailed,
 } from '@cairn/toolkit';
 import type { Receipt } from '@cairn/transport';
+import { type Result, shellWord } from '../framework/command.ts';
+import {
+  genesisSourceOf,
+  policyFileError,
+  readGenesis,
+  readPolicy,
+  requireKind,
+  stateIn,
+  type TrustInput,
+} from '../given-file.ts';
+import { clip, readableText, tick } from '../terminal/present.ts';
 
 export interface ProofInput extends TrustInput {
   /** The directory of the local cluster, if there is one. */

@@ -1,15 +1,15 @@
 /** `cairn verify --receipt`: compares a receipt with the block that it refers to. */
 import type { ChannelClient, VerifiedBlock } from '@cairn/client';
 import { blockOrNull } from '@cairn/cluster';
-import type { Result, Session } from '@cairn/command';
-import { type ConnectionInput, withConnection } from '@cairn/command/connection';
-import { genesisFor, readReceipt, type TrustInput } from '@cairn/command/given-file';
-import { tick } from '@cairn/command/present';
-import { warningLine } from '@cairn/command/terminal';
 import { decodeBlock, isRecovery, LedgerError } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { verificationFailed } from '@cairn/toolkit';
 import { CairnError, type Receipt } from '@cairn/transport';
+import type { Result, Session } from '../framework/command.ts';
+import { type ConnectionInput, withConnection } from '../framework/connection.ts';
+import { genesisFor, readReceipt, type TrustInput } from '../given-file.ts';
+import { tick } from '../terminal/present.ts';
+import { warningLine } from '../terminal/terminal.ts';
 import { checkEmbeddedProof, OTHER_HISTORY } from './proof.ts';
 
 /**

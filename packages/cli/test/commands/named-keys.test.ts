@@ -1,8 +1,8 @@
 import { encodeSeed } from '@cairn/ledger';
+import { exitCodes } from '@cairn/platform';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { cairn } from '@cairn/test/support/session';
 import { readFileOrFail } from '@cairn/toolkit';
-import { exitCodes } from '@cairn/transport';
 import { expect, test } from 'vitest';
 
 test.each(['writer', 'admin'])('cairn %s add does not echo a seed', async (command) => {

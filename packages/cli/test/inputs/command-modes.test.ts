@@ -1,9 +1,9 @@
 /** Checks every option of every command in every mode, from the commands' own declarations. */
 import { readFileSync } from 'node:fs';
-import type { Option, RawValues } from '@cairn/command';
-import { labelOf, modeOf, selectorsOf } from '@cairn/command/modes';
-import { isIgnoredSinceRelease, OVERRIDABLE } from '@cairn/command/released-flags';
 import { describe, expect, test } from 'vitest';
+import { isIgnoredSinceRelease, OVERRIDABLE } from '../../src/compat/released-flags.ts';
+import type { Option, RawValues } from '../../src/framework/command.ts';
+import { labelOf, modeOf, selectorsOf } from '../../src/framework/modes.ts';
 import { baselineOf, baselines, evidenceOf, modes, parse, wordsOf } from './command-probes.ts';
 
 const fill = (word: string): string =>

@@ -6,10 +6,10 @@
  * not exist, `{busy}` a port that is in use, and `{closed}` a port on which nothing listens.
  */
 
-import { labelOf, modesUsing, selectorsOf } from '@cairn/command/modes';
-import { connects } from '@cairn/command/options';
 import { recordingTerminal } from '@cairn/test/support/session';
-import { parseCommandLine } from '../../src/command-line.ts';
+import { parseCommandLine } from '../../src/framework/command-line.ts';
+import { labelOf, modesUsing, selectorsOf } from '../../src/framework/modes.ts';
+import { connects } from '../../src/framework/options.ts';
 import { type Command, commands, type Option } from '../../src/index.ts';
 
 export type Evidence =

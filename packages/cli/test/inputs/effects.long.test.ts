@@ -3,7 +3,6 @@ import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { ChannelClient } from '@cairn/client';
-import { labelOf, modeOf } from '@cairn/command/modes';
 import { makeAuthority } from '@cairn/test/support/authority';
 import { startCluster, type TestCluster } from '@cairn/test/support/cluster';
 import { cairnProgram } from '@cairn/test/support/command';
@@ -14,6 +13,7 @@ import { ask } from '@cairn/test/support/raw-http';
 import { recordingTerminal, run } from '@cairn/test/support/session';
 import { until } from '@cairn/test/support/until';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { labelOf, modeOf } from '../../src/framework/modes.ts';
 import { baselineOf, baselines, evidenceOf, modes, parse, wordsOf } from './command-probes.ts';
 
 let cluster: TestCluster;

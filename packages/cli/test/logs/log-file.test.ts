@@ -1,10 +1,10 @@
 import { appendFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { withoutColor } from '@cairn/command/terminal';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { expect, test } from 'vitest';
 import { LogFile } from '../../src/logs/log-file.ts';
 import { merged, prettyLine } from '../../src/logs/log-line.ts';
+import { withoutColor } from '../../src/terminal/terminal.ts';
 
 test('tail also reads the previous log file, and follow continues across a rotation', () => {
   const path = join(temporaryFolder(), 'orderer1.log');

@@ -6,7 +6,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { clientName, withClusterUser } from '@cairn/cluster';
 import { settingsOf } from '@cairn/ledger';
-import { exitCodes } from '@cairn/transport';
+import { exitCodes } from '@cairn/platform';
 import { describe, expect, test } from 'vitest';
 import { examineCluster } from '../../src/doctor/cluster.ts';
 import { examinePartners } from '../../src/doctor/organization.ts';

@@ -1,6 +1,6 @@
 /** Consent, dead channels and namesakes among organizations, in virtual time. */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { exitCodes } from '@cairn/transport';
+import { exitCodes } from '@cairn/platform';
 import { expect, test } from 'vitest';
 import { Deployment } from './deployment.ts';
 import { enterState } from './states.ts';

@@ -1,6 +1,6 @@
 /** Removed, re-created and lost channels in a cluster with one owner, in virtual time. */
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { exitCodes } from '@cairn/transport';
+import { exitCodes } from '@cairn/platform';
 import { expect, test } from 'vitest';
 import { Deployment } from './deployment.ts';
 import { COMMAND } from './virtual-host.ts';

@@ -17,10 +17,10 @@ import { realClock } from '@cairn/platform';
 import * as locks from '@cairn/platform/lock';
 import { fastestCrypto } from '@cairn/platform/sodium';
 import { version } from '@cairn/platform/version';
-import { readSeedFile } from '@cairn/settings';
 import * as store from '@cairn/store';
 import { MemoryBroker, MemoryDisk } from '@cairn/test/support/memory';
 import { World } from '@cairn/test/support/world';
+import { readSeedFile } from '@cairn/toolkit';
 import * as transport from '@cairn/transport';
 import { vi } from 'vitest';
 

@@ -3,12 +3,11 @@ import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { formatNote, proveTransaction } from '@cairn/ledger';
-import { nodeCrypto as crypto } from '@cairn/platform';
+import { nodeCrypto as crypto, exitCodes } from '@cairn/platform';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { listenDuringTest } from '@cairn/test/support/listen';
 import { ModelChannel, stateOf } from '@cairn/test/support/model-channel';
 import { cairn } from '@cairn/test/support/session';
-import { exitCodes } from '@cairn/transport';
 import { expect, test } from 'vitest';
 
 test('a file passed to the wrong option is identified by its content, however it was saved', async () => {

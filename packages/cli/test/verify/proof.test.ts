@@ -9,12 +9,12 @@ import {
   toHex,
   utf8,
 } from '@cairn/ledger';
-import { nodeCrypto as crypto } from '@cairn/platform';
+import { nodeCrypto as crypto, exitCodes } from '@cairn/platform';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { ModelChannel, stateOf } from '@cairn/test/support/model-channel';
 import { channelWithoutHandover } from '@cairn/test/support/recovered-channel';
 import { cairn } from '@cairn/test/support/session';
-import { exitCodes, type Receipt } from '@cairn/transport';
+import type { Receipt } from '@cairn/transport';
 import { expect, test } from 'vitest';
 import { checkEmbeddedProof } from '../../src/verify/proof.ts';
 

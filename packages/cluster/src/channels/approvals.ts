@@ -16,7 +16,7 @@ import {
   type Signer,
 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
-import { readSeedFile } from '@cairn/settings';
+import { readSeedFile } from '@cairn/toolkit';
 import { administratorName, type ClusterDirectory } from '../directory/paths.ts';
 import type { ChangeFile } from './change-file.ts';
 

@@ -10,11 +10,10 @@ import {
   readApprovals,
   readSettings,
 } from '@cairn/ledger';
-import { everyNameSchema, parseYaml } from '@cairn/settings';
-import { readTextOrFail } from '@cairn/toolkit';
+import { everyNameSchema, parseYaml, parseYamlFile, readTextOrFail } from '@cairn/toolkit';
 import { stringify } from 'yaml';
 import { z } from 'zod';
-import { invalidFile, keySchema, parseYamlFile } from '../directory/channel-file.ts';
+import { invalidFile, keySchema } from '../directory/channel-file.ts';
 
 export interface ChangeFile {
   readonly channelId: string;
@@ -81,7 +80,7 @@ export function formatRecoveryFile({ channelId, approvals, recovery }: RecoveryF
 export function readRecoveryFile(path: string): RecoveryFile | null {
   const text = readTextOrFail(path);
   if (!Object.hasOwn(parseYaml(path, text, invalidFile) ?? {}, 'recovery')) return null;
-  const file = parseYamlFile(path, text, recoverySchema);
+  const file = parseYamlFile(path, text, recoverySchema, invalidFile);
   return { ...file, approvals: valid(path, readApprovals(file.approvals)) };
 }
 
@@ -109,7 +108,12 @@ export function readChangeFile(path: string): ChangeFile {
 }
 
 export function parseChange(path: string, text: string): ChangeFile {
-  const { channelId, settledBy, config, approvals } = parseYamlFile(path, text, schema);
+  const { channelId, settledBy, config, approvals } = parseYamlFile(
+    path,
+    text,
+    schema,
+    invalidFile,
+  );
   const settings = valid(path, readSettings(config));
   return { channelId, settledBy, settings, approvals: valid(path, readApprovals(approvals)) };
 }

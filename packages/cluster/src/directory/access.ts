@@ -1,9 +1,9 @@
 /** Detects a directory that is unusable because another user, usually root, created it. */
 import { constants, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { exitCodes } from '@cairn/platform';
 import { accessErrorOf, errnoOf } from '@cairn/platform/files';
 import { CommandError } from '@cairn/toolkit';
-import { exitCodes } from '@cairn/transport';
 
 const RUNTIME_FILES = ['', 'lock', 'lock/data.mdb', 'lock/lock.mdb', 'data.mdb', 'lock.mdb'];
 

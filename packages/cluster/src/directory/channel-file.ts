@@ -11,15 +11,14 @@ import {
   numericSettings,
   type RaftConfig,
 } from '@cairn/ledger';
+import { exitCodes } from '@cairn/platform';
 import {
-  describeIssues,
-  linesOfValues,
+  CommandError,
+  listFileStems,
   nameSchema,
-  parseYaml,
-  validateSettings,
-} from '@cairn/settings';
-import { CommandError, listFileStems, readTextOrFail } from '@cairn/toolkit';
-import { exitCodes } from '@cairn/transport';
+  parseYamlFile,
+  readTextOrFail,
+} from '@cairn/toolkit';
 import { z } from 'zod';
 
 const positive = z.number().int().min(1);
@@ -102,20 +101,8 @@ export function channelJsonSchema(): object {
 export const invalidFile = (message: string): CommandError =>
   new CommandError('CHANNEL_FILE_INVALID', exitCodes.usage, message);
 
-/** Parses and validates YAML. Throws the error of `invalid`, with the line of each problem. */
-export function parseYamlFile<T>(
-  path: string,
-  text: string,
-  schema: z.ZodType<T>,
-  invalid = invalidFile,
-): T {
-  const parsed = validateSettings(schema, parseYaml(path, text, invalid));
-  if (parsed.success) return parsed.data;
-  throw invalid(describeIssues(path, parsed.error.issues, linesOfValues(text)));
-}
-
 export function parseChannelFile(path: string, text: string): ChannelFile {
-  const file = parseYamlFile(path, text, channelFileSchema);
+  const file = parseYamlFile(path, text, channelFileSchema, invalidFile);
   const stem = basename(path, extname(path));
   if (file.channel === stem) return file;
   throw invalidFile(

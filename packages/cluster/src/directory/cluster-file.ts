@@ -7,8 +7,13 @@ import { existsSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import { foreignOwnerOf } from '@cairn/client';
 import { writeFile } from '@cairn/platform/files';
-import { parseJsonFile } from '@cairn/settings';
-import { clusterMismatch, notFound, readTextOrFail, unavailable } from '@cairn/toolkit';
+import {
+  clusterMismatch,
+  notFound,
+  parseJsonFile,
+  readTextOrFail,
+  unavailable,
+} from '@cairn/toolkit';
 import { z } from 'zod';
 import { withFileLock } from './lock.ts';
 import type { ClusterDirectory } from './paths.ts';

@@ -19,10 +19,10 @@ import {
 } from '@cairn/ledger';
 import { nodeCrypto, seedIn, withoutSpaces } from '@cairn/platform';
 import { writeFile } from '@cairn/platform/files';
-import { readSeedFile } from '@cairn/settings';
 import {
   clusterMismatch,
   isBlankFile,
+  readSeedFile,
   readTextOrFail,
   usageError,
   writeIfDifferent,

@@ -4,8 +4,13 @@
  */
 import { existsSync } from 'node:fs';
 import { dirname, relative, resolve } from 'node:path';
-import { parseYaml, yamlDocumentIn } from '@cairn/settings';
-import { clusterMismatch, readTextOrFail, writeIfDifferent } from '@cairn/toolkit';
+import {
+  clusterMismatch,
+  parseYaml,
+  readTextOrFail,
+  writeIfDifferent,
+  yamlDocumentIn,
+} from '@cairn/toolkit';
 import type { Document } from 'yaml';
 import type { ClusterFile, OrdererEntry } from './cluster-file.ts';
 import { ownAdministrator } from './organizations.ts';

@@ -12,11 +12,10 @@ import {
   utf8,
 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
-import { nameSchema } from '@cairn/settings';
-import { readTextOrFail, verificationFailed } from '@cairn/toolkit';
+import { nameSchema, parseYamlFile, readTextOrFail, verificationFailed } from '@cairn/toolkit';
 import { stringify } from 'yaml';
 import { z } from 'zod';
-import { keySchema, parseYamlFile } from './channel-file.ts';
+import { keySchema } from './channel-file.ts';
 import { organizationNameSchema } from './own-organization.ts';
 
 export const routeSchema = z

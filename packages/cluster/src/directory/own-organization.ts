@@ -3,8 +3,13 @@
  * none. NATS inboxes span the servers of all organizations, so every login has its owner's prefix.
  */
 import { existsSync } from 'node:fs';
-import { parseJsonFile } from '@cairn/settings';
-import { clusterMismatch, listFileStems, readTextOrFail, usageError } from '@cairn/toolkit';
+import {
+  clusterMismatch,
+  listFileStems,
+  parseJsonFile,
+  readTextOrFail,
+  usageError,
+} from '@cairn/toolkit';
 import { z } from 'zod';
 import { administratorName, type ClusterDirectory, clientName } from './paths.ts';
 

@@ -17,11 +17,12 @@ import {
   httpUsersSchema,
 } from '@cairn/gateway/settings';
 import { writeFile } from '@cairn/platform/files';
-import { everyNameSchema, parseJsonFile } from '@cairn/settings';
 import {
   clusterMismatch,
+  everyNameSchema,
   isBlankFile,
   listFileStems,
+  parseJsonFile,
   readInPlaceFile,
   readTextOrFail,
   type Writer,

@@ -6,6 +6,7 @@
 
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
+import { exitCodes } from '@cairn/platform';
 import { writeFile } from '@cairn/platform/files';
 import {
   CommandError,
@@ -16,7 +17,6 @@ import {
   usageError,
   writeIfDifferent,
 } from '@cairn/toolkit';
-import { exitCodes } from '@cairn/transport';
 import { stringify } from 'yaml';
 import { requireAccess } from '../directory/access.ts';
 import {

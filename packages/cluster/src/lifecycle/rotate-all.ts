@@ -8,9 +8,8 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { parseEditedJson } from '@cairn/platform/edited-json';
 import { removeFile } from '@cairn/platform/files';
-import { readTextOrFail, writeSecret } from '@cairn/toolkit';
+import { clusterMismatch, parseJsonFile, readTextOrFail, writeSecret } from '@cairn/toolkit';
 import { z } from 'zod';
 import { readClusterFile, requireClusterFile } from '../directory/cluster-file.ts';
 import type { ClusterDirectory } from '../directory/paths.ts';
@@ -40,7 +39,8 @@ const pathOf = (clusterDir: ClusterDirectory): string =>
  */
 function readSavedRound(clusterDir: ClusterDirectory, names: readonly string[]): Round | null {
   try {
-    const round = roundSchema.parse(parseEditedJson(readTextOrFail(pathOf(clusterDir))));
+    const path = pathOf(clusterDir);
+    const round = parseJsonFile(path, readTextOrFail(path), roundSchema, clusterMismatch);
     const left = round.left.filter((name) => names.includes(name));
     return left.length === 0 ? null : { ...round, left };
   } catch {

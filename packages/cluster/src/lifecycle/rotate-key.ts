@@ -23,8 +23,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { askOrderer, hasVote, surveyChannel } from '@cairn/client';
 import { type ChannelSettings, type Member, parseOrdererName, votersOf } from '@cairn/ledger';
 import { removeFile, writeFile } from '@cairn/platform/files';
-import { parseJsonFile } from '@cairn/settings';
-import { type CommandError, readTextOrFail, refused, writeSecret } from '@cairn/toolkit';
+import {
+  type CommandError,
+  parseJsonFile,
+  readTextOrFail,
+  refused,
+  writeSecret,
+} from '@cairn/toolkit';
 import { CairnError, cairnError } from '@cairn/transport';
 import { z } from 'zod';
 import {

@@ -6,12 +6,12 @@ import { dirname } from 'node:path';
 import type { HttpToken } from '@cairn/gateway/settings';
 import { isName } from '@cairn/ledger';
 import { FileError, movePath, removeFile, syncPath } from '@cairn/platform/files';
-import { readSeedFile } from '@cairn/settings';
 import {
   describeFailure,
   finishInPlaceWrite,
   isBlankFile,
   notFound,
+  readSeedFile,
   refused,
   unavailable,
   until,

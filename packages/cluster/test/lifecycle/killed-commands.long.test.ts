@@ -4,9 +4,9 @@
  */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { exitCodes } from '@cairn/platform';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { cairn } from '@cairn/test/support/session';
-import { exitCodes } from '@cairn/transport';
 import { expect, test } from 'vitest';
 import { killedAt } from '../support/killed.ts';
 

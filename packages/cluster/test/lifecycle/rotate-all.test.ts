@@ -4,9 +4,9 @@
  */
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { exitCodes } from '@cairn/platform';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { cairn, recordingTerminal, run } from '@cairn/test/support/session';
-import { exitCodes } from '@cairn/transport';
 import { beforeEach, expect, test, vi } from 'vitest';
 import { withProcessLock } from '../../src/directory/lock.ts';
 import { type ClusterDirectory, clusterDirectoryAt } from '../../src/directory/paths.ts';

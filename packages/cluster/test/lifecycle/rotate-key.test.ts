@@ -8,11 +8,11 @@ import {
   parseChannelName,
   parseOrdererName,
 } from '@cairn/ledger';
+import { exitCodes } from '@cairn/platform';
 import { openLmdbDisk, Store } from '@cairn/store';
 import { fatal } from '@cairn/test/support/fatal';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { cairn } from '@cairn/test/support/session';
-import { exitCodes } from '@cairn/transport';
 import { expect, test } from 'vitest';
 import { publicKeyOf } from '../../src/directory/keys.ts';
 

@@ -1,5 +1,10 @@
-/** Copies the blocks of a channel to an archive, and audits and serves archives. */
+/**
+ * Copies the blocks of a channel to an archive, and audits archives. `@cairn/archiver/files` serves
+ * them.
+ */
 
+export { pinArchiveDirectory } from './archive-id.ts';
+export { Archiver, type CopyResult } from './archiver.ts';
 export { auditArchive } from './audit.ts';
 export { checkHandover, parseHandover } from './handover.ts';
 export { directorySource, httpSource, readSmallFile } from './source.ts';

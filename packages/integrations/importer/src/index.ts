@@ -1,3 +1,8 @@
 /** Submits the records of text, CSV and JSON files as transactions with stable ids. */
 
-export { openLines } from './line-input.ts';
+export { headerNameIn } from './column-ids.ts';
+export { bothSpellings, excerptOf } from './excerpts.ts';
+export type { ImportPlan } from './import-plan.ts';
+export { type LineInput, openLines } from './line-input.ts';
+export { LineRun } from './line-run.ts';
+export { type ImportOptions, prepareImport, rejectUndecided } from './prepare-import.ts';

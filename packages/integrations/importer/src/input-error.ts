@@ -1,6 +1,7 @@
 /** The errors for input that the importer rejects. */
+
+import { exitCodes } from '@cairn/platform';
 import { CommandError } from '@cairn/toolkit';
-import { exitCodes } from '@cairn/transport';
 
 export class InputError extends CommandError {
   /** The message without the guarantee that nothing was submitted, which a pipe cannot give. */

@@ -6,7 +6,8 @@
  * rejected. Lines are committed in input order, unless the run is unordered.
  */
 import { type ChannelClient, isReceipt, type Outcome, type Submission } from '@cairn/client';
-import { CairnError, exitCodeOf, exitCodes, type Refusal, refusal } from '@cairn/transport';
+import { exitCodes } from '@cairn/platform';
+import { CairnError, exitCodeOf, type Refusal, refusal } from '@cairn/transport';
 import { isSimilar } from './compare.ts';
 import { bothSpellings } from './excerpts.ts';
 import type { ImportPlan, Step } from './import-plan.ts';

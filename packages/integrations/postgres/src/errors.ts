@@ -1,19 +1,25 @@
 /** Classifies database errors as fatal or transient, and explains them to the user. */
-import { classifyError, type NetworkFailure, networkFailure } from '@cairn/platform';
+import {
+  classifyError,
+  exitCodes,
+  type NetworkFailure,
+  networkFailure,
+  OperationalError,
+} from '@cairn/platform';
 
-const REFUSED = 1;
-export const UNAVAILABLE = 4;
+const REFUSED = exitCodes.refused;
+export const UNAVAILABLE = exitCodes.unavailable;
 
 /**
  * An error whose message states the problem and the remedy. The CLI prints it and exits with
  * `exitCode`. If that code is `UNAVAILABLE`, a running connector retries instead.
  */
-export class PostgresError extends Error {
+export class PostgresError extends OperationalError {
   override readonly name = 'PostgresError';
   readonly code: string;
   readonly exitCode: number;
 
-  constructor(code: string, message: string, exitCode = REFUSED) {
+  constructor(code: string, message: string, exitCode: number = REFUSED) {
     super(message);
     this.code = code;
     this.exitCode = exitCode;
@@ -58,8 +64,8 @@ function connectionFailureOf(error: unknown): NetworkFailure | null {
 
 /** Returns false for errors that need an administrator, such as a wrong password. */
 export function isTransient(error: unknown): boolean {
-  const { severity, exitCode } = Object(error) as Record<string, unknown>;
-  if (exitCode !== undefined) return exitCode === UNAVAILABLE;
+  if (error instanceof OperationalError) return error.exitCode === UNAVAILABLE;
+  const { severity } = Object(error) as Record<string, unknown>;
   if (severity !== undefined) return TRANSIENT_STATES.test(stateOf(error));
   return error instanceof LeaseLost || connectionFailureOf(error) !== null;
 }
@@ -75,8 +81,8 @@ function unreachable({ cause, text }: NetworkFailure, where = ''): PostgresError
 
 /** Converts a database error to a `PostgresError`. Other errors are returned unchanged. */
 export function explained(error: unknown): unknown {
-  const { severity, message, hint, where, exitCode } = Object(error) as Record<string, unknown>;
-  if (exitCode !== undefined) return error;
+  if (error instanceof OperationalError) return error;
+  const { severity, message, hint, where } = Object(error) as Record<string, unknown>;
   if (severity !== undefined) {
     // The remedies do not apply to an error inside a function, such as a user's trigger.
     const inside = /function \S+\(.*\)(?= line)/.exec(String(where));
@@ -90,7 +96,8 @@ export function explained(error: unknown): unknown {
 
 /** Explains a connection failure. No error that the library throws here counts as internal. */
 export function connectionError(error: unknown, server: string): PostgresError {
-  const { severity, exitCode } = Object(error) as Record<string, unknown>;
-  if ((severity ?? exitCode) !== undefined) return explained(error) as PostgresError;
+  const { severity } = Object(error) as Record<string, unknown>;
+  if (error instanceof OperationalError || severity !== undefined)
+    return explained(error) as PostgresError;
   return unreachable(connectionFailureOf(error) ?? classifyError(error), ` at ${server}`);
 }

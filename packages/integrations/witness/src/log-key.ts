@@ -15,8 +15,7 @@ import {
   signatureTypes,
 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
-import { readSeedFile } from '@cairn/settings';
-import { usageError, writeSecret } from '@cairn/toolkit';
+import { readSeedFile, usageError, writeSecret } from '@cairn/toolkit';
 
 const DAY_MS = 86_400_000;
 

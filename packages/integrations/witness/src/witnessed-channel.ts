@@ -37,8 +37,13 @@ import {
 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { writeFile } from '@cairn/platform/files';
-import { parseJsonFile } from '@cairn/settings';
-import { type CommandError, readTextOrFail, refused, verificationFailed } from '@cairn/toolkit';
+import {
+  type CommandError,
+  parseJsonFile,
+  readTextOrFail,
+  refused,
+  verificationFailed,
+} from '@cairn/toolkit';
 import { cairnError } from '@cairn/transport';
 import { z } from 'zod';
 import { VOTERS, type WitnessKey } from './witness-key.ts';

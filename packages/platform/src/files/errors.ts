@@ -1,11 +1,13 @@
 /** Describes file system errors, and recognizes those that mean "not supported". */
+
 import { accessSync } from 'node:fs';
+import { exitCodes, OperationalError } from '../errors.ts';
 
 /** A failed change to a file. The system's error, if any, is the `cause`. */
-export class FileError extends Error {
+export class FileError extends OperationalError {
   override readonly name = 'FileError';
   readonly code = 'FILE_UNWRITABLE';
-  readonly exitCode = 1;
+  readonly exitCode = exitCodes.refused;
 }
 
 const systemErrorOf = (error: unknown) =>

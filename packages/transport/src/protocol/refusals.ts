@@ -1,5 +1,6 @@
 /** Builds rejections, errors and exit codes from the error table. */
 import { shareClass } from '@cairn/ledger';
+import { exitCodes } from '@cairn/platform/errors';
 import { type ErrorCode, errorRow, isErrorCode } from './error-table.ts';
 import type { BatchConflict, Refusal, RefusalError } from './replies.ts';
 
@@ -147,16 +148,6 @@ export function channelMismatch(channel: string, wanted: string, found: string):
     'cluster has it, or two ledgers share the name. Check the server address and `cairn status`. If the channel was re-created, use the new id and read from block 0.';
   return refusal('CHANNEL_MISMATCH', { channel, channelId: found, message });
 }
-
-export const exitCodes = {
-  done: 0,
-  refused: 1,
-  usage: 2,
-  notFound: 3,
-  unavailable: 4,
-  verificationFailed: 5,
-  interrupted: 130,
-} as const;
 
 /** Maps a status to an exit code: 200 is done, 404 not found, and 429, 503 and 504 unavailable. */
 export function exitCodeOf(status: number): number {

@@ -28,19 +28,19 @@ import {
   warnAboutChange,
   withNumericSettings,
 } from '@cairn/cluster';
-import type { CommandSession, Result } from '@cairn/command';
-import { changeNotes, savedChangeResult, savedFileResult } from '@cairn/command/change-command';
-import { confirm } from '@cairn/command/confirm';
-import type { ConnectedSession } from '@cairn/command/connection';
-import { type ConnectionInput, withAdministration } from '@cairn/command/connection';
-import { tick } from '@cairn/command/present';
-import { indented, type Review, reviewChange } from '@cairn/command/review';
-import { showChannelState } from '@cairn/command/show-state';
 import { type Approval, type ChannelSettings, type Signer, settingsOf } from '@cairn/ledger';
 import { writeFile, writeOutput } from '@cairn/platform/files';
 import { describeFailure, formatCount, refused, usageError } from '@cairn/toolkit';
 import { CairnError, cairnError } from '@cairn/transport';
 import { editUntilAccepted } from '../../editor.ts';
+import type { CommandSession, Result } from '../../framework/command.ts';
+import { confirm } from '../../framework/confirm.ts';
+import type { ConnectedSession } from '../../framework/connection.ts';
+import { type ConnectionInput, withAdministration } from '../../framework/connection.ts';
+import { showChannelState } from '../../show-state.ts';
+import { tick } from '../../terminal/present.ts';
+import { changeNotes, savedChangeResult, savedFileResult } from './change.ts';
+import { indented, type Review, reviewChange } from './review.ts';
 
 export interface ChannelInput extends ConnectionInput, ChangeInput {
   readonly file?: string | undefined;

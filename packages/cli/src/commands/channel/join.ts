@@ -1,16 +1,16 @@
 /** `cairn channel join` and `withdraw`: give and withdraw consent for this directory's orderers. */
 import { applyWithdrawal, joinChannel, knownOrganizations, planWithdrawal } from '@cairn/cluster';
-import type { CommandSession, Result } from '@cairn/command';
-import { confirm } from '@cairn/command/confirm';
-import { type ConnectionInput, withAdministration } from '@cairn/command/connection';
-import { describeProposal } from '@cairn/command/create-channels';
-import { readGenesis } from '@cairn/command/given-file';
-import { tick } from '@cairn/command/present';
-import { warningLine } from '@cairn/command/terminal';
-import { quotedCommand } from '@cairn/command/typed-commands';
 import { decodeGenesis, orThrow } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { cairnError } from '@cairn/transport';
+import type { CommandSession, Result } from '../../framework/command.ts';
+import { confirm } from '../../framework/confirm.ts';
+import { type ConnectionInput, withAdministration } from '../../framework/connection.ts';
+import { quotedCommand } from '../../framework/typed-commands.ts';
+import { readGenesis } from '../../given-file.ts';
+import { tick } from '../../terminal/present.ts';
+import { warningLine } from '../../terminal/terminal.ts';
+import { describeProposal } from './create.ts';
 
 export async function join(
   input: ConnectionInput & { readonly file: string; readonly yes: boolean },

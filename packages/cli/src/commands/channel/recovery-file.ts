@@ -12,14 +12,14 @@ import {
   recoverChannel,
   requireApprovals,
 } from '@cairn/cluster';
-import type { CommandSession, Result } from '@cairn/command';
-import { withAdministration } from '@cairn/command/connection';
-import { tick } from '@cairn/command/present';
-import { indented } from '@cairn/command/review';
 import { approveRecovery } from '@cairn/ledger';
 import { writeOutput } from '@cairn/platform/files';
+import type { CommandSession, Result } from '../../framework/command.ts';
+import { withAdministration } from '../../framework/connection.ts';
+import { tick } from '../../terminal/present.ts';
 import { confirmRecovery, describeNextStep, reviewRecovery } from '../recover.ts';
 import { type ChannelInput, requireSigners, signedResult } from './config.ts';
+import { indented } from './review.ts';
 
 export const runRecoveryStep = (
   step: 'diff' | 'sign' | 'apply',

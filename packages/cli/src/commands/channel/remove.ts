@@ -6,13 +6,13 @@ import {
   planRemoval,
   type RemovalPlan,
 } from '@cairn/cluster';
-import type { Result, Session } from '@cairn/command';
-import { changeNotes, savedChangeResult } from '@cairn/command/change-command';
-import { confirm } from '@cairn/command/confirm';
-import type { ConnectedSession } from '@cairn/command/connection';
-import { withAdministration } from '@cairn/command/connection';
-import { tick } from '@cairn/command/present';
 import { usageError } from '@cairn/toolkit';
+import type { Result, Session } from '../../framework/command.ts';
+import { confirm } from '../../framework/confirm.ts';
+import type { ConnectedSession } from '../../framework/connection.ts';
+import { withAdministration } from '../../framework/connection.ts';
+import { tick } from '../../terminal/present.ts';
+import { changeNotes, savedChangeResult } from './change.ts';
 import { type ChannelInput, channelIn } from './config.ts';
 
 interface Removal extends ConnectedSession<ChannelInput> {

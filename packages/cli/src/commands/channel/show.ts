@@ -1,16 +1,16 @@
 /** `cairn channel list` and `cairn channel info`. */
 
 import type { ChannelStatus } from '@cairn/client';
-import type { Result, Session } from '@cairn/command';
-import { withConnection } from '@cairn/command/connection';
-import { columns, factTable, noChannels } from '@cairn/command/present';
-import { showChannelState } from '@cairn/command/show-state';
-import { paint } from '@cairn/command/terminal';
-import { withTypedCommands } from '@cairn/command/typed-commands';
 import { type ChannelConfig, formatPolicy, type Node, nodeOf } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { formatCount } from '@cairn/toolkit';
 import { CairnError } from '@cairn/transport/errors';
+import type { Result, Session } from '../../framework/command.ts';
+import { withConnection } from '../../framework/connection.ts';
+import { withTypedCommands } from '../../framework/typed-commands.ts';
+import { showChannelState } from '../../show-state.ts';
+import { columns, factTable, noChannels } from '../../terminal/present.ts';
+import { paint } from '../../terminal/terminal.ts';
 import { certificateOf } from '../../verify/channel.ts';
 import { statusOf } from '../status.ts';
 import { type ChannelInput, channelIn } from './config.ts';

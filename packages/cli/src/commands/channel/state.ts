@@ -7,13 +7,13 @@
 import { existsSync } from 'node:fs';
 import type { FoundState } from '@cairn/client';
 import { type ClusterDirectory, type Connection, publicKeyOf } from '@cairn/cluster';
-import type { Result, Session } from '@cairn/command';
-import { withConnection } from '@cairn/command/connection';
-import { readGenesis } from '@cairn/command/given-file';
-import { columns } from '@cairn/command/present';
 import { parseEditedJson } from '@cairn/platform/edited-json';
 import { writeFile } from '@cairn/platform/files';
 import { formatRange, readTextOrFail, retryOnCode, verificationFailed } from '@cairn/toolkit';
+import type { Result, Session } from '../../framework/command.ts';
+import { withConnection } from '../../framework/connection.ts';
+import { readGenesis } from '../../given-file.ts';
+import { columns } from '../../terminal/present.ts';
 import { type ChannelInput, channelIn } from './config.ts';
 
 export async function showState(input: ChannelInput, session: Session): Promise<Result> {

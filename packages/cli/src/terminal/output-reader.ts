@@ -1,0 +1,64 @@
+/**
+ * Exits when the reader of standard output closes it, as in `cairn follow | head -1`.
+ *
+ * The next write would fail with EPIPE, but a command can go hours without output. So this module
+ * also attempts empty writes, which fail on closed sockets and on closed macOS pipes. Linux accepts
+ * empty writes on any pipe, and Node.js cannot poll a pipe, so on Linux a GNU `tail` child process
+ * watches the pipe and is killed by SIGPIPE.
+ */
+import { spawn } from 'node:child_process';
+import { fstatSync, writeSync } from 'node:fs';
+import { exitCodes } from '@cairn/platform';
+import { isLinux } from '@cairn/platform/system';
+import { systemReason } from '@cairn/toolkit';
+
+const STANDARD_OUTPUT = 1;
+const PROBE_INTERVAL_MS = 250;
+
+/**
+ * Returns a function for streaming commands. Once it has been called, the process exits with
+ * `exitCode` when the reader goes away.
+ */
+export function watchOutputReader(): (exitCode: number) => void {
+  let exitCode: number = exitCodes.done;
+  const end = () => process.exit(exitCode);
+  process.stdout.on('error', (error: NodeJS.ErrnoException) => {
+    if (error.code === 'EPIPE') end();
+    process.stderr.write(`cairn: Cannot write to standard output: ${systemReason(error)}.\n`);
+    process.exit(exitCodes.refused);
+  });
+  return (code) => {
+    exitCode = code;
+    const output = fstatSync(STANDARD_OUTPUT);
+    if (output.isFIFO() || output.isSocket()) onWriteFailure(end);
+    if (output.isFIFO() && isLinux()) onTailExit(end);
+  };
+}
+
+function onWriteFailure(end: () => void): void {
+  const probe = () => {
+    try {
+      writeSync(STANDARD_OUTPUT, '');
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === 'EPIPE') end();
+    }
+  };
+  setInterval(probe, PROBE_INTERVAL_MS).unref();
+}
+
+/** Watches the pipe with `tail`. If `tail` does not support this, the next write fails instead. */
+function onTailExit(end: () => void): void {
+  // Passing the pipe as standard output would switch it to blocking mode for this process too. A
+  // slow reader would then stall the event loop, including its signal handlers.
+  const script = `exec tail -f /dev/null --pid=${process.pid} >&3`;
+  const tail = spawn('/bin/sh', ['-c', script], {
+    stdio: ['ignore', 'ignore', 'ignore', STANDARD_OUTPUT],
+  });
+  tail.on('error', () => {});
+  tail.on('exit', (_code, signal) => {
+    if (signal === 'SIGPIPE') end();
+  });
+  tail.unref();
+  // Kill `tail` on exit, because it holds standard output open and the reader would keep waiting.
+  process.on('exit', () => tail.kill());
+}

@@ -1,0 +1,39 @@
+import type { TxId } from '@cairn/ledger';
+import { formatCount, formatNumber } from '@cairn/toolkit';
+import { describe, expect, test } from 'vitest';
+import { clip, columns, payloadPreview, transactionView } from '../../src/terminal/present.ts';
+
+describe('a payload', () => {
+  test('that is text is shown as text on one line', () => {
+    expect(payloadPreview(Buffer.from('rent\t\t9\nfuel\n'), 40)).toBe('rent⇥⇥9↵fuel');
+  });
+
+  test('that is binary or contains control characters is labeled as hex', () => {
+    expect(payloadPreview(Uint8Array.of(0xff, 0x00, 0x10), 40)).toBe('(hex) ff0010');
+    expect(payloadPreview(Buffer.from('\u001b[2Jgone'), 40)).toBe('(hex) 1b5b324a676f6e65');
+    const place = { channel: 'mychannel', block: 1, index: 0, timestamp: '' };
+    const view = transactionView({ id: 'a' as TxId, payload: Uint8Array.of(0x10, 0x00) }, place);
+    expect(view).toMatch(/\n\(hex\) 1000$/);
+  });
+
+  test('that is long is truncated', () => {
+    expect(payloadPreview(Buffer.from('x'.repeat(1000)), 10)).toBe(`${'x'.repeat(10)} …`);
+    expect(payloadPreview(Buffer.from('balance:196379'), 10)).toBe('balance: …');
+  });
+});
+
+test('columns line up without borders', () => {
+  expect(
+    columns([
+      ['a', 'bb'],
+      ['ccc', 'd'],
+    ]),
+  ).toBe('a    bb\nccc  d');
+});
+
+test('numbers have separators and nouns are pluralized', () => {
+  expect(formatNumber(1234567)).toBe('1,234,567');
+  expect(formatCount(1, 'block')).toBe('1 block');
+  expect(formatCount(2000, 'block')).toBe('2,000 blocks');
+  expect(clip('abc', 3)).toBe('abc');
+});
