@@ -216,6 +216,21 @@ describe('packages', () => {
     expect(inside.filter((line) => !scripts.test(line))).toEqual([]);
   });
 
+  test("import the client's internals from its private entry point", () => {
+    const deprecated = sourcesOf('client').flatMap(({ text }) =>
+      Array.from(text.matchAll(/@deprecated Internal.*\n *(?:type )?(\w+),/g), ([, name]) => name),
+    );
+    expect(deprecated).toContain('nearestOf');
+    const found = placesOf(packageSources, (node, source) => {
+      if (node.type !== 'ImportDeclaration') return false;
+      if (!/^'@cairn\/client(?!\/internal)/.test(textAt(source, node.source))) return false;
+      return textAt(source, node)
+        .split(/\W+/)
+        .some((name) => deprecated.includes(name));
+    });
+    expect(found).toEqual([]);
+  });
+
   test('have no import cycles', () => {
     expect(importCycles()).toEqual([]);
   });

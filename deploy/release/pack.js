@@ -87,28 +87,42 @@ function bundledFiles(path = 'packages/cli/dist/bundle/main.js', known = new Set
   return known;
 }
 
+/** Lists the exports of one of the library's modules, each with its doc comment. */
+function exportsOf(path) {
+  const text = read(path);
+  const modules = [...text.matchAll(/^export \* from '(.+)';/gm)];
+  const lists = [...text.matchAll(/^export (type )?{([^}]*)}/gm)];
+  return [
+    ...modules.flatMap(([, place]) => exportsOf(posix.join(posix.dirname(path), place))),
+    ...lists.flatMap(([, areTypes, names]) =>
+      Array.from(
+        names.matchAll(/(\/\*\*.*\*\/\s*)?(type )?(\w+)/g),
+        ([, comment = '', isType, name]) => ({
+          name,
+          comment,
+          isType: Boolean(areTypes ?? isType),
+        }),
+      ),
+    ),
+  ];
+}
+
 /**
  * Generates CommonJS type declarations, because TypeScript with `module: node16` cannot use those
  * of ES modules. Exports with PascalCase names are treated as classes, which are both types and
  * values.
  */
-function commonJsTypes(name) {
-  const text = read(`packages/client/src/${name}.ts`);
-  const whole = [...text.matchAll(/^export \* from '(.+)\.ts';/gm)];
-  const lists = text.matchAll(/^export (type )?{([^}]*)}/gm);
-  const lines = [...lists].flatMap(([, areTypes, names]) =>
-    names.split(',').flatMap((entry) => {
-      const [, isType, name] = /^\s*(type )?(\w+)\s*$/.exec(entry) ?? [];
-      if (name === undefined) return [];
-      const type = `export type ${name} = client.${name};`;
-      const value = `export declare const ${name}: typeof client.${name};`;
-      if (areTypes || isType) return [type];
+function commonJsTypes(entry) {
+  const lines = exportsOf(`packages/client/src/${entry}.ts`).flatMap(
+    ({ name, comment, isType }) => {
+      const type = `${comment}export type ${name} = client.${name};`;
+      const value = `${comment}export declare const ${name}: typeof client.${name};`;
+      if (isType) return [type];
       return /^[A-Z].*[a-z]/.test(name) ? [type, value] : [value];
-    }),
+    },
   );
-  const origin = `import type * as client from './${name}.js' with { 'resolution-mode': 'import' };`;
-  const others = whole.map(([, place]) => `export * from '${place}.cjs';`);
-  return `${[origin, ...others, ...lines].join('\n')}\n`;
+  const origin = `import type * as client from './${entry}.js' with { 'resolution-mode': 'import' };`;
+  return `${[origin, ...lines].join('\n')}\n`;
 }
 
 /**
@@ -129,11 +143,12 @@ try {
 `;
 }
 
-/** Returns the library's exports map, and the generated CommonJS files keyed by path. */
+/** Returns the library's published exports map, and the generated CommonJS files keyed by path. */
 export function libraryExports() {
   const exports = {};
   const written = {};
-  for (const [place, { default: file }] of Object.entries(manifestOf('client').exports)) {
+  const { './internal': _, ...published } = manifestOf('client').exports;
+  for (const [place, { default: file }] of Object.entries(published)) {
     const name = posix.basename(file, '.js');
     const entry = `./packages/client/dist/${name}`;
     written[`${entry}.d.cts`] = commonJsTypes(name);

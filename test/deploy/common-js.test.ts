@@ -39,3 +39,10 @@ test('this repository has the same exports as the package', () => {
   const manifest = JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8'));
   expect(manifest.exports).toEqual(packed.exports);
 });
+
+test('the private entry point is not published, and released internals are deprecated', () => {
+  expect(Object.keys(packed.exports)).toEqual(['.', './administration', './verification']);
+  const types = packed.written['./packages/client/dist/index.d.cts'];
+  expect(types).toMatch(/@deprecated.*\n *export declare const hasVote:/);
+  expect(types).toMatch(/;\nexport declare const connect:/);
+});

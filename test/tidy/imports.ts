@@ -158,7 +158,7 @@ const layersWithin: Readonly<Record<string, readonly RegExp[]>> = {
     /^frames\//,
   ],
   client: [
-    /^(index|administration|verification|client|channel)\.ts$/,
+    /^(index|administration|verification|internal|client|channel)\.ts$|^compat\/.*-exports\.ts$/,
     /^administer\//,
     /^(keys|submit)\//,
     /^stream\//,

@@ -1,10 +1,6 @@
 /** Computes the rate and ETA of members that are catching up, from recent cluster statuses. */
-import {
-  type ChannelStatus,
-  type ClusterStatus,
-  hasReported,
-  type MemberStatus,
-} from '@cairn/client';
+import type { ChannelStatus, ClusterStatus, MemberStatus } from '@cairn/client';
+import { hasReported } from '@cairn/client/internal';
 import { formatNumber } from '@cairn/toolkit';
 import { BEHIND_MAX } from '@cairn/transport';
 import { columns } from './terminal/present.ts';

@@ -3,7 +3,7 @@
  * one-line message and an exit code.
  */
 
-import { localClusterDirectory } from '@cairn/client';
+import { localClusterDirectory } from '@cairn/client/internal';
 import { ForkError } from '@cairn/client/verification';
 import { clusterDirectoryAt, readClusterFile } from '@cairn/cluster';
 import { exitCodes, variableIn } from '@cairn/platform';

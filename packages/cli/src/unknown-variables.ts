@@ -2,7 +2,7 @@
  * Detects misspelled environment variables that would silently leave a listener without HTTPS,
  * tokens or an access log. Other unknown variables are ignored, because scripts define their own.
  */
-import { nearestOf } from '@cairn/client';
+import { nearestOf } from '@cairn/client/internal';
 import { ordererSettings } from '@cairn/daemon/config';
 import type { Command } from './framework/command.ts';
 

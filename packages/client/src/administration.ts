@@ -6,7 +6,6 @@
 import './node-version.ts';
 
 export {
-  announceChannel,
   askOrderer,
   type EndedLedger,
   type FoundingPorts,
@@ -16,32 +15,25 @@ export {
 } from './administer/bootstrap.ts';
 export type { ChannelWish } from './administer/bootstrap-plan.ts';
 export {
-  awaitsConsent,
   type ChannelAnswers,
   type ChannelStatus,
   type ClusterStatus,
-  canFormQuorum,
   channelStatus,
   clusterStatus,
-  hasReported,
-  hasVote,
   type InfoAnswer,
-  isFork,
-  isNeeded,
   type MemberState,
   type MemberStatus,
   type Problem,
 } from './administer/cluster-status.ts';
-export { placeChannel, siteRisk } from './administer/placement.ts';
-export { type ProblemCode, remedies } from './administer/remedies.ts';
+export type { ProblemCode } from './administer/remedies.ts';
 export { type AdministrationPorts, administer } from './administer/requests.ts';
 export {
   discoverChannels,
   discoverOrderers,
   type Known,
   listChannels,
-  requireDiscovery,
   type SurveyPorts,
   surveyChannel,
   surveyCluster,
 } from './administer/survey.ts';
+export * from './compat/administration-exports.ts';

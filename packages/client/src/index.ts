@@ -23,15 +23,7 @@ export {
   connect,
   createClient,
 } from './client.ts';
-export { connectTarget, permittedUser } from './connect/connect-target.ts';
-export { foreignOwnerOf, localClusterDirectory } from './connect/local-cluster.ts';
-export {
-  findTarget,
-  hasLogin,
-  SERVER_DEFAULT,
-  type Target,
-  targetVariables,
-} from './connect/target.ts';
+export * from './compat/index-exports.ts';
 export type {
   Decide,
   Decision,
@@ -46,7 +38,6 @@ export {
   type KeyEntry,
   type KeyReceipt,
 } from './keys/key.ts';
-export { nearestOf } from './nearest.ts';
 export type {
   AtomicOptions,
   Author,
@@ -68,16 +59,14 @@ export type {
   TraceHeaders,
 } from './options.ts';
 export { jsonOf, textOf } from './payload.ts';
-export { type CommittedTransaction, jsonOfCommitted } from './read/lookup.ts';
+export type { CommittedTransaction } from './read/lookup.ts';
 export type { BlockName } from './read/reader.ts';
 export type { VerifiedBlock } from './read/verified-block.ts';
-export { rejectConditions } from './released-options.ts';
 export type { BlockRange } from './stream/ranges.ts';
-export {
-  type FollowTransactionsOptions,
-  jsonOfGroup,
-  type StreamedTransaction,
-  type TransactionGroup,
+export type {
+  FollowTransactionsOptions,
+  StreamedTransaction,
+  TransactionGroup,
 } from './stream/transaction-stream.ts';
 export type { AtomicItem, AtomicReceipt, IdItem, KeyItem } from './submit/atomic.ts';
 export { isReceipt, type Outcome } from './submit/pending.ts';

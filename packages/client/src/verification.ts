@@ -1,15 +1,7 @@
 /** The API for applications that verify blocks and proofs themselves. It also runs in browsers. */
 export type { ProofSignature, VerifiedProof } from '@cairn/ledger';
+export * from './compat/verification-exports.ts';
 export { ChannelPin } from './pin.ts';
-export {
-  type CertifiedCopy,
-  CopyAudit,
-  type CopyAuditOptions,
-  type CopyCertificate,
-  certifyCopy,
-  type Handover,
-  headerIn,
-} from './verify/copies.ts';
 export { ForkError } from './verify/fork-error.ts';
 export { type FromSeveralOptions, fromSeveral } from './verify/from-several.ts';
 export {
@@ -19,13 +11,11 @@ export {
   type UpdateOptions,
 } from './verify/light-client.ts';
 export { fetchFromLog } from './verify/light-http.ts';
-export { type AddHandoversOptions, addHandovers, addWitness } from './verify/proof-endings.ts';
-export { type LightFetch, TreeSource } from './verify/tree-source.ts';
+export { addWitness } from './verify/proof-endings.ts';
+export type { LightFetch } from './verify/tree-source.ts';
 export { BlockVerifier, type VerifierOptions } from './verify/verifier.ts';
 export {
-  parseState,
   type Suspect,
-  trustIn,
   type VerifiedEvidence,
   type VerifyEvidenceOptions,
   type VerifyProofOptions,

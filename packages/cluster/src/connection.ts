@@ -6,9 +6,9 @@ import {
   createClient,
   realClock,
   realRandom,
-  type Target as ServerTarget,
   type SurveyPorts,
 } from '@cairn/client';
+import type { Target as ServerTarget } from '@cairn/client/internal';
 import { decodeSeed, orThrow } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { readSeedFile } from '@cairn/toolkit';

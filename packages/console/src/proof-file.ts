@@ -1,5 +1,7 @@
 /** Decodes and verifies saved proof files offline. */
-import { trustIn, verifyProof } from '@cairn/client/verification';
+
+import { trustIn } from '@cairn/client/internal';
+import { verifyProof } from '@cairn/client/verification';
 import {
   blockHash,
   decodeHeader,

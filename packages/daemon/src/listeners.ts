@@ -1,6 +1,6 @@
 /** Starts an orderer's two HTTP listeners: the REST API and the operations listener. */
 
-import { permittedUser } from '@cairn/client';
+import { permittedUser } from '@cairn/client/internal';
 import { type RunningGateway, serveGateway } from '@cairn/gateway';
 import { AllowedHosts, type RunningServer, startServer } from '@cairn/http';
 import {

@@ -1,5 +1,5 @@
 /** Ensures that a route never silently drops a condition or filter of a request. */
-import { nearestOf } from '@cairn/client';
+import { nearestOf } from '@cairn/client/internal';
 import { getOrCreate } from '@cairn/platform';
 import {
   headerNames,

@@ -1,5 +1,5 @@
 /** Status routes for the channel list, a single channel, the cluster and a transaction. */
-import { jsonOfCommitted } from '@cairn/client';
+import { jsonOfCommitted } from '@cairn/client/internal';
 import { json } from '@cairn/http';
 import { BLOCK_BYTES_MAX } from '@cairn/ledger';
 import { cairnError, contentTypes, readableChannels } from '@cairn/transport';

@@ -1,5 +1,6 @@
 /** Routes that append to a key and read its history. The client library implements keys. */
-import { type ChannelClient, jsonOfCommitted, KEY_PATTERN, type KeyEntry } from '@cairn/client';
+import { type ChannelClient, KEY_PATTERN, type KeyEntry } from '@cairn/client';
+import { jsonOfCommitted } from '@cairn/client/internal';
 import { json } from '@cairn/http';
 import { BLOCK_BYTES_MAX, versionId } from '@cairn/ledger';
 import { contentTypes } from '@cairn/transport';

@@ -6,12 +6,8 @@
  * much memory.
  */
 import { setImmediate } from 'node:timers/promises';
-import {
-  type ChannelClient,
-  jsonOfGroup,
-  type TransactionGroup,
-  type VerifiedBlock,
-} from '@cairn/client';
+import type { ChannelClient, TransactionGroup, VerifiedBlock } from '@cairn/client';
+import { jsonOfGroup } from '@cairn/client/internal';
 import { asHash, authorsOf, fromHex, parseVersionId } from '@cairn/ledger';
 import { getOrCreate } from '@cairn/platform';
 import { fastestCrypto } from '@cairn/platform/sodium';

@@ -4,7 +4,8 @@
  *
  * The declarations of this file are published, so they may refer only to `@cairn/client`.
  */
-import { type ChannelClient, type Client, createClient, rejectConditions } from '@cairn/client';
+import { type ChannelClient, type Client, createClient } from '@cairn/client';
+import { rejectConditions } from '@cairn/client/internal';
 import { nodeCrypto, realClock, realRandom } from '@cairn/platform';
 import { createMemoryBroker } from './memory/broker.ts';
 import { startMemoryOrderer } from './memory-orderer.ts';

@@ -1,6 +1,6 @@
 /** `cairn config print`: prints settings and the source of each value. Secrets are omitted. */
 
-import { hasLogin, localClusterDirectory } from '@cairn/client';
+import { hasLogin, localClusterDirectory } from '@cairn/client/internal';
 import { type OrdererSetup, requireOrderer, setupInCluster, setupOfFile } from '@cairn/cluster';
 import { settingsInUse } from '@cairn/daemon/config';
 import { withoutSecrets } from '@cairn/transport';

@@ -4,10 +4,10 @@ import {
   CairnError,
   type ChannelClient,
   type CommittedTransaction,
-  jsonOfCommitted,
   KEY_PATTERN,
   type VerifiedBlock,
 } from '@cairn/client';
+import { jsonOfCommitted } from '@cairn/client/internal';
 import type { ClusterDirectory } from '@cairn/cluster';
 import { encodeKey } from '@cairn/ledger';
 import { writeOutput } from '@cairn/platform/files';

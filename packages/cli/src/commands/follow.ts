@@ -1,6 +1,7 @@
 /** `cairn follow` prints verified blocks or their transactions, in order and exactly once. */
 
-import { jsonOfGroup, KEY_PATTERN } from '@cairn/client';
+import { KEY_PATTERN } from '@cairn/client';
+import { jsonOfGroup } from '@cairn/client/internal';
 import { type Cancellable, type Clock, exitCodes, realClock } from '@cairn/platform';
 import { usageError } from '@cairn/toolkit';
 import type { Bus } from '@cairn/transport';

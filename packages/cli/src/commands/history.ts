@@ -1,5 +1,5 @@
 /** `cairn history`: prints the verified versions of a key. */
-import { jsonOfCommitted } from '@cairn/client';
+import { jsonOfCommitted } from '@cairn/client/internal';
 import { exitCodes } from '@cairn/platform';
 import { notFound, usageError } from '@cairn/toolkit';
 import { z } from 'zod';

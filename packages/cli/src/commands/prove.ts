@@ -4,7 +4,7 @@
  */
 
 import type { ChannelClient } from '@cairn/client';
-import { addHandovers } from '@cairn/client/verification';
+import { addHandovers } from '@cairn/client/internal';
 import { nodeCrypto } from '@cairn/platform';
 import { writeOutput } from '@cairn/platform/files';
 import { proveWithWitness } from '@cairn/witness';

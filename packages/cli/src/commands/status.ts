@@ -1,13 +1,8 @@
 /** `cairn status`: leaders, heights and problems of all channels. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import {
-  type ChannelStatus,
-  type ClusterStatus,
-  hasReported,
-  isFork,
-  type MemberStatus,
-} from '@cairn/client';
+import type { ChannelStatus, ClusterStatus, MemberStatus } from '@cairn/client';
+import { hasReported, isFork } from '@cairn/client/internal';
 import {
   type Connection,
   describeRecreated,

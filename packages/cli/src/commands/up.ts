@@ -1,7 +1,7 @@
 /** `cairn up`: runs the local cluster, in the foreground until Ctrl-C or detached. */
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { localClusterDirectory } from '@cairn/client';
+import { localClusterDirectory } from '@cairn/client/internal';
 import {
   bringUp,
   type ClusterDirectory,

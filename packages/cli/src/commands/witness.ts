@@ -9,7 +9,8 @@
 import { existsSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';
 import { resolve } from 'node:path';
-import { fetchFromLog, LightClient, parseState, trustIn } from '@cairn/client/verification';
+import { parseState, trustIn } from '@cairn/client/internal';
+import { fetchFromLog, LightClient } from '@cairn/client/verification';
 import { equalBytes, formatNote, LedgerError, parseOrigin } from '@cairn/ledger';
 import { nodeCrypto, withoutSpaces } from '@cairn/platform';
 import {

@@ -1,13 +1,6 @@
 /** Checks the channels, disks and clocks that the orderers report. */
-import {
-  type ChannelStatus,
-  type ClusterStatus,
-  hasReported,
-  type Known,
-  type ProblemCode,
-  remedies,
-  siteRisk,
-} from '@cairn/client';
+import type { ChannelStatus, ClusterStatus, Known, ProblemCode } from '@cairn/client';
+import { hasReported, remedies, siteRisk } from '@cairn/client/internal';
 import {
   type Connection,
   describeWithdrawn,

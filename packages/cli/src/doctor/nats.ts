@@ -4,7 +4,7 @@
  * that opens it.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { remedies } from '@cairn/client';
+import { remedies } from '@cairn/client/internal';
 import { natsLoginOf, type OrdererConfig } from '@cairn/daemon/config';
 import { BLOCK_BYTES_MAX } from '@cairn/ledger';
 import { classifyError } from '@cairn/platform';

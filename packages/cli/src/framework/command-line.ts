@@ -4,7 +4,7 @@
  */
 
 import { parseArgs } from 'node:util';
-import { nearestOf } from '@cairn/client';
+import { nearestOf } from '@cairn/client/internal';
 import { usageError } from '@cairn/toolkit';
 import { OVERRIDABLE } from '../compat/released-flags.ts';
 import { columns } from '../terminal/present.ts';

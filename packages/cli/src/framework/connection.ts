@@ -6,7 +6,7 @@ import {
   localClusterDirectory,
   permittedUser,
   type Target as ServerTarget,
-} from '@cairn/client';
+} from '@cairn/client/internal';
 import {
   type Administration,
   administratorName,

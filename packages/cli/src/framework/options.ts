@@ -1,5 +1,5 @@
 /** Option builders, and the options that several commands share. */
-import { localClusterDirectory, targetVariables } from '@cairn/client';
+import { localClusterDirectory, targetVariables } from '@cairn/client/internal';
 import { administratorName, defaultPortBases } from '@cairn/cluster';
 import { hostNamesSchema } from '@cairn/http/settings';
 import { nameSchema } from '@cairn/toolkit';

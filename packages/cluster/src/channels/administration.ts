@@ -1,12 +1,7 @@
 /** Administrative requests to orderers. */
 
-import {
-  type AdministrationPorts,
-  administer,
-  askOrderer,
-  discoverOrderers,
-  requireDiscovery,
-} from '@cairn/client';
+import { type AdministrationPorts, administer, askOrderer, discoverOrderers } from '@cairn/client';
+import { requireDiscovery } from '@cairn/client/internal';
 import { type CairnError, cairnError, type JoinReply, jsonIn } from '@cairn/transport';
 import type { Connection } from '../connection.ts';
 import { readClusterFile } from '../directory/cluster-file.ts';

@@ -1,12 +1,7 @@
 /** Plans the creation of channels: chooses their members, and checks that their names are free. */
 import { existsSync, statSync } from 'node:fs';
-import {
-  type ChannelWish,
-  channelStatus,
-  placeChannel,
-  siteRisk,
-  surveyChannel,
-} from '@cairn/client';
+import { type ChannelWish, channelStatus, surveyChannel } from '@cairn/client';
+import { placeChannel, siteRisk } from '@cairn/client/internal';
 import {
   decodeGenesis,
   defaultBatch,

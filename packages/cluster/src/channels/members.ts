@@ -2,7 +2,7 @@
 
 import { existsSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
-import { announceChannel } from '@cairn/client';
+import { announceChannel } from '@cairn/client/internal';
 import { type Member, type MemberRole, parseOrdererName } from '@cairn/ledger';
 import { notFound, refused, until } from '@cairn/toolkit';
 import { cairnError } from '@cairn/transport';

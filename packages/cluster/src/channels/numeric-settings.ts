@@ -1,5 +1,5 @@
 /** Parses the numeric settings for `cairn channel config set`: `batch.maxTransactions=500`. */
-import { nearestOf } from '@cairn/client';
+import { nearestOf } from '@cairn/client/internal';
 import { type ChannelSettings, LedgerError, numericSettings, readSettings } from '@cairn/ledger';
 import { usageError } from '@cairn/toolkit';
 

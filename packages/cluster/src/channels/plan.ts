@@ -3,7 +3,7 @@
  * `--out` share one plan, so every check here applies to every change.
  */
 
-import { siteRisk } from '@cairn/client';
+import { siteRisk } from '@cairn/client/internal';
 import {
   type ChannelConfig,
   type ChannelSettings,

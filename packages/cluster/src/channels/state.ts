@@ -11,9 +11,9 @@ import {
   type Configuration,
   discoverChannels,
   type InfoAnswer,
-  requireDiscovery,
   surveyChannel,
 } from '@cairn/client';
+import { requireDiscovery } from '@cairn/client/internal';
 import {
   type Block,
   decodeBlock,

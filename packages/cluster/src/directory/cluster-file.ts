@@ -5,7 +5,7 @@
 
 import { existsSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
-import { foreignOwnerOf } from '@cairn/client';
+import { foreignOwnerOf } from '@cairn/client/internal';
 import { writeFile } from '@cairn/platform/files';
 import {
   clusterMismatch,

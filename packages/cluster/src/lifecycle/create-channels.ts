@@ -6,12 +6,12 @@
 import { existsSync } from 'node:fs';
 import {
   type ChannelWish,
-  canFormQuorum,
   channelStatus,
   type FoundingReport,
   foundChannel,
   surveyChannel,
 } from '@cairn/client';
+import { canFormQuorum } from '@cairn/client/internal';
 import { LedgerError, toHex } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { writeFile } from '@cairn/platform/files';

@@ -20,7 +20,8 @@
 
 import { existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { askOrderer, hasVote, surveyChannel } from '@cairn/client';
+import { askOrderer, surveyChannel } from '@cairn/client';
+import { hasVote } from '@cairn/client/internal';
 import { type ChannelSettings, type Member, parseOrdererName, votersOf } from '@cairn/ledger';
 import { removeFile, writeFile } from '@cairn/platform/files';
 import {

@@ -1,7 +1,8 @@
 /** Starts the processes of a local cluster and waits until they are ready. */
 import { existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type ChannelAnswers, canFormQuorum, channelStatus, remedies } from '@cairn/client';
+import { type ChannelAnswers, channelStatus } from '@cairn/client';
+import { canFormQuorum, remedies } from '@cairn/client/internal';
 import { type Environment, readInput } from '@cairn/platform';
 import { CommandError, unavailable } from '@cairn/toolkit';
 import { lookAtNats } from '@cairn/transport';

@@ -1,16 +1,13 @@
 /** Collects channel status from the local orderers. The client library interprets the responses. */
 import { existsSync } from 'node:fs';
 import {
-  awaitsConsent,
   type ChannelAnswers,
   type ChannelStatus,
   channelStatus,
   discoverChannels,
-  hasReported,
-  hasVote,
-  isNeeded,
   surveyChannel,
 } from '@cairn/client';
+import { awaitsConsent, hasReported, hasVote, isNeeded } from '@cairn/client/internal';
 import { listFileStems } from '@cairn/toolkit';
 import { BEHIND_MAX } from '@cairn/transport';
 import { forEachConcurrently } from '../channels/administration.ts';

@@ -3,7 +3,8 @@
  * stops the cluster when the command exits.
  */
 
-import { type ChannelAnswers, canFormQuorum, channelStatus, surveyChannel } from '@cairn/client';
+import { type ChannelAnswers, channelStatus, surveyChannel } from '@cairn/client';
+import { canFormQuorum } from '@cairn/client/internal';
 import { version } from '@cairn/platform/version';
 import { unlessInterrupted, until } from '@cairn/toolkit';
 import { forEachConcurrently } from '../channels/administration.ts';

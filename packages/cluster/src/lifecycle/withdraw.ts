@@ -4,7 +4,8 @@
  * organizations, and relies only on what the organization's own orderers report.
  */
 import { existsSync } from 'node:fs';
-import { askOrderer, channelStatus, hasVote, surveyChannel } from '@cairn/client';
+import { askOrderer, channelStatus, surveyChannel } from '@cairn/client';
+import { hasVote } from '@cairn/client/internal';
 import { fromBase64 } from '@cairn/ledger';
 import { movePath, writeFile } from '@cairn/platform/files';
 import { notFound } from '@cairn/toolkit';

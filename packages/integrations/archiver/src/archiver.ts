@@ -11,7 +11,8 @@ import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { ChannelClient, VerifiedBlock } from '@cairn/client';
-import { type LightClient, TreeSource } from '@cairn/client/verification';
+import { TreeSource } from '@cairn/client/internal';
+import type { LightClient } from '@cairn/client/verification';
 import {
   type Block,
   type BlockFile,

@@ -5,7 +5,7 @@
  * Each block file is read once, and all tiles are recomputed from the block hashes. The audit can
  * therefore name every missing or damaged file, even if there are several.
  */
-import { parseState, TreeSource, trustIn } from '@cairn/client/verification';
+import { parseState, TreeSource, trustIn } from '@cairn/client/internal';
 import {
   type BlockFile,
   blockFilePath,

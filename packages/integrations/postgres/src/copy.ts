@@ -6,7 +6,7 @@
  * `transactions`, and every row of `transactions` can be proved.
  */
 import type { ChannelClient, Place, VerifiedBlock } from '@cairn/client';
-import { certifyCopy } from '@cairn/client/verification';
+import { certifyCopy } from '@cairn/client/internal';
 import { formatList } from '@cairn/toolkit';
 import { BlockQueue } from './block-queue.ts';
 import { arrayOf, type Database, type Queries, queryOne } from './database.ts';

@@ -11,7 +11,7 @@ import {
   CopyAudit,
   type CopyAuditOptions,
   headerIn,
-} from '@cairn/client/verification';
+} from '@cairn/client/internal';
 import { formatList } from '@cairn/toolkit';
 import { type Database, type Queries, queryOne, type Row } from './database.ts';
 import { requireNoInterference } from './interference.ts';

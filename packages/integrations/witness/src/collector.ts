@@ -7,7 +7,7 @@
  * receive the same checkpoint, and no witness is awaited once the quorum is met.
  */
 import { join } from 'node:path';
-import type { TreeSource } from '@cairn/client/verification';
+import type { TreeSource } from '@cairn/client/internal';
 import {
   assert,
   type Cosignature,

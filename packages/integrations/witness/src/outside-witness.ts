@@ -4,7 +4,7 @@
  * Only a cosignature is authenticated. Other responses are reported, but are never evidence, and
  * affect nothing except the next request to the same witness.
  */
-import type { TreeSource } from '@cairn/client/verification';
+import type { TreeSource } from '@cairn/client/internal';
 import {
   type Cosignature,
   formatUpdate,

@@ -14,7 +14,8 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { ForkError, type LightClient, type TreeSource } from '@cairn/client/verification';
+import type { TreeSource } from '@cairn/client/internal';
+import { ForkError, type LightClient } from '@cairn/client/verification';
 import {
   assert,
   type Cosignature,

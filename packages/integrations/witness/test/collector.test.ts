@@ -1,5 +1,5 @@
 /** Checks how the collector reads each response of a witness, and when it sends again. */
-import { TreeSource } from '@cairn/client/verification';
+import { TreeSource } from '@cairn/client/internal';
 import { orThrow, parsePolicy } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
 import { temporaryFolder } from '@cairn/test/support/folder';

@@ -1,0 +1,34 @@
+/**
+ * The internals that Cairn's other packages use. `npm run pack` does not publish this entry point,
+ * so its exports can change freely. Every export of the other entry points is permanent.
+ */
+
+export { announceChannel } from './administer/bootstrap.ts';
+export {
+  awaitsConsent,
+  canFormQuorum,
+  hasReported,
+  hasVote,
+  isFork,
+  isNeeded,
+} from './administer/cluster-status.ts';
+export { placeChannel, siteRisk } from './administer/placement.ts';
+export { remedies } from './administer/remedies.ts';
+export { requireDiscovery } from './administer/survey.ts';
+export { connectTarget, permittedUser } from './connect/connect-target.ts';
+export { foreignOwnerOf, localClusterDirectory } from './connect/local-cluster.ts';
+export { findTarget, hasLogin, type Target, targetVariables } from './connect/target.ts';
+export { nearestOf } from './nearest.ts';
+export { jsonOfCommitted } from './read/lookup.ts';
+export { rejectConditions } from './released-options.ts';
+export { jsonOfGroup } from './stream/transaction-stream.ts';
+export {
+  type CertifiedCopy,
+  CopyAudit,
+  type CopyAuditOptions,
+  certifyCopy,
+  headerIn,
+} from './verify/copies.ts';
+export { addHandovers } from './verify/proof-endings.ts';
+export { TreeSource } from './verify/tree-source.ts';
+export { parseState, trustIn } from './verify/verify-proof.ts';
