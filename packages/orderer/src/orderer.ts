@@ -42,7 +42,7 @@ import { RequestSlices } from './endpoints/request-slices.ts';
 import { Traces } from './endpoints/traces.ts';
 import { ChannelRegistry, OPEN_WORK_MS, waitUntil } from './hosting/channel-registry.ts';
 import type { SharedComponents } from './hosting/hosted-channel.ts';
-import { createKeepAlive } from './hosting/keep-alive.ts';
+import { KeepAlive } from './hosting/keep-alive.ts';
 import { LeaderTransfers } from './hosting/leader-transfers.ts';
 import { Repairs } from './hosting/repairs.ts';
 import { Scrub } from './hosting/scrub.ts';
@@ -122,6 +122,7 @@ export class Orderer {
   readonly traffic = new Traffic();
   readonly #options: OrdererOptions;
   readonly #record: OrdererRecord & Pick<EndpointServices, 'traces'>;
+  readonly #keepAlive: KeepAlive;
   readonly #shared: SharedComponents;
   readonly #registry: ChannelRegistry;
   readonly #leaderTransfers: LeaderTransfers;
@@ -145,6 +146,7 @@ export class Orderer {
     this.identity = { ordererName: this.name, publicKey, directory: this.store.directory };
     this.consent = new Consent(this.store, ports.clock, options.operators !== undefined);
     this.bootstrap = this.#createBootstrap();
+    this.#keepAlive = new KeepAlive(ports);
     this.#record = this.#createRecord(ports, telemetry);
     this.#shared = this.#createSharedComponents();
     this.#registry = new ChannelRegistry(this.#record, this.#shared);
@@ -204,6 +206,7 @@ export class Orderer {
         clock,
         store,
         observer: telemetry.storeObserver ?? silentStoreObserver,
+        onStep: () => this.#keepAlive.noteStep(),
         endTurn: () => {
           // Send receipts before commit notifications, because no client is waiting for the latter.
           ports.bus.flush();
@@ -400,9 +403,8 @@ export class Orderer {
     }
     peers.begin();
     store.clearLeft();
-    const keepAlive = createKeepAlive(ports);
     for (const place of store.channels()) {
-      keepAlive();
+      this.#keepAlive.noteStep();
       this.#registry.open(place.channelId);
       if (this.whyUnopened(place.name)?.code !== 'DATA_DAMAGED') continue;
       this.bootstrap.rebuild(place, () => logOf(place.name).warn({}, STATE_REBUILT));
@@ -435,6 +437,7 @@ export class Orderer {
     const { telemetry, diskReserve, diskGrowth } = this.#record;
     const { peers, liveStates, pruner, pacer } = this.#shared;
     telemetry.ticked?.(lateMs);
+    this.#keepAlive.noteTick();
     this.#isCatchingUp = null;
     for (let step = 0; step < steps; step++) {
       peers.tick();

@@ -146,6 +146,8 @@ export interface Bus {
    * read all earlier messages, and the messages that it had queued for this bus have arrived.
    */
   ping?(done: () => void): void;
+  /** Answers the server's pings without reading them, for a process that is busy but not stuck. */
+  answerPings?(): void;
   onConnectionChange(handle: (connected: boolean) => void): void;
   close(): Promise<void>;
 }

@@ -30,6 +30,8 @@ export interface TurnSchedulerOptions {
   readonly clock: Clock;
   readonly observer: StoreObserver;
   readonly store: Pick<Store, 'commit' | 'check'>;
+  /** Called before each piece of work for a channel. */
+  onStep?(): void;
   /** Called after a turn has queued all of its messages. */
   endTurn(): void;
 }
@@ -108,6 +110,7 @@ export class TurnScheduler {
 
   /** Runs `work` for a channel. If it throws, only that channel fails, and this returns false. */
   guard(channel: Channel, work: (channel: Channel) => void): boolean {
+    this.#options.onStep?.();
     try {
       work(channel);
       return true;

@@ -1,22 +1,36 @@
 /**
- * Keeps the NATS connections open while the orderer opens its channels. With hundreds of channels,
- * that blocks the event loop for seconds, so the server's pings go unanswered. The server sends no
- * pings to a client that sends its own.
+ * Keeps the NATS connections open during a long pass over the channels. With a thousand channels on
+ * a busy machine, opening them or running their first turn blocks the event loop for seconds, so
+ * the server's pings go unread. An orderer that is paused or stuck takes no steps, and is dropped.
  */
 import type { Ports } from '../ports.ts';
 
-/** A quarter of the `ping_interval` in Cairn's server configurations. */
-const PING_EVERY_MS = 250;
+/** Half of the `ping_interval` in Cairn's server configurations, and longer than an idle sleep. */
+const BLOCKED_MS_MAX = 500;
 
-/** Returns a function to call between the steps of the work. */
-export function createKeepAlive({ clock, bus, memberBus }: Ports): () => void {
-  let pingedAtMs = clock.monotonicMs();
-  return () => {
-    if (clock.monotonicMs() - pingedAtMs < PING_EVERY_MS) return;
-    pingedAtMs = clock.monotonicMs();
-    for (const connection of [bus, memberBus]) {
-      connection.ping?.(() => {});
-      connection.flush();
-    }
-  };
+type KeepAlivePorts = Pick<Ports, 'clock' | 'bus' | 'memberBus'>;
+
+export class KeepAlive {
+  readonly #ports: KeepAlivePorts;
+  #aliveAtMs: number;
+
+  constructor(ports: KeepAlivePorts) {
+    this.#ports = ports;
+    this.#aliveAtMs = ports.clock.monotonicMs();
+  }
+
+  /** Call this from a timer, which shows that the event loop is running. */
+  noteTick(): void {
+    this.#aliveAtMs = this.#ports.clock.monotonicMs();
+  }
+
+  /** Call this before the work for each channel. */
+  noteStep(): void {
+    const { clock, bus, memberBus } = this.#ports;
+    const nowMs = clock.monotonicMs();
+    if (nowMs - this.#aliveAtMs < BLOCKED_MS_MAX) return;
+    this.#aliveAtMs = nowMs;
+    bus.answerPings?.();
+    memberBus.answerPings?.();
+  }
 }

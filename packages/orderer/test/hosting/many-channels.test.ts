@@ -45,17 +45,36 @@ test('a channel without a leader asks for signatures once per second', async () 
   expect(frames / 2).toBeLessThan(15);
 });
 
-test('an orderer pings NATS on both connections while it is busy opening channels', async () => {
+test('an orderer answers the pings of both connections during any long pass over its channels', async () => {
   const { cluster } = await createStoppedCluster(4, 1);
   const { world, broker } = cluster;
   const clock = world.clockOf(() => true);
   let busyMs = 0;
-  vi.spyOn(world, 'clockOf').mockReturnValue({ ...clock, monotonicMs: () => (busyMs += 300) });
-  const ping = vi.fn();
+  let stepMs = 600;
+  const monotonicMs = () => {
+    busyMs += stepMs;
+    return clock.monotonicMs() + busyMs;
+  };
+  vi.spyOn(world, 'clockOf').mockReturnValue({ ...clock, monotonicMs });
+  const answerPings = vi.fn();
   const connect = broker.connect.bind(broker);
-  broker.connect = (options) => Object.assign(connect(options), { ping });
+  broker.connect = (options) => Object.assign(connect(options), { answerPings });
   cluster.hasMemberBus = true;
   cluster.start();
-  expect(ping).toHaveBeenCalledTimes(2 * 4);
-  expect(new Set(ping.mock.contexts).size).toBe(2);
+  expect(answerPings.mock.calls.length, 'while opening').toBeGreaterThanOrEqual(2 * 4);
+  expect(new Set(answerPings.mock.contexts).size).toBe(2);
+
+  stepMs = 0;
+  world.runFor(5_000);
+  answerPings.mockClear();
+  world.runFor(20_000);
+  expect(answerPings, 'while the event loop runs').not.toHaveBeenCalled();
+
+  busyMs += 600;
+  cluster
+    .node('orderer1')
+    .orderer!.channel('tenant0')!
+    .checkQuorum(() => {});
+  world.runFor(0);
+  expect(answerPings, 'in a turn').toHaveBeenCalledTimes(2);
 });

@@ -443,6 +443,10 @@ class NatsBus implements PooledBus, ServerPool, BusCore {
     else queueMicrotask(finish);
   }
 
+  answerPings(): void {
+    if (this.connected) this.protocol.processPing();
+  }
+
   onConnectionChange(handle: (connected: boolean) => void): void {
     this.listeners.push(handle);
   }

@@ -122,6 +122,31 @@ test('a connection that is still receiving messages is not considered dead', asy
   expect(states).toEqual([]);
 });
 
+test('a process that answers pings in advance stays connected while its event loop is blocked', async () => {
+  const server = await startNatsServer({ configuration: 'ping_interval: "500ms"\nping_max: 2\n' });
+  cleanups.push(() => server.stop());
+  const watch = async (name: string) => {
+    const bus = await connectNatsBus({
+      servers: [server.url],
+      credentials: { kind: 'none' },
+      name,
+    });
+    cleanups.push(() => bus.close());
+    const states: boolean[] = [];
+    bus.onConnectionChange((connected) => states.push(connected));
+    return { bus, states };
+  };
+  const [busy, stuck] = [await watch('busy'), await watch('stuck')];
+  const neverWoken = new Int32Array(new SharedArrayBuffer(4));
+  for (let step = 0; step < 200; step++) {
+    busy.bus.answerPings?.();
+    Atomics.wait(neverWoken, 0, 0, 20);
+  }
+  await eventually(() => stuck.states.includes(false));
+  await settled(busy.bus);
+  expect(busy.states).toEqual([]);
+});
+
 describe('reading in chunks', () => {
   interface Sample {
     readonly payload: Uint8Array;
