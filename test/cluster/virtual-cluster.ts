@@ -13,7 +13,7 @@ import {
   keyOf,
   loadSigners,
   readConfirmedState,
-  setChannelListed,
+  setChannelsListed,
   writeClusterFile,
 } from '@cairn/cluster';
 import { decodeSeed, orThrow, parseOrdererName } from '@cairn/ledger';
@@ -165,7 +165,7 @@ export class VirtualCluster {
     const members = voters.map((name) => ({ name, role: 'voter' as const }));
     const admins = { keys: loadSigners({}, this.clusterDir).map(keyOf), required: 1 };
     await createChannel({ channel, members, policies: { admins } }, this.connect());
-    await setChannelListed(this.clusterDir, channel, true);
+    await setChannelsListed(this.clusterDir, [channel], true);
     await readConfirmedState(channel, this.connect());
   }
 

@@ -10,7 +10,7 @@ import { removeFile, writeFile } from '@cairn/platform/files';
 import { formatCount, nullOnCairnError, refused, until } from '@cairn/toolkit';
 import { cairnError, type JoinReply } from '@cairn/transport';
 import type { Connection } from '../connection.ts';
-import { setChannelListed } from '../directory/cluster-file.ts';
+import { setChannelsListed } from '../directory/cluster-file.ts';
 import { forgetConsent } from '../directory/consent.ts';
 import {
   isRemovedHere,
@@ -176,7 +176,7 @@ export async function cancelCreation(
   // The channel is not marked as removed, because its owner may still join it later.
   forgetConsent(clusterDir, channel);
   removeFile(clusterDir.genesis(channel));
-  await setChannelListed(clusterDir, channel, false);
+  await setChannelsListed(clusterDir, [channel], false);
 }
 
 /** Commits the final block. `next` is null if the change was only checked or written to a file. */
@@ -239,7 +239,7 @@ async function forgetLedger(
     writeFile(clusterDir.genesis(channel), successor.genesis);
   }
   markChannelRemoved(clusterDir, channel);
-  await setChannelListed(clusterDir, channel, false);
+  await setChannelsListed(clusterDir, [channel], false);
 }
 
 /** Waits until no member can still learn of the removal. Returns the members that have a copy. */

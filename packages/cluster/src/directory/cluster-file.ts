@@ -97,12 +97,13 @@ export async function changeClusterFile(
   });
 }
 
-export const setChannelListed = (
+export const setChannelsListed = (
   clusterDir: ClusterDirectory,
-  channel: string,
-  isThere: boolean,
+  names: readonly string[],
+  isListed: boolean,
 ): Promise<void> =>
   changeClusterFile(clusterDir, ({ channels, ...rest }) => {
-    const others = channels.filter((name) => name !== channel);
-    return { ...rest, channels: (isThere ? [...others, channel] : others).sort() };
+    const changed = new Set(names);
+    const others = channels.filter((name) => !changed.has(name));
+    return { ...rest, channels: (isListed ? [...others, ...changed] : others).sort() };
   });

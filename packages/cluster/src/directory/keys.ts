@@ -17,7 +17,7 @@ import {
   orThrow,
   SEED_BYTES,
 } from '@cairn/ledger';
-import { nodeCrypto, seedIn, withoutSpaces } from '@cairn/platform';
+import { getOrCreate, nodeCrypto, seedIn, withoutSpaces } from '@cairn/platform';
 import { writeFile } from '@cairn/platform/files';
 import {
   clusterMismatch,
@@ -33,8 +33,14 @@ import { administratorName, type ClusterDirectory, spareAdministratorName } from
 
 export const publicKeyOf = (seedFile: string): string => publicKeyOfSeed(readSeedFile(seedFile));
 
-export const publicKeyOfSeed = (seed: string): string =>
-  encodeKey(nodeCrypto.createSigner(orThrow(decodeSeed(seed))).publicKey);
+/** Deriving a key takes about a millisecond, and every channel definition needs the same few. */
+const publicKeys = new Map<string, string>();
+const CACHED_KEYS_MAX = 64;
+
+export function publicKeyOfSeed(seed: string): string {
+  const derive = () => encodeKey(nodeCrypto.createSigner(orThrow(decodeSeed(seed))).publicKey);
+  return getOrCreate(publicKeys, seed, derive, CACHED_KEYS_MAX);
+}
 
 /** Returns the public signing key for a name, or null if the cluster directory does not have it. */
 export function signingKeyOf(clusterDir: ClusterDirectory, name: string): string | null {

@@ -30,7 +30,7 @@ import {
 } from '../channels/create.ts';
 import { ELECTION_WAIT_MS, readChannelState, unconfirmedError } from '../channels/state.ts';
 import { type Connection, withClusterUser } from '../connection.ts';
-import { type ClusterFile, setChannelListed } from '../directory/cluster-file.ts';
+import { type ClusterFile, setChannelsListed } from '../directory/cluster-file.ts';
 import { recordConsent } from '../directory/consent.ts';
 import {
   invalidDefinition,
@@ -148,7 +148,7 @@ export async function createChannels(
       for (const [at, { channel }] of batch.entries()) {
         try {
           const { report, isAble, losses } = await results[at]!;
-          await setChannelListed(clusterDir, channel, report.outcome !== 'skipped');
+          await setChannelsListed(clusterDir, [channel], report.outcome !== 'skipped');
           if (report.outcome === 'skipped') problems.push(report.reason);
           else if (report.outcome !== 'existed') progress(describeCreation(report));
           problems.push(...losses);
@@ -243,10 +243,10 @@ export async function createPlannedChannels(
     }
   };
   const [failure] = await forEachConcurrently(plans, create, CONCURRENCY);
-  for (const plan of plans) {
-    const isCreated = reports.has(plan) && reports.get(plan)?.outcome !== 'skipped';
-    if (isCreated) await setChannelListed(connection.clusterDir, plan.channel, true);
-  }
+  const created = [...reports].flatMap(([{ channel }, { outcome }]) =>
+    outcome === 'skipped' ? [] : channel,
+  );
+  await setChannelsListed(connection.clusterDir, created, true);
   return { reports, failure };
 }
 

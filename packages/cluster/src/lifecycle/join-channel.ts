@@ -33,7 +33,7 @@ import {
   unconfirmedError,
 } from '../channels/state.ts';
 import type { Connection } from '../connection.ts';
-import { requireClusterFile, setChannelListed } from '../directory/cluster-file.ts';
+import { requireClusterFile, setChannelsListed } from '../directory/cluster-file.ts';
 import { forgetConsent, recordConsent } from '../directory/consent.ts';
 import { invalidDefinition, readGenesisConfig } from '../directory/genesis.ts';
 import { administratorsOf } from '../directory/keys.ts';
@@ -247,7 +247,7 @@ export async function joinChannel(
   }
   writeFile(path, bytes);
   recordConsent(clusterDir, channel, bytes, orderers);
-  await setChannelListed(clusterDir, channel, true);
+  await setChannelsListed(clusterDir, [channel], true);
   const report = { channel, channelId, orderers };
   // Asking after preparing ensures that one of two concurrent joins sees both.
   const after = await askAll(isRunning ? [] : namesOf(members), channel, connection);

@@ -12,7 +12,7 @@ import { notFound } from '@cairn/toolkit';
 import { CairnError, cairnError, type JoinReply } from '@cairn/transport';
 import { noAnswerError, requestFrom } from '../channels/administration.ts';
 import type { Connection } from '../connection.ts';
-import { requireClusterFile, setChannelListed } from '../directory/cluster-file.ts';
+import { requireClusterFile, setChannelsListed } from '../directory/cluster-file.ts';
 import { forgetConsent } from '../directory/consent.ts';
 import { requireOrganization } from './organizations.ts';
 
@@ -80,7 +80,7 @@ export async function applyWithdrawal(
   }
   const [saved, kept] = [clusterDir.genesis(channel), clusterDir.withdrawnGenesis(channel)];
   const reported = replies.find((reply) => reply.channelId === channelId)?.genesis;
-  await setChannelListed(clusterDir, channel, false);
+  await setChannelsListed(clusterDir, [channel], false);
   if (existsSync(saved)) movePath(saved, kept);
   else if (reported != null && !existsSync(kept)) writeFile(kept, fromBase64(reported));
   return kept;
