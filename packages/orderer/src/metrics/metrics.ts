@@ -26,6 +26,16 @@ import {
 } from './table.ts';
 import { type Sample, WeightedHistogram } from './weighted-histogram.ts';
 
+const NO_SHARED_LABELS = {};
+
+/** Without `sharedLabels`, the registry creates a `WeakMap` entry for every sample of a scrape. */
+const withSharedLabels = ({ metricName, labels, value }: Sample) => ({
+  metricName,
+  labels,
+  value,
+  sharedLabels: NO_SHARED_LABELS,
+});
+
 export class Metrics {
   readonly busDropped: ReasonCounts<DropReason> = new Map();
   readonly storeObserver: StoreObserver;
@@ -98,7 +108,7 @@ export class Metrics {
       return this.#source === null ? [] : row.read(this.#source);
     };
     const head = { name, help: row.help, type: metricType(name) };
-    const get = async () => ({ ...head, values: valuesOf() });
+    const get = async () => ({ ...head, values: valuesOf().map(withSharedLabels) });
     this.#registry.registerMetric({ name, get } as unknown as Metric);
   }
 
