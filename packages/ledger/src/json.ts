@@ -59,7 +59,14 @@ export interface BlockJson extends HeaderJson {
 
 /** Returns the JSON of a block without its transactions, as sent in events. */
 export function jsonOfHeader(head: BlockHead, naming: BlockNaming): HeaderJson {
-  const { header, hash, signature } = head;
+  return Object.assign(jsonOfUnsignedHeader(head, naming), { signature: toHex(head.signature) });
+}
+
+/** Returns the fields that the block's hash authenticates. */
+export function jsonOfUnsignedHeader(
+  { header, hash }: BlockHead,
+  naming: BlockNaming,
+): Omit<HeaderJson, 'signature'> {
   return {
     channel: naming.channel,
     channelId: toHex(naming.channelId),
@@ -76,7 +83,6 @@ export function jsonOfHeader(head: BlockHead, naming: BlockNaming): HeaderJson {
     proposer: naming.nameOf(header.proposer),
     proposerId: header.proposer,
     configNumber: header.configNumber,
-    signature: toHex(signature),
   };
 }
 

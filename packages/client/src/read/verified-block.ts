@@ -11,7 +11,9 @@ import {
   type HeaderJson,
   jsonOfHeader,
   jsonOfTransaction,
+  jsonOfUnsignedHeader,
   type Transaction,
+  toHex,
   transactionAt,
 } from '@cairn/ledger';
 
@@ -81,34 +83,37 @@ export function createVerifiedBlock(
   checkSignature?: () => void,
 ): VerifiedBlock {
   const bytes = asBuffer(block.bytes);
-  const header = jsonOfHeader(block, naming);
-  const { signature, ...fields } = header;
   let decoded: readonly Transaction[] | null = null;
-  let pendingCheck = checkSignature;
+  let signature: string | null = null;
   const read = (field: LazyField) => {
     if (field === 'transactions') {
       decoded ??= decodeTransactions(block);
       return decoded;
     }
-    pendingCheck?.();
-    pendingCheck = undefined;
+    if (signature === null) checkSignature?.();
+    signature ??= toHex(block.signature);
     return field === 'bytes' ? bytes : signature;
   };
   const toJSON = () => {
     read('signature');
     const transactions = decodeTransactions(block).map((each) => jsonOfTransaction(each, toBase64));
-    return Object.assign({}, header, { transactions });
+    return Object.assign(jsonOfHeader(block, naming), { transactions });
   };
-  const isChecked = checkSignature === undefined;
-  return Object.defineProperties(fields as VerifiedBlock, {
-    signature: isChecked ? dataProperty(signature) : GETTERS.signature,
-    certified: dataProperty(certified),
-    bytes: isChecked ? dataProperty(bytes) : GETTERS.bytes,
-    transactions: GETTERS.transactions,
-    toJSON: dataProperty(Object.assign(toJSON, { [READ]: read })),
-    // A Proxy may wrap a function only if the property is configurable.
-    [READ]: { value: read, configurable: true },
-  });
+  // Assignments are several times as fast as descriptors, and every fetched block passes here.
+  const fields: Record<string, unknown> = jsonOfUnsignedHeader(block, naming);
+  const expose = (name: 'signature' | 'bytes') => {
+    if (checkSignature === undefined) fields[name] = read(name);
+    else Object.defineProperty(fields, name, GETTERS[name]);
+  };
+  expose('signature');
+  fields.certified = certified;
+  expose('bytes');
+  Object.defineProperty(fields, 'transactions', GETTERS.transactions);
+  toJSON[READ] = read;
+  fields.toJSON = toJSON;
+  // A Proxy may wrap a function only if the property is configurable.
+  Object.defineProperty(fields, READ, { value: read, configurable: true });
+  return fields as unknown as VerifiedBlock;
 }
 
 /** `decodeTransactions` returns payloads as `Buffer` views. */

@@ -6,18 +6,18 @@
  *   {"stream":"ARCHIVE","seq":17}
  *   {"error":{"code":503,"err_code":10077,"description":"..."},"stream":"ARCHIVE","seq":0}
  */
+import { utf8 } from '@cairn/ledger';
 import type { BusMessage } from '../bus.ts';
 import { parseJson } from '../protocol/reply-checks.ts';
 
 const BYTES_MAX = 1024;
 
 /** Checked first, to avoid parsing every reply. */
-const prefixes = ['{"stream":', '{"error":{'];
+const prefixes = ['{"stream":', '{"error":{'].map(utf8);
 
 export function isPublishAcknowledgement({ payload }: BusMessage): boolean {
   if (payload.length > BYTES_MAX) return false;
-  const prefix = String.fromCharCode(...payload.subarray(0, 10));
-  if (!prefixes.includes(prefix)) return false;
+  if (!prefixes.some((prefix) => prefix.every((byte, at) => payload[at] === byte))) return false;
   const value = parseJson(new TextDecoder().decode(payload));
   const { stream, seq, status } = Object(value) as Record<string, unknown>;
   return typeof stream === 'string' && Number.isInteger(seq) && status === undefined;
