@@ -20,6 +20,7 @@ import {
   sumBy,
   timesOf,
   votersUp,
+  withoutNaN,
 } from './selectors.ts';
 
 const perChannel = (expression: string): string => maxBy(['channel'], expression);
@@ -217,8 +218,8 @@ const submissions: Section = {
       width: 6,
       unit: 's',
       queries: [
-        [quantileOf(0.5, ['channel'], submitBuckets), 'p50'],
-        [quantileOf(0.99, ['channel'], submitBuckets), 'p99'],
+        [withoutNaN(quantileOf(0.5, ['channel'], submitBuckets)), 'p50'],
+        [withoutNaN(quantileOf(0.99, ['channel'], submitBuckets)), 'p99'],
       ],
       noData: 'No submissions reported.',
     }),
@@ -230,7 +231,7 @@ const submissions: Section = {
       unit: 's',
       queries: [
         [
-          quantileOf(0.99, ['instance'], ofAny('cairn_store_persist_seconds_bucket')),
+          withoutNaN(quantileOf(0.99, ['instance'], ofAny('cairn_store_persist_seconds_bucket'))),
           '{{instance}}',
         ],
       ],

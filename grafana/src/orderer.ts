@@ -12,6 +12,7 @@ import {
   quantileOf,
   rateOf,
   sumBy,
+  withoutNaN,
 } from './selectors.ts';
 
 const each = '{{instance}}';
@@ -146,8 +147,8 @@ const disk: Section = {
       width: 6,
       unit: 's',
       queries: [
-        [quantileOf(0.99, ['instance'], persistBuckets), each],
-        [quantileOf(0.5, [], persistBuckets), 'p50'],
+        [withoutNaN(quantileOf(0.99, ['instance'], persistBuckets)), each],
+        [withoutNaN(quantileOf(0.5, [], persistBuckets)), 'p50'],
       ],
       noData: 'No disk writes reported.',
     }),
@@ -179,8 +180,7 @@ const disk: Section = {
       width: 6,
       unit: 'short',
       decimals: 0,
-      // The comparison drops NaN, which an orderer reports until it has an estimate.
-      queries: [[`${perOrderer(ofOrderer('cairn_store_disk_left_days'))} >= 0`, each]],
+      queries: [[withoutNaN(perOrderer(ofOrderer('cairn_store_disk_left_days'))), each]],
       noData: 'No estimate yet. It needs an hour of growth.',
     }),
   ],

@@ -20,6 +20,7 @@ import {
   rateOf,
   sumBy,
   votersUp,
+  withoutNaN,
 } from './selectors.ts';
 
 const perChannel = (expression: string): string => maxBy(['channel'], expression);
@@ -219,7 +220,9 @@ const work: Section = {
       unit: 's',
       queries: [
         [
-          highestOf(quantileOf(0.99, ['channel'], ofChannel('cairn_submit_seconds_bucket'))),
+          highestOf(
+            withoutNaN(quantileOf(0.99, ['channel'], ofChannel('cairn_submit_seconds_bucket'))),
+          ),
           '{{channel}}',
         ],
       ],

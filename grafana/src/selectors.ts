@@ -83,6 +83,12 @@ export function quantileOf(quantile: number, by: readonly string[], buckets: str
   return `histogram_quantile(${quantile}, ${sumBy([...by, 'le'], rateOf(buckets))})`;
 }
 
+/**
+ * Drops NaN, such as the quantile of an idle histogram. A graph without other values then shows its
+ * explanation instead of empty axes.
+ */
+export const withoutNaN = (expression: string): string => `${expression} >= 0`;
+
 const leads = `${ofChannel('cairn_raft_is_leader')} == 1`;
 
 /**
