@@ -305,6 +305,21 @@ describe('a full disk', () => {
       /backups\S*data\.mdb: the disk is full[\s\S]*Cannot (lock|write) .*disk is full/,
     );
   });
+
+  test.skipIf(!canMount)('does not prevent a backup to another volume', () => {
+    // The disk is left with the reserve of 64 MiB plus 4 MB, and the ledger has 6 MB.
+    const script = `mount -o remount,size=128m "$PWD" || exit
+      trap 'cairn down --dir cluster >&2' EXIT
+      cairn up --detach --orderers 1 --dir cluster ${anyFreePorts.join(' ')} >&2 || exit
+      seq -f %0100000g 60 | cairn submit -c mychannel --lines - --dir cluster >/dev/null || exit
+      fill 17384
+      cairn orderer backup orderer1 --dir cluster || echo rejected
+      cairn orderer backup orderer1 --to "$1" --dir cluster >&2 || exit
+      cairn verify --data "$1"/* --dir cluster >&2 && echo verified`;
+    const { stdout, stderr } = onSmallDisk(script, temporaryFolder());
+    expect(stdout, stderr).toBe('rejected\nverified\n');
+    expect(stderr).toContain('There is no room for a backup');
+  });
 });
 
 type Fault = (work: () => Promise<CommandResult>) => Promise<CommandResult | null>;

@@ -1,44 +1,132 @@
-/** Creates online backups. Each backup is a subdirectory of `backups/` in the data directory. */
-import { join } from 'node:path';
-import { type BackupOutcome, type Logger, type OrdererOptions, silentLogger } from '@cairn/orderer';
-import { BACKUPS, type FileDisk } from '@cairn/store';
+/**
+ * Creates online backups, by default in a subdirectory of `backups/` in the data directory.
+ *
+ * A backup uses space in two ways: for the copy, and for the growth of the data file, which reuses
+ * no pages while it is being copied. Invariant: a backup runs only while the data volume can hold
+ * both and still keep the reserve, below which the orderer stops accepting transactions.
+ */
+import { statSync } from 'node:fs';
+import { dirname, isAbsolute, join } from 'node:path';
+import { type BackupOutcome, type Backups, type Logger, silentLogger } from '@cairn/orderer';
+import { makeDirectory, namesIn, PARTIAL_SUFFIX } from '@cairn/platform/files';
+import { freeBytesAt } from '@cairn/platform/free-space';
+import { BACKUPS, DATA_FILE, type FileDisk, isUnfinishedBackup, newBackupName } from '@cairn/store';
 import { Progress } from './progress.ts';
 
 type CopiedDisk = Pick<FileDisk, 'copyTo' | 'freeBytes' | 'diskBytes' | 'reusableBytes'>;
 
-/**
- * Returns the backup handler. Concurrent requests share one backup, and a backup is rejected unless
- * it leaves `reserveBytes` free for the orderer.
- */
-export function backupsOf(
-  directory: string,
-  reserveBytes: number,
-  disk: CopiedDisk,
-  log: Logger = silentLogger,
-): NonNullable<OrdererOptions['backUp']> {
-  let running: Promise<BackupOutcome> | null = null;
-  const copy = async (): Promise<BackupOutcome> => {
-    const path = join(directory, BACKUPS, new Date().toISOString().replaceAll(':', '-'));
-    // A backup omits the data file's free pages.
-    const copyBytes = disk.diskBytes() - disk.reusableBytes();
-    if (disk.freeBytes() - copyBytes < reserveBytes) {
-      return {
-        fault: `There is no room for a backup in ${directory}. Move or delete older backups first.`,
-      };
+const SPACE_CHECK_INTERVAL_MS = 100;
+/** The growth is extrapolated only once this share is copied, so that a burst cancels nothing. */
+const EXTRAPOLATE_FROM_SHARE = 0.25;
+
+const formatMiB = (bytes: number): string => `${Math.ceil(bytes / 1024 ** 2)} MiB`;
+
+function sizeOf(path: string): number {
+  try {
+    return statSync(path).size;
+  } catch {
+    return 0;
+  }
+}
+
+export class OnlineBackups implements Backups {
+  readonly #directory: string;
+  readonly #reserveBytes: number;
+  readonly #disk: CopiedDisk;
+  readonly #log: Logger;
+  #running: { readonly outcome: Promise<BackupOutcome>; readonly progress: Progress } | null = null;
+
+  constructor(directory: string, reserveBytes: number, disk: CopiedDisk, log = silentLogger) {
+    this.#directory = directory;
+    this.#reserveBytes = reserveBytes;
+    this.#disk = disk;
+    this.#log = log;
+  }
+
+  get progress(): Backups['progress'] {
+    return this.#running?.progress ?? null;
+  }
+
+  /** Concurrent requests share one backup. */
+  create(offered: string | null, done: (outcome: BackupOutcome) => void): void {
+    if (this.#running === null) {
+      const progress = new Progress('Writing the backup', this.#log);
+      const outcome = this.#write(offered, progress).finally(() => {
+        this.#running = null;
+      });
+      this.#running = { outcome, progress };
     }
+    void this.#running.outcome.then(done);
+  }
+
+  async #write(offered: string | null, progress: Progress): Promise<BackupOutcome> {
+    const path =
+      offered?.slice(0, -PARTIAL_SUFFIX.length) ?? join(this.#directory, BACKUPS, newBackupName());
+    let timer: NodeJS.Timeout | undefined;
     try {
-      const progress = new Progress('Writing the backup', log);
-      await disk.copyTo(path, progress.update);
+      if (offered !== null && !isPrepared(offered)) {
+        return { fault: `${offered} is not an empty backup directory on the orderer's machine.` };
+      }
+      const findShortage = this.#watchSpace(path, progress);
+      const shortage = findShortage();
+      if (shortage !== null) {
+        const remedy = 'Move or delete older backups, or pass --to with another volume.';
+        return { fault: `There is no room for a backup: ${shortage}. ${remedy}` };
+      }
+      const cancel = new AbortController();
+      timer = setInterval(() => {
+        const shortage = findShortage();
+        if (shortage === null) return;
+        const remedy = 'Free some space, or back up when fewer blocks are written';
+        cancel.abort(new Error(`it was cancelled, because ${shortage}. ${remedy}`));
+      }, SPACE_CHECK_INTERVAL_MS);
+      await this.#disk.copyTo(path, progress.update, cancel.signal);
       progress.finish();
       return { path };
     } catch (error) {
-      return { fault: `The backup to ${path} failed: ${(error as Error).message}.` };
+      const fault = `The backup to ${path} failed: ${(error as Error).message}.`;
+      this.#log.warn({ code: 'BACKUP_FAILED' }, fault);
+      return { fault };
+    } finally {
+      clearInterval(timer);
     }
-  };
-  return (done) => {
-    running ??= copy().finally(() => {
-      running = null;
-    });
-    void running.then(done);
-  };
+  }
+
+  /** Returns a function that describes why the rest of the backup does not fit, if it does not. */
+  #watchSpace(path: string, progress: Progress): () => string | null {
+    const disk = this.#disk;
+    const [folder, copy] = [dirname(path), join(`${path}${PARTIAL_SUFFIX}`, DATA_FILE)];
+    makeDirectory(folder, 0o700);
+    const startBytes = disk.diskBytes();
+    // A backup omits the data file's free pages.
+    const copyBytes = startBytes - disk.reusableBytes();
+    const isSameVolume = statSync(folder).dev === statSync(this.#directory).dev;
+    if (!isSameVolume && freeBytesAt(folder) < copyBytes) {
+      return () => `${folder} needs ${formatMiB(copyBytes)} of free space`;
+    }
+    return () => {
+      const freeBytes = disk.freeBytes();
+      const share = progress.doneBytes / Math.max(1, progress.totalBytes);
+      const isMeasured = share >= EXTRAPOLATE_FROM_SHARE && freeBytes > 0;
+      const growthBytes = isMeasured ? ((disk.diskBytes() - startBytes) * (1 - share)) / share : 0;
+      // Progress counts only synced bytes, but the free space already lacks all written bytes.
+      const restBytes = isSameVolume
+        ? Math.max(0, copyBytes - Math.max(progress.doneBytes, sizeOf(copy)))
+        : 0;
+      if (freeBytes >= restBytes + growthBytes + this.#reserveBytes) return null;
+      const needs = [
+        ...(restBytes > 0 ? [`${formatMiB(restBytes)} for the copy`] : []),
+        ...(growthBytes > 0 ? [`${formatMiB(growthBytes)} for the data file's growth`] : []),
+        `a reserve of ${formatMiB(this.#reserveBytes)}`,
+      ];
+      return `${this.#directory} has ${formatMiB(freeBytes)} free, and needs ${needs.join(' plus ')}`;
+    };
+  }
 }
+
+/**
+ * A request cannot choose an arbitrary path. The sender must have created an empty directory with
+ * the name of an unfinished backup, which takes write access to that place on this machine.
+ */
+const isPrepared = (path: string): boolean =>
+  isAbsolute(path) && isUnfinishedBackup(path) && namesIn(path).length === 0;

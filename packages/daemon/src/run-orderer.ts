@@ -49,7 +49,7 @@ import {
   type PooledBus,
   warnOfEndings,
 } from '@cairn/transport';
-import { backupsOf } from './backups.ts';
+import { OnlineBackups } from './backups.ts';
 import { keepMsOf, natsLoginOf, type OrdererConfig } from './config.ts';
 import { tuneEngine } from './engine.ts';
 import { handlerFailures } from './handler-failures.ts';
@@ -265,7 +265,7 @@ function createOrderer(
       crypto: fastestCrypto(),
       signer,
       dataLostMs: dataSetAsideMs(directory),
-      backUp: backupsOf(directory, limits.diskReserveBytes, disk, logger),
+      backups: new OnlineBackups(directory, limits.diskReserveBytes, disk, logger),
       sizeLimitMessage: () => disk.sizeLimitMessage(),
       archive: {
         addresses: config.archive,

@@ -1,19 +1,98 @@
+import { existsSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import type { BackupOutcome } from '@cairn/orderer';
-import { expect, test, vi } from 'vitest';
-import { backupsOf } from '../src/backups.ts';
+import type { FileDisk } from '@cairn/store';
+import { temporaryFolder } from '@cairn/test/support/folder';
+import { afterAll, afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { OnlineBackups } from '../src/backups.ts';
+
+const directory = temporaryFolder(afterAll);
+const MEBIBYTE = 1024 ** 2;
+const NAME = '2026-01-01T00-00-00.000Z';
+
+beforeEach(() => void vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] }));
+afterEach(() => void vi.useRealTimers());
+
+/** A disk with 8 MiB to copy and a reserve of 50 MiB. A copy runs until the test ends it. */
+function setUp(freeMiB: number) {
+  const sizes = { freeMiB, diskMiB: 108 };
+  let finish = (): void => {};
+  const copyTo = vi.fn<FileDisk['copyTo']>(
+    (_path, _onProgress, signal) =>
+      new Promise((resolve, reject) => {
+        finish = resolve;
+        signal?.addEventListener('abort', () => reject(signal.reason));
+      }),
+  );
+  const backups = new OnlineBackups(directory, 50 * MEBIBYTE, {
+    copyTo,
+    freeBytes: () => sizes.freeMiB * MEBIBYTE,
+    diskBytes: () => sizes.diskMiB * MEBIBYTE,
+    reusableBytes: () => 100 * MEBIBYTE,
+  });
+  const backUp = (offered: string | null = null) =>
+    new Promise<BackupOutcome>((resolve) => backups.create(offered, resolve));
+  const advance = (copiedMiB: number, grownMiB: number): void => {
+    Object.assign(sizes, { freeMiB: freeMiB - copiedMiB - grownMiB, diskMiB: 108 + grownMiB });
+    copyTo.mock.lastCall![1]!(copiedMiB * MEBIBYTE, 8 * MEBIBYTE);
+    vi.advanceTimersToNextTimer();
+  };
+  return { sizes, copyTo, backups, backUp, advance, finish: () => finish() };
+}
 
 test('a backup that failed for lack of space succeeds once space is available', async () => {
-  let freeBytes = 100;
-  const copyTo = vi.fn(() => Promise.resolve());
-  const sizes = { diskBytes: () => 1_060, reusableBytes: () => 1_000 };
-  const disk = { copyTo, freeBytes: () => freeBytes, ...sizes };
-  const backUp = backupsOf('/data', 50, disk);
-  const outcome = () => new Promise<BackupOutcome>((resolve) => backUp(resolve));
-  expect(await outcome()).toEqual({ fault: expect.stringContaining('no room') });
+  const { sizes, copyTo, backUp, finish } = setUp(57);
+  expect(await backUp()).toEqual({ fault: expect.stringMatching(/no room.* 8 MiB for the copy/) });
   expect(copyTo).not.toHaveBeenCalled();
-  freeBytes = 110;
-  const both = await Promise.all([outcome(), outcome()]);
-  expect(both[0]).toEqual({ path: expect.stringContaining('/data/backups/') });
-  expect(both[1]).toEqual(both[0]);
+  sizes.freeMiB = 58;
+  const both = Promise.all([backUp(), backUp()]);
+  finish();
+  const [first, second] = await both;
+  expect(first).toEqual({ path: expect.stringContaining(join(directory, 'backups')) });
+  expect(second).toEqual(first);
   expect(copyTo).toHaveBeenCalledOnce();
+});
+
+test('a backup reports its progress, and survives an early burst of growth', async () => {
+  const { backups, backUp, advance, finish } = setUp(100);
+  const outcome = backUp();
+  advance(1, 10);
+  expect(backups.progress).toMatchObject({ doneBytes: MEBIBYTE, totalBytes: 8 * MEBIBYTE });
+  advance(4, 20);
+  finish();
+  expect(await outcome).toHaveProperty('path');
+  expect(backups.progress).toBeNull();
+});
+
+test.each([
+  ['the rest of the copy would use the reserve', 1, 43, /cancelled.* 7 MiB for the copy plus a/],
+  ['the growth would use the reserve at its rate', 2, 11, /cancelled.* 33 MiB for the data file/],
+])('a backup is cancelled if %s', async (_, copiedMiB, grownMiB, fault) => {
+  const { backUp, advance } = setUp(100);
+  const outcome = backUp();
+  advance(copiedMiB, grownMiB);
+  expect(await outcome).toEqual({ fault: expect.stringMatching(fault) });
+});
+
+test('a backup on another volume needs only the reserve on the data volume', async ({ skip }) => {
+  const hasVolume = existsSync('/dev/shm') && statSync('/dev/shm').dev !== statSync(directory).dev;
+  skip(!hasVolume, 'needs a second file system');
+  const volume = mkdtempSync('/dev/shm/cairn-backups-');
+  onTestFinished(() => rmSync(volume, { recursive: true }));
+  mkdirSync(join(volume, `${NAME}.part`));
+  const { backUp, finish } = setUp(50);
+  const outcome = backUp(join(volume, `${NAME}.part`));
+  finish();
+  expect(await outcome).toEqual({ path: join(volume, NAME) });
+});
+
+test('a request can choose only an empty directory that was created for a backup', async () => {
+  const { backUp, copyTo } = setUp(100);
+  const [other, used] = [join(directory, 'other.part'), join(directory, 'used', `${NAME}.part`)];
+  for (const path of [other, used]) mkdirSync(path, { recursive: true });
+  writeFileSync(join(used, 'data.mdb'), '');
+  for (const path of [other, used, join(directory, `${NAME}.part`), '']) {
+    expect(await backUp(path)).toEqual({ fault: expect.stringContaining('not an empty backup') });
+  }
+  expect(copyTo).not.toHaveBeenCalled();
 });

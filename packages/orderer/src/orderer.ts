@@ -37,7 +37,7 @@ import type { EndpointServices } from './endpoints/context.ts';
 import { OPEN_KEY_PAGES_MAX } from './endpoints/key-reads.ts';
 import { LiveStates } from './endpoints/live-states.ts';
 import { Operators } from './endpoints/operators.ts';
-import { type BackupOutcome, serveOrderer } from './endpoints/orderer-endpoints.ts';
+import { type Backups, serveOrderer } from './endpoints/orderer-endpoints.ts';
 import { RequestSlices } from './endpoints/request-slices.ts';
 import { Traces } from './endpoints/traces.ts';
 import { ChannelRegistry, OPEN_WORK_MS, waitUntil } from './hosting/channel-registry.ts';
@@ -89,11 +89,8 @@ export interface OrdererOptions {
    * omitted if that never happened.
    */
   readonly dataLostMs?: number | null;
-  /**
-   * Copies the data directory and calls `done` with the copy's path or an error. If omitted,
-   * backups are not supported.
-   */
-  readonly backUp?: ((done: (outcome: BackupOutcome) => void) => void) | undefined;
+  /** Undefined if backups are not supported. */
+  readonly backups?: Backups | undefined;
   /**
    * Explains the data file's size limit, if the file will reach that limit before the disk is full.
    */
@@ -415,7 +412,7 @@ export class Orderer {
       operators: operators && new Operators(operators, crypto, ports),
       peers,
       consent: this.consent,
-      backUp: this.#options.backUp,
+      backups: this.#options.backups,
       transfers: this.#leaderTransfers,
       registry: this.#registry,
     });

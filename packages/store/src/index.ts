@@ -13,6 +13,7 @@ export type { IndexStatistics } from './id-index/id-index.ts';
 export { downgradeData, downgradeSteps } from './legacy/downgrade.ts';
 export { returnToFirstRelease } from './legacy/first-release-return.ts';
 export { type FileDisk, openLmdbDisk, withLmdbDisk } from './lmdb-disk.ts';
+export { DATA_FILE } from './lmdb-file.ts';
 export { FORMAT_VERSION, FORMAT_VERSION_CUT, FORMAT_VERSION_RUNS } from './records.ts';
 export { LOST_RECORDS, type Restored, renumberData, restoreData } from './restore.ts';
 export { SCRUB_PARTS, SCRUB_START, type ScrubPosition } from './scrub-position.ts';
@@ -30,6 +31,6 @@ export type {
   StoredEntry,
   SubtreeRoot,
 } from './types.ts';
-export { BACKUPS, isUnfinishedBackup } from './unfinished.ts';
+export { BACKUPS, isUnfinishedBackup, newBackupName } from './unfinished.ts';
 export type { UnverifiedMark } from './unverified.ts';
 export { type StoreFinding, verifyStore } from './verify.ts';

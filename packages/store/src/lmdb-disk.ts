@@ -32,6 +32,7 @@ import {
 } from '@cairn/platform/files';
 import { freeBytesAt } from '@cairn/platform/free-space';
 import type { FolderLock } from '@cairn/platform/lock';
+import { copyInChildProcess } from './copy-process.ts';
 import { prepareDirectory } from './data-directory.ts';
 import type { ByteProgress } from './data-pages.ts';
 import { lockDirectory } from './directory-lock.ts';
@@ -49,6 +50,7 @@ import {
   DATA_FILE,
   freeListPagesOf,
   freePagesOf,
+  LMDB_FILES,
   type LmdbDatabase,
   lmdbOpener,
   type OpenLmdb,
@@ -70,6 +72,7 @@ const PAGES_PER_OPERATION = 4;
 const PAGES_PER_TRANSACTION = 1024;
 /** V8 keeps typed arrays up to this size in its own heap. */
 const HEAP_BYTES_MAX = 64;
+const STOPPING = 'the orderer is stopping';
 
 export interface LmdbDiskOptions extends StartupCheckOptions {
   /** The data directory. It is created if it is missing, unless `readOnly` is set. */
@@ -86,8 +89,11 @@ export interface LmdbDiskOptions extends StartupCheckOptions {
 }
 
 export interface FileDisk extends Disk {
-  /** Writes a compacted snapshot of all committed data to a new directory, and syncs it. */
-  copyTo(directory: string, onProgress?: ByteProgress): Promise<void>;
+  /**
+   * Writes a compacted snapshot of all committed data to a new directory, and syncs it. The signal
+   * and `close` both cancel the copy, which then deletes its files and rejects.
+   */
+  copyTo(directory: string, onProgress?: ByteProgress, signal?: AbortSignal): Promise<void>;
   /** The size that the data file cannot exceed, however large the disk is. */
   readonly limitBytes: number;
   /** Explains the size limit if the file reaches it before the disk fills up; otherwise null. */
@@ -164,7 +170,8 @@ class LmdbDisk implements FileDisk {
   #database: LmdbDatabase;
   readonly #freeList: FreeListPolicy;
   #limits = NARROW;
-  #copies = 0;
+  /** The copies whose child process is running. */
+  readonly #copies = new Map<AbortController, Promise<void>>();
   readonly #lock: FolderLock;
   readonly #file: number;
   readonly #pageBytes: number;
@@ -263,7 +270,7 @@ class LmdbDisk implements FileDisk {
   }
 
   /** The copy has a temporary name until it is complete. */
-  async copyTo(directory: string, onProgress?: ByteProgress): Promise<void> {
+  async copyTo(directory: string, onProgress?: ByteProgress, signal?: AbortSignal): Promise<void> {
     this.#checkOpen();
     const unfinished = `${directory}${PARTIAL_SUFFIX}`;
     const totalBytes = this.#usedBytes() - this.reusableBytes();
@@ -272,8 +279,7 @@ class LmdbDisk implements FileDisk {
     makeDirectory(unfinished, 0o700);
     try {
       const path = join(unfinished, DATA_FILE);
-      const copying = this.#database.backup(unfinished, true).finally(() => this.#copies--);
-      this.#copies += 1;
+      const copying = this.#copySnapshot(unfinished, signal);
       await syncWhileCopying(path, copying, (bytes) => onProgress?.(bytes, totalBytes));
       await this.#writeOnce(unfinished);
       syncPath(path);
@@ -283,6 +289,26 @@ class LmdbDisk implements FileDisk {
       await removeTree(unfinished);
       throw error;
     }
+  }
+
+  #copySnapshot(to: string, signal: AbortSignal | undefined): Promise<void> {
+    const { directory: from, limit } = this.#options;
+    if (!this.isOpen) throw new Error(STOPPING);
+    // The child opens both files by name. With a new lock file, its snapshot would be overwritten.
+    for (const name of LMDB_FILES) statSync(join(from, name));
+    this.#checkSameFile();
+    signal?.throwIfAborted();
+    const cancel = new AbortController();
+    const forward = (): void => cancel.abort(signal?.reason);
+    signal?.addEventListener('abort', forward);
+    const request = { from, to, mapBytes: limit.mapBytes, signal: cancel.signal };
+    const copying = copyInChildProcess(request).finally(() => {
+      signal?.removeEventListener('abort', forward);
+      this.#copies.delete(cancel);
+      if (this.isOpen) this.#database.readerCheck();
+    });
+    this.#copies.set(cancel, copying);
+    return copying;
   }
 
   /**
@@ -306,7 +332,9 @@ class LmdbDisk implements FileDisk {
   async close(): Promise<void> {
     if (this.#state !== 'open') return;
     this.#state = 'closing';
-    if (this.#running) await new Promise<void>((idle) => (this.#idle = idle));
+    for (const cancel of this.#copies.keys()) cancel.abort(new Error(STOPPING));
+    if (this.#copies.size > 0) await Promise.allSettled(this.#copies.values());
+    if (this.#running && !this.#hasFailed()) await new Promise<void>((idle) => (this.#idle = idle));
     if (this.#hasFailed()) return;
     this.#state = 'closed';
     await this.#database.close();
@@ -367,7 +395,7 @@ class LmdbDisk implements FileDisk {
   async #write(operations: readonly DiskOperation[]): Promise<void> {
     this.#freeList.observe(operations);
     if (this.#freeList.shouldUnload) await unloadFreeList(this.#database);
-    if (this.#freeList.limits !== this.#limits && this.#copies === 0) await this.#reopen();
+    if (this.#freeList.limits !== this.#limits && this.#copies.size === 0) await this.#reopen();
     this.#extendFile(operations);
     await this.#database.batch(() => {
       for (const operation of operations) {
@@ -380,13 +408,17 @@ class LmdbDisk implements FileDisk {
   /** From a fresh turn of the event loop, closing an idle database lets no other code run. */
   async #reopen(): Promise<void> {
     await setImmediate();
-    if (this.#copies > 0 || this.#hasFailed()) return;
-    const { directory } = this.#options;
-    const [named, opened] = [statSync(join(directory, DATA_FILE)), fstatSync(this.#file)];
-    if (named.ino !== opened.ino || named.dev !== opened.dev) throw removed(directory);
+    if (this.#copies.size > 0 || this.#hasFailed()) return;
+    this.#checkSameFile();
     await this.#database.close();
     this.#limits = this.#freeList.limits;
     this.#database = this.#open(this.#limits);
+  }
+
+  #checkSameFile(): void {
+    const { directory } = this.#options;
+    const [named, opened] = [statSync(join(directory, DATA_FILE)), fstatSync(this.#file)];
+    if (named.ino !== opened.ino || named.dev !== opened.dev) throw removed(directory);
   }
 
   #committed(group: readonly PendingCommit[]): void {
@@ -420,6 +452,8 @@ class LmdbDisk implements FileDisk {
     this.#pagesMax = this.#database.env.info().lastPageNumber + 1 + newPages;
     if (this.#pagesMax * pageBytes <= this.#fileBytes) return;
     const bytes = Math.ceil((this.#pagesMax * pageBytes) / EXTENSION_BYTES) * EXTENSION_BYTES;
+    // The copying process of an earlier run may have died after this run opened the file.
+    this.#database.readerCheck();
     ftruncateSync(this.#file, bytes);
     this.#fileBytes = bytes;
   }

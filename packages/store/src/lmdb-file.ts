@@ -18,6 +18,7 @@ import type { FreeListLimits } from './free-list-policy.ts';
 
 export const DATA_FILE = 'data.mdb';
 export const LMDB_FILES = [DATA_FILE, 'lock.mdb'];
+export const LMDB_FILE_ACCESS = { names: LMDB_FILES, mode: 0o664 };
 
 /**
  * Loads LMDB on demand. npm installs its native code for one platform only, and commands that open
@@ -53,6 +54,10 @@ const REQUIRED = {
 /** Submits all puts as one batch, so that the writer thread never waits for the event loop. */
 const BATCHING = { eventTurnBatching: false, batchStartThreshold: 2 ** 31 } as const;
 
+export function lmdbOptions(mapBytes: number, readOnly: boolean) {
+  return { ...REQUIRED, ...BATCHING, mapSize: mapBytes, readOnly, noSubdir: false };
+}
+
 export type OpenLmdb = (limits: FreeListLimits) => LmdbDatabase;
 
 /** Returns a synchronous function, so that a disk can reopen its file between two reads. */
@@ -62,16 +67,12 @@ export async function lmdbOpener(
   readOnly: boolean,
 ): Promise<OpenLmdb> {
   const { open } = await loadLmdb();
-  const options = { ...REQUIRED, ...BATCHING, mapSize: mapBytes, readOnly, noSubdir: false };
+  const options = lmdbOptions(mapBytes, readOnly);
   return (limits) => {
     let database: LmdbDatabase;
     try {
       const openAt = (safe: string) => open(safe, { ...options, ...limits }) as unknown;
-      database = withSafeFiles(
-        directory,
-        { names: LMDB_FILES, mode: 0o664 },
-        openAt,
-      ) as LmdbDatabase;
+      database = withSafeFiles(directory, LMDB_FILE_ACCESS, openAt) as LmdbDatabase;
     } catch (error) {
       if (error instanceof FileError) throw error;
       const path = join(directory, DATA_FILE);
@@ -95,11 +96,6 @@ function assertOptionsApplied(database: LmdbDatabase, wanted: object): void {
 
 /** Members that lmdb-js provides but omits from its type declarations. */
 interface NativeEnvironment {
-  /**
-   * Copies a snapshot of all committed data into an existing directory. With `isCompact`, the
-   * copy omits free pages.
-   */
-  backup(directory: string, isCompact: boolean): Promise<void>;
   readonly env: { info(): { lastPageNumber: number }; stat(): { pageSize: number } };
   getStats(): { root: TreePages; free: TreePages; lastPageNumber: number };
 }

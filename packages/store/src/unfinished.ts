@@ -15,6 +15,8 @@ export const BACKUPS = 'backups';
 const isWorkingCopy = (path: string): boolean =>
   /^(restored|salvaged|sorted-\d+)\.part$/.test(basename(path));
 
+export const newBackupName = (): string => new Date().toISOString().replaceAll(':', '-');
+
 /** Recognizes an incomplete backup by its name, which is a timestamp, and by its contents. */
 export const isUnfinishedBackup = (path: string): boolean =>
   /^\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}Z\.part$/.test(basename(path)) &&

@@ -1,6 +1,7 @@
 /** Tests the size limits and the startup check of large data files. */
 import {
   closeSync,
+  existsSync,
   ftruncateSync,
   openSync,
   readFileSync,
@@ -9,6 +10,7 @@ import {
   writeFileSync,
   writeSync,
 } from 'node:fs';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { fatal } from '@cairn/test/support/fatal';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { afterAll, describe, expect, test } from 'vitest';
@@ -160,6 +162,31 @@ test('a backup reports its progress', async () => {
   });
   await disk.close();
   expect(copiedBytes).toBeGreaterThan(MEBIBYTE);
+});
+
+test('a cancelled backup leaves no files, and the data file reuses its pages again', async () => {
+  const disk = await open('cancelled');
+  await commit(disk, [put(0, 32 * MEBIBYTE), put(1, 100)]);
+  const cancel = new AbortController();
+  const copying = disk.copyTo(`${root}/half`, undefined, cancel.signal);
+  while (!existsSync(`${root}/half.part`)) await nextTurn();
+  // The event loop must not run, or the copy could finish before it is cancelled.
+  while (!statSync(`${root}/half.part/data.mdb`, { throwIfNoEntry: false })?.size);
+  cancel.abort(new Error('no room'));
+  await expect(copying).rejects.toThrow('no room');
+  expect([`${root}/half`, `${root}/half.part`].filter(existsSync)).toEqual([]);
+  const bytesBefore = disk.diskBytes();
+  for (let count = 0; count < 20; count++) await commit(disk, [put(1, 100_000)]);
+  expect(disk.diskBytes() - bytesBefore).toBeLessThan(MEBIBYTE);
+  await disk.close();
+});
+
+test('closing the disk cancels a backup', async () => {
+  const disk = await open('closed');
+  const copying = disk.copyTo(`${root}/late`).catch((error: Error) => error.message);
+  while (!existsSync(`${root}/late.part`)) await nextTurn();
+  await disk.close();
+  expect(await copying).toBe('the orderer is stopping');
 });
 
 test('large blocks of a removed channel are deleted a few at a time', async () => {

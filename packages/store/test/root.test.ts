@@ -34,6 +34,19 @@ test.skipIf(!isSuperuser)(
   },
 );
 
+test.skipIf(!isSuperuser)("root can back up the data in another user's directory", async () => {
+  const data = join(directory, 'of-nobody');
+  mkdirSync(data);
+  chownSync(data, NOBODY, NOBODY);
+  const disk = await openLmdbDisk({ directory: data, mapBytes: 2 ** 30, fatal });
+  const record = { key: Uint8Array.of(1), value: Uint8Array.of(2) };
+  await new Promise<void>((done) => disk.commit([{ type: 'put', ...record }], done));
+  await disk.copyTo(join(data, 'copy')).finally(() => disk.close());
+  const copy = await openLmdbDisk({ directory: join(data, 'copy'), fatal, readOnly: true });
+  expect(copy.get(record.key)).toEqual(record.value);
+  await copy.close();
+});
+
 test('the next process that opens a data directory removes unfinished copies, and no others', async () => {
   const data = join(directory, 'data');
   const open = (readOnly: boolean) =>

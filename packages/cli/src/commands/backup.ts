@@ -2,18 +2,15 @@
 
 import { existsSync } from 'node:fs';
 import {
+  backUp,
   type ClusterDirectory,
   dataDirectoryOf,
-  hasDataFile,
-  moveDirectory,
   readClusterFile,
-  requestLong,
   requireOrderer,
 } from '@cairn/cluster';
 import { realRandom } from '@cairn/platform';
 import { drawDirectory, LOST_RECORDS, restoreData, StoreError } from '@cairn/store';
 import { refused, usageError } from '@cairn/toolkit';
-import type { BackupReply } from '@cairn/transport';
 import { z } from 'zod';
 import { defineCommand, shellWord } from '../framework/command.ts';
 import { withAdministration } from '../framework/connection.ts';
@@ -31,6 +28,8 @@ import {
 import { withTypedCommands } from '../framework/typed-commands.ts';
 import { tick } from '../terminal/present.ts';
 import { withProgress } from '../terminal/progress.ts';
+
+const MEBIBYTE = 1024 ** 2;
 
 export const backupCommand = defineCommand({
   name: 'orderer backup',
@@ -53,16 +52,13 @@ export const backupCommand = defineCommand({
     withAdministration(input, session, async (connection) => {
       const { orderer, to } = input;
       session.terminal.note(
-        `Backing up ${orderer}. This can take hours, and ordering continues in the meantime. The orderer logs its progress.`,
+        `Backing up ${orderer}. This can take hours, and ordering continues in the meantime.`,
       );
-      const { path: written } = (await requestLong(orderer, 'backup', connection)) as BackupReply;
-      // The orderer chose this path, so make sure that it is a backup before moving it.
-      if (to !== undefined && !hasDataFile(written)) {
-        throw refused(
-          `${orderer} wrote the backup to ${written} on its own machine, so it cannot be moved from here. Copy it with a tool such as rsync.`,
-        );
-      }
-      const path = to === undefined ? written : await moveDirectory(written, to);
+      const path = await withProgress(session.terminal, 'backing up (MiB)', 1, (progress) => {
+        const onProgress = (doneBytes: number, totalBytes: number): void =>
+          progress(Math.floor(doneBytes / MEBIBYTE), Math.ceil(totalBytes / MEBIBYTE));
+        return backUp({ orderer, to, onProgress }, connection);
+      });
       const where = to === undefined ? 'Move it to another machine. ' : '';
       const next = `  ${where}To verify it, run "cairn verify --data ${shellWord(path)}".`;
       const done = `${tick} ${orderer} has written ${path}`;

@@ -174,10 +174,11 @@ export class VirtualHost {
     const bus = this.#broker.connect({ name });
     const crypto = fastestCrypto();
     const signer = crypto.createSigner(orThrow(decodeSeed(readSeedFile(keys.signingSeedFile))));
-    const backUp = (done: (outcome: { path: string }) => void) =>
+    const create = (_: unknown, done: (outcome: { path: string }) => void) =>
       done({ path: `backup-${this.backups.push(name)}` });
+    const backups = { create, progress: null };
     const orderer = new Orderer(
-      { name, prefix, operators, version, crypto, signer, limits, backUp },
+      { name, prefix, operators, version, crypto, signer, limits, backups },
       { clock, random: this.world.random, bus, memberBus: bus, disk },
     );
     Object.assign(this.#processes.get(pid)!, { orderer, bus });

@@ -21,10 +21,11 @@ export async function requestLong(
   orderer: string,
   verb: Parameters<typeof administer>[1],
   connection: Connection,
+  body: object = {},
 ): Promise<unknown> {
   const { patient } = connection;
   const process = await findServiceId(orderer, connection);
-  const request = requestFrom(orderer, verb, {}, { ...patient, timeoutMs: REQUEST_TIMEOUT_MS });
+  const request = requestFrom(orderer, verb, body, { ...patient, timeoutMs: REQUEST_TIMEOUT_MS });
   // Without permission for service discovery, there is no way to tell if the orderer is alive.
   if (process === null) return await request;
   const answered = new AbortController();

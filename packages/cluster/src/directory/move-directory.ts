@@ -20,10 +20,13 @@ import { isUnfinishedBackup } from '@cairn/store';
 
 const CHUNK_BYTES = 4 * 1024 * 1024;
 
+export const removeStaleBackups = (folder: string): Promise<void> =>
+  removeStalePartials(folder, isUnfinishedBackup);
+
 /** Moves `from` into `folder` and returns the new path. */
 export async function moveDirectory(from: string, folder: string): Promise<string> {
   makeDirectory(folder);
-  await removeStalePartials(folder, isUnfinishedBackup);
+  await removeStaleBackups(folder);
   const target = resolve(folder, basename(from));
   try {
     movePath(from, target);

@@ -25,6 +25,7 @@ import {
   utf8,
 } from '@cairn/ledger';
 import {
+  type BackupProgressReply,
   type BackupReply,
   type DrainReply,
   type ErrorCode,
@@ -47,13 +48,20 @@ import { respondRefusal } from './replies.ts';
 
 export type BackupOutcome = { readonly path: string } | { readonly fault: string };
 
+export interface Backups {
+  /** Copies the data to `offered`, or to a place of its own choice if that is null. */
+  create(offered: string | null, done: (outcome: BackupOutcome) => void): void;
+  /** Null unless a backup is running. */
+  readonly progress: { readonly doneBytes: number; readonly totalBytes: number } | null;
+}
+
 interface AdminContext {
   readonly orderer: OrdererRecord;
   readonly operators: Operators | undefined;
   readonly peers: Peers;
   readonly consent: Consent;
-  /** Copies the data directory. Undefined if backups are not supported. */
-  readonly backUp: ((done: (outcome: BackupOutcome) => void) => void) | undefined;
+  /** Undefined if backups are not supported. */
+  readonly backups: Backups | undefined;
   readonly transfers: {
     transfer(channel: string, to: string | null): ErrorCode | null;
     drain(isDrained: boolean): DrainReply;
@@ -171,6 +179,11 @@ export function serveOrderer(admin: AdminContext): Subscription {
         recover(admin.orderer, body, answerTo(request)),
       ),
       endpoint('backup', (request) => handleBackup(admin, request)),
+      endpoint('backup-progress', (request) => {
+        const { doneBytes = 0, totalBytes = 0 } = admin.backups?.progress ?? {};
+        const reply: BackupProgressReply = { status: 200, orderer, doneBytes, totalBytes };
+        respond(request, reply);
+      }),
       jsonEndpoint('transfer', transferSchema, (body, request) => {
         const code = admin.transfers.transfer(body.channel, body.to);
         // The reply confirms only that the transfer has started. `info` shows the result.
@@ -186,6 +199,7 @@ export function serveOrderer(admin: AdminContext): Subscription {
 
 /** Returns whether a request only reads state, so that any administrator may send it. */
 function isQuery(verb: string, request: ServiceRequest): boolean {
+  if (verb === 'backup-progress') return true;
   const body = (jsonIn(request) ?? {}) as { readonly step?: unknown; readonly hash?: unknown };
   return (verb === 'join' && body.step === 'ask') || (verb === 'recover' && body.hash === null);
 }
@@ -208,9 +222,17 @@ const answerTo =
     else respond(request, outcome);
   };
 
-function handleBackup({ orderer, backUp, peers }: AdminContext, request: ServiceRequest): void {
-  if (backUp === undefined) return refuse(request, 'BACKUP_FAILED');
-  backUp((outcome) => {
+function handleBackup({ orderer, backups, peers }: AdminContext, request: ServiceRequest): void {
+  if (backups === undefined) return refuse(request, 'BACKUP_FAILED');
+  const { to = null } = (jsonIn(request) ?? {}) as { readonly to?: unknown };
+  if (to !== null && typeof to !== 'string') {
+    return refuse(
+      request,
+      'MALFORMED_REQUEST',
+      'backup takes no body, or JSON {"to"} with a path.',
+    );
+  }
+  backups.create(to, (outcome) => {
     if ('fault' in outcome) return refuse(request, 'BACKUP_FAILED', outcome.fault);
     const reply: BackupReply = { status: 200, orderer: orderer.ordererName, path: outcome.path };
     // Before replying, make sure that the backup will be recognized as stale if it is ever

@@ -203,7 +203,7 @@ describe('the table of who may send each request', () => {
   const [, section = ''] = page.split('\n## Who may send each request\n');
   const rows = [...section.split('\n## ')[0]!.matchAll(/^\| (`.*?) \| .*? \| (.*?) \|$/gm)].map(
     ([, requests = '', signature = '']) => ({
-      verbs: [...requests.split(' with ')[0]!.matchAll(/`(\w+)`/g)].map(([, verb]) => verb!),
+      verbs: [...requests.split(' with ')[0]!.matchAll(/`([\w-]+)`/g)].map(([, verb]) => verb!),
       isReserved: /operator/i.test(signature),
     }),
   );
@@ -232,6 +232,12 @@ describe('the table of who may send each request', () => {
     const reserved = rows.filter(({ isReserved }) => isReserved).flatMap(({ verbs }) => verbs);
     expect(new Set(reserved)).toEqual(tested);
     const served = subscribedSubjects().filter((subject) => subject.includes('.admin.'));
-    expect(new Set(served.map((subject) => subject.split('.')[3]))).toEqual(tested);
+    const verbs = new Set(served.map((subject) => subject.split('.')[3]));
+    expect(verbs).toEqual(new Set([...tested, 'backup-progress']));
   });
+});
+
+test("a backup's progress needs no signature", () => {
+  const { json } = send(started(false).cluster, { orderer, verb: 'backup-progress', body: {} });
+  expect(json).toEqual({ status: 200, orderer, doneBytes: 0, totalBytes: 0 });
 });

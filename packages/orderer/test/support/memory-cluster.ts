@@ -247,7 +247,10 @@ export class MemoryCluster {
         // The first call returns the number that identifies the data directory. Later calls return
         // a new number for each channel that is recreated in that directory.
         newDirectory: () => node.directory + (node.content.size === 0 ? 0 : 1_000 * ++this.#drawn),
-        backUp: (done) => done({ path: `backup-${this.backups.push(node.name)}` }),
+        backups: {
+          create: (_, done) => done({ path: `backup-${this.backups.push(node.name)}` }),
+          progress: null,
+        },
         limits: this.#limits,
         archive: {
           addresses: this.archivesOf.get(node.name) ?? this.#archives,

@@ -12,7 +12,7 @@ export * from './append-only-file.ts';
 export { accessErrorOf, errnoOf, FileError, isRenameUnsupported, systemReason } from './errors.ts';
 export * from './large-files.ts';
 export { resolveLinks } from './links.ts';
-export { openFile, openInput, withDescriptor, withSafeFiles } from './open.ts';
+export { openFile, openInput, openSafeFiles, withDescriptor, withSafeFiles } from './open.ts';
 export {
   createFile,
   isStream,

@@ -8,6 +8,7 @@ import {
   lstatSync,
   mkdtempSync,
   openSync,
+  realpathSync,
   rmSync,
   type Stats,
   statSync,
@@ -16,15 +17,7 @@ import {
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { attempt, errnoOf, FileError, ignoreUnsupported, systemReason } from './errors.ts';
-import {
-  isRoot,
-  needsPinning,
-  O_PATH,
-  pathOfDescriptor,
-  resolveLinks,
-  untrustedLink,
-  withEntry,
-} from './links.ts';
+import { isRoot, needsPinning, O_PATH, resolveLinks, untrustedLink, withEntry } from './links.ts';
 
 const { O_APPEND, O_CREAT, O_EXCL, O_NOFOLLOW, O_RDONLY, O_RDWR, O_TRUNC, O_WRONLY } = constants;
 
@@ -145,15 +138,36 @@ function makeStandIn(directory: string): string {
  */
 export function withSafeFiles<Result>(
   directory: string,
-  { names, mode }: { readonly names: readonly string[]; readonly mode: number },
+  files: NamedFiles,
   open: (directory: string) => Result,
 ): Result {
-  if (!isRoot()) return open(directory);
+  const safe = openSafeFiles(directory, files);
+  try {
+    return open(safe.directory);
+  } finally {
+    safe.close();
+  }
+}
+
+interface NamedFiles {
+  readonly names: readonly string[];
+  readonly mode: number;
+}
+
+/** Like `withSafeFiles`, but the directory is valid until `close`, also in a child process. */
+export function openSafeFiles(directory: string, { names, mode }: NamedFiles) {
+  const unchanged = { directory, close: (): void => {} };
+  if (!isRoot()) return unchanged;
   const paths = names.map((name) => resolveLinks(join(directory, name)));
-  if (!needsPinning(resolveLinks(directory))) return open(directory);
+  if (!needsPinning(resolveLinks(directory))) return unchanged;
   const standIn = makeStandIn(directory);
   const descriptors: number[] = [];
+  const close = (): void => {
+    for (const descriptor of descriptors) closeSync(descriptor);
+    rmSync(standIn, { recursive: true });
+  };
   try {
+    const descriptorFolder = realpathSync('/proc/self/fd');
     for (const [at, path] of paths.entries()) {
       try {
         closeSync(openFile(path, 'wx', mode));
@@ -166,11 +180,11 @@ export function withSafeFiles<Result>(
       const descriptor = openWithFlags(path, O_PATH, mode);
       descriptors.push(descriptor);
       if (!fstatSync(descriptor).isFile()) throw untrustedLink(path);
-      symlinkSync(pathOfDescriptor(descriptor), join(standIn, names[at]!));
+      symlinkSync(`${descriptorFolder}/${descriptor}`, join(standIn, names[at]!));
     }
-    return open(standIn);
-  } finally {
-    for (const descriptor of descriptors) closeSync(descriptor);
-    rmSync(standIn, { recursive: true });
+    return { directory: standIn, close };
+  } catch (error) {
+    close();
+    throw error;
   }
 }

@@ -365,6 +365,14 @@ export const infoReplyShape = object<InfoReply>({
  */
 export const BEHIND_MAX = 64;
 
+/** The reply to `backup-progress`. Both sizes are 0 unless a backup is running. */
+export interface BackupProgressReply {
+  readonly status: 200;
+  readonly orderer: string;
+  readonly doneBytes: number;
+  readonly totalBytes: number;
+}
+
 /** The reply to `backup`, sent when the copy of the data directory is complete. */
 export interface BackupReply {
   readonly status: 200;
