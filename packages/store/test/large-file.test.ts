@@ -11,6 +11,7 @@ import {
   writeSync,
 } from 'node:fs';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { regionsOf } from '@cairn/test/support/bit-flips';
 import { fatal } from '@cairn/test/support/fatal';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { afterAll, describe, expect, test } from 'vitest';
@@ -124,6 +125,19 @@ describe('the startup check', () => {
     const opening = open('cancelled', { signal: controller.signal, onCheckProgress });
     await expect(opening).rejects.toThrow('cancelled');
     await (await open('cancelled')).close();
+  });
+
+  test('finds a live page on the free list before a write can reuse the page', async () => {
+    await create('live', [put(0, 100)]);
+    const path = await create('live', [put(1, 100)]);
+    const content = readFileSync(path).subarray(0, MEBIBYTE);
+    const startOf = (name: string) => regionsOf(content).find((it) => it.name === name)!.start;
+    const [list, leaf] = [startOf('value of free list'), startOf('header of leaf page')];
+    content.writeBigUInt64LE(1n, list);
+    content.writeBigUInt64LE(content.readBigUInt64LE(leaf), list + 8);
+    writeFileSync(path, content);
+    await expect(open('live')).rejects.toThrow('is in use twice');
+    expect(readFileSync(path).equals(content)).toBe(true);
   });
 
   test('finds a damaged value header in a large file after a repeated crash', async () => {
