@@ -18,7 +18,6 @@ import {
   initialConfig,
   type MemberRole,
   merkleRoot,
-  nobleCrypto,
   nodeSigningBytes,
   orThrow,
   parseBlockNumber,
@@ -31,13 +30,23 @@ import {
   stepOver,
   toHex,
 } from '@cairn/ledger';
+import { nodeCrypto } from '@cairn/platform';
 
-export const crypto = nobleCrypto;
+/**
+ * Many times faster than `nobleCrypto`. `test/vectors` and the platform's tests check that both
+ * return the same bytes and verdicts.
+ */
+export const crypto = nodeCrypto;
+
+const signers = new Map<string, Signer>();
 
 /** Derives a member's key deterministically from its id and generation. */
 export function signerOf(id: number, generation = 0): Signer {
   const text = `member-${id}-${generation}`;
-  return crypto.createSigner(Uint8Array.from(createHash('sha256').update(text).digest()));
+  const signer =
+    signers.get(text) ?? crypto.createSigner(createHash('sha256').update(text).digest());
+  signers.set(text, signer);
+  return signer;
 }
 
 export function memberOf(id: number, role: MemberRole = 'voter') {

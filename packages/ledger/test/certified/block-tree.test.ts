@@ -3,7 +3,6 @@ import {
   blockConsistency,
   blockInclusion,
   blockLeaf,
-  nobleCrypto as crypto,
   entryTile,
   Frontier,
   hashTile,
@@ -23,7 +22,7 @@ import {
 } from '@cairn/ledger';
 import { describe, expect, test } from 'vitest';
 import { expectReturned } from '../expect-code.ts';
-import { consistencyProof } from '../sample.ts';
+import { consistencyProof, crypto } from '../sample.ts';
 
 const BLOCKS = 70_000;
 

@@ -1,7 +1,6 @@
 /** The tiles written while a tree grows must match those that an orderer serves. */
 import {
   blockLeaf,
-  nobleCrypto as crypto,
   hashTile,
   merkleRoot,
   type ReadHashes,
@@ -14,6 +13,7 @@ import {
   treeRoot,
 } from '@cairn/ledger';
 import { expect, test } from 'vitest';
+import { crypto } from '../sample.ts';
 
 const BLOCKS = 66_000;
 const hashes = Array.from({ length: BLOCKS }, (_, number) => {
