@@ -85,9 +85,10 @@ function nodesOf(tree: SyntaxNode): readonly NodeWithParent[] {
   const found: NodeWithParent[] = [];
   const add = (node: SyntaxNode, parent: SyntaxNode | null): void => {
     found.push({ node, parent });
-    for (const value of Object.values(node)) {
-      for (const child of Array.isArray(value) ? value : [value])
-        if (isNode(child)) add(child, node);
+    for (const key in node) {
+      const value = node[key];
+      if (isNode(value)) add(value, node);
+      else if (Array.isArray(value)) for (const child of value) if (isNode(child)) add(child, node);
     }
   };
   add(tree, null);

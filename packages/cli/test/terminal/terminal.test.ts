@@ -1,6 +1,7 @@
 import { PassThrough } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
 import { stripVTControlCharacters } from 'node:util';
+import { anyCharacter } from '@cairn/test/support/any-character';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { columns } from '../../src/terminal/present.ts';
@@ -51,7 +52,7 @@ test('JSON keeps its meaning when it is printed', () => {
 test('no text can send a control character to the terminal', () => {
   const units = fc.constantFrom('\u001b', '[', ';', 'm', '1', '31', '\u009b', '\u0007', 'x', '\n');
   const text = fc.oneof(
-    fc.string({ unit: 'binary' }),
+    fc.string({ unit: anyCharacter }),
     fc.array(units).map((all) => all.join('')),
   );
   fc.assert(

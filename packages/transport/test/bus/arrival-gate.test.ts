@@ -1,3 +1,4 @@
+import { anyCharacter } from '@cairn/test/support/any-character';
 import { SubjectTable } from '@cairn/test/support/memory';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
@@ -38,7 +39,7 @@ test.each([
 const character = fc.oneof(
   fc.constantFrom('.', '*', '>', ' ', '\t', '\v', '\r', '\n', '\0', '\u0085', '\u00a0', '\ufeff'),
   fc.string({ minLength: 1, maxLength: 1 }),
-  fc.string({ unit: 'binary', minLength: 1, maxLength: 1 }),
+  anyCharacter,
 );
 const nearlyInboxes = fc
   .tuple(fc.constantFrom('_INBOX.', '_R_.', '_INBOX', ''), fc.array(character, { maxLength: 12 }))

@@ -1,3 +1,4 @@
+import { anyCharacter } from '@cairn/test/support/any-character';
 import { encodeHeaders } from '@cairn/test/support/memory';
 import fc from 'fast-check';
 import { headers as createHeaders } from 'nats';
@@ -78,7 +79,7 @@ test('headers are encoded as the nats library encodes them', () => {
 test('any bytes can be parsed, and names are matched only at the start of a line', () => {
   const piece = fc.oneof(
     fc.constantFrom('\r\n', '\r', '\n', ':', ' ', 'NATS/1.0', 'Status', 'Nats-Msg-Id', '503'),
-    fc.string({ unit: 'binary', maxLength: 4 }),
+    fc.string({ unit: anyCharacter, maxLength: 4 }),
   );
   fc.assert(
     fc.property(fc.array(piece, { maxLength: 30 }), (pieces) => {
