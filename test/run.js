@@ -23,6 +23,7 @@ import { countFailures, hasFailed, keepEvidence, readResults, testsIn } from './
 import { env, findMissingTools, mayInstall } from './runner/tools.js';
 
 const SHOWN_ERROR_CHARACTERS_MAX = 1_000;
+const SHOWN_SLOW_FILES = 20;
 
 const startMs = performance.now();
 
@@ -151,6 +152,16 @@ function reportSkipped(files, missingTools) {
   for (const { fullName } of skipped) say(`  ${fullName}`);
 }
 
+/** Shows where the long suite spends its time, even if CI keeps only the end of the output. */
+function reportSlowest(files) {
+  const secondsOf = ({ startTime, endTime }) => (endTime - startTime) / 1000;
+  const slowest = files.toSorted((one, other) => secondsOf(other) - secondsOf(one));
+  say('\nSlowest files:');
+  for (const file of slowest.slice(0, SHOWN_SLOW_FILES)) {
+    say(`${secondsOf(file).toFixed(0).padStart(5)} s  ${relative(checkout, file.name)}`);
+  }
+}
+
 /**
  * Names every file that failed, including those that passed when they were rerun. The start of the
  * error is repeated, because CI systems often keep only the end of the output.
@@ -192,6 +203,7 @@ const isSelection = positionals.length > 0 || values.testNamePattern !== undefin
 const first = await runVitest(natsServer, isLong ? 'long' : isSelection ? 'all' : 'quick', words);
 const { files, exitCode } =
   mayRerun && first.files.some(hasFailed) ? await rerunFailed(natsServer, first.files) : first;
+if (isLong && !isSelection) reportSlowest(files);
 reportSkipped(files, missingTools);
 reportFailed(first.files, files);
 say(`\n${((performance.now() - startMs) / 1000).toFixed(0)} s in total`);
