@@ -93,7 +93,7 @@ export const rules: readonly Rule[] = ruleFiles.flatMap((name) => {
 });
 
 const wordsOfPromQl =
-  /^(abs|sum|count|max|min|avg|group|floor|time|quantile|rate|increase|changes|histogram_quantile|max_over_time|last_over_time|predict_linear|deriv|clamp_min|round|topk|vector|label_replace|by|without|on|and|or|unless|le|bool|ignoring|group_left|group_right)$/;
+  /^(abs|sum|count|max|min|avg|group|floor|time|quantile|rate|increase|idelta|changes|histogram_quantile|max_over_time|last_over_time|predict_linear|deriv|clamp_min|round|topk|vector|label_replace|by|without|on|and|or|unless|le|bool|ignoring|group_left|group_right)$/;
 
 /**
  * Returns the metrics in an expression: the unquoted words that are not PromQL keywords or labels.

@@ -237,9 +237,6 @@ describe.skipIf(program === null).sequential('Prometheus next to a cluster', () 
     const names = await until('the alerts are pending', async () => {
       const samples = await query(alerts);
       const found = new Set(samples.map(({ labels }) => labels.alertname ?? ''));
-      // Targets are scraped at different times, so one evaluation can see both leaders of a
-      // transfer. A later one must not.
-      if (found.has('CairnSeveralLeaders')) return false;
       return ofOneDown.every((name) => found.has(name)) && found;
     });
     return [...names].sort();

@@ -40,7 +40,11 @@ spec:
             description: No orderer has reported a leader for {{ $labels.channel }} for one minute. Unless this is only a scrape failure, the channel is rejecting submissions with NO_LEADER.
             runbook_url: docs/operations/alerts.md#cairnnoleader
         - alert: CairnSeveralLeaders
-          expr: sum by (job, namespace, cluster, channel, ledger) (cairn_raft_is_leader * ignoring (ledger) group_left (ledger) cairn:member) > 1
+          expr: |
+            sum by (job, namespace, cluster, channel, ledger) (
+              (cairn_raft_is_leader unless idelta(cairn_raft_is_leader[5m]) > 0)
+                * ignoring (ledger) group_left (ledger) cairn:member
+            ) > 1
           for: 30s
           labels:
             severity: critical

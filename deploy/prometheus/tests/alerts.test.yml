@@ -294,6 +294,20 @@ tests:
               summary: "mychannel has 2 leaders"
               runbook_url: docs/operations/alerts.md#cairnseveralleaders
               description: "2 orderers report that they are the leader of mychannel. This is normal only briefly, until a disconnected leader steps down."
+  - name: "a leadership transfer between scrapes that are a minute apart"
+    interval: 15s
+    input_series:
+      - series: 'cairn_raft_cluster_size{job="cairn",channel="mychannel",instance="orderer1"}'
+        values: "3x12"
+      - series: 'cairn_raft_cluster_size{job="cairn",channel="mychannel",instance="orderer2"}'
+        values: "3x12"
+      - series: 'cairn_raft_is_leader{job="cairn",channel="mychannel",instance="orderer1"}'
+        values: "1 _ _ _ 1 _ _ _ 0 _ _ _ 0"
+      - series: 'cairn_raft_is_leader{job="cairn",channel="mychannel",instance="orderer2"}'
+        values: "_ 0 _ _ _ 1 _ _ _ 1 _ _ _"
+    alert_rule_test:
+      - eval_time: 1m45s
+        alertname: CairnSeveralLeaders
   - name: "one of three is gone"
     interval: 15s
     input_series:
