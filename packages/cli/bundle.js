@@ -74,7 +74,13 @@ const bundle = await rolldown({
   plugins: [keepPlaces, requireHttp],
   logLevel: 'silent',
 });
-const { output } = await bundle.generate({ format: 'esm', chunkFileNames: '[name]-[hash].js' });
+const { output } = await bundle.generate({
+  format: 'esm',
+  chunkFileNames: '[name]-[hash].js',
+  // Every command loads these modules, which is faster from one file without comments than from 40.
+  codeSplitting: { groups: [{ name: 'startup', tags: ['$initial'] }] },
+  comments: false,
+});
 mkdirSync(folder, { recursive: true });
 write('LICENSES.txt', licencesOf(output).join(`\n${'-'.repeat(80)}\n\n`));
 // The entry last: a command that starts meanwhile gets files of one build.
