@@ -7,8 +7,6 @@ export type Exceptions = Readonly<Record<string, string>>;
 
 /** Package sources that may use `as unknown as`. */
 export const doubleCasts: Exceptions = {
-  'packages/client/src/read/verified-block.ts':
-    'the fields are assigned one at a time, which is faster than property descriptors',
   'packages/cluster/src/directory/orderer-file.ts':
     "yaml's parsed document is a document; its types say so differently",
   'packages/ledger/src/config.ts':

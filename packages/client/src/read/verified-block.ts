@@ -100,7 +100,7 @@ export function createVerifiedBlock(
     return Object.assign(jsonOfHeader(block, naming), { transactions });
   };
   // Assignments are several times as fast as descriptors, and every fetched block passes here.
-  const fields: Record<string, unknown> = jsonOfUnsignedHeader(block, naming);
+  const fields: Partial<Record<keyof VerifiedBlock, unknown>> = jsonOfUnsignedHeader(block, naming);
   const expose = (name: 'signature' | 'bytes') => {
     if (checkSignature === undefined) fields[name] = read(name);
     else Object.defineProperty(fields, name, GETTERS[name]);
@@ -113,7 +113,7 @@ export function createVerifiedBlock(
   fields.toJSON = toJSON;
   // A Proxy may wrap a function only if the property is configurable.
   Object.defineProperty(fields, READ, { value: read, configurable: true });
-  return fields as unknown as VerifiedBlock;
+  return fields as VerifiedBlock;
 }
 
 /** `decodeTransactions` returns payloads as `Buffer` views. */
