@@ -1,5 +1,6 @@
 /** `npm run bench` lists the benchmarks, and `npm run bench -- <name> [flags]` runs one. */
 import { accessBench } from './access.ts';
+import { ageBench } from './age/age.ts';
 import { type Bench, say } from './bench.ts';
 import { callsBench } from './calls/calls.ts';
 import { certifiedBench } from './certified.ts';
@@ -41,6 +42,7 @@ const benches: readonly Bench[] = [
   sizingBench,
   scaleBench,
   churnBench,
+  ageBench,
   mixedBench,
   consoleBench,
   fabricBench,

@@ -21,7 +21,7 @@ import { freePorts } from '../../support/ports.ts';
 const STOP_TIMEOUT_MS = 30_000;
 export const thisCheckout = fileURLToPath(new URL('../../../..', import.meta.url));
 
-const cliOf = (checkout: string): string => join(checkout, 'packages/cli/bin/cairn.js');
+export const cliOf = (checkout: string): string => join(checkout, 'packages/cli/bin/cairn.js');
 
 export class Orderer extends OrdererProcess {
   readonly name = this.place.name;

@@ -31,6 +31,12 @@ export function ownMemoryMiB(pid: number): number {
   return Number(/^RssAnon:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024;
 }
 
+/** Returns the bytes that a process has read from disks, or has passed to write calls. */
+export function ioBytes(pid: number, counter: 'read_bytes' | 'wchar'): number {
+  const counters = readFileSync(`/proc/${pid}/io`, 'utf8');
+  return Number(new RegExp(`^${counter}: (\\d+)`, 'm').exec(counters)?.[1]);
+}
+
 /**
  * Returns the bytes that all processes have written to the device that holds `path`, or NaN if it
  * is not a block device. The counters in /proc/PID/io overstate what reaches the disk.

@@ -28,14 +28,15 @@ export function cpuSecondsOf(processes: readonly NamedProcess[]): CpuSeconds {
   return new Map(processes.map(({ name, pid }) => [name, secondsOf(pid)]));
 }
 
-/**
- * Reads fields 14 and 15 of proc(5). The command before them may contain spaces and parentheses.
- */
-function secondsOf(pid: number): number {
+/** Returns the CPU time of a process's descendants that have exited. */
+export const childrenCpuSeconds = ({ pid }: { readonly pid: number }): number => secondsOf(pid, 16);
+
+/** Adds two fields of proc(5). The command in field 2 may contain spaces and parentheses. */
+function secondsOf(pid: number, firstField = 14): number {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-    return (Number(fields[11]) + Number(fields[12])) / ticksPerSecond;
+    return (Number(fields[firstField - 3]) + Number(fields[firstField - 2])) / ticksPerSecond;
   } catch {
     return Number.NaN;
   }

@@ -1,0 +1,187 @@
+/** Writes a history into a new store, many blocks per commit and without an orderer. */
+import { randomBytes } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
+import {
+  asHash,
+  type Block,
+  blockLeaves,
+  concatBytes,
+  HASH_BYTES,
+  type Hash,
+  leavesOf,
+  merkleRoot,
+  TILE_WIDTH,
+} from '@cairn/ledger';
+import { toIndex, toMemberId, toTerm } from '@cairn/raft';
+import {
+  type ChannelStore,
+  type Disk,
+  type EntryToWrite,
+  type IndexBatch,
+  type IndexSource,
+  Store,
+  type SubtreeRoot,
+} from '@cairn/store';
+import { CHANNEL } from '../peers/cairn-cluster.ts';
+import { rethrow } from '../scale/offline-fill.ts';
+import { crypto, type History, VOTER_DIRECTORY } from './history.ts';
+import { keptBlockRecords, logRecords, prunedTileRecords, pruningRecords } from './records.ts';
+
+const BATCH_BLOCKS = 5_000;
+const BATCH_PRUNED_BLOCKS = 256 * TILE_WIDTH;
+const ID_BYTES = 36;
+const ID_LENGTHS = Uint8Array.of(ID_BYTES);
+const ID_STARTS = Array.from({ length: TILE_WIDTH }, (_, at) => Uint32Array.of(at * ID_BYTES));
+
+/** All pruned blocks share one invented hash, so that most subtree roots are computed only once. */
+const INVENTED_HASH = asHash(new Uint8Array(HASH_BYTES).fill(1));
+const tileRootOf = (hashes: readonly Hash[]) =>
+  merkleRoot(crypto, blockLeaves(crypto, hashes), TILE_WIDTH);
+const INVENTED_ROOT = tileRootOf(Array(TILE_WIDTH).fill(INVENTED_HASH));
+
+const sourcesOf = (block: Block): IndexSource[] =>
+  block.header.kind === 'data'
+    ? [{ block: block.header.number, ids: block.body, leaves: leavesOf(crypto, block) }]
+    : [];
+
+const openStore = (disk: Disk) =>
+  Store.open(disk, { directory: () => VOTER_DIRECTORY, randomBytes, filterCacheBytes: 0 });
+
+export class LedgerWriter {
+  readonly #disk: Disk;
+  readonly #history: History;
+  readonly #onProgress: (height: number) => void;
+  #store: Store;
+  #height = 1;
+  #newestHash: Hash;
+  /** The block hashes, and then the roots of each level, that do not complete a subtree yet. */
+  readonly #edge: Hash[][];
+  #unwrittenRoots: SubtreeRoot[] = [];
+  /** The next batch is built while the previous one is being written. */
+  #writing = Promise.resolve();
+
+  private constructor(disk: Disk, history: History, onProgress: (height: number) => void) {
+    this.#disk = disk;
+    this.#history = history;
+    this.#onProgress = onProgress;
+    this.#store = openStore(disk);
+    this.#newestHash = history.genesis.hash;
+    this.#edge = [[history.genesis.hash]];
+  }
+
+  static async create(disk: Disk, history: History, onProgress: (height: number) => void) {
+    const writer = new LedgerWriter(disk, history, onProgress);
+    const { hash: channelId, bytes: genesis } = history.genesis;
+    await new Promise((done) =>
+      writer.#store.createChannel({ name: CHANNEL, channelId, genesis }, done),
+    );
+    await writer.#commit([], []);
+    await writer.#writing;
+    return writer;
+  }
+
+  get #channel(): ChannelStore {
+    return this.#store.channel(this.#history.genesis.hash);
+  }
+
+  /** Appends signed blocks up to `height`, and waits until the id index needs no more merges. */
+  async append(height: number): Promise<void> {
+    while (this.#height < height) {
+      const length = Math.min(BATCH_BLOCKS, height - this.#height);
+      const blocks = Array.from({ length }, () => this.#buildNext());
+      await this.#commit(
+        blocks.flatMap((block) => this.#entriesOf(block)),
+        blocks.flatMap(sourcesOf),
+      );
+    }
+    await this.#writing;
+    while (this.#channel.index.statistics.backlogIds > 0) {
+      this.#store.maintainIndexes((_, error) => rethrow(error));
+      await sleep(1);
+    }
+    await new Promise<void>((done) => this.#disk.commit([], done));
+  }
+
+  /**
+   * Writes what pruning leaves of the blocks below `kept`, and then appends blocks up to `height`.
+   * Only the blocks that pruning keeps are built. The others get an invented hash and a random id.
+   */
+  async appendPruned(kept: number, height: number): Promise<void> {
+    const records = logRecords(this.#disk, this.#history, kept - 1);
+    await new Promise<void>((done) => this.#disk.commit(records, done));
+    this.#store = openStore(this.#disk);
+    while (this.#height < kept) {
+      const end = Math.min(kept, this.#height + BATCH_PRUNED_BLOCKS);
+      const sources: IndexSource[] = [];
+      while (this.#height < end) this.#addPrunedTile(sources);
+      await this.#commit([], sources);
+    }
+    await this.append(height);
+    const pruning = pruningRecords(this.#disk, this.#history, kept);
+    await new Promise<void>((done) => this.#disk.commit(pruning, done));
+  }
+
+  #addPrunedTile(sources: IndexSource[]): void {
+    const { configNumbers } = this.#history;
+    const tile = Math.floor(this.#height / TILE_WIDTH);
+    const bytes = Buffer.from(randomBytes((TILE_WIDTH * ID_BYTES) / 2).toString('hex'));
+    const hashes = [...this.#edge[0]!];
+    const keptBlocks: Block[] = [];
+    while (hashes.length < TILE_WIDTH) {
+      if (configNumbers.has(this.#height) || configNumbers.has(this.#height + 1)) {
+        keptBlocks.push(this.#buildNext());
+        sources.push(...sourcesOf(keptBlocks.at(-1)!));
+      } else {
+        const ids = { bytes, count: 1, idStarts: ID_STARTS[hashes.length]!, idLengths: ID_LENGTHS };
+        sources.push({ block: this.#height, ids, leaves: INVENTED_HASH });
+        this.#addHash(INVENTED_HASH);
+      }
+      hashes.push(this.#newestHash);
+    }
+    const records = keptBlocks.flatMap((block) => keptBlockRecords(this.#history, block));
+    this.#disk.commit([...prunedTileRecords(tile, hashes), ...records], () => {});
+  }
+
+  #buildNext(): Block {
+    const block = this.#history.build(this.#height, this.#newestHash);
+    this.#addHash(block.hash);
+    return block;
+  }
+
+  #addHash(hash: Hash): void {
+    this.#newestHash = hash;
+    this.#height += 1;
+    this.#edge[0]!.push(hash);
+    for (let level = 1; this.#edge[level - 1]!.length === TILE_WIDTH; level++) {
+      const below = this.#edge[level - 1]!.splice(0);
+      const isInvented = below.every((each) => each === INVENTED_HASH);
+      const root = isInvented
+        ? INVENTED_ROOT
+        : level === 1
+          ? tileRootOf(below)
+          : merkleRoot(crypto, concatBytes(...below), TILE_WIDTH);
+      this.#edge[level] = [...(this.#edge[level] ?? []), root];
+      this.#unwrittenRoots.push({ level, index: this.#height / TILE_WIDTH ** level - 1, root });
+    }
+  }
+
+  #entriesOf({ header, bytes, hash }: Block): EntryToWrite[] {
+    const { number, kind } = header;
+    const term = toTerm(header.term);
+    const index = toIndex(this.#history.indexOf(number));
+    const entry = { index, term, kind, block: { number, bytes, hash } };
+    if (this.#history.termStarts[term - 2] !== number) return [entry];
+    return [{ index: toIndex(index - 1), term, kind: 'noop', block: null }, entry];
+  }
+
+  async #commit(entries: readonly EntryToWrite[], sources: readonly IndexSource[]): Promise<void> {
+    const index: IndexBatch = { mark: this.#height - 1, sources, roots: this.#unwrittenRoots };
+    this.#unwrittenRoots = [];
+    const last = entries.at(-1);
+    const hard = last ? { term: last.term, vote: toMemberId(0), commit: last.index } : null;
+    await this.#writing;
+    const write = { channel: this.#channel, hard, truncateFrom: toIndex(0), entries, index };
+    this.#writing = new Promise((done) => this.#store.commit([write], done));
+    this.#onProgress(this.#height);
+  }
+}
