@@ -24,6 +24,7 @@ import {
   type Pending,
 } from './pending.ts';
 import type { FrameLimits } from './request.ts';
+import { SharedFlush } from './shared-flush.ts';
 import { WaitingQueue } from './waiting-queue.ts';
 
 /** The limit on queued bytes, beyond which submissions are rejected with 503 `OVERLOADED`. */
@@ -48,7 +49,7 @@ export class Submitter {
   readonly #deadlines: DeadlineWatch;
   readonly #waiting = new WaitingQueue();
   readonly #sender: FrameSender;
-  #flushIsDue = false;
+  readonly #flush: SharedFlush;
   #closed = false;
 
   constructor(options: SubmitterOptions, ports: AskingPorts) {
@@ -59,6 +60,7 @@ export class Submitter {
     const settle = (pending: Pending, outcome: Outcome) => this.#settle(pending, outcome);
     const released = () => this.#flushSoon();
     this.#sender = new FrameSender({ subjects, pin, settle, released }, ports);
+    this.#flush = SharedFlush.of(ports);
     const expired = (pending: Pending) => this.#giveUp(pending, 'DEADLINE_PASSED');
     this.#deadlines = new DeadlineWatch(ports.clock, expired);
     closeWhileReachable(ports.closed, this, Submitter.#closeOne);
@@ -157,16 +159,12 @@ export class Submitter {
    * frames.
    */
   #flushSoon(): void {
-    if (this.#flushIsDue || this.#waiting.isEmpty) return;
-    this.#flushIsDue = true;
-    this.#ports.clock.soon(() => this.#flush());
+    if (!this.#waiting.isEmpty) this.#flush.add(this.#launchQueued);
   }
 
-  #flush(): void {
-    this.#flushIsDue = false;
+  readonly #launchQueued = (): void => {
     while (!this.#waiting.isEmpty && this.#sender.hasRoom) this.#launchNext();
-    this.#ports.bus.flush();
-  }
+  };
 
   #giveUp(pending: Pending, why: OwnRefusal): void {
     const otherwise = ownRefusal(why, this.#channel, pending);

@@ -1,0 +1,48 @@
+/**
+ * Sends the queued frames of all channels of a connection in one socket write per event loop
+ * iteration.
+ *
+ * The NATS library writes its buffer after every callback that published something, so the channels
+ * must share one callback.
+ */
+import { getOrCreate } from '@cairn/platform';
+import type { AskingPorts } from '../request/asking.ts';
+
+type FlushPorts = Pick<AskingPorts, 'bus' | 'clock'>;
+
+const flushesByConnection = new WeakMap<object, SharedFlush>();
+
+export class SharedFlush {
+  readonly #ports: FlushPorts;
+  /** A callback is scheduled whenever this is not empty. */
+  #due = new Set<() => void>();
+
+  private constructor({ bus, clock }: FlushPorts) {
+    this.#ports = { bus, clock };
+  }
+
+  static of(ports: AskingPorts): SharedFlush {
+    return getOrCreate(flushesByConnection, ports.connection, () => new SharedFlush(ports));
+  }
+
+  /** Calls `publish` once before the next flush, however often it is added until then. */
+  add(publish: () => void): void {
+    if (this.#due.size === 0) this.#ports.clock.soon(this.#flush);
+    this.#due.add(publish);
+  }
+
+  readonly #flush = (): void => {
+    const due = this.#due;
+    this.#due = new Set();
+    try {
+      for (const publish of due) {
+        due.delete(publish);
+        publish();
+      }
+    } finally {
+      // An exception in one channel must not strand the submissions of the others.
+      for (const publish of due) this.add(publish);
+      this.#ports.bus.flush();
+    }
+  };
+}

@@ -1,0 +1,34 @@
+/** Tests the socket write that the channels of a client share. */
+import { expect, test, vi } from 'vitest';
+import type { AskingPorts } from '../../src/request/asking.ts';
+import { SharedFlush } from '../../src/submit/shared-flush.ts';
+
+function setUp() {
+  const scheduled: (() => void)[] = [];
+  const bus = { flush: vi.fn() };
+  const clock = { soon: (callback: () => void) => scheduled.push(callback) };
+  const ports = { bus, clock, connection: {} } as unknown as AskingPorts;
+  return { ports, bus, scheduled };
+}
+
+test('the channels of a client publish in one callback, followed by one flush', () => {
+  const { ports, bus, scheduled } = setUp();
+  const [first, second] = [vi.fn(), vi.fn()];
+  for (const publish of [first, second, first]) SharedFlush.of(ports).add(publish);
+  expect(scheduled).toHaveLength(1);
+  scheduled[0]!();
+  for (const called of [first, second, bus.flush]) expect(called).toHaveBeenCalledTimes(1);
+});
+
+test('an exception in one channel is reported, and the other channels still publish', () => {
+  const { ports, scheduled } = setUp();
+  const other = vi.fn();
+  SharedFlush.of(ports).add(() => {
+    throw new Error('a bug');
+  });
+  SharedFlush.of(ports).add(other);
+  expect(scheduled.shift()).toThrow('a bug');
+  scheduled.shift()!();
+  expect(other).toHaveBeenCalledTimes(1);
+  expect(scheduled).toEqual([]);
+});
