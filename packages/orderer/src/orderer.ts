@@ -60,7 +60,7 @@ import { DiskGrowth } from './resources/disk-growth.ts';
 import { DiskReserve, logDiskState } from './resources/disk-reserve.ts';
 import { LeaderSpread } from './resources/leader-spread.ts';
 import { Pacer } from './resources/pacer.ts';
-import { SigningPace } from './resources/signing-pace.ts';
+import { createSigningPaces } from './resources/signing-pace.ts';
 import type { Identity } from './state/channel-record.ts';
 import type { ChannelLimits } from './state/orderer-services.ts';
 import { type ChannelProblem, problemOf } from './state/problem.ts';
@@ -229,7 +229,7 @@ export class Orderer {
       traces: new Traces(clock, logOf, (channel, notice) =>
         this.#shared.peers.outbound.sendTraceNotice(channel, notice),
       ),
-      pace: new SigningPace(),
+      paces: createSigningPaces(),
       spread: new LeaderSpread(),
       catchUp: new CatchUp(() => clock.monotonicMs()),
       channels: () => this.channels,

@@ -121,6 +121,7 @@ export class Certification {
     if (head.time === 0) {
       const { newest } = this.#schedule;
       if (newest !== null) link.sendHead(from, { ...newest, channelId });
+      this.#schedule.expediteLocally();
       return;
     }
     // Copy the fields, so that they do not keep the much larger message in memory.
@@ -138,6 +139,7 @@ export class Certification {
   #distrust(): void {
     this.tree.distrust();
     this.#cosignatures.forget();
+    this.#schedule.forget();
   }
 
   /**
@@ -323,6 +325,11 @@ export class Certification {
     if (width < TILE_WIDTH || tree.isSound(level + 1, index)) return tree.read(level, first, width);
     this.#distrust();
     return null;
+  }
+
+  /** Asks the voters to sign promptly, unless the block is already certified. */
+  expedite(number: number): void {
+    if (number >= this.height) this.#schedule.expedite();
   }
 
   /**

@@ -3,10 +3,14 @@
  * signatures.
  *
  * All voters sign the same tree sizes without coordinating, because the sizes follow from the
- * blocks. They sign at the first block of each 50 ms window, at each multiple of 256, at each
- * config block (a membership change may depend on it), and at the latest block once the channel
- * goes idle. The latest size is signed again every minute, so that readers can tell an idle channel
- * from a stale checkpoint.
+ * blocks. They sign at the first block of each time window, at each multiple of 256, at each config
+ * block (a membership change may depend on it), and at the latest block once the channel goes idle.
+ * The latest size is signed again every minute, so that readers can tell an idle channel from a
+ * stale checkpoint.
+ *
+ * While many channels are busy, the routine windows are long (`signing-pace.ts`). An orderer with a
+ * waiting reader therefore requests the heads of the others, which *expedites* the channel on all of
+ * them: they sign the latest size that the routine pace skipped, and use short windows for a while.
  *
  * Invariants:
  * - A voter signs only blocks that it has applied, which are committed and on its disk.
@@ -15,9 +19,10 @@
  *   directory is new, precedes the config block that adds the directory. Signing starts once that
  *   log and that config block are applied, even if more blocks are arriving.
  */
-import { type Checkpoint, formatOrigin, type Hash } from '@cairn/ledger';
+import { type ChainState, type Checkpoint, formatOrigin, type Hash } from '@cairn/ledger';
 import type { Cancellable } from '@cairn/platform';
 import type { LogPoint } from '../blocks/chain-log.ts';
+import type { SigningPace } from '../resources/signing-pace.ts';
 import { type ChannelRecord, ownNodeIn } from '../state/channel-record.ts';
 import type { ChannelTree } from './channel-tree.ts';
 import type { CheckpointSignatures, Collected, SignedHead } from './checkpoint-signatures.ts';
@@ -46,6 +51,14 @@ const HEAD_REQUEST = { size: 0, root: new Uint8Array(32), time: 0, signature: ne
 /** The delay between requests doubles, because thousands of channels may be waiting together. */
 const ASK_MS = 100;
 const ASK_MS_MAX = 1_000;
+/** How long a channel stays expedited. While readers keep waiting, it is renewed halfway. */
+const EXPEDITED_MS = 2_000;
+
+/** A checkpoint, and the state of the chain after its last block. */
+interface Candidate {
+  readonly checkpoint: Checkpoint;
+  readonly state: ChainState;
+}
 
 export class SigningSchedule {
   readonly #channel: ChannelRecord;
@@ -53,8 +66,12 @@ export class SigningSchedule {
   /** Hash of the block that starts the history: the genesis block or the latest recovery block. */
   #history: Hash;
   #timer: Cancellable | null = null;
-  /** When the latest block will be signed if no other block follows. */
-  #idleAtMs = 0;
+  /** When the latest block was applied without being signed. */
+  #unsignedAtMs = 0;
+  /** The latest checkpoint that only the expedited pace signs, unless a later one was signed. */
+  #skipped: Candidate | null = null;
+  #expeditedUntilMs = 0;
+  #expediteOthersAtMs = 0;
   /** The end of the log as found on disk at startup. */
   readonly #found: LogPoint;
   #hasBegun = false;
@@ -79,14 +96,47 @@ export class SigningSchedule {
   /** Called when a block is applied. `previousMs` is the previous block's timestamp. */
   applied(previousMs: number): void {
     const { log, host } = this.#channel;
-    const { pace } = host;
     const { number, timestampMs, config } = log.base.state;
     const isDue =
-      pace.windowOf(timestampMs) !== pace.windowOf(previousMs) ||
-      (number + 1) % SIGNED_MULTIPLE === 0;
+      this.#pace.startsWindow(timestampMs, previousMs) || (number + 1) % SIGNED_MULTIPLE === 0;
     const isConfig = config.number === number;
     const mustSign = isConfig || (isDue && !this.#isBehind(timestampMs));
-    if (!mustSign || !this.#sign()) this.#signSoon();
+    if (mustSign && this.#sign()) return;
+    if (host.paces.expedited.startsWindow(timestampMs, previousMs)) {
+      // A size that may not be signed now must not be signed later either.
+      const maySign = this.#mayBegin() && !this.#isBehind(timestampMs);
+      this.#skipped = maySign ? this.#candidate() : null;
+    }
+    this.#signSoon();
+  }
+
+  get #pace(): SigningPace {
+    const { host, clock } = this.#channel;
+    return clock.monotonicMs() < this.#expeditedUntilMs ? host.paces.expedited : host.paces.routine;
+  }
+
+  /** Expedites the channel on all voters, because a reader is waiting on this orderer. */
+  expedite(): void {
+    const nowMs = this.#channel.clock.monotonicMs();
+    if (nowMs < this.#expediteOthersAtMs || this.#isEnded) return;
+    this.#expediteOthersAtMs = nowMs + EXPEDITED_MS / 2;
+    this.#needs.send(HEAD_REQUEST);
+    this.expediteLocally();
+  }
+
+  expediteLocally(): void {
+    if (this.#isEnded) return;
+    this.#expeditedUntilMs = this.#channel.clock.monotonicMs() + EXPEDITED_MS;
+    if (this.#skipped !== null) this.#sign(this.#skipped);
+    if (this.#timer === null) return;
+    // The timer may have been set for a routine window.
+    this.#timer.cancel();
+    this.#signIfIdle();
+  }
+
+  /** Called when the tree was wrong, so that none of its roots is signed later. */
+  forget(): void {
+    this.#skipped = null;
   }
 
   #isBehind(timestampMs: number): boolean {
@@ -95,17 +145,21 @@ export class SigningSchedule {
   }
 
   #signSoon(): void {
-    const { host, clock } = this.#channel;
-    const delayMs = 2 * host.pace.windowMs;
-    this.#idleAtMs = clock.monotonicMs() + delayMs;
-    if (!this.#isEnded) this.#timer ??= clock.after(delayMs, this.#signIfIdle);
+    const { clock } = this.#channel;
+    this.#unsignedAtMs = clock.monotonicMs();
+    if (!this.#isEnded) this.#timer ??= clock.after(this.#idleAfterMs, this.#signIfIdle);
+  }
+
+  /** The time without a block after which the channel is idle. */
+  get #idleAfterMs(): number {
+    return 2 * this.#pace.windowMs;
   }
 
   readonly #signIfIdle = (): void => {
     const { clock } = this.#channel;
     this.#timer = null;
     if (this.#isSigned || this.#isEnded) return;
-    const leftMs = this.#idleAtMs - clock.monotonicMs();
+    const leftMs = this.#unsignedAtMs + this.#idleAfterMs - clock.monotonicMs();
     if (leftMs > 0) this.#timer = clock.after(leftMs, this.#signIfIdle);
     else this.#sign();
   };
@@ -116,18 +170,22 @@ export class SigningSchedule {
     return newest?.checkpoint.size === this.#channel.log.height;
   }
 
-  /**
-   * Creates a checkpoint for all applied blocks and signs it if allowed. Returns false if the tree
-   * is incomplete.
-   */
-  #sign(): boolean {
-    const { log, clock } = this.#channel;
-    const { tree, cosignatures } = this.#needs;
-    if (!tree.isComplete) return false;
-    const { state } = log.base;
+  /** Returns the checkpoint of all applied blocks, or null if the tree is incomplete. */
+  #candidate(): Candidate | null {
+    const { tree } = this.#needs;
+    if (!tree.isComplete) return null;
+    const { state } = this.#channel.log.base;
     const origin = formatOrigin({ channel: state.config.config.channel, history: this.#history });
-    const checkpoint: Checkpoint = { origin, size: tree.size, root: tree.root() };
-    const nowMs = clock.monotonicMs();
+    return { checkpoint: { origin, size: tree.size, root: tree.root() }, state };
+  }
+
+  /** Starts collecting signatures, and signs if allowed. Returns false if there is no candidate. */
+  #sign(candidate = this.#candidate()): boolean {
+    this.#skipped = null;
+    if (candidate === null) return false;
+    const { checkpoint, state } = candidate;
+    const { cosignatures } = this.#needs;
+    const nowMs = this.#channel.clock.monotonicMs();
     const collected = this.#isSigned
       ? cosignatures.newest!
       : cosignatures.begin(checkpoint, state, nowMs);
@@ -139,12 +197,12 @@ export class SigningSchedule {
   }
 
   #cosign(collected: Collected): void {
-    const { host, clock, time } = this.#channel;
+    const { clock, time } = this.#channel;
     const { cosignatures, send } = this.#needs;
     const timeMs = time.nowMs;
     if (timeMs === null || !this.#mayBegin() || !cosignatures.isCosigner(collected)) return;
     this.#signedAtMs = clock.monotonicMs();
-    host.pace.signed(this.#signedAtMs);
+    this.#pace.signed(this.#signedAtMs);
     send(cosignatures.cosign(collected, Math.floor(timeMs / 1000)));
   }
 

@@ -114,6 +114,7 @@ function answerWhenCertified(pending: PendingRead, read: ProofRead): void {
     if (isCertified) slices.resume(user, () => answerOrFetch(context, request, pending, respond));
     else rejectUncertified(channel, request);
   };
+  channel.certification.expedite(read.block);
   answerWhenVisible(pending, read.block, () => {
     const code = channel.certification.whenCertified(read.block, waitMs, done, user);
     if (code !== null) respondRefusal(request, channel.identity, code, { message: TOO_MANY });

@@ -12,7 +12,7 @@ import type { OtherReleases } from '../release.ts';
 import type { DiskGrowth } from '../resources/disk-growth.ts';
 import type { DiskReserve } from '../resources/disk-reserve.ts';
 import type { LeaderSpread } from '../resources/leader-spread.ts';
-import type { SigningPace } from '../resources/signing-pace.ts';
+import type { SigningPaces } from '../resources/signing-pace.ts';
 import type { Task } from '../resources/task.ts';
 import type { ChannelObserver, Logger } from '../telemetry.ts';
 
@@ -41,7 +41,7 @@ export interface OrdererServices {
   readonly limits: ChannelLimits;
   readonly crypto: Crypto;
   readonly signer: Signer;
-  readonly pace: SigningPace;
+  readonly paces: SigningPaces;
   readonly diskReserve: DiskReserve;
   readonly spread: LeaderSpread;
   readonly diskGrowth: DiskGrowth;
