@@ -48,7 +48,7 @@ export function hostChannel(store: ChannelStore, orderer: OrdererRecord, shared:
     observer: telemetry.channelObserver?.(name) ?? silentChannelObserver,
     guard,
     markDirty: () => turns.markDirty(channel),
-    write: (seq, write) => turns.issue(channel, seq, write),
+    write: (seq, write, canWait) => turns.issue(channel, seq, write, canWait),
     ticksChanged: (tickMs) => shared.ticker.retime(channel, tickMs),
     runInBackground: (task, ended) =>
       shared.pacer.run(task, (work) => !hasEnded && guard(work), ended),
