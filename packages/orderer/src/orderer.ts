@@ -56,6 +56,7 @@ import type { ArchiveSettings, Ports } from './ports.ts';
 import type { ChannelPruner } from './pruning/channel-pruner.ts';
 import { Pruner } from './pruning/pruner.ts';
 import { type Release, thisRelease } from './release.ts';
+import { BatchPause } from './resources/batch-pause.ts';
 import { DiskGrowth } from './resources/disk-growth.ts';
 import { DiskReserve, logDiskState } from './resources/disk-reserve.ts';
 import { LeaderSpread } from './resources/leader-spread.ts';
@@ -230,6 +231,7 @@ export class Orderer {
         this.#shared.peers.outbound.sendTraceNotice(channel, notice),
       ),
       paces: createSigningPaces(),
+      batchPause: new BatchPause(clock),
       spread: new LeaderSpread(),
       catchUp: new CatchUp(() => clock.monotonicMs()),
       channels: () => this.channels,

@@ -570,7 +570,10 @@ export class Channel {
           // the genesis block, which would date the start of the growth far too early.
           this.#host.diskGrowth.committed(block.header.timestampMs, block.bytes.length);
         }
-        if (this.#raft.isLeader) this.#host.publishEvent(encodeHeaderReply(block, this.naming));
+        if (this.#raft.isLeader) {
+          this.#host.publishEvent(encodeHeaderReply(block, this.naming));
+          this.#host.batchPause.committed(this.#host, this.submissions.openRequests);
+        }
         this.#blockLogger.applied(block.header.number, index, commit, nowMs);
       }
       this.submissions.committed(index, term, block, nowMs);

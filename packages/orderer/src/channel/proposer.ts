@@ -28,8 +28,9 @@ import type { ProposeResult } from '@cairn/raft';
 import { nextBlock } from '../blocks/next-block.ts';
 import type { Certification } from '../certify/certification.ts';
 import { assert } from '../errors.ts';
+import { PAUSE_MS_MAX } from '../resources/batch-pause.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
-import { decideBatch } from '../submissions/batcher.ts';
+import { canPostpone, decideBatch } from '../submissions/batcher.ts';
 import { bodyParts } from '../submissions/queue.ts';
 import type { Submissions } from '../submissions/submissions.ts';
 import { countReason } from '../telemetry.ts';
@@ -168,19 +169,18 @@ export class Proposer {
     const { submissions } = this.#needs;
     const { queue } = submissions;
     if (queue.count === 0 || this.#linger !== null) return false;
-    const cutInMs = decideBatch(
-      {
-        waitingTransactions: queue.count,
-        waitingBytes: queue.bytes,
-        waitedMs: clock.monotonicMs() - (queue.oldestAtMs ?? 0),
-        blocksInFlight: log.blocksInTail,
-        bytesInFlight: submissions.bytesInFlight,
-      },
-      log.config.batch,
-      host.limits.pipeline,
-    );
+    const situation = {
+      waitingTransactions: queue.count,
+      waitingBytes: queue.bytes,
+      waitedMs: clock.monotonicMs() - (queue.oldestAtMs ?? 0),
+      blocksInFlight: log.blocksInTail,
+      bytesInFlight: submissions.bytesInFlight,
+    };
+    const { batch } = log.config;
+    const cutInMs = decideBatch(situation, batch, host.limits.pipeline);
     if (cutInMs > 0 && Number.isFinite(cutInMs)) this.#wakeIn(cutInMs);
-    return cutInMs === 0 && this.#hasTime();
+    if (cutInMs !== 0 || !this.#hasTime()) return false;
+    return !canPostpone(situation, batch, PAUSE_MS_MAX) || host.batchPause.admit(host);
   }
 
   #hasTime(): boolean {

@@ -9,6 +9,7 @@ import type { FetchCallback } from '../fetch-result.ts';
 import type { CommitNotice, Head } from '../frames/index.ts';
 import type { Signatures } from '../ports.ts';
 import type { OtherReleases } from '../release.ts';
+import type { BatchPause } from '../resources/batch-pause.ts';
 import type { DiskGrowth } from '../resources/disk-growth.ts';
 import type { DiskReserve } from '../resources/disk-reserve.ts';
 import type { LeaderSpread } from '../resources/leader-spread.ts';
@@ -42,6 +43,7 @@ export interface OrdererServices {
   readonly crypto: Crypto;
   readonly signer: Signer;
   readonly paces: SigningPaces;
+  readonly batchPause: BatchPause;
   readonly diskReserve: DiskReserve;
   readonly spread: LeaderSpread;
   readonly diskGrowth: DiskGrowth;

@@ -11,7 +11,8 @@
  *   some    some, not full   <  timeout        | wait for the rest of the timeout
  *
  * Config blocks are not batched, and `Proposer` handles them first. `countToCut` decides how many
- * transactions go into the block. `Proposer` also applies the linger hint, which can postpone a cut.
+ * transactions go into the block. `Proposer` also applies the linger hint and the orderer's
+ * `BatchPause`, which can postpone a cut.
  */
 import type { BatchConfig } from '@cairn/ledger';
 import type { PipelineLimits } from '../state/orderer-services.ts';
@@ -36,9 +37,22 @@ export function decideBatch(
   if (situation.blocksInFlight === 0) return 0;
   if (situation.blocksInFlight >= pipeline.blocksInFlightMax) return Number.POSITIVE_INFINITY;
   if (situation.bytesInFlight >= pipeline.bytesInFlightMax) return Number.POSITIVE_INFINITY;
-  if (situation.waitingTransactions >= batch.maxTransactions) return 0;
-  if (situation.waitingBytes >= batch.preferredBytes) return 0;
+  if (isFull(situation, batch)) return 0;
   return Math.max(0, batch.timeoutMs - situation.waitedMs);
+}
+
+/** Returns whether the next block has room to grow, and can wait within the batch timeout. */
+export function canPostpone(
+  situation: BatchSituation,
+  batch: Omit<BatchConfig, 'maxTransactionBytes'>,
+  delayMs: number,
+): boolean {
+  return !isFull(situation, batch) && situation.waitedMs + delayMs <= batch.timeoutMs;
+}
+
+function isFull(situation: BatchSituation, batch: BlockCapacity): boolean {
+  const { waitingTransactions, waitingBytes } = situation;
+  return waitingTransactions >= batch.maxTransactions || waitingBytes >= batch.preferredBytes;
 }
 
 /**

@@ -1,6 +1,11 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { type BatchSituation, countToCut, decideBatch } from '../../src/submissions/batcher.ts';
+import {
+  type BatchSituation,
+  canPostpone,
+  countToCut,
+  decideBatch,
+} from '../../src/submissions/batcher.ts';
 
 const batch = { maxTransactions: 5, preferredBytes: 100, timeoutMs: 50 };
 const pipeline = { blocksInFlightMax: 2, bytesInFlightMax: 1_000 };
@@ -12,6 +17,14 @@ const calm: BatchSituation = {
   blocksInFlight: 1,
   bytesInFlight: 0,
 };
+
+test.each<[string, Partial<BatchSituation>, boolean]>([
+  ['a partial block can', { waitedMs: 40 }, true],
+  ['a block that would miss the batch timeout cannot', { waitedMs: 41 }, false],
+  ['a full block cannot', { waitingTransactions: 5 }, false],
+])('%s be postponed', (_, situation, expected) => {
+  expect(canPostpone({ ...calm, ...situation }, batch, 10)).toBe(expected);
+});
 
 describe('when a block is cut', () => {
   test.each<[string, Partial<BatchSituation>, number]>([

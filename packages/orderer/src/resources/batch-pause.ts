@@ -1,0 +1,81 @@
+/**
+ * Lets blocks fill up while an orderer leads many channels that have concurrent callers.
+ *
+ * A block has a high fixed cost. If a leader cuts the next block as soon as the previous one commits,
+ * the callers that it has just answered miss that block, so a channel's callers keep taking turns in
+ * small blocks. After a commit, the leader therefore waits briefly for those callers. All channels
+ * share the pause, so their next blocks also share a socket write and a disk commit.
+ *
+ * Invariant: Only a timer ends a pause, and a block waits for at most one pause. No channel ever
+ * waits for another channel's commit, so a slow or distant channel cannot hold up the others.
+ */
+import type { Clock } from '../ports.ts';
+
+/** With fewer busy channels, the orderer has time to spare, and a pause would only add latency. */
+const BUSY_CHANNELS_MIN = 4;
+/** A channel is busy for this long after a commit during which it had several open requests. */
+const BUSY_MS = 50;
+/** About the CPU time of one block, so that a pause is short compared with the work it can save. */
+const PAUSE_MS_PER_CHANNEL = 0.6;
+export const PAUSE_MS_MAX = 10;
+/**
+ * A channel takes part in pauses for this long after it was last busy. A lone caller never waits,
+ * because no other request would join its block.
+ */
+const CONCURRENT_MS = 1_000;
+
+export interface PausedChannel {
+  markDirty(): void;
+}
+
+export class BatchPause {
+  readonly #clock: Pick<Clock, 'monotonicMs' | 'after'>;
+  /** When each channel last committed a block while it had several open requests. */
+  readonly #concurrentAtMs = new WeakMap<PausedChannel, number>();
+  /** The busy channels, least recently busy first. */
+  readonly #busy = new Set<PausedChannel>();
+  /** The channels that are waiting for the pause to end, or null if there is no pause. */
+  #waiting: Set<PausedChannel> | null = null;
+  /** The channels that have waited for a pause, and may cut a block even if another has begun. */
+  readonly #released = new WeakSet<PausedChannel>();
+
+  constructor(clock: Pick<Clock, 'monotonicMs' | 'after'>) {
+    this.#clock = clock;
+  }
+
+  /** Called when a leader commits a block. `openRequests` includes the requests in that block. */
+  committed(channel: PausedChannel, openRequests: number): void {
+    const nowMs = this.#clock.monotonicMs();
+    if (openRequests > 1) {
+      this.#concurrentAtMs.set(channel, nowMs);
+      this.#busy.delete(channel);
+      this.#busy.add(channel);
+    }
+    for (const each of this.#busy) {
+      if (nowMs - this.#concurrentAtMs.get(each)! <= BUSY_MS) break;
+      this.#busy.delete(each);
+    }
+    if (this.#waiting === null && this.#busy.size >= BUSY_CHANNELS_MIN) this.#begin();
+  }
+
+  /** Returns whether a channel may cut a partial block. If not, it is marked dirty once it may. */
+  admit(channel: PausedChannel): boolean {
+    if (this.#released.delete(channel) || this.#waiting === null) return true;
+    const concurrentAtMs = this.#concurrentAtMs.get(channel) ?? Number.NEGATIVE_INFINITY;
+    if (this.#clock.monotonicMs() - concurrentAtMs > CONCURRENT_MS) return true;
+    this.#waiting.add(channel);
+    return false;
+  }
+
+  #begin(): void {
+    const waiting = new Set<PausedChannel>();
+    this.#waiting = waiting;
+    this.#clock.after(Math.min(PAUSE_MS_MAX, this.#busy.size * PAUSE_MS_PER_CHANNEL), () => {
+      this.#waiting = null;
+      for (const channel of waiting) {
+        this.#released.add(channel);
+        channel.markDirty();
+      }
+    });
+  }
+}
