@@ -201,7 +201,7 @@ const sections: readonly Section[] = [
       'The disk normally limits the data file. The file also cannot outgrow its memory map or the largest file that its file system supports. `cairn_store_file_limit_bytes` reports the smaller of these two limits, and `CairnDataFileNearLimit` fires at 80% of it.',
     sources: [
       {
-        file: ['store', 'size-limit'],
+        file: ['store', 'lmdb/size-limit'],
         limits: [
           [
             'MAP_SIZE_FACTOR',
@@ -212,7 +212,7 @@ const sections: readonly Section[] = [
         ],
       },
       {
-        file: ['store', 'startup-check'],
+        file: ['store', 'lmdb/startup-check'],
         limits: [
           [
             'ALWAYS_CHECKED_TREE_BYTES',

@@ -24,11 +24,12 @@ const commits: Readonly<Record<string, string>> = {
   '0.6.0': 'd20c10245489a7fc28319136228cd755a87399de',
 };
 
+/** The paths of each part's module, which differ between releases. */
 const entryPoints = {
-  library: 'packages/client/src/index.ts',
-  rules: 'packages/ledger/src/chain.ts',
-  orderer: 'packages/testing/src/memory-orderer.ts',
-  cli: 'packages/cli/src/index.ts',
+  library: ['packages/client/src/index.ts'],
+  rules: ['packages/ledger/src/validation/chain.ts', 'packages/ledger/src/chain.ts'],
+  orderer: ['packages/testing/src/memory-orderer.ts'],
+  cli: ['packages/cli/src/index.ts'],
 };
 
 type Part = keyof typeof entryPoints;
@@ -107,9 +108,12 @@ async function build(commit: string, part: Part, file: string): Promise<void> {
       cwd: checkout,
     });
     execFileSync('tar', ['-xf', archive, '-C', sources]);
+    const input = entryPoints[part].map((path) => join(sources, path)).find(existsSync);
+    if (input === undefined)
+      throw new Error(`Commit ${commit} has no ${entryPoints[part].join(' or ')}.`);
     const bundle = await rolldown({
       cwd: sources,
-      input: join(sources, entryPoints[part]),
+      input,
       platform: 'node',
       tsconfig: false,
       logLevel: 'silent',

@@ -9,11 +9,12 @@ export type Exceptions = Readonly<Record<string, string>>;
 export const doubleCasts: Exceptions = {
   'packages/cluster/src/directory/orderer-file.ts':
     "yaml's parsed document is a document; its types say so differently",
-  'packages/ledger/src/config.ts':
+  'packages/ledger/src/config/config.ts':
     'an interface has no index signature, though its fields are all JSON',
   'packages/orderer/src/metrics/metrics.ts':
     'the registry takes anything with name and get; its types ask for more',
-  'packages/store/src/lmdb-file.ts': 'what the opened database says of itself is not in its types',
+  'packages/store/src/lmdb/lmdb-file.ts':
+    'what the opened database says of itself is not in its types',
 };
 
 /** Sources that read files or standard input directly, and what they read. */
@@ -34,9 +35,9 @@ export const otherReaders: Exceptions = {
   'packages/integrations/fabric/src/adapter/adapter.ts': 'the id of a channel that it wrote',
   'packages/daemon/src/run-orderer.ts': 'block 0, which is binary',
   'packages/platform/src/version.ts': 'the manifest of the package',
-  'packages/store/src/address-space.ts': 'what the kernel says of this process',
-  'packages/store/src/legacy/downgrade.ts': 'its own temporary files',
-  'packages/store/src/legacy/first-release-lock.ts': 'the process id that the first release wrote',
+  'packages/store/src/lmdb/address-space.ts': 'what the kernel says of this process',
+  'packages/store/src/compat/downgrade.ts': 'its own temporary files',
+  'packages/store/src/compat/first-release-lock.ts': 'the process id that the first release wrote',
   'packages/transport/src/nats/expiry.ts': 'PEM files, as the NATS library reads them',
   'packages/transport/src/nats/tls.ts': 'PEM files, which the NATS library reads itself',
   'packages/platform/src/text.ts': 'the one way to read text',
@@ -119,6 +120,6 @@ export const messageReaders: Exceptions = {
   'packages/cli/src/doctor/nats.ts': 'an expiry, which OpenSSL or the NATS server may report',
   'packages/client/src/verify/verify-proof.ts': 'the SyntaxError of parseEditedJson',
   'packages/integrations/postgres/src/database.ts': 'errors of `pg` that have no code',
-  'packages/platform/src/edited-json.ts': 'the SyntaxError of JSON.parse',
+  'packages/platform/src/compat/edited-json.ts': 'the SyntaxError of JSON.parse',
   'packages/toolkit/src/settings/issues.ts': "zod's issues",
 };

@@ -166,7 +166,7 @@ const layersWithin: Readonly<Record<string, readonly RegExp[]>> = {
     /^verify\//,
     /^request\//,
     /^connect\//,
-    /^[a-z-]+\.ts$/,
+    /^[a-z-]+\.ts$|^compat\//,
   ],
   cli: [
     /^(index|main|write-schemas)\.ts$/,
@@ -185,7 +185,13 @@ const layersWithin: Readonly<Record<string, readonly RegExp[]>> = {
     /^[a-z-]+\.ts$/,
     /^directory\//,
   ],
-  transport: [/^index\.ts$/, /^(nats|memory)\//, /^bus\//, /^protocol\//, /^[a-z-]+\.ts$/],
+  transport: [
+    /^index\.ts$/,
+    /^(nats|memory)\//,
+    /^bus\//,
+    /^protocol\//,
+    /^[a-z-]+\.ts$|^compat\//,
+  ],
 };
 
 /** Returns the imports from a lower layer to a higher one. */

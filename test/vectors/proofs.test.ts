@@ -1,6 +1,6 @@
 /**
  * All proof verifiers must agree: the library, the CLI, the example programs in the manual, and the
- * console (see `packages/console/test/proof-vectors.test.ts`).
+ * console (see `packages/console/test/proofs/proof-vectors.test.ts`).
  */
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';

@@ -7,6 +7,7 @@
  */
 import { asBytes, isPlausibleUnixMs, PUBLIC_KEY_BYTES, SIGNATURE_BYTES } from '@cairn/ledger';
 import { type CairnError, cairnError, isCount } from '@cairn/transport';
+import { rejectHarmful, releasedCalls } from './compat/released-options.ts';
 import { nearestOf } from './nearest.ts';
 import type {
   BlockOptions,
@@ -23,7 +24,6 @@ import type {
   TraceHeaders,
   TreeOptions,
 } from './options.ts';
-import { rejectHarmful, releasedCalls } from './released-options.ts';
 
 /** Returns null for a valid value, or a description of valid values that follows "must be". */
 export type Check = (value: unknown) => string | null;

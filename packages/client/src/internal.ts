@@ -15,12 +15,12 @@ export {
 export { placeChannel, siteRisk } from './administer/placement.ts';
 export { remedies } from './administer/remedies.ts';
 export { requireDiscovery } from './administer/survey.ts';
+export { rejectConditions } from './compat/released-options.ts';
 export { connectTarget, permittedUser } from './connect/connect-target.ts';
 export { foreignOwnerOf, localClusterDirectory } from './connect/local-cluster.ts';
 export { findTarget, hasLogin, type Target, targetVariables } from './connect/target.ts';
 export { nearestOf } from './nearest.ts';
 export { jsonOfCommitted } from './read/lookup.ts';
-export { rejectConditions } from './released-options.ts';
 export { jsonOfGroup } from './stream/transaction-stream.ts';
 export {
   type CertifiedCopy,

@@ -9,9 +9,9 @@ import { startNatsServer, type TestNatsServer } from '@cairn/test/support/nats-s
 import { type ObservedLedger, startObservedLedger } from '@cairn/test/support/observed-ledger';
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 import * as checks from '../src/checks.ts';
+import { releasedCalls } from '../src/compat/released-options.ts';
 import * as connecting from '../src/connect/connect-target.ts';
 import { ChannelClient, ChannelKey, Client, connect, createClient } from '../src/index.ts';
-import { releasedCalls } from '../src/released-options.ts';
 import { LightClient, verifyProof } from '../src/verification.ts';
 import { LIGHT_OPTIONS, UPDATE_OPTIONS } from '../src/verify/light-client.ts';
 import { PROOF_OPTIONS } from '../src/verify/verify-proof.ts';

@@ -1,8 +1,8 @@
 /** Which unknown options are rejected, and which only cause a warning, as in earlier releases. */
 import { CairnError } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
+import { findIntendedOption } from '../src/compat/released-options.ts';
 import type { SubmitOptions } from '../src/index.ts';
-import { findIntendedOption } from '../src/released-options.ts';
 import { CHANNEL } from './support/sample-channel.ts';
 import { receiptOf, serveBatch, stage } from './support/scripted-orderer.ts';
 

@@ -1,26 +1,9 @@
 /** The console's entry point: routing, the top bar and the current page. */
 import { type ComponentChildren, render } from 'preact';
 import { useEffect, useErrorBoundary, useMemo, useRef, useState } from 'preact/hooks';
-import {
-  ApiError,
-  type ChannelInfo,
-  type ChannelSummary,
-  channelInfo,
-  hasToken,
-  listChannels,
-  storeControlsKey,
-} from './api.ts';
-import { BlockPage } from './block-page.tsx';
-import { CertifiedFault } from './chain.tsx';
-import { ChannelsPage } from './channels-page.tsx';
-import { ClusterPage, healthOf } from './cluster.tsx';
-import { findIgnoredFilter } from './ignored-filter.ts';
-import { KeyPage } from './key-page.tsx';
-import { useListener } from './listener.ts';
-import { type Loaded, useLoaded, WhenLoaded } from './loading.tsx';
-import { Account, Login } from './login.tsx';
-import { go, resetApp, useAddress } from './navigation.ts';
-import { supportPageTranslation } from './page-translation.ts';
+import { useListener } from './browser/listener.ts';
+import { go, resetApp, useAddress } from './browser/navigation.ts';
+import { supportPageTranslation } from './browser/page-translation.ts';
 import {
   channelHref,
   channelsHref,
@@ -31,14 +14,31 @@ import {
   root,
   searchHref,
   settingsHref,
-} from './places.ts';
-import { useDroppedFiles } from './proof-inputs.ts';
-import { ProofPage } from './proof-page.tsx';
-import { SearchPage } from './search-page.tsx';
-import { SettingsPage } from './settings-page.tsx';
-import { TransactionPage } from './transaction-page.tsx';
-import { TransactionsPage } from './transactions-page.tsx';
-import { ChannelWatch, type WatchProps } from './watch.ts';
+} from './browser/places.ts';
+import { findIgnoredFilter } from './compat/ignored-filter.ts';
+import { CertifiedFault } from './components/chain.tsx';
+import { type Loaded, useLoaded, WhenLoaded } from './components/loading.tsx';
+import {
+  ApiError,
+  type ChannelInfo,
+  type ChannelSummary,
+  channelInfo,
+  hasToken,
+  listChannels,
+  storeControlsKey,
+} from './model/api.ts';
+import { ChannelWatch, type WatchProps } from './model/watch.ts';
+import { BlockPage } from './pages/block-page.tsx';
+import { ChannelsPage } from './pages/channels-page.tsx';
+import { ClusterPage, healthOf } from './pages/cluster.tsx';
+import { KeyPage } from './pages/key-page.tsx';
+import { Account, Login } from './pages/login.tsx';
+import { ProofPage } from './pages/proof-page.tsx';
+import { SearchPage } from './pages/search-page.tsx';
+import { SettingsPage } from './pages/settings-page.tsx';
+import { TransactionPage } from './pages/transaction-page.tsx';
+import { TransactionsPage } from './pages/transactions-page.tsx';
+import { useDroppedFiles } from './proofs/proof-inputs.ts';
 
 const NO_CHANNEL =
   'No channels are available yet. Wait for the orderers to start, or create one with "cairn channel create".';

@@ -5,7 +5,7 @@ import type { ConsoleFile } from '@cairn/console';
 import type { ServerEnvironment } from '@cairn/http';
 import { forwardedPrefix, plainText, refuseWith, respond, rootFrom } from '@cairn/http';
 import type { Context, Hono } from 'hono';
-import { acceptsGzip, prefersHtml } from './negotiation.ts';
+import { acceptsGzip, prefersHtml } from './requests/negotiation.ts';
 
 /**
  * Behind `location /ledger { proxy_pass http://gateway/; }`, a browser can load the front page at

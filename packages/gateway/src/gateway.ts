@@ -21,28 +21,28 @@ import {
   unknownBecauseOf,
 } from '@cairn/transport';
 import { Hono, type HonoRequest } from 'hono';
-import { atomicRoute } from './atomic-route.ts';
-import { batchRoute } from './batch-route.ts';
-import { blockRoutes } from './block-routes.ts';
+import { HttpUsers } from './access/http-users.ts';
+import { type Identity, nobody, refusalFor } from './access/identity.ts';
+import { CALLER_GONE, RequestRecorder } from './access/request-recorder.ts';
 import { Channels, type LocalOrderer, type PinLookup, READ_TIMEOUT_MS } from './channels.ts';
+import { checkIgnoredInput, IGNORED_HEADER } from './compat/ignored-input.ts';
 import { consolePaths, serveConsole } from './console.ts';
-import { HttpUsers } from './http-users.ts';
-import { type Identity, nobody, refusalFor } from './identity.ts';
-import { checkIgnoredInput, IGNORED_HEADER } from './ignored-input.ts';
-import { infoRoutes } from './info-routes.ts';
-import { keyRoutes } from './key-routes.ts';
-import { LiveStates } from './live-states.ts';
-import { type LocalControls, localRoutes } from './local-routes.ts';
-import { logRoutes, proofRoutes } from './log-routes.ts';
 import { openapiOf } from './openapi.ts';
-import { soleValueOf } from './parameters.ts';
-import { CALLER_GONE, RequestRecorder } from './request-recorder.ts';
+import { soleValueOf } from './requests/parameters.ts';
 import type { Log, Route, RouteContext, RouteRequest } from './route.ts';
-import { StreamMemory } from './stream-memory.ts';
-import { streamRoutes } from './stream-routes.ts';
-import { submitRoute } from './submit-route.ts';
-import { transactionEventsRoute } from './transaction-events-route.ts';
-import { whoamiRoute } from './whoami-route.ts';
+import { atomicRoute } from './routes/atomic-route.ts';
+import { batchRoute } from './routes/batch-route.ts';
+import { blockRoutes } from './routes/block-routes.ts';
+import { infoRoutes } from './routes/info-routes.ts';
+import { keyRoutes } from './routes/key-routes.ts';
+import { type LocalControls, localRoutes } from './routes/local-routes.ts';
+import { logRoutes, proofRoutes } from './routes/log-routes.ts';
+import { streamRoutes } from './routes/stream-routes.ts';
+import { submitRoute } from './routes/submit-route.ts';
+import { transactionEventsRoute } from './routes/transaction-events-route.ts';
+import { whoamiRoute } from './routes/whoami-route.ts';
+import { LiveStates } from './streams/live-states.ts';
+import { StreamMemory } from './streams/stream-memory.ts';
 
 export interface GatewayOptions {
   /** Closing the gateway does not close the bus. */

@@ -3,11 +3,11 @@ import type { Client, ClusterStatus } from '@cairn/client';
 import type { Caller } from '@cairn/http';
 import type { HardQuota, InfoReply } from '@cairn/transport';
 import type { z } from 'zod';
+import type { HttpUsers } from './access/http-users.ts';
+import type { Identity } from './access/identity.ts';
 import type { Channels } from './channels.ts';
-import type { HttpUsers } from './http-users.ts';
-import type { Identity } from './identity.ts';
-import type { LiveStates } from './live-states.ts';
-import type { StreamMemory } from './stream-memory.ts';
+import type { LiveStates } from './streams/live-states.ts';
+import type { StreamMemory } from './streams/stream-memory.ts';
 
 export interface RouteParameter {
   readonly name: string;

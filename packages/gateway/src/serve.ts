@@ -8,9 +8,9 @@ import {
   startServer,
 } from '@cairn/http';
 import { warnOfEndings } from '@cairn/transport';
-import { AccessLogFile } from './access-log-file.ts';
+import { AccessLogFile } from './access/access-log-file.ts';
+import { RequestRecorder } from './access/request-recorder.ts';
 import { Gateway, type GatewayOptions, routes } from './gateway.ts';
-import { RequestRecorder } from './request-recorder.ts';
 
 export interface ListenerOptions extends ServerOptions {
   readonly tls?: CertificateFiles | undefined;

@@ -14,7 +14,7 @@
  */
 import { ed25519, x25519 } from '@noble/curves/ed25519.js';
 import { sha256 } from '@noble/hashes/sha2.js';
-import { ownBytes, toHex } from './bytes.ts';
+import { ownBytes, toHex } from './encoding/bytes.ts';
 import { errorsOf, LedgerError, orThrow } from './errors.ts';
 import { PUBLIC_KEY_BYTES, SEED_BYTES, SIGNATURE_BYTES } from './limits.ts';
 

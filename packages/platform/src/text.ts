@@ -9,7 +9,7 @@
 
 import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
-import { withoutCopyArtifacts } from './copy-artifacts.ts';
+import { withoutCopyArtifacts } from './compat/copy-artifacts.ts';
 import { exitCodes, OperationalError } from './errors.ts';
 import { openInput, withDescriptor } from './files/open.ts';
 

@@ -5,8 +5,8 @@
 import { equalBytes } from '@cairn/ledger';
 import { getOrCreate } from '@cairn/platform';
 import type { Disk } from './disk.ts';
-import { peerKey } from './keys.ts';
-import { FORMS, put, readIntact } from './records.ts';
+import { peerKey } from './format/keys.ts';
+import { FORMS, put, readIntact } from './format/records.ts';
 import type { PeerStart } from './types.ts';
 
 /**

@@ -19,22 +19,19 @@
 
 import { type Crypto, equalBytes, HASH_BYTES, readU32, toHex } from '@cairn/ledger';
 import type { HardState, Index, MemberId, Term } from '@cairn/raft';
+import { type ChannelStore, StoredChannel } from './channel/channel-store.ts';
+import { removalsIn } from './channel/clearing.ts';
+import { IndexMaintenance } from './channel/index-maintenance.ts';
+import { operationsFor } from './channel/operations.ts';
+import { type Disk, type DiskOperation, operationsOf, remove } from './disk.ts';
+import { assert, isDamage, StoreError, storeMissing } from './errors.ts';
 import {
   currentFormatView,
   putChannel,
   putStore,
   readCatalog,
   readStoreRecord,
-} from './catalog.ts';
-import { type ChannelStore, StoredChannel } from './channel-store.ts';
-import { removalsIn } from './clearing.ts';
-import { type Disk, type DiskOperation, operationsOf, remove } from './disk.ts';
-import { assert, isDamage, StoreError, storeMissing } from './errors.ts';
-import { FILTER_CACHE_BYTES, FilterBudget } from './id-index/filters.ts';
-import { HASH_KEY_BYTES } from './id-index/hash.ts';
-import type { IndexResources } from './id-index/id-index.ts';
-import { NO_LEGACY_INDEX } from './id-index/manifest.ts';
-import { IndexMaintenance } from './index-maintenance.ts';
+} from './format/catalog.ts';
 import {
   growthKey,
   preparedKey,
@@ -45,9 +42,7 @@ import {
   TABLES,
   withdrawnKey,
   withdrawnRange,
-} from './keys.ts';
-import { operationsFor } from './operations.ts';
-import { PeerStarts } from './peer-starts.ts';
+} from './format/keys.ts';
 import {
   allIn,
   hasRecords,
@@ -55,11 +50,23 @@ import {
   neededBlock,
   readChannelState,
   readFork,
-} from './reading.ts';
-import { FORMAT_VERSION, FORMS, open, put, readIntact, type StoreRecord } from './records.ts';
-import { type KeepBlock, ReplacedCopy } from './replaced-copy.ts';
-import { type ScrubPosition, scrubForm } from './scrub-position.ts';
-import { rebuiltState } from './state-rebuild.ts';
+} from './format/reading.ts';
+import {
+  FORMAT_VERSION,
+  FORMS,
+  open,
+  put,
+  readIntact,
+  type StoreRecord,
+} from './format/records.ts';
+import { type ScrubPosition, scrubForm } from './format/scrub-position.ts';
+import { FILTER_CACHE_BYTES, FilterBudget } from './id-index/filters.ts';
+import { HASH_KEY_BYTES } from './id-index/hash.ts';
+import type { IndexResources } from './id-index/id-index.ts';
+import { NO_LEGACY_INDEX } from './id-index/manifest.ts';
+import { PeerStarts } from './peer-starts.ts';
+import { type KeepBlock, ReplacedCopy } from './recovery/replaced-copy.ts';
+import { rebuiltState } from './recovery/state-rebuild.ts';
 import type {
   ChannelIdentity,
   ChannelPlace,

@@ -123,7 +123,7 @@ export interface ChannelView {
   readonly indexMark: number;
 }
 
-/** The extent of the id index that releases 0.1 to 0.5 maintain (`legacy/id-table.ts`). */
+/** The extent of the id index that releases 0.1 to 0.5 maintain (`compat/id-table.ts`). */
 export interface LegacyIndex {
   /** The table holds the ids of all blocks up to this number, or of none if it is -1. */
   readonly mark: number;

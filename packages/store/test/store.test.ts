@@ -2,6 +2,16 @@ import type { EntryKind, Index, Term } from '@cairn/raft';
 import { MemoryDisk } from '@cairn/test/support/memory';
 import { beforeEach, describe, expect, test } from 'vitest';
 import {
+  channelKey,
+  numberedKey,
+  slotRange,
+  soleKey,
+  storeKey,
+  TABLES,
+  tableRange,
+} from '../src/format/keys.ts';
+import { FORMS, put } from '../src/format/records.ts';
+import {
   type ChannelStore,
   type ChannelUpdate,
   FORMAT_VERSION,
@@ -10,16 +20,6 @@ import {
   Store,
   StoreError,
 } from '../src/index.ts';
-import {
-  channelKey,
-  numberedKey,
-  slotRange,
-  soleKey,
-  storeKey,
-  TABLES,
-  tableRange,
-} from '../src/keys.ts';
-import { FORMS, put } from '../src/records.ts';
 import { sourceOf } from './support/index-batch.ts';
 import { hardState, NOTHING } from './support/model.ts';
 

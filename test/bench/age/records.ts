@@ -1,5 +1,5 @@
 /**
- * Raw records of a store's first channel, in the released format (`packages/store/src/records.ts`).
+ * Raw records of a store's first channel, in the released format (`packages/store/src/format/records.ts`).
  * The store can prune only blocks that it has stored, and storing 30 million would take an hour.
  */
 import { crc32 } from 'node:zlib';

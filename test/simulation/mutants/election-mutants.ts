@@ -24,7 +24,7 @@ export const electionMutants: readonly Mutant[] = [
     name: 'vote not persisted',
     bug: 'B-01',
     does: 'the vote is omitted from the stored state',
-    file: 'packages/store/src/records.ts',
+    file: 'packages/store/src/format/records.ts',
     find: 'vote: u64()',
     replace: "vote: { read: u64<HardState['vote']>().read, write: (record) => void record.u64(0) }",
     expects: ['I-4', 'I-2', 'I-3'],
@@ -33,7 +33,7 @@ export const electionMutants: readonly Mutant[] = [
     name: 'term and vote in two writes',
     bug: 'B-05',
     does: 'a new term is written without the vote cast in it, which follows with the next write',
-    file: 'packages/store/src/operations.ts',
+    file: 'packages/store/src/channel/operations.ts',
     find: 'operations.push(putState(slot, after));',
     replace: `const isNewTerm = before !== null && after.hard.term > before.hard.term;
       const hard = isNewTerm ? { ...after.hard, vote: 0 as typeof after.hard.vote } : after.hard;

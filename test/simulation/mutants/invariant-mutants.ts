@@ -30,7 +30,7 @@ export const invariantMutants: readonly Mutant[] = [
     name: 'vote erased by the next write',
     bug: 'I-3',
     does: 'the stored vote is cleared by the next write in the same term',
-    file: 'packages/store/src/operations.ts',
+    file: 'packages/store/src/channel/operations.ts',
     find: 'operations.push(putState(slot, after));',
     replace: `const isSameTerm = before !== null && after.hard.term === before.hard.term;
       const hard = isSameTerm ? { ...after.hard, vote: 0 as typeof after.hard.vote } : after.hard;
@@ -42,7 +42,7 @@ export const invariantMutants: readonly Mutant[] = [
     name: 'uncommitted entries dropped',
     bug: 'I-6',
     does: 'the stored log ends at the commit index, so a leader loses its uncommitted entries',
-    file: 'packages/store/src/operations.ts',
+    file: 'packages/store/src/channel/operations.ts',
     find: 'first, last, newestNumber, legacyIndex, termCount',
     replace: 'first, last: hard.commit, newestNumber, legacyIndex, termCount',
     expects: ['I-6'],
@@ -52,7 +52,7 @@ export const invariantMutants: readonly Mutant[] = [
     name: 'log start advanced',
     bug: 'I-18',
     does: 'the stored log claims to start one entry late, as if it had been compacted',
-    file: 'packages/store/src/records.ts',
+    file: 'packages/store/src/format/records.ts',
     find: 'first: u64<Index>(),',
     replace:
       'first: { read: u64<Index>().read, write: (record, first) => void record.u64(first + 1) } as ReturnType<typeof u64<Index>>,',

@@ -94,7 +94,7 @@ export const peerMutants: readonly Mutant[] = [
     name: 'bodies unchecked',
     bug: 'stolen login',
     does: 'a follower stores a block whose body, which no MAC covers, was modified by the broker',
-    file: 'packages/ledger/src/verify.ts',
+    file: 'packages/ledger/src/validation/verify.ts',
     find: 'if (!equalBytes(block.header.transactionsRoot, rootOf(expected.crypto, block)))',
     replace: 'if (false)',
     expects: ['I-5', 'I-7', 'promise 1', 'promise 2', 'promise 6'],

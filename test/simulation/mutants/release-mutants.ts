@@ -12,7 +12,7 @@ export const releaseMutants: readonly Mutant[] = [
     ...shared,
     name: 'a new rule for blocks',
     does: 'followers of the next release apply a block rule that is not in the configuration',
-    file: 'packages/ledger/src/write-rules.ts',
+    file: 'packages/ledger/src/validation/write-rules.ts',
     find: 'if (end - start > batch.maxTransactionBytes)',
     replace: 'if (end - start > Math.min(200, batch.maxTransactionBytes))',
     expects: ['I-21'],

@@ -27,7 +27,7 @@ export const writerMutants: readonly Mutant[] = [
     name: 'any author for followers',
     bug: 'writers',
     does: 'followers acknowledge a block with an unauthorized transaction',
-    file: 'packages/ledger/src/verify.ts',
+    file: 'packages/ledger/src/validation/verify.ts',
     find: 'return checkIds(block) ?? checkWriteRules(block, expected);',
     replace:
       'return checkIds(block) ?? (expected.state.number < 0 ? checkWriteRules(block, expected) : null);',

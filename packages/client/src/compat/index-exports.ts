@@ -37,9 +37,9 @@ export {
 } from '../read/lookup.ts';
 export {
   /** @deprecated Internal to Cairn. */
-  rejectConditions,
-} from '../released-options.ts';
-export {
-  /** @deprecated Internal to Cairn. */
   jsonOfGroup,
 } from '../stream/transaction-stream.ts';
+export {
+  /** @deprecated Internal to Cairn. */
+  rejectConditions,
+} from './released-options.ts';

@@ -21,7 +21,7 @@ import {
 import type { Clock, Random } from '@cairn/platform/clock';
 import { cairnError, libraryAdvice, type Refusal, refusal } from '@cairn/transport';
 import { kindOf, malformed, warnOnce, writeChecks } from '../checks.ts';
-import { findIntendedOption, rejectCondition, releasedItem } from '../released-options.ts';
+import { findIntendedOption, rejectCondition, releasedItem } from '../compat/released-options.ts';
 
 export interface Submission {
   /** 1 to 64 printable ASCII characters, no spaces, not `config-...`. Defaults to a UUIDv7. */

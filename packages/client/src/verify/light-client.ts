@@ -47,7 +47,7 @@ import {
   verifyConsistency,
 } from '@cairn/ledger';
 import { type CairnError, cairnError, type ErrorCode } from '@cairn/transport/errors';
-import { rejectConditions } from '../released-options.ts';
+import { rejectConditions } from '../compat/released-options.ts';
 import { hasCode, unverified } from './fork-error.ts';
 import { type FromSeveralOptions, fromSeveral } from './from-several.ts';
 import { blockIn, type LightFetch, readConfigHistory, TreeSource } from './tree-source.ts';

@@ -32,7 +32,7 @@ import {
 } from '@cairn/ledger';
 import { parseEditedJson } from '@cairn/platform/edited-json';
 import { cairnError } from '@cairn/transport/errors';
-import { rejectConditions } from '../released-options.ts';
+import { rejectConditions } from '../compat/released-options.ts';
 import { unverified } from './fork-error.ts';
 
 /** A witness, identified by its verifier key (`name+id+base64`). */

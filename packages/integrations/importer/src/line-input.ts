@@ -13,6 +13,7 @@ import { textParts } from '@cairn/platform';
 import { openInput } from '@cairn/platform/files';
 import { CommandError, readError, readOrFail } from '@cairn/toolkit';
 import { isJson, separatorIn } from './cells.ts';
+import { TotalsDetector } from './compat/totals.ts';
 import { InputError, unreadable } from './input-error.ts';
 import {
   AmbiguousInput,
@@ -22,7 +23,6 @@ import {
   type Rows,
   type Texts,
 } from './records.ts';
-import { TotalsDetector } from './totals.ts';
 
 export interface LineOptions extends Format {
   readonly idPrefix?: string | undefined;

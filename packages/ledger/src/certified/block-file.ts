@@ -7,7 +7,7 @@
  * In a file with fewer blocks, the unused lengths are zero. A reader can therefore fetch any block
  * by reading the first 1,024 bytes and then one byte range.
  */
-import { readU32, writeU32 } from '../bytes.ts';
+import { readU32, writeU32 } from '../encoding/bytes.ts';
 import { assert, errorsOf, type LedgerError } from '../errors.ts';
 import { BLOCK_BYTES_MAX, BODY_OFFSET } from '../limits.ts';
 import { TILE_WIDTH, type Tile, tilePath } from './block-tree.ts';

@@ -7,17 +7,18 @@
  * complete subtrees of 256 hashes from the level below. Roots and proofs for any tree size are
  * computed from these by reading at most 255 adjacent hashes per level.
  */
-import { concatBytes } from '../bytes.ts';
-import type { Crypto } from '../crypto.ts';
-import { assert, LedgerError } from '../errors.ts';
-import { HASH_BYTES } from '../limits.ts';
+
 import {
   consistencyRanges,
   inclusionRanges,
   type LeafRange,
   merkleRoot,
   nodeHash,
-} from '../merkle.ts';
+} from '../blocks/merkle.ts';
+import type { Crypto } from '../crypto.ts';
+import { concatBytes } from '../encoding/bytes.ts';
+import { assert, LedgerError } from '../errors.ts';
+import { HASH_BYTES } from '../limits.ts';
 import { asHash, type Hash } from '../names.ts';
 
 /** The fan-out between stored levels, which is also the width of a full tile. */

@@ -11,9 +11,10 @@
  * These signatures cannot be confused with block signatures, because the signed bytes of a block
  * contain a zero byte and a note never does.
  */
-import { ByteWriter } from '../byte-writer.ts';
-import { equalBytes, fromHex, readU64, toBase64, toHex, utf8 } from '../bytes.ts';
+
 import type { Crypto, Signer, Verifier } from '../crypto.ts';
+import { ByteWriter } from '../encoding/byte-writer.ts';
+import { equalBytes, fromHex, readU64, toBase64, toHex, utf8 } from '../encoding/bytes.ts';
 import { errorsOf, LedgerError } from '../errors.ts';
 import { HASH_BYTES, SIGNATURE_BYTES } from '../limits.ts';
 import { asHash, type ChannelName, type Hash, numberIn } from '../names.ts';

@@ -21,14 +21,14 @@
  * Anyone can sign conflicting statements with their own keys and attach any name to a key. The
  * reader therefore supplies the channel's known keys and their names, and other keys are ignored.
  */
-import { type BlockHead, decodeBlockHead, verifySignature } from '../block.ts';
-import { equalBytes, toBase64, toHex, viewOf } from '../bytes.ts';
+import { type BlockHead, decodeBlockHead, verifySignature } from '../blocks/block.ts';
+import { verifyConsistency } from '../blocks/merkle.ts';
 import type { Crypto } from '../crypto.ts';
+import { equalBytes, toBase64, toHex, viewOf } from '../encoding/bytes.ts';
+import { encodeKey } from '../encoding/nkey.ts';
 import { attempt, errorsOf, LedgerError, orThrow } from '../errors.ts';
 import { BODY_OFFSET } from '../limits.ts';
-import { verifyConsistency } from '../merkle.ts';
 import type { Hash } from '../names.ts';
-import { encodeKey } from '../nkey.ts';
 import {
   type Cosignature,
   type Cosigner,

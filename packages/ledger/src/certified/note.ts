@@ -6,8 +6,9 @@
  * Parsing a note does not verify it. A signature by an unknown key is not an error, because other
  * parties may add their own signatures.
  */
-import { concatBytes, fromBase64, toBase64, toHex, utf8 } from '../bytes.ts';
+
 import type { Crypto } from '../crypto.ts';
+import { concatBytes, fromBase64, toBase64, toHex, utf8 } from '../encoding/bytes.ts';
 import { attempt, errorsOf, LedgerError } from '../errors.ts';
 import { HASH_BYTES, PUBLIC_KEY_BYTES } from '../limits.ts';
 import type { Hash } from '../names.ts';

@@ -11,8 +11,9 @@
  * twice. The parser departs from the specification only to accept what editors produce: a byte order
  * mark, carriage returns as line endings, and a last line without a line ending.
  */
-import { equalBytes, utf8 } from '../bytes.ts';
+
 import type { Crypto } from '../crypto.ts';
+import { equalBytes, utf8 } from '../encoding/bytes.ts';
 import { attempt, errorsOf, LedgerError, orThrow } from '../errors.ts';
 import {
   type Cosignature,

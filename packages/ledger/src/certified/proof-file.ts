@@ -14,10 +14,18 @@
  *
  * Parsing checks only the syntax. `verify-proof.ts` verifies a proof.
  */
-import { type Block, merklePathOf } from '../block.ts';
-import { ByteWriter } from '../byte-writer.ts';
-import { concatBytes, equalBytes, readU32, toBase64, utf8, utf8Decode, viewOf } from '../bytes.ts';
+import { type Block, merklePathOf } from '../blocks/block.ts';
 import type { Crypto } from '../crypto.ts';
+import { ByteWriter } from '../encoding/byte-writer.ts';
+import {
+  concatBytes,
+  equalBytes,
+  readU32,
+  toBase64,
+  utf8,
+  utf8Decode,
+  viewOf,
+} from '../encoding/bytes.ts';
 import { assert, attempt, LedgerError, type LedgerErrorCode } from '../errors.ts';
 import { BLOCK_BYTES_MAX, HASH_BYTES, HEADER_BYTES } from '../limits.ts';
 import { asHash, type BlockNumber, type Hash, numberIn } from '../names.ts';

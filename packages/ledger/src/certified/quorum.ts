@@ -2,11 +2,12 @@
  * A checkpoint is certified by the cosignatures of a majority of the voters, counted by key. During
  * a membership change, a majority of the previous voters is also required.
  */
-import { equalBytes } from '../bytes.ts';
-import type { ChannelConfig, Node } from '../config.ts';
+
+import type { ChannelConfig, Node } from '../config/config.ts';
+import { votersOf } from '../config/membership.ts';
+import { equalBytes } from '../encoding/bytes.ts';
+import { decodeKey } from '../encoding/nkey.ts';
 import { orThrow } from '../errors.ts';
-import { votersOf } from '../membership.ts';
-import { decodeKey } from '../nkey.ts';
 import type { Cosignature } from './checkpoint.ts';
 
 type Signers = readonly Pick<Cosignature, 'publicKey'>[];

@@ -3,11 +3,12 @@
  *
  * Invariant: `#levels` holds the hashes of each level's last, partial tile (fewer than 256).
  */
-import { concatBytes } from '../bytes.ts';
+
+import { merkleRoot } from '../blocks/merkle.ts';
 import type { Crypto } from '../crypto.ts';
+import { concatBytes } from '../encoding/bytes.ts';
 import { assert } from '../errors.ts';
 import { HASH_BYTES } from '../limits.ts';
-import { merkleRoot } from '../merkle.ts';
 import { asHash, type Hash } from '../names.ts';
 import {
   blockLeaf,

@@ -6,17 +6,17 @@
  * Invariant: The configuration of a `Trust` comes from the genesis block, from a block certified by
  * a majority of the voters of an earlier `Trust`, or from a block that the application trusts.
  */
-import { verifierOf } from '../authors.ts';
-import { type Block, decodeBlock, rootOf, verifySignature } from '../block.ts';
-import { equalBytes, utf8 } from '../bytes.ts';
-import type { ChannelConfig, Node } from '../config.ts';
+import { verifierOf } from '../blocks/authors.ts';
+import { type Block, decodeBlock, rootOf, verifySignature } from '../blocks/block.ts';
+import { verifyInclusion } from '../blocks/merkle.ts';
+import type { ChannelConfig, Node } from '../config/config.ts';
+import { configOf, decodeGenesis } from '../config/genesis.ts';
+import { votersOf } from '../config/membership.ts';
 import type { Crypto } from '../crypto.ts';
+import { equalBytes, utf8 } from '../encoding/bytes.ts';
+import { decodeKey } from '../encoding/nkey.ts';
 import { errorsOf, LedgerError, orThrow, stateError } from '../errors.ts';
-import { configOf, decodeGenesis } from '../genesis.ts';
-import { votersOf } from '../membership.ts';
-import { verifyInclusion } from '../merkle.ts';
 import type { BlockNumber, Hash } from '../names.ts';
-import { decodeKey } from '../nkey.ts';
 import { blockLeaf } from './block-tree.ts';
 import {
   type Checkpoint,

@@ -7,19 +7,19 @@
  * The trust anchor is the caller's trusted state or, if there is none, the genesis block
  * (`trust.ts`). An error message identifies the first link that fails.
  */
-import { authorsOf } from '../authors.ts';
-import { blockHash, decodeHeader } from '../block.ts';
-import { equalBytes, isZero, toHex } from '../bytes.ts';
-import type { Crypto } from '../crypto.ts';
-import { attempt, errorsOf, LedgerError, orThrow } from '../errors.ts';
-import { verifyInclusion } from '../merkle.ts';
-import { encodeKey } from '../nkey.ts';
+import { authorsOf } from '../blocks/authors.ts';
+import { blockHash, decodeHeader } from '../blocks/block.ts';
+import { verifyInclusion } from '../blocks/merkle.ts';
 import {
   decodeTransaction,
   encodeTransaction,
   leafHash,
   type Transaction,
-} from '../transaction.ts';
+} from '../blocks/transaction.ts';
+import type { Crypto } from '../crypto.ts';
+import { equalBytes, isZero, toHex } from '../encoding/bytes.ts';
+import { encodeKey } from '../encoding/nkey.ts';
+import { attempt, errorsOf, LedgerError, orThrow } from '../errors.ts';
 import {
   type Cosignature,
   type Cosigner,

@@ -2,7 +2,7 @@
  * Handles the settings changes that administrators send to the leader.
  *
  * Administrators sign the new settings together with the hash of the block that introduced the
- * previous settings (`ledger/approvals.ts`).
+ * previous settings (`ledger/config/approvals.ts`).
  *
  * Invariants:
  * - A change that is already in the chain is answered with its receipt, so retries are safe.

@@ -6,7 +6,7 @@
  */
 import type { Disk } from '../disk.ts';
 import { StoreError } from '../errors.ts';
-import { TABLES } from '../keys.ts';
+import { TABLES } from '../format/keys.ts';
 import type { ChannelPlace } from '../types.ts';
 import { readChecked } from './pages.ts';
 import {

@@ -11,11 +11,12 @@
  * new index has all the old blocks, a lookup must also search the damaged index before it reports
  * an id as absent.
  */
+
+import { legacyPageOf } from '../compat/id-table.ts';
 import type { Disk } from '../disk.ts';
 import type { StoreError } from '../errors.ts';
-import { TABLES } from '../keys.ts';
-import { legacyPageOf } from '../legacy/id-table.ts';
-import { resumeIn, SCRUB_PARTS, SCRUB_START, type ScrubRead } from '../scrub-position.ts';
+import { TABLES } from '../format/keys.ts';
+import { resumeIn, SCRUB_PARTS, SCRUB_START, type ScrubRead } from '../format/scrub-position.ts';
 import type { ChannelPlace, IndexBatch, IndexedTransaction, LegacyIndex } from '../types.ts';
 import type { FilterBudget } from './filters.ts';
 import { IndexLookup } from './lookup.ts';

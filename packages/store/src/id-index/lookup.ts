@@ -4,9 +4,9 @@
  * its absence pass their checksums.
  */
 import { compareSlices, readAscii, utf8 } from '@cairn/ledger';
+import { legacyPageOf } from '../compat/id-table.ts';
 import type { Disk } from '../disk.ts';
-import { TABLES } from '../keys.ts';
-import { legacyPageOf } from '../legacy/id-table.ts';
+import { TABLES } from '../format/keys.ts';
 import type { ChannelPlace, IndexedTransaction } from '../types.ts';
 import { type FilterBudget, RunFilter } from './filters.ts';
 import { IdHash } from './hash.ts';

@@ -10,7 +10,7 @@
  */
 import { readU64 } from '@cairn/ledger';
 import type { Disk, DiskOperation } from '../disk.ts';
-import { numberedKey, REST_AT, soleKey, TABLES, tableRange } from '../keys.ts';
+import { numberedKey, REST_AT, soleKey, TABLES, tableRange } from '../format/keys.ts';
 import {
   blockMark,
   bytes,
@@ -26,7 +26,7 @@ import {
   text,
   u32,
   u64,
-} from '../records.ts';
+} from '../format/records.ts';
 import type { ChannelPlace, LegacyIndex } from '../types.ts';
 import { HASH_KEY_BYTES } from './hash.ts';
 import { type Run, segmentsIn } from './runs.ts';

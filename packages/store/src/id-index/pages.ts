@@ -12,8 +12,8 @@ import { crc32 } from 'node:zlib';
 import { compareSlices, readAscii, readU32, readU64, writeU32, writeU64 } from '@cairn/ledger';
 import type { Disk, DiskOperation } from '../disk.ts';
 import { assert, type DamageReason, damagedRecord, ID_INDEX, StoreError } from '../errors.ts';
-import { numberedKey, type TABLES } from '../keys.ts';
-import { CHECKSUM_BYTES, isSound, LEAF_BYTES } from '../records.ts';
+import { numberedKey, type TABLES } from '../format/keys.ts';
+import { CHECKSUM_BYTES, isSound, LEAF_BYTES } from '../format/records.ts';
 import type { ChannelPlace, IndexedTransaction, IndexSource } from '../types.ts';
 
 const PLACE_BYTES = 8 + 4;

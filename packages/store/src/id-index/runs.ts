@@ -10,8 +10,8 @@
  * redistributes fixed-size entries.
  */
 import type { DiskOperation } from '../disk.ts';
-import { numberedKey, TABLES } from '../keys.ts';
-import { CHECKSUM_BYTES } from '../records.ts';
+import { numberedKey, TABLES } from '../format/keys.ts';
+import { CHECKSUM_BYTES } from '../format/records.ts';
 import type { IdHash } from './hash.ts';
 import { blockOfRecord, putChecked, recordEnd } from './pages.ts';
 

@@ -12,11 +12,11 @@
  *     may see a transaction before it is durable.
  */
 import { compareSlices, readAscii, utf8 } from '@cairn/ledger';
+import { legacyPagesAfter } from '../compat/id-table.ts';
 import { type Disk, type DiskOperation, remove } from '../disk.ts';
 import { assert, StoreError } from '../errors.ts';
-import { numberedKey, TABLES, tableRange } from '../keys.ts';
-import { legacyPagesAfter } from '../legacy/id-table.ts';
-import { CHECKSUM_BYTES } from '../records.ts';
+import { numberedKey, TABLES, tableRange } from '../format/keys.ts';
+import { CHECKSUM_BYTES } from '../format/records.ts';
 import type { ChannelPlace, IndexBatch, IndexSource } from '../types.ts';
 import { IdHash } from './hash.ts';
 import {

@@ -4,9 +4,10 @@
  * segment and in its filter. The two sets are compared by an order-independent digest, so the check
  * needs constant memory.
  */
+
+import { legacyPagesAfter } from '../compat/id-table.ts';
 import type { Disk } from '../disk.ts';
-import { TABLES } from '../keys.ts';
-import { legacyPagesAfter } from '../legacy/id-table.ts';
+import { TABLES } from '../format/keys.ts';
 import type { ChannelPlace, LegacyIndex } from '../types.ts';
 import { IdHash } from './hash.ts';
 import { LEGACY_PAGE, type Manifest } from './manifest.ts';

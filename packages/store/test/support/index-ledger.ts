@@ -3,7 +3,8 @@ import { createHash } from 'node:crypto';
 import type { Index, Term } from '@cairn/raft';
 import { MemoryDisk } from '@cairn/test/support/memory';
 import { expect } from 'vitest';
-import { readStoreRecord } from '../../src/catalog.ts';
+import { readStoreRecord } from '../../src/format/catalog.ts';
+import { TABLES, tableRange } from '../../src/format/keys.ts';
 import { manifestKey } from '../../src/id-index/manifest.ts';
 import {
   type ChannelStore,
@@ -13,7 +14,6 @@ import {
   StoreError,
   verifyStore,
 } from '../../src/index.ts';
-import { TABLES, tableRange } from '../../src/keys.ts';
 import { sourceOf } from './index-batch.ts';
 import { hardState, NOTHING } from './model.ts';
 

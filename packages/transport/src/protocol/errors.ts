@@ -1,6 +1,6 @@
 /** The exports for code that also runs in a browser. Loads neither NATS nor Node.js APIs. */
 export type { HeaderRecord } from '../bus.ts';
-export { isListOptionName, isVersionName } from './conditions.ts';
+export { isListOptionName, isVersionName } from '../compat/conditions.ts';
 export type { ErrorCode } from './error-table.ts';
 export { CairnError, cairnError, channelMismatch } from './refusals.ts';
 export { isRefusal } from './reply-checks.ts';

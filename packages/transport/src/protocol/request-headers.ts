@@ -8,7 +8,7 @@ import {
   SIGNATURE_BYTES,
 } from '@cairn/ledger';
 import type { BusMessage } from '../bus.ts';
-import { isConditionHeader, isIdHeader } from './conditions.ts';
+import { isConditionHeader, isIdHeader } from '../compat/conditions.ts';
 import type { SubmissionCode } from './error-table.ts';
 import { headerNames } from './subjects.ts';
 

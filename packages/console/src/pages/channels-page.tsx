@@ -1,0 +1,122 @@
+/** Lists all channels with their block rates. Channels with problems come first. */
+import { useState } from 'preact/hooks';
+import { channelHref } from '../browser/places.ts';
+import { Head } from '../components/fields.tsx';
+import { usePolling } from '../components/loading.tsx';
+import { ApiError, type ChannelSummary, channelStatuses, listChannels } from '../model/api.ts';
+import { byTone, type ChannelHealth, channelHealth, summaryOf } from '../model/channel-health.ts';
+import { byName, countText, numberText } from '../text/text.ts';
+
+const MINUTE_MS = 60_000;
+const RATE_COLUMN = 'blocks per second (last minute)';
+
+interface Height {
+  readonly atMs: number;
+  readonly height: number;
+}
+
+/** The placeholder for a user who cannot read the cluster status. */
+const NOT_KNOWN: ChannelHealth = { tone: 'good', text: '' };
+
+interface Row {
+  readonly channel: ChannelSummary;
+  readonly health: ChannelHealth;
+  /** Ordered from oldest to newest. */
+  readonly heights: readonly Height[];
+}
+
+async function survey(): Promise<readonly (readonly [ChannelSummary, ChannelHealth])[]> {
+  try {
+    return (await channelStatuses()).map((channel) => [channel, channelHealth(channel)]);
+  } catch (error) {
+    // A user with restricted access can list their channels but cannot read the cluster status.
+    if (!(error instanceof ApiError) || error.code !== 'NOT_ALLOWED') throw error;
+    return (await listChannels()).map((channel) => [channel, NOT_KNOWN]);
+  }
+}
+
+export function ChannelsPage({ first }: { readonly first: readonly ChannelSummary[] }) {
+  const [rows, setRows] = useState(first.map((channel) => rowOf(channel, NOT_KNOWN, [])));
+  const [problem, setProblem] = useState<string | null>(null);
+  usePolling(async () => {
+    try {
+      const found = await survey();
+      setRows((before) => found.map(([channel, health]) => rowOf(channel, health, before)));
+      setProblem(null);
+    } catch (error) {
+      setProblem((error as Error).message);
+    }
+  });
+  const isKnown = rows.some(({ health }) => health !== NOT_KNOWN);
+  const { tone, text } =
+    problem === null ? summaryOf(rows.map(({ health }) => health)) : { tone: 'bad', text: problem };
+  const sorted = rows.toSorted(
+    (one, other) =>
+      byTone(one.health, other.health) || byName(one.channel.channel, other.channel.channel),
+  );
+  return (
+    <article class="page">
+      <h1>{countText(rows.length, 'channel')}</h1>
+      {(isKnown || problem !== null) && (
+        <p class={`health ${tone}`} role="status">
+          {text}
+        </p>
+      )}
+      <table class="channels">
+        <Head names={['name', isKnown && 'orderers', 'leader', 'blocks', RATE_COLUMN]} />
+        <tbody>
+          {sorted.map(({ channel: { channel, leader, height, term }, health, heights }) => (
+            <tr key={channel}>
+              <th scope="row">
+                <a href={channelHref(channel)} translate={false}>
+                  {channel}
+                </a>
+              </th>
+              {isKnown && <td class={health.tone}>{health.text}</td>}
+              <td>{leader === null ? <span class="bad">none</span> : `${leader}, term ${term}`}</td>
+              <td class="number">{numberText(height)}</td>
+              <td>
+                <Sparkline heights={heights} />
+              </td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </article>
+  );
+}
+
+function rowOf(channel: ChannelSummary, health: ChannelHealth, before: readonly Row[]): Row {
+  const same = before.find((row) => row.channel.channelId === channel.channelId);
+  const atMs = performance.now();
+  const recent = (same?.heights ?? []).filter((height) => atMs - height.atMs <= MINUTE_MS);
+  return { channel, health, heights: [...recent, { atMs, height: channel.height }] };
+}
+
+const WIDTH = 120;
+const HEIGHT = 22;
+
+/**
+ * Returns blocks per second between two samples. The height can drop if a channel is re-created.
+ */
+const rateBetween = (one: Height, other: Height): number =>
+  (1000 * Math.max(0, other.height - one.height)) / Math.max(1, other.atMs - one.atMs);
+
+function Sparkline({ heights }: { readonly heights: readonly Height[] }) {
+  const newest = heights.at(-1)!;
+  const rates = heights.slice(1).map((height, at) => rateBetween(heights[at]!, height));
+  const most = Math.max(1, ...rates);
+  const points = rates.map((rate, at) => {
+    const x = WIDTH * (1 - (newest.atMs - heights[at + 1]!.atMs) / MINUTE_MS);
+    return `${x.toFixed(1)},${(HEIGHT - 2 - (rate / most) * (HEIGHT - 4)).toFixed(1)}`;
+  });
+  const average = rateBetween(heights[0]!, newest);
+  return (
+    <span class="sparkline">
+      <svg viewBox={`0 0 ${WIDTH} ${HEIGHT}`} width={WIDTH} height={HEIGHT} aria-hidden="true">
+        <polyline points={points.join(' ')} />
+      </svg>
+      {rates.length === 0 ? '…' : average.toFixed(average < 10 ? 1 : 0)}
+    </span>
+  );
+}

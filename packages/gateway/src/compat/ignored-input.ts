@@ -1,0 +1,99 @@
+/** Ensures that a route never silently drops a condition or filter of a request. */
+import { nearestOf } from '@cairn/client/internal';
+import { getOrCreate } from '@cairn/platform';
+import {
+  headerNames,
+  isConditionHeader,
+  isConditionName,
+  isIdHeader,
+  isListOptionName,
+  isVersionName,
+} from '@cairn/transport';
+import { badHeader, malformed } from '../requests/parameters.ts';
+import type { Route, RouteRequest } from '../route.ts';
+
+/** The response header that lists the query parameters that had no effect. */
+export const IGNORED_HEADER = 'Cairn-Ignored-Parameters';
+/** Proxies limit the size of response headers. */
+const IGNORED_CHARACTERS_MAX = 500;
+/** Some clients send `{}` or `null` as the body of every read. */
+const EMPTY_BODY_BYTES_MAX = 4;
+
+/**
+ * The routes to which released applications may pass unknown query parameters. This list is frozen:
+ * every other route rejects them.
+ */
+const RELEASED_ROUTES = `submitTransaction submitBatch appendToKey getKeyHistory proveTransaction
+  proveTransactionById listChannels getChannel getCluster getTransaction getTransactionById getBlock
+  getBlocks getCheckpoint getUpdate getHandover getBlockProof getTile followEvents watchChannel
+  getLocalCluster actOnOrderer sendLoad`.split(/\s+/);
+
+const APPEND_ADVICE =
+  'To append conditionally, post to /v1/channels/{channel}/keys/{key}?after=VERSION.';
+const SIGNATURE_ADVICE =
+  'To sign several transactions, give each its own "author" and "signature" fields in the body of /v1/channels/{channel}/atomic-batches.';
+
+/**
+ * Throws if the request has a condition or filter that the route does not apply. Otherwise, returns
+ * the value of `IGNORED_HEADER`, which is empty if the route knows all query parameters.
+ */
+export function checkIgnoredInput(route: Route, request: RouteRequest): string {
+  const { parameters = [], method, isList } = route;
+  const known = parameters.filter((each) => each.in === 'query').map(({ name }) => name);
+  const advice = (): string => {
+    const listed = `Its query parameters are: ${known.join(', ') || 'none'}.`;
+    return method === 'GET' ? listed : `${listed} ${APPEND_ADVICE}`;
+  };
+  const header = request.headerNames().find((name) => isDroppedHeader(route, request, name));
+  if (header !== undefined) {
+    const isSignature = method === 'POST' && signatureHeaders.includes(header);
+    const remedy = isSignature ? SIGNATURE_ADVICE : advice();
+    throw badHeader(`This route does not support the header ${quote(header)}. ${remedy}`);
+  }
+  if (isList && Number(request.header('Content-Length')) > EMPTY_BODY_BYTES_MAX) {
+    throw malformed(`This route does not read filters from the request body. ${advice()}`);
+  }
+  const repeatsPath = (name: string): boolean =>
+    request.path(name) !== '' && request.path(name) === request.query(name);
+  const unknown = request
+    .queryNames()
+    .filter((name) => !known.includes(name) && !repeatsPath(name));
+  if (unknown.length === 0) return '';
+  // Cache busters such as `t` and `nonce` must not be taken for typos of `to` and `once`.
+  const filters = known.filter((name) => name.length > 3 && isConditionName(name));
+  const isDropped = (name: string): boolean =>
+    isConditionName(name) ||
+    nearestOf(name, filters) !== null ||
+    (method === 'POST' && isVersionName(name)) ||
+    // Lists are already in ascending order.
+    (isList === true && isListOptionName(name) && !/^asc/i.test(request.query(name) ?? ''));
+  const isStrict = !RELEASED_ROUTES.includes(route.operationId);
+  const dropped = unknown.find((name) => isStrict || isDropped(name));
+  if (dropped !== undefined) {
+    throw malformed(
+      `This route does not support the query parameter ${quote(dropped)}. ${advice()}`,
+    );
+  }
+  return unknown.map(encodeURIComponent).join(', ').slice(0, IGNORED_CHARACTERS_MAX);
+}
+
+function isDroppedHeader(route: Route, request: RouteRequest, name: string): boolean {
+  // Reject signature headers on routes that do not support them. Otherwise, a batch would be
+  // committed without the signature that the caller sent.
+  if (route.method === 'POST' && signatureHeaders.includes(name)) {
+    return !route.parameters?.some((each) => each.name.toLowerCase() === name);
+  }
+  const classify = () => ({ isId: isIdHeader(name), isCondition: isConditionHeader(name) });
+  const { isId, isCondition } = getOrCreate(headerKinds, name, classify, CACHED_HEADERS_MAX);
+  if (!isId) return isCondition && name !== channelIdHeader;
+  return route.transactionIdOf !== undefined && route.transactionIdOf(request) === undefined;
+}
+
+/** Clients repeat the same header names in every request, so their analysis is cached. */
+const CACHED_HEADERS_MAX = 64;
+const headerKinds = new Map<string, { readonly isId: boolean; readonly isCondition: boolean }>();
+
+const signatureHeaders = [headerNames.author.toLowerCase(), headerNames.signature.toLowerCase()];
+const channelIdHeader = headerNames.channelId.toLowerCase();
+
+const quote = (name: string): string => JSON.stringify(name.slice(0, 64));

@@ -1,0 +1,85 @@
+/**
+ * Rolls migrated data back to the format of release 0.1, keeping all blocks ordered since the
+ * migration.
+ *
+ * Release 0.1 cannot read newer channel configurations, so a rollback is possible only until a
+ * channel is created or its settings or membership change. All orderers of a cluster must be rolled
+ * back together.
+ */
+import { Buffer } from 'node:buffer';
+import type { Disk, DiskOperation } from '../disk.ts';
+import { StoreError } from '../errors.ts';
+import { readCatalog, readStoreRecord } from '../format/catalog.ts';
+import {
+  channelKey,
+  formerKey,
+  formerRange,
+  numberedKey,
+  soleKey,
+  storeKey,
+  TABLES,
+  tableRange,
+} from '../format/keys.ts';
+import { allIn, readChannelState, removalsOf } from '../format/reading.ts';
+import { FORMAT_VERSION, FORMAT_VERSION_RUNS, isSound, put } from '../format/records.ts';
+import { changeData } from '../lmdb/lmdb-disk.ts';
+import type { ChannelPlace } from '../types.ts';
+import { firstState } from './first-release-format.ts';
+
+/**
+ * The last bytes of a config block with a version 1 document. Canonical JSON sorts this field last.
+ */
+const FIRST_DOCUMENT_END = '"version":1}';
+
+/** Rejects with a `StoreError`, without modifying the data, if a rollback is impossible. */
+export const returnToFirstRelease = (directory: string): Promise<void> =>
+  changeData(directory, rollbackOperations);
+
+function rollbackOperations(disk: Disk): DiskOperation[] {
+  const store = readStoreRecord(disk);
+  const savedRecords = allIn(disk, formerRange());
+  if (store === null || savedRecords.length === 0) {
+    throw rollbackError('it was not written by that release');
+  }
+  if (store.formatVersion === FORMAT_VERSION_RUNS) {
+    throw rollbackError('its id index must first be converted with "cairn orderer downgrade"');
+  }
+  if (store.formatVersion > FORMAT_VERSION) throw rollbackError('old blocks have been pruned');
+  const { places, left, unreadable } = readCatalog(disk, store);
+  if (unreadable[0] !== undefined) throw unreadable[0];
+  if (left.length > 0) throw rollbackError('this orderer has left a channel since the migration');
+  const states = places.flatMap((place) => channelRollbackOperations(disk, place));
+  const replaced = [storeKey(), ...places.map(({ slot }) => channelKey(slot))];
+  const isIntact = savedRecords.every(({ key, value }) => isSound(key.subarray(1), value));
+  if (!isIntact || replaced.some((key) => disk.get(formerKey(key)) === undefined)) {
+    throw rollbackError('a record that the migration saved is damaged or missing');
+  }
+  const kept = savedRecords.map(({ key, value }): DiskOperation => {
+    return { type: 'put', key: key.subarray(1), value };
+  });
+  // Deletes prepared channels, growth statistics, peer start records and the saved old records.
+  const later = removalsOf(disk, { from: Uint8Array.of(3), to: formerRange().to });
+  return [...kept, ...states, ...later];
+}
+
+function channelRollbackOperations(disk: Disk, place: ChannelPlace): DiskOperation[] {
+  const state = readChannelState(disk, place);
+  for (const { number } of state.configBlocks) {
+    const block = disk.get(numberedKey(place.slot, TABLES.block, number))!;
+    const end = Buffer.from(block.subarray(-FIRST_DOCUMENT_END.length)).toString('latin1');
+    if (end === FIRST_DOCUMENT_END) continue;
+    throw rollbackError(
+      `block ${number} of ${place.name} contains a configuration from a later release`,
+    );
+  }
+  // In format 1, the snapshot fields always pointed at block 0.
+  const snapshot = { snapshotIndex: 1, snapshotTerm: 1, adoptedBlocks: 0 };
+  const [termCount, configCount] = [state.terms.length, state.configBlocks.length];
+  const first = { ...state, termCount, configCount, ...snapshot };
+  const tables = [TABLES.fork, TABLES.subtree, TABLES.handover];
+  const removals = tables.flatMap((table) => removalsOf(disk, tableRange(place.slot, table)));
+  return [put(soleKey(place.slot, TABLES.state), firstState, first), ...removals];
+}
+
+const rollbackError = (why: string): StoreError =>
+  new StoreError('STORE_TOO_NEW', `The data cannot be rolled back to release 0.1: ${why}.`);

@@ -1,0 +1,60 @@
+/**
+ * Reads the id index of releases 0.1 to 0.5: one table of pages, sorted by id. An orderer never
+ * writes to it. Its records stay where they are, and the runs point to them.
+ *
+ *   key   := table prefix | greatest id of the page
+ *   value := length u8 | lower bound | count u16 | records | crc32
+ *
+ * A page holds the ids in (lower bound, greatest id], and its lower bound is the greatest id of the
+ * page before it. A missing page is therefore detected instead of being read as "no such id".
+ */
+import { readAscii } from '@cairn/ledger';
+import type { Disk } from '../disk.ts';
+import { legacyIndexKey, REST_AT, TABLES, tableRange } from '../format/keys.ts';
+import { CHECKSUM_BYTES, isSound } from '../format/records.ts';
+import { damagedIndex, idOfRecord } from '../id-index/pages.ts';
+import type { ChannelPlace } from '../types.ts';
+
+export interface LegacyPage {
+  readonly lower: string;
+  readonly greatest: string;
+  readonly records: Uint8Array;
+}
+
+/** Returns up to `limit` pages, starting with the first whose greatest id is at least `id`. */
+function pagesFrom(disk: Disk, channel: ChannelPlace, id: string, limit: number): LegacyPage[] {
+  const { to } = tableRange(channel.slot, TABLES.legacyIndex);
+  const records = disk.range({ from: legacyIndexKey(channel.slot, id), to, limit });
+  return records.map(({ key, value }) => {
+    if (!isSound(key, value)) throw damagedIndex(channel, 'checksum');
+    return {
+      lower: idOfRecord(value, 0),
+      greatest: readAscii(key, REST_AT, key.length - REST_AT),
+      records: value.subarray(1 + value[0]! + 2, -CHECKSUM_BYTES),
+    };
+  });
+}
+
+/** Returns the page that covers an id, which must not be greater than all ids in the table. */
+export function legacyPageOf(disk: Disk, channel: ChannelPlace, id: string): LegacyPage {
+  const [page] = pagesFrom(disk, channel, id, 1);
+  if (page === undefined || page.lower >= id) throw damagedIndex(channel, 'missing');
+  return page;
+}
+
+/**
+ * Returns up to `limit` consecutive pages, starting with the one that covers the ids above `id`.
+ */
+export function legacyPagesAfter(
+  disk: Disk,
+  channel: ChannelPlace,
+  id: string,
+  limit: number,
+): LegacyPage[] {
+  const pages = pagesFrom(disk, channel, `${id}\0`, limit);
+  const isContiguous = pages.every(({ lower }, at) =>
+    at === 0 ? lower <= id : lower === pages[at - 1]!.greatest,
+  );
+  if (!isContiguous) throw damagedIndex(channel, 'missing');
+  return pages;
+}

@@ -1,0 +1,131 @@
+/**
+ * Reads and verifies records. The `needed` functions read records that must exist, and report a
+ * missing record as damage.
+ */
+
+import { readU64 } from '@cairn/ledger';
+import type { Index } from '@cairn/raft';
+import { type Disk, type DiskOperation, type DiskRange, type DiskRecord, remove } from '../disk.ts';
+import { damagedRecord } from '../errors.ts';
+import type { ChannelPlace, ChannelState, ConfigBlockPlace } from '../types.ts';
+import { numberedKey, REST_AT, soleKey, TABLES, type Table, tableRange } from './keys.ts';
+import {
+  blockChecksum,
+  FORMS,
+  type Form,
+  isSound,
+  type LogRecord,
+  type NumberRecord,
+  open,
+  readIntact,
+} from './records.ts';
+
+function needed<T>(
+  disk: Disk,
+  place: ChannelPlace,
+  key: Uint8Array,
+  form: Form<T>,
+  record: string,
+  number: number | null = null,
+): T {
+  const bytes = disk.get(key);
+  const value = open(key, bytes, form);
+  if (value !== null) return value;
+  throw damagedRecord(place, record, number, bytes === undefined ? 'missing' : 'checksum');
+}
+
+export const neededLogRecord = (disk: Disk, place: ChannelPlace, index: Index): LogRecord =>
+  needed(disk, place, numberedKey(place.slot, TABLES.log, index), FORMS.log, 'entry', index);
+
+export function neededNumber(disk: Disk, place: ChannelPlace, number: number): NumberRecord {
+  const key = numberedKey(place.slot, TABLES.number, number);
+  return needed(disk, place, key, FORMS.number, 'block', number);
+}
+
+export function neededBlock(disk: Disk, place: ChannelPlace, number: number): Uint8Array {
+  const record = neededNumber(disk, place, number);
+  const key = numberedKey(place.slot, TABLES.block, number);
+  const bytes = disk.get(key);
+  if (bytes === undefined) throw damagedRecord(place, 'block', number, 'missing');
+  if (bytes.length !== record.length || blockChecksum(key, bytes) !== record.checksum) {
+    throw damagedRecord(place, 'block', number, 'checksum');
+  }
+  return bytes;
+}
+
+/** Reads the state needed at startup. This takes only a few records, however long the log is. */
+export function readChannelState(disk: Disk, place: ChannelPlace): ChannelState {
+  const { slot } = place;
+  const state = needed(disk, place, soleKey(slot, TABLES.state), FORMS.state, 'state');
+  const { termCount, configCount, ...core } = state;
+  const terms = needed(disk, place, soleKey(slot, TABLES.terms), FORMS.terms, 'terms');
+  const configBlocks = readConfigBlocks(disk, place);
+  if (terms.length !== termCount) throw damagedRecord(place, 'terms', null, 'contradiction');
+  if (configBlocks.length !== configCount) {
+    throw damagedRecord(place, 'list of config blocks', null, 'missing');
+  }
+  // If an entry exists beyond the last index in the state record, that record is outdated, and the
+  // vote in it might be outdated too.
+  if (readIntact(disk, numberedKey(slot, TABLES.log, core.last + 1), FORMS.log) !== null) {
+    throw damagedRecord(place, 'state', null, 'contradiction');
+  }
+  const newest = neededLogRecord(disk, place, core.last);
+  if (newest.term !== terms.at(-1)?.term || newest.newestNumber !== core.newestNumber) {
+    throw damagedRecord(place, 'entry', core.last, 'contradiction');
+  }
+  return { ...core, terms, configBlocks };
+}
+
+function readConfigBlocks(disk: Disk, place: ChannelPlace): ConfigBlockPlace[] {
+  return allIn(disk, tableRange(place.slot, TABLES.configBlock)).map(({ key, value }) => {
+    const index = open(key, value, FORMS.configBlock);
+    if (index === null) throw damagedRecord(place, 'list of config blocks', null, 'checksum');
+    return { number: readU64(key, REST_AT), index };
+  });
+}
+
+type KeyRange = Pick<DiskRange, 'from' | 'to'>;
+
+export const allIn = (disk: Disk, range: KeyRange): DiskRecord[] =>
+  disk.range({ ...range, limit: Number.MAX_SAFE_INTEGER });
+
+export const hasRecords = (disk: Disk, range: KeyRange): boolean =>
+  disk.range({ ...range, limit: 1 }).length > 0;
+
+export const removalsOf = (disk: Disk, range: KeyRange): DiskOperation[] =>
+  allIn(disk, range).map(({ key }) => remove(key));
+
+/** Returns the last key in a table whose record passes its checksum, which also covers the key. */
+export function lastIntactKey(disk: Disk, slot: number, table: Table): Uint8Array | null {
+  for (let limit = 1; ; limit *= 2) {
+    const records = disk.range({ ...tableRange(slot, table), reverse: true, limit });
+    const last = records.find(({ key, value }) => isSound(key, value));
+    if (last !== undefined || records.length < limit) return last?.key ?? null;
+  }
+}
+
+/** Returns the number of a table's last intact record, or -1 if there is none. */
+export function lastIntactNumber(disk: Disk, slot: number, table: Table): number {
+  const key = lastIntactKey(disk, slot, table);
+  return key === null ? -1 : readU64(key, REST_AT);
+}
+
+/** Iterates over a table, reading `chunk` records at a time. The table may change between reads. */
+export function* recordsIn(
+  disk: Disk,
+  { slot }: ChannelPlace,
+  table: Table,
+  chunk = 1_000,
+): Generator<DiskRecord, void> {
+  const { from: start, to } = tableRange(slot, table);
+  for (let from = start; ; ) {
+    const records = disk.range({ from, to, limit: chunk });
+    yield* records;
+    if (records.length < chunk) return;
+    from = Buffer.concat([records.at(-1)!.key, Uint8Array.of(0)]);
+  }
+}
+
+/** Returns the block number at which a channel forked, or null if no intact record exists. */
+export const readFork = (disk: Disk, slot: number): number | null =>
+  readIntact(disk, numberedKey(slot, TABLES.fork, 0), FORMS.fork);

@@ -1,0 +1,136 @@
+/**
+ * Opens an orderer's data directory, whichever release wrote it.
+ *
+ * A data file that fails its check is replaced by a new file with its intact records, or by an
+ * empty one if the records cannot be located. The damaged file is kept because it may hold the only
+ * copy of some blocks. Crashes alone never replace a file, because a bug can crash every member at
+ * once.
+ */
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { linkFile, movePath, PARTIAL_SUFFIX, removeTree } from '@cairn/platform/files';
+import {
+  type DirectoryNumbers,
+  isFirstFormat,
+  migrationOf,
+} from '../compat/first-release-format.ts';
+import { forgetFirstLock, mayHaveFirstLock, takeFirstLock } from '../compat/first-release-lock.ts';
+import { commitDurably } from '../disk.ts';
+import { isDamage, type StoreError } from '../errors.ts';
+import { readStoreRecord } from '../format/catalog.ts';
+import { lockDirectory } from '../lmdb/directory-lock.ts';
+import { type FileDisk, type LmdbDiskOptions, openLmdbDisk } from '../lmdb/lmdb-disk.ts';
+import { DATA_FILE } from '../lmdb/lmdb-file.ts';
+import { renumberData } from './restore.ts';
+import { type Salvage, salvageRecords } from './salvage.ts';
+
+export interface DataSetAside {
+  readonly error: StoreError;
+  readonly path: string;
+  /** Whether the new data file has the intact records of the damaged one. If not, it is empty. */
+  readonly isSalvaged: boolean;
+  /** Whether the salvaged data got a new identity, because its latest writes may be missing. */
+  readonly isRenumbered: boolean;
+}
+
+const NAME = /^damaged-(\d+)\.mdb$/;
+
+export interface DataDirectoryPorts {
+  wallMs(): number;
+  setAside(data: DataSetAside): void;
+  /** Called only if the data has the format of release 0.1, or needs a new identity. */
+  numbers(): DirectoryNumbers;
+  migrated(): void;
+}
+
+/** Like `openLmdbDisk`, but also migrates data from release 0.1 and sets a damaged file aside. */
+export async function openDataDirectory(
+  options: LmdbDiskOptions,
+  ports: DataDirectoryPorts,
+): Promise<FileDisk> {
+  try {
+    return await openAndValidate(options, ports);
+  } catch (error) {
+    if (!isDamage(error)) throw error;
+    const path = join(options.directory, `damaged-${ports.wallMs()}.mdb`);
+    const salvage = await replaceDataFile(options, path, ports);
+    const [isSalvaged, isRenumbered] = [salvage !== 'failed', salvage === 'doubtful'];
+    ports.setAside({ error, path, isSalvaged, isRenumbered });
+    return await openAndValidate(options, ports);
+  }
+}
+
+/** After an interruption, the next start tries again. */
+async function replaceDataFile(
+  options: LmdbDiskOptions,
+  keptPath: string,
+  ports: DataDirectoryPorts,
+): Promise<Salvage> {
+  const { directory } = options;
+  const path = join(directory, DATA_FILE);
+  const unfinished = join(directory, `salvaged${PARTIAL_SUFFIX}`);
+  const lock = await lockDirectory(directory);
+  try {
+    const salvage = await salvageRecords(path, { ...options, directory: unfinished });
+    if (salvage === 'doubtful') await renumberData(unfinished, ports.numbers().fresh);
+    const isSalvaged = salvage !== 'failed';
+    // Prefer a hard link to a rename, so that a crash here cannot leave the directory without a
+    // data file. The orderer would then start with no data.
+    if (!isSalvaged || !tryLink(path, keptPath)) movePath(path, keptPath);
+    if (isSalvaged) movePath(join(unfinished, DATA_FILE), path);
+    return salvage;
+  } finally {
+    await removeTree(unfinished).finally(lock.release);
+  }
+}
+
+/** Some file systems have no hard links. */
+function tryLink(target: string, path: string): boolean {
+  try {
+    linkFile(target, path, 'hard');
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/**
+ * Returns when a damaged file was last set aside, in Unix milliseconds, or null if the directory
+ * contains no such file.
+ */
+export function dataSetAsideMs(directory: string): number | null {
+  const times = readdirSync(directory).flatMap((name) => NAME.exec(name)?.[1] ?? []);
+  return times.length === 0 ? null : Math.max(...times.map(Number));
+}
+
+/** Opens the disk and validates the store record, without which no other record can be found. */
+async function openAndValidate(
+  options: LmdbDiskOptions,
+  ports: DataDirectoryPorts,
+): Promise<FileDisk> {
+  const { directory } = options;
+  // If `isLocked` is true, `openLmdbDisk` takes the lock of release 0.1. Otherwise the migration
+  // must take that lock, because a 0.1 orderer could start in the meantime.
+  const isLocked = mayHaveFirstLock(directory);
+  const disk = await openLmdbDisk(options);
+  try {
+    if (isFirstFormat(disk)) {
+      const release = isLocked ? null : await takeFirstLock(directory);
+      try {
+        // The migration is atomic: after a crash, the data is either unchanged or fully migrated.
+        await commitDurably(disk, migrationOf(disk, ports.numbers()));
+        forgetFirstLock(directory);
+      } finally {
+        await release?.();
+      }
+      ports.migrated();
+    }
+    readStoreRecord(disk);
+  } catch (error) {
+    if (isDamage(error) || isFirstFormat(disk)) {
+      await disk.close();
+      throw error;
+    }
+  }
+  return disk;
+}

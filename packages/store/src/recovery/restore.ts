@@ -1,0 +1,207 @@
+/**
+ * Restores an orderer's data directory from a backup.
+ *
+ * A backup does not contain the votes and acknowledgements that the orderer sent after the backup
+ * was taken. Before the data is moved into place, it therefore gets a new identity: a directory
+ * number that appears in no channel configuration. The orderer keeps its blocks, but votes only
+ * after the other members have added it again as a new Raft node.
+ */
+
+import { randomBytes } from 'node:crypto';
+import { existsSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { cloneFile, movePath, PARTIAL_SUFFIX, removeTree, syncPath } from '@cairn/platform/files';
+import { isDamage, StoreError, type StoreErrorDetails } from '../errors.ts';
+import { currentFormatView, readStoreRecord, renumberedStore } from '../format/catalog.ts';
+import { isIndexDamage } from '../id-index/pages.ts';
+import { prepareDirectory } from '../lmdb/data-directory.ts';
+import { lockDirectory } from '../lmdb/directory-lock.ts';
+import { changeData, withLmdbDisk } from '../lmdb/lmdb-disk.ts';
+import { DATA_FILE } from '../lmdb/lmdb-file.ts';
+import { removeUnfinished } from '../lmdb/unfinished.ts';
+import { Store } from '../store.ts';
+import { type Salvage, salvageRecords } from './salvage.ts';
+import { allUnverified, unverifiedFrom } from './unverified.ts';
+import { attempt, verifyStore } from './verify.ts';
+
+type OnProgress = (fraction: number) => void;
+
+export interface RestoreOptions {
+  /** The backup directory. It is not modified. */
+  readonly from: string;
+  readonly to: string;
+  readonly number: number;
+  /** The name under which an existing data file is kept. If null, existing data is an error. */
+  readonly replacedName: string | null;
+  /** Whether to restore the remaining records if damaged pages have lost some. */
+  readonly isLossAccepted?: boolean;
+  /** Reports progress as a fraction from 0 to 1. */
+  readonly onProgress?: OnProgress;
+}
+
+/** The `record` in the details of the error that `isLossAccepted` prevents. */
+export const LOST_RECORDS = 'lost records';
+
+export interface Restored {
+  /** The channels whose id index is damaged and will be rebuilt. */
+  readonly damagedIndexes: string[];
+  /** Describes all other damage, such as "blocks 17 to 20 of mychannel". */
+  readonly damage: string[];
+}
+
+/**
+ * Rejects with a `StoreError` if the target is locked or has data, or if the backup's pages are too
+ * damaged to be read.
+ */
+export async function restoreData(options: RestoreOptions): Promise<Restored> {
+  const { from, to, number, replacedName, onProgress = () => {}, isLossAccepted } = options;
+  prepareDirectory(from, true);
+  prepareDirectory(to, false);
+  const lock = await lockDirectory(to);
+  const unfinished = join(to, `restored${PARTIAL_SUFFIX}`);
+  try {
+    await removeUnfinished(to);
+    const target = join(to, DATA_FILE);
+    if (replacedName === null && existsSync(target)) {
+      const message = `The data directory ${to} already contains data.`;
+      throw new StoreError('DATA_FILE_EXISTS', message, { path: to });
+    }
+    prepareDirectory(unfinished, false);
+    const stage =
+      (start: number, end: number): OnProgress =>
+      (fraction) =>
+        onProgress(start + fraction * (end - start));
+    const salvage = await copyChecked(from, join(unfinished, DATA_FILE), stage(0, 0.4)).then(
+      () => null,
+      (error) => salvageAfter(error, from, unfinished),
+    );
+    const { damage, intactSlots } = await checkRecords(unfinished, stage(0.4, 0.9));
+    if (salvage === 'doubtful') damage.unshift('the data file, whose latest write may be missing');
+    if (salvage !== null && damage.length > 0 && !isLossAccepted) {
+      const message = `The backup ${from} has damaged pages, which affect ${damage.join(', ')}.`;
+      throw new StoreError('DATA_FILE_DAMAGED', message, { path: from, record: LOST_RECORDS });
+    }
+    // The orderer checks a channel again only to find the damage that it must repair.
+    const verified = [...intactSlots].map((slot) => unverifiedFrom(slot, null));
+    await changeData(unfinished, (disk) => [...allUnverified(disk), ...verified]);
+    await renumberData(unfinished, number);
+    const damagedIndexes = await checkIndexes(unfinished, number, stage(0.9, 1));
+    if (replacedName !== null && existsSync(target)) movePath(target, join(to, replacedName));
+    movePath(join(unfinished, DATA_FILE), target);
+    return { damagedIndexes, damage };
+  } finally {
+    await removeTree(unfinished).finally(lock.release);
+  }
+}
+
+/**
+ * Gives a stopped orderer's data a new identity (directory number). The orderer keeps its blocks,
+ * but must rejoin its channels as a new Raft node.
+ */
+export async function renumberData(directory: string, directoryId: number): Promise<void> {
+  await changeData(directory, (disk) => renumberedStore(disk, directoryId));
+  syncPath(join(directory, DATA_FILE));
+}
+
+function fatal(error: StoreError): never {
+  throw error;
+}
+
+async function copyChecked(directory: string, target: string, report: OnProgress): Promise<void> {
+  const onCheckProgress = (done: number, total: number): void => report(done / total / 2);
+  await withLmdbDisk({ directory, fatal, readOnly: true, onCheckProgress }, async (disk) => {
+    if (readStoreRecord(currentFormatView(disk)) === null) {
+      throw new StoreError('STORE_MISSING', `${directory} holds no store.`, { path: directory });
+    }
+    const source = join(directory, DATA_FILE);
+    const { size } = statSync(source);
+    await cloneFile(source, target, (bytes) => report((1 + bytes / size) / 2));
+  });
+}
+
+async function salvageAfter(error: unknown, from: string, directory: string): Promise<Salvage> {
+  if (!isDamage(error)) throw error;
+  const salvage = await salvageRecords(join(from, DATA_FILE), { directory, fatal });
+  if (salvage === 'failed') throw error;
+  return salvage;
+}
+
+const LISTED_MAX = 20;
+const PROGRESS_BLOCKS = 1_024;
+
+type DamagedRange = StoreErrorDetails & { last?: number };
+
+/** Reads every record outside the id indexes. Returns the damage, and the channels that have none. */
+async function checkRecords(directory: string, onProgress: OnProgress) {
+  const ranges: DamagedRange[] = [];
+  const intactSlots = new Set<number>();
+  let unlisted = 0;
+  const note = (details: StoreErrorDetails): void => {
+    const { channel, record, number } = details;
+    const range = ranges.at(-1) ?? {};
+    const isNext = number !== undefined && number - 1 === (range.last ?? range.number);
+    if (isNext && range.channel === channel && range.record === record) range.last = number;
+    else if (ranges.length < LISTED_MAX) ranges.push({ ...details });
+    else unlisted += 1;
+  };
+  await withLmdbDisk({ directory, fatal, readOnly: true, fullCheck: false }, (disk) => {
+    const { channelCount = 1 } = readStoreRecord(currentFormatView(disk)) ?? {};
+    let current = { slot: -1, height: 1 };
+    for (const finding of verifyStore(disk, { skipsIndexes: true })) {
+      if (finding.type === 'channel') {
+        current = { slot: finding.channel.slot, height: finding.view.newestNumber + 1 };
+        intactSlots.add(current.slot);
+      } else if (finding.type === 'damage' && !isIndexDamage(finding.error as unknown)) {
+        // An error from LMDB specifies no channel, so all damage counts against the latest one.
+        intactSlots.delete(current.slot);
+        note(finding.error.details);
+      } else if (finding.type === 'block' || finding.type === 'elsewhere') {
+        if (finding.number % PROGRESS_BLOCKS !== 0) continue;
+        onProgress((current.slot + finding.number / current.height) / channelCount);
+      }
+    }
+  });
+  return { damage: describeDamage(ranges, unlisted), intactSlots };
+}
+
+function describeDamage(ranges: readonly DamagedRange[], unlisted: number): string[] {
+  const listed = ranges.map(({ channel, record = 'data file', number, last }) => {
+    if (channel === undefined) return record === 'store' ? `channel number ${number}` : record;
+    if (last !== undefined) return `${record}s ${number} to ${last} of ${channel}`;
+    return `${number === undefined ? `the ${record}` : `${record} ${number}`} of ${channel}`;
+  });
+  return unlisted === 0 ? listed : [...listed, `${unlisted} more records`];
+}
+
+/**
+ * Verifies every id index. For a damaged index, starts a rebuild that the orderer will continue.
+ */
+async function checkIndexes(
+  directory: string,
+  number: number,
+  onProgress: OnProgress,
+): Promise<string[]> {
+  let failure = null as StoreError | null;
+  const damaged: string[] = [];
+  await withLmdbDisk({ directory, fatal: (error) => (failure = error) }, (disk) => {
+    const store = Store.open(disk, { directory: () => number, randomBytes, filterCacheBytes: 0 });
+    const places = store.channels();
+    for (const [at, { name, channelId }] of places.entries()) {
+      // The orderer reports a channel that cannot be opened, and still serves the others.
+      const channel = attempt(() => store.channel(channelId));
+      if (channel instanceof StoreError) continue;
+      const { index } = channel;
+      const { bytes } = index.statistics;
+      let readBytes = 0;
+      for (const [, read] of index.scrub()) {
+        attempt(() => (readBytes += read()));
+        onProgress((at + readBytes / Math.max(1, bytes, readBytes)) / places.length);
+      }
+      if (!index.needsRebuild) continue;
+      damaged.push(name);
+      if (index.manifest.rebuild === null) channel.rebuildIndex(null, () => {});
+    }
+  });
+  if (failure !== null) throw failure;
+  return damaged;
+}

@@ -1,0 +1,174 @@
+/**
+ * Copies the intact records of a damaged data file into a new one, without letting LMDB read the
+ * damaged file. One bad page then costs only the records that it hides, not the whole ledger.
+ *
+ * The store detects a missing record, but an outdated record passes its checksum. The orderer may
+ * keep its Raft identity only if the copy cannot contain outdated votes or logs, which can come from:
+ *
+ * - the older meta page, which `newestMeta` excludes;
+ * - a freed page, which `readLeaves` finds in the free list;
+ * - the unused space of a leaf, which `liveNodesOf` excludes;
+ * - a page whose last write the disk lost. This leaves two versions of a record, or a state that is
+ *   older than the log, which `readChannelState` rejects.
+ *
+ * If one of these cannot be excluded, the records are still copied, and the result says so.
+ */
+import { type FileHandle, open } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { equalBytes, toHex } from '@cairn/ledger';
+import { removeTree } from '@cairn/platform/files';
+import { freeBytesAt } from '@cairn/platform/free-space';
+import {
+  commitDurably,
+  type Disk,
+  type DiskOperation,
+  type DiskRecord,
+  KEY_BYTES_MAX,
+} from '../disk.ts';
+import { isDamage } from '../errors.ts';
+import { currentFormatView, readStoreRecord, rebuiltStoreRecord } from '../format/catalog.ts';
+import { hasOwnChecksum, REST_AT, TABLES } from '../format/keys.ts';
+import { blockChecksum, FORMS, isSound, readIntact } from '../format/records.ts';
+import {
+  damagedFile,
+  type Meta,
+  newestMeta,
+  PAGE_HEADER_BYTES,
+  u16,
+  u32,
+  u64,
+  usableMetas,
+} from '../lmdb/data-file.ts';
+import { BIG, keyOf, type Leaf, liveNodesOf, readLeaves } from '../lmdb/data-pages.ts';
+import { type LmdbDiskOptions, withLmdbDisk } from '../lmdb/lmdb-disk.ts';
+import { allUnverified } from './unverified.ts';
+
+const BATCH_BYTES = 16 * 1024 * 1024;
+/** No record is this large, so a greater length is damaged. */
+const VALUE_BYTES_MAX = 64 * 1024 * 1024;
+
+/**
+ * - `current`: every copied record is the latest version.
+ * - `doubtful`: the latest writes may be missing, so the data needs a new identity.
+ * - `failed`: the result is not a usable store, or does not fit on the disk.
+ */
+export type Salvage = 'current' | 'doubtful' | 'failed';
+
+/** Writes the intact records of the file at `path` to a new data directory. */
+export async function salvageRecords(path: string, options: LmdbDiskOptions): Promise<Salvage> {
+  const file = await open(path, 'r');
+  try {
+    const newest = await unlessDamaged(() => newestMeta(path, file.fd));
+    const usable = (await unlessDamaged(() => usableMetas(path, file.fd))) ?? [];
+    const isNewest = ({ trees }: Meta): boolean => trees[1]!.root === newest?.trees[1]?.root;
+    for (const meta of [...usable.filter(isNewest), ...usable.filter((it) => !isNewest(it))]) {
+      await removeTree(options.directory);
+      const isCurrent = await unlessDamaged(() => copyTree(path, file, meta, options));
+      if (isCurrent !== null) return isCurrent && isNewest(meta) ? 'current' : 'doubtful';
+    }
+    return 'failed';
+  } finally {
+    await file.close();
+  }
+}
+
+async function unlessDamaged<Result>(work: () => Result): Promise<Awaited<Result> | null> {
+  try {
+    return await work();
+  } catch (error) {
+    if (isDamage(error)) return null;
+    throw error;
+  }
+}
+
+/** Returns whether the copy is known to be current, or null if it is not a store. */
+async function copyTree(path: string, file: FileHandle, meta: Meta, options: LmdbDiskOptions) {
+  const { directory, fatal, signal, onCheckProgress: onProgress } = options;
+  return withLmdbDisk({ directory, fatal }, async (disk) => {
+    const reading = { includeValues: false, signal, onProgress };
+    const isCurrent = await copyRecords(path, file, disk, (salvageLeaves) =>
+      readLeaves(file, meta, { ...reading, salvageLeaves }),
+    );
+    const rebuilt = rebuiltStoreRecord(disk);
+    if (rebuilt.length > 0) await commitDurably(disk, rebuilt);
+    if (readStoreRecord(currentFormatView(disk)) === null) return null;
+    await commitDurably(disk, allUnverified(disk));
+    return isCurrent && rebuilt.length === 0;
+  });
+}
+
+type ReadLeaves = (add: (leaves: readonly Leaf[]) => Promise<void>) => Promise<boolean>;
+
+/** Returns whether all leaves are known to be current, and no record has two versions. */
+async function copyRecords(path: string, file: FileHandle, disk: Disk, read: ReadLeaves) {
+  const batch = new Map<string, DiskOperation & DiskRecord>();
+  let batchBytes = 0;
+  const flush = (): Promise<void> => {
+    if (freeBytesAt(dirname(path)) < 2 * batchBytes) throw damagedFile(path, 'no copy of it fits');
+    const operations = [...batch.values()];
+    batch.clear();
+    batchBytes = 0;
+    return commitDurably(disk, operations);
+  };
+  const put = async ({ key, value }: DiskRecord): Promise<void> => {
+    batch.set(toHex(key), { type: 'put', key, value });
+    batchBytes += key.length + value.length;
+    if (batchBytes >= BATCH_BYTES) await flush();
+  };
+  let hasTwoVersions = false;
+  // Blocks whose key was already taken. One of the two keys is damaged.
+  const rivals: { readonly page: Buffer; readonly node: number }[] = [];
+  const isCurrent = await read(async (leaves) => {
+    for (const { page, isSound } of leaves) {
+      for (const node of liveNodesOf(page)) {
+        const record = await readIntactRecord(file, page, node);
+        if (record === null) continue;
+        const { key, value } = record;
+        const other = batch.get(toHex(key))?.value ?? disk.get(key);
+        if (other === undefined) await put(record);
+        else if (equalBytes(other, value)) continue;
+        else if (!hasOwnChecksum(key)) rivals.push({ page, node });
+        else {
+          hasTwoVersions = true;
+          if (isSound) await put(record);
+        }
+      }
+    }
+    await flush();
+  });
+  // Of two blocks with the same key, keep the one that matches the stored checksum.
+  for (const { page, node } of rivals) {
+    const { key, value } = (await readIntactRecord(file, page, node))!;
+    const numberKey = Uint8Array.from(key).fill(TABLES.number, REST_AT - 1, REST_AT);
+    const expected = readIntact(disk, numberKey, FORMS.number);
+    if (expected?.checksum === blockChecksum(key, value)) await put({ key, value });
+  }
+  await flush();
+  return isCurrent && !hasTwoVersions;
+}
+
+/**
+ * A block has no checksum of its own. Its checksum is in a separate record, and is verified when
+ * the block is read.
+ */
+async function readIntactRecord(
+  file: FileHandle,
+  leaf: Buffer,
+  node: number,
+): Promise<DiskRecord | null> {
+  const { start, end } = keyOf(leaf, node);
+  const key = leaf.subarray(start, end);
+  const valueBytes = u32(leaf, node);
+  if (key.length === 0 || key.length > KEY_BYTES_MAX || valueBytes > VALUE_BYTES_MAX) return null;
+  let value = leaf.subarray(end, end + valueBytes);
+  if ((u16(leaf, node + 4) & BIG) !== 0 && end + 8 <= leaf.length) {
+    const position = u64(leaf, end) * leaf.length + PAGE_HEADER_BYTES;
+    if (!Number.isSafeInteger(position + valueBytes)) return null;
+    value = Buffer.alloc(valueBytes);
+    await file.read(value, 0, valueBytes, position);
+  }
+  // The checksum does not cover where the key ends. At the end of a page, a longer key takes its
+  // extra bytes from the value, so only the value's length shows the damage.
+  const isIntact = !hasOwnChecksum(key) || (value.length === valueBytes && isSound(key, value));
+  return isIntact ? { key, value } : null;
+}

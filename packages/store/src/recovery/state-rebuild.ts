@@ -1,0 +1,169 @@
+/**
+ * Derives a channel's damaged Raft state from its blocks and its remaining records.
+ *
+ * The vote and the current term cannot be derived, so the result must be written together with a
+ * new identity. Invariants:
+ *
+ * I1  The rebuilt log includes every block on the disk. A shorter log would overwrite the rest.
+ * I2  The commit index covers only blocks that another record proves to be committed.
+ * I3  A block that has lost its checksum is used only if it verifies as part of the chain.
+ * I4  If the records contradict each other, nothing is rebuilt.
+ */
+import {
+  type Block,
+  type ChainState,
+  type ConfigAt,
+  type Crypto,
+  configAfter,
+  configOf,
+  decodeBlock,
+  type Hash,
+  orThrow,
+  resumeChain,
+  verifyNext,
+} from '@cairn/ledger';
+import type { Index, MemberId, Term, TermRun } from '@cairn/raft';
+import { NO_WRITES, StoredChannel } from '../channel/channel-store.ts';
+import { entryFrom, indexOfNumber, numberOfIndex } from '../channel/log-places.ts';
+import { putConfigBlock, putState, putsForBlock } from '../channel/operations.ts';
+import type { Disk, DiskOperation } from '../disk.ts';
+import { damagedRecord, StoreError } from '../errors.ts';
+import { numberedKey, soleKey, TABLES, tableRange } from '../format/keys.ts';
+import {
+  hasRecords,
+  lastIntactNumber,
+  neededBlock,
+  neededLogRecord,
+  neededNumber,
+  readChannelState,
+  removalsOf,
+} from '../format/reading.ts';
+import { FORMS, put, readIntact } from '../format/records.ts';
+import { SCRUB_START } from '../format/scrub-position.ts';
+import { manifestKey, NO_LEGACY_INDEX } from '../id-index/manifest.ts';
+import type { ChannelPlace, ChannelState } from '../types.ts';
+import { unverifiedFrom } from './unverified.ts';
+import { attempt } from './verify.ts';
+
+/** Returns the writes that rebuild the state, or null if it is intact or cannot be derived. */
+export function rebuiltState(disk: Disk, place: ChannelPlace, crypto: Crypto) {
+  if (!(attempt(() => checkState(disk, place)) instanceof StoreError)) return null;
+  const operations = attempt(() => derive(disk, place, crypto));
+  return operations instanceof StoreError ? null : operations;
+}
+
+/** Reads the derivable records that a channel needs to start. */
+function checkState(disk: Disk, place: ChannelPlace): void {
+  const { hard, last, newestNumber } = readChannelState(disk, place);
+  for (let index = hard.commit; index < last; index++) neededLogRecord(disk, place, index);
+  neededNumber(disk, place, newestNumber);
+}
+
+function derive(disk: Disk, place: ChannelPlace, crypto: Crypto): DiskOperation[] {
+  const { slot } = place;
+  const termsKey = soleKey(slot, TABLES.terms);
+  const old = readIntact(disk, soleKey(slot, TABLES.state), FORMS.state);
+  const logged = lastIntactNumber(disk, slot, TABLES.log) as Index;
+  const terms = readIntact(disk, termsKey, FORMS.terms) ?? termsInLog(disk, place, logged);
+  const blocks = storedBlocks(disk, place, crypto);
+  const newestNumber = blocks.lastFrom(Math.max(0, numberOfIndex(terms, logged)));
+  const last = Math.max(indexOfNumber(terms, newestNumber), terms.at(-1)!.first) as Index;
+  const configNumbers = blocks.configNumbersUpTo(newestNumber);
+  const placeOf = (number: number) => ({ number, index: indexOfNumber(terms, number) });
+  const configBlocks = configNumbers.map(placeOf);
+  const log = { terms, first: 2 as Index, last, newestNumber, configBlocks };
+  const term = Math.max(old?.hard.term ?? 0, terms.at(-1)!.term) as Term;
+  const legacyIndex = old?.legacyIndex ?? NO_LEGACY_INDEX;
+  const stateAt = (commit: Index): ChannelState => {
+    return { ...log, legacyIndex, hard: { term, vote: 0 as MemberId, commit } };
+  };
+  const proven = provenCommitted(new StoredChannel(disk, place, stateAt(1 as Index), NO_WRITES));
+  const commit = Math.max(old?.hard.commit ?? 0, placeOf(proven).index) as Index;
+  const isConsistent =
+    Math.max(commit, logged, old?.last ?? 0) <= last &&
+    numberOfIndex(terms, last) === newestNumber &&
+    (newestNumber === 0 ||
+      entryFrom(log, placeOf(newestNumber).index).term === blocks.at(newestNumber).header.term);
+  if (!isConsistent) throw damagedRecord(place, 'state', null, 'contradiction');
+  const operations: DiskOperation[] = [
+    ...blocks.lostChecksums(configNumbers, newestNumber, terms),
+    ...removalsOf(disk, tableRange(slot, TABLES.configBlock)),
+    ...configBlocks.map(({ number, index }) => putConfigBlock(slot, number, index)),
+    put(termsKey, FORMS.terms, terms),
+    putState(slot, stateAt(commit)),
+    unverifiedFrom(slot, SCRUB_START),
+  ];
+  for (let index = commit; index <= last; index++) {
+    operations.push(put(numberedKey(slot, TABLES.log, index), FORMS.log, entryFrom(log, index)));
+  }
+  // Only the state records the extent of the legacy id table. Without it, lookups would miss ids,
+  // so an invalid manifest forces a rebuild of the index.
+  if (old === null && hasRecords(disk, tableRange(slot, TABLES.legacyIndex))) {
+    operations.push({ type: 'put', key: manifestKey(slot), value: Uint8Array.of(0) });
+  }
+  return operations;
+}
+
+/** Needs every log record, so this fails for a pruned channel. */
+function termsInLog(disk: Disk, place: ChannelPlace, last: Index): TermRun[] {
+  const terms: TermRun[] = [];
+  for (let first = 1 as Index; first <= Math.max(1, last); first++) {
+    const { term } = neededLogRecord(disk, place, first);
+    if (term !== terms.at(-1)?.term) terms.push({ first, term });
+  }
+  return terms;
+}
+
+/** Only committed blocks are indexed, pruned, or covered by a subtree root or a handover. */
+const provenCommitted = ({ index, kept, tree }: StoredChannel): number =>
+  Math.max(index.manifest.mark, kept, tree.covered - 1, tree.handovers().at(-1) ?? 0);
+
+/** The blocks of a channel. The latest ones may have lost their checksums with the state's page. */
+function storedBlocks(disk: Disk, place: ChannelPlace, crypto: Crypto) {
+  /** The last block that has a checksum. */
+  const checked = lastIntactNumber(disk, place.slot, TABLES.number);
+  const unchecked = (number: number) => disk.get(numberedKey(place.slot, TABLES.block, number));
+
+  function lastFrom(known: number): number {
+    let number = Math.max(known, checked);
+    while (unchecked(number + 1) !== undefined) number += 1;
+    return number;
+  }
+
+  function at(number: number): Block {
+    const bytes = number > checked ? unchecked(number) : undefined;
+    return orThrow(decodeBlock(crypto, bytes ?? neededBlock(disk, place, number)));
+  }
+
+  /** Follows the headers backward. A config block and its predecessor are never pruned. */
+  function configNumbersUpTo(newest: number): number[] {
+    const numbers: number[] = [];
+    for (let number = newest; number >= 0; number = numbers[0]! - 1) {
+      numbers.unshift(Math.min(number, at(number).header.configNumber));
+    }
+    return numbers;
+  }
+
+  /** Verifies the blocks that have no checksum, and returns the writes that add it. */
+  function lostChecksums(configs: readonly number[], newest: number, terms: readonly TermRun[]) {
+    const operations: DiskOperation[] = [];
+    let config: ConfigAt | null = null;
+    for (const number of configs.filter((each) => each <= checked)) {
+      const block = at(number);
+      config = configAfter(config, block, orThrow(configOf(block)));
+    }
+    let state: ChainState | null =
+      config && resumeChain(place.channelId as Hash, at(checked), config);
+    for (let number = checked + 1; number <= newest; number += 1) {
+      const { bytes, hash } = at(number);
+      const verdict = verifyNext(crypto, state, bytes);
+      if (!verdict.ok) throw damagedRecord(place, 'block', number, 'contradiction');
+      state = verdict.state;
+      const block = { number, bytes, hash };
+      operations.push(putsForBlock(place.slot, block, indexOfNumber(terms, number))[0]!);
+    }
+    return operations;
+  }
+
+  return { lastFrom, at, configNumbersUpTo, lostChecksums };
+}

@@ -1,0 +1,169 @@
+/**
+ * Reads and verifies all records in a stopped orderer's store, continuing past any damage. The
+ * caller verifies the hash chain, roots and signatures of the blocks that it receives.
+ */
+
+import { readU64 } from '@cairn/ledger';
+import type { Index } from '@cairn/raft';
+import { NO_WRITES, StoredChannel } from '../channel/channel-store.ts';
+import { entryFrom } from '../channel/log-places.ts';
+import { CUT_BLOCKS } from '../channel/stored-tree.ts';
+import { FIRST_FORMAT } from '../compat/first-release-format.ts';
+import type { Disk, DiskRecord } from '../disk.ts';
+import { damagedRecord, StoreError } from '../errors.ts';
+import { currentFormatView, neededStoreRecord, readCatalog } from '../format/catalog.ts';
+import { REST_AT, SUBTREE_WIDTH, subtreeOf, TABLES } from '../format/keys.ts';
+import { neededLogRecord, readChannelState, recordsIn } from '../format/reading.ts';
+import { FORMS, open } from '../format/records.ts';
+import { verifyIndex } from '../id-index/verify.ts';
+import type { ChannelPlace, ChannelState, ChannelView, SubtreeRoot } from '../types.ts';
+
+export type StoreFinding =
+  | { readonly type: 'store'; readonly formatVersion: number; readonly directory: number }
+  | ({ readonly channel: ChannelPlace } & ChannelFinding)
+  | { readonly type: 'damage'; readonly error: StoreError };
+
+type ChannelFinding =
+  | { readonly type: 'channel'; readonly view: ChannelView }
+  | {
+      readonly type: 'block';
+      readonly number: number;
+      readonly index: Index;
+      readonly bytes: Uint8Array;
+      /** The hash stored for the Merkle tree, or null if an older release wrote the block. */
+      readonly hash: Uint8Array | null;
+    }
+  /** The block has been pruned. */
+  | { readonly type: 'elsewhere'; readonly number: number; readonly hash: Uint8Array }
+  | { readonly type: 'log' | 'index'; readonly records: number }
+  | ({ readonly type: 'subtree' } & SubtreeRoot)
+  | { readonly type: 'handover'; readonly number: number; readonly text: Uint8Array };
+
+/**
+ * Throws the same errors as `Store.open`, because no channel can be found without the store's
+ * metadata.
+ */
+export function* verifyStore(
+  given: Disk,
+  { skipsIndexes = false } = {},
+): Generator<StoreFinding, void> {
+  const disk = currentFormatView(given);
+  const store = neededStoreRecord(disk);
+  const { directory } = store;
+  const formatVersion = disk === given ? store.formatVersion : FIRST_FORMAT;
+  yield { type: 'store', formatVersion, directory };
+  const { places, unreadable } = readCatalog(disk, store);
+  for (const error of unreadable) yield { type: 'damage', error };
+  for (const channel of places) yield* verifyChannel(disk, channel, skipsIndexes);
+}
+
+function* verifyChannel(
+  disk: Disk,
+  channel: ChannelPlace,
+  skipsIndex: boolean,
+): Generator<StoreFinding, void> {
+  const opened = attempt(() => {
+    const state = readChannelState(disk, channel);
+    return { state, stored: new StoredChannel(disk, channel, state, NO_WRITES) };
+  });
+  if (opened instanceof StoreError) {
+    yield { type: 'damage', error: opened };
+    return;
+  }
+  const { state, stored } = opened;
+  yield { type: 'channel', channel, view: stored.load() };
+  for (let first = 0; first < stored.kept; first += CUT_BLOCKS) {
+    const hashes = attempt(() => stored.tree.hashes(first, first + CUT_BLOCKS));
+    for (let number = first; number < first + CUT_BLOCKS; number += 1) {
+      const hash = hashes instanceof StoreError ? null : hashes[number - first];
+      if (hash && stored.isPruned(number)) yield { type: 'elsewhere', channel, number, hash };
+      else yield found(() => verifiedBlock(stored, channel, number));
+    }
+  }
+  for (let number = stored.kept; number <= state.newestNumber; number += 1) {
+    yield found(() => verifiedBlock(stored, channel, number));
+  }
+  yield found(() => {
+    verifyLog(disk, channel, state, stored.firstEntry);
+    return { type: 'log', channel, records: state.last - state.first + 1 };
+  });
+  const countIds = () => verifyIndex(disk, channel, state.legacyIndex, stored.index.manifest);
+  if (!skipsIndex) yield found(() => ({ type: 'index', channel, records: countIds() }));
+  for (const record of recordsIn(disk, channel, TABLES.subtree)) {
+    yield found(() => soundSubtree(channel, record));
+  }
+  for (const record of recordsIn(disk, channel, TABLES.handover)) {
+    yield found(() => soundHandover(channel, record));
+  }
+}
+
+function found(check: () => StoreFinding): StoreFinding {
+  const result = attempt(check);
+  return result instanceof StoreError ? { type: 'damage', error: result } : result;
+}
+
+export function attempt<Result>(read: () => Result): Result | StoreError {
+  try {
+    return read();
+  } catch (error) {
+    if (error instanceof StoreError) return error;
+    return new StoreError('DATA_FILE_DAMAGED', `LMDB: ${(error as Error).message}.`, {}, error);
+  }
+}
+
+function verifiedBlock(stored: StoredChannel, channel: ChannelPlace, number: number): StoreFinding {
+  const [hash = null] = stored.tree.hashes(number, number + 1);
+  if (hash === null && number < stored.kept) {
+    throw damagedRecord(channel, 'block', number, 'missing');
+  }
+  if (stored.isPruned(number)) return { type: 'elsewhere', channel, number, hash: hash! };
+  const index = stored.indexOfBlock(number)!;
+  const bytes = stored.block(number)!;
+  const isOwn = stored.numberAtIndex(index) === number;
+  if (!isOwn || (number > 0 && stored.entryAt(index)?.number !== number)) {
+    throw damagedRecord(channel, 'block', number, 'contradiction');
+  }
+  return { type: 'block', channel, number, index, bytes, hash };
+}
+
+/**
+ * Entries before `start` have no record. The genesis entry was already read with its block.
+ */
+function verifyLog(disk: Disk, channel: ChannelPlace, state: ChannelState, start: Index): void {
+  const from = Math.max(start, state.first) as Index;
+  let before = entryFrom(state, (from - 1) as Index);
+  for (let index = from; index <= state.last; index = (index + 1) as Index) {
+    const entry = neededLogRecord(disk, channel, index);
+    const step = entry.kind === 'noop' ? 0 : 1;
+    const follows = entry.term >= before.term && entry.newestNumber === before.newestNumber + step;
+    if (!follows) throw damagedRecord(channel, 'entry', index, 'contradiction');
+    before = entry;
+  }
+}
+
+function soundSubtree(channel: ChannelPlace, { key, value }: DiskRecord): StoreFinding {
+  const { level, index } = subtreeOf(key);
+  const width = SUBTREE_WIDTH ** level;
+  const root = open(key, value, FORMS.subtree);
+  const what = `root of blocks ${index * width} to ${(index + 1) * width - 1}`;
+  if (root === null) throw replaceable(channel, what);
+  return { type: 'subtree', channel, level, index, root };
+}
+
+function soundHandover(channel: ChannelPlace, { key, value }: DiskRecord): StoreFinding {
+  const number = readU64(key, REST_AT);
+  const text = open(key, value, FORMS.handover);
+  if (text === null) throw replaceable(channel, `handover of block ${number}`);
+  return { type: 'handover', channel, number, text };
+}
+
+/**
+ * Returns the error for a damaged record that can be derived from the blocks or fetched from peers.
+ */
+const replaceable = ({ name }: ChannelPlace, record: string): StoreError =>
+  new StoreError(
+    'RECORD_DAMAGED',
+    `Stored data of channel ${name} is damaged: the ${record} does not match its checksum. ` +
+      'The orderer replaces it while it runs.',
+    { channel: name, record },
+  );
