@@ -34,15 +34,18 @@ function checkLookups(harness: Harness): void {
   }
 }
 
-/** Crashes the orderer at random moments until its index is repaired, and resubmits every id. */
+/** Crashes the orderer when the rebuild begins and at later moments, and resubmits every id. */
 function rebuildThroughCrashes(harness: Harness): void {
   const isRepaired = (): boolean => {
     checkLookups(harness);
     return harness.channel('orderer1').damage.count === 0;
   };
+  harness.until('the damage is found', () => !isRepaired());
+  const { channelId } = harness.channel('orderer1');
+  const { index } = harness.node('orderer1').orderer!.store.channel(channelId);
+  harness.until('the rebuild begins', () => index.manifest.rebuild !== null);
   for (let crashes = 0; crashes < 8; crashes += 1) {
-    harness.until('the damage is found', () => !isRepaired() || crashes > 0);
-    harness.cluster.world.runUntil(isRepaired, 1 + 2 * crashes);
+    if (crashes > 0) harness.cluster.world.runUntil(isRepaired, 1 + 2 * crashes);
     for (const id of IDS) harness.submit(id, 'orderer1');
     harness.crash('orderer1');
     harness.start('orderer1');
