@@ -100,7 +100,8 @@ test('an orderer that no responding member knows about keeps its key and its cha
       orderer: 'b',
       silent: ['a'],
     });
-    await expect(removeOrderer('c', context, context.observer)).rejects.toThrow('audit may need c');
+    const removing = removeOrderer('c', context, context.observer, async () => {});
+    await expect(removing).rejects.toThrow('audit may need c');
     expect(existsSync(cluster.clusterDir.signingSeed('c'))).toBe(true);
     const removal = changeMembersEverywhere({ leaving: ['c'], joining: [] }, {}, context, () => {});
     await expect(removal).rejects.toMatchObject({ code: 'NO_LEADER' });

@@ -26,6 +26,7 @@ import {
   type Result,
   type Session,
 } from '../framework/command.ts';
+import { confirm } from '../framework/confirm.ts';
 import { withAdministration } from '../framework/connection.ts';
 import {
   argument,
@@ -71,6 +72,7 @@ const schema = z.object({
   all: toggle(
     'For rotate-key: rotate all keys, starting with the named orderer. Without a name, do two rounds, because any key could be the stolen one',
   ),
+  yes: toggle('For remove: skip the confirmation prompt about withdrawn channels'),
   ...commonOptions,
   prefix: clusterPrefixOption,
   timeoutMs: connectionOptions.timeoutMs,
@@ -116,7 +118,9 @@ async function remove(input: Input, session: CommandSession): Promise<Result> {
   const name = nameIn(input);
   const { removeOrderer } = await import('@cairn/cluster/orderers');
   const removed = await withClusterLock(input, session, (connection) =>
-    removeOrderer(name, connection, observerOf(session)),
+    removeOrderer(name, connection, observerOf(session), (loss) =>
+      confirm(session, { loss, word: name, yes: input.yes }),
+    ),
   );
   const text = [`${tick} ${name} is no longer in the cluster.`, `  data  ${removed.kept}`];
   return { json: removed, text };
@@ -216,7 +220,7 @@ export const ordererCommand = defineCommand({
   schema,
   modes: {
     add: ['name', 'prefix'],
-    remove: ['name', 'prefix', 'timeoutMs'],
+    remove: ['name', 'prefix', 'timeoutMs', 'yes'],
     'rotate-key --all': ['name', 'prefix', 'timeoutMs', 'signWith'],
     'rotate-key <name>': ['prefix', 'timeoutMs', 'signWith'],
     'rotate-key --config': [],

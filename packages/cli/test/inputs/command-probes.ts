@@ -310,6 +310,7 @@ const evidence: Readonly<Record<string, Evidence>> = {
   'channel withdraw --channel': consent,
   'channel withdraw --dry-run': consent,
   'channel withdraw --yes': consent,
+  'orderer remove --yes': consent,
   'channel join --yes': [true, /orderer1 joined mychannel/],
   'channel join --json': [true, /"state":"active"/, '--yes'],
   'organization --route': ['localhost:1', /no PEM certificate/],

@@ -1,5 +1,5 @@
 /** Consent, dead channels and namesakes among organizations, in virtual time. */
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { exitCodes } from '@cairn/platform';
 import { expect, test } from 'vitest';
 import { Deployment } from './deployment.ts';
@@ -77,6 +77,32 @@ test('a withdrawn copy is deleted only with confirmation', async () => {
   await it.must('member leave acme-1 -c trade --force --yes');
   expect(it.storedHeights(['acme-1']).size).toBe(0);
   expect(await it.examine()).not.toContain('are kept');
+});
+
+test.each<[string, (it: Deployment) => unknown]>([
+  ['no other member responds', (it) => it.host.kill('globex-1', 'globex-2')],
+  ['another member has a stale view', (it) => it.host.kill('globex-1')],
+  ['its orderer is down', (it) => it.host.kill('acme-1', 'globex-1', 'globex-2')],
+])('the key of a withdrawn voter is destroyed only with confirmation if %s', async (_, fail) => {
+  const it = await start();
+  await it.must('channel withdraw -c trade --yes');
+  fail(it);
+  it.wait(5_000);
+  const seed = it.directory().signingSeed('acme-1');
+  expect((await it.run('orderer remove acme-1')).text).toMatch(/withdrawn from trade.*--yes/);
+  expect(existsSync(seed)).toBe(true);
+  await it.must('orderer remove acme-2');
+  await it.must('orderer remove acme-1 --yes');
+  expect(existsSync(seed)).toBe(false);
+});
+
+test('the key of a withdrawn member needs no confirmation after a verified removal', async () => {
+  const it = await start();
+  await it.must('channel withdraw -c trade --yes');
+  it.wait(5_000);
+  expect((await it.run('orderer remove acme-1 --yes')).text).toContain('is a member of trade');
+  await it.must('member remove acme-1 -c trade --sign-with {seed}', 'globex');
+  await it.must('orderer remove acme-1');
 });
 
 test("another party's dead channel fails none of our commands", async () => {

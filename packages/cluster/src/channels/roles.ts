@@ -1,11 +1,17 @@
 /** Determines which channels still need an orderer or an organization, or might. */
 
 import { existsSync } from 'node:fs';
+import { askOrderer } from '@cairn/client';
 import type { ChannelConfig } from '@cairn/ledger';
 import { cairnError } from '@cairn/transport';
 import type { Connection } from '../connection.ts';
 import { readClusterFile } from '../directory/cluster-file.ts';
-import { readGenesisConfig, removedId } from '../directory/genesis.ts';
+import {
+  readGenesisConfig,
+  removedId,
+  withdrawnChannels,
+  withdrawnId,
+} from '../directory/genesis.ts';
 import { knownOrganizations, type Organization, ownerOf } from '../directory/organizations.ts';
 import { organizationOf } from '../directory/own-organization.ts';
 import type { ClusterDirectory } from '../directory/paths.ts';
@@ -88,6 +94,28 @@ export function requireChannelsOfOrderer(
   const { code, message: why } = unconfirmedError(first);
   const message = `Nothing was changed, because ${first.channel} may need ${name}. ${why}`;
   throw cairnError(code, { channel: first.channel, message });
+}
+
+/**
+ * Returns the withdrawn channels that may still list the orderer. `requireChannelsOfOrderer` judges
+ * those that have a leader, but misses the others, because no orderer advertises a withdrawn copy.
+ */
+export async function findWithdrawnMemberships(
+  name: string,
+  states: readonly ChannelState[],
+  { clusterDir, patient }: Connection,
+): Promise<string[]> {
+  const judged = withdrawnChannels(clusterDir).map(async (channel) => {
+    const id = withdrawnId(clusterDir, channel);
+    if (states.some((state) => state.kind === 'confirmed' && state.channelId === id)) return [];
+    const reply = await askOrderer(name, channel, patient);
+    if (reply === null || reply.withdrawn) return [channel];
+    if (reply.left.some((each) => each === id)) return [];
+    // An original member that has lost its disk may still be restored from a backup.
+    const original = participantsOf(readGenesisConfig(clusterDir.withdrawnGenesis(channel)));
+    return original.includes(name) ? [channel] : [];
+  });
+  return (await Promise.all(judged)).flat();
 }
 
 /** Returns a sentence for each channel that still lists a key of the organization, or might. */

@@ -83,6 +83,15 @@ export function knownChannels(clusterDir: ClusterDirectory): string[] {
   return listFileStems(clusterDir.channelsDirectory, '.genesis');
 }
 
+/** Lists the channels that were withdrawn from at any time, even if they have resumed since. */
+export function withdrawnChannels(clusterDir: ClusterDirectory): string[] {
+  return listFileStems(clusterDir.channelsDirectory, '.withdrawn');
+}
+
+/** Returns whether the channel was withdrawn from, and has not been joined again. */
+export const isWithdrawnHere = (clusterDir: ClusterDirectory, channel: string): boolean =>
+  existsSync(clusterDir.withdrawnGenesis(channel)) && !existsSync(clusterDir.genesis(channel));
+
 /** Returns whether the channel was removed. Its leftover definition must not recreate it. */
 export function isRemovedHere(clusterDir: ClusterDirectory, channel: string): boolean {
   return existsSync(clusterDir.removedGenesis(channel)) && !existsSync(clusterDir.genesis(channel));
@@ -96,6 +105,9 @@ function idIn(path: string): string | null {
 
 export const removedId = (clusterDir: ClusterDirectory, channel: string): string | null =>
   idIn(clusterDir.removedGenesis(channel));
+
+export const withdrawnId = (clusterDir: ClusterDirectory, channel: string): string | null =>
+  idIn(clusterDir.withdrawnGenesis(channel));
 
 /**
  * Returns a lookup for the id in a channel's saved genesis block. It notices when a channel is

@@ -5,7 +5,7 @@ import { basename, join } from 'node:path';
 import { discoverOrderers } from '@cairn/client';
 import { errnoOf, linkFile, makeDirectory, movePath, removeFile } from '@cairn/platform/files';
 import { refused, usageError } from '@cairn/toolkit';
-import { requireChannelsOfOrderer } from '../channels/roles.ts';
+import { findWithdrawnMemberships, requireChannelsOfOrderer } from '../channels/roles.ts';
 import { readAllChannelStates } from '../channels/state.ts';
 import type { Connection } from '../connection.ts';
 import { requireClusterFile, writeClusterFile } from '../directory/cluster-file.ts';
@@ -71,9 +71,14 @@ function requireOrdererName(clusterDir: ClusterDirectory, name: string): void {
 
 /**
  * Removes an orderer. Moves the data first, because only that step can fail, and updates
- * `cluster.json` last.
+ * `cluster.json` last. `confirm` must throw unless the owner accepts the loss.
  */
-export async function removeOrderer(name: string, connection: Connection, observer: Observer) {
+export async function removeOrderer(
+  name: string,
+  connection: Connection,
+  observer: Observer,
+  confirm: (loss: string) => Promise<void>,
+) {
   const { clusterDir } = connection;
   // Read before stopping the orderer, whose own answers rule out channels that have no leader.
   const states = await readAllChannelStates(connection);
@@ -89,8 +94,16 @@ export async function removeOrderer(name: string, connection: Connection, observ
       `${name} is still running, but was not started from this cluster directory. Stop it first.`,
     );
   }
-  await stopProcess(clusterDir, name);
   const seed = clusterDir.signingSeed(name);
+  const withdrawn = existsSync(seed)
+    ? await findWithdrawnMemberships(name, states, connection)
+    : [];
+  if (withdrawn.length > 0) {
+    await confirm(
+      `You have withdrawn from ${withdrawn.join(', ')}, where ${name} may still be a member. Its signing key will be destroyed permanently, so it can never resume, and its vote will be lost.`,
+    );
+  }
+  await stopProcess(clusterDir, name);
   // An interrupted removal may already have destroyed or moved the seed.
   const why = existsSync(seed)
     ? await destroyOldKey({ name, key: publicKeyOf(seed) }, states, connection)
