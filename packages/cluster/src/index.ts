@@ -45,6 +45,7 @@ export * from './lifecycle/backup.ts';
 export * from './lifecycle/create-channels.ts';
 export * from './lifecycle/init.ts';
 export * from './lifecycle/join-channel.ts';
+export { explainRemovedChannels } from './lifecycle/leftover-copies.ts';
 export * from './lifecycle/nats-server.ts';
 export * from './lifecycle/organizations.ts';
 export * from './lifecycle/readiness.ts';

@@ -4,6 +4,7 @@ import {
   type ClusterDirectory,
   describeQuorumRisk,
   isNatsRunning,
+  type QuorumRisk,
   requireOrderer,
   runningProcess,
   type StopResult,
@@ -39,7 +40,7 @@ const stateOf: Readonly<Record<StopResult, string>> = {
 };
 
 /** Returns why stopping the orderer would halt ordering, or null if it is safe to stop. */
-async function stopRisk(clusterDir: ClusterDirectory, orderer: string): Promise<string | null> {
+async function stopRisk(clusterDir: ClusterDirectory, orderer: string): Promise<QuorumRisk | null> {
   requireOrderer(clusterDir, orderer);
   const isUp = runningProcess(clusterDir, orderer) !== null && (await isNatsRunning(clusterDir));
   if (!isUp) return null;
@@ -68,10 +69,11 @@ async function stop(
 ): Promise<Result> {
   requireOrderer(clusterDir, orderer);
   const stopIfSafe = async (): Promise<Result> => {
-    const why = force ? null : await stopRisk(clusterDir, orderer);
-    if (why === null) return resultOf(orderer, stateOf[await stopOrderer(clusterDir, orderer)]);
-    const advice = 'Wait until "cairn status" shows no problem, or add --force.';
-    throw cairnError('QUORUM_AT_RISK', { message: `${why} ${advice}` });
+    const risk = force ? null : await stopRisk(clusterDir, orderer);
+    if (risk === null) return resultOf(orderer, stateOf[await stopOrderer(clusterDir, orderer)]);
+    throw cairnError('QUORUM_AT_RISK', {
+      message: `${risk.reason} ${risk.remedy}, or add --force.`,
+    });
   };
   if (force) return await stopIfSafe();
   // Hold the lock so that no other command stops a voter between the quorum check and the stop.
@@ -126,8 +128,8 @@ export const killCommand = defineCommand({
   isDestructive: true,
   schema: z.object(options),
   run: async ({ json, orderer }, { clusterDir, terminal }) => {
-    const why = await stopRisk(clusterDir, orderer);
-    if (why !== null && !json) terminal.note(warningLine(why));
+    const risk = await stopRisk(clusterDir, orderer);
+    if (risk !== null && !json) terminal.note(warningLine(risk.reason));
     return resultOf(orderer, stateOf[await stopOrderer(clusterDir, orderer, true)]);
   },
 });

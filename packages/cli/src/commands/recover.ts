@@ -113,11 +113,19 @@ export function describeNextStep(
   recoveries: readonly Recovery[],
   { clusterDir }: Connection,
 ): string {
-  if (recoveries.every(({ isAlone }) => isAlone))
+  if (recoveries.every(({ others }) => others.length === 0))
     return '  Run "cairn verify -c CHANNEL" to find blocks that are missing or damaged.';
   const join =
-    organizationOf(clusterDir) === null ? '' : ' Each owner must then run "cairn channel join".';
-  return `  Rename the data directories of the other members, and start them.${join} They will catch up and then vote.`;
+    organizationOf(clusterDir) === null ? '' : 'Each owner must then run "cairn channel join". ';
+  const last = `  ${join}The other members will catch up, and voters will then regain their votes.`;
+  const outdated = [...new Set(recoveries.flatMap((each) => each.outdated))];
+  if (outdated.length === 0) return last;
+  return [
+    `  Old data on ${outdated.join(', ')} could fork a recovered channel, but a data directory also holds the orderer's other channels.`,
+    '  For one orderer at a time, check that each of its other channels has a quorum without it. Only then stop it, rename its data directory, and start it.',
+    '  If another channel needs the orderer, see "Recover from quorum loss" in docs/operations/recover.md.',
+    last,
+  ].join('\n');
 }
 
 async function recover(session: ConnectedSession<Input>): Promise<Result> {

@@ -7,6 +7,7 @@ import {
   type Connection,
   describeRecreated,
   describeWithdrawn,
+  explainRemovedChannels,
   fetchReadiness,
   firstProblem,
   isForeignStatus,
@@ -192,7 +193,7 @@ async function sample(session: StatusSession): Promise<ClusterStatus> {
   const { channel: only } = session.input;
   const status = await statusOf(session, only);
   const channels = status.channels.filter(({ channel }) => channel === (only ?? channel));
-  return { ...status, channels };
+  return await explainRemovedChannels({ ...status, channels }, session);
 }
 
 /** Redraws the view on a terminal. For other output, prints each update with a timestamp. */
@@ -259,7 +260,8 @@ async function showOnce(session: StatusSession): Promise<Result> {
   const judged = status.channels.filter(
     (it) => only !== undefined || !isForeignStatus(session.clusterDir, it),
   );
-  const isLed = status.channels.length > 0 && judged.every(isOrdering);
+  const hasChannels = status.channels.length > 0 || (await describeWithdrawn(session)).length > 0;
+  const isLed = hasChannels && judged.every(isOrdering);
   const isHealthy = isLed && (tables === null || areTablesHealthy(tables));
   const exitCode = isHealthy ? exitCodes.done : exitCodes.unavailable;
   if (json) return { json: { ...status, ...(tables && { tables }) }, exitCode };

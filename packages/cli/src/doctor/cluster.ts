@@ -4,6 +4,7 @@ import { hasReported, remedies, siteRisk } from '@cairn/client/internal';
 import {
   type Connection,
   describeWithdrawn,
+  explainRemovedChannels,
   isForeignStatus,
   surveyCurrentLedgers,
 } from '@cairn/cluster';
@@ -26,7 +27,8 @@ export async function examineCluster(
   known: Known,
   archives: readonly OrdererArchives[],
 ): Promise<Finding[]> {
-  const status = await surveyCurrentLedgers(connection, [], known);
+  const surveyed = await surveyCurrentLedgers(connection, [], known);
+  const status = await explainRemovedChannels(surveyed, connection);
   const withdrawn = (await describeWithdrawn(connection)).map((message) =>
     finding('cluster', 'orderers', 'ok', message),
   );

@@ -8,6 +8,7 @@ import {
   type ClusterDirectory,
   type ClusterFile,
   consoleName,
+  isWithdrawnHere,
   knownChannels,
   type OrdererSetup,
   readClusterFile,
@@ -79,7 +80,9 @@ export async function* examine(
   for (const config of configs) {
     yield await examineData(config, expectedChannels(clusterDir, cluster, config));
     yield await examineTokens(config.name, config.http.usersFile);
-    const listeners = await examineListeners(config);
+    const listeners = await examineListeners(config, (channel) =>
+      isWithdrawnHere(clusterDir, channel),
+    );
     const isRunning = listeners.some(({ check }) => check === 'readiness');
     if (isRunning) running.push(config.name);
     if (isLocal) yield localFindings(clusterDir, config.name, { isRunning, hasNats });

@@ -244,7 +244,10 @@ const REQUEST_TIMEOUT_MS = 2_000;
 const versionSchema = z.object({ name: z.string() });
 
 /** Reports `/readyz` if the orderer is running, and otherwise checks that its ports are free. */
-export async function examineListeners(config: OrdererConfig): Promise<Finding[]> {
+export async function examineListeners(
+  config: OrdererConfig,
+  isWithdrawn: (channel: string) => boolean,
+): Promise<Finding[]> {
   const { name, http, operations } = config;
   const base = urlOf(connectableHost(operations.host), operations.port);
   const version = await fetch(`${base}/version`, {
@@ -255,7 +258,7 @@ export async function examineListeners(config: OrdererConfig): Promise<Finding[]
   const isRunning = versionSchema.safeParse(version).data?.name === name;
   const readiness = isRunning ? await fetchReadiness(base) : null;
   if (readiness !== null) {
-    return [...checkReadiness(name, readiness), ...(await examineAccess(config))];
+    return [...checkReadiness(name, readiness, isWithdrawn), ...(await examineAccess(config))];
   }
   const ports = Object.entries({ http, operations });
   return await Promise.all(ports.map(([setting, place]) => examinePort(name, setting, place)));
@@ -331,13 +334,19 @@ const remedyOf = (code = ''): string =>
   remedies[code as ReadinessCode] ?? 'Check the end of its log.';
 
 /** Skips NO_LEADER, which is only a symptom. The channel findings that follow report its cause. */
-function checkReadiness(name: string, { ready, channels, ...own }: Readiness): Finding[] {
+export function checkReadiness(
+  name: string,
+  { ready, channels, ...own }: Readiness,
+  isWithdrawn: (channel: string) => boolean,
+): Finding[] {
   if (ready) return [finding('readiness', name, 'ok', 'It is running and ready.')];
   if (own.problem != null) {
     return [finding('readiness', name, 'warning', own.problem, remedyOf(own.code))];
   }
   const found = channels.flatMap(({ channel, problem, code = '' }) => {
     if (problem === null || code === 'NO_LEADER') return [];
+    if (code === 'NO_CONSENT' && isWithdrawn(channel))
+      return [finding('readiness', `${name}, ${channel}`, 'ok', 'You have withdrawn from it.')];
     const state = code === 'CATCHING_UP' || code === 'NO_CONSENT' ? 'warning' : 'problem';
     return [finding('readiness', `${name}, ${channel}`, state, problem, remedyOf(code))];
   });

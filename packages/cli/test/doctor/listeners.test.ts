@@ -6,7 +6,12 @@ import { join } from 'node:path';
 import { makeAuthority } from '@cairn/test/support/authority';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { expect, onTestFinished, test } from 'vitest';
-import { examineAccess, examineCertificate, examineTokens } from '../../src/doctor/orderer.ts';
+import {
+  checkReadiness,
+  examineAccess,
+  examineCertificate,
+  examineTokens,
+} from '../../src/doctor/orderer.ts';
 
 function secureServer(answer: RequestListener) {
   const { certFile, keyFile } = makeAuthority(temporaryFolder()).certify('api', 'DNS:example.com');
@@ -45,6 +50,16 @@ test('the HTTPS certificate is rated by its chain, its key and its expiry', () =
   const all = [valid, expiring, { ...valid, keyFile: expiring.keyFile }, undefined];
   const states = all.map((tls) => examineCertificate('orderer1', tls)[0]?.state);
   expect(states).toEqual(['ok', 'warning', 'problem', undefined]);
+});
+
+test('a withdrawn channel is not reported as waiting for consent', () => {
+  const waiting = { code: 'NO_CONSENT', problem: 'Waiting.' };
+  const channels = ['trade', 'books'].map((channel) => ({ channel, ...waiting }));
+  const findings = checkReadiness('acme-1', { ready: false, channels }, (name) => name === 'trade');
+  expect(findings).toMatchObject([
+    { state: 'ok', message: 'You have withdrawn from it.' },
+    { state: 'warning', message: 'Waiting.' },
+  ]);
 });
 
 const issuer = { issuer: 'https://id.invalid', audience: 'cairn-api', grants: [] };

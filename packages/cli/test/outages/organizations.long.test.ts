@@ -105,6 +105,14 @@ test('the key of a withdrawn member needs no confirmation after a verified remov
   await it.must('orderer remove acme-1');
 });
 
+test('after a withdrawal from the only channel, status succeeds and recover names the cause', async () => {
+  const it = await start();
+  it.host.kill('globex-1', 'globex-2');
+  await it.must('channel withdraw -c trade --yes');
+  for (const line of ['status', 'status --json']) await it.must(line);
+  expect((await it.run('recover -c trade')).text).toMatch(/kept on acme-1.*join -f .*withdrawn/);
+});
+
 test("another party's dead channel fails none of our commands", async () => {
   const it = await start();
   it.host.kill('globex-1', 'globex-2');

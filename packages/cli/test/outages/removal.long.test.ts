@@ -1,6 +1,9 @@
 /** Removed, re-created and lost channels in a cluster with one owner, in virtual time. */
+import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { exitCodes } from '@cairn/platform';
+import { drawDirectory, renumberData } from '@cairn/store';
+import { recordingTerminal, run } from '@cairn/test/support/session';
 import { expect, test } from 'vitest';
 import { Deployment } from './deployment.ts';
 import { COMMAND } from './virtual-host.ts';
@@ -35,8 +38,27 @@ test('an outdated record of a removal does not justify deleting the last copy', 
   for (const name of ['orderer2', 'orderer3']) it.startOrderer(name);
   it.wait(5_000);
   await expectUnavailable(it, 'member leave orderer1 -c trade');
+  expect(await it.examine()).not.toContain('member leave');
   expect(it.storedHeights(['orderer1']).size).toBe(1);
 });
+
+test.each(['member leave orderer3 -c trade', 'channel remove -c trade --yes'])(
+  'a restored copy of a removed channel is not a lost majority, and "%s" deletes it',
+  async (line) => {
+    const it = await start();
+    const backup = new Map(it.host.disks.get('orderer3'));
+    await it.must('channel remove -c trade --yes');
+    it.host.kill('orderer3');
+    it.host.disks.set('orderer3', backup);
+    expect(await it.must('orderer start orderer3')).toContain('member leave orderer3 -c trade');
+    for (const text of [(await it.run('status')).text, await it.examine()]) {
+      expect(text).toMatch(/trade was removed.*member leave orderer3 -c trade/);
+      expect(text).not.toMatch(/recover|mount/);
+    }
+    await it.must(line);
+    expect(it.storedHeights().size).toBe(0);
+  },
+);
 
 test('the leftover copy of a re-created channel is deleted without a prompt', async () => {
   const it = await start();
@@ -131,4 +153,45 @@ test('a channel that was recovered onto a later member is not reported as lost',
   // The original members are asked before the leader's invitation reaches them.
   it.host.delayMs = (...ends) => (ends.includes(COMMAND) ? 1 : 2_000);
   expect(await it.must('up --detach')).not.toContain('mount or restore');
+});
+
+test('recovery advises renaming only the directories that may hold old data', async () => {
+  const it = await start();
+  for (const name of ['orderer2', 'orderer3']) it.loseDisk(name);
+  it.startOrderer('orderer2');
+  it.wait(5_000);
+  expect(await it.must('recover --all --yes')).toMatch(
+    /Old data on orderer3 could.*other channels has a quorum without it. Only then/s,
+  );
+});
+
+test('a channel with one voter gets no advice to wait, or to rename directories', async () => {
+  const it = await start();
+  it.write('books.yaml', 'channel: books\nmembers: [orderer1]');
+  await it.must('channel create -f @books.yaml');
+  const { text } = await it.run('orderer stop orderer1');
+  expect(text).toMatch(/books needs 3 voters.*--force/);
+  expect(text).not.toContain('Wait');
+
+  it.host.kill('orderer1');
+  await renumberData(it.directory().data('orderer1'), drawDirectory(randomBytes(8)));
+  it.startOrderer('orderer1');
+  it.wait(10_000);
+  const advice = await it.must('recover --all --yes');
+  expect(advice).toMatch(/leads books.*cairn verify/s);
+  expect(advice).not.toMatch(/rename/i);
+});
+
+test('an interrupted backup reports that the orderer continues', async () => {
+  const it = await start();
+  const controller = new AbortController();
+  it.host.delayMs = () => {
+    if (it.host.backups.length > 0) controller.abort();
+    return 1;
+  };
+  const { terminal, notes } = recordingTerminal();
+  const words = it.expand('orderer backup orderer1 --to @backups --dir @acme').split(' ');
+  const exitCode = await it.host.drive(run(words, { terminal, signal: controller.signal }));
+  expect(exitCode).toBe(exitCodes.interrupted);
+  expect(notes.join()).toMatch(/orderer1 continues.*its data directory/);
 });

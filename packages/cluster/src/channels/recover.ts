@@ -24,11 +24,12 @@ import {
 } from '@cairn/toolkit';
 import { CairnError, cairnError, jsonIn, type RecoverReply } from '@cairn/transport';
 import type { Connection } from '../connection.ts';
-import { isRemovedHere, removedId } from '../directory/genesis.ts';
-import { type Administration, ordererNames } from './administration.ts';
+import { isRemovedHere, isWithdrawnHere, removedId } from '../directory/genesis.ts';
+import { type Administration, askOrderers, ordererNames } from './administration.ts';
 import { howToSign, loadSigners, mergeApprovals, type SignerInput } from './approvals.ts';
 import type { RecoveryFile } from './change-file.ts';
 import { isForeignOrderer } from './members.ts';
+import { participantsOf } from './plan.ts';
 import { isForeignOutage, isRemovedLedger } from './roles.ts';
 import { readOwnCopy } from './stale-copies.ts';
 import {
@@ -46,6 +47,10 @@ export interface Recovery {
   readonly silent: readonly string[];
   /** The responding orderers that have blocks beyond those of `chosen`, even in a damaged copy. */
   readonly abandoned: readonly { readonly orderer: string; readonly blocks: number }[];
+  /** The members other than `chosen`. */
+  readonly others: readonly string[];
+  /** The other members that have a copy of the old history, or may have one. */
+  readonly outdated: readonly string[];
   /** Whether no other orderer is known to the channel or to the cluster. */
   readonly isAlone: boolean;
 }
@@ -93,6 +98,22 @@ async function abandonedBy(
   return (await Promise.all(counts)).filter(({ blocks }) => blocks > 0);
 }
 
+async function explainNoSurvivor(
+  channel: string,
+  names: readonly string[],
+  connection: Connection,
+): Promise<string> {
+  const { clusterDir } = connection;
+  const holders = (await askOrderers(names, channel, connection))
+    .filter(({ withdrawn }) => withdrawn)
+    .map(({ orderer }) => orderer);
+  if (holders.length === 0) return `No running orderer has blocks of ${channel}.`;
+  const remedy = isWithdrawnHere(clusterDir, channel)
+    ? `Run "cairn channel join -f ${clusterDir.withdrawnGenesis(channel)}" first.`
+    : 'An owner must run "cairn channel join" first.';
+  return `The blocks of ${channel} are kept on ${holders.join(', ')}, but a withdrawn copy cannot be recovered. ${remedy}`;
+}
+
 async function planFromCopies(
   state: StaleState | UnknownState,
   names: readonly string[],
@@ -103,7 +124,7 @@ async function planFromCopies(
   const survivors = await survivorsOf(channel, names, connection);
   const [best] = survivors;
   if (best === undefined) {
-    throw cairnError('NO_ANSWER', { message: `No running orderer has blocks of ${channel}.` });
+    throw cairnError('NO_ANSWER', { message: await explainNoSurvivor(channel, names, connection) });
   }
   const chosen = survivors.find((each) => each.orderer === (orderer ?? best.orderer));
   if (chosen === undefined) {
@@ -111,7 +132,16 @@ async function planFromCopies(
   }
   const abandoned = await abandonedBy(chosen, survivors, names, connection);
   const isAlone = names.length === 1 && state.kind === 'stale' && state.config.members.length === 1;
-  const recovery = { channel, survivors, chosen, silent, abandoned, isAlone };
+  const holders = [...survivors.map((each) => each.orderer), ...silent];
+  const members = state.kind === 'stale' ? participantsOf(state.config) : holders;
+  const others = [...new Set(members)].filter((name) => name !== chosen.orderer);
+  // Only an orderer's own reply rules out a copy. A withdrawn or damaged copy counts.
+  const replies = await askOrderers(others, channel, connection);
+  const outdated = others.filter((name) => {
+    const reply = replies.find((each) => each.orderer === name);
+    return reply === undefined || reply.channelId === chosen.channelId;
+  });
+  const recovery = { channel, survivors, chosen, silent, abandoned, others, outdated, isAlone };
   if (force) return recovery;
   if (chosen.lastTerm !== best.lastTerm || chosen.lastIndex !== best.lastIndex) {
     throw refused(

@@ -4,6 +4,7 @@ import { makeDirectory, namesIn, PARTIAL_SUFFIX, removeTree } from '@cairn/platf
 import { newBackupName } from '@cairn/store';
 import { refused } from '@cairn/toolkit';
 import { type BackupProgressReply, type BackupReply, CairnError, jsonIn } from '@cairn/transport';
+import type { Administration } from '../channels/administration.ts';
 import { requestLong } from '../channels/long-request.ts';
 import type { Connection } from '../connection.ts';
 import { moveDirectory, removeStaleBackups } from '../directory/move-directory.ts';
@@ -22,19 +23,31 @@ export interface BackupRequest {
  * Returns the backup's path. The orderer writes to its own volume if it can, because the data file
  * grows for as long as the copy takes, and `to` may be slow or closed to the orderer's user.
  */
-export async function backUp(request: BackupRequest, connection: Connection): Promise<string> {
+export async function backUp(request: BackupRequest, context: Administration): Promise<string> {
   const { orderer, to } = request;
-  const path = await requestBackup(request, connection).catch((error: unknown) => {
-    const hasFailed = error instanceof CairnError && error.code === 'BACKUP_FAILED';
-    if (to === undefined || !hasFailed) throw error;
-    return requestBackupIn(resolve(to), request, connection);
-  });
-  if (to === undefined || dirname(path) === resolve(to)) return path;
-  // The orderer chose this path, so make sure that it is a backup before moving it.
-  if (hasDataFile(path)) return await moveDirectory(path, to);
-  throw refused(
-    `${orderer} wrote the backup to ${path} on its own machine, so it cannot be moved from here. Copy it with a tool such as rsync.`,
-  );
+  const { signal, onWarning } = context.observer;
+  const continuesIn = (place: string) =>
+    `Interrupting does not cancel a backup that has started: ${orderer} continues, and leaves it in ${place}. Move or delete it when it is complete.`;
+  let leftover = continuesIn('the "backups" folder of its data directory');
+  const warn = () => onWarning(leftover);
+  signal.addEventListener('abort', warn);
+  try {
+    const path = await requestBackup(request, context).catch((error: unknown) => {
+      const hasFailed = error instanceof CairnError && error.code === 'BACKUP_FAILED';
+      if (to === undefined || !hasFailed) throw error;
+      leftover = continuesIn(resolve(to));
+      return requestBackupIn(resolve(to), request, context);
+    });
+    if (to === undefined || dirname(path) === resolve(to)) return path;
+    leftover = `The backup is complete, but its move from ${path} to ${to} was interrupted. Check both places.`;
+    // The orderer chose this path, so make sure that it is a backup before moving it.
+    if (hasDataFile(path)) return await moveDirectory(path, to);
+    throw refused(
+      `${orderer} wrote the backup to ${path} on its own machine, so it cannot be moved from here. Copy it with a tool such as rsync.`,
+    );
+  } finally {
+    signal.removeEventListener('abort', warn);
+  }
 }
 
 /** An orderer writes outside its data directory only to an empty directory that already exists. */

@@ -6,15 +6,12 @@ import { canFormQuorum, remedies } from '@cairn/client/internal';
 import { type Environment, readInput } from '@cairn/platform';
 import { CommandError, unavailable } from '@cairn/toolkit';
 import { lookAtNats } from '@cairn/transport';
-import { findChannelCopies } from '../channels/stale-copies.ts';
 import { withClusterUser } from '../connection.ts';
 import { requireClusterFile, requireOrderer } from '../directory/cluster-file.ts';
-import { existingLoginSeed, readKeyFile } from '../directory/keys.ts';
+import { readKeyFile } from '../directory/keys.ts';
 import { withFileLock } from '../directory/lock.ts';
 import { setupInCluster } from '../directory/orderer-setup.ts';
-import { builtInLogin } from '../directory/own-organization.ts';
 import {
-  administratorName,
   type ClusterDirectory,
   clientName,
   consoleName,
@@ -29,6 +26,7 @@ import {
   type StartedProcess,
 } from '../directory/processes.ts';
 import { cairnExecutable, environmentWithoutSettings } from '../directory/program.ts';
+import { describeStaleCopy, findStaleCopies } from './leftover-copies.ts';
 import { natsServerEnvironment } from './nats-server.ts';
 import { fetchReadiness, firstProblem, isOpen } from './readiness.ts';
 import { refreshPids } from './stop.ts';
@@ -303,12 +301,10 @@ export async function explainMissingLeader(
   orderer: string,
   channels: readonly ChannelAnswers[],
 ): Promise<CatchUpResult | null> {
-  const stale = await findStaleChannels(clusterDir, orderer, channels);
+  const names = channels.map(({ channel }) => channel);
+  const stale = await findStaleCopies(clusterDir, names, [orderer]);
   if (stale.length > 0) {
-    const sentences = stale.map((channel) => {
-      const remedy = `Delete them with "cairn member leave ${orderer} -c ${channel}"`;
-      return `${orderer} holds a stale copy of the blocks of ${channel}. ${remedy}.`;
-    });
+    const sentences = stale.map(({ channel }) => describeStaleCopy(orderer, channel));
     return { standing: '; it holds a stale copy of a channel', stale: sentences };
   }
   const clash = channels.find(({ namesakes }) => namesakes?.includes(orderer));
@@ -325,24 +321,4 @@ export async function explainMissingLeader(
     ? `; the only voter of ${channel} cannot vote: see "Recover a channel with one voter" in docs/operations/recover.md`
     : `; ${channel} has ${up} of ${voters} voters up and needs ${quorum}: start another orderer, or start them all with "cairn up"`;
   return { standing, stale: [] };
-}
-
-/**
- * Returns the channels of which the orderer has a stale copy. Only the administrator can check
- * this.
- */
-async function findStaleChannels(
-  clusterDir: ClusterDirectory,
-  orderer: string,
-  channels: readonly ChannelAnswers[],
-): Promise<string[]> {
-  if (existingLoginSeed(clusterDir, builtInLogin(clusterDir, administratorName)) === null)
-    return [];
-  return await withClusterUser(clusterDir, administratorName, async (connection) => {
-    const judged = channels.map(async ({ channel }) => {
-      const { stale } = await findChannelCopies(channel, connection, [orderer]);
-      return stale.length === 0 ? [] : [channel];
-    });
-    return (await Promise.all(judged)).flat();
-  });
 }

@@ -8,12 +8,12 @@ import {
   surveyChannel,
 } from '@cairn/client';
 import { awaitsConsent, hasReported, hasVote, isNeeded } from '@cairn/client/internal';
-import { listFileStems } from '@cairn/toolkit';
 import { BEHIND_MAX } from '@cairn/transport';
 import { forEachConcurrently } from '../channels/administration.ts';
 import { followRecreated } from '../channels/recreated.ts';
 import { type Connection, withClusterUser } from '../connection.ts';
 import { readClusterFile } from '../directory/cluster-file.ts';
+import { withdrawnChannels } from '../directory/genesis.ts';
 import { organizationOf } from '../directory/own-organization.ts';
 import { type ClusterDirectory, clientName } from '../directory/paths.ts';
 
@@ -60,7 +60,7 @@ export function isForeignStatus(clusterDir: ClusterDirectory, status: ChannelSta
 export async function describeWithdrawn(connection: Connection): Promise<string[]> {
   const { clusterDir, cluster } = connection;
   const own = cluster?.orderers.map(({ name }) => name) ?? [];
-  const channels = listFileStems(clusterDir.channelsDirectory, '.withdrawn');
+  const channels = withdrawnChannels(clusterDir);
   return (await surveyChannels(connection, channels)).flatMap(({ channel, consent }) => {
     const holders = own.filter((name) => consent?.get(name) === 'withdrawn');
     if (holders.length === 0) return [];
@@ -83,6 +83,15 @@ export const describeMissingConsent = (
       return `${orderer} is waiting for your consent to ${channel}. Run "cairn channel join -f ${file}".`;
     });
 
+export interface QuorumRisk {
+  readonly reason: string;
+  /** The alternative to forcing the stop, as the start of a sentence. */
+  readonly remedy: string;
+}
+
+/** A channel with fewer voters needs all of them, even when it is healthy. */
+const VOTERS_WITH_SPARE_MIN = 3;
+
 /**
  * Explains why stopping the orderer would break a quorum, or returns null if it is safe to stop. An
  * orderer whose data directory was replaced does not vote at first, so stopping another orderer too
@@ -91,7 +100,7 @@ export const describeMissingConsent = (
 export async function describeQuorumRisk(
   clusterDir: ClusterDirectory,
   orderer: string,
-): Promise<string | null> {
+): Promise<QuorumRisk | null> {
   const answers = await withClusterUser(clusterDir, clientName, surveyAllChannels);
   const needing = answers.filter((asked) => isNeeded(asked, orderer));
   if (needing.length === 0) return null;
@@ -102,7 +111,18 @@ export async function describeQuorumRisk(
     overdue === undefined
       ? ''
       : ` ${overdue.join(', ')} did not respond in time, but may be running.`;
-  return `Stopping ${orderer} would halt ordering in ${channels}: ${up} of ${voters} voters are up, and ${quorum} are needed.${doubt}`;
+  const reason = `Stopping ${orderer} would halt ordering in ${channels}: ${up} of ${voters} voters are up, and ${quorum} are needed.${doubt}`;
+  const small = needing
+    .map(channelStatus)
+    .find(
+      ({ members }) =>
+        members.filter(({ role }) => role === 'voter').length < VOTERS_WITH_SPARE_MIN,
+    );
+  const remedy =
+    small === undefined
+      ? 'Wait until "cairn status" shows no problem'
+      : `${small.channel} needs ${VOTERS_WITH_SPARE_MIN} voters to continue without one. Add voters with "cairn member add ORDERER -c ${small.channel}"`;
+  return { reason, remedy };
 }
 
 /**
