@@ -93,6 +93,14 @@ describe('source files', () => {
     expect(casts.filter((place) => !(fileOf(place) in exceptions.doubleCasts))).toEqual([]);
   });
 
+  test('of the orderer declare the fields that they use of a shared record', () => {
+    const wholeRecord = /[:&] (Channel|Orderer)Record\b(?!\[)/;
+    const holders = packageSources
+      .filter(({ path, text }) => path.startsWith('packages/orderer/') && wholeRecord.test(text))
+      .map(({ path }) => path);
+    expect(holders.sort()).toEqual(Object.keys(exceptions.recordHolders).sort());
+  });
+
   test('in packages use no partial lookup table for error codes', () => {
     const partial = /Partial<(Readonly<)?Record<[^,]*(Code|Fault|Reason|Refusal|\['code'\])/;
     const places = packageSources.filter(({ text }) => partial.test(text));

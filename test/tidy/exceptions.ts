@@ -17,6 +17,18 @@ export const doubleCasts: Exceptions = {
     'what the opened database says of itself is not in its types',
 };
 
+/** Sources that take a whole `ChannelRecord` or `OrdererRecord`, and what they pass it to. */
+export const recordHolders: Exceptions = {
+  'packages/orderer/src/certify/certification.ts': 'the components that sign checkpoints',
+  'packages/orderer/src/channel/channel.ts': "the channel's components",
+  'packages/orderer/src/hosting/channel-registry.ts': '`hostChannel`',
+  'packages/orderer/src/hosting/hosted-channel.ts': "the channel's host",
+  'packages/orderer/src/orderer.ts': "the orderer's components",
+  'packages/orderer/src/peers/peers.ts': 'the components that send and receive frames',
+  'packages/orderer/src/repair/channel-repair.ts': 'repair passes and the index rebuild',
+  'packages/orderer/src/submissions/submissions.ts': 'the components that admit transactions',
+};
+
 /** Sources that read files or standard input directly, and what they read. */
 export const otherReaders: Exceptions = {
   'packages/integrations/archiver/src/archive-id.ts': 'a name that Cairn wrote',

@@ -39,6 +39,11 @@ import type { ChannelRecord } from '../state/channel-record.ts';
 import type { ChannelTree } from './channel-tree.ts';
 import type { CheckpointSignatures, Collected, SignedHead } from './checkpoint-signatures.ts';
 
+type ChannelFields = Pick<
+  ChannelRecord,
+  'crypto' | 'store' | 'nodes' | 'clock' | 'blocks' | 'host' | 'counters'
+>;
+
 interface Contradiction {
   readonly from: string;
   /** A valid signature over a different root, for a tree size that this orderer has signed. */
@@ -55,7 +60,7 @@ export interface ForkSuspicions {
 }
 
 export interface ContradictionsNeeds {
-  readonly channel: ChannelRecord;
+  readonly channel: ChannelFields;
   readonly tree: ChannelTree;
   readonly cosignatures: CheckpointSignatures;
   readonly forks: ForkSuspicions;

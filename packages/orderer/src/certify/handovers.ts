@@ -59,6 +59,11 @@ import { orNull } from '../errors.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
 import type { CheckpointSignatures } from './checkpoint-signatures.ts';
 
+type ChannelFields = Pick<
+  ChannelRecord,
+  'crypto' | 'store' | 'log' | 'configs' | 'clock' | 'blocks' | 'orderer' | 'host' | 'recoveries'
+>;
+
 type Signed = Pick<Cosignature, 'publicKey'>;
 
 export interface MembershipChange {
@@ -93,7 +98,7 @@ function canStillSign({ before }: MembershipChange, config: ChannelConfig): bool
 }
 
 export class Handovers {
-  readonly #channel: ChannelRecord;
+  readonly #channel: ChannelFields;
   readonly #cosignatures: CheckpointSignatures;
   readonly #read: ReadHashes;
   /** The channel's membership changes, oldest first. */
@@ -122,7 +127,7 @@ export class Handovers {
   #isWriting = false;
   #genesis: Trust | null = null;
 
-  constructor(channel: ChannelRecord, cosignatures: CheckpointSignatures, read: ReadHashes) {
+  constructor(channel: ChannelFields, cosignatures: CheckpointSignatures, read: ReadHashes) {
     this.#channel = channel;
     this.#cosignatures = cosignatures;
     this.#read = read;

@@ -27,6 +27,11 @@ import { type ChannelRecord, ownNodeIn } from '../state/channel-record.ts';
 import type { ChannelTree } from './channel-tree.ts';
 import type { CheckpointSignatures, Collected, SignedHead } from './checkpoint-signatures.ts';
 
+type ChannelFields = Pick<
+  ChannelRecord,
+  'channelId' | 'log' | 'clock' | 'raft' | 'orderer' | 'host' | 'time' | 'recoveries'
+>;
+
 export interface ScheduleNeeds {
   readonly tree: ChannelTree;
   readonly cosignatures: CheckpointSignatures;
@@ -61,7 +66,7 @@ interface Candidate {
 }
 
 export class SigningSchedule {
-  readonly #channel: ChannelRecord;
+  readonly #channel: ChannelFields;
   readonly #needs: ScheduleNeeds;
   /** Hash of the block that starts the history: the genesis block or the latest recovery block. */
   #history: Hash;
@@ -82,7 +87,7 @@ export class SigningSchedule {
   #askDelayMs = ASK_MS;
   #isEnded = false;
 
-  constructor(channel: ChannelRecord, needs: ScheduleNeeds) {
+  constructor(channel: ChannelFields, needs: ScheduleNeeds) {
     this.#channel = channel;
     this.#needs = needs;
     this.#history = channel.recoveries.at(-1)?.hash ?? channel.channelId;

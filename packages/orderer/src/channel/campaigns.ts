@@ -5,6 +5,11 @@
 import { NO_MEMBER, type RaftEvent, type RaftStanding } from '@cairn/raft';
 import type { ChannelRecord } from '../state/channel-record.ts';
 
+type ChannelFields = Pick<
+  ChannelRecord,
+  'clock' | 'raft' | 'host' | 'random' | 'leader' | 'peers' | 'quiescence' | 'state'
+>;
+
 /** A drained orderer campaigns only after this many election timeouts without a leader. */
 const OTHERS_FIRST_ELECTIONS = 4;
 /** After the leader's process exits, each voter campaigns at a random time within this window. */
@@ -15,7 +20,7 @@ const EARLY_CAMPAIGN_MS = 100;
 const EARLY_ROUNDS = 5;
 
 export class Campaigns {
-  readonly #channel: ChannelRecord;
+  readonly #channel: ChannelFields;
   #heardLeaderAtMs: number;
   #isStalled = false;
   /** Whether this orderer is drained and is still waiting for another voter to win the election. */
@@ -24,7 +29,7 @@ export class Campaigns {
   /** How this orderer last answered a rival since the leader exited. */
   #answer: 'granted' | 'rejected' | null = null;
 
-  constructor(channel: ChannelRecord) {
+  constructor(channel: ChannelFields) {
     this.#channel = channel;
     this.#heardLeaderAtMs = channel.clock.monotonicMs();
   }

@@ -18,16 +18,21 @@ import type { CommitNotice, CommittedPoint } from '../frames/index.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
 import type { ChannelProblem } from '../state/problem.ts';
 
+type ChannelFields = Pick<
+  ChannelRecord,
+  'store' | 'log' | 'clock' | 'link' | 'raft' | 'blocks' | 'host'
+>;
+
 /** Minimum interval between queries. The leader retransmits its append on every heartbeat. */
 const ASK_EVERY_MS = 200;
 
 export class ForkWatch {
-  readonly #channel: ChannelRecord;
+  readonly #channel: ChannelFields;
   readonly #contradicting = new Set<MemberId>();
   #conflict: Conflict | null = null;
   #askedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(channel: ChannelRecord) {
+  constructor(channel: ChannelFields) {
     this.#channel = channel;
   }
 

@@ -3,6 +3,11 @@ import { type MemberId, NO_MEMBER, type RaftStatus } from '@cairn/raft';
 import type { ChannelRecord } from '../state/channel-record.ts';
 import type { Membership } from './membership.ts';
 
+type ChannelFields = Pick<
+  ChannelRecord,
+  'damage' | 'clock' | 'link' | 'raft' | 'host' | 'leader' | 'peers' | 'quiescence' | 'state'
+>;
+
 /**
  * Minimum interval between leadership transfers caused by damaged data, a full disk or draining.
  */
@@ -13,7 +18,7 @@ const TRANSFER_EVERY_MS = 10_000;
 const CAUGHT_UP_ENTRIES = 16;
 
 export class Leadership {
-  readonly #channel: ChannelRecord;
+  readonly #channel: ChannelFields;
   readonly #membership: Membership;
   #nextTransferAtMs = 0;
   #nextDrainTransferAtMs = 0;
@@ -21,7 +26,7 @@ export class Leadership {
   /** How often this orderer has transferred leadership to each voter while its data was damaged. */
   readonly #damageTransfers = new Map<MemberId, number>();
 
-  constructor(channel: ChannelRecord, membership: Membership) {
+  constructor(channel: ChannelFields, membership: Membership) {
     this.#channel = channel;
     this.#membership = membership;
   }

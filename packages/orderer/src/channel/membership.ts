@@ -16,6 +16,22 @@ import { type ChannelRecord, type Identity, ownNodeIn } from '../state/channel-r
 
 import { isDataLost } from '../state/problem.ts';
 
+type ChannelFields = Pick<
+  ChannelRecord,
+  | 'log'
+  | 'nodes'
+  | 'configs'
+  | 'clock'
+  | 'raft'
+  | 'orderer'
+  | 'host'
+  | 'leader'
+  | 'peers'
+  | 'visible'
+  | 'state'
+  | 'problem'
+>;
+
 /** Placeholder id for a node that no configuration lists. It is greater than every real id. */
 export const UNNAMED = toMemberId(0xffff_ffff);
 
@@ -26,12 +42,12 @@ export const UNNAMED = toMemberId(0xffff_ffff);
 const CONFIRMED_AFTER_MS = 300;
 
 export class Membership {
-  readonly #channel: ChannelRecord;
+  readonly #channel: ChannelFields;
   #idInFrames: number;
   #isConfirmed = false;
   #isOutdated = false;
 
-  constructor(channel: ChannelRecord) {
+  constructor(channel: ChannelFields) {
     this.#channel = channel;
     this.#idInFrames = ownNodeIn(channel.log.config, channel.orderer) ?? 0;
   }

@@ -2,10 +2,15 @@
 import { type MemberId, majorityOf } from '@cairn/raft';
 import type { ChannelRecord } from '../state/channel-record.ts';
 
-export class QuorumHealth {
-  readonly #channel: ChannelRecord;
+type ChannelFields = Pick<
+  ChannelRecord,
+  'log' | 'damage' | 'link' | 'raft' | 'host' | 'leader' | 'peers'
+>;
 
-  constructor(channel: ChannelRecord) {
+export class QuorumHealth {
+  readonly #channel: ChannelFields;
+
+  constructor(channel: ChannelFields) {
     this.#channel = channel;
   }
 

@@ -29,6 +29,11 @@ import { assert } from '../errors.ts';
 import { type ChannelRecord, ownNodeIn } from '../state/channel-record.ts';
 import { countReason } from '../telemetry.ts';
 
+type ChannelFields = Pick<
+  ChannelRecord,
+  'store' | 'log' | 'ids' | 'clock' | 'link' | 'raft' | 'orderer' | 'host' | 'counters'
+>;
+
 /**
  * The result of checking a message. A violation stops the channel, and a conflict with the
  * committed log makes this orderer query the other members. Null means that the message was passed
@@ -37,7 +42,7 @@ import { countReason } from '../telemetry.ts';
 type Finding = Extract<AppendVerdict, { readonly kind: 'conflict' | 'violation' }> | null;
 
 export class Replica {
-  readonly #channel: ChannelRecord;
+  readonly #channel: ChannelFields;
   #commitOnDisk: Index;
   /** Sequence numbers of the latest issued write and the latest durable write. */
   #issuedSeq = 0;
@@ -46,7 +51,7 @@ export class Replica {
   /** Messages that are held back until the write with the given sequence number is durable. */
   readonly #held: { readonly seq: number; readonly messages: readonly Message[] }[] = [];
 
-  constructor(channel: ChannelRecord) {
+  constructor(channel: ChannelFields) {
     this.#channel = channel;
     // The channel was just opened, so Raft's commit index is the one on disk.
     this.#commitOnDisk = channel.raft.commit;

@@ -39,12 +39,16 @@ import {
 import { z } from 'zod';
 import { noDataMessage, type StepOutcome } from '../joining/bootstrap.ts';
 import type { Consent } from '../joining/consent.ts';
+import type { JoiningOrderer } from '../joining/joining-orderer.ts';
 import { recover } from '../joining/recovery.ts';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
 import type { Peers } from '../peers/peers.ts';
 import { forAllSenders } from './context.ts';
 import type { Operators } from './operators.ts';
 import { respondRefusal } from './replies.ts';
+
+type OrdererFields = JoiningOrderer &
+  Pick<OrdererRecord, 'site' | 'version' | 'ports' | 'subjects'>;
 
 export type BackupOutcome = { readonly path: string } | { readonly fault: string };
 
@@ -56,7 +60,7 @@ export interface Backups {
 }
 
 interface AdminContext {
-  readonly orderer: OrdererRecord;
+  readonly orderer: OrdererFields;
   readonly operators: Operators | undefined;
   readonly peers: Peers;
   readonly consent: Consent;

@@ -18,6 +18,11 @@ import { type ChannelProblem, problemOf } from '../state/problem.ts';
 import { forAllSenders } from './context.ts';
 import { respondRefusal } from './replies.ts';
 
+type OrdererFields = Pick<
+  OrdererRecord,
+  'ordererName' | 'version' | 'ports' | 'subjects' | 'store'
+>;
+
 interface UnopenedChannel {
   readonly place: ChannelPlace;
   readonly problem: ChannelProblem;
@@ -25,10 +30,10 @@ interface UnopenedChannel {
 }
 
 export class UnopenedChannels {
-  readonly #orderer: OrdererRecord;
+  readonly #orderer: OrdererFields;
   readonly #byName = new Map<string, UnopenedChannel>();
 
-  constructor(orderer: OrdererRecord) {
+  constructor(orderer: OrdererFields) {
     this.#orderer = orderer;
   }
 

@@ -15,6 +15,11 @@ import type { Leadership } from '../channel/leadership.ts';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
 import type { Logger } from '../telemetry.ts';
 
+type OrdererFields = Pick<
+  OrdererRecord,
+  'ordererName' | 'ports' | 'turns' | 'logOf' | 'channels' | 'channel' | 'spread'
+>;
+
 const TICK_MS = 100;
 const PAUSE_MS = 2_000;
 /** One second, which is longer than a move to another NATS server takes. */
@@ -56,7 +61,7 @@ export class StallWatch {
 }
 
 export class LeaderTransfers {
-  readonly #orderer: OrdererRecord;
+  readonly #orderer: OrdererFields;
   readonly #logger: Logger;
   readonly #stallWatch = new StallWatch();
   #isStalled = false;
@@ -64,7 +69,7 @@ export class LeaderTransfers {
   #nextRebalanceAtMs = 0;
   #isStopping = false;
 
-  constructor(orderer: OrdererRecord) {
+  constructor(orderer: OrdererFields) {
     this.#orderer = orderer;
     this.#logger = orderer.logOf(null);
   }

@@ -17,6 +17,8 @@ import type { Peer } from './peer.ts';
 import type { PeerVersions } from './peer-versions.ts';
 import type { Publisher } from './publisher.ts';
 
+type OrdererFields = Pick<OrdererRecord, 'ports' | 'store' | 'turns' | 'diskReserve' | 'spread'>;
+
 /** Maximum number of challenges sent to one orderer per tick. */
 const GREETINGS_MAX = 5;
 
@@ -26,7 +28,7 @@ export interface HeartbeatSenderNeeds {
 }
 
 export class HeartbeatSender {
-  readonly #orderer: OrdererRecord;
+  readonly #orderer: OrdererFields;
   readonly #publisher: Publisher;
   readonly #needs: HeartbeatSenderNeeds;
   /**
@@ -39,7 +41,7 @@ export class HeartbeatSender {
   /** Number of challenges sent to each orderer in this tick. */
   readonly #greeted = new Map<Peer, number>();
 
-  constructor(orderer: OrdererRecord, publisher: Publisher, needs: HeartbeatSenderNeeds) {
+  constructor(orderer: OrdererFields, publisher: Publisher, needs: HeartbeatSenderNeeds) {
     this.#orderer = orderer;
     this.#publisher = publisher;
     this.#needs = needs;

@@ -54,6 +54,22 @@ import type { PeerTable } from './peer-table.ts';
 import type { PeerVersions } from './peer-versions.ts';
 import type { Probes } from './probes.ts';
 
+type OrdererFields = Pick<
+  OrdererRecord,
+  | 'ordererName'
+  | 'ports'
+  | 'subjects'
+  | 'store'
+  | 'bootstrap'
+  | 'turns'
+  | 'traffic'
+  | 'catchUp'
+  | 'traces'
+  | 'crypto'
+  | 'diskReserve'
+  | 'spread'
+>;
+
 interface CheckedFrame {
   readonly frame: Frame;
   /** The frame as received, without its MACs. */
@@ -86,7 +102,7 @@ const HEARTBEATS_MAX = 1024;
 const REASSEMBLY = { frameBytesMax: 2 * 1024 * 1024, partialFramesMax: 16, ageTicksMax: 50 };
 
 export class Inbound {
-  readonly #orderer: OrdererRecord;
+  readonly #orderer: OrdererFields;
   readonly #needs: InboundNeeds;
   readonly #byName = new Map<string, Channel>();
   /** Channels by the first four bytes of their id. One frame may require a thousand lookups. */
@@ -94,7 +110,7 @@ export class Inbound {
   readonly #reassembler = createReassembler(REASSEMBLY);
   readonly #subscriptions: readonly Subscription[];
 
-  constructor(orderer: OrdererRecord, needs: InboundNeeds) {
+  constructor(orderer: OrdererFields, needs: InboundNeeds) {
     this.#orderer = orderer;
     this.#needs = needs;
     const { ports, subjects, ordererName } = orderer;

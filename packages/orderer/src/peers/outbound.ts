@@ -40,6 +40,19 @@ import type { PeerTable } from './peer-table.ts';
 import type { PeerVersions } from './peer-versions.ts';
 import { Publisher } from './publisher.ts';
 
+type OrdererFields = Pick<
+  OrdererRecord,
+  | 'ordererName'
+  | 'ports'
+  | 'subjects'
+  | 'store'
+  | 'turns'
+  | 'traffic'
+  | 'crypto'
+  | 'diskReserve'
+  | 'spread'
+>;
+
 export interface OutboundNeeds {
   readonly versions: PeerVersions;
   readonly table: PeerTable;
@@ -49,7 +62,7 @@ export interface OutboundNeeds {
 
 export class Outbound {
   readonly heartbeats: HeartbeatSender;
-  readonly #orderer: OrdererRecord;
+  readonly #orderer: OrdererFields;
   readonly #needs: OutboundNeeds;
   readonly #publisher: Publisher;
   readonly #appends: Appends;
@@ -59,7 +72,7 @@ export class Outbound {
   /** Notices sent in this tick. */
   readonly #notified = new Set<string>();
 
-  constructor(orderer: OrdererRecord, needs: OutboundNeeds) {
+  constructor(orderer: OrdererFields, needs: OutboundNeeds) {
     this.#orderer = orderer;
     this.#needs = needs;
     const { clock, memberBus } = orderer.ports;

@@ -14,6 +14,11 @@
 import type { Cancellable } from '@cairn/platform';
 import type { OrdererRecord } from './orderer-record.ts';
 
+type OrdererFields = Pick<
+  OrdererRecord,
+  'ordererName' | 'ports' | 'subjects' | 'turns' | 'channels'
+>;
+
 /** Number of ticks after connecting during which no probes are sent. */
 const CONNECTED_TICKS = 10;
 const NO_RESPONDERS_REQUIRED = 2;
@@ -39,7 +44,7 @@ const TIMEOUT_MS = 60_000;
 export const PROBE: Uint8Array = new Uint8Array(0);
 
 export class Probes {
-  readonly #orderer: OrdererRecord;
+  readonly #orderer: OrdererFields;
   /** Number of consecutive "no responders" replies, by orderer name. */
   readonly #answers = new Map<string, number>();
   #connectedTicks = 0;
@@ -53,7 +58,7 @@ export class Probes {
   /** Pending probes, oldest first. */
   readonly #open: { readonly untilTick: number; readonly request: Cancellable }[] = [];
 
-  constructor(orderer: OrdererRecord) {
+  constructor(orderer: OrdererFields) {
     this.#orderer = orderer;
   }
 

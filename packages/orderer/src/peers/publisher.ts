@@ -12,6 +12,11 @@ import type { Peer } from './peer.ts';
 import type { PeerVersions } from './peer-versions.ts';
 import type { TrafficKind } from './traffic.ts';
 
+type OrdererFields = Pick<
+  OrdererRecord,
+  'ordererName' | 'ports' | 'subjects' | 'traffic' | 'crypto'
+>;
+
 /** The subject, version and receivers of an outgoing frame. */
 interface Route {
   readonly subject: string;
@@ -20,7 +25,7 @@ interface Route {
 }
 
 export class Publisher {
-  readonly #orderer: OrdererRecord;
+  readonly #orderer: OrdererFields;
   readonly #versions: PeerVersions;
   /** The random id of this process, included in its frames. */
   readonly #start: number;
@@ -28,7 +33,7 @@ export class Publisher {
   /** Number of authenticated frames sent. */
   #count = 0;
 
-  constructor(orderer: OrdererRecord, versions: PeerVersions) {
+  constructor(orderer: OrdererFields, versions: PeerVersions) {
     this.#orderer = orderer;
     this.#versions = versions;
     this.#start = readU32(orderer.ports.random.bytes(4), 0);

@@ -13,6 +13,11 @@ import { resultOf, type Task } from '../resources/task.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
 import type { ChannelLink } from '../state/orderer-services.ts';
 
+type ChannelFields = Pick<
+  ChannelRecord,
+  'channelId' | 'crypto' | 'store' | 'log' | 'link' | 'blocks' | 'orderer' | 'host'
+>;
+
 const ARCHIVE_READ_BYTES = 64 * 1024;
 /** Limits the replies that can queue up in the NATS server. */
 const REQUESTS_IN_FLIGHT_MAX = 32;
@@ -27,7 +32,7 @@ export interface BlockSource {
   fetchTile?(path: `tile/${string}`): Task<Uint8Array | null>;
 }
 
-export function sourcesOf(channel: ChannelRecord): BlockSource[] {
+export function sourcesOf(channel: ChannelFields): BlockSource[] {
   const { log, orderer } = channel;
   const others = log.config.members.filter(({ name }) => name !== orderer.ordererName);
   const members = others.map(({ name }) => memberSource(channel.link, name));
@@ -35,7 +40,7 @@ export function sourcesOf(channel: ChannelRecord): BlockSource[] {
 }
 
 /** A block whose checksum record is damaged may itself be intact, and be the only copy. */
-const localSource = ({ store }: ChannelRecord): BlockSource => ({
+const localSource = ({ store }: ChannelFields): BlockSource => ({
   name: 'this disk',
   *fetch(numbers) {
     const copies = new Map<number, Uint8Array>();
@@ -111,7 +116,7 @@ function splitBlocks(reply: Uint8Array | null, countMax: number): Uint8Array[] {
   return blocks;
 }
 
-function archiveSource({ host, crypto, blocks, channelId }: ChannelRecord): BlockSource {
+function archiveSource({ host, crypto, blocks, channelId }: ChannelFields): BlockSource {
   const wanted = {
     channelId: toHex(channelId),
     bytesMax: ARCHIVE_READ_BYTES,
