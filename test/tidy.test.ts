@@ -93,6 +93,23 @@ describe('source files', () => {
     expect(casts.filter((place) => !(fileOf(place) in exceptions.doubleCasts))).toEqual([]);
   });
 
+  // The compiler reports a missing case only if the function would then fail to return its value.
+  // Any other switch needs a default clause, usually `value satisfies never`.
+  test('in packages have no switch that silently skips a new case', () => {
+    const withSwitch = packageSources.filter(({ text }) => text.includes('switch ('));
+    const checkedEnds = new Set<SyntaxNode | undefined>();
+    const unchecked = placesOf(withSwitch, (node, source) => {
+      const returnType = textAt(source, node.returnType);
+      if (returnType !== '' && !/\b(void|undefined|unknown)\b/.test(returnType)) {
+        const statements = (node.body as SyntaxNode | null | undefined)?.body;
+        if (Array.isArray(statements)) checkedEnds.add(statements.at(-1));
+      }
+      if (node.type !== 'SwitchStatement' || checkedEnds.has(node)) return false;
+      return (node.cases as SyntaxNode[]).every((clause) => clause.test !== null);
+    });
+    expect(unchecked.map(fileOf).sort()).toEqual(Object.keys(exceptions.openSwitches).sort());
+  });
+
   test('of the orderer declare the fields that they use of a shared record', () => {
     const wholeRecord = /[:&] (Channel|Orderer)Record\b(?!\[)/;
     const holders = packageSources

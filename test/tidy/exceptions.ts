@@ -29,6 +29,12 @@ export const recordHolders: Exceptions = {
   'packages/orderer/src/submissions/submissions.ts': 'the components that admit transactions',
 };
 
+/** Sources with a switch over an open set of values, and what those values are. */
+export const openSwitches: Exceptions = {
+  'packages/console/src/model/watch.ts': 'the names of server-sent events',
+  'packages/integrations/fabric/src/configuration/principals.ts': 'a number that Fabric defines',
+};
+
 /** Sources that read files or standard input directly, and what they read. */
 export const otherReaders: Exceptions = {
   'packages/integrations/archiver/src/archive-id.ts': 'a name that Cairn wrote',

@@ -19,7 +19,8 @@ const OPENING_BRACE = 0x7b;
 export function toFetchResult(reply: Uint8Array | null): FetchResult {
   if (reply === null) return { kind: 'silent', bytes: null };
   const json = reply[0] === OPENING_BRACE ? parseJson(utf8Decode(reply) ?? '') : null;
-  const { code, cause } = Object(Object(json).error);
+  const { error }: Record<string, unknown> = Object(json);
+  const { code, cause }: Record<string, unknown> = Object(error);
   if (code === undefined) return { kind: 'found', bytes: reply };
   return { kind: 'rejected', bytes: null, code, cause };
 }

@@ -117,7 +117,14 @@ export const restoreCommand = defineCommand({
     const number = drawDirectory(realRandom.bytes(8));
     const restoring = withProgress(terminal, 'restoring (percent)', 100, (progress) => {
       const onProgress = (fraction: number): void => progress(Math.floor(100 * fraction));
-      return restoreData({ from, to, number, replacedName, isLossAccepted: force, onProgress });
+      return restoreData({
+        from,
+        to,
+        directoryId: number,
+        replacedName,
+        isLossAccepted: force,
+        onProgress,
+      });
     });
     const { damagedIndexes, damage } = await restoring.catch((error: unknown) => {
       throw error instanceof StoreError ? refused(`${error.message}${adviceFor(error)}`) : error;

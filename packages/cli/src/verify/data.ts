@@ -161,6 +161,7 @@ function checkFinding(
   if (finding.type === 'subtree') return found(null, auditor.checkRoot(finding));
   if (finding.type === 'handover') return found(null, auditor.checkHandover(finding));
   if (finding.type === 'elsewhere') auditor.skipPruned(finding);
+  else finding.type satisfies 'channel' | 'log' | 'index';
   return null;
 }
 

@@ -145,12 +145,18 @@ function outputOf(program: string, words: readonly string[], environment: Enviro
   throw invalid(`The login of this context cannot be read: ${reason}.`);
 }
 
+/** The JSON that `nsc generate profile` prints. */
+interface NscOutput {
+  readonly user_creds?: unknown;
+  readonly operator?: { readonly service?: unknown } | null;
+}
+
 /** Resolves an `nsc://operator/account/user` reference. Throws `CREDENTIALS_INVALID`. */
 export function readNscProfile(reference: string, environment: Environment): NscProfile {
   const url = reference.startsWith('nsc://') ? reference : `nsc://${reference}`;
   const output = outputOf('nsc', ['generate', 'profile', url], environment);
   try {
-    const { user_creds: credsFile, operator } = Object(parseEditedJson(output));
+    const { user_creds: credsFile, operator }: NscOutput = Object(parseEditedJson(output));
     if (typeof credsFile !== 'string' || credsFile === '') throw new TypeError('user_creds');
     return { credsFile, servers: [operator?.service ?? []].flat().join(',') };
   } catch {

@@ -308,7 +308,10 @@ export class FrameSender {
         this.#checkPresence((answer) => {
           this.#conclude(frame, open, this.#absenceFor(open, answer), pause);
         });
+        break;
       }
+      default:
+        outcome satisfies never;
     }
   }
 

@@ -145,7 +145,8 @@ async function findLostBlocks(
   const isAncestor = blocks.some(({ hash }) => equalBytes(hash, trust.block.hash));
   const prefix =
     isAncestor && older.size <= newest.size ? await tree.beginning(older.size, newest) : null;
-  if (prefix !== null && equalBytes(prefix.root, older.root)) return null;
+  const isPrefixOfNewest = prefix !== null && equalBytes(prefix.root, older.root);
+  if (isPrefixOfNewest) return null;
   const message = `${channel}: the orderers' history differs from your trusted state, and no recovery explains it. Keep the state, and compare the members with \`cairn verify\`.`;
   throw cairnError('VERIFICATION_FAILED', { channel, message });
 }

@@ -99,7 +99,7 @@ export function verifyProof(proof: string, options: VerifyProofOptions): Verifie
     policy,
     transaction,
     crypto = nobleCrypto,
-  } = Object(options);
+  }: VerifyProofOptions = Object(options);
   requireInput(typeof proof === 'string', 'proof must be the text of a .tlog-proof file');
   rejectConditions('verifyProof', options, PROOF_OPTIONS);
   const first = trustIn(crypto, genesis);

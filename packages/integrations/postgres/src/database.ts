@@ -107,7 +107,7 @@ export class Database implements Queries {
     try {
       return await this.#withClient(transact);
     } catch (error) {
-      const { code, message } = Object(error);
+      const { code, message }: Record<string, unknown> = Object(error);
       if (code !== '55P03' && !(cause && message === 'Query read timeout')) throw error;
       const sentence = `The schema ${this.schema} is blocked: PostgreSQL is waiting for ${cause ?? 'a lock (see pg_locks)'}.`;
       throw new PostgresError('DATABASE_BLOCKED', sentence, UNAVAILABLE);

@@ -486,7 +486,7 @@ export class Channel {
     if (this.#hasFetchedPrunedBlocks) this.#raft.readable();
     this.#hasFetchedPrunedBlocks = false;
     for (;;) {
-      if (this.#raft.isLeader && this.state === 'active' && !this.#host.diskReserve.isSpent) {
+      if (this.#mayPropose()) {
         const isTransferring = this.#proposer.isLeaving && this.leadership.transferToAny();
         if (!isTransferring) this.#proposer.proposeWhatIsDue();
       }
@@ -537,6 +537,10 @@ export class Channel {
       this.visible.waiting === 0 &&
       this.#record.backlog.blocks === 0
     );
+  }
+
+  #mayPropose(): boolean {
+    return this.#raft.isLeader && this.state === 'active' && !this.#host.diskReserve.isSpent;
   }
 
   #runEffects(effects: Effects): void {
@@ -609,17 +613,22 @@ export class Channel {
     this.leader.observe(event, this.counters);
     this.campaigns.observe(event);
     if (event.type === 'leader' && event.to !== NO_MEMBER) this.membership.leaderKnown();
-    if (event.type === 'leader' && event.to === this.nodeId) {
-      this.time.elected();
-      this.#host.leadershipChanged(true);
-      const text = `Start accepting requests as Raft leader at block [${this.height - 1}]`;
-      this.#host.logger.info({ term: this.term }, text);
-    } else if (event.type === 'role' && event.role !== 'leader') {
-      this.#proposer.stop();
-      this.#settings.end();
-      this.submissions.lostLeadership(this.state === 'stopping' ? 'STOPPING' : 'NOT_LEADER');
-      this.#host.leadershipChanged(false);
-    }
+    if (event.type === 'leader' && event.to === this.nodeId) this.#leadershipGained();
+    else if (event.type === 'role' && event.role !== 'leader') this.#leadershipLost();
+  }
+
+  #leadershipGained(): void {
+    this.time.elected();
+    this.#host.leadershipChanged(true);
+    const text = `Start accepting requests as Raft leader at block [${this.height - 1}]`;
+    this.#host.logger.info({ term: this.term }, text);
+  }
+
+  #leadershipLost(): void {
+    this.#proposer.stop();
+    this.#settings.end();
+    this.submissions.lostLeadership(this.state === 'stopping' ? 'STOPPING' : 'NOT_LEADER');
+    this.#host.leadershipChanged(false);
   }
 
   // Shutdown.

@@ -70,11 +70,7 @@ export class Traces {
 
   /** Handles the leader's notice that a block contains a traced transaction. */
   receive(channel: Channel, { block, trace }: TraceNotice): void {
-    if (this.#waiting >= WAITING_MAX) return;
-    const second = Math.floor(this.#clock.monotonicMs() / 1_000);
-    this.#noticesInSecond = second === this.#second ? this.#noticesInSecond + 1 : 1;
-    this.#second = second;
-    if (this.#noticesInSecond > NOTICES_MAX) return;
+    if (this.#waiting >= WAITING_MAX || this.#isFlooded()) return;
     this.#waiting += 1;
     const refusal = channel.visible.whenVisible(block, WAIT_MS, (isHere) => {
       this.#waiting -= 1;
@@ -83,6 +79,14 @@ export class Traces {
       this.#write(channel, trace, { block }, text);
     });
     if (refusal !== null) this.#waiting -= 1;
+  }
+
+  /** Counts a notice, and returns whether too many have arrived in the current second. */
+  #isFlooded(): boolean {
+    const second = Math.floor(this.#clock.monotonicMs() / 1_000);
+    this.#noticesInSecond = second === this.#second ? this.#noticesInSecond + 1 : 1;
+    this.#second = second;
+    return this.#noticesInSecond > NOTICES_MAX;
   }
 
   #write(channel: Channel, trace: Trace, fields: Readonly<Record<string, unknown>>, text: string) {

@@ -76,7 +76,10 @@ function writeFields(writer: FrameWriter, message: FramedMessage): void {
       const { index, term, conf, data } = message.snapshot;
       writeConf(writer.u64(index).u64(term), conf);
       writer.u32(data.length).put(data);
+      break;
     }
+    default:
+      message satisfies never;
   }
 }
 

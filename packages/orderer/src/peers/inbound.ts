@@ -352,13 +352,23 @@ export class Inbound {
     if (typeof notice === 'string') return notice;
     this.#orderer.traffic.count('notice', 'in', frame.bytes.length);
     const { lostData, invitations } = this.#needs;
-    if (notice.kind === 'acknowledged') lostData.receiveProof(channel, notice);
-    else if (notice.kind === 'invitation') invitations.received(channel, from, notice.replaced);
-    else if (notice.kind === 'removed')
-      this.#guard(channel, () => channel.receiveRemoval(from, notice.block));
-    else {
-      const request = { ...notice, directory: frame.directory };
-      this.#guard(channel, () => channel.receiveJoinRequest(from, request));
+    switch (notice.kind) {
+      case 'acknowledged':
+        lostData.receiveProof(channel, notice);
+        break;
+      case 'invitation':
+        invitations.received(channel, from, notice.replaced);
+        break;
+      case 'removed':
+        this.#guard(channel, () => channel.receiveRemoval(from, notice.block));
+        break;
+      case 'joinRequest': {
+        const request = { ...notice, directory: frame.directory };
+        this.#guard(channel, () => channel.receiveJoinRequest(from, request));
+        break;
+      }
+      default:
+        notice satisfies never;
     }
     return null;
   }

@@ -109,10 +109,7 @@ function checkContent(path: string, file: number): DataSizes {
 export function newestMeta(path: string, file: number): Meta {
   const metas = readMetas(path, file);
   const newest = newestOf(path, metas[0]!, metas[1]!);
-  const { size } = fstatSync(file);
-  const needed = (newest.lastPage + 1) * newest.pageBytes;
-  if (size < needed)
-    throw damagedFile(path, `it has ${size} bytes but its header requires ${needed}`);
+  checkLength(path, fstatSync(file).size, newest);
   const writersOf = (meta: Meta) => meta.trees.map((tree) => writerOfRoot(file, meta, tree));
   const { transactionId, trees } = newest;
   const isNewest =
@@ -213,6 +210,14 @@ function newestOf(path: string, first: Meta, second: Meta): Meta {
   if (!fresh && !consecutive)
     throw damagedFile(path, 'its two headers are not from consecutive transactions');
   return newest;
+}
+
+/** Checks I3. */
+function checkLength(path: string, fileBytes: number, newest: Meta): void {
+  const needed = (newest.lastPage + 1) * newest.pageBytes;
+  if (fileBytes < needed) {
+    throw damagedFile(path, `it has ${fileBytes} bytes but its header requires ${needed}`);
+  }
 }
 
 /** Returns the transaction that wrote the root page of a tree, or -1 if there is no such page. */

@@ -30,7 +30,8 @@ export interface RestoreOptions {
   /** The backup directory. It is not modified. */
   readonly from: string;
   readonly to: string;
-  readonly number: number;
+  /** The new identity of the restored data. */
+  readonly directoryId: number;
   /** The name under which an existing data file is kept. If null, existing data is an error. */
   readonly replacedName: string | null;
   /** Whether to restore the remaining records if damaged pages have lost some. */
@@ -54,7 +55,7 @@ export interface Restored {
  * damaged to be read.
  */
 export async function restoreData(options: RestoreOptions): Promise<Restored> {
-  const { from, to, number, replacedName, onProgress = () => {}, isLossAccepted } = options;
+  const { from, to, directoryId, replacedName, onProgress = () => {}, isLossAccepted } = options;
   prepareDirectory(from, true);
   prepareDirectory(to, false);
   const lock = await lockDirectory(to);
@@ -84,8 +85,8 @@ export async function restoreData(options: RestoreOptions): Promise<Restored> {
     // The orderer checks a channel again only to find the damage that it must repair.
     const verified = [...intactSlots].map((slot) => unverifiedFrom(slot, null));
     await changeData(unfinished, (disk) => [...allUnverified(disk), ...verified]);
-    await renumberData(unfinished, number);
-    const damagedIndexes = await checkIndexes(unfinished, number, stage(0.9, 1));
+    await renumberData(unfinished, directoryId);
+    const damagedIndexes = await checkIndexes(unfinished, directoryId, stage(0.9, 1));
     if (replacedName !== null && existsSync(target)) movePath(target, join(to, replacedName));
     movePath(join(unfinished, DATA_FILE), target);
     return { damagedIndexes, damage };
@@ -178,13 +179,17 @@ function describeDamage(ranges: readonly DamagedRange[], unlisted: number): stri
  */
 async function checkIndexes(
   directory: string,
-  number: number,
+  directoryId: number,
   onProgress: OnProgress,
 ): Promise<string[]> {
   let failure = null as StoreError | null;
   const damaged: string[] = [];
   await withLmdbDisk({ directory, fatal: (error) => (failure = error) }, (disk) => {
-    const store = Store.open(disk, { directory: () => number, randomBytes, filterCacheBytes: 0 });
+    const store = Store.open(disk, {
+      directory: () => directoryId,
+      randomBytes,
+      filterCacheBytes: 0,
+    });
     const places = store.channels();
     for (const [at, { name, channelId }] of places.entries()) {
       // The orderer reports a channel that cannot be opened, and still serves the others.

@@ -16,5 +16,5 @@ if (process.getuid?.() === 0) process.setuid?.(NOBODY);
 const disk = await openLmdbDisk({ directory: from, mapBytes: 2 ** 32, fatal, readOnly: true });
 const blocks = [...verifyStore(disk)].filter(({ type }) => type === 'block');
 await disk.close();
-await restoreData({ from, to, number: 7, replacedName: null });
+await restoreData({ from, to, directoryId: 7, replacedName: null });
 writeSync(1, `${blocks.length}\n`);

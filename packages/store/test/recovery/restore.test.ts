@@ -30,7 +30,13 @@ beforeEach(async () => {
 afterEach(() => rmSync(folder, { recursive: true }));
 
 const restore = (isLossAccepted = false) =>
-  restoreData({ from, to: join(folder, 'data'), number: 9, replacedName: null, isLossAccepted });
+  restoreData({
+    from,
+    to: join(folder, 'data'),
+    directoryId: 9,
+    replacedName: null,
+    isLossAccepted,
+  });
 
 /** Flips a bit of a key in the backup, which puts the key out of order. */
 function damageKey(key: Uint8Array): void {
@@ -52,7 +58,13 @@ test('an intact backup is checked with progress reports, and is not marked for a
   await changeData(from, allUnverified);
   const fractions: number[] = [];
   const onProgress = (fraction: number) => fractions.push(fraction);
-  await restoreData({ from, to: join(folder, 'data'), number: 9, replacedName: null, onProgress });
+  await restoreData({
+    from,
+    to: join(folder, 'data'),
+    directoryId: 9,
+    replacedName: null,
+    onProgress,
+  });
   expect(fractions).toEqual(fractions.toSorted((one, other) => one - other));
   expect(fractions).toContain(0.4);
   expect((await openRestored()).unverified).toBeNull();
