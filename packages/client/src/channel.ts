@@ -42,7 +42,7 @@ import type { ChannelPin } from './pin.ts';
 import { type CommittedTransaction, createLookup } from './read/lookup.ts';
 import { type BlockName, ChannelReader } from './read/reader.ts';
 import type { VerifiedBlock } from './read/verified-block.ts';
-import type { AskingPorts } from './request/asking.ts';
+import type { RequestPorts } from './request/asking.ts';
 import { Deadline } from './request/deadline.ts';
 import { ChannelStreams } from './stream/channel-streams.ts';
 import {
@@ -59,7 +59,7 @@ import {
 } from './stream/transaction-stream.ts';
 import type { AtomicItem, AtomicReceipt } from './submit/atomic.ts';
 import type { SubmittedList } from './submit/awaited.ts';
-import { OpenIds } from './submit/open-ids.ts';
+import { UnresolvedIds } from './submit/open-ids.ts';
 import { ReceiptAudit } from './submit/receipt-audit.ts';
 import type { Submissions, Submitted } from './submit/submit-many.ts';
 import type { Submission } from './submit/transactions.ts';
@@ -68,7 +68,7 @@ import type { LightOptions } from './verify/certified-blocks.ts';
 import type { FoundState } from './verify/find-state.ts';
 import type { LightClient } from './verify/light-client.ts';
 
-export interface ChannelOptions extends Omit<WriterOptions, 'openIds'> {
+export interface ChannelOptions extends Omit<WriterOptions, 'unresolvedIds'> {
   readonly administrator: Author | null;
 }
 
@@ -85,11 +85,11 @@ interface Ledger {
 export class ChannelClient {
   readonly name: string;
   readonly #options: ChannelOptions;
-  readonly #ports: AskingPorts;
-  readonly #openIds = new OpenIds();
+  readonly #ports: RequestPorts;
+  readonly #unresolvedIds = new UnresolvedIds();
   #ledger: Ledger;
 
-  constructor(options: ChannelOptions, ports: AskingPorts) {
+  constructor(options: ChannelOptions, ports: RequestPorts) {
     this.name = options.channel;
     this.#options = options;
     this.#ports = ports;
@@ -97,7 +97,7 @@ export class ChannelClient {
   }
 
   #open(pin: ChannelPin): Ledger {
-    const options = { ...this.#options, pin, openIds: this.#openIds };
+    const options = { ...this.#options, pin, unresolvedIds: this.#unresolvedIds };
     const reader = new ChannelReader(options, this.#ports);
     const audit = new ReceiptAudit(this.#ports.clock, reader.certified);
     const writer = new ChannelWriter(options, this.#ports, reader, audit);

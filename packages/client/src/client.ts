@@ -25,7 +25,7 @@ import { findTarget } from './connect/target.ts';
 import type { Author, ChannelChoice, ConnectOptions, ReadOptions } from './options.ts';
 import { ChannelPin } from './pin.ts';
 import { ChannelReader } from './read/reader.ts';
-import type { AskingPorts } from './request/asking.ts';
+import type { RequestPorts } from './request/asking.ts';
 import { RetryBudget } from './request/budget.ts';
 import { Deadline } from './request/deadline.ts';
 import { ServerSearch } from './request/server-search.ts';
@@ -87,7 +87,7 @@ export function createClient(bus: Bus, ports: ClientPorts): Client {
 export class Client {
   readonly #bus: Bus;
   readonly #ports: ClientPorts;
-  readonly #channelPorts: AskingPorts;
+  readonly #channelPorts: RequestPorts;
   readonly #ids: TransactionIds;
   readonly #closed = new AbortController();
   readonly #channels = new Map<string, ChannelClient>();

@@ -15,4 +15,4 @@ export const ATTEMPT_TIMEOUT_MS = 1_000;
 export const READ_WAIT_MS = 1_000;
 
 /** A request fails after this many replies that do not match it. */
-export const STRANGE_REPLIES_MAX = 3;
+export const MISMATCHED_REPLIES_MAX = 3;

@@ -79,12 +79,12 @@ async function requestWithRetries(
   }
 }
 
-type RequestPorts = Pick<AdministrationPorts, 'bus' | 'clock' | 'timeoutMs' | 'patienceMs'>;
+type AdminRequestPorts = Pick<AdministrationPorts, 'bus' | 'clock' | 'timeoutMs' | 'patienceMs'>;
 
 const pings = new WeakMap<object, { readonly sentMs: number; readonly ended: Promise<unknown> }>();
 
 /** Waits for the quickest orderer. Every channel replies, so concurrent callers share a ping. */
-function pingAny({ bus, clock, timeoutMs }: RequestPorts, limitMs: number): Promise<unknown> {
+function pingAny({ bus, clock, timeoutMs }: AdminRequestPorts, limitMs: number): Promise<unknown> {
   const [recent, sentMs] = [pings.get(bus), clock.monotonicMs()];
   if (recent !== undefined && sentMs - recent.sentMs < timeoutMs / 2) return recent.ended;
   const ended = requestOnce(PING, new Uint8Array(0), { bus, clock, timeoutMs: limitMs });
@@ -99,7 +99,7 @@ function pingAny({ bus, clock, timeoutMs }: RequestPorts, limitMs: number): Prom
 export function requestOnce(
   subject: string,
   payload: Uint8Array,
-  ports: RequestPorts,
+  ports: AdminRequestPorts,
   headers?: HeaderRecord,
 ): Promise<RequestOutcome> {
   const { bus, clock, timeoutMs, patienceMs = 0 } = ports;

@@ -21,7 +21,7 @@ import { type BusMessage, isReceipt, type Receipt, refusal } from '@cairn/transp
 import type { Author, ConfigureOptions } from '../options.ts';
 import type { ChannelPin } from '../pin.ts';
 import type { ChannelReader, ReaderOptions } from '../read/reader.ts';
-import { type AskingPorts, ask } from '../request/asking.ts';
+import { ask, type RequestPorts } from '../request/asking.ts';
 import { Deadline } from '../request/deadline.ts';
 import { badReply, fieldsIn } from '../request/replies.ts';
 import { signerOf } from '../submit/signing.ts';
@@ -67,7 +67,7 @@ export async function readConfiguration(
 
 /** Resolves with the receipt, or null for a successful dry run. Rejects with a `CairnError`. */
 export async function configure(
-  ports: AskingPorts,
+  ports: RequestPorts,
   target: ChangeTarget,
   settings: ChannelSettings,
   options: ConfigureOptions,

@@ -22,7 +22,7 @@ import {
 import type { ReadOptions, SubmitOptions, Time } from '../options.ts';
 import { type CommittedTransaction, createLookup } from '../read/lookup.ts';
 import type { ChannelReader } from '../read/reader.ts';
-import type { AskingPorts } from '../request/asking.ts';
+import type { RequestPorts } from '../request/asking.ts';
 import { Deadline } from '../request/deadline.ts';
 import { endingOnReturn } from '../request/signals.ts';
 import type { ChannelWriter } from '../submit/writer.ts';
@@ -83,10 +83,10 @@ const appendWithKeyChecks = { ...appendChecks, key: () => null };
 export class ChannelKey {
   readonly name: string;
   readonly #channel: string;
-  readonly #ports: AskingPorts;
+  readonly #ports: RequestPorts;
   readonly #openLedger: () => KeyLedger;
 
-  constructor(channel: string, name: string, ports: AskingPorts, openLedger: () => KeyLedger) {
+  constructor(channel: string, name: string, ports: RequestPorts, openLedger: () => KeyLedger) {
     checkKeyName(channel, name);
     this.name = name;
     this.#channel = channel;

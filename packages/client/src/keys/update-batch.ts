@@ -29,7 +29,7 @@ import type { ChannelPin } from '../pin.ts';
 import { createLookup } from '../read/lookup.ts';
 import type { ChannelReader } from '../read/reader.ts';
 import { asBuffer } from '../read/verified-block.ts';
-import type { AskingPorts } from '../request/asking.ts';
+import type { RequestPorts } from '../request/asking.ts';
 import { Deadline } from '../request/deadline.ts';
 import { untilDoneOrAborted } from '../request/signals.ts';
 import { type CheckedItem, checkFrameSize, frameBytesOf } from '../submit/atomic.ts';
@@ -46,7 +46,7 @@ const CONFLICT_DELAY_MS = { first: 4, max: 64 };
 const RESERVE_AFTER_MS = 100;
 
 export interface UpdateLedger {
-  readonly ports: AskingPorts;
+  readonly ports: RequestPorts;
   readonly pin: ChannelPin;
   readonly reader: ChannelReader;
   readonly writer: ChannelWriter;

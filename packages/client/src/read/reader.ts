@@ -40,10 +40,10 @@ import { READ_WAIT_MS } from '../limits.ts';
 import type { BlockOptions } from '../options.ts';
 import { type ChannelPin, pinHeaders } from '../pin.ts';
 import {
-  type AskingPorts,
   ask,
   type ChannelRequest,
   type DetourOption,
+  type RequestPorts,
 } from '../request/asking.ts';
 import { Deadline } from '../request/deadline.ts';
 import { HINT, probe } from '../request/discovery.ts';
@@ -119,12 +119,12 @@ const BEHIND_MAX = 3;
 export class ChannelReader {
   readonly verifier: ChannelVerifier;
   readonly #options: ReaderOptions;
-  readonly #ports: AskingPorts;
+  readonly #ports: RequestPorts;
   readonly #window = new ReadWindow();
   readonly #route: ReadRoute;
   #identity: Pick<BlockNaming, 'channel' | 'channelId'> | null = null;
 
-  constructor(options: ReaderOptions, ports: AskingPorts) {
+  constructor(options: ReaderOptions, ports: RequestPorts) {
     this.#options = options;
     this.#ports = ports;
     this.#route = new ReadRoute(ports.clock, (sent) => this.#lookUpLeader(sent));

@@ -31,7 +31,7 @@ import {
   refusalIn,
 } from '@cairn/transport';
 import type { Connection } from '../connect/connection.ts';
-import { STRANGE_REPLIES_MAX } from '../limits.ts';
+import { MISMATCHED_REPLIES_MAX } from '../limits.ts';
 import type { ChannelPin } from '../pin.ts';
 import { backoffMs } from './backoff.ts';
 import type { RetryBudget } from './budget.ts';
@@ -95,7 +95,7 @@ export interface DetourOption {
   readonly prefix: Uint8Array | undefined;
 }
 
-export interface AskingPorts {
+export interface RequestPorts {
   readonly bus: Bus;
   readonly connection: Connection;
   readonly budget: RetryBudget;
@@ -112,7 +112,7 @@ type Result<T> = { readonly value: T } | { readonly why: Refusal; readonly isUne
 
 /** Rejects with the signal's reason or a `CairnError`. The request is one step of the deadline. */
 export function ask<T>(
-  ports: AskingPorts,
+  ports: RequestPorts,
   request: ChannelRequest<T>,
   deadline: Deadline,
 ): Promise<T> {
@@ -133,7 +133,7 @@ interface Caller<T> {
 }
 
 class PendingRequest<T> {
-  readonly #ports: AskingPorts;
+  readonly #ports: RequestPorts;
   readonly #request: ChannelRequest<T>;
   readonly #deadline: Deadline;
   readonly #caller: Caller<T>;
@@ -152,7 +152,7 @@ class PendingRequest<T> {
   #failure: Refusal | null = null;
 
   constructor(
-    ports: AskingPorts,
+    ports: RequestPorts,
     request: ChannelRequest<T>,
     deadline: Deadline,
     caller: Caller<T>,
@@ -316,7 +316,7 @@ class PendingRequest<T> {
     this.#stopWaiting();
     connection.noteFailure(pin, code);
     const isOtherLedger = code === 'CHANNEL_MISMATCH' && pin.isGiven;
-    const repliesMax = isOtherLedger ? OTHER_LEDGER_REPLIES_MAX : STRANGE_REPLIES_MAX;
+    const repliesMax = isOtherLedger ? OTHER_LEDGER_REPLIES_MAX : MISMATCHED_REPLIES_MAX;
     if ((isUnexpected || isOtherLedger) && ++this.#unexpectedReplies < repliesMax) {
       return this.#enqueue();
     }

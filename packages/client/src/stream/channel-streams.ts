@@ -6,12 +6,12 @@
  */
 import { type Block, type HeaderJson, toHex } from '@cairn/ledger';
 import { CairnError, cairnError } from '@cairn/transport';
-import { STRANGE_REPLIES_MAX } from '../limits.ts';
+import { MISMATCHED_REPLIES_MAX } from '../limits.ts';
 import type { Place } from '../options.ts';
 import { type ChannelPin, isMismatch } from '../pin.ts';
 import { type ChannelReader, checkBlockName, type ReaderOptions } from '../read/reader.ts';
 import type { VerifiedBlock } from '../read/verified-block.ts';
-import type { AskingPorts } from '../request/asking.ts';
+import type { RequestPorts } from '../request/asking.ts';
 import { Deadline } from '../request/deadline.ts';
 import { headerIn } from '../request/replies.ts';
 import { findLast } from '../search.ts';
@@ -30,7 +30,7 @@ interface Beginning {
 
 export class ChannelStreams {
   readonly reader: ChannelReader;
-  readonly ports: AskingPorts;
+  readonly ports: RequestPorts;
   readonly #pin: ChannelPin;
   readonly #live: Readonly<Record<LiveStream['content'], LiveStream>>;
   /** The blocks that several consumers receive, by their bytes. */
@@ -38,7 +38,7 @@ export class ChannelStreams {
 
   constructor(
     { subjects, pin }: Pick<ReaderOptions, 'subjects' | 'pin'>,
-    ports: AskingPorts,
+    ports: RequestPorts,
     reader: ChannelReader,
   ) {
     this.reader = reader;
@@ -204,7 +204,7 @@ export class ChannelStreams {
       const header = headerIn(bytes, this.#pin);
       if (header === null || header.number !== number) return null;
       if (newest !== null && header.previousHash !== newest.hash) {
-        if (++unlinked >= STRANGE_REPLIES_MAX) await this.#requireNotLost(newest);
+        if (++unlinked >= MISMATCHED_REPLIES_MAX) await this.#requireNotLost(newest);
         return null;
       }
       newest = { number, hash: header.hash };

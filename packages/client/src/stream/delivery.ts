@@ -26,7 +26,7 @@ import {
 } from '@cairn/transport';
 import { type ChannelPin, pinHeaders } from '../pin.ts';
 import { BATCH_BLOCKS_MAX, splitBatch } from '../read/block-batch.ts';
-import { type AskingPorts, notConnected } from '../request/asking.ts';
+import { notConnected, type RequestPorts } from '../request/asking.ts';
 import { HINT, probe } from '../request/discovery.ts';
 import { type ProbedStream, SenderProbes } from './sender-probes.ts';
 
@@ -51,7 +51,7 @@ export const RETAINED_BYTES_MAX = 4 * 1024 * 1024;
 const MESSAGE_OVERHEAD_BYTES = 4 * 1024;
 
 export interface StreamSource {
-  readonly ports: AskingPorts;
+  readonly ports: RequestPorts;
   readonly subjects: Subjects;
   /** Sent with the request, so that an orderer with a different ledger rejects it. */
   readonly pin: ChannelPin;

@@ -8,10 +8,10 @@
 import type { HeaderJson } from '@cairn/ledger';
 import type { Cancellable } from '@cairn/platform/clock';
 import { CairnError, cairnError, type Refusal } from '@cairn/transport';
-import { STRANGE_REPLIES_MAX } from '../limits.ts';
+import { MISMATCHED_REPLIES_MAX } from '../limits.ts';
 import type { FollowOptions, Place } from '../options.ts';
 import { isMismatch } from '../pin.ts';
-import { type AskingPorts, notConnected } from '../request/asking.ts';
+import { notConnected, type RequestPorts } from '../request/asking.ts';
 import { backoffMs } from '../request/backoff.ts';
 import { Deadline } from '../request/deadline.ts';
 import { untilDoneOrAborted } from '../request/signals.ts';
@@ -76,7 +76,8 @@ export async function* streamBlocks<T extends Pick<HeaderJson, 'kind'>>(
     // An orderer that does not have the block may lag behind the one that served the last block.
     const isTransient = retryable || code === 'BLOCK_NOT_FOUND' || mismatches > 0;
     const hasStalled = clock.monotonicMs() - progress.atMs >= (stallTimeoutMs ?? Infinity);
-    if (!isTransient || mismatches >= STRANGE_REPLIES_MAX || hasStalled) throw new CairnError(why);
+    if (!isTransient || mismatches >= MISMATCHED_REPLIES_MAX || hasStalled)
+      throw new CairnError(why);
     if (progress.connected) onConnectionChange?.(false, new CairnError(why));
     progress.connected = false;
     // Retry the first interruption immediately, because another orderer can take over.
@@ -91,7 +92,7 @@ export async function* streamBlocks<T extends Pick<HeaderJson, 'kind'>>(
  * login, and another server may accept it.
  */
 async function waitForConnection(
-  ports: AskingPorts,
+  ports: RequestPorts,
   { stallTimeoutMs, signal, onConnectionChange }: StreamOptions,
   progress: Progress,
 ): Promise<void> {

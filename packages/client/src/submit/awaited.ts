@@ -9,7 +9,7 @@
  * an async function, so the resulting array also works as an async iterator. Other inputs may be
  * infinite and can only be iterated.
  */
-import type { AskingPorts } from '../request/asking.ts';
+import type { RequestPorts } from '../request/asking.ts';
 import {
   type Begin,
   type HasRoom,
@@ -72,7 +72,7 @@ const UNREAD_MS = 1_000;
 
 /** Emits a process warning if the outcomes are never read, because nothing is submitted then. */
 export function warnIfUnread(
-  { clock, closed }: Pick<AskingPorts, 'clock' | 'closed'>,
+  { clock, closed }: Pick<RequestPorts, 'clock' | 'closed'>,
   submissions: OrderedSubmissions,
 ): void {
   const stop = (): void => {

@@ -47,7 +47,7 @@ import {
 } from '@cairn/transport';
 import { ENVELOPE_BYTES } from '../limits.ts';
 import type { ChannelPin } from '../pin.ts';
-import type { AskingPorts } from '../request/asking.ts';
+import type { RequestPorts } from '../request/asking.ts';
 import { createPresenceCheck } from '../request/presence.ts';
 import { type Answers, answersFor, forAll, isTooLarge, silence } from './answers.ts';
 import { type LeaderWait, LeaderWatch } from './leader-watch.ts';
@@ -130,7 +130,7 @@ interface Pause extends LeaderWait {
 
 export class FrameSender {
   readonly #needs: FrameSenderNeeds;
-  readonly #ports: AskingPorts;
+  readonly #ports: RequestPorts;
   readonly #channel: string;
   readonly #checkPresence: ReturnType<typeof createPresenceCheck>;
   readonly #leaders: LeaderWatch;
@@ -139,7 +139,7 @@ export class FrameSender {
   readonly #window = new Window();
   #route = FIRST_ROUTE;
 
-  constructor(needs: FrameSenderNeeds, ports: AskingPorts) {
+  constructor(needs: FrameSenderNeeds, ports: RequestPorts) {
     this.#needs = needs;
     this.#ports = ports;
     const { subjects, pin } = needs;

@@ -18,7 +18,7 @@ import { getOrCreate } from '@cairn/platform';
 import type { Cancellable } from '@cairn/platform/clock';
 import { type BusMessage, headerNames, type RequestOutcome, type Subjects } from '@cairn/transport';
 import type { ChannelPin } from '../pin.ts';
-import type { AskingPorts } from '../request/asking.ts';
+import type { RequestPorts } from '../request/asking.ts';
 import { HINT } from '../request/discovery.ts';
 import { infoIn } from '../request/replies.ts';
 
@@ -83,7 +83,7 @@ interface Query {
   hasReply: boolean;
 }
 
-type WatchPorts = Pick<AskingPorts, 'bus' | 'clock' | 'budget' | 'connection'>;
+type WatchPorts = Pick<RequestPorts, 'bus' | 'clock' | 'budget' | 'connection'>;
 
 export class LeaderWatch {
   readonly #ports: WatchPorts;

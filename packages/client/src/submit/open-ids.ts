@@ -15,15 +15,15 @@ import { channelMismatch, type Refusal } from '@cairn/transport';
 import type { ChannelPin } from '../pin.ts';
 import { isReceipt, type Outcome } from './pending.ts';
 
-export const OPEN_IDS_MAX = 100_000;
+export const UNRESOLVED_IDS_MAX = 100_000;
 
-interface OpenId {
+interface UnresolvedId {
   readonly pin: ChannelPin;
   readonly isUnknown: boolean;
 }
 
-export class OpenIds {
-  readonly #ids = new Map<string, OpenId>();
+export class UnresolvedIds {
+  readonly #ids = new Map<string, UnresolvedId>();
   #hasForgotten = false;
 
   /** Whether an earlier submission with this id may be in a block. */
@@ -40,7 +40,8 @@ export class OpenIds {
 
   add(id: string, pin: ChannelPin, isUnknown: boolean): void {
     const known = this.#ids.get(id);
-    if (known === undefined && this.#ids.size >= OPEN_IDS_MAX) this.#hasForgotten ||= isUnknown;
+    if (known === undefined && this.#ids.size >= UNRESOLVED_IDS_MAX)
+      this.#hasForgotten ||= isUnknown;
     else this.#ids.set(id, { pin, isUnknown: isUnknown || known?.isUnknown === true });
   }
 

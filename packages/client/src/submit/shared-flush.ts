@@ -6,9 +6,9 @@
  * must share one callback.
  */
 import { getOrCreate } from '@cairn/platform';
-import type { AskingPorts } from '../request/asking.ts';
+import type { RequestPorts } from '../request/asking.ts';
 
-type FlushPorts = Pick<AskingPorts, 'bus' | 'clock'>;
+type FlushPorts = Pick<RequestPorts, 'bus' | 'clock'>;
 
 const flushesByConnection = new WeakMap<object, SharedFlush>();
 
@@ -21,7 +21,7 @@ export class SharedFlush {
     this.#ports = { bus, clock };
   }
 
-  static of(ports: AskingPorts): SharedFlush {
+  static of(ports: RequestPorts): SharedFlush {
     return getOrCreate(flushesByConnection, ports.connection, () => new SharedFlush(ports));
   }
 

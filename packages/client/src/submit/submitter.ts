@@ -8,11 +8,11 @@
 import { type Refusal, type Subjects, unknownBecauseOf } from '@cairn/transport';
 import { ENVELOPE_BYTES } from '../limits.ts';
 import type { ChannelPin } from '../pin.ts';
-import type { AskingPorts } from '../request/asking.ts';
+import type { RequestPorts } from '../request/asking.ts';
 import { closeWhileReachable } from '../request/signals.ts';
 import { DeadlineWatch } from './deadlines.ts';
 import { FrameSender } from './frame-sender.ts';
-import type { OpenIds } from './open-ids.ts';
+import type { UnresolvedIds } from './open-ids.ts';
 import {
   isUnlimited,
   lastKnownOutcome,
@@ -39,12 +39,12 @@ export interface SubmitterOptions {
   readonly subjects: Subjects;
   readonly pin: ChannelPin;
   /** Shared by all ledgers that have had this channel name. */
-  readonly openIds: OpenIds;
+  readonly unresolvedIds: UnresolvedIds;
 }
 
 export class Submitter {
   readonly #options: SubmitterOptions;
-  readonly #ports: AskingPorts;
+  readonly #ports: RequestPorts;
   readonly #channel: string;
   readonly #deadlines: DeadlineWatch;
   readonly #waiting = new WaitingQueue();
@@ -52,7 +52,7 @@ export class Submitter {
   readonly #flush: SharedFlush;
   #closed = false;
 
-  constructor(options: SubmitterOptions, ports: AskingPorts) {
+  constructor(options: SubmitterOptions, ports: RequestPorts) {
     this.#options = options;
     this.#ports = ports;
     const { subjects, pin } = options;
@@ -96,8 +96,8 @@ export class Submitter {
   }
 
   #enqueue(pending: Pending, isOverloaded: boolean): void {
-    const { pin, openIds } = this.#options;
-    const mismatch = openIds.mismatchOf(pending.id, pin);
+    const { pin, unresolvedIds } = this.#options;
+    const mismatch = unresolvedIds.mismatchOf(pending.id, pin);
     if (mismatch !== null) return this.#settle(pending, mismatch);
     // A submission without a deadline waits instead. `submitMany` bounds the bytes that it holds.
     const isShed = isOverloaded && !isUnlimited(pending);
@@ -105,7 +105,7 @@ export class Submitter {
     if (obstacle !== null) {
       const refused = ownRefusal(obstacle, pin.channel, pending);
       const { id } = pending;
-      const isKnown = !openIds.mayBeOrdered(id);
+      const isKnown = !unresolvedIds.mayBeOrdered(id);
       const outcome = isKnown ? refused : unknownBecauseOf(refused, pin.channel, id);
       if (obstacle !== 'OVERLOADED') return this.#settle(pending, outcome);
       this.#ports.clock.after(OVERLOADED_AFTER_MS, () => {
@@ -127,8 +127,8 @@ export class Submitter {
   abandon(pending: Pending): void {
     pending.settled = true;
     this.#deadlines.remove(pending);
-    const { openIds, pin } = this.#options;
-    for (const id of pending.batch?.ids ?? [pending.id]) openIds.add(id, pin, true);
+    const { unresolvedIds, pin } = this.#options;
+    for (const id of pending.batch?.ids ?? [pending.id]) unresolvedIds.add(id, pin, true);
   }
 
   #close(): void {
@@ -174,10 +174,10 @@ export class Submitter {
   #settle(pending: Pending, outcome: Outcome): void {
     pending.settled = true;
     this.#deadlines.remove(pending);
-    const { openIds, pin } = this.#options;
+    const { unresolvedIds, pin } = this.#options;
     pending.outcome = outcomeFor(pending, outcome, pin.channelId);
-    if (pending.batch === null) openIds.note(pending.outcome, pin);
-    else for (const id of pending.batch.ids) openIds.note({ ...outcome, id }, pin);
+    if (pending.batch === null) unresolvedIds.note(pending.outcome, pin);
+    else for (const id of pending.batch.ids) unresolvedIds.note({ ...outcome, id }, pin);
     pending.done(pending.outcome);
   }
 }

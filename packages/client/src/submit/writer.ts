@@ -25,7 +25,7 @@ import type { UpdateOptions } from '../keys/decision.ts';
 import { TIMEOUT_MS_DEFAULT } from '../limits.ts';
 import type { AtomicOptions, SubmitManyOptions, SubmitOptions } from '../options.ts';
 import type { ChannelReader, ReaderOptions } from '../read/reader.ts';
-import type { AskingPorts } from '../request/asking.ts';
+import type { RequestPorts } from '../request/asking.ts';
 import { Deadline } from '../request/deadline.ts';
 import { throwIfAborted, withManyListeners } from '../request/signals.ts';
 import {
@@ -38,7 +38,7 @@ import {
   receiptsOf,
 } from './atomic.ts';
 import { AwaitableSubmissions, warnIfUnread } from './awaited.ts';
-import type { OpenIds } from './open-ids.ts';
+import type { UnresolvedIds } from './open-ids.ts';
 import { OpenLimit } from './open-limit.ts';
 import {
   bodyBytesOf,
@@ -73,12 +73,12 @@ export interface WriterOptions extends ReaderOptions {
   /** Signs submissions that do not specify an author. If null, they are not signed. */
   readonly author: Signer | null;
   readonly ids: TransactionIds;
-  readonly openIds: OpenIds;
+  readonly unresolvedIds: UnresolvedIds;
 }
 
 export class ChannelWriter {
   readonly #options: WriterOptions;
-  readonly #ports: AskingPorts;
+  readonly #ports: RequestPorts;
   readonly #reader: ChannelReader;
   readonly #audit: ReceiptAudit;
   readonly #submitter: Submitter;
@@ -87,7 +87,7 @@ export class ChannelWriter {
 
   constructor(
     options: WriterOptions,
-    ports: AskingPorts,
+    ports: RequestPorts,
     reader: ChannelReader,
     audit: ReceiptAudit,
   ) {
@@ -151,14 +151,14 @@ export class ChannelWriter {
 
   /** Makes the checks with which a submission begins, and returns the author of the call. */
   beginUpdate(options: UpdateOptions): Signer | null {
-    const { openIds, pin } = this.#options;
+    const { unresolvedIds, pin } = this.#options;
     this.#audit.report();
     throwIfAborted(options.signal);
     // The submitter checks only the first id of a batch.
-    const mismatch = openIds.mismatchOf(options.id, pin);
+    const mismatch = unresolvedIds.mismatchOf(options.id, pin);
     if (mismatch === null) return this.#authorOf(options);
     const refused = { ...mismatch, id: options.id };
-    openIds.note(refused, pin);
+    unresolvedIds.note(refused, pin);
     throw new CairnError(refused);
   }
 

@@ -1,13 +1,13 @@
 /** Tests the socket write that the channels of a client share. */
 import { expect, test, vi } from 'vitest';
-import type { AskingPorts } from '../../src/request/asking.ts';
+import type { RequestPorts } from '../../src/request/asking.ts';
 import { SharedFlush } from '../../src/submit/shared-flush.ts';
 
 function setUp() {
   const scheduled: (() => void)[] = [];
   const bus = { flush: vi.fn() };
   const clock = { soon: (callback: () => void) => scheduled.push(callback) };
-  const ports = { bus, clock, connection: {} } as unknown as AskingPorts;
+  const ports = { bus, clock, connection: {} } as unknown as RequestPorts;
   return { ports, bus, scheduled };
 }
 

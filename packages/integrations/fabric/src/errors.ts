@@ -23,7 +23,7 @@ export function require(condition: boolean, message: string): asserts condition 
 }
 
 /** Runs `work`, and prefixes the message of any rejection with `place`. */
-export function within<T>(place: string, work: () => T): T {
+export function withErrorContext<T>(place: string, work: () => T): T {
   try {
     return work();
   } catch (error) {

@@ -99,7 +99,7 @@ export class BlockCache {
   }
 
   /** Releases a request's reservation of `bytes`, and caches its result if there is one. */
-  ended(bytes: number, entry: CacheEntry | null): void {
+  release(bytes: number, entry: CacheEntry | null): void {
     this.#requests -= 1;
     this.#takenBytes -= bytes;
     if (entry !== null) {

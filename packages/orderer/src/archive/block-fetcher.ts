@@ -196,7 +196,7 @@ export class BlockFetcher {
     archives.read({ channelId: this.#channelId, number, bytesMax, isFirst }, (found) =>
       guard(() => {
         const piece = found.blocks && this.#keep(number, found.blocks, bytesMax);
-        cache.ended(Archives.memoryBytesFor(bytesMax), piece);
+        cache.release(Archives.memoryBytesFor(bytesMax), piece);
         if (found.blocks !== null) return this.#end(request, true);
         request.hasAskedArchives = true;
         request.why = summarizeFailures(found.failures);
@@ -224,7 +224,7 @@ export class BlockFetcher {
         const isVerified = bytes !== null && isBlock(number, bytes);
         // Copy the bytes, because the message may be a view of a larger buffer.
         const piece = isVerified ? this.#keep(number, [Uint8Array.from(bytes)], FIRST_BYTES) : null;
-        cache.ended(bytesMax, piece);
+        cache.release(bytesMax, piece);
         if (isVerified) return this.#end(request, true);
         const isLost = result.kind === 'rejected' && result.cause === 'ARCHIVE_DAMAGED';
         request.why = { ...request.why, isLost: request.why.isLost && isLost };

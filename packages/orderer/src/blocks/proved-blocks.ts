@@ -38,7 +38,7 @@ export class ProvedBlocks {
     const leave = () => void this.#entries.delete(number);
     const entry = { block, bytes, readAtMs: this.#clock.monotonicMs(), isSpare: true, leave };
     this.#entries.set(number, entry);
-    this.#cache.ended(bytes, entry);
+    this.#cache.release(bytes, entry);
     return block;
   }
 }

@@ -83,7 +83,12 @@ export class Reads {
    * Waits up to `waitMs` for the height to exceed `number`, and passes the outcome to `done`. If
    * the wait is rejected, returns the reason and does not call `done`.
    */
-  whenBelow(number: number, waitMs: number, done: WaitEnded, user = UNNAMED_USER): WaitRefusal {
+  whenHeightExceeds(
+    number: number,
+    waitMs: number,
+    done: WaitEnded,
+    user = UNNAMED_USER,
+  ): WaitRefusal {
     const isBelow = number < this.#height;
     if (isBelow || waitMs === 0 || this.#isOver) {
       done(isBelow);
@@ -149,12 +154,12 @@ export class VisibleBlocks extends Reads {
     this.#channel = channel;
   }
 
-  /** Waits up to `waitMs` for the block to become visible. See `whenBelow` for the result. */
+  /** Waits up to `waitMs` for the block to become visible. See `whenHeightExceeds`. */
   whenVisible(number: number, waitMs: number, done: WaitEnded, user?: string): WaitRefusal {
     const { height, newest } = this.#channel.log;
     const isNear = number >= 0 && number < height + NEAR_BLOCKS;
     const leastMs = number <= newest.state.number ? COMMIT_MS : 0;
-    return this.whenBelow(number, isNear ? Math.max(waitMs, leastMs) : leastMs, done, user);
+    return this.whenHeightExceeds(number, isNear ? Math.max(waitMs, leastMs) : leastMs, done, user);
   }
 
   /** Returns a block's canonical bytes. Throws `RECORD_DAMAGED` if the block is damaged. */

@@ -322,7 +322,8 @@ export class Certification {
     const { tree } = this;
     const first = index * TILE_WIDTH;
     if (level === 'entries') return entryTile(tree.hashes(first, first + width));
-    if (width < TILE_WIDTH || tree.isSound(level + 1, index)) return tree.read(level, first, width);
+    if (width < TILE_WIDTH || tree.isSubtreeIntact(level + 1, index))
+      return tree.read(level, first, width);
     this.#distrust();
     return null;
   }
@@ -338,7 +339,7 @@ export class Certification {
    */
   whenCertified(number: number, waitMs: number, done: WaitEnded, user?: string): WaitRefusal {
     this.#waiting.advance(this.height);
-    return this.#waiting.whenBelow(number, waitMs, done, user);
+    return this.#waiting.whenHeightExceeds(number, waitMs, done, user);
   }
 
   /**

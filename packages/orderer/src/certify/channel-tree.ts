@@ -97,7 +97,7 @@ export class ChannelTree {
   }
 
   /** Returns whether a subtree's stored root matches the hashes below it. */
-  isSound(level: number, index: number): boolean {
+  isSubtreeIntact(level: number, index: number): boolean {
     return equalBytes(this.#subtree(level, index), this.#computedRoot(level, index));
   }
 

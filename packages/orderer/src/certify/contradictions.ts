@@ -165,7 +165,7 @@ export class Contradictions {
       if (theirs?.length !== width * HASH_BYTES) return this.#done(false);
       const ours = hashTile(tree.read, level, tile);
       const at = ours.findIndex((byte, position) => byte !== theirs[position]);
-      if (at < 0 && parentDiffers) return this.#end(tree.isSound(level + 1, index));
+      if (at < 0 && parentDiffers) return this.#end(tree.isSubtreeIntact(level + 1, index));
       if (at < 0) return this.#searchRest(level, index * TILE_WIDTH + width);
       const first = index * TILE_WIDTH + Math.floor(at / HASH_BYTES);
       if (level > 0) this.#search(level - 1, first, true);
@@ -184,8 +184,8 @@ export class Contradictions {
    * Ends a search that found no differing block. If the local tree is intact, the other orderer
    * signed a wrong root.
    */
-  #end(isSound: boolean): void {
-    if (!isSound) this.#needs.distrust();
+  #end(isIntact: boolean): void {
+    if (!isIntact) this.#needs.distrust();
     this.#done(true);
   }
 

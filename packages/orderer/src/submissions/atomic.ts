@@ -28,7 +28,7 @@ import { brokenRuleIn, faultIn } from './admission.ts';
 import type { Outcomes, RefusalReason, TransactionRefusal } from './outcomes.ts';
 import type { SubmitRequest } from './request.ts';
 import { KeyReservations } from './reservations.ts';
-import type { Known } from './waiters.ts';
+import type { IdLocation } from './waiters.ts';
 
 type ChannelFields = Pick<ChannelRecord, 'crypto' | 'counters' | 'clock' | 'log' | 'authors'>;
 
@@ -38,7 +38,7 @@ const PENDING_RETRY_AFTER_MS = 10;
 const RETRIES_PER_RESERVATION = 16;
 const CONFLICTS_NAMED_MAX = 3;
 
-export type FindId = (bytes: Uint8Array, start: number, length: number) => Known | null;
+export type FindId = (bytes: Uint8Array, start: number, length: number) => IdLocation | null;
 
 export class AtomicBatches {
   readonly #channel: ChannelFields;

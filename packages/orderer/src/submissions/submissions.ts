@@ -48,7 +48,7 @@ import { type Proposal, Proposals } from './proposals.ts';
 import { partsOf, type Run, SubmissionQueue } from './queue.ts';
 import type { SubmitRequest, Waiter } from './request.ts';
 import { UnverifiedRequests } from './unverified.ts';
-import { type Known, Waiters } from './waiters.ts';
+import { type IdLocation, Waiters } from './waiters.ts';
 
 /** The codes with which a channel that has stopped on this orderer rejects transactions. */
 export type StoppedCode = 'CHANNEL_FAILED' | 'CHANNEL_FORKED';
@@ -222,12 +222,12 @@ export class Submissions {
     return request.hasOverflowed ? { code: this.queue.refusalFor(user) } : null;
   }
 
-  #findIdOf(request: SubmitRequest, position: number): Known | null {
+  #findIdOf(request: SubmitRequest, position: number): IdLocation | null {
     return this.#find(request.bytes, request.idStartOf(position), request.idLengthOf(position));
   }
 
   /** Looks up the id at [start, start + length) in the queue, tail, recent blocks and id index. */
-  #find(bytes: Uint8Array, start: number, length: number): Known | null {
+  #find(bytes: Uint8Array, start: number, length: number): IdLocation | null {
     const queued = this.queue.find(bytes, start, length);
     if (queued !== null) return queued.request.isAtomic ? BATCHED : QUEUED;
     try {

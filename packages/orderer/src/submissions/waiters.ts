@@ -17,13 +17,13 @@ import type { Proposal } from './proposals.ts';
 import type { SubmitRequest, Waiter } from './request.ts';
 
 /** The location of a known id. `batched` means queued as an item of an atomic batch. */
-export type Known = LookupResult | { readonly kind: 'queued' } | { readonly kind: 'batched' };
+export type IdLocation = LookupResult | { readonly kind: 'queued' } | { readonly kind: 'batched' };
 
 export interface WaitersNeeds {
   readonly crypto: Crypto;
   readonly outcomes: Outcomes;
   /** Looks up an id. Returns null if it is neither queued nor in a block. */
-  find(id: Uint8Array): Known | null;
+  find(id: Uint8Array): IdLocation | null;
   /** Called when a committed block completes one of the request's waiters. */
   answered(request: SubmitRequest, nowMs: number): void;
 }

@@ -35,7 +35,7 @@ function enter(bytes = STEP): Blocks {
     },
   };
   expect(cache.take(bytes)).toBe(true);
-  cache.ended(bytes, entry);
+  cache.release(bytes, entry);
   return entry;
 }
 
@@ -44,7 +44,7 @@ const fill = (): Blocks[] => Array.from({ length: BLOCK_CACHE_BYTES / STEP }, ()
 test('memory is reserved before a request is sent, and the unused part is released', () => {
   for (let taken = 0; taken < BLOCK_CACHE_BYTES; taken += STEP) expect(cache.take(STEP)).toBe(true);
   expect(cache.take(1)).toBe(false);
-  cache.ended(STEP, null);
+  cache.release(STEP, null);
   expect(cache.takenBytes).toBe(BLOCK_CACHE_BYTES - STEP);
   expect(cache.take(STEP)).toBe(true);
 });

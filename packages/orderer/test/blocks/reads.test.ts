@@ -5,7 +5,7 @@ const context = { clock: { monotonicMs: () => 0 }, host: { markDirty: () => {} }
 
 function waiting(reads: Reads, number: number, waitMs = 100): (boolean | null)[] {
   const outcome: (boolean | null)[] = [];
-  reads.whenBelow(number, waitMs, (visible) => outcome.push(visible));
+  reads.whenHeightExceeds(number, waitMs, (visible) => outcome.push(visible));
   return outcome;
 }
 
@@ -64,8 +64,8 @@ describe('waiting reads', () => {
   test('are not affected by a reader that starts a new read from its callback', () => {
     const reads = new Reads(context);
     const other: boolean[] = [];
-    reads.whenBelow(0, 100, () => reads.whenBelow(5, 100, () => {}));
-    reads.whenBelow(0, 100, (visible) => other.push(visible));
+    reads.whenHeightExceeds(0, 100, () => reads.whenHeightExceeds(5, 100, () => {}));
+    reads.whenHeightExceeds(0, 100, (visible) => other.push(visible));
     reads.advance(1);
     expect(other).toEqual([true]);
     expect(reads.waiting).toBe(1);

@@ -187,13 +187,13 @@ describe("a channel's tree", () => {
     };
     bench.channel.tree.complete(wrong, () => {});
     bench.settle();
-    expect([0, 1].map((at) => bench.tree.isSound(1, at))).toEqual([false, false]);
+    expect([0, 1].map((at) => bench.tree.isSubtreeIntact(1, at))).toEqual([false, false]);
     bench.tree.distrust();
     expect(bench.tree.isComplete).toBe(false);
     bench.tree.complete(never);
     bench.settle();
     expect(bench.tree.root()).toEqual(rootOf(601));
-    expect([0, 1].map((at) => bench.tree.isSound(1, at))).toEqual([true, true]);
+    expect([0, 1].map((at) => bench.tree.isSubtreeIntact(1, at))).toEqual([true, true]);
     expect(bench.channel.tree.hashes(3, 4)).toEqual([hashOf(3)]);
   });
 

@@ -17,7 +17,7 @@ import {
   tableRange,
 } from '../format/keys.ts';
 import { allIn, lastIntactKey, recordsIn } from '../format/reading.ts';
-import { FORMS, hashesBetween, isSound, put, readIntact } from '../format/records.ts';
+import { FORMS, hashesBetween, hasValidChecksum, put, readIntact } from '../format/records.ts';
 import type { ChannelPlace, HashAt, SubtreeRoot, TreePart } from '../types.ts';
 
 export interface TreeChannel extends ChannelPlace {
@@ -110,7 +110,7 @@ export class TreeStore {
   *sweep(): Generator<number, void> {
     for (const table of [TABLES.subtree, TABLES.handover]) {
       for (const { key, value } of recordsIn(this.#disk, this.#channel, table, 1)) {
-        if (!isSound(key, value)) this.#disk.commit([remove(key)], () => {});
+        if (!hasValidChecksum(key, value)) this.#disk.commit([remove(key)], () => {});
         yield key.length + value.length;
       }
     }
@@ -119,7 +119,7 @@ export class TreeStore {
   handovers(): readonly number[] {
     const range = tableRange(this.#channel.slot, TABLES.handover);
     return allIn(this.#disk, range)
-      .filter(({ key, value }) => isSound(key, value))
+      .filter(({ key, value }) => hasValidChecksum(key, value))
       .map(({ key }) => readU64(key, REST_AT));
   }
 

@@ -21,7 +21,7 @@ import {
   tableRange,
 } from '../format/keys.ts';
 import { allIn, readChannelState, removalsOf } from '../format/reading.ts';
-import { FORMAT_VERSION, FORMAT_VERSION_RUNS, isSound, put } from '../format/records.ts';
+import { FORMAT_VERSION, FORMAT_VERSION_RUNS, hasValidChecksum, put } from '../format/records.ts';
 import { changeData } from '../lmdb/lmdb-disk.ts';
 import type { ChannelPlace } from '../types.ts';
 import { firstState } from './first-release-format.ts';
@@ -50,7 +50,7 @@ function rollbackOperations(disk: Disk): DiskOperation[] {
   if (left.length > 0) throw rollbackError('this orderer has left a channel since the migration');
   const states = places.flatMap((place) => channelRollbackOperations(disk, place));
   const replaced = [storeKey(), ...places.map(({ slot }) => channelKey(slot))];
-  const isIntact = savedRecords.every(({ key, value }) => isSound(key.subarray(1), value));
+  const isIntact = savedRecords.every(({ key, value }) => hasValidChecksum(key.subarray(1), value));
   if (!isIntact || replaced.some((key) => disk.get(formerKey(key)) === undefined)) {
     throw rollbackError('a record that the migration saved is damaged or missing');
   }

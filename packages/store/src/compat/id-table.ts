@@ -11,7 +11,7 @@
 import { readAscii } from '@cairn/ledger';
 import type { Disk } from '../disk.ts';
 import { legacyIndexKey, REST_AT, TABLES, tableRange } from '../format/keys.ts';
-import { CHECKSUM_BYTES, isSound } from '../format/records.ts';
+import { CHECKSUM_BYTES, hasValidChecksum } from '../format/records.ts';
 import { damagedIndex, idOfRecord } from '../id-index/pages.ts';
 import type { ChannelPlace } from '../types.ts';
 
@@ -26,7 +26,7 @@ function pagesFrom(disk: Disk, channel: ChannelPlace, id: string, limit: number)
   const { to } = tableRange(channel.slot, TABLES.legacyIndex);
   const records = disk.range({ from: legacyIndexKey(channel.slot, id), to, limit });
   return records.map(({ key, value }) => {
-    if (!isSound(key, value)) throw damagedIndex(channel, 'checksum');
+    if (!hasValidChecksum(key, value)) throw damagedIndex(channel, 'checksum');
     return {
       lower: idOfRecord(value, 0),
       greatest: readAscii(key, REST_AT, key.length - REST_AT),

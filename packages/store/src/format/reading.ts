@@ -13,7 +13,7 @@ import {
   blockChecksum,
   FORMS,
   type Form,
-  isSound,
+  hasValidChecksum,
   type LogRecord,
   type NumberRecord,
   open,
@@ -99,7 +99,7 @@ export const removalsOf = (disk: Disk, range: KeyRange): DiskOperation[] =>
 export function lastIntactKey(disk: Disk, slot: number, table: Table): Uint8Array | null {
   for (let limit = 1; ; limit *= 2) {
     const records = disk.range({ ...tableRange(slot, table), reverse: true, limit });
-    const last = records.find(({ key, value }) => isSound(key, value));
+    const last = records.find(({ key, value }) => hasValidChecksum(key, value));
     if (last !== undefined || records.length < limit) return last?.key ?? null;
   }
 }

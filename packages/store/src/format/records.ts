@@ -101,7 +101,7 @@ export interface Form<T> {
 
 type Decoder<T> = Pick<Form<T>, 'read'>;
 
-export const isSound = (key: Uint8Array, record: Uint8Array): boolean =>
+export const hasValidChecksum = (key: Uint8Array, record: Uint8Array): boolean =>
   crc32(record, crc32(key)) === CHECKED;
 
 /** Decodes a record. Returns null if the record is missing or does not match its checksum. */
@@ -110,7 +110,9 @@ export function open<T>(
   record: Uint8Array | undefined,
   form: Decoder<T>,
 ): T | null {
-  return record !== undefined && isSound(key, record) ? form.read(new RecordReader(record)) : null;
+  return record !== undefined && hasValidChecksum(key, record)
+    ? form.read(new RecordReader(record))
+    : null;
 }
 
 /** Reads a record from the disk. Returns null if it is missing or does not match its checksum. */

@@ -16,7 +16,7 @@ import {
   bytes,
   FORMS,
   fields,
-  isSound,
+  hasValidChecksum,
   list,
   nullable,
   open,
@@ -242,7 +242,7 @@ function isBacklogShort(disk: Disk, { slot, committed }: IndexedChannel, mark: n
 function endOf(disk: Disk, slot: number, table: number): number | null {
   const records = disk.range({ ...tableRange(slot, table), reverse: true, limit: 16 });
   if (records.length === 0) return null;
-  const last = records.find(({ key, value }) => isSound(key, value));
+  const last = records.find(({ key, value }) => hasValidChecksum(key, value));
   return last === undefined ? 1 : readU64(last.key, REST_AT) + 1;
 }
 

@@ -13,7 +13,7 @@ import { compareSlices, readAscii, readU32, readU64, writeU32, writeU64 } from '
 import type { Disk, DiskOperation } from '../disk.ts';
 import { assert, type DamageReason, damagedRecord, ID_INDEX, StoreError } from '../errors.ts';
 import { numberedKey, type TABLES } from '../format/keys.ts';
-import { CHECKSUM_BYTES, isSound, LEAF_BYTES } from '../format/records.ts';
+import { CHECKSUM_BYTES, hasValidChecksum, LEAF_BYTES } from '../format/records.ts';
 import type { ChannelPlace, IndexedTransaction, IndexSource } from '../types.ts';
 
 const PLACE_BYTES = 8 + 4;
@@ -44,7 +44,7 @@ export function readChecked(
   const key = numberedKey(channel.slot, table, number);
   const value = disk.get(key);
   if (value === undefined) throw damagedIndex(channel, 'missing');
-  if (!isSound(key, value)) throw damagedIndex(channel, 'checksum');
+  if (!hasValidChecksum(key, value)) throw damagedIndex(channel, 'checksum');
   return value.subarray(0, -CHECKSUM_BYTES);
 }
 

@@ -68,7 +68,7 @@ export interface PageCheckOptions {
 export interface Leaf {
   readonly page: Buffer;
   /** Whether the page satisfies I1, I2 and I5 at its position in the tree. */
-  readonly isSound: boolean;
+  readonly isValid: boolean;
 }
 
 interface LeafOptions extends PageCheckOptions {
@@ -219,12 +219,12 @@ class PageChecker {
         const page = Buffer.from(read);
         const flags = u16(page, 18);
         const type = flags === BRANCH || (flags !== LEAF && depth > 1) ? BRANCH : LEAF;
-        const isSound = passes(() => this.#checkPage(tree, page, reference, type, []));
+        const isValid = passes(() => this.#checkPage(tree, page, reference, type, []));
         this.#checkedPages += 1;
         // Either this reference or the other one is wrong, so the page must fit this position.
-        if (disputed.has(reference) && !isSound) return;
+        if (disputed.has(reference) && !isValid) return;
         if (type === BRANCH) children.push(...childrenOf(page, reference));
-        else leaves.push({ page, isSound });
+        else leaves.push({ page, isValid });
       });
       await this.#options.salvageLeaves?.(leaves);
       if (children.length > 0) await this.#salvageLevel(tree, children, depth - 1);

@@ -28,7 +28,7 @@ import {
 import { isDamage } from '../errors.ts';
 import { currentFormatView, readStoreRecord, rebuiltStoreRecord } from '../format/catalog.ts';
 import { hasOwnChecksum, REST_AT, TABLES } from '../format/keys.ts';
-import { blockChecksum, FORMS, isSound, readIntact } from '../format/records.ts';
+import { blockChecksum, FORMS, hasValidChecksum, readIntact } from '../format/records.ts';
 import {
   damagedFile,
   type Meta,
@@ -119,7 +119,7 @@ async function copyRecords(path: string, file: FileHandle, disk: Disk, read: Rea
   // Blocks whose key was already taken. One of the two keys is damaged.
   const rivals: { readonly page: Buffer; readonly node: number }[] = [];
   const isCurrent = await read(async (leaves) => {
-    for (const { page, isSound } of leaves) {
+    for (const { page, isValid } of leaves) {
       for (const node of liveNodesOf(page)) {
         const record = await readIntactRecord(file, page, node);
         if (record === null) continue;
@@ -130,7 +130,7 @@ async function copyRecords(path: string, file: FileHandle, disk: Disk, read: Rea
         else if (!hasOwnChecksum(key)) rivals.push({ page, node });
         else {
           hasTwoVersions = true;
-          if (isSound) await put(record);
+          if (isValid) await put(record);
         }
       }
     }
@@ -169,6 +169,7 @@ async function readIntactRecord(
   }
   // The checksum does not cover where the key ends. At the end of a page, a longer key takes its
   // extra bytes from the value, so only the value's length shows the damage.
-  const isIntact = !hasOwnChecksum(key) || (value.length === valueBytes && isSound(key, value));
+  const isIntact =
+    !hasOwnChecksum(key) || (value.length === valueBytes && hasValidChecksum(key, value));
   return isIntact ? { key, value } : null;
 }

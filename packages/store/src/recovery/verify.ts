@@ -90,10 +90,10 @@ function* verifyChannel(
   const countIds = () => verifyIndex(disk, channel, state.legacyIndex, stored.index.manifest);
   if (!skipsIndex) yield found(() => ({ type: 'index', channel, records: countIds() }));
   for (const record of recordsIn(disk, channel, TABLES.subtree)) {
-    yield found(() => soundSubtree(channel, record));
+    yield found(() => readIntactSubtree(channel, record));
   }
   for (const record of recordsIn(disk, channel, TABLES.handover)) {
-    yield found(() => soundHandover(channel, record));
+    yield found(() => readIntactHandover(channel, record));
   }
 }
 
@@ -141,7 +141,7 @@ function verifyLog(disk: Disk, channel: ChannelPlace, state: ChannelState, start
   }
 }
 
-function soundSubtree(channel: ChannelPlace, { key, value }: DiskRecord): StoreFinding {
+function readIntactSubtree(channel: ChannelPlace, { key, value }: DiskRecord): StoreFinding {
   const { level, index } = subtreeOf(key);
   const width = SUBTREE_WIDTH ** level;
   const root = open(key, value, FORMS.subtree);
@@ -150,7 +150,7 @@ function soundSubtree(channel: ChannelPlace, { key, value }: DiskRecord): StoreF
   return { type: 'subtree', channel, level, index, root };
 }
 
-function soundHandover(channel: ChannelPlace, { key, value }: DiskRecord): StoreFinding {
+function readIntactHandover(channel: ChannelPlace, { key, value }: DiskRecord): StoreFinding {
   const number = readU64(key, REST_AT);
   const text = open(key, value, FORMS.handover);
   if (text === null) throw replaceable(channel, `handover of block ${number}`);

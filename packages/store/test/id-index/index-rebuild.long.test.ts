@@ -1,7 +1,7 @@
 /** Rebuilds of the id index, compared with a plain map at every step. */
 import { describe, expect, test } from 'vitest';
 import { TABLES } from '../../src/format/keys.ts';
-import { isSound } from '../../src/format/records.ts';
+import { hasValidChecksum } from '../../src/format/records.ts';
 import { manifestKey } from '../../src/id-index/manifest.ts';
 import { segmentsIn } from '../../src/id-index/runs.ts';
 import { flipBit, Ledger } from '../support/index-ledger.ts';
@@ -98,8 +98,8 @@ test('a rebuild is not restarted by a scrub that began before it', () => {
 test('a rebuild keeps older releases from using the incomplete index', () => {
   const ledger = rebuilding(3);
   expect(ledger.format).toBe(5);
-  expect(isSound(manifestKey(0), ledger.disk.get(manifestKey(0))!)).toBe(false);
+  expect(hasValidChecksum(manifestKey(0), ledger.disk.get(manifestKey(0))!)).toBe(false);
   expect(() => ledger.downgrade()).toThrow(/id index is incomplete/);
   finish(ledger);
-  expect(isSound(manifestKey(0), ledger.disk.get(manifestKey(0))!)).toBe(true);
+  expect(hasValidChecksum(manifestKey(0), ledger.disk.get(manifestKey(0))!)).toBe(true);
 });

@@ -9,21 +9,21 @@ import { refusal } from './refusals.ts';
 import { type Receipt, type Refusal, receiptShape, refusalShape } from './replies.ts';
 import { headerNames } from './subjects.ts';
 
-export interface Asked {
+export interface RequestTarget {
   readonly channel: string;
   /** The channel id in hex, or null if it is not known yet. */
   readonly channelId: string | null;
   readonly id?: string;
 }
 
-type Named = { readonly [field in keyof Asked]?: unknown };
+type Named = { readonly [field in keyof RequestTarget]?: unknown };
 
 /** Returns false if the reply is for another channel or transaction. Missing fields match. */
-export function isAbout({ channel, channelId, id }: Named, asked: Asked): boolean {
+export function isAbout({ channel, channelId, id }: Named, target: RequestTarget): boolean {
   return (
-    (channel === undefined || channel === asked.channel) &&
-    (channelId === undefined || asked.channelId === null || channelId === asked.channelId) &&
-    (id === undefined || asked.id === undefined || id === asked.id)
+    (channel === undefined || channel === target.channel) &&
+    (channelId === undefined || target.channelId === null || channelId === target.channelId) &&
+    (id === undefined || target.id === undefined || id === target.id)
   );
 }
 

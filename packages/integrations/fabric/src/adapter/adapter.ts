@@ -13,7 +13,7 @@ import { nullOnCairnError } from '@cairn/toolkit';
 import { type BlockSigner, hashOf } from '../blocks.ts';
 import { serializedIdentity } from '../configuration/values.ts';
 import { configurationIn, readStartRecord } from '../derivation.ts';
-import { InvalidConfiguration, Rejected, require, within } from '../errors.ts';
+import { InvalidConfiguration, Rejected, require, withErrorContext } from '../errors.ts';
 import { block } from '../messages.ts';
 import { orderOf } from '../x509/ecdsa.ts';
 import { isEd25519, sign } from '../x509/signatures.ts';
@@ -97,7 +97,9 @@ export class Adapter {
 
   /** Joins the channel that a config block describes. All earlier blocks must already be stored. */
   async join(bytes: Buffer): Promise<string> {
-    const { header, data } = within('The file is not a Fabric block', () => block.read(bytes));
+    const { header, data } = withErrorContext('The file is not a Fabric block', () =>
+      block.read(bytes),
+    );
     const [configuration, ...others] = data?.items ?? [];
     const isAlone = header !== undefined && configuration !== undefined && others.length === 0;
     require(isAlone, 'The block is not a config block.');

@@ -2,7 +2,7 @@
 import type { BlockSigner } from '../blocks.ts';
 import type { ChannelConfiguration } from '../configuration/channel.ts';
 import { serializedIdentity } from '../configuration/values.ts';
-import { require, within } from '../errors.ts';
+import { require, withErrorContext } from '../errors.ts';
 
 const POLICY = '/Channel/Orderer/BlockValidation';
 
@@ -10,7 +10,7 @@ const POLICY = '/Channel/Orderer/BlockValidation';
 export function requireBlockSigner(configuration: ChannelConfiguration, signer: BlockSigner): void {
   const { mspId } = serializedIdentity.read(signer.creator);
   const fault = `Peers would reject blocks signed by this adapter's certificate, with MSP id ${mspId}`;
-  within(fault, () => {
+  withErrorContext(fault, () => {
     const identity = configuration.identify(signer.creator);
     const isAccepted =
       identity !== null && configuration.policies.find(POLICY)?.([identity]) === true;

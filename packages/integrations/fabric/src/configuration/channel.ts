@@ -5,7 +5,7 @@
  * the adapter does not, joining the channel fails with an error that names the feature.
  */
 
-import { require, UnsupportedInput, within } from '../errors.ts';
+import { require, UnsupportedInput, withErrorContext } from '../errors.ts';
 import type { Codec, Decoded } from '../protobuf.ts';
 import type { Certificate, Features } from '../x509/certificate.ts';
 import type { Authorities } from '../x509/chains.ts';
@@ -258,7 +258,7 @@ export class ChannelConfiguration implements Features {
     group: ConfigGroup,
     schemas: typeof values.ordererOrganization | typeof values.applicationOrganization,
   ): void {
-    within(`The organization ${name}`, () => {
+    withErrorContext(`The organization ${name}`, () => {
       require(group.groups.size === 0, 'An organization must not contain subgroups.');
       const { MSP: found } = read('The organization', group, schemas);
       const value = group.values.get('MSP')?.value;

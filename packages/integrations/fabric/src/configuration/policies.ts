@@ -5,7 +5,7 @@
  * signature can therefore make a satisfied policy fail, so the whole set must be rejected if any
  * signature cannot be evaluated.
  */
-import { InvalidConfiguration, require, UnsupportedInput, within } from '../errors.ts';
+import { InvalidConfiguration, require, UnsupportedInput, withErrorContext } from '../errors.ts';
 import type { Features } from '../x509/certificate.ts';
 import type { Identity } from './msp.ts';
 import { type Principal, readPrincipal } from './principals.ts';
@@ -114,7 +114,7 @@ export class Policies {
   }
 
   #compile(name: string, policy: ConfigPolicy['policy'], features: Features): Policy {
-    return within(`The policy /${this.#path}/${name}`, () => {
+    return withErrorContext(`The policy /${this.#path}/${name}`, () => {
       if (policy?.type === policyTypes.signature) return signaturePolicy(policy.value, features);
       if (policy?.type === policyTypes.implicitMeta) {
         return implicitMeta(policy.value, [...this.#groups.values()]);
