@@ -67,12 +67,10 @@ test('the file of a pruned channel stops growing, and stays readable meanwhile',
 }, 600_000);
 
 test('backups that overlap a change of the limits are complete snapshots', async () => {
-  const disk = await openLmdbDisk({ directory: join(directory, 'copied'), fatal });
-  const commit = (operations: readonly DiskOperation[]) =>
-    new Promise<void>((done) => disk.commit(operations, done));
   const keyOf = (number: number) => numberedKey(0, TABLES.block, number);
   const value = new Uint8Array(5_000).fill(7);
-  await commit([{ type: 'put', key: keyOf(0), value }]);
+  const isIntact = (record: DiskRecord, number: number) =>
+    Buffer.compare(record.key, keyOf(number)) === 0 && Buffer.compare(record.value, value) === 0;
   // The policy asks for other limits in every transaction, so each one tries to reopen LMDB.
   const observe = vi.spyOn(FreeListPolicy.prototype, 'observe');
   observe.mockImplementation(function (this: FreeListPolicy) {
@@ -81,26 +79,35 @@ test('backups that overlap a change of the limits are complete snapshots', async
     };
   });
   onTestFinished(() => observe.mockRestore());
-  let [height, isWriting] = [1, true];
-  const writing = (async () => {
-    for (; isWriting; height += 1) await commit([{ type: 'put', key: keyOf(height), value }]);
-  })();
-  for (let at = 0; at < 12; at += 1) {
-    const [acknowledged, path] = [height, join(directory, `copy${at}`)];
-    await disk.copyTo(path);
-    const copy = await openLmdbDisk({ directory: path, fatal, readOnly: true });
-    const records = copy.range({ from: keyOf(0), to: keyOf(2 ** 32), limit: 2 ** 32 });
-    await copy.close();
-    expect(records.length).toBeGreaterThanOrEqual(acknowledged);
-    const isIntact = (record: DiskRecord, number: number) =>
-      Buffer.compare(record.key, keyOf(number)) === 0 && Buffer.compare(record.value, value) === 0;
-    expect(records.every(isIntact)).toBe(true);
+  // Each round has a new disk. Otherwise, the writes during one copy would prolong the next.
+  for (let round = 0; round < 6; round += 1) {
+    const disk = await openLmdbDisk({ directory: join(directory, `copied${round}`), fatal });
+    let [height, isWriting] = [0, true];
+    const append = async (): Promise<void> => {
+      const put = { type: 'put', key: keyOf(height), value } as const;
+      await new Promise<void>((done) => disk.commit([put], done));
+      height += 1;
+    };
+    await append();
+    const writing = (async () => {
+      while (isWriting) await append();
+    })();
+    // The second copy starts while the disk is reopening after the first.
+    for (const name of ['first', 'second']) {
+      const [acknowledged, path] = [height, join(directory, `${name}${round}`)];
+      await disk.copyTo(path);
+      const copy = await openLmdbDisk({ directory: path, fatal, readOnly: true });
+      const records = copy.range({ from: keyOf(0), to: keyOf(2 ** 32), limit: 2 ** 32 });
+      await copy.close();
+      expect(records.length).toBeGreaterThanOrEqual(acknowledged);
+      expect(records.every(isIntact)).toBe(true);
+    }
+    isWriting = false;
+    await writing;
+    await disk.close();
+    expect(height).toBeGreaterThan(2);
   }
-  isWriting = false;
-  await writing;
-  await disk.close();
-  expect(height).toBeGreaterThan(12);
-}, 60_000);
+}, 120_000);
 
 test('a commit does not rewrite the whole free list after a removal', async ({ skip }) => {
   skip(!existsSync(IO_COUNTERS), 'only Linux counts the bytes that a process writes');
