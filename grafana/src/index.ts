@@ -9,11 +9,11 @@ import { overview } from './overview.ts';
 
 export { preparePreview } from './prepare-preview.ts';
 export { startPreview } from './preview.ts';
-export { ask, askRange, labelValues, type Sample, type Series } from './watch/ask.ts';
 export { exitCodes, WatchError } from './watch/errors.ts';
 export { type ReplayOptions, silentOrderers } from './watch/local-cluster.ts';
 export { ensurePrometheus, findPrometheus } from './watch/programs.ts';
 export { type RunningPrometheus, startPrometheus } from './watch/prometheus.ts';
+export { labelValues, queryInstant, queryRange, type Sample, type Series } from './watch/query.ts';
 
 /** Returns the JSON of each dashboard, keyed by file name. */
 export function dashboardFiles(): ReadonlyMap<string, string> {

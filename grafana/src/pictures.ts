@@ -19,9 +19,9 @@ import { type Browser, chromium } from 'playwright-core';
 import { takeConsolePictures } from './console-pictures.ts';
 import { startLoad } from './load.ts';
 import { startPreview } from './preview.ts';
-import { ask } from './watch/ask.ts';
 import { ensurePrometheus, prometheusMissing } from './watch/programs.ts';
 import { startPrometheus } from './watch/prometheus.ts';
+import { queryInstant } from './watch/query.ts';
 
 const checkout = fileURLToPath(new URL('../..', import.meta.url));
 const cairnProgram = join(checkout, 'packages', 'cli', 'bin', 'cairn.js');
@@ -104,7 +104,10 @@ async function takeAll(browser: Browser, previewUrl: string, stage: Stage): Prom
   const take = (shot: Omit<Shot, 'from'>) => shoot(browser, previewUrl, { ...shot, from });
   const ofChannel = { dashboard: 'channel', channel: CHANNEL };
   await sleep(HEALTHY_MS);
-  const [leading] = await ask(prometheusUrl, `cairn_raft_is_leader{channel="${CHANNEL}"} == 1`);
+  const [leading] = await queryInstant(
+    prometheusUrl,
+    `cairn_raft_is_leader{channel="${CHANNEL}"} == 1`,
+  );
   const leader = leading?.labels.instance ?? '';
   say(`kill ${leader}`);
   await cairn('kill', leader);

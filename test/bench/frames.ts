@@ -128,7 +128,9 @@ function codesOf(
   );
   const keys = others.map(({ publicKey }) => macKeysOf(nodeCrypto, own!, publicKey));
   const receiver = macKeysOf(nodeCrypto, others.at(-1)!, own!.publicKey);
-  const numbers = { version: 6, start: 1, count: 2, question: 3, answer: 4 };
+  // Builds up to 0.8 use the second pair of names.
+  const greeting = { challenge: 3, response: 4, question: 3, answer: 4 };
+  const numbers = { version: 6, start: 1, count: 2, ...greeting };
   const works = written.flatMap(([name, frame]) => {
     const receivers = frame[0]![3] === 0 ? keys.slice(-1) : keys;
     const sending = receivers.map((each) => each.sending);

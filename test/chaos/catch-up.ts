@@ -27,7 +27,7 @@ export interface CatchUpResult {
   readonly allocatedMb: number;
   readonly residentMb: number;
   readonly submittedMeanwhile: number;
-  readonly refusedMeanwhile: number;
+  readonly rejectedMeanwhile: number;
   readonly slowestMs: number;
 }
 
@@ -94,7 +94,7 @@ class Writer {
   readonly #open = new Set<Promise<void>>();
   #isStopped = false;
   #submitted = 0;
-  #refused = 0;
+  #rejected = 0;
   #slowestMs = 0;
   readonly #ended: Promise<void>;
 
@@ -118,7 +118,7 @@ class Writer {
     try {
       await this.#channel.submit(PAYLOAD);
     } catch {
-      this.#refused += 1;
+      this.#rejected += 1;
     }
     this.#slowestMs = Math.max(this.#slowestMs, performance.now() - startMs);
   }
@@ -128,7 +128,7 @@ class Writer {
     await this.#ended;
     return {
       submittedMeanwhile: this.#submitted,
-      refusedMeanwhile: this.#refused,
+      rejectedMeanwhile: this.#rejected,
       slowestMs: this.#slowestMs,
     };
   }

@@ -7,7 +7,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { NatsConnection } from 'nats';
 import { startCluster, type TestCluster } from '../support/cluster.ts';
-import { ask } from '../support/plain-nats.ts';
+import { request } from '../support/plain-nats.ts';
 import { check, type Fault } from './checker.ts';
 import { collectChains, leadersInLogs } from './collect.ts';
 import { History } from './history.ts';
@@ -36,7 +36,7 @@ export interface FailoverResult {
 }
 
 const CHANNEL = 'mychannel';
-const ASK_AGAIN_MS = 20;
+const RETRY_MS = 20;
 const PAUSE_TRANSACTIONS = 6_000;
 const PAUSE_LOAD_SECONDS = 12;
 const PAUSE_AFTER_MS = 3_000;
@@ -90,15 +90,15 @@ function receiptOf(nats: NatsConnection): Promise<number> {
   return new Promise((resolve) => {
     const submitOnce = async (): Promise<void> => {
       try {
-        const answer = await ask(nats, `cairn.${CHANNEL}.submit`, 'x');
-        if (answer === 'no responders' || answer.json?.status !== 200) return;
+        const reply = await request(nats, `cairn.${CHANNEL}.submit`, 'x');
+        if (reply === 'no responders' || reply.json?.status !== 200) return;
         clearInterval(timer);
-        resolve(answer.json.block);
+        resolve(reply.json.block);
       } catch {
         // The request went to a leader that has exited, so it timed out.
       }
     };
-    const timer = setInterval(() => void submitOnce(), ASK_AGAIN_MS);
+    const timer = setInterval(() => void submitOnce(), RETRY_MS);
   });
 }
 
@@ -110,8 +110,8 @@ async function receiptNotBy(
 ): Promise<void> {
   for (;;) {
     const number = await receiptOf(nats);
-    const answer = await ask(nats, `cairn.${CHANNEL}.fetch`, `${number}`);
-    if (answer !== 'no responders' && answer.json?.block?.proposer !== former) return;
+    const reply = await request(nats, `cairn.${CHANNEL}.fetch`, `${number}`);
+    if (reply !== 'no responders' && reply.json?.block?.proposer !== former) return;
     if (!cluster.isRunning(former)) return;
   }
 }

@@ -140,18 +140,18 @@ async function disturb(
   }, 5_000);
   if (before > 0) await workload.run({ transactions: before, seconds: 1, openMax: 2_000 });
   void reader.start();
-  const questions = new ReadChecker(cluster, { sdk, bare }, history);
-  const asking = questions.run();
+  const queries = new ReadChecker(cluster, { sdk, bare }, history);
+  const request = queries.run();
   const startMs = performance.now();
   const disturbing = injector.run();
   await workload.run({ transactions, seconds });
   const loadSeconds = (performance.now() - startMs) / 1000;
   injector.stop();
   reader.stop();
-  questions.stop();
+  queries.stop();
   clearInterval(progress);
   await disturbing;
-  await asking;
+  await request;
   say('all submissions ended; waiting until all orderers have the same height');
   const { config } = await sdk.configuration();
   const members = config.members.map(({ name }) => `${name}`);
@@ -184,10 +184,10 @@ async function disturb(
   return summary(evidence, {
     longestGapMs,
     slowConsumers: natsLog.split('Slow Consumer').length - 1,
-    questions: questions.counts,
+    questions: queries.counts,
     faults: [
       ...check(evidence),
-      ...questions.faults,
+      ...queries.faults,
       // Graceful restarts must cause no errors for clients that use the library.
       ...(['restarts', 'upgrade'].includes(options.plan) ? errorsOf(history) : []),
       ...(['hangs', 'upgrade'].includes(options.plan) ? pausesOf(longestGapMs) : []),
@@ -225,7 +225,7 @@ function summary(evidence: Evidence, measured: Measured): KillRunResult {
     submitted: history.attempts.size,
     acknowledged: history.count('acknowledged'),
     refused: history.count('refused'),
-    refusals: refusalsOf(history),
+    refusals: rejectionsOf(history),
     unknown: history.count('unknown'),
     leaders: leaders.length,
     served: served.length,
@@ -247,7 +247,7 @@ function pausesOf(longestGapMs: number): Fault[] {
   return [{ check: 'C9', sentence }];
 }
 
-function refusalsOf(history: History): Map<string, number> {
+function rejectionsOf(history: History): Map<string, number> {
   const counts = new Map<string, number>();
   for (const { outcome } of history.attempts.values()) {
     if (outcome.kind !== 'refused') continue;

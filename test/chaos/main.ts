@@ -141,7 +141,7 @@ const NEWCOMER_KILLS = 5;
 async function runJoining(transactions: number): Promise<number> {
   const result = await runCatchUp({ transactions, kills: NEWCOMER_KILLS }, say);
   print(catchUpTable(result));
-  return result.refusedMeanwhile;
+  return result.rejectedMeanwhile;
 }
 
 const CERTIFIED_WITHIN_MS = 2_000;

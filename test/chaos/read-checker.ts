@@ -23,8 +23,8 @@ const NEWEST = 50;
 type Json = Readonly<Record<string, unknown>>;
 
 /** Resolves to null if there was no reply, or a retryable error. */
-type Ask = (receipt: Acknowledged) => Promise<Json | null>;
-type IsTrue = (answer: Json, receipt: Acknowledged) => boolean;
+type Query = (receipt: Acknowledged) => Promise<Json | null>;
+type IsTrue = (reply: Json, receipt: Acknowledged) => boolean;
 
 const matchesReceipt: IsTrue = ({ state, block, index }, { place }) =>
   state === 'committed' && block === place.block && index === place.index;
@@ -42,7 +42,7 @@ export class ReadChecker {
   readonly faults: Fault[] = [];
   readonly counts = new Map<string, { asked: number; answered: number; refused: number }>();
   readonly #history: History;
-  readonly #kinds: readonly (readonly [name: string, ask: Ask, isTrue: IsTrue])[];
+  readonly #kinds: readonly (readonly [name: string, ask: Query, isTrue: IsTrue])[];
   #stopped = false;
 
   constructor(
@@ -54,7 +54,7 @@ export class ReadChecker {
     const { sdk, bare } = clients;
     const channel = 'mychannel';
     const options = { timeoutMs: TIMEOUT_MS };
-    const rest = (path: (receipt: Acknowledged) => string): Ask => {
+    const rest = (path: (receipt: Acknowledged) => string): Query => {
       return async (receipt) => {
         const { http } = cluster.place(
           cluster.names[Math.floor(Math.random() * cluster.names.length)]!,
@@ -65,17 +65,17 @@ export class ReadChecker {
         ).json() as Promise<Json>;
       };
     };
-    const nats = (verb: string, payload: (receipt: Acknowledged) => string): Ask => {
+    const nats = (verb: string, payload: (receipt: Acknowledged) => string): Query => {
       return async (receipt) =>
         (
           await bare.request(`cairn.${channel}.${verb}`, payload(receipt), { timeout: TIMEOUT_MS })
         ).json<Json>();
     };
     const blockOf =
-      (ask: Ask): Ask =>
+      (query: Query): Query =>
       async (receipt) => {
-        const answer = await ask(receipt);
-        return answer?.block === undefined ? answer : (answer.block as Json);
+        const reply = await query(receipt);
+        return reply?.block === undefined ? reply : (reply.block as Json);
       };
     this.#kinds = [
       [
@@ -96,20 +96,20 @@ export class ReadChecker {
   }
 
   async run(): Promise<void> {
-    const asking = this.#kinds.map(async ([name, ask, isTrue]) => {
+    const request = this.#kinds.map(async ([name, query, isTrue]) => {
       while (!this.#stopped) {
-        await this.#askOnce(name, ask, isTrue);
+        await this.#queryOnce(name, query, isTrue);
         await sleep(PAUSE_MS);
       }
     });
-    await Promise.all(asking);
+    await Promise.all(request);
   }
 
   stop(): void {
     this.#stopped = true;
   }
 
-  async #askOnce(name: string, ask: Ask, isTrue: IsTrue): Promise<void> {
+  async #queryOnce(name: string, query: Query, isTrue: IsTrue): Promise<void> {
     const { acknowledged } = this.#history;
     const back = Math.floor(Math.random() * Math.min(NEWEST, acknowledged.length));
     const receipt = acknowledged[acknowledged.length - 1 - back];
@@ -117,15 +117,15 @@ export class ReadChecker {
     const counts = this.counts.get(name) ?? { asked: 0, answered: 0, refused: 0 };
     this.counts.set(name, counts);
     counts.asked += 1;
-    const answer = await ask(receipt).catch(errorIn);
-    if (answer === null) return;
-    const { error } = answer as { readonly error?: { code: string; retryable: boolean } };
+    const reply = await query(receipt).catch(errorIn);
+    if (reply === null) return;
+    const { error } = reply as { readonly error?: { code: string; retryable: boolean } };
     if (error?.retryable === true) counts.refused += 1;
     else {
       counts.answered += 1;
-      if (error === undefined && isTrue(answer, receipt)) return;
+      if (error === undefined && isTrue(reply, receipt)) return;
       const { id, place } = receipt;
-      const told = JSON.stringify(answer).slice(0, 300);
+      const told = JSON.stringify(reply).slice(0, 300);
       this.faults.push({
         check: 'C10',
         sentence: `${id} is in block ${place.block}; ${name}: ${told}`,

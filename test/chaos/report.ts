@@ -87,7 +87,7 @@ export function catchUpTable(result: CatchUpResult): string {
     ['memory allocated, at most', `${Math.round(result.allocatedMb)} MB`],
     ['  with mapped file pages', `${Math.round(result.residentMb)} MB`],
     ['submitted meanwhile', result.submittedMeanwhile],
-    ['  without a receipt', result.refusedMeanwhile],
+    ['  without a receipt', result.rejectedMeanwhile],
     ['  slowest receipt', `${Math.round(result.slowestMs)} ms`],
   ]);
 }

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import {
-  type Answer,
   type Committed,
   checkTransfers,
   type Item,
   type Observation,
+  type Reply,
 } from './transfer-checker.ts';
 
 const event = (id: string, amount: number, balance: number, payment?: string): Item => ({
@@ -22,17 +22,17 @@ const [payment, debit, credit] = [
 ];
 const transfer = [payment, debit, credit];
 
-const submitted = (items: Item[], answer: Answer = { kind: 'unknown' }): Observation => ({
+const submitted = (items: Item[], answer: Reply = { kind: 'unknown' }): Observation => ({
   kind: 'submission',
   items,
   answer,
   endedMs: 1_000,
 });
-const receipts = (block: number): Answer => ({
+const receipts = (block: number): Reply => ({
   kind: 'committed',
   places: [0, 1, 2].map((index) => placeAt(block, index)),
 });
-const conflict = (index: number, sameBytes: boolean): Answer => ({
+const conflict = (index: number, sameBytes: boolean): Reply => ({
   kind: 'rejected',
   code: 'BATCH_CONFLICT',
   conflicts: [{ id: 'payment-1', ...placeAt(2, index), sameBytes }],
@@ -113,7 +113,7 @@ test('detects a receipt for a lost, moved or different batch', () => {
 });
 
 test('detects a rejected batch in the chain', () => {
-  const transient: Answer = { kind: 'rejected', code: 'NO_LEADER', conflicts: [] };
+  const transient: Reply = { kind: 'rejected', code: 'NO_LEADER', conflicts: [] };
   expect(violationsOf([transfer], submitted(transfer, transient))).toEqual([
     'payment-1 is committed despite NO_LEADER',
   ]);
@@ -123,8 +123,8 @@ test('detects a rejected batch in the chain', () => {
 });
 
 test('detects a conflict with a wrong position or comparison', () => {
-  for (const answer of [conflict(1, true), conflict(0, false)]) {
-    expect(violationsOf([transfer], submitted(transfer), submitted(repeated, answer))).toEqual([
+  for (const reply of [conflict(1, true), conflict(0, false)]) {
+    expect(violationsOf([transfer], submitted(transfer), submitted(repeated, reply))).toEqual([
       'a conflict with payment-1 is false',
     ]);
   }

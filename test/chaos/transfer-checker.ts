@@ -26,7 +26,7 @@ export interface AccountEvent {
 
 export type PaymentStatus = 'paid' | 'declined';
 
-export type Answer =
+export type Reply =
   | { readonly kind: 'committed'; readonly places: readonly Place[] }
   | {
       readonly kind: 'rejected';
@@ -38,7 +38,7 @@ export type Answer =
 export interface Submission {
   readonly kind: 'submission';
   readonly items: readonly Item[];
-  readonly answer: Answer;
+  readonly answer: Reply;
   readonly endedMs: number;
 }
 
@@ -70,7 +70,7 @@ export function checkTransfers(
   return [
     ...checkMoney(chain),
     ...checkBatches(byId, submissions),
-    ...checkAnswers(byId, submissions),
+    ...checkReplies(byId, submissions),
     ...checkReads(byId, reads, submissions),
     ...checkOutcomes(byId, outcomes),
   ];
@@ -128,7 +128,7 @@ function* checkBatches(byId: ById, submissions: readonly Submission[]): Generato
 const isAt = (found: Place | undefined, { block, index, blockHash }: Place): boolean =>
   found?.block === block && found.index === index && found.blockHash === blockHash;
 
-function* checkAnswers(byId: ById, submissions: readonly Submission[]): Generator<string> {
+function* checkReplies(byId: ById, submissions: readonly Submission[]): Generator<string> {
   // After a transient rejection, an identical submission may still commit.
   const notRejected = submissions.filter(({ answer }) => answer.kind !== 'rejected');
   const mayCommit = new Set(notRejected.map(({ items }) => JSON.stringify(items)));

@@ -8,7 +8,7 @@
 import { createHash, randomInt } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type AtomicItem, CairnError, connect, jsonOf, textOf } from '@cairn/client';
-import type { AccountEvent, Answer, Observation, PaymentStatus } from './transfer-checker.ts';
+import type { AccountEvent, Observation, PaymentStatus, Reply } from './transfer-checker.ts';
 
 const ROUND_MS = 250;
 const PAYMENTS_PER_ROUND = 5;
@@ -51,8 +51,7 @@ async function submit(batch: readonly (AtomicItem & { payload: string })[]): Pro
     id: item.key === undefined ? item.id : `${item.key}@${item.after + 1}`,
     payload: item.payload,
   }));
-  const end = (answer: Answer) =>
-    report({ kind: 'submission', items, answer, endedMs: Date.now() });
+  const end = (answer: Reply) => report({ kind: 'submission', items, answer, endedMs: Date.now() });
   try {
     // A declined payment is a plain submission, which races with batches that have the same id.
     const receipts =

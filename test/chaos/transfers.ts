@@ -43,7 +43,7 @@ export async function runTransfers(
     ]);
     say('all workers have exited; reading the chain from every orderer and every directory');
     const { chain, faults } = await verifiedChain(cluster, channel);
-    const answers = reported.flatMap((each) => (each.kind === 'submission' ? [each.answer] : []));
+    const replies = reported.flatMap((each) => (each.kind === 'submission' ? [each.answer] : []));
     const count = (text: string) => chain.filter(({ payload }) => payload.includes(text)).length;
     return {
       failedLeaders: tally(upgrade.failedLeaders),
@@ -51,7 +51,7 @@ export async function runTransfers(
       paid: count('"paid"'),
       declined: count('"declined"'),
       observations: tally(reported.map(({ kind }) => kind)),
-      answers: tally(answers.map((each) => (each.kind === 'rejected' ? each.code : each.kind))),
+      answers: tally(replies.map((each) => (each.kind === 'rejected' ? each.code : each.kind))),
       violations: [...faults, ...checkTransfers(chain, [...openings, ...reported])],
     };
   } finally {

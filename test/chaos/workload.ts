@@ -87,7 +87,7 @@ export class Workload {
       const receipt = await this.#clients.sdk.submit(payload, { id, timeoutMs: SDK_TIMEOUT_MS });
       return acknowledged(receipt);
     } catch (error) {
-      return refusedOrUnknown(error);
+      return rejectedOrUnknown(error);
     }
   }
 
@@ -103,7 +103,7 @@ export class Workload {
         this.history.contradict(id, `submitted again, it got block ${block}, index ${index}`);
       }
     } catch (error) {
-      const outcome = refusedOrUnknown(error);
+      const outcome = rejectedOrUnknown(error);
       if (outcome.kind === 'refused' && outcome.code === 'ID_CONFLICT') {
         this.history.contradict(id, 'submitted again with the same bytes, it got ID_CONFLICT');
       }
@@ -132,8 +132,8 @@ export class Workload {
       this.history.end(attempt, outcomeOfReply(reply));
     } catch (error) {
       const nobody = error instanceof NatsError && error.code === ErrorCode.NoResponders;
-      const refused: Outcome = { kind: 'refused', code: 'no responders' };
-      this.history.end(attempt, nobody ? refused : { kind: 'unknown' });
+      const rejected: Outcome = { kind: 'refused', code: 'no responders' };
+      this.history.end(attempt, nobody ? rejected : { kind: 'unknown' });
     }
   }
 }
@@ -142,7 +142,7 @@ function acknowledged({ block, index, blockHash }: Receipt): Outcome {
   return { kind: 'acknowledged', place: { block, index, blockHash } };
 }
 
-function refusedOrUnknown(error: unknown): Outcome {
+function rejectedOrUnknown(error: unknown): Outcome {
   if (!(error instanceof CairnError)) throw error;
   return error.code === 'OUTCOME_UNKNOWN'
     ? { kind: 'unknown' }
@@ -150,8 +150,8 @@ function refusedOrUnknown(error: unknown): Outcome {
 }
 
 function outcomeOfReply(reply: Msg): Outcome {
-  const answer = reply.json<Receipt & { error?: { code: string } }>();
-  if (answer.error === undefined) return acknowledged(answer);
-  const { code } = answer.error;
+  const response = reply.json<Receipt & { error?: { code: string } }>();
+  if (response.error === undefined) return acknowledged(response);
+  const { code } = response.error;
   return code === 'OUTCOME_UNKNOWN' ? { kind: 'unknown' } : { kind: 'refused', code };
 }

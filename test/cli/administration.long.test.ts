@@ -112,8 +112,11 @@ describe('members', () => {
       exitCode: 2,
       stderr: expect.stringMatching(/does not support --dry-run/),
     });
-    const refused = await here('member', 'transfer-leader', 'spare', '-c', 'mychannel');
-    expect(refused).toMatchObject({ exitCode: 1, stderr: expect.stringMatching(/is not a voter/) });
+    const rejected = await here('member', 'transfer-leader', 'spare', '-c', 'mychannel');
+    expect(rejected).toMatchObject({
+      exitCode: 1,
+      stderr: expect.stringMatching(/is not a voter/),
+    });
   }, 30_000);
 
   test.each([
@@ -122,9 +125,9 @@ describe('members', () => {
     [['add'], 2, /requires an orderer name/],
     [['add', 'Bad_Name'], 2, /must be lower-case letters/],
   ])('%j is rejected with a short message', async (words, exitCode, sentence) => {
-    const refused = await here('member', ...words, '-c', 'mychannel', '--timeout-ms', '1000');
-    expect(refused).toMatchObject({ exitCode, stderr: expect.stringMatching(sentence) });
-    expect(refused.stderr.trim().split('\n')).toHaveLength(1);
+    const rejected = await here('member', ...words, '-c', 'mychannel', '--timeout-ms', '1000');
+    expect(rejected).toMatchObject({ exitCode, stderr: expect.stringMatching(sentence) });
+    expect(rejected.stderr.trim().split('\n')).toHaveLength(1);
   });
 });
 
@@ -160,11 +163,14 @@ test('changes can be restricted to listed administrators, and an administrator c
 describe('a removed orderer', () => {
   test('deletes its blocks only on request', async () => {
     const member = ['member', 'leave', 'orderer2', '-c', 'mychannel', '--timeout-ms', '1000'];
-    const refused = await here(...member);
-    expect(refused).toMatchObject({ exitCode: 1, stderr: expect.stringMatching(/is a member of/) });
+    const rejected = await here(...member);
+    expect(rejected).toMatchObject({
+      exitCode: 1,
+      stderr: expect.stringMatching(/is a member of/),
+    });
     expect(await here(...member, '--dry-run')).toMatchObject({
       exitCode: 1,
-      stderr: refused.stderr,
+      stderr: rejected.stderr,
     });
     expect(await here('member', 'leave', 'orderer1', '-c', 'mychannl')).toMatchObject({
       exitCode: 3,
@@ -268,12 +274,12 @@ describe('settings', () => {
     await done('channel', 'config', 'sign', '-f', file, '--sign-with', others);
     await done('channel', 'config', 'apply', '-f', file);
 
-    const refused = await edit('s/timeoutMs: 43/timeoutMs: 44/');
-    expect(refused).toMatchObject({
+    const rejected = await edit('s/timeoutMs: 43/timeoutMs: 44/');
+    expect(rejected).toMatchObject({
       exitCode: 1,
       stderr: expect.stringMatching(/1 of 2 required signatures are present/),
     });
-    const kept = /is saved in (\S+)\. Have/.exec(refused.stderr)![1]!;
+    const kept = /is saved in (\S+)\. Have/.exec(rejected.stderr)![1]!;
     const second = await edit('s/timeoutMs: 43/timeoutMs: 46/');
     expect(second.stderr).toContain('is saved in mychannel.change-2.yaml');
     renameSync('mychannel.change-2.yaml', join(directory.path, 'second.yaml'));

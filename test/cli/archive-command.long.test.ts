@@ -30,7 +30,7 @@ import {
   connectNatsBus,
   type ErrorCode,
   headerNames,
-  refusal,
+  rejection,
   subjectsOf,
 } from '@cairn/transport';
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest';
@@ -38,7 +38,7 @@ import { cairnHere } from '../support/command.ts';
 import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-directory.ts';
 import { startGuarded } from '../support/guarded-process.ts';
 import { listenDuringTest } from '../support/listen.ts';
-import { answersOf, firstVoters, ModelChannel } from '../support/model-channel.ts';
+import { firstVoters, ModelChannel, repliesOf } from '../support/model-channel.ts';
 import { startNatsServer, type TestNatsServer } from '../support/nats-server.ts';
 import { serveScriptedChannel } from '../support/scripted-channel.ts';
 import { until } from '../support/until.ts';
@@ -85,9 +85,9 @@ function pacedDeliveries(of: Bus): Bus {
   const subscribe: Bus['subscribe'] = (subject, handle, ...rest) => {
     const fetch = (message: BusMessage): void => {
       if (!lost.has(Number(utf8Decode(message.payload)))) return handle(message);
-      const refused = refusal(lostCode, { channel: 'mychannel' });
-      of.publish(message.reply!, utf8(JSON.stringify(refused)), {
-        headers: { [headerNames.errorCode]: `${refused.status}` },
+      const rejected = rejection(lostCode, { channel: 'mychannel' });
+      of.publish(message.reply!, utf8(JSON.stringify(rejected)), {
+        headers: { [headerNames.errorCode]: `${rejected.status}` },
       });
     };
     const subjects = subjectsOf();
@@ -110,7 +110,7 @@ beforeAll(async () => {
   serveScriptedChannel(pacedDeliveries(bus), 'mychannel', 'orderer1', () => ({
     blocks: channel,
     height: channel.size,
-    tree: answersOf(channel, channel.size - unsigned),
+    tree: repliesOf(channel, channel.size - unsigned),
   }));
 });
 afterAll(async () => {
@@ -340,10 +340,10 @@ test('the archiver stops at valid blocks from a different history, and does not 
   const before = contents();
   channel = history();
   channel.grow(20);
-  const refused = await archive();
-  expect(refused.exitCode).not.toBe(0);
-  expect(refused.text).toContain(at('blocks', '000'));
-  expect(refused.text).toContain('Move this file');
+  const rejected = await archive();
+  expect(rejected.exitCode).not.toBe(0);
+  expect(rejected.text).toContain(at('blocks', '000'));
+  expect(rejected.text).toContain('Move this file');
   expect(contents()).toEqual(before);
   // The archive is still served, because orderers read pruned blocks from it.
   const to = ['--to', join(folder.path, 'archive'), '--serve', '127.0.0.1:0', '--server', nats.url];

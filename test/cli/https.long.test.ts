@@ -237,8 +237,8 @@ test('under load, a mismatched key changes nothing, and a renewal fails no reque
   const load = all.flatMap((server) =>
     [kept, kept, false].map(async (agent) => {
       for (; !isDone; await sleep(10)) {
-        const answer = call(server, `${CHANNEL}/transactions`, { body: 'pay 5', agent });
-        statuses.push(await answer.then(({ status }) => status, String));
+        const reply = call(server, `${CHANNEL}/transactions`, { body: 'pay 5', agent });
+        statuses.push(await reply.then(({ status }) => status, String));
       }
     }),
   );

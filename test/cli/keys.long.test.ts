@@ -167,8 +167,8 @@ test('a rotation waits for a channel removal to finish', async () => {
   await done('stop', 'orderer3');
   expect((await cluster.run(['channel', 'remove', '-c', 'brief', '--yes'])).exitCode).toBe(4);
   await done('start', 'orderer3');
-  const refused = await cluster.run(['orderer', 'rotate-key', 'orderer1']);
-  expect([refused.exitCode, refused.stderr]).toEqual([
+  const rejected = await cluster.run(['orderer', 'rotate-key', 'orderer1']);
+  expect([rejected.exitCode, rejected.stderr]).toEqual([
     1,
     expect.stringContaining('Run "cairn channel remove -c brief --dir '),
   ]);

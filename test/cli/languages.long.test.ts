@@ -66,12 +66,12 @@ describe('an example program', () => {
       // The first two attempts are committed, but their replies are lost.
       const proxy = createServer(async (request, response) => {
         const init = { method: 'POST', body: await text(request) };
-        const answer = await fetch(`${url}${request.url}`, init);
-        const reply = await answer.text();
+        const result = await fetch(`${url}${request.url}`, init);
+        const reply = await result.text();
         blocks.push(JSON.parse(reply).block);
         if (blocks.length === 1) response.destroy();
         else if (blocks.length === 2) response.writeHead(502).end('<html>Bad Gateway</html>');
-        else response.writeHead(answer.status).end(reply);
+        else response.writeHead(result.status).end(reply);
       }).listen(0, '127.0.0.1');
       onTestFinished(() => void proxy.close());
       await once(proxy, 'listening');
@@ -95,7 +95,7 @@ describe('an example program', () => {
 });
 
 /** Acts as a lying orderer whose receipt refers to the last of these blocks. */
-async function answerWith(url: string, blocks: readonly Uint8Array[], channelId: string) {
+async function respondWith(url: string, blocks: readonly Uint8Array[], channelId: string) {
   const connection = await connect({ servers: url, user: 'orderer', pass: 'orderer' });
   connection.subscribe('cairn.mychannel.submit', {
     callback: (_, message) => {
@@ -178,20 +178,22 @@ describe('a program in another language', () => {
   });
 
   test.each(cases)('rejects %s', async (_, blocks) => {
-    const orderer = await answerWith(server.url, blocks, channelId);
-    const refusal = expect.objectContaining({ stderr: expect.stringMatching(/does not verify: /) });
-    if (hasPython) await expect(runPython('cairn.py', words)).rejects.toEqual(refusal);
-    if (hasGo) await expect(run(join(folder.path, 'cairn'), words)).rejects.toEqual(refusal);
+    const orderer = await respondWith(server.url, blocks, channelId);
+    const rejection = expect.objectContaining({
+      stderr: expect.stringMatching(/does not verify: /),
+    });
+    if (hasPython) await expect(runPython('cairn.py', words)).rejects.toEqual(rejection);
+    if (hasGo) await expect(run(join(folder.path, 'cairn'), words)).rejects.toEqual(rejection);
     await orderer.close();
   });
 
   test('accepts every valid block', async () => {
-    const orderer = await answerWith(server.url, chain, channelId);
-    const refusal = expect.objectContaining({
+    const orderer = await respondWith(server.url, chain, channelId);
+    const rejection = expect.objectContaining({
       stderr: expect.stringMatching(/another transaction/),
     });
-    if (hasPython) await expect(runPython('cairn.py', words)).rejects.toEqual(refusal);
-    if (hasGo) await expect(run(join(folder.path, 'cairn'), words)).rejects.toEqual(refusal);
+    if (hasPython) await expect(runPython('cairn.py', words)).rejects.toEqual(rejection);
+    if (hasGo) await expect(run(join(folder.path, 'cairn'), words)).rejects.toEqual(rejection);
     await orderer.close();
   });
 });

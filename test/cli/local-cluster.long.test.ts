@@ -364,14 +364,16 @@ describe('submitting and reading', () => {
     const path = join(cluster.dir, 'receipt.json');
     writeFileSync(path, JSON.stringify(receipt));
     expect((await cluster.run(['verify', '--receipt', path])).exitCode).toBe(0);
-    const refusalOf = async (forged: object) => {
+    const rejectionOf = async (forged: object) => {
       const input = JSON.stringify({ ...receipt, ...forged });
       const { exitCode, stderr } = await cluster.run(['verify', '--receipt', '-'], { input });
       expect(exitCode).toBe(5);
       return stderr;
     };
-    expect(await refusalOf({ id: 'twice' })).toContain('the transaction at that place is once');
-    expect(await refusalOf({ timestampMs: 17 })).toMatch(/the time of block \d+ is \d+, not 17\./);
+    expect(await rejectionOf({ id: 'twice' })).toContain('the transaction at that place is once');
+    expect(await rejectionOf({ timestampMs: 17 })).toMatch(
+      /the time of block \d+ is \d+, not 17\./,
+    );
     const conflict = await cluster.run(['submit', '-c', 'mychannel', 'other', '--id', 'once']);
     expect(conflict.exitCode).toBe(1);
   });
@@ -655,8 +657,8 @@ describe('leader changes', () => {
     await cluster.run(['submit', '-c', 'mychannel', '--lines', '-'], { input: lines });
     for (const name of ['orderer1', 'orderer2']) {
       expect(await json(['stop', name])).toEqual({ orderer: name, state: 'stopped' });
-      const refused = await cluster.run(['stop', 'orderer3']);
-      expect(refused).toMatchObject({
+      const rejected = await cluster.run(['stop', 'orderer3']);
+      expect(rejected).toMatchObject({
         exitCode: 1,
         stderr: expect.stringMatching(
           /Stopping orderer3 would halt ordering in .*2 of 3 .*--force/,

@@ -18,7 +18,7 @@ import { type Browser, chromium, type Page } from 'playwright-core';
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { cairnHere, cairnProgram, environmentWithoutSettings } from '../support/command.ts';
 import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-directory.ts';
-import { answersOf, firstVoters, ModelChannel } from '../support/model-channel.ts';
+import { firstVoters, ModelChannel, repliesOf } from '../support/model-channel.ts';
 import { startNatsServer, type TestNatsServer } from '../support/nats-server.ts';
 import { type Story, serveScriptedChannel } from '../support/scripted-channel.ts';
 import { canTrace, checkSyncs, traceOptions } from '../support/sync-trace.ts';
@@ -47,12 +47,12 @@ const ownTree: ModelChannel = Object.create(forged, {
   checkpoint: { value: () => forged.checkpoint({ by: [liar!] }) },
 });
 
-const truth: Story = { blocks: honest, height: 10, tree: answersOf(honest) };
+const truth: Story = { blocks: honest, height: 10, tree: repliesOf(honest) };
 const lies = {
   'forged blocks': { ...truth, blocks: forged },
-  'a tree that it alone has signed': { ...truth, blocks: forged, tree: answersOf(ownTree) },
-  'old heads': { ...truth, height: 6, tree: answersOf(history('', 3_600), 6) },
-  'a second history': { ...truth, blocks: forged, tree: answersOf(forged) },
+  'a tree that it alone has signed': { ...truth, blocks: forged, tree: repliesOf(ownTree) },
+  'old heads': { ...truth, height: 6, tree: repliesOf(history('', 3_600), 6) },
+  'a second history': { ...truth, blocks: forged, tree: repliesOf(forged) },
 } satisfies Record<string, Story>;
 
 let nats: TestNatsServer;
@@ -62,7 +62,7 @@ let folder: GuardedDirectory;
 let browser: Browser | null = null;
 const buses: Bus[] = [];
 let story: Story = truth;
-let asked = 0;
+let requested = 0;
 
 beforeAll(async () => {
   folder = makeGuardedDirectory('cairn-liar-');
@@ -77,7 +77,7 @@ beforeAll(async () => {
   }
   const [ofOrderer, ofGateway] = buses as [Bus, Bus];
   serveScriptedChannel(ofOrderer, CHANNEL, 'orderer1', () => {
-    asked += 1;
+    requested += 1;
     return story;
   });
   gateway = new Gateway({
@@ -153,8 +153,8 @@ const signedRoot = (files: string): string | undefined =>
     : undefined;
 
 const looks = async (): Promise<void> => {
-  const before = asked;
-  await until('the witness has looked some times', () => asked > before + 40);
+  const before = requested;
+  await until('the witness has looked some times', () => requested > before + 40);
 };
 
 async function open(path: string): Promise<Page> {
@@ -178,13 +178,13 @@ describe('the library', () => {
   test("reports that a majority has not signed the lying orderer's Merkle tree", async () => {
     story = lies['a tree that it alone has signed'];
     expect(await reader().block(7)).toMatchObject({ certified: false });
-    const refused = { code: 'VERIFICATION_FAILED' };
+    const rejected = { code: 'VERIFICATION_FAILED' };
     await expect(reader().block(7, { certified: true, timeoutMs: 2_000 })).rejects.toMatchObject(
-      refused,
+      rejected,
     );
-    await expect(reader().prove('tx-7-a', { timeoutMs: 2_000 })).rejects.toMatchObject(refused);
+    await expect(reader().prove('tx-7-a', { timeoutMs: 2_000 })).rejects.toMatchObject(rejected);
     const light = await reader().light();
-    await expect(light.update()).rejects.toMatchObject(refused);
+    await expect(light.update()).rejects.toMatchObject(rejected);
   });
 
   test('reports a stale checkpoint', async () => {
@@ -201,7 +201,7 @@ describe('the library', () => {
       [3, 0],
       [4, 0],
     ]);
-    story = { blocks: changed, height: changed.size, tree: answersOf(changed), configNumber: 0 };
+    story = { blocks: changed, height: changed.size, tree: repliesOf(changed), configNumber: 0 };
     const { config } = await reader().configuration();
     expect(config.members.map(({ name }) => name)).toEqual(['orderer2', 'orderer3', 'orderer4']);
   });
@@ -251,11 +251,11 @@ describe('the CLI', () => {
   test('does not report a change as applied if no block contains it', async () => {
     const { channelId } = honest;
     const about = { status: 200, channel: CHANNEL, channelId, id: 'config', index: 0 };
-    const answer = (block: number) =>
+    const respond = (block: number) =>
       utf8(JSON.stringify({ ...about, block, blockHash: toHex(honest.blocks[0]!.hash) }));
     for (const block of [0, 7, 4_711]) {
       const subscription = buses[0]!.subscribe(subjectsOf().configure(CHANNEL), ({ reply }) => {
-        buses[0]!.publish(reply!, answer(block));
+        buses[0]!.publish(reply!, respond(block));
         buses[0]!.flush();
       });
       expect(await cairn('channel', 'freeze')).toMatchObject({
@@ -280,7 +280,7 @@ describe('the CLI', () => {
     let isSecond = false;
     const tree: Story['tree'] = (request) => {
       isSecond ||= request === 'update 10';
-      return answersOf(isSecond ? forged : honest)(request);
+      return repliesOf(isSecond ? forged : honest)(request);
     };
     story = { ...truth, tree };
     const { text } = await cairn('verify');
@@ -294,7 +294,7 @@ describe('the CLI', () => {
     let isSecond = false;
     const tree: Story['tree'] = (request) => {
       isSecond ||= request === 'update 10';
-      return answersOf(isSecond ? forged : honest)(request);
+      return repliesOf(isSecond ? forged : honest)(request);
     };
     story = { ...truth, tree };
     const root = realpathSync(folder.path);
@@ -343,10 +343,10 @@ describe.skipIf(!hasChromium)('the console', () => {
   test('reports that the gateway rejected forged blocks', async () => {
     story = lies['forged blocks'];
     const page = await open('/blocks/7');
-    const refused = page
+    const rejected = page
       .getByRole('alert')
       .filter({ hasText: 'differs from the block that a majority' });
-    await refused.waitFor();
+    await rejected.waitFor();
   });
 
   test.each([
@@ -361,10 +361,10 @@ describe.skipIf(!hasChromium)('the console', () => {
     });
     await page.route(/\/log\//, (route) => {
       const request = route.request().url().split(honest.channelId)[1]!.slice(1).replace('/', ' ');
-      const answer = tree(request);
-      return answer === null
+      const reply = tree(request);
+      return reply === null
         ? route.fulfill({ status: 404 })
-        : route.fulfill({ body: Buffer.from(answer) });
+        : route.fulfill({ body: Buffer.from(reply) });
     });
     await page.goto(`${page.url()}/blocks/7`);
     await page.getByText('✗ This block failed verification').waitFor();

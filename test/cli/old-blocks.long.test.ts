@@ -160,10 +160,10 @@ test('during an archive outage, reads of pruned blocks are retryable and orderin
   await sleep(11_000);
   const channel = client.channel('mychannel');
   const startedMs = performance.now();
-  const refused = channel.block(100, { timeoutMs: 5_000 });
+  const rejected = channel.block(100, { timeoutMs: 5_000 });
   await channel.submit('ordered meanwhile');
   expect(performance.now() - startedMs).toBeLessThan(1_000);
-  await expect(refused).rejects.toMatchObject({ code: 'ARCHIVE_UNREACHABLE' });
+  await expect(rejected).rejects.toMatchObject({ code: 'ARCHIVE_UNREACHABLE' });
   const stream = channel.blocks({ from: 100, to: 101, stallTimeoutMs: 3_000 });
   await expect(stream.next()).rejects.toMatchObject({ code: 'ARCHIVE_UNREACHABLE' });
   const late = channel.block(101, { timeoutMs: 20_000 });

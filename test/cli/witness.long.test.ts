@@ -7,7 +7,7 @@ import { cairnProgram } from '../support/command.ts';
 import { makeGuardedDirectory } from '../support/guarded-directory.ts';
 import { startGuarded } from '../support/guarded-process.ts';
 import { LOG_TOKEN, serving, startLog } from '../support/log-server.ts';
-import { answersOf, ModelChannel } from '../support/model-channel.ts';
+import { ModelChannel, repliesOf } from '../support/model-channel.ts';
 import { until } from '../support/until.ts';
 
 test('a killed witness resumes from its last signature, and never from an earlier one', async () => {
@@ -19,7 +19,7 @@ test('a killed witness resumes from its last signature, and never from an earlie
   // Each poll finds a new block, so each poll causes a write.
   log.handle = (request, response) => {
     if (request.startsWith('update')) channel.grow(1);
-    serving(answersOf(channel))(request, response);
+    serving(repliesOf(channel))(request, response);
   };
   const [genesis, token] = [join(folder.path, 'block0'), join(folder.path, 'token')];
   writeFileSync(genesis, channel.genesis);

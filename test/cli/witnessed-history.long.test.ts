@@ -93,11 +93,11 @@ test('a rewritten history verifies without a policy and fails with one', async (
   expect(verify(unwitnessed, ...auditPolicy)).toContain('log key');
 
   // The operator also has the log key, but no honest witness cosigns.
-  const refusing = await collect('second', ...auditPolicy);
+  const rejecting = await collect('second', ...auditPolicy);
   await until('every witness refuses', () => {
-    return refusing.events().filter(({ code }) => code === 'OTHER_HISTORY').length === 3;
+    return rejecting.events().filter(({ code }) => code === 'OTHER_HISTORY').length === 3;
   });
-  await refusing.stop();
+  await rejecting.stop();
 
   // One colluding witness is not a quorum.
   witnesses[0].forget();

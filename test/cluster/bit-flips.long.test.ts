@@ -72,14 +72,14 @@ describe.each<{ orderers: number; cases: Case[] }>([
   const blocks = new Map<string, { readonly number: number; readonly hash: string }>();
   const payloadOf = (id: string): string => id.repeat(id.endsWith('0') ? 500 : 1);
 
-  async function ask<Reply>(verb: string, request: string): Promise<Reply | null> {
+  async function query<Reply>(verb: string, request: string): Promise<Reply | null> {
     const subject = `cairn.mychannel.${verb}.${VICTIM}`;
     const reply = await nats.request(subject, request, { timeout: 10_000 }).catch(() => null);
     return reply?.json<Reply>() ?? null;
   }
 
   const fetchBlock = (number: number) =>
-    ask<{ block?: { hash: string }; error?: { code: string } }>('fetch', `${number}`);
+    query<{ block?: { hash: string }; error?: { code: string } }>('fetch', `${number}`);
 
   /**
    * Returns the reason why the orderer is not yet a healthy leader, or null. Throws if the orderer
@@ -94,7 +94,7 @@ describe.each<{ orderers: number; cases: Case[] }>([
       if (block === undefined) return `block ${number}: ${error?.code}`;
       expect(block.hash).toBe(hash);
     }
-    const info = await ask<InfoReply>('info', '');
+    const info = await query<InfoReply>('info', '');
     if (info?.problem !== null || info.voters.length !== orderers) return JSON.stringify(info);
     // Only the leader looks up ids.
     if (info.leader === VICTIM) return null;

@@ -11,7 +11,7 @@ import { History } from '../chaos/history.ts';
 import { settle } from '../chaos/settle.ts';
 import { Workload } from '../chaos/workload.ts';
 import { startCluster, type TestCluster } from '../support/cluster.ts';
-import { askAnswered, batchFrame, transactionBytes } from '../support/plain-nats.ts';
+import { batchFrame, requestUntilServed, transactionBytes } from '../support/plain-nats.ts';
 import { until } from '../support/until.ts';
 
 const CHANNEL = 'mychannel';
@@ -51,9 +51,9 @@ test('with a small max_payload, every transaction of a bulk load gets its receip
   const frame = batchFrame(
     Array.from({ length: 500 }, (_, number) => transactionBytes(`frame-${number}`, 'x')),
   );
-  const { json } = await askAnswered(nats, 'cairn.mychannel.batch', frame);
+  const { json } = await requestUntilServed(nats, 'cairn.mychannel.batch', frame);
   expect(json).toMatchObject({ status: 413, error: { code: 'BATCH_TOO_LARGE' } });
-  const state = await askAnswered(nats, 'cairn.mychannel.transaction', 'frame-0');
+  const state = await requestUntilServed(nats, 'cairn.mychannel.transaction', 'frame-0');
   expect(state.json.state).toBe('unknown');
 });
 

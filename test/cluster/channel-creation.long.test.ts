@@ -12,7 +12,7 @@ import { type Bus, connectNatsBus, subjectsOf } from '@cairn/transport';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { startCluster, type TestCluster } from '../support/cluster.ts';
 import { cairnHere } from '../support/command.ts';
-import { ask } from '../support/plain-nats.ts';
+import { request } from '../support/plain-nats.ts';
 import { until } from '../support/until.ts';
 
 const ROUNDS = Number(process.env.CAIRN_ROUNDS ?? 3);
@@ -51,12 +51,12 @@ describe('two of three orderers on empty directories', () => {
         await Promise.all(lost.map((name) => cluster.start(name)));
         for (const name of lost) await until(`${name} says so`, () => isWithoutChannel(name));
 
-        const refused = await cairnHere([
+        const rejected = await cairnHere([
           ...['submit', '-c', 'mychannel', 'after', '--id', `after-${round}`],
           ...['--timeout-ms', '1000', '--dir', cluster.directory],
         ]);
-        expect(refused).toMatchObject({ exitCode: expect.toSatisfy((code) => code !== 0) });
-        expect(refused.stdout).not.toContain('✓');
+        expect(rejected).toMatchObject({ exitCode: expect.toSatisfy((code) => code !== 0) });
+        expect(rejected.stdout).not.toContain('✓');
         const again = await cairnHere([
           ...['channel', 'create', '-f', cluster.definitions, '--dir', cluster.directory],
           ...['--timeout-ms', '1000'],
@@ -67,14 +67,14 @@ describe('two of three orderers on empty directories', () => {
         await cluster.start(kept);
         // The readiness endpoint responds before the orderer has subscribed to its channels.
         await until(`${kept} serves the channel`, async () => {
-          const reply = await ask(nats, `cairn.mychannel.fetch.${kept}`, '0');
+          const reply = await request(nats, `cairn.mychannel.fetch.${kept}`, '0');
           return reply !== 'no responders' && (reply.json as { status: number }).status === 200;
         });
         const status = await cairnHere(['status', '--json', '--dir', cluster.directory]);
         expect(JSON.parse(status.stdout).channels[0].problems).toEqual(
           expect.arrayContaining(lost.map(() => expect.objectContaining({ code: 'DATA_LOST' }))),
         );
-        const block = await ask(nats, `cairn.mychannel.fetch.${kept}`, '0');
+        const block = await request(nats, `cairn.mychannel.fetch.${kept}`, '0');
         expect(block).toMatchObject({ json: { status: 200 } });
         expect(cluster.isRunning(kept)).toBe(true);
 

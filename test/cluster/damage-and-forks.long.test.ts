@@ -22,13 +22,13 @@ async function blockFrom(nats: NatsConnection, subject: string, number: number) 
 }
 
 /** Fetches a block repeatedly from the shared subject, and returns the hashes or error codes. */
-async function answersFor(nats: NatsConnection, number: number): Promise<Set<string>> {
-  const answers = new Set<string>();
+async function resultsFor(nats: NatsConnection, number: number): Promise<Set<string>> {
+  const replies = new Set<string>();
   for (let turn = 0; turn < FETCHES; turn++) {
     const { block, error } = await blockFrom(nats, 'cairn.mychannel.fetch', number);
-    answers.add(block?.hash ?? error!.code);
+    replies.add(block?.hash ?? error!.code);
   }
-  return answers;
+  return replies;
 }
 
 describe('A corrupted byte', () => {
@@ -62,7 +62,7 @@ describe('A corrupted byte', () => {
 
   test('causes no failed read', async () => {
     const sound = await blockFrom(nats, 'cairn.mychannel.fetch.orderer1', 2);
-    expect(await answersFor(nats, 2)).toEqual(new Set([sound.block!.hash]));
+    expect(await resultsFor(nats, 2)).toEqual(new Set([sound.block!.hash]));
   });
 
   test('is repaired from another orderer, and the repair is logged', async () => {
@@ -119,7 +119,7 @@ describe('A restored old copy of a data directory', () => {
     });
     expect(readiness).toContain('"ready":false');
     const majority = await blockFrom(nats, `cairn.mychannel.fetch.${a}`, 2);
-    expect(await answersFor(nats, 2)).toEqual(new Set([majority.block!.hash]));
+    expect(await resultsFor(nats, 2)).toEqual(new Set([majority.block!.hash]));
     const own = await blockFrom(nats, `cairn.mychannel.fetch.${alone}`, 2);
     expect(own.block!.hash).not.toBe(majority.block!.hash);
 

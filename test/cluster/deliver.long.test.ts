@@ -5,7 +5,7 @@ import { createInbox, type Msg, type NatsConnection } from 'nats';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { startCluster, type TestCluster } from '../support/cluster.ts';
 import { IndependentVerifier } from '../support/independent-verifier.ts';
-import { answerOf, askAnswered } from '../support/plain-nats.ts';
+import { replyOf, requestUntilServed } from '../support/plain-nats.ts';
 import { until } from '../support/until.ts';
 
 let cluster: TestCluster;
@@ -20,7 +20,7 @@ beforeAll(async () => {
 
 afterAll(() => cluster?.close());
 
-const submit = (payload: string) => askAnswered(nats, 'cairn.mychannel.submit', payload);
+const submit = (payload: string) => requestUntilServed(nats, 'cairn.mychannel.submit', payload);
 
 /** Collects the messages of one stream. An empty message with a status other than 100 ends it. */
 class Delivery {
@@ -59,8 +59,8 @@ class Delivery {
 
 function isEnd({ data, headers }: Msg): boolean {
   const status = headers?.get('Status') ?? '';
-  const isRefusal = (headers?.get('Nats-Service-Error-Code') ?? '') !== '';
-  return isRefusal || (data.length === 0 && status !== '' && status !== '100');
+  const isRejection = (headers?.get('Nats-Service-Error-Code') ?? '') !== '';
+  return isRejection || (data.length === 0 && status !== '' && status !== '100');
 }
 
 const upTo = (count: number) => Array.from({ length: count }, (_, i) => i);
@@ -89,9 +89,9 @@ describe('deliver', () => {
   test('sends headers without transactions', async () => {
     const delivery = new Delivery({ start: 1, stop: 2, content: 'header' });
     await delivery.end;
-    const answers = delivery.blocks.map((message) => message.json<{ block: object }>());
-    expect(answers).toHaveLength(2);
-    for (const { block } of answers) {
+    const replies = delivery.blocks.map((message) => message.json<{ block: object }>());
+    expect(replies).toHaveLength(2);
+    for (const { block } of replies) {
       expect(block).toMatchObject({ channel: 'mychannel', transactionCount: 1 });
       expect(block).not.toHaveProperty('transactions');
     }
@@ -141,7 +141,7 @@ describe('deliver', () => {
     ['a negative number', { start: -1 }],
     ['an unknown content', { start: 0, content: 'xml' }],
   ])('rejects %s with 400', async (_, request) => {
-    const end = answerOf(await new Delivery(request).end);
+    const end = replyOf(await new Delivery(request).end);
     expect(end.headers['Nats-Service-Error-Code']).toBe('400');
     expect(end.json).toMatchObject({ status: 400, error: { code: 'MALFORMED_REQUEST' } });
   });

@@ -5,7 +5,7 @@
 import { connect, createInbox, type NatsConnection } from 'nats';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { startCluster, type TestCluster } from '../support/cluster.ts';
-import { ask, askAnswered } from '../support/plain-nats.ts';
+import { request, requestUntilServed } from '../support/plain-nats.ts';
 
 let cluster: TestCluster;
 let nats: NatsConnection;
@@ -27,12 +27,12 @@ describe('Unknown subjects', () => {
   test.each([['submit'], ['batch'], ['fetch'], ['deliver'], ['transaction'], ['info']])(
     'an unknown channel has no responders for %s',
     async (door) => {
-      expect(await ask(nats, `cairn.nowhere.${door}`, 'newest')).toBe('no responders');
+      expect(await request(nats, `cairn.nowhere.${door}`, 'newest')).toBe('no responders');
     },
   );
 
   test('an unknown orderer has no responders', async () => {
-    expect(await ask(nats, 'cairn.mychannel.info.orderer9')).toBe('no responders');
+    expect(await request(nats, 'cairn.mychannel.info.orderer9')).toBe('no responders');
   });
 });
 
@@ -81,12 +81,12 @@ describe('Discovery', () => {
   });
 
   test('$SRV.STATS counts requests and errors', async () => {
-    const errorsBefore = await refusedByLeader();
-    await askAnswered(nats, 'cairn.mychannel.submit', '');
-    expect(await refusedByLeader()).toBe(errorsBefore + 1);
+    const errorsBefore = await rejectedByLeader();
+    await requestUntilServed(nats, 'cairn.mychannel.submit', '');
+    expect(await rejectedByLeader()).toBe(errorsBefore + 1);
   });
 
-  const refusedByLeader = async () => {
+  const rejectedByLeader = async () => {
     const endpoints = (await discover('STATS')).flatMap((service) => service.endpoints);
     const door = endpoints.find(({ subject }) => subject === 'cairn.mychannel.submit');
     expect(door.num_requests).toBeGreaterThanOrEqual(door.num_errors);

@@ -6,7 +6,12 @@ import type { NatsConnection } from 'nats';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { startCluster, type TestCluster } from '../support/cluster.ts';
 import { IndependentVerifier } from '../support/independent-verifier.ts';
-import { type Answer, askAnswered, batchFrame, transactionBytes } from '../support/plain-nats.ts';
+import {
+  batchFrame,
+  type Reply,
+  requestUntilServed,
+  transactionBytes,
+} from '../support/plain-nats.ts';
 import { until } from '../support/until.ts';
 
 let cluster: TestCluster;
@@ -34,19 +39,19 @@ beforeEach(async () => {
 afterAll(() => cluster?.close());
 
 const submit = (payload: string | Uint8Array, fields: Record<string, string> = {}) =>
-  askAnswered(nats, 'cairn.mychannel.submit', payload, fields);
+  requestUntilServed(nats, 'cairn.mychannel.submit', payload, fields);
 
 /**
  * Checks an error reply. Its body and its NATS service headers must agree, and the body must
  * identify the channel.
  */
-function expectRefusal(answer: Answer, status: number, code: string): void {
-  expect(answer.json).toMatchObject({ status, channelId, error: { code } });
-  const { message, retryable } = answer.json.error;
+function expectRejection(reply: Reply, status: number, code: string): void {
+  expect(reply.json).toMatchObject({ status, channelId, error: { code } });
+  const { message, retryable } = reply.json.error;
   expect(message.length).toBeGreaterThan(10);
   expect(typeof retryable).toBe('boolean');
-  expect(answer.headers['Nats-Service-Error-Code']).toBe(String(status));
-  expect(answer.headers['Nats-Service-Error']).toBe(message);
+  expect(reply.headers['Nats-Service-Error-Code']).toBe(String(status));
+  expect(reply.headers['Nats-Service-Error']).toBe(message);
 }
 
 describe('The submit endpoint', () => {
@@ -63,7 +68,7 @@ describe('The submit endpoint', () => {
       timestampMs: expect.any(Number),
       duplicate: false,
     });
-    const found = await askAnswered(nats, 'cairn.mychannel.fetch', String(json.block));
+    const found = await requestUntilServed(nats, 'cairn.mychannel.fetch', String(json.block));
     expect(found.json.block.timestampMs).toBe(json.timestampMs);
     expect(headers['Nats-Service-Error']).toBeUndefined();
   });
@@ -83,27 +88,29 @@ describe('The submit endpoint', () => {
   });
 
   test('returns one position for 20 concurrent submissions of the same id', async () => {
-    const asked = Array.from({ length: 20 }, () => submit('at once', { 'Nats-Msg-Id': 'once-1' }));
-    const answers = (await Promise.all(asked)).map(({ json }) => json);
-    expect(new Set(answers.map(({ block, index }) => `${block}/${index}`)).size).toBe(1);
-    expect(answers.filter(({ duplicate }) => !duplicate)).toHaveLength(1);
+    const requested = Array.from({ length: 20 }, () =>
+      submit('at once', { 'Nats-Msg-Id': 'once-1' }),
+    );
+    const replies = (await Promise.all(requested)).map(({ json }) => json);
+    expect(new Set(replies.map(({ block, index }) => `${block}/${index}`)).size).toBe(1);
+    expect(replies.filter(({ duplicate }) => !duplicate)).toHaveLength(1);
   });
 
   test('rejects the same id with a different payload with 409', async () => {
     await submit('one thing', { 'Nats-Msg-Id': 'conflict-1' });
-    const answer = await submit('another thing', { 'Nats-Msg-Id': 'conflict-1' });
-    expectRefusal(answer, 409, 'ID_CONFLICT');
+    const reply = await submit('another thing', { 'Nats-Msg-Id': 'conflict-1' });
+    expectRejection(reply, 409, 'ID_CONFLICT');
   });
 
   test('rejects an empty payload with 400', async () => {
-    expectRefusal(await submit(''), 400, 'EMPTY_TRANSACTION');
+    expectRejection(await submit(''), 400, 'EMPTY_TRANSACTION');
   });
 
   test('rejects an oversized payload with 413, and accepts one that just fits', async () => {
     const idBytes = 'large-1'.length;
     const fitting = 256 * 1024 - 3 - idBytes;
     const over = await submit(Buffer.alloc(fitting + 1, 'x'), { 'Nats-Msg-Id': 'large-1' });
-    expectRefusal(over, 413, 'TRANSACTION_TOO_LARGE');
+    expectRejection(over, 413, 'TRANSACTION_TOO_LARGE');
     const exact = await submit(Buffer.alloc(fitting, 'x'), { 'Nats-Msg-Id': 'large-1' });
     expect(exact.json).toMatchObject({ status: 200, duplicate: false });
   });
@@ -112,7 +119,7 @@ describe('The submit endpoint', () => {
     ['with a space', 'a b'],
     ['of 65 bytes', 'x'.repeat(65)],
   ])('rejects an id %s with 400', async (_, id) => {
-    expectRefusal(await submit('x', { 'Nats-Msg-Id': id }), 400, 'BAD_ID');
+    expectRejection(await submit('x', { 'Nats-Msg-Id': id }), 400, 'BAD_ID');
   });
 
   test('accepts a 64-byte id with every kind of printable character', async () => {
@@ -121,12 +128,12 @@ describe('The submit endpoint', () => {
   });
 
   test('rejects an id that is reserved for configurations with 400', async () => {
-    const answer = await submit('x', { 'Nats-Msg-Id': 'config-7' });
-    expectRefusal(answer, 400, 'RESERVED_ID');
+    const reply = await submit('x', { 'Nats-Msg-Id': 'config-7' });
+    expectRejection(reply, 400, 'RESERVED_ID');
   });
 
   test.each([['soon'], ['-1'], ['1.5']])('rejects Cairn-Timeout-Ms %s with 400', async (text) => {
-    expectRefusal(await submit('x', { 'Cairn-Timeout-Ms': text }), 400, 'BAD_HEADER');
+    expectRejection(await submit('x', { 'Cairn-Timeout-Ms': text }), 400, 'BAD_HEADER');
   });
 
   test.each([
@@ -134,27 +141,27 @@ describe('The submit endpoint', () => {
     ['a signature without author', { 'Cairn-Signature': '00' }],
     ['an author that is no key', { 'Cairn-Author': 'UABC', 'Cairn-Signature': '00'.repeat(64) }],
   ])('rejects %s with 400', async (_, fields) => {
-    expectRefusal(await submit('x', fields), 400, 'BAD_HEADER');
+    expectRejection(await submit('x', fields), 400, 'BAD_HEADER');
   });
 
   test("returns 503 and the leader's name if the request is addressed to a follower", async () => {
-    const answer = await askAnswered(nats, `cairn.mychannel.submit.${follower}`, 'x');
-    expectRefusal(answer, 503, 'NOT_LEADER');
-    expect(answer.json.error).toMatchObject({ leader, retryable: true });
-    expect(answer.json.error.retryAfterMs).toEqual(expect.any(Number));
+    const reply = await requestUntilServed(nats, `cairn.mychannel.submit.${follower}`, 'x');
+    expectRejection(reply, 503, 'NOT_LEADER');
+    expect(reply.json.error).toMatchObject({ leader, retryable: true });
+    expect(reply.json.error.retryAfterMs).toEqual(expect.any(Number));
   });
 
   test('accepts a submission that is addressed to the leader by name', async () => {
-    const answer = await askAnswered(nats, `cairn.mychannel.submit.${leader}`, 'x');
-    expect(answer.json).toMatchObject({ status: 200, channelId });
+    const reply = await requestUntilServed(nats, `cairn.mychannel.submit.${leader}`, 'x');
+    expect(reply.json).toMatchObject({ status: 200, channelId });
   });
 });
 
 describe('The batch endpoint', () => {
   /** The timeout is long, because other tests may keep the machine busy. */
   const batch = (bytes: Uint8Array) =>
-    askAnswered(nats, 'cairn.mychannel.batch', bytes, { 'Cairn-Timeout-Ms': '30000' });
-  const linesOf = ({ data }: Answer) =>
+    requestUntilServed(nats, 'cairn.mychannel.batch', bytes, { 'Cairn-Timeout-Ms': '30000' });
+  const linesOf = ({ data }: Reply) =>
     data
       .toString()
       .trimEnd()
@@ -202,19 +209,19 @@ describe('The batch endpoint', () => {
     ['a byte left over', Buffer.concat([withCount(1), Buffer.from([0])])],
     ['a length beyond its end', withCount(1).subarray(0, -1)],
   ])('rejects a batch with %s with 400', async (_, bytes) => {
-    expectRefusal(await batch(bytes), 400, 'MALFORMED_REQUEST');
+    expectRejection(await batch(bytes), 400, 'MALFORMED_REQUEST');
   });
 
   test('rejects more than 2,000 transactions with 413', async () => {
     const many = Array.from({ length: 2_001 }, (_, i) => transactionBytes(`many-${i}`, 'x'));
-    expectRefusal(await batch(batchFrame(many)), 413, 'BATCH_TOO_LARGE');
-    const one = await askAnswered(nats, 'cairn.mychannel.transaction', 'many-0');
+    expectRejection(await batch(batchFrame(many)), 413, 'BATCH_TOO_LARGE');
+    const one = await requestUntilServed(nats, 'cairn.mychannel.transaction', 'many-0');
     expect(one.json.state).toBe('unknown');
   });
 
   test('rejects more than 512 KiB with 413', async () => {
     const large = [1, 2, 3].map((i) => transactionBytes(`wide-${i}`, 'x'.repeat(180 * 1024)));
-    expectRefusal(await batch(batchFrame(large)), 413, 'BATCH_TOO_LARGE');
+    expectRejection(await batch(batchFrame(large)), 413, 'BATCH_TOO_LARGE');
   });
 });
 
@@ -227,7 +234,12 @@ function withCount(count: number): Buffer {
 
 describe('The fetch endpoint', () => {
   const fetchBlock = (what: string, fields: Record<string, string> = {}, by?: string) =>
-    askAnswered(nats, `cairn.mychannel.fetch${by === undefined ? '' : `.${by}`}`, what, fields);
+    requestUntilServed(
+      nats,
+      `cairn.mychannel.fetch${by === undefined ? '' : `.${by}`}`,
+      what,
+      fields,
+    );
 
   test('returns a block by number, as JSON', async () => {
     const receipt = (await submit('to be fetched', { 'Nats-Msg-Id': 'fetch-1' })).json;
@@ -273,10 +285,10 @@ describe('The fetch endpoint', () => {
     const receipt = (await submit('bytes')).json;
     const bytesOf = (by: string) =>
       fetchBlock(String(receipt.block), { Accept: 'application/octet-stream' }, by);
-    const answers = await Promise.all(cluster.names.map(bytesOf));
-    for (const { headers, data } of answers) {
+    const replies = await Promise.all(cluster.names.map(bytesOf));
+    for (const { headers, data } of replies) {
       expect(headers['Content-Type']).toBe('application/octet-stream');
-      expect(data.equals(answers[0]!.data)).toBe(true);
+      expect(data.equals(replies[0]!.data)).toBe(true);
     }
   });
 
@@ -290,17 +302,17 @@ describe('The fetch endpoint', () => {
 
   test('immediately returns 404 and the height for a block far beyond the height', async () => {
     const startMs = performance.now();
-    const answer = await fetchBlock('999999', { 'Cairn-Wait-Ms': '10000' });
-    expectRefusal(answer, 404, 'BLOCK_NOT_FOUND');
-    expect(answer.json.height ?? answer.json.error.height).toEqual(expect.any(Number));
+    const reply = await fetchBlock('999999', { 'Cairn-Wait-Ms': '10000' });
+    expectRejection(reply, 404, 'BLOCK_NOT_FOUND');
+    expect(reply.json.height ?? reply.json.error.height).toEqual(expect.any(Number));
     expect(performance.now() - startMs).toBeLessThan(8_000);
   });
 
   test('waits up to Cairn-Wait-Ms for the next block', async () => {
     const next = (await submit('before')).json.block + 1;
     const startMs = performance.now();
-    const refused = await fetchBlock(String(next), { 'Cairn-Wait-Ms': '300' });
-    expectRefusal(refused, 404, 'BLOCK_NOT_FOUND');
+    const rejected = await fetchBlock(String(next), { 'Cairn-Wait-Ms': '300' });
+    expectRejection(rejected, 404, 'BLOCK_NOT_FOUND');
     expect(performance.now() - startMs).toBeGreaterThan(290);
     const waiting = fetchBlock(String(next), { 'Cairn-Wait-Ms': '5000' });
     await submit('the one waited for');
@@ -310,24 +322,24 @@ describe('The fetch endpoint', () => {
   test.each([['-1'], ['1.5'], ['latest'], [''], ['99999999999999999999']])(
     'rejects %j as a block reference with 400',
     async (what) => {
-      expectRefusal(await fetchBlock(what), 400, 'BAD_NUMBER');
+      expectRejection(await fetchBlock(what), 400, 'BAD_NUMBER');
     },
   );
 
   test('rejects an invalid Cairn-Wait-Ms in JSON, even if the client accepts bytes', async () => {
     const fields = { 'Cairn-Wait-Ms': 'x', Accept: 'application/octet-stream' };
-    expectRefusal(await fetchBlock('0', fields), 400, 'BAD_HEADER');
+    expectRejection(await fetchBlock('0', fields), 400, 'BAD_HEADER');
   });
 });
 
 describe('The transaction and info endpoints', () => {
-  const transaction = (id: string) => askAnswered(nats, 'cairn.mychannel.transaction', id);
+  const transaction = (id: string) => requestUntilServed(nats, 'cairn.mychannel.transaction', id);
 
   test("transaction returns a committed transaction's position", async () => {
     const receipt = (await submit('where', { 'Nats-Msg-Id': 'where-1' })).json;
     const { json } = await until('it is committed everywhere', async () => {
-      const answer = await transaction('where-1');
-      return answer.json.state === 'committed' && answer;
+      const reply = await transaction('where-1');
+      return reply.json.state === 'committed' && reply;
     });
     const { block, index, blockHash, timestampMs } = receipt;
     const height = expect.any(Number);
@@ -342,13 +354,13 @@ describe('The transaction and info endpoints', () => {
   });
 
   test('transaction rejects an invalid id with 400', async () => {
-    expectRefusal(await transaction('a b'), 400, 'BAD_ID');
+    expectRejection(await transaction('a b'), 400, 'BAD_ID');
   });
 
   test('info describes the channel, and each orderer by name', async () => {
     const subjects = ['', ...cluster.names.map((name) => `.${name}`)];
     for (const suffix of subjects) {
-      const { json } = await askAnswered(nats, `cairn.mychannel.info${suffix}`);
+      const { json } = await requestUntilServed(nats, `cairn.mychannel.info${suffix}`);
       expect(json).toMatchObject({
         status: 200,
         channel: 'mychannel',

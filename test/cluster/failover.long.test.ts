@@ -40,8 +40,8 @@ interface Status {
 async function status() {
   const { stdout, stderr } = await cairnHere(['status', '--json', '--dir', cluster.directory]);
   expect(stderr).toBe('');
-  const answer = JSON.parse(stdout) as Status;
-  return { ...answer, ...answer.channels[0]! };
+  const reply = JSON.parse(stdout) as Status;
+  return { ...reply, ...reply.channels[0]! };
 }
 
 const gauge = (name: string) => cluster.metricOfAll(`${name}{channel="mychannel"}`);

@@ -102,9 +102,9 @@ describe('cairn gateway', () => {
   test('retries a submission under the same id across a leader failure', async () => {
     const leader = await cluster.waitForLeader();
     const killed = cluster.kill(leader);
-    const answers = await Promise.all(['a', 'b', 'c'].map((name) => submit(`failover-${name}`)));
+    const replies = await Promise.all(['a', 'b', 'c'].map((name) => submit(`failover-${name}`)));
     await killed;
-    expect(answers.map(({ status }) => status)).toEqual([200, 200, 200]);
+    expect(replies.map(({ status }) => status)).toEqual([200, 200, 200]);
     await cluster.start(leader);
   });
 

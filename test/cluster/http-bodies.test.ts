@@ -55,7 +55,7 @@ async function send(path: string, body: Buffer | null, below: Below, extra = {})
   const url = `${cluster.place(cluster.names[0]!).http}/v1/channels/mychannel/${path}`;
   const agent = below(3) === 0 ? false : reused;
   const outgoing = request(url, { method: body ? 'POST' : 'GET', headers, agent });
-  const answered = new Promise<Sent>((resolve, reject) => {
+  const replied = new Promise<Sent>((resolve, reject) => {
     outgoing.on('error', reject).on('response', async (reply) => {
       resolve({ status: reply.statusCode, text: Buffer.concat(await reply.toArray()).toString() });
     });
@@ -68,7 +68,7 @@ async function send(path: string, body: Buffer | null, below: Below, extra = {})
     if (below(2) === 0) await setImmediate();
   }
   outgoing.end();
-  return await answered;
+  return await replied;
 }
 
 interface Post {

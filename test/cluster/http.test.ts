@@ -55,7 +55,7 @@ async function http(path: string, init: RequestInit = {}, at = follower): Promis
 const post = (body: string, headers: Record<string, string> = {}, at = follower) =>
   http('/v1/channels/mychannel/transactions', { method: 'POST', body, headers }, at);
 
-function expectRefusal(reply: Reply, status: number, code: string): void {
+function expectRejection(reply: Reply, status: number, code: string): void {
   expect(reply).toMatchObject({ status, json: { status, error: { code } } });
   expect(reply.json.error.message.length).toBeGreaterThan(10);
 }
@@ -85,15 +85,15 @@ describe('Submitting over HTTP', () => {
 
   test('rejects invalid transactions with the same status as NATS', async () => {
     await post('one', { 'Idempotency-Key': 'http-2' });
-    expectRefusal(await post('two', { 'Idempotency-Key': 'http-2' }), 409, 'ID_CONFLICT');
-    expectRefusal(await post(''), 400, 'EMPTY_TRANSACTION');
-    expectRefusal(await post('x'.repeat(300_000)), 413, 'TRANSACTION_TOO_LARGE');
-    expectRefusal(await post('x'.repeat(3_000_000)), 413, 'TRANSACTION_TOO_LARGE');
-    expectRefusal(await post('x', { 'Idempotency-Key': 'a b' }), 400, 'BAD_ID');
-    expectRefusal(await post('x', { 'Idempotency-Key': 'config-9' }), 400, 'RESERVED_ID');
-    expectRefusal(await post('x', { 'Cairn-Timeout-Ms': 'soon' }), 400, 'BAD_HEADER');
+    expectRejection(await post('two', { 'Idempotency-Key': 'http-2' }), 409, 'ID_CONFLICT');
+    expectRejection(await post(''), 400, 'EMPTY_TRANSACTION');
+    expectRejection(await post('x'.repeat(300_000)), 413, 'TRANSACTION_TOO_LARGE');
+    expectRejection(await post('x'.repeat(3_000_000)), 413, 'TRANSACTION_TOO_LARGE');
+    expectRejection(await post('x', { 'Idempotency-Key': 'a b' }), 400, 'BAD_ID');
+    expectRejection(await post('x', { 'Idempotency-Key': 'config-9' }), 400, 'RESERVED_ID');
+    expectRejection(await post('x', { 'Cairn-Timeout-Ms': 'soon' }), 400, 'BAD_HEADER');
     const nowhere = '/v1/channels/nowhere/transactions';
-    expectRefusal(await http(nowhere, { method: 'POST', body: 'x' }), 404, 'CHANNEL_NOT_FOUND');
+    expectRejection(await http(nowhere, { method: 'POST', body: 'x' }), 404, 'CHANNEL_NOT_FOUND');
   });
 
   test('accepts binary payloads', async () => {
@@ -179,16 +179,16 @@ describe('Submitting a batch over HTTP', () => {
     ['an unknown field', { transactions: [{ id: 'a', text: 'x', author: 'b' }] }, /author/],
   ])('with %s is rejected as a whole, before anything is ordered', async (_, body, sentence) => {
     const reply = await postMany(body);
-    expectRefusal(reply, 400, 'MALFORMED_REQUEST');
+    expectRejection(reply, 400, 'MALFORMED_REQUEST');
     expect(reply.json.error.message).toMatch(sentence);
   });
 
   test('accepts at most 2,000 transactions', async () => {
     const transactions = Array.from({ length: 2_001 }, (_, i) => ({ id: `much-${i}`, text: 'x' }));
-    expectRefusal(await postMany({ transactions }), 413, 'BATCH_TOO_LARGE');
+    expectRejection(await postMany({ transactions }), 413, 'BATCH_TOO_LARGE');
     // Without the limit, each element of a long list would produce its own error.
     const numbers = { transactions: new Array(400_000).fill(1) };
-    expectRefusal(await postMany(numbers), 413, 'BATCH_TOO_LARGE');
+    expectRejection(await postMany(numbers), 413, 'BATCH_TOO_LARGE');
     const { json } = await postMany({ transactions: transactions.slice(1) });
     expect(new Set(json.outcomes.map(({ status }: { status: number }) => status))).toEqual(
       new Set([200]),
@@ -241,10 +241,10 @@ describe('Reading over HTTP', () => {
 
   test('a block beyond the height returns 404 with the height, and an invalid number returns 400', async () => {
     const beyond = await http('/v1/channels/mychannel/blocks/999999');
-    expectRefusal(beyond, 404, 'BLOCK_NOT_FOUND');
+    expectRejection(beyond, 404, 'BLOCK_NOT_FOUND');
     expect(beyond.json.height ?? beyond.json.error.height).toEqual(expect.any(Number));
-    expectRefusal(await http('/v1/channels/mychannel/blocks/latest'), 400, 'BAD_NUMBER');
-    expectRefusal(await http('/v1/channels/mychannel/blocks/-1'), 400, 'BAD_NUMBER');
+    expectRejection(await http('/v1/channels/mychannel/blocks/latest'), 400, 'BAD_NUMBER');
+    expectRejection(await http('/v1/channels/mychannel/blocks/-1'), 400, 'BAD_NUMBER');
   });
 
   test('pagination covers the whole chain', async () => {
@@ -260,7 +260,7 @@ describe('Reading over HTTP', () => {
       next = numbers.length < end.json.height ? numbers.length : null;
     }
     expect(numbers).toEqual(numbers.map((_, i) => i));
-    expectRefusal(await http('/v1/channels/mychannel/blocks?from=x'), 400, 'BAD_NUMBER');
+    expectRejection(await http('/v1/channels/mychannel/blocks?from=x'), 400, 'BAD_NUMBER');
   });
 
   test('a transaction, a channel, the channel list and the cluster can be read', async () => {
@@ -268,8 +268,8 @@ describe('Reading over HTTP', () => {
     // A follower may learn of the commit a moment after the client.
     const one = await until('it is committed everywhere', async () => {
       const path = `/v1/channels/mychannel/transactions/${encodeURIComponent('a/b?c')}`;
-      const answer = await http(path);
-      return answer.json.state === 'committed' && answer;
+      const reply = await http(path);
+      return reply.json.state === 'committed' && reply;
     });
     expect(one.json).toMatchObject({ state: 'committed', id: 'a/b?c', block, index, channelId });
     const info = await http('/v1/channels/mychannel');
@@ -282,7 +282,7 @@ describe('Reading over HTTP', () => {
         return members.every((member) => member.active && member.height === height);
       });
     }
-    expectRefusal(await http('/v1/channels/nowhere'), 404, 'CHANNEL_NOT_FOUND');
+    expectRejection(await http('/v1/channels/nowhere'), 404, 'CHANNEL_NOT_FOUND');
     const all = await http('/v1/channels');
     expect(all.json.channels.map((each: { channel: string }) => each.channel).sort()).toEqual([
       'audit',
@@ -318,7 +318,7 @@ describe('Reading over HTTP', () => {
   });
 
   test('an unknown route returns 404 in JSON', async () => {
-    expectRefusal(await http('/v2/nothing'), 404, 'NOT_FOUND');
+    expectRejection(await http('/v2/nothing'), 404, 'NOT_FOUND');
     const paths = Object.keys((await http('/openapi.json')).json.paths);
     expect(paths).toContain('/v1/channels/{channel}/transactions');
     expect((await http('/')).status).toBe(200);

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { NatsConnection } from 'nats';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { makeCluster, type TestCluster } from '../support/cluster.ts';
-import { ask } from '../support/plain-nats.ts';
+import { request } from '../support/plain-nats.ts';
 import { until } from '../support/until.ts';
 
 const STREAMS = 10;
@@ -37,22 +37,22 @@ async function follow(connection: NatsConnection, user: string, reply: string): 
   const subject = `cairn.mychannel.deliver.any.${user}`;
   connection.publish(subject, '{"start":"next"}', { reply });
   // The requests on one connection are handled in order.
-  await ask(connection, `cairn.mychannel.info.orderer1.${user}`);
+  await request(connection, `cairn.mychannel.info.orderer1.${user}`);
   subscription.unsubscribe();
   return ended;
 }
 
 test("a flood with another user's reply inbox does not use up that user's quota", async () => {
-  const answered: string[] = [];
+  const replied: string[] = [];
   honest.subscribe('_INBOX.honest.victim', {
-    callback: (_error, message) => answered.push(message.headers?.get('Status') ?? ''),
+    callback: (_error, message) => replied.push(message.headers?.get('Status') ?? ''),
   });
   for (let at = 0; at < 5 * STREAMS; at++) {
     const reply = '_INBOX.honest.victim';
     flood.publish('cairn.mychannel.deliver.any.flood', '{"start":"next"}', { reply });
   }
-  await ask(flood, 'cairn.mychannel.info.orderer1.flood');
-  await until('the flood is refused', () => answered.length >= 4 * STREAMS);
+  await request(flood, 'cairn.mychannel.info.orderer1.flood');
+  await until('the flood is refused', () => replied.length >= 4 * STREAMS);
   for (let at = 0; at < STREAMS / 2; at++) {
     expect(await follow(honest, 'honest', '_INBOX.honest.stream')).toEqual([]);
   }
@@ -61,17 +61,17 @@ test("a flood with another user's reply inbox does not use up that user's quota"
 });
 
 test('a user cannot send requests in the name of another', async () => {
-  const refused: string[] = [];
+  const rejected: string[] = [];
   void (async () => {
     for await (const { permissionContext } of flood.status()) {
-      if (permissionContext !== undefined) refused.push(permissionContext.subject);
+      if (permissionContext !== undefined) rejected.push(permissionContext.subject);
     }
   })();
   const forged = ['cairn.mychannel.submit.any.honest', 'cairn.mychannel.deliver.orderer1.honest'];
   for (const subject of forged) flood.publish(subject, 'x');
   await flood.flush();
-  await until('the server has refused both', () => refused.length === 2);
-  expect(refused).toEqual(forged);
+  await until('the server has refused both', () => rejected.length === 2);
+  expect(rejected).toEqual(forged);
 });
 
 test("one user's submissions are ordered during another user's flood", async () => {
@@ -86,8 +86,8 @@ test("one user's submissions are ordered during another user's flood", async () 
     }
   })();
   for (let at = 0; at < 20; at++) {
-    const answer = await ask(honest, 'cairn.mychannel.submit.any.honest', `honest ${at}`);
-    expect(answer).toMatchObject({ json: { status: 200 } });
+    const reply = await request(honest, 'cairn.mychannel.submit.any.honest', `honest ${at}`);
+    expect(reply).toMatchObject({ json: { status: 200 } });
   }
   isOver = true;
   await flooding;

@@ -26,9 +26,9 @@ function expectNoSecret(text: string): void {
 
 test('the orderer does not show the NATS password over HTTP or in its log', async () => {
   const place = cluster.place('orderer1');
-  const answer = await fetch(`${place.http}/v1/cluster`);
-  expect(answer.status).toBe(200);
-  expectNoSecret(await answer.text());
+  const reply = await fetch(`${place.http}/v1/cluster`);
+  expect(reply.status).toBe(200);
+  expectNoSecret(await reply.text());
   expect(readFileSync(place.log, 'utf8')).not.toContain('hunter2');
 });
 

@@ -13,11 +13,11 @@ import { type FileReport, findFiles, runFile } from './runner.ts';
 function main(args: readonly string[]): number {
   const directory = args[0];
   if (directory === undefined || args.length !== 1) {
-    return refuse('Usage: npm run conformance -- DIR (a directory of data-driven Raft test files)');
+    return reject('Usage: npm run conformance -- DIR (a directory of data-driven Raft test files)');
   }
   const files = list(resolve(directory));
-  if (files === null) return refuse(`cannot read directory ${directory}`);
-  if (files.length === 0) return refuse(`no data files (*.txt) below ${directory}`);
+  if (files === null) return reject(`cannot read directory ${directory}`);
+  if (files.length === 0) return reject(`no data files (*.txt) below ${directory}`);
   const reports = files.map(runFile);
   for (const report of reports) stdout.write(describe(report, resolve(directory)));
   return summarize(reports);
@@ -31,7 +31,7 @@ function list(directory: string): string[] | null {
   }
 }
 
-function refuse(sentence: string): number {
+function reject(sentence: string): number {
   stderr.write(`${sentence}\n`);
   return 2;
 }

@@ -342,19 +342,19 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
 
   test('recovers automatically when the gateway reconnects to NATS', async () => {
     const { page, show } = await open('/channels/mychannel/cluster');
-    const refusal = { code: 'DISCONNECTED', message: 'The connection to NATS is down.' };
-    const refuse = (pattern: string) =>
+    const rejection = { code: 'DISCONNECTED', message: 'The connection to NATS is down.' };
+    const reject = (pattern: string) =>
       page.route(pattern, (route) =>
-        route.fulfill({ status: 503, json: { status: 503, error: refusal } }),
+        route.fulfill({ status: 503, json: { status: 503, error: rejection } }),
       );
-    await refuse('**/v1/**');
+    await reject('**/v1/**');
     await show();
-    await page.getByRole('alert').filter({ hasText: refusal.message }).waitFor();
+    await page.getByRole('alert').filter({ hasText: rejection.message }).waitFor();
     await page.unroute('**/v1/**');
     await page.locator('tr.leader').waitFor();
-    await refuse('**/live*');
+    await reject('**/live*');
     await page.reload();
-    await page.getByRole('status').filter({ hasText: refusal.message }).waitFor();
+    await page.getByRole('status').filter({ hasText: rejection.message }).waitFor();
     expect(await page.locator('tr.unknown').count()).toBe(3);
     await page.unroute('**/live*');
     await page.getByRole('status').filter({ hasText: '3 of 3 up' }).waitFor();
@@ -364,9 +364,9 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     const proxy = createServer((incoming, outgoing) => {
       const { method, headers } = incoming;
       const target = url + incoming.url!.replace('/ledger', '');
-      const forward = request(target, { method, headers }, (answer) => {
-        outgoing.writeHead(answer.statusCode!, answer.headers);
-        answer.pipe(outgoing);
+      const forward = request(target, { method, headers }, (reply) => {
+        outgoing.writeHead(reply.statusCode!, reply.headers);
+        reply.pipe(outgoing);
       });
       incoming.pipe(forward.on('error', () => outgoing.destroy()));
     });

@@ -81,7 +81,7 @@ describe.skipIf(!hasChromium)('in a page', () => {
 
   test('a light client follows the channel', async () => {
     const page = await pageBuiltWith('Vite');
-    const answers = {
+    const replies = {
       'update 1': formatUpdate(1, blockConsistency(crypto, read, 1, 10), checkpoint),
       'proof 9': proveHeader({ crypto, read, checkpoint }, channel.blocks[9]!),
     };
@@ -95,7 +95,7 @@ describe.skipIf(!hasChromium)('in a page', () => {
         });
         return (await client.update()).height;
       },
-      [answers, genesis, channel.timeS * 1000] as const,
+      [replies, genesis, channel.timeS * 1000] as const,
     );
     expect(height).toBe(10);
   });

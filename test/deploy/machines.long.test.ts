@@ -184,9 +184,9 @@ describe.skipIf(obstacle !== null)(
     test.skipIf(!hasPrometheus)(
       'Prometheus on another machine finds every orderer by name',
       async () => {
-        const ask = 'curl -s "http://127.0.0.1:9090/api/v1/query?query=up"';
+        const request = 'curl -s "http://127.0.0.1:9090/api/v1/query?query=up"';
         await until('all orderers are scraped', async () => {
-          const { output } = await machines.run(administrator, ask);
+          const { output } = await machines.run(administrator, request);
           return orderers.every((name) =>
             new RegExp(`"instance":"${name}"[^}]*},"value":\\[[^\\]]*"1"\\]`).test(output),
           );

@@ -9,7 +9,7 @@ import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-
 import type { GuardedProcess } from '../support/guarded-process.ts';
 import { startNatsServer } from '../support/nats-server.ts';
 import { createNkey } from '../support/nkey.ts';
-import { ask } from '../support/plain-nats.ts';
+import { request } from '../support/plain-nats.ts';
 import { until } from '../support/until.ts';
 import {
   logOf,
@@ -74,7 +74,7 @@ async function connectAt(server: number, user: string) {
   return { nats, refused };
 }
 
-async function refusedTo(user: string, attempt: (nats: NatsConnection) => void) {
+async function rejectedTo(user: string, attempt: (nats: NatsConnection) => void) {
   const { nats, refused } = await connectAt(0, user);
   attempt(nats);
   await nats.flush();
@@ -91,7 +91,7 @@ async function connectThroughRoute(login: string) {
   onTestFinished(() => server.stop());
   const nats = await connect({ servers: server.url, reconnect: false });
   onTestFinished(() => nats.close());
-  return { server, submit: () => ask(nats, 'cairn.mychannel.submit', 'through a route') };
+  return { server, submit: () => request(nats, 'cairn.mychannel.submit', 'through a route') };
 }
 
 const routePassword = (): string => readFileSync(join(options.generated, 'route.password'), 'utf8');
@@ -99,21 +99,21 @@ const routePassword = (): string => readFileSync(join(options.generated, 'route.
 describe('three clustered servers with the configuration that compose uses', () => {
   test('order a transaction that is submitted through one server, and serve its block through another', async () => {
     const first = await connectAt(1, 'client');
-    const receipt = await ask(first.nats, 'cairn.mychannel.submit', 'hello');
+    const receipt = await request(first.nats, 'cairn.mychannel.submit', 'hello');
     expect(receipt).toMatchObject({ json: { status: 200 } });
     const { block } = (receipt as { json: { block: number } }).json;
     const second = await connectAt(2, 'client');
-    const fetched = await ask(second.nats, 'cairn.mychannel.fetch', `${block}`);
+    const fetched = await request(second.nats, 'cairn.mychannel.fetch', `${block}`);
     expect(fetched).toMatchObject({ json: { block: { number: block } } });
     await Promise.all([first.nats.close(), second.nats.close()]);
   });
 
   test('reject a connection without a key', async () => {
-    const refusal = await connect({ servers: natsUrls(places), reconnect: false }).catch(
+    const rejection = await connect({ servers: natsUrls(places), reconnect: false }).catch(
       (error: unknown) => error,
     );
-    expect(refusal).toBeInstanceOf(NatsError);
-    expect((refusal as NatsError).isAuthError()).toBe(true);
+    expect(rejection).toBeInstanceOf(NatsError);
+    expect((rejection as NatsError).isAuthError()).toBe(true);
   });
 
   test.each([
@@ -156,15 +156,15 @@ describe('three clustered servers with the configuration that compose uses', () 
       'cairn.admin.orderer1.stop',
       '_INBOX.orderer1.guess',
     ]) {
-      const refused = await refusedTo('client', (nats) => nats.publish(subject));
-      expect(refused).toEqual([`publish ${subject}`]);
+      const rejected = await rejectedTo('client', (nats) => nats.publish(subject));
+      expect(rejected).toEqual([`publish ${subject}`]);
     }
   });
 
   test("do not let clients subscribe to the orderers' subjects", async () => {
     for (const subject of ['cairn.*.raft.>', 'cairn.heartbeat.>', 'cairn.mychannel.submit', '>']) {
-      const refused = await refusedTo('client', (nats) => void nats.subscribe(subject));
-      expect(refused).toEqual([`subscription ${subject}`]);
+      const rejected = await rejectedTo('client', (nats) => void nats.subscribe(subject));
+      expect(rejected).toEqual([`subscription ${subject}`]);
     }
   });
 
@@ -174,8 +174,8 @@ describe('three clustered servers with the configuration that compose uses', () 
       for (const subject of subjects) nats.publish(subject);
     };
     const others = own.map((subject) => subject.replace('orderer2', 'orderer1'));
-    const refused = await refusedTo('orderer2', speaking([...own, ...others]));
-    expect(refused).toEqual(others.map((subject) => `publish ${subject}`));
+    const rejected = await rejectedTo('orderer2', speaking([...own, ...others]));
+    expect(rejected).toEqual(others.map((subject) => `publish ${subject}`));
   });
 
   test('support a rolling restart of the orderers without rejected submissions', async () => {
@@ -250,8 +250,8 @@ describe('three clustered servers with the configuration that compose uses', () 
     await servers.get('nats1')!.kill();
     const { nats } = await connectAt(1, 'client');
     const ordered = await until('something is ordered', async () => {
-      const answer = await ask(nats, 'cairn.mychannel.submit', 'still here').catch(() => null);
-      return answer !== null && answer !== 'no responders' && answer.json?.status === 200;
+      const reply = await request(nats, 'cairn.mychannel.submit', 'still here').catch(() => null);
+      return reply !== null && reply !== 'no responders' && reply.json?.status === 200;
     });
     expect(ordered).toBe(true);
     await nats.close();

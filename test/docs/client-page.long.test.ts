@@ -33,8 +33,8 @@ async function run(words: string, change = (code: string): string => code) {
 test('the import example can be run twice, and exits with 1 if a transaction is rejected', async () => {
   const words = 'const invoices';
   for (let times = 0; times < 2; times++) expect(await run(words)).toMatchObject({ exitCode: 0 });
-  const refused = await run(words, (code) => code.replace('pay: 6', 'pay: 7'));
-  expect(refused).toMatchObject({
+  const rejected = await run(words, (code) => code.replace('pay: 6', 'pay: 7'));
+  expect(rejected).toMatchObject({
     exitCode: 1,
     stdout: expect.stringMatching(/different content/),
   });

@@ -15,8 +15,8 @@ interface ShownRoute {
     readonly description: string;
   }[];
   readonly body?: string;
-  readonly answer: string;
-  readonly refusals: readonly number[];
+  readonly returns: string;
+  readonly errorStatuses: readonly number[];
 }
 
 const channelId = '175f267866db0f2e9f1ab0cb1a2b5e0e8a3a5e9f1c2d3b4a5968778695a4b3c2';
@@ -296,11 +296,18 @@ batch** with \`text\` or a base64 \`payload\`, and check each outcome. With \`op
 /** Statuses that any route can return. The page lists them once, in its introduction. */
 const OF_ANY_ROUTE = [400, 401, 403, 421, 429];
 
-const routeRow = ({ method, path, summary, body, answer, refusals }: ShownRoute): string[] => [
+const routeRow = ({
+  method,
+  path,
+  summary,
+  body,
+  returns,
+  errorStatuses,
+}: ShownRoute): string[] => [
   code(`${method} ${path}`),
   sentence(summary) + (body === undefined ? '' : ` Body: ${sentence(body)}`),
-  sentence(answer),
-  refusals.filter((status) => !OF_ANY_ROUTE.includes(status)).join(', '),
+  sentence(returns),
+  errorStatuses.filter((status) => !OF_ANY_ROUTE.includes(status)).join(', '),
 ];
 
 /** Routes that differ only in their paths share a row. */
@@ -348,7 +355,7 @@ export async function httpPage(): Promise<string> {
   const url = pathToFileURL(join(checkout, 'packages', 'gateway', ...file)).href;
   const { routes }: { routes: readonly ShownRoute[] } = await import(/* @vite-ignore */ url);
   const note = generatedNote('the routes in packages/gateway/src');
-  const answers = table(
+  const routeTable = table(
     ['Route', 'Description', 'Response', 'Other error statuses'],
     routeRows(routes),
   );
@@ -356,5 +363,5 @@ export async function httpPage(): Promise<string> {
     ['Parameter', 'Location', 'Description', 'Routes'],
     parameterRows(routes),
   );
-  return `${note}${introduction}## Routes\n\n${answers}\n## Parameters\n\n${parameters}`;
+  return `${note}${introduction}## Routes\n\n${routeTable}\n## Parameters\n\n${parameters}`;
 }

@@ -84,10 +84,10 @@ describe.skipIf(!hasOpenSsl3)('in the guide', { timeout: 280_000 }, () => {
       const words = wordsOf(line)
         .slice(1)
         .map((word) => (/\.(yaml|genesis)$/.test(word) ? join(cwd, word) : word));
-      const answer = /channel (join|config apply)|organization (add|replace-key)/.test(line)
+      const reply = /channel (join|config apply)|organization (add|replace-key)/.test(line)
         ? ['--yes']
         : [];
-      output += await as(party).done(...words, ...answer);
+      output += await as(party).done(...words, ...reply);
     }
     return output;
   }

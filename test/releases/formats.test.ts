@@ -157,7 +157,7 @@ function treeRecords(): Samples {
 function cutRecords(): Samples {
   const { disk, channel, done } = withBlocks(512);
   channel.cut(done);
-  channel.markDoubted(7, done);
+  channel.markMissingInArchive(7, done);
   downgrade(disk);
   const all = disk.range({ from: Uint8Array.of(0), to: Uint8Array.of(0x11), limit: 1_000 });
   const samples = all.filter(({ key }) => {
@@ -232,7 +232,7 @@ test('frames match their version', () => {
   const { sending } = macKeysOf(nodeCrypto, own!, other!.publicKey);
   for (const { number, write } of thisRelease.frames) {
     const samples = all.map(([kind, bytes]) => {
-      const numbers = { version: number, start: 12, count: 13, question: 14, answer: 15 };
+      const numbers = { version: number, start: 12, count: 13, challenge: 14, response: 15 };
       const keys = Array.from({ length: Math.max(1, bytes[3]!) }, () => sending);
       const written = write(bytes, ['policies.writers']);
       const sent = addMacs(nodeCrypto, written, keys, numbers);

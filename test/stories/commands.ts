@@ -148,7 +148,7 @@ const conditions: readonly (readonly [
     (storyCluster, name, index) => () => storyCluster.hasOnDisk(name!, Number(index)),
   ],
   [/^all logs agree$/, (storyCluster) => () => storyCluster.isAgreed],
-  [/^the client is told of ([\w-]+)$/, (storyCluster, id) => () => storyCluster.isAnswered(id!)],
+  [/^the client is told of ([\w-]+)$/, (storyCluster, id) => () => storyCluster.isSettled(id!)],
   [
     /^the change is made$/,
     (storyCluster) => () => storyCluster.isChangeMade && storyCluster.isAgreed,

@@ -30,7 +30,7 @@ export class Recorder implements Partial<Observer> {
   topics: ReadonlySet<Topic> = new Set();
   readonly #world: World;
   /** Each node's latest response, used to omit repeats. */
-  readonly #answers = new Map<string, string>();
+  readonly #replies = new Map<string, string>();
   readonly #fresh = new Set<string>();
   #cells: Cell[] = [];
 
@@ -84,7 +84,7 @@ export class Recorder implements Partial<Observer> {
 
   messageSent({ from, message }: SentMessage): void {
     if (message.type === 'append') this.#recordAppend(from, message);
-    if (message.type === 'appendResponse') this.#tellAnswer(from, message);
+    if (message.type === 'appendResponse') this.#describeReply(from, message);
   }
 
   #recordAppend(node: string, { prevIndex, prevTerm, entries, commit, to }: Append): void {
@@ -94,13 +94,13 @@ export class Recorder implements Partial<Observer> {
     this.#record('entries', node, key, key, String(to));
   }
 
-  #tellAnswer(node: string, message: AppendResponse): void {
+  #describeReply(node: string, message: AppendResponse): void {
     const { index } = message;
     const text = message.reject
       ? `rejected MsgApp after index ${index}: mine may agree at ${message.hintTerm}/${message.hintIndex}`
       : `sent MsgAppResp: index ${index}`;
-    if (this.#answers.get(node) === text) return;
-    this.#answers.set(node, text);
+    if (this.#replies.get(node) === text) return;
+    this.#replies.set(node, text);
     this.#record('entries', node, text);
   }
 

@@ -39,15 +39,15 @@ test('running a story preserves its prose and commands, and replaces its output'
 });
 
 test('the reason for a rejected vote is derived from the logs and the vote in the log line', () => {
-  const asked = (own: string, of: string) =>
+  const requested = (own: string, of: string) =>
     shorten(`2 [${own}] rejected MsgVote from 3 [${of}] at term 4`)?.text;
-  expect(asked('logterm: 2, index: 5, vote: 0', 'logterm: 2, index: 4')).toBe(
+  expect(requested('logterm: 2, index: 5, vote: 0', 'logterm: 2, index: 4')).toBe(
     'rejected MsgVote from 3: its log 2/4 is behind 2/5',
   );
-  expect(asked('logterm: 2, index: 5, vote: 1', 'logterm: 3, index: 4')).toBe(
+  expect(requested('logterm: 2, index: 5, vote: 1', 'logterm: 3, index: 4')).toBe(
     'rejected MsgVote from 3: voted for 1 in term 4',
   );
-  expect(asked('logterm: 2, index: 5, vote: 0', 'logterm: 3, index: 4')).toBe(
+  expect(requested('logterm: 2, index: 5, vote: 0', 'logterm: 3, index: 4')).toBe(
     'rejected MsgVote from 3: it is already term 4',
   );
 });

@@ -27,7 +27,7 @@ import { Recorder } from './recorder.ts';
 export const CHANNEL = 'mychannel';
 const SEED = 1;
 const TIMEOUT_MS = 15_000;
-const ANSWER_MS = 10_000;
+const REPLY_MS = 10_000;
 /**
  * Ticks that are added to the minimum election timeout of 10 ticks. Even the shortest resulting
  * timeout is long enough for all leader leases to expire.
@@ -215,23 +215,23 @@ export class StoryCluster {
     const isAlone = requests.length === 1;
     const subject = isAlone ? subjects.submitTo(CHANNEL, to) : subjects.batchTo(CHANNEL, to);
     const payload = isAlone ? utf8(first!.text) : frameOf(requests);
-    const headers = { 'Cairn-Timeout-Ms': String(ANSWER_MS), 'Nats-Msg-Id': first!.id };
+    const headers = { 'Cairn-Timeout-Ms': String(REPLY_MS), 'Nats-Msg-Id': first!.id };
     for (const { id } of requests) this.#open.add(id);
-    this.#client.request(subject, payload, { timeoutMs: ANSWER_MS, headers }, (outcome) => {
+    this.#client.request(subject, payload, { timeoutMs: REPLY_MS, headers }, (outcome) => {
       for (const [at, reply] of repliesTo(outcome, requests.length).entries()) {
-        this.#answered(requests[at]!.id, reply);
+        this.#replied(requests[at]!.id, reply);
       }
     });
   }
 
-  #answered(id: string, { status, error, duplicate, block, index }: Reply): void {
+  #replied(id: string, { status, error, duplicate, block, index }: Reply): void {
     const before = duplicate === true ? ' (it was ordered before)' : '';
     const place = `transaction ${index} of block ${block}${before}`;
     this.#open.delete(id);
     this.recorder.across(`client: ${id} is ${status === 200 ? place : `refused: ${error?.code}`}`);
   }
 
-  isAnswered(id: string): boolean {
+  isSettled(id: string): boolean {
     return !this.#open.has(id);
   }
 }

@@ -267,11 +267,11 @@ export class TestCluster {
 
   /** Returns the metrics of every orderer that responds. */
   async #metricsOfAll(): Promise<ReadonlyMap<string, Samples>> {
-    const answers = await Promise.all(
+    const replies = await Promise.all(
       this.names.map(async (name) => [name, await this.metrics(name)] as const),
     );
     return new Map(
-      answers.flatMap(([name, samples]) => (samples === null ? [] : [[name, samples] as const])),
+      replies.flatMap(([name, samples]) => (samples === null ? [] : [[name, samples] as const])),
     );
   }
 

@@ -80,7 +80,7 @@ export class DamageCampaign {
     this.cluster.continue(name);
   }
 
-  async #ask<Reply>(name: string, verb: string, request = ''): Promise<Reply | null> {
+  async #request<Reply>(name: string, verb: string, request = ''): Promise<Reply | null> {
     const subject = `cairn.mychannel.${verb}.${name}`;
     const reply = await this.#nats.request(subject, request, { timeout: 10_000 }).catch(() => null);
     return reply?.json<Reply>() ?? null;
@@ -101,7 +101,7 @@ export class DamageCampaign {
   /** Returns why the orderer does not report full health, or null if it does. */
   async #findProblem(name: string): Promise<string | null> {
     expect(this.cluster.isRunning(name), this.cluster.outputTail(name)).toBe(true);
-    const info = await this.#ask<InfoReply>(name, 'info');
+    const info = await this.#request<InfoReply>(name, 'info');
     const isVoter = info?.voters?.some(({ id }) => id === info.node) === true;
     if (info?.problem !== null || !isVoter || info.leader === null) return JSON.stringify(info);
     const readiness = await this.cluster.readiness(name);
@@ -112,7 +112,7 @@ export class DamageCampaign {
   async #findUnreadable(name: string): Promise<string | null> {
     for (let from = 0; from < this.#receipts.length; from += 50) {
       const reads = this.#receipts.slice(from, from + 50).map(async ({ block, blockHash }) => {
-        const reply = await this.#ask<{ block?: { hash: string } }>(name, 'fetch', `${block}`);
+        const reply = await this.#request<{ block?: { hash: string } }>(name, 'fetch', `${block}`);
         if (reply?.block === undefined) return `block ${block}: ${JSON.stringify(reply)}`;
         expect(reply.block.hash).toBe(blockHash);
         return null;

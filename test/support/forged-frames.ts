@@ -95,11 +95,11 @@ export class Forger {
   ): (FrameNumbers & Greeting & { version: number }) | null {
     const sent = this.#sent.get(name) ?? [];
     const newest = sent.at(-1);
-    const greeting = { question: 0, answer: 0 };
+    const greeting = { challenge: 0, response: 0 };
     if (newest === undefined) {
       this.#ahead += 1;
-      const answer = this.#questionOf(to[0]!, name);
-      return { version: 6, start: 1, count: this.#ahead, question: 1, answer };
+      const response = this.#challengeOf(to[0]!, name);
+      return { version: 6, start: 1, count: this.#ahead, challenge: 1, response };
     }
     const version = whole(newest.payload)[0]!;
     const last = readMacs(whole(newest.payload));
@@ -121,11 +121,11 @@ export class Forger {
   }
 
   /** Returns the latest handshake challenge from one orderer to another. */
-  #questionOf({ name }: Owner, asked: string): number {
-    const isTo = ({ subject }: Sent) => subject.endsWith(`.heartbeat.${asked}.${name}`);
+  #challengeOf({ name }: Owner, requested: string): number {
+    const isTo = ({ subject }: Sent) => subject.endsWith(`.heartbeat.${requested}.${name}`);
     const greeting = this.#sent.get(name)?.findLast(isTo);
     const read = greeting === undefined ? 'none' : readMacs(whole(greeting.payload));
-    return typeof read === 'string' ? 0 : read.question;
+    return typeof read === 'string' ? 0 : read.challenge;
   }
 
   #keysOf(from: Owner, to: Owner): MacKeys {

@@ -9,7 +9,7 @@ import {
 /** Returns frames of at most `payloadBytesMax`, or one empty frame if there are no heartbeats. */
 export function encodeHeartbeatFrames(
   of: Omit<SenderState, 'own' | 'known'> &
-    Partial<SenderState> & { readonly directory: number; readonly asksForClock?: boolean },
+    Partial<SenderState> & { readonly directory: number; readonly requestsClock?: boolean },
   heartbeats: readonly Heartbeat[],
   payloadBytesMax: number,
 ): readonly Uint8Array[] {
@@ -17,5 +17,5 @@ export function encodeHeartbeatFrames(
   const writer = new HeartbeatFrameWriter(sender.directory);
   for (const heartbeat of heartbeats) writer.add(heartbeat, payloadBytesMax);
   if (heartbeats.length > 0) return writer.take(() => sender);
-  return [writer.frameWithoutHeartbeats(sender, sender.asksForClock ?? false)];
+  return [writer.frameWithoutHeartbeats(sender, sender.requestsClock ?? false)];
 }

@@ -92,7 +92,7 @@ function withCode(frame: Uint8Array, target: Target, attack: Attack): Uint8Array
     count: attack.number === 'arrived' ? count : count + 2 ** 40,
   };
   const keys = [macKeysOf(nodeCrypto, signer, receiver).sending];
-  const greeting = { question: 0, answer: 0 };
+  const greeting = { challenge: 0, response: 0 };
   const settings = { version: version.number, ...numbers, ...greeting };
   return whole(addMacs(nodeCrypto, version.write(frame, []), keys, settings));
 }

@@ -2,7 +2,7 @@
 import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { onTestFinished } from 'vitest';
-import { answersOf, type ModelChannel, type Serve } from './model-channel.ts';
+import { type ModelChannel, repliesOf, type Serve } from './model-channel.ts';
 
 export const LOG_TOKEN = 'token-of-the-reader';
 
@@ -12,12 +12,12 @@ export type HandleLog = (request: string, response: ServerResponse) => void;
 export const serving =
   (serve: Serve): HandleLog =>
   (request, response) => {
-    const answer = serve(request);
-    response.writeHead(answer === null ? 404 : 200).end(answer ?? '{}');
+    const reply = serve(request);
+    response.writeHead(reply === null ? 404 : 200).end(reply ?? '{}');
   };
 
 /** Starts a server that runs until the test ends. Tests can replace its `handle`. */
-export async function startLog(channel: ModelChannel, handle = serving(answersOf(channel))) {
+export async function startLog(channel: ModelChannel, handle = serving(repliesOf(channel))) {
   const log = { handle, url: '' };
   const prefix = `/v1/channels/${channel.config.channel}/log/${channel.channelId}/`;
   const server = createServer(({ url = '', headers }, response) => {

@@ -9,7 +9,7 @@ import {
   orThrow,
   TILE_WIDTH,
 } from '@cairn/ledger';
-import type { Archive, ArchiveAnswer, ArchiveRead } from '@cairn/orderer';
+import type { Archive, ArchiveRead, ArchiveResponse } from '@cairn/orderer';
 import { type NetworkFailure, networkFailure } from '@cairn/platform';
 
 export interface MemoryArchiveOptions {
@@ -38,15 +38,15 @@ export class MemoryArchive implements Archive {
     this.#schedule = schedule;
   }
 
-  read(read: ArchiveRead, done: (answer: ArchiveAnswer) => void): void {
+  read(read: ArchiveRead, done: (reply: ArchiveResponse) => void): void {
     this.reads.push(read);
     const { address, path, from, to } = read;
     const isSilent = this.silent.has(address);
     this.#schedule(() => {
       if (isSilent) return done(networkFailure('silent'));
       const file = `${address}/${path}`;
-      const refused = this.refused.get(file) ?? this.refused.get(address);
-      done(refused ?? this.files.get(file)?.slice(from, to) ?? networkFailure('missing'));
+      const rejected = this.refused.get(file) ?? this.refused.get(address);
+      done(rejected ?? this.files.get(file)?.slice(from, to) ?? networkFailure('missing'));
     }, isSilent);
   }
 

@@ -303,7 +303,7 @@ interface CheckpointOptions {
 export type Serve = (request: string) => string | Uint8Array | null;
 
 /** Answers like an honest orderer that has certified `size` blocks, or all of them by default. */
-export function answersOf(channel: ModelChannel, size?: number): Serve {
+export function repliesOf(channel: ModelChannel, size?: number): Serve {
   const { read } = channel;
   return (request) => {
     const [kind = '', argument, position] = request.split(' ');

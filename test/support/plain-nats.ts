@@ -1,7 +1,7 @@
 /** Helpers that call the endpoints with a plain NATS client and no Cairn code. */
 import { ErrorCode, headers, type Msg, type NatsConnection, NatsError } from 'nats';
 
-export interface Answer {
+export interface Reply {
   readonly headers: Readonly<Record<string, string>>;
   readonly data: Buffer;
   /** Null if the reply is not JSON. */
@@ -10,30 +10,32 @@ export interface Answer {
 }
 
 /** Sends a request, and resolves to the reply or to `no responders`. */
-export async function ask(
+export async function request(
   nats: NatsConnection,
   subject: string,
   payload: string | Uint8Array = '',
   fields: Readonly<Record<string, string>> = {},
-): Promise<Answer | 'no responders'> {
+): Promise<Reply | 'no responders'> {
   const sent = headers();
   for (const [name, value] of Object.entries(fields)) sent.set(name, value);
   try {
-    return answerOf(await nats.request(subject, payload, { timeout: 15_000, headers: sent }));
+    return replyOf(await nats.request(subject, payload, { timeout: 15_000, headers: sent }));
   } catch (error) {
     if (error instanceof NatsError && error.code === ErrorCode.NoResponders) return 'no responders';
     throw error;
   }
 }
 
-/** Like `ask`, but throws if there are no responders. */
-export async function askAnswered(...parameters: Parameters<typeof ask>): Promise<Answer> {
-  const answer = await ask(...parameters);
-  if (answer === 'no responders') throw new Error(`Nobody answers ${parameters[1]}`);
-  return answer;
+/** Like `request`, but throws if there are no responders. */
+export async function requestUntilServed(
+  ...parameters: Parameters<typeof request>
+): Promise<Reply> {
+  const reply = await request(...parameters);
+  if (reply === 'no responders') throw new Error(`Nobody answers ${parameters[1]}`);
+  return reply;
 }
 
-export function answerOf(message: Msg): Answer {
+export function replyOf(message: Msg): Reply {
   const fields = Object.fromEntries(
     (message.headers?.keys() ?? []).map((name) => [name, message.headers!.get(name)]),
   );

@@ -19,15 +19,19 @@ export function exchange(port: number, request: string | Uint8Array): Promise<st
   });
 }
 
-export interface RawAnswer {
+export interface RawResponse {
   readonly status: number;
   readonly body: string;
 }
 
 /** `lines` are the request line and the headers. The connection is closed after the response. */
-export async function ask(port: number, lines: readonly string[], body = ''): Promise<RawAnswer> {
+export async function request(
+  port: number,
+  lines: readonly string[],
+  body = '',
+): Promise<RawResponse> {
   const text = [...lines, 'Connection: close', '', body].join('\r\n');
-  const answer = await exchange(port, text);
-  const [head = '', ...rest] = answer.split('\r\n\r\n');
+  const response = await exchange(port, text);
+  const [head = '', ...rest] = response.split('\r\n\r\n');
   return { status: Number(head.split(' ')[1]), body: rest.join('\r\n\r\n') };
 }

@@ -2,7 +2,7 @@
 import { LightClient } from '@cairn/client/verification';
 import { utf8 } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
-import { answersOf, ModelChannel, type Serve } from './model-channel.ts';
+import { ModelChannel, repliesOf, type Serve } from './model-channel.ts';
 
 export async function channelWithoutHandover() {
   const channel = new ModelChannel();
@@ -14,15 +14,15 @@ export async function channelWithoutHandover() {
   ]);
   channel.grow(3);
   const silent: Serve = (request) =>
-    request.startsWith('handover') ? null : answersOf(channel)(request);
+    request.startsWith('handover') ? null : repliesOf(channel)(request);
   const light = new LightClient({
     genesis: channel.genesis,
     checkpoint: channel.checkpoint().text,
     crypto,
     now: () => channel.timeS * 1000,
     fetch: async (request) => {
-      const answer = silent(request);
-      return typeof answer === 'string' ? utf8(answer) : answer;
+      const reply = silent(request);
+      return typeof reply === 'string' ? utf8(reply) : reply;
     },
   });
   await light.update();

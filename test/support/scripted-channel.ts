@@ -10,7 +10,7 @@ import {
   contentTypes,
   type ErrorCode,
   headerNames,
-  refusal,
+  rejection,
   subjectsOf,
 } from '@cairn/transport';
 import type { ModelChannel, Serve } from './model-channel.ts';
@@ -34,7 +34,7 @@ export function serveScriptedChannel(
   tell: () => Story,
 ): void {
   const subjects = subjectsOf();
-  const answer = (subject: string, respond: (message: BusMessage, story: Story) => void): void => {
+  const respond = (subject: string, respond: (message: BusMessage, story: Story) => void): void => {
     bus.subscribe(subject, (message) => {
       if (message.reply !== null) respond(message, tell());
       bus.flush();
@@ -43,10 +43,10 @@ export function serveScriptedChannel(
   const reply = ({ reply: to }: BusMessage, value: object): void => {
     bus.publish(to!, utf8(JSON.stringify(value)));
   };
-  const refuse = ({ reply: to }: BusMessage, { blocks }: Story, code: ErrorCode): void => {
-    const answered = refusal(code, { channel, channelId: blocks.channelId });
-    const headers = { [headerNames.errorCode]: `${answered.status}` };
-    bus.publish(to!, utf8(JSON.stringify(answered)), { headers });
+  const reject = ({ reply: to }: BusMessage, { blocks }: Story, code: ErrorCode): void => {
+    const replied = rejection(code, { channel, channelId: blocks.channelId });
+    const headers = { [headerNames.errorCode]: `${replied.status}` };
+    bus.publish(to!, utf8(JSON.stringify(replied)), { headers });
   };
 
   bus.serve({
@@ -81,25 +81,25 @@ export function serveScriptedChannel(
       problem: null,
     });
   };
-  answer(subjects.info(channel), info);
-  answer(subjects.infoFrom(channel, orderer), info);
+  respond(subjects.info(channel), info);
+  respond(subjects.infoFrom(channel, orderer), info);
 
   const fetch = (message: BusMessage, story: Story): void => {
     const { blocks, height, tree } = story;
     const wanted = utf8Decode(message.payload)!;
     const names: Readonly<Record<string, number>> = { oldest: 0, newest: height - 1 };
     const number = names[wanted] ?? (/^\d+$/.test(wanted) ? Number(wanted) : null);
-    if (number !== null && number >= height) return refuse(message, story, 'BLOCK_NOT_FOUND');
+    if (number !== null && number >= height) return reject(message, story, 'BLOCK_NOT_FOUND');
     const found = number === null ? tree(wanted) : blocks.blocks[number]!.bytes;
-    if (found === null) return refuse(message, story, 'BLOCK_NOT_FOUND');
+    if (found === null) return reject(message, story, 'BLOCK_NOT_FOUND');
     bus.publish(message.reply!, typeof found === 'string' ? utf8(found) : found, {
       headers: { [headerNames.contentType]: contentTypes.bytes },
     });
   };
-  answer(subjects.fetch(channel), fetch);
-  answer(subjects.fetchFrom(channel, orderer), fetch);
+  respond(subjects.fetch(channel), fetch);
+  respond(subjects.fetchFrom(channel, orderer), fetch);
 
-  answer(subjects.transaction(channel), (message, { blocks, height }) => {
+  respond(subjects.transaction(channel), (message, { blocks, height }) => {
     const id = utf8Decode(message.payload)!;
     const [, number = '', letter] = /^tx-(\d+)-([ab])$/.exec(id) ?? [];
     const about = { status: 200, channel, channelId: blocks.channelId, id, height };
@@ -111,7 +111,7 @@ export function serveScriptedChannel(
   });
 
   /** Sends the blocks from `start`, and then heartbeats. */
-  answer(subjects.deliver(channel), ({ payload, reply: to }, { blocks, height }) => {
+  respond(subjects.deliver(channel), ({ payload, reply: to }, { blocks, height }) => {
     const { start, stop = height - 1 } = JSON.parse(utf8Decode(payload)!) as Record<string, number>;
     const inbox = bus.createInbox();
     let sequence = 0;

@@ -371,78 +371,78 @@ export function configVectors() {
   const limits = (change: object) => changed({ batch: { ...config.batch, ...change } });
   const ticks = (change: object) => changed({ raft: { ...config.raft, ...change } });
   const [first, second] = members;
-  const refused = (name: string, document: string, code: string) => ({ name, document, code });
+  const rejected = (name: string, document: string, code: string) => ({ name, document, code });
   return {
     about: 'Configuration documents: the canonical text, and texts refused with the code given.',
     good: [text, documentOf(joined, [joining]), documentOf(joint), documentOf(done)],
     hostile: [
-      refused('nothing', '', 'CONFIG_NOT_JSON'),
-      refused('a byte order mark', `\ufeff${text}`, 'CONFIG_NOT_JSON'),
-      refused('a trailing newline', `${text}\n`, 'CONFIG_NOT_CANONICAL'),
-      refused('a space', text.replace(':', ': '), 'CONFIG_NOT_CANONICAL'),
-      refused(
+      rejected('nothing', '', 'CONFIG_NOT_JSON'),
+      rejected('a byte order mark', `\ufeff${text}`, 'CONFIG_NOT_JSON'),
+      rejected('a trailing newline', `${text}\n`, 'CONFIG_NOT_CANONICAL'),
+      rejected('a space', text.replace(':', ': '), 'CONFIG_NOT_CANONICAL'),
+      rejected(
         'fields in another order',
         JSON.stringify({ config, approvals: [] }),
         'CONFIG_NOT_CANONICAL',
       ),
-      refused(
+      rejected(
         'an integer written as a fraction',
         text.replace('"version":2', '"version":2.0'),
         'CONFIG_NOT_CANONICAL',
       ),
-      refused(
+      rejected(
         'a field twice',
         text.replace('{"batch"', '{"version":2,"batch"'),
         'CONFIG_NOT_CANONICAL',
       ),
-      refused('a fraction', text.replace('"tickMs":100', '"tickMs":100.5'), 'CONFIG_FIELD'),
-      refused('an unknown field', changed({ zone: 1 }), 'CONFIG_FIELD'),
-      refused(
+      rejected('a fraction', text.replace('"tickMs":100', '"tickMs":100.5'), 'CONFIG_FIELD'),
+      rejected('an unknown field', changed({ zone: 1 }), 'CONFIG_FIELD'),
+      rejected(
         'an unknown field of a member',
         changed({ members: [{ ...first, port: 1 }] }),
         'CONFIG_FIELD',
       ),
-      refused('a policy', changed({ policies: { writers: [] } }), 'CONFIG_FIELD'),
-      refused('version 1', changed({ version: 1 }), 'CONFIG_FIELD'),
-      refused('a configuration without its approvals', plain.canonical(config), 'CONFIG_FIELD'),
-      refused('a reserved channel name', changed({ channel: 'heartbeat' }), 'CONFIG_FIELD'),
-      refused('5001 transactions a block', limits({ maxTransactions: 5001 }), 'CONFIG_FIELD'),
-      refused('ticks of 9 ms', ticks({ tickMs: 9, electionTicks: 100 }), 'CONFIG_FIELD'),
-      refused(
+      rejected('a policy', changed({ policies: { writers: [] } }), 'CONFIG_FIELD'),
+      rejected('version 1', changed({ version: 1 }), 'CONFIG_FIELD'),
+      rejected('a configuration without its approvals', plain.canonical(config), 'CONFIG_FIELD'),
+      rejected('a reserved channel name', changed({ channel: 'heartbeat' }), 'CONFIG_FIELD'),
+      rejected('5001 transactions a block', limits({ maxTransactions: 5001 }), 'CONFIG_FIELD'),
+      rejected('ticks of 9 ms', ticks({ tickMs: 9, electionTicks: 100 }), 'CONFIG_FIELD'),
+      rejected(
         'an election timeout of 99 ms',
         ticks({ tickMs: 11, electionTicks: 9 }),
         'CONFIG_FIELD',
       ),
-      refused('an election timeout over 60 s', ticks({ electionTicks: 601 }), 'CONFIG_FIELD'),
-      refused('blocks over 640 KiB', limits({ preferredBytes: 655_155 }), 'CONFIG_LIMITS'),
-      refused(
+      rejected('an election timeout over 60 s', ticks({ electionTicks: 601 }), 'CONFIG_FIELD'),
+      rejected('blocks over 640 KiB', limits({ preferredBytes: 655_155 }), 'CONFIG_LIMITS'),
+      rejected(
         'transactions over 640 KiB',
         limits({ maxTransactionBytes: 655_150 }),
         'CONFIG_LIMITS',
       ),
-      refused('members not sorted', changed({ members: [second, first] }), 'CONFIG_MEMBERS'),
-      refused('an id that was never given', changed({ nextNodeId: 3 }), 'CONFIG_MEMBERS'),
-      refused(
+      rejected('members not sorted', changed({ members: [second, first] }), 'CONFIG_MEMBERS'),
+      rejected('an id that was never given', changed({ nextNodeId: 3 }), 'CONFIG_MEMBERS'),
+      rejected(
         'one directory for two nodes',
         changed({ nodes: [nodes[0], { ...nodes[1], directory: nodes[0]?.directory }] }),
         'CONFIG_MEMBERS',
       ),
-      refused(
+      rejected(
         'a key twice',
         changed({ members: [first, { ...second, key: first?.key }] }),
         'CONFIG_MEMBERS',
       ),
-      refused(
+      rejected(
         'a name twice',
         changed({ members: [first, { ...second, name: first?.name }] }),
         'CONFIG_MEMBERS',
       ),
-      refused(
+      rejected(
         'a key with a false checksum',
         changed({ members: [{ ...first, key: `U${'A'.repeat(55)}` }] }),
         'BAD_KEY',
       ),
-      refused(
+      rejected(
         'a key of small order',
         changed({
           members: [{ ...first, key: plain.nkey(Buffer.concat([Buffer.of(1), plain.zeros(31)])) }],

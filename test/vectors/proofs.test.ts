@@ -178,11 +178,11 @@ test.skipIf(!hasPython)('proof.py reports the same verdicts and facts as the CLI
     input: lines,
     encoding: 'utf8',
   });
-  const answers = output.split('\0');
+  const replies = output.split('\0');
   await expectTheirVerdicts(async (vector) => {
-    const answer = answers[vectors.proofs.indexOf(vector)]!;
-    if (/^The proof is not valid: .+\n$/.test(answer)) return false;
-    await expectSameFacts(answer, pathsOf(vector));
+    const reply = replies[vectors.proofs.indexOf(vector)]!;
+    if (/^The proof is not valid: .+\n$/.test(reply)) return false;
+    await expectSameFacts(reply, pathsOf(vector));
     return true;
   });
   await expectOtherFacts((paths) => runPython('proof.py', paths));

@@ -33,7 +33,7 @@ const election = [
 ];
 
 /** Prometheus's answers for a channel of three orderers in which orderer1 leads term 2. */
-const answers: Readonly<Record<string, number | readonly number[]>> = {
+const areAlive: Readonly<Record<string, number | readonly number[]>> = {
   'cairn_raft_is_leader{channel="mychannel"} == 1': 1,
   'cairn_raft_leader_id{channel="mychannel",instance="orderer1"}': 1,
   'cairn_raft_term{channel="mychannel",instance="orderer1"}': 2,
@@ -55,7 +55,7 @@ interface Differently {
 
 /** Runs the replay against a healthy fake cluster, up to the step that stops the leader. */
 function replayed(differently: Differently): Promise<void> {
-  const said = { ...answers, ...differently.answers };
+  const said = { ...areAlive, ...differently.answers };
   const samples = (expression: string): Sample[] =>
     [said[expression] ?? []].flat().map((value, at) => ({
       labels: { channel: 'mychannel', instance: names[at] ?? '' },
@@ -65,7 +65,7 @@ function replayed(differently: Differently): Promise<void> {
     channel: 'mychannel',
     looksMax: 2,
     orderers,
-    ask: async (expression) => samples(expression),
+    queryInstant: async (expression) => samples(expression),
     stop: () => Promise.reject(new Error('it came to the stop')),
     kill: () => Promise.reject(new Error('it came to the kill')),
     start: async () => {},
@@ -103,10 +103,10 @@ describe('the replay', () => {
     ['count(consensus_etcdraft_is_leader{channel="mychannel"})', 2],
     ['max(cairn_raft_active_nodes{channel="mychannel"})', 0],
     ['sum(cairn_raft_is_leader{channel="mychannel"})', 2],
-  ])('fails on a wrong answer to %s', async (query, answer) => {
+  ])('fails on a wrong answer to %s', async (query, body) => {
     logged('orderer1', ...election);
-    const ended = replayed({ answers: { [query]: answer } });
-    const seen = [answer].flat().length === 0 ? 'nothing' : [answer].flat().join(' ');
+    const ended = replayed({ answers: { [query]: body } });
+    const seen = [body].flat().length === 0 ? 'nothing' : [body].flat().join(' ');
     await expect(ended).rejects.toThrow(new RegExp(`gives .*, but it gave ${seen}\\.$`));
   });
 

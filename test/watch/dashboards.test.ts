@@ -176,9 +176,9 @@ test('every selector in panels, annotations and variables is limited to one clus
 
 test('the overview shows alerts with any name, if they belong to this cluster or to no cluster', () => {
   const overview = dashboards.find(({ uid }) => uid === 'cairn-overview')!;
-  const asked = expressionsOf(overview).filter((text) => text.includes('ALERTS'));
-  expect(asked.length).toBeGreaterThan(3);
-  for (const text of asked) expect(text).not.toMatch(/alertname=~/);
+  const requested = expressionsOf(overview).filter((text) => text.includes('ALERTS'));
+  expect(requested.length).toBeGreaterThan(3);
+  for (const text of requested) expect(text).not.toMatch(/alertname=~/);
 });
 
 test('alerts are visible on the overview without scrolling, with critical ones first', () => {

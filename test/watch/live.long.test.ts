@@ -7,9 +7,9 @@
  */
 import { join } from 'node:path';
 import {
-  ask,
   findPrometheus,
   labelValues,
+  queryInstant,
   type RunningPrometheus,
   startPrometheus,
 } from '@cairn/grafana';
@@ -38,7 +38,7 @@ function filledIn(expression: string): string {
     .replaceAll('$__range', '15s');
 }
 
-const query = (expression: string) => ask(prometheus.url, filledIn(expression));
+const query = (expression: string) => queryInstant(prometheus.url, filledIn(expression));
 
 /** The alerts that are pending while one of five orderers is down. */
 const ofOneDown = ['CairnMembersDown', 'CairnOrdererDown'];
@@ -179,8 +179,10 @@ describe.skipIf(program === null).sequential('Prometheus next to a cluster', () 
 
   test('has every metric that the rules use', async () => {
     const names = new Set(await labelValues(prometheus.url, '{job="cairn"}', '__name__'));
-    const asked = rules.flatMap(({ expr }) => expr.match(/\b(cairn|nodejs|process)_\w+/g) ?? []);
-    const missing = asked.filter(
+    const requested = rules.flatMap(
+      ({ expr }) => expr.match(/\b(cairn|nodejs|process)_\w+/g) ?? [],
+    );
+    const missing = requested.filter(
       (name) => !names.has(name) && !absentHere.some((each) => name.startsWith(each)),
     );
     expect(missing).toEqual([]);
@@ -197,7 +199,7 @@ describe.skipIf(program === null).sequential('Prometheus next to a cluster', () 
     await replayBlog({
       channel: 'mychannel',
       orderers: cluster.names.map((name) => cluster.place(name)),
-      ask: (expression) => ask(prometheus.url, expression),
+      queryInstant: (expression) => queryInstant(prometheus.url, expression),
       stop: (name) => cluster.stop(name),
       kill: (name) => cluster.kill(name),
       start: async (name) => {

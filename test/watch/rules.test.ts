@@ -50,11 +50,11 @@ describe('in the rule tests,', () => {
   });
 
   test('every recording rule is evaluated', () => {
-    const asked = new Set(
+    const requested = new Set(
       ruleTests.flatMap(({ promql_expr_test = [] }) => promql_expr_test.map(({ expr }) => expr)),
     );
     const names = rules.flatMap(({ record }) => record ?? []);
-    expect(names.filter((name) => !asked.has(name))).toEqual([]);
+    expect(names.filter((name) => !requested.has(name))).toEqual([]);
   });
 });
 

@@ -5,7 +5,7 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from '@cairn/client';
-import { ask, findPrometheus, startPrometheus } from '@cairn/grafana';
+import { findPrometheus, queryInstant, startPrometheus } from '@cairn/grafana';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { cairn } from '../support/command.ts';
 import { freePorts } from '../support/ports.ts';
@@ -102,7 +102,7 @@ async function startMonitoredSites(program: string) {
   const client = await connect({ servers, credentials, user: 'client' });
   cleanups.push(() => client.close());
   const channel = client.channel('mychannel', { genesis: cluster.genesis() });
-  const query = (expression: string) => ask(prometheus.url, expression);
+  const query = (expression: string) => queryInstant(prometheus.url, expression);
   const alerts = async (expression: string) => [
     ...new Set((await query(expression)).map(({ labels }) => labels.alertname!)),
   ];

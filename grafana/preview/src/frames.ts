@@ -2,7 +2,7 @@
  * Stands in for Grafana's Prometheus data source, which has no Apache-licensed package: it resolves
  * a dashboard's variables, runs a panel's queries, and returns data frames of the same shape.
  */
-import { askRange, labelValues, type Series } from '@cairn/grafana';
+import { labelValues, queryRange, type Series } from '@cairn/grafana';
 import type { FieldDTO, FieldType } from '@grafana/data';
 
 /** The data to show. Times are in seconds. */
@@ -64,7 +64,7 @@ export async function withDefaults(view: View, list: readonly Variable[]): Promi
 
 export function query({ expr, instant }: Omit<Target, 'refId'>, view: View): Promise<Series[]> {
   const range = { start: instant === true ? view.to : view.from, end: view.to, step: stepOf(view) };
-  return askRange(view.prometheus, interpolate(expr, view), range);
+  return queryRange(view.prometheus, interpolate(expr, view), range);
 }
 
 /** Returns the fields of each frame: one frame per series or, in the table format, per query. */

@@ -27,7 +27,7 @@ export interface ReplayOptions {
   print(line: string): void;
 }
 
-const ANSWER_TIMEOUT_MS = 5_000;
+const RESPONSE_TIMEOUT_MS = 5_000;
 
 /** Throws a `WatchError` if the file is missing or invalid. */
 export function readLocalCluster(directory: string): LocalCluster {
@@ -56,12 +56,12 @@ function parsed(text: string): Omit<LocalCluster, 'directory'> | null {
 
 /** Returns the names of the orderers that do not respond. */
 export async function silentOrderers({ orderers }: LocalCluster): Promise<string[]> {
-  const answers = await Promise.all(orderers.map(({ operations }) => isAlive(operations)));
-  return orderers.flatMap(({ name }, at) => (answers[at] ? [] : [name]));
+  const areAlive = await Promise.all(orderers.map(({ operations }) => isAlive(operations)));
+  return orderers.flatMap(({ name }, at) => (areAlive[at] ? [] : [name]));
 }
 
 async function isAlive(operations: string): Promise<boolean> {
-  const signal = AbortSignal.timeout(ANSWER_TIMEOUT_MS);
+  const signal = AbortSignal.timeout(RESPONSE_TIMEOUT_MS);
   const response = await fetch(new URL('/livez', operations), { signal }).catch(() => null);
   return response?.ok === true;
 }

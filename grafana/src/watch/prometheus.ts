@@ -40,7 +40,7 @@ export interface RunningPrometheus {
 const deployFolder = fileURLToPath(new URL('../../../deploy/prometheus', import.meta.url));
 const READY_TIMEOUT_MS = 30_000;
 const LOOK_AGAIN_MS = 50;
-const ANSWER_TIMEOUT_MS = 1_000;
+const RESPONSE_TIMEOUT_MS = 1_000;
 
 /**
  * Sends SIGTERM when the input closes, and SIGKILL half a second later. Unflushed samples are in
@@ -126,7 +126,7 @@ function prepare({ directory, intervalSeconds, orderers }: PrometheusOptions): v
 async function isReady(url: string, guard: ChildProcess): Promise<boolean> {
   const deadlineMs = performance.now() + READY_TIMEOUT_MS;
   while (guard.exitCode === null && performance.now() < deadlineMs) {
-    const signal = AbortSignal.timeout(ANSWER_TIMEOUT_MS);
+    const signal = AbortSignal.timeout(RESPONSE_TIMEOUT_MS);
     const response = await fetch(`${url}/-/ready`, { signal }).catch(() => null);
     // Another Prometheus on the same port would also respond, but in that case the child process
     // would have exited.

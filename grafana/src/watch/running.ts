@@ -9,7 +9,7 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 
-const ANSWER_TIMEOUT_MS = 2_000;
+const RESPONSE_TIMEOUT_MS = 2_000;
 
 const fileOf = (directory: string): string => join(directory, 'url');
 export const dataOf = (directory: string): string => join(directory, 'data');
@@ -18,7 +18,7 @@ export const dataOf = (directory: string): string => join(directory, 'data');
 export async function runningPrometheus(directory: string): Promise<string | null> {
   const url = readUrl(fileOf(directory));
   if (url === null) return null;
-  const signal = AbortSignal.timeout(ANSWER_TIMEOUT_MS);
+  const signal = AbortSignal.timeout(RESPONSE_TIMEOUT_MS);
   try {
     const response = await fetch(new URL('/api/v1/status/flags', url), { signal });
     const { data } = (await response.json()) as { data: Readonly<Record<string, string>> };

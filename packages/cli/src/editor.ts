@@ -39,9 +39,9 @@ export async function editUntilAccepted<Result>(
   const path = saveToTempFile(name, original);
   let shown = original;
   let isEdited = false;
-  let isRefused = false;
+  let isRejected = false;
   const keep = (): void => {
-    const first = isRefused ? 'correct it, then ' : '';
+    const first = isRejected ? 'correct it, then ' : '';
     terminal.note(`Your edit is saved in ${path}: ${first}${whatToDo(path)}.`);
   };
   signal.addEventListener('abort', keep);
@@ -60,7 +60,7 @@ export async function editUntilAccepted<Result>(
         isEdited = false;
         return result;
       } catch (error) {
-        isRefused = isMistake(error);
+        isRejected = isMistake(error);
         if (!isMistake(error) || text === shown || attempt === ATTEMPTS_MAX) throw error;
         const reason = describeFailure(error).message.replace(/\s+/g, ' ');
         shown = `${MARK}${reason}\n${text.startsWith(MARK) ? text.replace(/^.*\n/, '') : text}`;

@@ -38,8 +38,8 @@ function report(terminal: Terminal, error: unknown, json: boolean): number {
   const steps = error instanceof CommandError ? error.steps : [];
   if (json) {
     const own = { code, message, ...(steps.length > 0 && { steps }) };
-    const answer = error instanceof CairnError ? error.refusal : { error: own };
-    terminal.print(JSON.stringify(answer));
+    const failure = error instanceof CairnError ? error.refusal : { error: own };
+    terminal.print(JSON.stringify(failure));
   }
   terminal.note(`cairn: ${message}`);
   for (const step of steps) terminal.note(`  ${step}`);

@@ -42,8 +42,8 @@ import type { ChannelPin } from './pin.ts';
 import { type CommittedTransaction, createLookup } from './read/lookup.ts';
 import { type BlockName, ChannelReader } from './read/reader.ts';
 import type { VerifiedBlock } from './read/verified-block.ts';
-import type { RequestPorts } from './request/asking.ts';
 import { Deadline } from './request/deadline.ts';
+import type { RequestPorts } from './request/retry.ts';
 import { ChannelStreams } from './stream/channel-streams.ts';
 import {
   type BlockRange,

@@ -10,7 +10,7 @@ export {
   type ErrorCode,
   type InfoReply,
   type Receipt,
-  type Refusal,
+  type Rejection as Refusal,
   type TransactionReply,
 } from '@cairn/transport';
 export type { Configuration } from './administer/settings.ts';

@@ -18,7 +18,7 @@ export class SharedQuery<T> {
     this.#query = query;
   }
 
-  ask(done: Callback<T>): Cancellable {
+  request(done: Callback<T>): Cancellable {
     const callers = this.#waiting.add(done);
     this.#start();
     return { cancel: () => callers.delete(done) };

@@ -1,6 +1,6 @@
 import { utf8 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
-import { CairnError, type Refusal, subjectsOf } from '@cairn/transport';
+import { CairnError, type Rejection, subjectsOf } from '@cairn/transport';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { connect, createClient, realClock, realRandom } from '../src/index.ts';
 import { CHANNEL, sampleChannel } from './support/sample-channel.ts';
@@ -108,7 +108,7 @@ describe('an unknown option', () => {
       async ({ client }) => {
         const items = [{ payload: 'x', orderId: '17' }];
         const [item] = await client.channel(CHANNEL).submitMany(items);
-        throw new CairnError(item!.outcome as Refusal);
+        throw new CairnError(item!.outcome as Rejection);
       },
     ],
     [
@@ -240,14 +240,14 @@ describe('queries', () => {
     serveOthers(world);
     const channel = world.client.channel(CHANNEL);
     expect(await settled(world, channel.info())).toMatchObject({ code: 'CHANNEL_NOT_FOUND' });
-    let asked = 0;
+    let survey = 0;
     world.ordererBus.subscribe(subjectsOf().info(CHANNEL), () => {
-      asked++;
+      survey++;
     });
     expect(await settled(world, channel.info({ timeoutMs: 5_000 }))).toMatchObject({
       code: 'NO_ANSWER',
     });
-    expect(asked).toBeGreaterThan(1);
+    expect(survey).toBeGreaterThan(1);
   });
 
   test('a query waits until its timeout for a lost connection to be restored', async () => {

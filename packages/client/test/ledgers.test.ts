@@ -13,7 +13,7 @@ import {
   infoReply,
   type Reply,
   receiptOf,
-  refusalOf,
+  rejectionOf,
   type Stage,
   serveBatch,
   serveFetch,
@@ -262,7 +262,7 @@ describe('resuming from a position in the old channel', () => {
       wanted.push(message.header(headerNames.channelId));
     });
     serveDeliver(world, channel, {
-      fate: () => ({ refuse: channelMismatch(CHANNEL, channel.channelId, NEW_ID) }),
+      fate: () => ({ reject: channelMismatch(CHANNEL, channel.channelId, NEW_ID) }),
     });
     const { numbers, error } = await readAll(
       world,
@@ -279,7 +279,7 @@ test('following a removed channel ends when its orderers delete it', async () =>
   const channel = ledgerOf(2);
   serveInfo(world, channel);
   world.ordererBus.subscribe(subjectsOf().deliver(CHANNEL), ({ reply }) => {
-    const { status } = refusalOf('CHANNEL_REMOVED');
+    const { status } = rejectionOf('CHANNEL_REMOVED');
     const headers = {
       [headerNames.status]: String(status),
       [headerNames.error]: 'It was removed.',
@@ -310,16 +310,16 @@ test('a transaction is not reported as unknown just because one orderer has not 
   ordererBus.subscribe(subjectsOf().transaction(CHANNEL), ({ payload, reply }) => {
     const id = utf8Decode(payload);
     const place = height > 7 ? { state: 'committed', block: 7, index: 0 } : { state: 'unknown' };
-    const answer = { status: 200, channel: CHANNEL, channelId: CHANNEL_ID, id, height, ...place };
-    ordererBus.publish(reply!, new TextEncoder().encode(JSON.stringify(answer)));
+    const response = { status: 200, channel: CHANNEL, channelId: CHANNEL_ID, id, height, ...place };
+    ordererBus.publish(reply!, new TextEncoder().encode(JSON.stringify(response)));
   });
   submit(world, { id: 'a' });
   await world.time.pass(1);
-  const asked = client.channel(CHANNEL).transaction('a');
+  const survey = client.channel(CHANNEL).transaction('a');
   await world.time.pass(500);
   height = 8;
   await world.time.pass(1_000);
-  expect(await asked).toMatchObject({ state: 'committed', block: 7 });
+  expect(await survey).toMatchObject({ state: 'committed', block: 7 });
 });
 
 test("the height in `info` always includes the blocks of the client's own receipts", async () => {
@@ -328,16 +328,16 @@ test("the height in `info` always includes the blocks of the client's own receip
   serveBatch(world, ({ ids }) => ids.map((id) => receiptOf(id, { block: 7 })));
   let height = 7;
   ordererBus.subscribe(subjectsOf().info(CHANNEL), ({ reply }) => {
-    const answer = { ...infoReply(), height };
-    ordererBus.publish(reply!, new TextEncoder().encode(JSON.stringify(answer)));
+    const response = { ...infoReply(), height };
+    ordererBus.publish(reply!, new TextEncoder().encode(JSON.stringify(response)));
   });
   submit(world, { id: 'a' });
   await world.time.pass(1);
-  const asked = client.channel(CHANNEL).info();
+  const survey = client.channel(CHANNEL).info();
   await world.time.pass(500);
   height = 8;
   await world.time.pass(1_000);
-  expect(await asked).toMatchObject({ height: 8 });
+  expect(await survey).toMatchObject({ height: 8 });
 });
 
 test('a JetStream publish acknowledgement is not taken as a reply and does not end a stream', async () => {

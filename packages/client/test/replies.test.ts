@@ -5,9 +5,9 @@ import { CHANNEL, sampleChannel } from './support/sample-channel.ts';
 import {
   CHANNEL_ID,
   infoReply,
-  publishRefusal,
+  publishRejection,
   receiptOf,
-  refusalOf,
+  rejectionOf,
   type Stage,
   serveBatch,
   serveFetch,
@@ -54,15 +54,15 @@ describe('a reply to a different request', () => {
   test('is ignored even if it is a refusal', async () => {
     const world = stage();
     world.ordererBus.subscribe(subjectsOf().fetch(CHANNEL), ({ reply }) => {
-      const other = { ...refusalOf('BLOCK_NOT_FOUND'), channel: 'audit' };
-      publishRefusal(world.ordererBus, reply!, other);
+      const other = { ...rejectionOf('BLOCK_NOT_FOUND'), channel: 'audit' };
+      publishRejection(world.ordererBus, reply!, other);
     });
     expect(await blockOf(world, CHANNEL_ID)).toEqual({ code: 'BAD_REPLY' });
   });
 
   test('never implies that a transaction was not ordered', async () => {
     const world = stage();
-    const script = [{ all: refusalOf('MALFORMED_REQUEST') }, [receiptOf('a')]];
+    const script = [{ all: rejectionOf('MALFORMED_REQUEST') }, [receiptOf('a')]];
     serveBatch(world, (_, index) => script[index]!);
     const outcome = submit(world, { id: 'a' });
     await world.time.pass(1_000);
@@ -98,9 +98,9 @@ test('a transaction that was signed elsewhere is sent with its author', async ()
 
 test('a read quickly switches from a hung orderer to another one', async () => {
   const world = stage();
-  let asked = 0;
+  let survey = 0;
   world.ordererBus.subscribe(subjectsOf().info(CHANNEL), (message) => {
-    if (++asked > 1) world.ordererBus.publish(message.reply!, utf8(JSON.stringify(infoReply())));
+    if (++survey > 1) world.ordererBus.publish(message.reply!, utf8(JSON.stringify(infoReply())));
   });
   let height = 0;
   world.client

@@ -56,14 +56,14 @@ export interface Connection extends ConnectionTarget, AdministrationPorts, Surve
   readonly patient: AdministrationPorts;
 }
 
-const ASK_TIMEOUT_MS = 2_000;
-const ANSWER_TIMEOUT_MS = 10_000;
+const QUERY_TIMEOUT_MS = 2_000;
+const REPLY_TIMEOUT_MS = 10_000;
 
 export function createConnection(
   bus: Bus,
   clusterDir: ClusterDirectory,
   { servers, subjects, cluster, signWith }: ConnectionTarget,
-  timeoutMs = ANSWER_TIMEOUT_MS,
+  timeoutMs = REPLY_TIMEOUT_MS,
   crypto = nodeCrypto,
 ): Connection {
   const { prefix, user } = subjects;
@@ -93,7 +93,7 @@ export function createConnection(
     cluster,
     clock: realClock,
     client: createClient(bus, { ...ports, prefix, user: user ?? undefined }),
-    timeoutMs: Math.min(timeoutMs, ASK_TIMEOUT_MS),
+    timeoutMs: Math.min(timeoutMs, QUERY_TIMEOUT_MS),
     patienceMs: timeoutMs,
     patient: { bus, subjects, clock: realClock, timeoutMs, operator },
   };

@@ -12,38 +12,38 @@
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 
 /** The query parameter for the nonce. Object stores ignore parameters that start with "x-". */
-export const QUESTION = 'x-cairn-question';
+export const NONCE_NAME = 'x-cairn-question';
 
 /** HTTP response times have a resolution of one second. */
 const ROUNDING_S = 1;
 
 interface SentNonce {
-  readonly question: string;
+  readonly nonce: string;
   readonly sinceMs: number;
 }
 
 export class CacheEvidence {
   /** The latest nonce sent to each address. */
-  readonly #asked = new Map<string, SentNonce>();
+  readonly #sent = new Map<string, SentNonce>();
   /** The addresses whose server has sent the echo header, with or without a nonce in it. */
   readonly #repeating = new Set<string>();
 
   /**
    * Records a request, and returns a predicate that tells whether its response came from a cache.
    */
-  begin(address: string, question: string): (answer: IncomingMessage) => boolean {
-    const before = this.#asked.get(address);
-    const isFirst = before?.question !== question;
-    const asked = isFirst ? { question, sinceMs: performance.now() } : before;
-    this.#asked.set(address, asked);
+  begin(address: string, nonce: string): (response: IncomingMessage) => boolean {
+    const before = this.#sent.get(address);
+    const isFirst = before?.nonce !== nonce;
+    const sent = isFirst ? { nonce, sinceMs: performance.now() } : before;
+    this.#sent.set(address, sent);
     return ({ headers, statusCode = 0 }) => {
-      const repeated = headers[QUESTION];
+      const repeated = headers[NONCE_NAME];
       if (repeated !== undefined) this.#repeating.add(address);
       // nginx echoes the whole query string, and usually omits the header in error responses.
       const isRepeating = this.#repeating.has(address) && statusCode < 300;
-      if (isRepeating || repeated !== undefined) return parseEchoedNonce(repeated) !== question;
+      if (isRepeating || repeated !== undefined) return parseEchoedNonce(repeated) !== nonce;
       const ageS = Number(headers.age ?? 0);
-      if (ageS > (performance.now() - asked.sinceMs) / 1_000 + ROUNDING_S) return true;
+      if (ageS > (performance.now() - sent.sinceMs) / 1_000 + ROUNDING_S) return true;
       // Check the cache headers only for the first request with a nonce. Later requests with the
       // same nonce may legitimately get a cached copy of the first response.
       return isFirst && reportsCacheHit(headers);

@@ -17,11 +17,11 @@ import { assert } from '@cairn/orderer/errors';
 import {
   ARCHIVE_READ_BYTES_MAX,
   type Archive,
-  type ArchiveAnswer,
   type ArchiveRead,
+  type ArchiveResponse,
 } from '@cairn/orderer/ports';
 import { classifyBody, classifyError, classifyStatus, networkFailure } from '@cairn/platform';
-import { CacheEvidence, QUESTION } from './cache-evidence.ts';
+import { CacheEvidence, NONCE_NAME } from './cache-evidence.ts';
 
 /**
  * The inactivity timeout for connecting, the TLS handshake and each chunk of the response. It is
@@ -56,24 +56,24 @@ export class HttpArchive implements Archive {
     this.#https = new HttpsAgent({ ...options, ...(ca !== undefined && { ca }) });
   }
 
-  read(read: ArchiveRead, done: (answer: ArchiveAnswer) => void): void {
-    const { address, from, to, question } = read;
+  read(read: ArchiveRead, done: (result: ArchiveResponse) => void): void {
+    const { address, from, to, nonce } = read;
     assert(to > from && to - from <= ARCHIVE_READ_BYTES_MAX, 'an archive is read in small pieces');
-    const isCached = question === null ? () => false : this.#caches.begin(address, question);
+    const isCached = nonce === null ? () => false : this.#caches.begin(address, nonce);
     const request = this.#request(read);
     let isOver = false;
     /**
-     * Finishes the request, or retries it if `answer` is null. A connection with an unread response
+     * Finishes the request, or retries it if `result` is null. A connection with an unread response
      * is not reused.
      */
-    const end = (answer: ArchiveAnswer | null, isRead = false): void => {
+    const end = (result: ArchiveResponse | null, isRead = false): void => {
       if (isOver) return;
       isOver = true;
       clearTimeout(idleTimer);
       clearTimeout(progressTimer);
       if (!isRead) request.destroy();
-      if (answer === null) this.read(read, done);
-      else done(answer);
+      if (result === null) this.read(read, done);
+      else done(result);
     };
     const giveUp = (): void => end(networkFailure(isConnected(request) ? 'slow' : 'silent'));
     const startMs = performance.now();
@@ -88,11 +88,11 @@ export class HttpArchive implements Archive {
     request.on('error', (error) => end(request.reusedSocket ? null : classifyError(error)));
     request.on('response', (response) => {
       idleTimer.refresh();
-      if (question !== null) this.#latenciesMs.set(address, performance.now() - startMs);
+      if (nonce !== null) this.#latenciesMs.set(address, performance.now() - startMs);
       response.on('error', (error) => end(classifyError(error)));
       if (isCached(response)) return end(networkFailure('cached'));
-      const answer = answerWithoutBody(response, read);
-      if (answer !== null) return end(answer);
+      const result = resultWithoutBody(response, read);
+      if (result !== null) return end(result);
       const promised = Number(response.headers['content-length']);
       const body = new Uint8Array(
         Math.min(Number.isInteger(promised) ? promised : Infinity, to - from),
@@ -121,19 +121,19 @@ export class HttpArchive implements Archive {
   }
 
   /** An archive that is fast enough to permit pruning must also be able to serve readers. */
-  #idleTimeoutMs({ address, question }: ArchiveRead): number {
-    if (question !== null) return VERIFY_IDLE_TIMEOUT_MS;
+  #idleTimeoutMs({ address, nonce }: ArchiveRead): number {
+    if (nonce !== null) return VERIFY_IDLE_TIMEOUT_MS;
     const latencyMs = this.#latenciesMs.get(address) ?? 0;
     return Math.min(VERIFY_IDLE_TIMEOUT_MS, Math.max(IDLE_TIMEOUT_MS, 2 * latencyMs));
   }
 
-  #request({ address, path, from, to, question }: ArchiveRead): ClientRequest {
-    const query = question === null ? '' : `?${QUESTION}=${question}`;
+  #request({ address, path, from, to, nonce }: ArchiveRead): ClientRequest {
+    const query = nonce === null ? '' : `?${NONCE_NAME}=${nonce}`;
     const url = new URL(`${address.replace(/\/+$/, '')}/${path}${query}`);
     const headers = {
       range: `bytes=${from}-${to - 1}`,
       'accept-encoding': 'identity',
-      ...(question !== null && { 'cache-control': 'no-cache' }),
+      ...(nonce !== null && { 'cache-control': 'no-cache' }),
     };
     return url.protocol === 'https:'
       ? requestHttps(url, { agent: this.#https, headers })
@@ -153,10 +153,10 @@ function archiveAt(location: string, path: string): string {
 }
 
 /** Returns the result if the status and headers decide it, or null if the body must be read. */
-function answerWithoutBody(
+function resultWithoutBody(
   { statusCode = 0, headers }: IncomingMessage,
   { from, path }: ArchiveRead,
-): ArchiveAnswer | null {
+): ArchiveResponse | null {
   // The file ends before the range.
   if (statusCode === 416) return new Uint8Array(0);
   if (statusCode !== 200 && statusCode !== 206) {
@@ -167,6 +167,6 @@ function answerWithoutBody(
     return networkFailure('failed', `: it compresses files (${encoding})`);
   // Servers that do not support range requests send the whole file.
   if (statusCode === 200) return from === 0 ? null : networkFailure('noRanges');
-  const isAsked = headers['content-range']?.startsWith(`bytes ${from}-`) === true;
-  return isAsked ? null : networkFailure('failed', ': it returned the wrong byte range');
+  const isRequested = headers['content-range']?.startsWith(`bytes ${from}-`) === true;
+  return isRequested ? null : networkFailure('failed', ': it returned the wrong byte range');
 }

@@ -10,8 +10,8 @@ import {
   json,
   plainText,
   readBody,
-  refuse,
-  refuseWith,
+  rejectionResponse,
+  rejectWith,
   type ServerEnvironment,
 } from '@cairn/http';
 import { isName, utf8Decode } from '@cairn/ledger';
@@ -56,7 +56,7 @@ export function operationsApp(options: OperationsOptions): Hono<ServerEnvironmen
     const { running, check } = state;
     const names = req.queries('channel');
     if (names?.every(isName) === false) {
-      return refuseWith('MALFORMED_REQUEST', { message: CHANNEL_USAGE });
+      return rejectWith('MALFORMED_REQUEST', { message: CHANNEL_USAGE });
     }
     const readiness = names
       ? running?.health.checkChannels(names)
@@ -83,7 +83,7 @@ export function operationsApp(options: OperationsOptions): Hono<ServerEnvironmen
   app.put('/loglevel', async (context) => {
     const body = await readBody(context.env, BODY_BYTES_MAX);
     const { level } = levelSchema.safeParse(parseJson((body && utf8Decode(body)) ?? '')).data ?? {};
-    if (level === undefined) return refuseWith('MALFORMED_REQUEST', { message: LEVEL_USAGE });
+    if (level === undefined) return rejectWith('MALFORMED_REQUEST', { message: LEVEL_USAGE });
     log.level = level;
     return json(200, { level });
   });
@@ -93,10 +93,10 @@ export function operationsApp(options: OperationsOptions): Hono<ServerEnvironmen
   }
   allowMethods(app, '/loglevel', ['GET', 'PUT']);
   app.notFound(() =>
-    refuseWith('NOT_FOUND', { message: `No route matches this path. ${INDEX.trim()}` }),
+    rejectWith('NOT_FOUND', { message: `No route matches this path. ${INDEX.trim()}` }),
   );
   app.onError((error) =>
-    error instanceof CairnError ? refuse(error.refusal) : refuseWith('INTERNAL'),
+    error instanceof CairnError ? rejectionResponse(error.refusal) : rejectWith('INTERNAL'),
   );
   return app;
 }

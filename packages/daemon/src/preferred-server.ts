@@ -18,7 +18,7 @@ import {
   headerNames,
   type PooledBus,
   parseServer,
-  refusalIn,
+  rejectionIn,
   withoutSecrets,
 } from '@cairn/transport';
 
@@ -103,7 +103,7 @@ async function reachesPeers(bus: Bus, orderer: OrdererView): Promise<boolean> {
     new Promise<boolean>((resolve) => {
       bus.request(subject, new Uint8Array(0), options, (outcome) =>
         resolve(
-          outcome.kind === 'reply' && refusalIn(outcome.message)?.error.code !== 'NOT_ALLOWED',
+          outcome.kind === 'reply' && rejectionIn(outcome.message)?.error.code !== 'NOT_ALLOWED',
         ),
       );
     });

@@ -139,7 +139,7 @@ export class SignatureThreads implements Signatures {
       else this.#waiting.push({ call, position, signed: each, key });
     }
     this.#work();
-    this.#answer();
+    this.#deliverResults();
   }
 
   /** Stops all threads. Pending calls are never answered. */
@@ -191,7 +191,7 @@ export class SignatureThreads implements Signatures {
       thread.tasks = [];
       for (const [at, task] of tasks.entries()) this.#end(task, isValid[at] === true);
       this.#work();
-      this.#answer();
+      this.#deliverResults();
     });
     // The "exit" event follows and handles the failure.
     worker.on('error', () => {});
@@ -205,10 +205,10 @@ export class SignatureThreads implements Signatures {
     // Verify the failed thread's last batch on this thread.
     for (const task of thread.tasks) this.#end(task, authorsOf(nodeCrypto).verify(task.signed));
     this.#work();
-    this.#answer();
+    this.#deliverResults();
   }
 
-  #answer(): void {
+  #deliverResults(): void {
     while (this.#calls[0]?.left === 0) {
       const { done, isValid } = this.#calls.shift()!;
       done(isValid);

@@ -28,7 +28,7 @@ function write(text: string): string {
   return path;
 }
 
-function refusal(text: string, environment: Record<string, string> = {}): SettingsError {
+function rejection(text: string, environment: Record<string, string> = {}): SettingsError {
   try {
     loadOrdererConfig(write(text), environment);
   } catch (error) {
@@ -143,18 +143,18 @@ describe('an invalid orderer configuration', () => {
     [`${MINIMAL}archive: [http://a]\nkeep: 30m`, /"keep" must be a number of days or hours/],
     [`${MINIMAL}keep: 30d`, /"keep" requires an "archive"/],
   ])('is rejected with a short message and exit code 2 (%#)', (text, sentence) => {
-    const error = refusal(text);
+    const error = rejection(text);
     expect(error.message).toMatch(sentence);
     expect(error.message).not.toContain('\n');
     expect(error.exitCode).toBe(2);
   });
 
   test("is rejected with the key's name if a variable is out of range", () => {
-    expect(refusal(MINIMAL, { CAIRN_HTTP_PORT: 'eighty' }).message).toMatch(/"http\.port"/);
+    expect(rejection(MINIMAL, { CAIRN_HTTP_PORT: 'eighty' }).message).toMatch(/"http\.port"/);
   });
 
   test('is rejected with the remedy if a Kubernetes Service has set a variable', () => {
-    const { message } = refusal(MINIMAL, { CAIRN_HTTP_PORT: 'tcp://10.0.0.1:8080' });
+    const { message } = rejection(MINIMAL, { CAIRN_HTTP_PORT: 'tcp://10.0.0.1:8080' });
     expect(message).toMatch(/^CAIRN_HTTP_PORT .*enableServiceLinks: false/);
   });
 });
@@ -162,7 +162,7 @@ describe('an invalid orderer configuration', () => {
 describe('a seed file', () => {
   test('is rejected if other users can read it, and the error gives the command to fix it', () => {
     chmodSync(join(folder, 'signing.nk'), 0o640);
-    const error = refusal(MINIMAL);
+    const error = rejection(MINIMAL);
     expect(error.code).toBe('SEED_EXPOSED');
     expect(error.message).toContain(`chmod 600 ${join(folder, 'signing.nk')}`);
   });
@@ -176,14 +176,14 @@ describe('a seed file', () => {
     expect(readSeedFile(path)).toBe(SEED);
     for (const mode of [0o444, 0o460]) {
       chmodSync(path, mode);
-      expect(refusal(MINIMAL).code).toBe('SEED_EXPOSED');
+      expect(rejection(MINIMAL).code).toBe('SEED_EXPOSED');
     }
   });
 
   test('is rejected if it is missing or invalid, without revealing its content', () => {
-    expect(refusal(MINIMAL.replace('signing.nk', 'other.nk')).code).toBe('SEED_NOT_FOUND');
+    expect(rejection(MINIMAL.replace('signing.nk', 'other.nk')).code).toBe('SEED_NOT_FOUND');
     writeFileSync(join(folder, 'signing.nk'), 'secret');
-    const error = refusal(MINIMAL);
+    const error = rejection(MINIMAL);
     expect(error.code).toBe('SEED_INVALID');
     expect(error.message).not.toContain('secret');
   });

@@ -5,7 +5,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { createServer as createSecureServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import type { ArchiveAnswer } from '@cairn/orderer/ports';
+import type { ArchiveResponse } from '@cairn/orderer/ports';
 import type { Cause } from '@cairn/platform';
 import { makeAuthority } from '@cairn/test/support/authority';
 import { makeGuardedDirectory } from '@cairn/test/support/guarded-directory';
@@ -19,16 +19,16 @@ import { HttpArchive } from '../src/http-archive.ts';
 const FILE = Uint8Array.from({ length: 100_000 }, (_, at) => at % 251);
 
 let server: Server;
-let asked: IncomingMessage[];
-let answer: (request: IncomingMessage, response: ServerResponse) => void;
+let requested: IncomingMessage[];
+let reply: (request: IncomingMessage, response: ServerResponse) => void;
 const archive = new HttpArchive();
 
 beforeEach(async () => {
-  asked = [];
-  answer = answerRange;
+  requested = [];
+  reply = respondWithRange;
   server = createServer((request, response) => {
-    asked.push(request);
-    answer(request, response);
+    requested.push(request);
+    reply(request, response);
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
 });
@@ -37,7 +37,7 @@ afterEach(() => {
   server.close();
 });
 
-function answerRange(request: IncomingMessage, response: ServerResponse): void {
+function respondWithRange(request: IncomingMessage, response: ServerResponse): void {
   const [, from = '', to = ''] = /^bytes=(\d+)-(\d+)$/.exec(request.headers.range ?? '') ?? [];
   const bytes = FILE.subarray(Number(from), Number(to) + 1);
   if (bytes.length === 0) return void response.writeHead(416).end();
@@ -45,28 +45,28 @@ function answerRange(request: IncomingMessage, response: ServerResponse): void {
   response.writeHead(206, { 'content-range': range, 'content-length': bytes.length }).end(bytes);
 }
 
-function read(from: number, to: number, question: string | null = null): Promise<ArchiveAnswer> {
+function read(from: number, to: number, nonce: string | null = null): Promise<ArchiveResponse> {
   const { port } = server.address() as AddressInfo;
   const address = `http://127.0.0.1:${port}/archives/`;
   return new Promise((resolve) =>
-    archive.read({ address, path: 'id/blocks/000', from, to, question }, resolve),
+    archive.read({ address, path: 'id/blocks/000', from, to, nonce }, resolve),
   );
 }
 
 describe('a range of a file', () => {
   test('is read with a request that reveals nothing but the range', async () => {
     expect(await read(10, 90_000)).toEqual(FILE.subarray(10, 90_000));
-    expect(asked[0]!.url).toBe('/archives/id/blocks/000');
-    expect(Object.keys(asked[0]!.headers).sort()).toEqual([
+    expect(requested[0]!.url).toBe('/archives/id/blocks/000');
+    expect(Object.keys(requested[0]!.headers).sort()).toEqual([
       'accept-encoding',
       'connection',
       'host',
       'range',
     ]);
     await read(0, 1, '0af3');
-    expect(asked[1]!.url).toBe('/archives/id/blocks/000?x-cairn-question=0af3');
-    expect(asked[1]!.headers['cache-control']).toBe('no-cache');
-    expect(asked[1]!.socket).toBe(asked[0]!.socket);
+    expect(requested[1]!.url).toBe('/archives/id/blocks/000?x-cairn-question=0af3');
+    expect(requested[1]!.headers['cache-control']).toBe('no-cache');
+    expect(requested[1]!.socket).toBe(requested[0]!.socket);
   });
 
   test('is truncated if the file ends before the range does', async () => {
@@ -75,7 +75,7 @@ describe('a range of a file', () => {
   });
 
   test('is also read from a server that ignores ranges, if the range starts at byte 0', async () => {
-    answer = (_, response) => response.end(FILE);
+    reply = (_, response) => response.end(FILE);
     expect(await read(0, 1_024)).toEqual(FILE.subarray(0, 1_024));
     expect(await read(0, 200_000)).toEqual(FILE);
     expect(await read(1, 1_024)).toMatchObject({ cause: 'noRanges' });
@@ -83,10 +83,10 @@ describe('a range of a file', () => {
 
   test('is retried if the connection was closed just before it was used', async () => {
     await read(0, 1);
-    answer = (request, response) => {
-      answer = answerRange;
-      if (request.socket === asked[0]!.socket) request.socket.destroy();
-      else answerRange(request, response);
+    reply = (request, response) => {
+      reply = respondWithRange;
+      if (request.socket === requested[0]!.socket) request.socket.destroy();
+      else respondWithRange(request, response);
     };
     expect(await read(0, 10)).toEqual(FILE.subarray(0, 10));
   });
@@ -121,10 +121,10 @@ test.skipIf(!hasNginx)(
     });
     // nginx writes this file once it listens.
     await until('nginx listens', () => existsSync(at('pid')));
-    const read = (path: string, from: number, to: number): Promise<ArchiveAnswer> =>
+    const read = (path: string, from: number, to: number): Promise<ArchiveResponse> =>
       new Promise((resolve) => {
         const address = `http://127.0.0.1:${port}/archives`;
-        archive.read({ address, path, from, to, question: '0af3' }, resolve);
+        archive.read({ address, path, from, to, nonce: '0af3' }, resolve);
       });
     expect(await read('id/blocks/000', 1_024, 90_000)).toEqual(FILE.subarray(1_024, 90_000));
     expect(await read('id/blocks/000', 90_000, 200_000)).toEqual(FILE.subarray(90_000));
@@ -136,16 +136,16 @@ test.skipIf(!hasNginx)(
 );
 
 describe('a server', () => {
-  type Answer = (request: IncomingMessage, response: ServerResponse) => void;
+  type Reply = (request: IncomingMessage, response: ServerResponse) => void;
   const status =
-    (code: number, headers = {}): Answer =>
+    (code: number, headers = {}): Reply =>
     (_, response) =>
       void response.writeHead(code, headers).end('no');
-  const elsewhere: Answer = ({ url }, response) => {
+  const elsewhere: Reply = ({ url }, response) => {
     const location = `https://elsewhere.example${url}`;
     response.writeHead(301, { location }).end('no');
   };
-  const faults: Record<string, readonly [cause: Cause, said: string, fault: Answer]> = {
+  const faults: Record<string, readonly [cause: Cause, said: string, fault: Reply]> = {
     'has lost the file': ['missing', 'status 404', status(404)],
     'has deleted the file': ['missing', 'status 410', status(410)],
     'may not read the file': ['notAllowed', 'status 403', status(403)],
@@ -187,16 +187,16 @@ describe('a server', () => {
     'that %s is reported with the right cause',
     async (_, fault) => {
       const [cause, said, how] = fault;
-      answer = how;
+      reply = how;
       const startedMs = performance.now();
       expect(await read(0, 10)).toEqual({ cause, text: expect.stringContaining(said) });
       expect(performance.now() - startedMs).toBeLessThan(2_500);
-      expect(asked).toHaveLength(1);
+      expect(requested).toHaveLength(1);
     },
   );
 
   test('that sends endlessly is read no further than requested', async () => {
-    answer = (_, response) => {
+    reply = (_, response) => {
       const more = (error?: Error | null) => error ?? response.write(FILE, more);
       response.writeHead(200);
       more();
@@ -204,13 +204,13 @@ describe('a server', () => {
     };
     expect(await read(0, 250_000)).toHaveLength(250_000);
     await new Promise((resolve) => setTimeout(resolve, 50));
-    expect(asked[0]!.socket.destroyed).toBe(true);
+    expect(requested[0]!.socket.destroyed).toBe(true);
   });
 
   test('that closes every connection is reported as not responding', async () => {
     server.prependListener('connection', (socket) => socket.destroy());
     expect(await read(0, 10)).toMatchObject({ cause: 'closed' });
-    expect(asked).toEqual([]);
+    expect(requested).toEqual([]);
   });
 
   test('that has exited is reported as not listening', async () => {
@@ -218,7 +218,7 @@ describe('a server', () => {
     await new Promise((resolve) => server.close(resolve));
     const address = `http://127.0.0.1:${port}`;
     const given = await new Promise((resolve) =>
-      archive.read({ address, path: 'place', from: 0, to: 1, question: null }, resolve),
+      archive.read({ address, path: 'place', from: 0, to: 1, nonce: null }, resolve),
     );
     expect(given).toEqual({ cause: 'notListening', text: 'no process listens there' });
   });
@@ -229,7 +229,7 @@ describe('a server', () => {
     const authority = makeAuthority(folder.path);
     const { certFile, keyFile } = authority.certify('archive', 'IP:127.0.0.1');
     const options = { cert: readFileSync(certFile), key: readFileSync(keyFile) };
-    const secure = createSecureServer(options, (request, response) => answer(request, response));
+    const secure = createSecureServer(options, (request, response) => reply(request, response));
     const port = await listenOnLoopback(secure);
     // The handshake and the response together take longer than the idle timeout.
     const distance = await startLatencyProxy(`https://127.0.0.1:${port}`, 300);
@@ -239,8 +239,8 @@ describe('a server', () => {
       secure.close();
     });
     const address = distance.url.replace('nats:', 'https:');
-    const range = { path: 'place', from: 0, to: 10, question: null };
-    const readWith = (reader: HttpArchive): Promise<ArchiveAnswer> =>
+    const range = { path: 'place', from: 0, to: 10, nonce: null };
+    const readWith = (reader: HttpArchive): Promise<ArchiveResponse> =>
       new Promise((resolve) => reader.read({ address, ...range }, resolve));
     const trusting = new HttpArchive({ ca: readFileSync(authority.caFile) });
     expect(await readWith(trusting)).toEqual(FILE.subarray(0, 10));
@@ -250,12 +250,12 @@ describe('a server', () => {
 
 describe('an intermediate cache', () => {
   const stored = (headers: Record<string, string>): void => {
-    answer = (_, response) => void response.writeHead(200, headers).end(FILE);
+    reply = (_, response) => void response.writeHead(200, headers).end(FILE);
   };
   const reader = new HttpArchive();
-  const ask = (question: string | null): Promise<ArchiveAnswer> => {
+  const query = (nonce: string | null): Promise<ArchiveResponse> => {
     const { port } = server.address() as AddressInfo;
-    const read = { address: `http://127.0.0.1:${port}`, path: 'place', from: 0, to: 10, question };
+    const read = { address: `http://127.0.0.1:${port}`, path: 'place', from: 0, to: 10, nonce };
     return new Promise((resolve) => reader.read(read, resolve));
   };
 
@@ -269,8 +269,8 @@ describe('an intermediate cache', () => {
     { 'x-varnish': '32770 3' },
   ])('that returns %o is recognized as answering from its cache', async (headers) => {
     stored(headers);
-    expect(await ask('a1')).toMatchObject({ cause: 'cached' });
-    expect(await ask(null)).toEqual(FILE.subarray(0, 10));
+    expect(await query('a1')).toMatchObject({ cause: 'cached' });
+    expect(await query(null)).toEqual(FILE.subarray(0, 10));
   });
 
   test.each([
@@ -282,25 +282,25 @@ describe('an intermediate cache', () => {
     { 'cache-control': 'max-age=3600, stale-if-error=60' },
   ])('that returns %o is recognized as having queried the origin server', async (headers) => {
     stored(headers);
-    expect(await ask(JSON.stringify(headers).length.toString(16))).toEqual(FILE.subarray(0, 10));
+    expect(await query(JSON.stringify(headers).length.toString(16))).toEqual(FILE.subarray(0, 10));
   });
 
   test('is allowed to serve later ranges of a read from the response that it cached for that read', async () => {
     stored({ 'x-cache': 'MISS' });
-    await ask('a2');
+    await query('a2');
     stored({ 'x-cache': 'HIT', age: '1' });
-    expect(await ask('a2')).toEqual(FILE.subarray(0, 10));
-    expect(await ask('a3')).toMatchObject({ cause: 'cached' });
+    expect(await query('a2')).toEqual(FILE.subarray(0, 10));
+    expect(await query('a3')).toMatchObject({ cause: 'cached' });
   });
 
   test('that ignores query strings is detected by the nonce that the server echoes', async () => {
     stored({ 'x-cairn-question': 'b1' });
-    expect(await ask('b1')).toEqual(FILE.subarray(0, 10));
-    expect(await ask('b2')).toMatchObject({ cause: 'cached' });
+    expect(await query('b1')).toEqual(FILE.subarray(0, 10));
+    expect(await query('b2')).toMatchObject({ cause: 'cached' });
     // This cached response has no nonce, as if it were stored before the server began to echo
     // nonces.
     stored({});
-    expect(await ask('b3')).toMatchObject({ cause: 'cached' });
-    expect(await ask(null)).toEqual(FILE.subarray(0, 10));
+    expect(await query('b3')).toMatchObject({ cause: 'cached' });
+    expect(await query(null)).toEqual(FILE.subarray(0, 10));
   });
 });

@@ -2,7 +2,7 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import { createServer, type IncomingMessage } from 'node:http';
-import type { ArchiveAnswer } from '@cairn/orderer/ports';
+import type { ArchiveResponse } from '@cairn/orderer/ports';
 import { listenDuringTest } from '@cairn/test/support/listen';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { HttpArchive } from '../src/http-archive.ts';
@@ -19,13 +19,13 @@ const nextResponse = (): Promise<IncomingMessage> =>
     onTestFinished(() => void unsubscribe('http.client.response.finish', onResponse));
   });
 
-async function readInChunks(chunkBytes: number): Promise<ArchiveAnswer> {
+async function readInChunks(chunkBytes: number): Promise<ArchiveResponse> {
   const server = createServer();
   const address = `http://127.0.0.1:${await listenDuringTest(server)}`;
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   onTestFinished(() => void vi.useRealTimers());
-  const read = { address, path: 'file', from: 0, to: CHUNKS * chunkBytes, question: null };
-  const answer = new Promise<ArchiveAnswer>((resolve) => new HttpArchive().read(read, resolve));
+  const read = { address, path: 'file', from: 0, to: CHUNKS * chunkBytes, nonce: null };
+  const response = new Promise<ArchiveResponse>((resolve) => new HttpArchive().read(read, resolve));
   const [, outgoing] = await once(server, 'request');
   outgoing.flushHeaders();
   const incoming = await nextResponse();
@@ -35,7 +35,7 @@ async function readInChunks(chunkBytes: number): Promise<ArchiveAnswer> {
     vi.advanceTimersByTime(CHUNK_INTERVAL_MS);
   }
   outgoing.end();
-  return await answer;
+  return await response;
 }
 
 test('a range that arrives steadily for 30 seconds is read completely', async () => {
@@ -55,9 +55,9 @@ test('a slow archive that passes verification also serves readers', async () => 
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
   onTestFinished(() => void vi.useRealTimers());
   const archive = new HttpArchive();
-  const read = (question: string | null) =>
+  const read = (nonce: string | null) =>
     new Promise((resolve) =>
-      archive.read({ address, path: 'file', from: 0, to: 5, question }, resolve),
+      archive.read({ address, path: 'file', from: 0, to: 5, nonce }, resolve),
     );
   expect(await read(null)).toMatchObject({ cause: 'slow' });
   expect(await read('1')).toHaveLength(5);

@@ -2,7 +2,7 @@ import { atomicReplySchema, schemas } from '@cairn/gateway';
 import { asHash, encodeKey, fromHex, parseTxId, signTransaction, toHex, utf8 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { answerOf } from './support/json-answer.ts';
+import { fetchJson } from './support/fetch-json.ts';
 import { RunningCluster } from './support/running-cluster.ts';
 
 let cluster: RunningCluster;
@@ -13,10 +13,10 @@ beforeAll(async () => {
 afterAll(() => cluster.end());
 
 const url = (path: string) => `${cluster.door('orderer1')}/v1/channels/${path}`;
-const get = async (path: string) => (await answerOf(url(`mychannel${path}`), {})).json;
+const get = async (path: string) => (await fetchJson(url(`mychannel${path}`), {})).json;
 
 const post = (body: object, { query = '', headers = {}, channel = 'mychannel' } = {}) =>
-  answerOf(url(`${channel}/atomic-batches${query}`), {
+  fetchJson(url(`${channel}/atomic-batches${query}`), {
     method: 'POST',
     body: JSON.stringify(body),
     headers,
@@ -40,11 +40,11 @@ test('a batch commits once, and a conflict lists the committed ids', async () =>
   }
   const repeated = await post(transfer('pay-1', 1));
   expect(repeated.status).toBe(409);
-  expect(schemas.refusalSchema.parse(repeated.json).error).toMatchObject({
+  expect(schemas.rejectionSchema.parse(repeated.json).error).toMatchObject({
     code: 'BATCH_CONFLICT',
     conflicts: [{ item: 0, id: 'pay-1', block: 1, index: 0, sameBytes: true }],
   });
-  const early = schemas.refusalSchema.parse((await post(transfer('pay-2', 5))).json);
+  const early = schemas.rejectionSchema.parse((await post(transfer('pay-2', 5))).json);
   expect(early.error).toMatchObject({ code: 'VERSION_CONFLICT', item: 1 });
 });
 
@@ -74,7 +74,7 @@ test('an item with a key is signed under the id of its new version', async () =>
 });
 
 describe.each(['batches', 'atomic-batches'])('repeated field names in POST /%s', (route) => {
-  const send = (body: string) => answerOf(url(`mychannel/${route}`), { method: 'POST', body });
+  const send = (body: string) => fetchJson(url(`mychannel/${route}`), { method: 'POST', body });
   const last = '"id":"never","text":"x"';
 
   test.each([

@@ -6,7 +6,7 @@ import { decodeBlock, orThrow, toHex } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { until } from '@cairn/test/support/until';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { answerOf, type Json } from './support/json-answer.ts';
+import { fetchJson, type Json } from './support/fetch-json.ts';
 import { RunningCluster } from './support/running-cluster.ts';
 import { readEvents } from './support/server-sent-events.ts';
 
@@ -18,7 +18,7 @@ const {
   infoSchema,
   pageSchema,
   receiptSchema,
-  refusalSchema,
+  rejectionSchema,
   transactionReplySchema,
 } = schemas;
 
@@ -39,7 +39,7 @@ afterAll(() => cluster.end());
 const door = (path: string, orderer = 'orderer2') => `${cluster.door(orderer)}/v1${path}`;
 const channel = (path = '', name = 'mychannel') => door(`/channels/${name}${path}`);
 
-const get = (url: string, headers: Record<string, string> = {}) => answerOf(url, { headers });
+const get = (url: string, headers: Record<string, string> = {}) => fetchJson(url, { headers });
 
 function submit(
   payload: string | Uint8Array<ArrayBuffer>,
@@ -47,7 +47,7 @@ function submit(
   url?: string,
 ) {
   const target = url ?? channel('/transactions');
-  return answerOf(target, { method: 'POST', body: payload, headers });
+  return fetchJson(target, { method: 'POST', body: payload, headers });
 }
 
 /** Uses chunked encoding, as clients do for bodies of unknown length. */
@@ -65,35 +65,35 @@ function submitInParts(parts: readonly Buffer[]): Promise<number> {
 }
 
 /** Expects an error body whose status matches the HTTP status. */
-function expectRefused(answer: { status: number; json: Json }, status: number, code: string) {
-  expect(refusalSchema.parse(answer.json).error.code).toBe(code);
-  expect(answer.status).toBe(status);
-  expect(answer.json.status).toBe(status);
+function expectRejected(response: { status: number; json: Json }, status: number, code: string) {
+  expect(rejectionSchema.parse(response.json).error.code).toBe(code);
+  expect(response.status).toBe(status);
+  expect(response.json.status).toBe(status);
 }
 
 describe('submitting over HTTP', () => {
   test('returns a receipt from any orderer, leader or follower', async () => {
     for (const name of names) {
-      const answer = await submit(
+      const response = await submit(
         `from ${name}`,
         {},
         door('/channels/mychannel/transactions', name),
       );
-      expect(answer.status).toBe(200);
-      expect(receiptSchema.parse(answer.json).duplicate).toBe(false);
+      expect(response.status).toBe(200);
+      expect(receiptSchema.parse(response.json).duplicate).toBe(false);
     }
   });
 
   test('works for a channel of which the receiving orderer is not a member', async () => {
-    const answer = await submit('x', {}, channel('/transactions', 'alone'));
-    expect(answer.json).toMatchObject({ status: 200, channel: 'alone' });
+    const response = await submit('x', {}, channel('/transactions', 'alone'));
+    expect(response.json).toMatchObject({ status: 200, channel: 'alone' });
   });
 
   test('deduplicates by Idempotency-Key, and returns 409 for a different payload', async () => {
     const first = await submit('same', { 'Idempotency-Key': 'payment-17' });
     const again = await submit('same', { 'Idempotency-Key': 'payment-17' });
     expect(again.json).toEqual({ ...first.json, duplicate: true });
-    expectRefused(await submit('other', { 'Idempotency-Key': 'payment-17' }), 409, 'ID_CONFLICT');
+    expectRejected(await submit('other', { 'Idempotency-Key': 'payment-17' }), 409, 'ID_CONFLICT');
   });
 
   test('keeps every byte of the payload', async () => {
@@ -106,21 +106,21 @@ describe('submitting over HTTP', () => {
   });
 
   test('rejects each kind of invalid request with its own code', async () => {
-    expectRefused(await submit(''), 400, 'EMPTY_TRANSACTION');
-    expectRefused(await submit('x', { 'Idempotency-Key': 'two words' }), 400, 'BAD_ID');
-    expectRefused(await submit('x', { 'Idempotency-Key': '' }), 400, 'BAD_ID');
-    expectRefused(await submit('x', { 'Idempotency-Key': 'a'.repeat(65) }), 400, 'BAD_ID');
-    expectRefused(await submit('x', { 'Idempotency-Key': 'config-3' }), 400, 'RESERVED_ID');
-    expectRefused(await submit('x', { 'Cairn-Timeout-Ms': 'soon' }), 400, 'BAD_HEADER');
-    expectRefused(await submit('x', { 'Cairn-Author': 'U' }), 400, 'BAD_HEADER');
-    expectRefused(await submit('x'.repeat(5000)), 413, 'TRANSACTION_TOO_LARGE');
-    expectRefused(await submit('x'.repeat(2_000_000)), 413, 'TRANSACTION_TOO_LARGE');
+    expectRejected(await submit(''), 400, 'EMPTY_TRANSACTION');
+    expectRejected(await submit('x', { 'Idempotency-Key': 'two words' }), 400, 'BAD_ID');
+    expectRejected(await submit('x', { 'Idempotency-Key': '' }), 400, 'BAD_ID');
+    expectRejected(await submit('x', { 'Idempotency-Key': 'a'.repeat(65) }), 400, 'BAD_ID');
+    expectRejected(await submit('x', { 'Idempotency-Key': 'config-3' }), 400, 'RESERVED_ID');
+    expectRejected(await submit('x', { 'Cairn-Timeout-Ms': 'soon' }), 400, 'BAD_HEADER');
+    expectRejected(await submit('x', { 'Cairn-Author': 'U' }), 400, 'BAD_HEADER');
+    expectRejected(await submit('x'.repeat(5000)), 413, 'TRANSACTION_TOO_LARGE');
+    expectRejected(await submit('x'.repeat(2_000_000)), 413, 'TRANSACTION_TOO_LARGE');
   });
 
   test('rejects unknown and invalid channel names with 404', async () => {
     for (const name of ['nowhere', 'my.channel', '*', '%3E', 'UPPER', 'submit']) {
-      const answer = await submit('x', {}, channel('/transactions', name));
-      expectRefused(answer, 404, 'CHANNEL_NOT_FOUND');
+      const response = await submit('x', {}, channel('/transactions', name));
+      expectRejected(response, 404, 'CHANNEL_NOT_FOUND');
     }
   });
 
@@ -143,8 +143,8 @@ describe('submitting over HTTP', () => {
   });
 
   test('rejects a cross-origin request from a browser', async () => {
-    const answer = await submit('x', { Origin: 'https://elsewhere.example' });
-    expectRefused(answer, 403, 'NOT_ALLOWED');
+    const response = await submit('x', { Origin: 'https://elsewhere.example' });
+    expectRejected(response, 403, 'NOT_ALLOWED');
     expect((await submit('x', { Origin: cluster.door('orderer2') })).status).toBe(200);
   });
 });
@@ -181,9 +181,9 @@ describe('reading blocks over HTTP', () => {
       expect(await cachingOf(path)).toBe('no-cache');
     }
     const other = await get(channel(`/blocks/1?channelId=${'0'.repeat(64)}`));
-    expectRefused(other, 404, 'CHANNEL_NOT_FOUND');
+    expectRejected(other, 404, 'CHANNEL_NOT_FOUND');
     expect(other.json.error.message).toContain(channelId);
-    expectRefused(await get(channel('/blocks/1?channelId=x')), 400, 'MALFORMED_REQUEST');
+    expectRejected(await get(channel('/blocks/1?channelId=x')), 400, 'MALFORMED_REQUEST');
   });
 
   test('uses an ETag to avoid resending a block', async () => {
@@ -206,15 +206,15 @@ describe('reading blocks over HTTP', () => {
   test('returns 404 with the height for a missing block, and 400 for an invalid reference', async () => {
     const { height } = (await get(channel())).json;
     const beyond = await get(channel(`/blocks/${height + 10_000}`));
-    expectRefused(beyond, 404, 'BLOCK_NOT_FOUND');
+    expectRejected(beyond, 404, 'BLOCK_NOT_FOUND');
     expect(beyond.json.error.height).toBeGreaterThanOrEqual(height);
     const near = await get(channel(`/blocks/${height + 5}`), { 'Cairn-Wait-Ms': '50' });
-    expectRefused(near, 404, 'BLOCK_NOT_FOUND');
+    expectRejected(near, 404, 'BLOCK_NOT_FOUND');
     for (const name of ['latest', '-1', '1.5', '01', '99999999999999999999']) {
-      expectRefused(await get(channel(`/blocks/${name}`)), 400, 'BAD_NUMBER');
+      expectRejected(await get(channel(`/blocks/${name}`)), 400, 'BAD_NUMBER');
     }
-    expectRefused(await get(channel('/blocks/0', 'nowhere')), 404, 'CHANNEL_NOT_FOUND');
-    expectRefused(await get(channel('/blocks/0'), { 'Cairn-Wait-Ms': 'x' }), 400, 'BAD_HEADER');
+    expectRejected(await get(channel('/blocks/0', 'nowhere')), 404, 'CHANNEL_NOT_FOUND');
+    expectRejected(await get(channel('/blocks/0'), { 'Cairn-Wait-Ms': 'x' }), 400, 'BAD_HEADER');
   });
 
   test('waits for the next block', async () => {
@@ -235,9 +235,9 @@ describe('reading blocks over HTTP', () => {
     expect((await get(channel(`/blocks?from=${height - 1}&to=${height + 900}`))).json.next).toBe(
       null,
     );
-    expectRefused(await get(channel('/blocks?from=5&to=4')), 400, 'MALFORMED_REQUEST');
-    expectRefused(await get(channel('/blocks?from=x')), 400, 'BAD_NUMBER');
-    expectRefused(await get(channel(`/blocks?from=${height + 900}`)), 404, 'BLOCK_NOT_FOUND');
+    expectRejected(await get(channel('/blocks?from=5&to=4')), 400, 'MALFORMED_REQUEST');
+    expectRejected(await get(channel('/blocks?from=x')), 400, 'BAD_NUMBER');
+    expectRejected(await get(channel(`/blocks?from=${height + 900}`)), 404, 'BLOCK_NOT_FOUND');
   });
 });
 
@@ -279,7 +279,7 @@ describe('queries over HTTP return', () => {
     const { status, json } = await get(channel());
     expect(status).toBe(200);
     expect(names).toContain(infoSchema.parse(json).leader);
-    expectRefused(await get(channel('', 'nowhere')), 404, 'CHANNEL_NOT_FOUND');
+    expectRejected(await get(channel('', 'nowhere')), 404, 'CHANNEL_NOT_FOUND');
   });
 
   test('the state of the cluster', async () => {
@@ -303,8 +303,8 @@ describe('queries over HTTP return', () => {
       await expect.poll(reply, { timeout: 5_000 }).toMatchObject(place);
     }
     expect((await get(channel('/transactions/never'))).json.state).toBe('unknown');
-    expectRefused(await get(channel('/transactions/two%20words')), 400, 'BAD_ID');
-    expectRefused(await get(channel('/transactions/x', 'nowhere')), 404, 'CHANNEL_NOT_FOUND');
+    expectRejected(await get(channel('/transactions/two%20words')), 400, 'BAD_ID');
+    expectRejected(await get(channel('/transactions/x', 'nowhere')), 404, 'CHANNEL_NOT_FOUND');
   });
 });
 
@@ -331,24 +331,24 @@ describe('following a channel over HTTP', () => {
   });
 
   test('rejects an unknown channel or an invalid header before the stream starts', async () => {
-    expectRefused(await get(channel('/events', 'nowhere')), 404, 'CHANNEL_NOT_FOUND');
-    const answer = await get(channel('/events'), { 'Last-Event-ID': 'yesterday' });
-    expectRefused(answer, 400, 'BAD_HEADER');
+    expectRejected(await get(channel('/events', 'nowhere')), 404, 'CHANNEL_NOT_FOUND');
+    const response = await get(channel('/events'), { 'Last-Event-ID': 'yesterday' });
+    expectRejected(response, 400, 'BAD_HEADER');
   });
 });
 
 describe('the remaining REST API', () => {
   test('returns a JSON 404 that explains where to look', async () => {
-    const answer = await get(`${cluster.door('orderer1')}/v2/nothing`);
-    expectRefused(answer, 404, 'NOT_FOUND');
-    expect(answer.json.error.message).toContain('/openapi.json');
+    const response = await get(`${cluster.door('orderer1')}/v2/nothing`);
+    expectRejected(response, 404, 'NOT_FOUND');
+    expect(response.json.error.message).toContain('/openapi.json');
   });
 
   test('returns 405 for an unsupported method', async () => {
-    const answer = await fetch(channel('/blocks/0'), { method: 'DELETE' });
-    expect(answer.status).toBe(405);
-    expect(answer.headers.get('allow')).toBe('GET, HEAD, OPTIONS');
-    expect(await answer.json()).toMatchObject({ error: { code: 'METHOD_NOT_ALLOWED' } });
+    const response = await fetch(channel('/blocks/0'), { method: 'DELETE' });
+    expect(response.status).toBe(405);
+    expect(response.headers.get('allow')).toBe('GET, HEAD, OPTIONS');
+    expect(await response.json()).toMatchObject({ error: { code: 'METHOD_NOT_ALLOWED' } });
   });
 
   test('answers HEAD without a body, and OPTIONS with the allowed methods', async () => {
@@ -407,18 +407,18 @@ describe('without a leader', () => {
     await Promise.all(
       Array.from({ length: 20 }, (_, at) =>
         until('the submission succeeds', async () => {
-          const answer = await submit(`during ${at}`, { 'Idempotency-Key': `during-${at}` }, url);
-          if (answer.status === 503) expect(answer.json.error.retryable).toBe(true);
-          else expect(answer.status).toBe(200);
-          return answer.status === 200;
+          const response = await submit(`during ${at}`, { 'Idempotency-Key': `during-${at}` }, url);
+          if (response.status === 503) expect(response.json.error.retryable).toBe(true);
+          else expect(response.status).toBe(200);
+          return response.status === 200;
         }),
       ),
     );
     await stopping;
     await cluster.stopOrderer(others[1]!);
     await until('NO_LEADER is reported', async () => {
-      const answer = await submit('none', { 'Cairn-Timeout-Ms': '300' }, url);
-      return answer.status === 503 && answer.json.error.code === 'NO_LEADER';
+      const response = await submit('none', { 'Cairn-Timeout-Ms': '300' }, url);
+      return response.status === 503 && response.json.error.code === 'NO_LEADER';
     });
     expect((await get(door('/channels/mychannel/blocks/0', others[0]!))).status).toBe(200);
   });

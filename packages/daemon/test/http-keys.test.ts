@@ -3,7 +3,7 @@ import { historySchema, keyReceiptSchema, schemas } from '@cairn/gateway';
 import { asHash, encodeKey, fromHex, parseTxId, signTransaction, toHex, utf8 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { answerOf } from './support/json-answer.ts';
+import { fetchJson } from './support/fetch-json.ts';
 import { RunningCluster } from './support/running-cluster.ts';
 
 const { pageSchema, transactionReplySchema } = schemas;
@@ -17,9 +17,9 @@ beforeAll(async () => {
 afterAll(() => cluster.end());
 
 const url = (path: string) => `${cluster.door('orderer2')}/v1/channels/mychannel${path}`;
-const get = (path: string, headers = {}) => answerOf(url(path), { headers });
+const get = (path: string, headers = {}) => fetchJson(url(path), { headers });
 const post = (path: string, body: string, headers = {}) =>
-  answerOf(url(path), { method: 'POST', body, headers });
+  fetchJson(url(path), { method: 'POST', body, headers });
 const event = (eventId: string) => JSON.stringify({ eventId });
 const rejected = (status: number, code: string) => ({ status, json: { error: { code } } });
 
@@ -31,8 +31,8 @@ describe('a key', () => {
       duplicate: true,
     });
     for (const after of [0, 2]) {
-      const answer = await post(`/keys/account:1?after=${after}`, event('b'));
-      expect(answer).toMatchObject(rejected(409, 'VERSION_CONFLICT'));
+      const response = await post(`/keys/account:1?after=${after}`, event('b'));
+      expect(response).toMatchObject(rejected(409, 'VERSION_CONFLICT'));
     }
   });
 
@@ -213,7 +213,7 @@ test('a write is rejected if it has a signature or condition that the route woul
 });
 
 test('/openapi.json names its schemas, and describes every body', async () => {
-  const { json } = await answerOf(`${cluster.door('orderer1')}/openapi.json`);
+  const { json } = await fetchJson(`${cluster.door('orderer1')}/openapi.json`);
   const text = JSON.stringify(json);
   const referenced = [...text.matchAll(/"\$ref":"#\/components\/schemas\/(\w+)"/g)].map(
     ([, name]) => name,
@@ -243,7 +243,7 @@ test('a read evaluates If-Match before If-None-Match', async () => {
     const response = await fetch(url(path), { headers });
     expect([path, headers, response.status]).toEqual([path, headers, status]);
   }
-  const { json } = await answerOf(`${cluster.door('orderer1')}/openapi.json`);
+  const { json } = await fetchJson(`${cluster.door('orderer1')}/openapi.json`);
   const { responses } = json.paths['/v1/channels/{channel}/blocks/{block}'].get;
   expect(Object.keys(responses)).toEqual(expect.arrayContaining(['304', '412']));
 });
@@ -258,6 +258,6 @@ test('an event stream resumes from the last event id that an EventSource polyfil
 test('conflicting channel ids are rejected', async () => {
   const { channelId } = (await get('')).json;
   const other = { 'Cairn-Channel-Id': 'ab'.repeat(32) };
-  const answer = await post(`/transactions?channelId=${channelId}`, 'pay 5', other);
-  expect(answer).toMatchObject(rejected(400, 'MALFORMED_REQUEST'));
+  const response = await post(`/transactions?channelId=${channelId}`, 'pay 5', other);
+  expect(response).toMatchObject(rejected(400, 'MALFORMED_REQUEST'));
 });

@@ -7,7 +7,7 @@ import { parsePrometheus } from '@cairn/test/support/prometheus-text';
 import { until } from '@cairn/test/support/until';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { runOrderer } from '../src/run-orderer.ts';
-import { answerOf } from './support/json-answer.ts';
+import { fetchJson } from './support/fetch-json.ts';
 import { RunningCluster } from './support/running-cluster.ts';
 
 const names = ['orderer1', 'orderer2', 'orderer3'];
@@ -33,14 +33,14 @@ async function sumOf(metric: string): Promise<number> {
 
 describe('the operations listener', () => {
   test('reports that the process is live and its channels are ready', async () => {
-    expect((await answerOf(at('/livez'))).status).toBe(200);
-    const { status, json } = await answerOf(at('/readyz'));
+    expect((await fetchJson(at('/livez'))).status).toBe(200);
+    const { status, json } = await fetchJson(at('/readyz'));
     expect(status).toBe(200);
     expect(json).toEqual({ ready: true, channels: [{ channel: 'mychannel', problem: null }] });
   });
 
   test('reports the running version', async () => {
-    const { json } = await answerOf(at('/version'));
+    const { json } = await fetchJson(at('/version'));
     expect(json).toMatchObject({ name: 'orderer1', version: expect.stringMatching(/^\d+\.\d+/) });
   });
 
@@ -62,8 +62,8 @@ describe('the operations listener', () => {
   });
 
   test('changes the level of every log at run time', async () => {
-    const put = (body: string) => answerOf(at('/loglevel'), { method: 'PUT', body });
-    expect((await answerOf(at('/loglevel'))).json).toEqual({ level: 'info' });
+    const put = (body: string) => fetchJson(at('/loglevel'), { method: 'PUT', body });
+    expect((await fetchJson(at('/loglevel'))).json).toEqual({ level: 'info' });
     const door = `${cluster.door('orderer1')}/v1/channels/mychannel/transactions`;
     const log = () => readFileSync(cluster.logFile('orderer1'), 'utf8');
     /** An unsampled trace is logged at debug level. */
@@ -84,11 +84,11 @@ describe('the operations listener', () => {
         json: { error: { code: 'MALFORMED_REQUEST' } },
       });
     }
-    expect((await answerOf(at('/loglevel'))).json).toEqual({ level: 'info' });
+    expect((await fetchJson(at('/loglevel'))).json).toEqual({ level: 'info' });
   });
 
   test('answers unknown paths with 404 in JSON', async () => {
-    const { status, json } = await answerOf(at('/nothing'));
+    const { status, json } = await fetchJson(at('/nothing'));
     expect(status).toBe(404);
     expect(json).toMatchObject({ error: { code: 'NOT_FOUND' } });
   });
@@ -106,11 +106,11 @@ test("both of an orderer's listeners reject an unlisted host name", async () => 
     const headers = [`Host: ${own}`, `Origin: http://${own}`, 'Content-Length: 17'];
     const socket = connect(Number(port), '127.0.0.1');
     socket.write([line, ...headers, 'Connection: close', '', '{"level":"fatal"}'].join('\r\n'));
-    const answer = await text(socket);
-    expect(answer).toContain(' 421 ');
-    expect(answer).toContain('HOST_NOT_ALLOWED');
+    const response = await text(socket);
+    expect(response).toContain(' 421 ');
+    expect(response).toContain('HOST_NOT_ALLOWED');
   }
-  expect((await answerOf(at('/loglevel'))).json).toEqual({ level: 'info' });
+  expect((await fetchJson(at('/loglevel'))).json).toEqual({ level: 'info' });
 });
 
 describe('a port that is in use', () => {
@@ -148,7 +148,7 @@ describe('when members are down', () => {
       'the orderer is not ready',
       async () => (await fetch(at('/readyz'))).status === 503,
     );
-    const { json } = await answerOf(at('/readyz'));
+    const { json } = await fetchJson(at('/readyz'));
     expect(json).toMatchObject({ ready: false, channels: [{ channel: 'mychannel' }] });
     expect(json.channels[0].problem).toContain('no leader');
     expect(await sumOf('cairn_raft_is_leader')).toBe(0);
@@ -163,15 +163,19 @@ describe('when members are down', () => {
       'the orderer is not ready',
       async () => (await fetch(at('/readyz'))).status === 503,
     );
-    expect((await answerOf(at('/readyz'))).json.channels[0].problem).toContain('NATS');
+    expect((await fetchJson(at('/readyz'))).json.channels[0].problem).toContain('NATS');
     expect(await sumOf('cairn_transport_connected')).toBe(0);
     const url = `${cluster.door('orderer1')}/v1/channels/mychannel`;
-    expect(await answerOf(url)).toMatchObject({
+    expect(await fetchJson(url)).toMatchObject({
       status: 503,
       json: { error: { code: 'DISCONNECTED', retryable: true } },
     });
     const headers = { 'Cairn-Timeout-Ms': '200' };
-    const submitted = await answerOf(`${url}/transactions`, { method: 'POST', body: 'x', headers });
+    const submitted = await fetchJson(`${url}/transactions`, {
+      method: 'POST',
+      body: 'x',
+      headers,
+    });
     expect(submitted).toMatchObject({ status: 503, json: { error: { code: 'DISCONNECTED' } } });
   });
 });

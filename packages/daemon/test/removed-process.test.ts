@@ -24,7 +24,7 @@ import { parsePrometheus } from '@cairn/test/support/prometheus-text';
 import { until } from '@cairn/test/support/until';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { OrdererConfig } from '../src/config.ts';
-import { answerOf } from './support/json-answer.ts';
+import { fetchJson } from './support/fetch-json.ts';
 import { RunningCluster, seedOf } from './support/running-cluster.ts';
 import { readEvents } from './support/server-sent-events.ts';
 
@@ -95,11 +95,11 @@ afterAll(() => cluster.end());
 describe('an orderer that was removed from one of its two channels', () => {
   test('is ready, and votes in the other channel', async () => {
     const channels = ['mychannel', 'audit'].map((channel) => ({ channel, problem: null }));
-    const { json: readiness } = await answerOf(`${cluster.operations(REMOVED)}/readyz`);
+    const { json: readiness } = await fetchJson(`${cluster.operations(REMOVED)}/readyz`);
     expect(readiness).toEqual({ ready: true, channels });
     await cluster.stopOrderer('orderer1');
     const url = `${cluster.door(REMOVED)}/v1/channels/audit/transactions`;
-    const submit = () => answerOf(url, { method: 'POST', body: 'two of three' });
+    const submit = () => fetchJson(url, { method: 'POST', body: 'two of three' });
     await until('a submission succeeds', async () => (await submit()).status === 200);
     await cluster.startOrderer('orderer1');
     await cluster.ready();
@@ -107,7 +107,7 @@ describe('an orderer that was removed from one of its two channels', () => {
 
   test('is not reported as broken by the cluster status or the metrics', async () => {
     // A survey omits the replies that take over a second, as they can on a loaded machine.
-    const survey = async () => (await answerOf(`${cluster.door(REMOVED)}/v1/cluster`)).json;
+    const survey = async () => (await fetchJson(`${cluster.door(REMOVED)}/v1/cluster`)).json;
     await expect.poll(survey).toMatchObject({
       orderers: names.map((name) => ({ name, up: true })),
       channels: [
@@ -124,7 +124,7 @@ describe('an orderer that was removed from one of its two channels', () => {
     const channel = `${cluster.door(REMOVED)}/v1/channels/mychannel`;
     const id = 'through-its-door';
     const events = await readEvents(`${channel}/events`);
-    const submitted = await answerOf(`${channel}/transactions`, {
+    const submitted = await fetchJson(`${channel}/transactions`, {
       method: 'POST',
       body: 'two of two',
       headers: { 'Idempotency-Key': id },
@@ -135,11 +135,11 @@ describe('an orderer that was removed from one of its two channels', () => {
     // If the removed orderer still served this channel, it would get a third of the requests. Ask
     // often enough to notice that.
     for (let turn = 0; turn < 20; turn++) {
-      const { json: said } = await answerOf(`${channel}/transactions/${id}`);
+      const { json: said } = await fetchJson(`${channel}/transactions/${id}`);
       expect(said).toMatchObject({ state: 'committed', block: 4, height: 5 });
-      expect((await answerOf(channel)).json.height).toBe(5);
+      expect((await fetchJson(channel)).json.height).toBe(5);
     }
-    expect((await answerOf(`${channel}/blocks/4`)).json.block.number).toBe(4);
+    expect((await fetchJson(`${channel}/blocks/4`)).json.block.number).toBe(4);
   });
 
   test('logs the removal', () => {
@@ -155,7 +155,7 @@ describe('an orderer that was removed from one of its two channels', () => {
     const channels = config.channels.filter(({ name }) => name === 'mychannel');
     await cluster.startOrderer(REMOVED, { ...config, channels });
     await cluster.ready();
-    const { json: readiness } = await answerOf(`${cluster.operations(REMOVED)}/readyz`);
+    const { json: readiness } = await fetchJson(`${cluster.operations(REMOVED)}/readyz`);
     expect(readiness.channels).toHaveLength(2);
     const log = readFileSync(cluster.logFile(REMOVED), 'utf8');
     expect(log).toContain('holds channel audit, which the configuration does not name');

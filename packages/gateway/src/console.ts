@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { gunzipSync } from 'node:zlib';
 import type { ConsoleFile } from '@cairn/console';
 import type { ServerEnvironment } from '@cairn/http';
-import { forwardedPrefix, plainText, refuseWith, respond, rootFrom } from '@cairn/http';
+import { forwardedPrefix, plainText, rejectWith, respond, rootFrom } from '@cairn/http';
 import type { Context, Hono } from 'hono';
 import { acceptsGzip, prefersHtml } from './requests/negotiation.ts';
 
@@ -49,7 +49,7 @@ export function serveConsole(app: Hono<ServerEnvironment>, frontPage: string): v
     const name = req.param('name');
     const isCompressed = acceptsGzip(req.header('Accept-Encoding'));
     if (name === 'cairn-verifier.html') return partResponse(verifier, isCompressed, download);
-    if (!Object.hasOwn(parts, name)) return refuseWith('NOT_FOUND');
+    if (!Object.hasOwn(parts, name)) return rejectWith('NOT_FOUND');
     return partResponse(parts[name]!, isCompressed, immutable);
   });
 }

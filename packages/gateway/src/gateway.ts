@@ -7,7 +7,14 @@
  */
 import { createClient, discoverOrderers, listChannels, surveyCluster } from '@cairn/client';
 import type { ServerEnvironment } from '@cairn/http';
-import { allowMethods, healthResponse, json, readBody, refuse, refuseWith } from '@cairn/http';
+import {
+  allowMethods,
+  healthResponse,
+  json,
+  readBody,
+  rejectionResponse,
+  rejectWith,
+} from '@cairn/http';
 import { realClock, realRandom } from '@cairn/platform';
 import { fastestCrypto } from '@cairn/platform/sodium';
 import {
@@ -15,14 +22,14 @@ import {
   CairnError,
   cairnError,
   HardQuota,
-  type Refusal,
-  refusal,
+  type Rejection,
+  rejection,
   type Subjects,
   unknownBecauseOf,
 } from '@cairn/transport';
 import { Hono, type HonoRequest } from 'hono';
 import { HttpUsers } from './access/http-users.ts';
-import { type Identity, nobody, refusalFor } from './access/identity.ts';
+import { type Identity, nobody, rejectionFor } from './access/identity.ts';
 import { CALLER_GONE, RequestRecorder } from './access/request-recorder.ts';
 import { Channels, type LocalOrderer, type PinLookup, READ_TIMEOUT_MS } from './channels.ts';
 import { checkIgnoredInput, IGNORED_HEADER } from './compat/ignored-input.ts';
@@ -192,7 +199,7 @@ function createApp(
   app.get('/healthz', () => {
     context.users.refresh();
     if (!context.users.isClosed) return healthResponse((problem ?? disconnected)());
-    const { code, message } = refusal('AUTH_UNAVAILABLE').error;
+    const { code, message } = rejection('AUTH_UNAVAILABLE').error;
     return json(503, { healthy: false, problem: message, code });
   });
   const served = local === undefined ? routes : [...routes, ...localRoutes(local)];
@@ -204,8 +211,8 @@ function createApp(
   });
   serveConsole(app, frontPage(name, version, isSecure));
   const fallback = createFallback(served);
-  app.notFound(async ({ req, env }) => recorder.answered(env, await fallback.fetch(req.raw, env)));
-  app.onError((error, { env }) => recorder.answered(env, internalError(log, error)));
+  app.notFound(async ({ req, env }) => recorder.finished(env, await fallback.fetch(req.raw, env)));
+  app.onError((error, { env }) => recorder.finished(env, internalError(log, error)));
   return app;
 }
 
@@ -224,7 +231,7 @@ function createFallback(served: readonly Route[]): Hono<ServerEnvironment> {
   }
   app.notFound(({ req }) => {
     const message = `No route matches ${JSON.stringify(req.path.slice(0, 100))}. /openapi.json lists the routes.`;
-    return refuseWith('NOT_FOUND', { message });
+    return rejectWith('NOT_FOUND', { message });
   });
   return app;
 }
@@ -269,9 +276,12 @@ function addRoute(
   recorder: RequestRecorder,
 ): void {
   const { users } = context;
-  const denialOf = (identity: Identity | Refusal, channel?: string): Response | null => {
-    const denial = 'error' in identity ? identity : refusalFor(identity, route.method, channel);
-    return denial && refuse(denial, denial.status === 401 ? { 'WWW-Authenticate': 'Bearer' } : {});
+  const denialOf = (identity: Identity | Rejection, channel?: string): Response | null => {
+    const denial = 'error' in identity ? identity : rejectionFor(identity, route.method, channel);
+    return (
+      denial &&
+      rejectionResponse(denial, denial.status === 401 ? { 'WWW-Authenticate': 'Bearer' } : {})
+    );
   };
   app.on(route.method, routerPath(route.path), async ({ req, env }) => {
     const authorization = req.header('Authorization');
@@ -288,7 +298,7 @@ function addRoute(
       if (lateDenial !== null) await response.body?.cancel();
       response = lateDenial ?? response;
     }
-    return recorder.answered(env, response, route, request, slot);
+    return recorder.finished(env, response, route, request, slot);
   });
 }
 
@@ -301,7 +311,7 @@ async function handleRoute(
   try {
     const ignored = checkIgnoredInput(route, request);
     // Fail fast. Nothing has been sent, so the caller can try another gateway.
-    if (!context.client.connected) return refuse(disconnected(route, request));
+    if (!context.client.connected) return rejectionResponse(disconnected(route, request));
     const response = await route.handle(context, request);
     if (ignored !== '') response.headers.set(IGNORED_HEADER, ignored);
     // HEAD requests run the GET handler. Cancel the body so that no event stream waits for a reader.
@@ -310,21 +320,21 @@ async function handleRoute(
   } catch (error) {
     if (request.signal.aborted) return new Response(null, { status: CALLER_GONE });
     return error instanceof CairnError
-      ? refuse(error.refusal)
+      ? rejectionResponse(error.refusal)
       : internalError(context.log, error as Error);
   }
 }
 
 function internalError(log: Log, { stack, message }: Error): Response {
   log.error({ code: 'INTERNAL', stack }, `REST API: ${message}`);
-  return refuseWith('INTERNAL');
+  return rejectWith('INTERNAL');
 }
 
 /** If the caller chose the id, the outcome is unknown: an earlier attempt may have committed. */
-function disconnected(route: Route, request: RouteRequest): Refusal {
-  const refused = refusal('DISCONNECTED');
+function disconnected(route: Route, request: RouteRequest): Rejection {
+  const rejected = rejection('DISCONNECTED');
   const key = route.transactionIdOf?.(request);
-  return key === undefined ? refused : unknownBecauseOf(refused, request.path('channel'), key);
+  return key === undefined ? rejected : unknownBecauseOf(rejected, request.path('channel'), key);
 }
 
 function routeRequest(

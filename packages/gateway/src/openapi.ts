@@ -2,7 +2,7 @@
 import { contentTypes } from '@cairn/transport';
 import { z } from 'zod';
 import type { Route, RouteParameter } from './route.ts';
-import { refusalSchema, schemaNames } from './schemas.ts';
+import { rejectionSchema, schemaNames } from './schemas.ts';
 
 type Json = Readonly<Record<string, unknown>>;
 type JsonSchema = z.core.JSONSchema.BaseSchema;
@@ -69,16 +69,16 @@ const guardStatuses = {
   POST: [400, 401, 403, 415, 421, 429, 503],
 };
 
-function responsesOf({ method, answer, content, hasEtag, refusals }: Route): Json {
-  const refusal = {
+function responsesOf({ method, returns, content, hasEtag, errorStatuses }: Route): Json {
+  const errorResponse = {
     description: 'The request was rejected. The error code identifies the cause and the remedy.',
-    content: contentOf({ [contentTypes.json]: refusalSchema }),
+    content: contentOf({ [contentTypes.json]: rejectionSchema }),
   };
-  const statuses = [...guardStatuses[method], ...refusals];
+  const statuses = [...guardStatuses[method], ...errorStatuses];
   return {
-    200: { description: answer, content: contentOf(content) },
+    200: { description: returns, content: contentOf(content) },
     ...(hasEtag && { 304: { description: 'The If-None-Match header lists the current ETag.' } }),
-    ...Object.fromEntries(statuses.map((status) => [status, refusal])),
+    ...Object.fromEntries(statuses.map((status) => [status, errorResponse])),
   };
 }
 
@@ -90,7 +90,7 @@ function componentSchemas(): Json {
   // Without these properties, languages that have no union types would generate an empty class for
   // an outcome.
   const status = { type: 'integer' };
-  const properties = { ...named.Receipt?.properties, ...named.Refusal?.properties, status };
+  const properties = { ...named.Receipt?.properties, ...named.Rejection?.properties, status };
   const fields = { type: 'object', properties, required: ['status'] };
   return { ...named, Outcome: { allOf: [fields, named.Outcome] } };
 }

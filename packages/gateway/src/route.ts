@@ -70,12 +70,12 @@ export interface Route {
   readonly body?: string;
   /** The body's schema for each content type, or null for binary data. */
   readonly bodyContent?: Readonly<Record<string, z.ZodType | null>>;
-  readonly answer: string;
+  readonly returns: string;
   /** The response schema for each content type, or null for binary data and streams. */
   readonly content: Readonly<Record<string, z.ZodType | null>>;
   /** True if responses have an ETag, so that the route can return 304. */
   readonly hasEtag?: true;
-  readonly refusals: readonly number[];
+  readonly errorStatuses: readonly number[];
   /** Returns the id that the request submits, if the caller chose it. */
   readonly transactionIdOf?: (request: RouteRequest) => string | undefined;
   /** A thrown `CairnError` is converted to an error response. */

@@ -12,7 +12,7 @@ import {
   infoReplyShape,
   raftStates,
   receiptShape,
-  refusalShape,
+  rejectionShape,
   type Shape,
   type ShapeType,
   transactionReplyShape,
@@ -77,7 +77,7 @@ named('BatchConflict', schemaOf(batchConflictShape));
 named('Member', schemaOf(infoMemberShape));
 
 export const receiptSchema = named('Receipt', objectSchemaOf(receiptShape));
-export const refusalSchema = named('Refusal', objectSchemaOf(refusalShape));
+export const rejectionSchema = named('Refusal', objectSchemaOf(rejectionShape));
 export const infoSchema = named('ChannelInfo', objectSchemaOf(infoReplyShape));
 
 /** Lists the JSON types, so that the generated TypeScript type does not accept a `File`. */
@@ -85,7 +85,7 @@ export const jsonPayloadSchema = z.looseObject({}).meta({
   additionalProperties: { type: ['string', 'number', 'boolean', 'object', 'array', 'null'] },
 });
 
-const outcomeSchema = named('Outcome', z.union([receiptSchema, refusalSchema]));
+const outcomeSchema = named('Outcome', z.union([receiptSchema, rejectionSchema]));
 
 export const batchReplySchema = named('BatchReply', reply({ outcomes: z.array(outcomeSchema) }));
 

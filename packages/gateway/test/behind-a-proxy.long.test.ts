@@ -4,11 +4,11 @@
  */
 import { createServer, request as httpRequest, type Server } from 'node:http';
 import { listenOnLoopback } from '@cairn/test/support/listen';
-import { ask } from '@cairn/test/support/raw-http';
+import { request } from '@cairn/test/support/raw-http';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import {
-  answerOn,
   infoOf,
+  respondOn,
   type ServedGateway,
   serveGateway,
   subjects,
@@ -36,9 +36,9 @@ async function proxyWith(
   const proxy = createServer((incoming, outgoing) => {
     const { method, headers } = incoming;
     const url = new URL(served.url).origin + targetOf(incoming.url!);
-    const forward = httpRequest(url, { method, headers: { ...headers, ...added } }, (answer) => {
-      outgoing.writeHead(answer.statusCode!, answer.headers);
-      answer.pipe(outgoing);
+    const forward = httpRequest(url, { method, headers: { ...headers, ...added } }, (response) => {
+      outgoing.writeHead(response.statusCode!, response.headers);
+      response.pipe(outgoing);
     });
     incoming.pipe(forward);
   });
@@ -60,12 +60,12 @@ describe('under a path prefix', () => {
     ['a proxy that reports the prefix', withoutPath, named],
     ['a proxy that reports the prefix and keeps it in the path', (target: string) => target, named],
   ])('the console finds its files and the API: %s', async (_, targetOf, added) => {
-    answerOn(served.orderers, subjects.info(channel), () => infoOf(channel, channelId));
+    respondOn(served.orderers, subjects.info(channel), () => infoOf(channel, channelId));
     const origin = await proxyWith(targetOf, added);
     for (const path of ['/', '/channels', '/channels/a/', '/channels/a/blocks/1']) {
       const page = `${origin}/ledger${path}`;
-      const answer = await fetch(page, { headers: { accept: 'text/html' } });
-      const html = await answer.text();
+      const response = await fetch(page, { headers: { accept: 'text/html' } });
+      const html = await response.text();
       const files = [...html.matchAll(/(?:src|href)="([^"]+)"/g)].map(([, file]) => file!);
       for (const file of files.filter((each) => !each.startsWith('data:'))) {
         expect((await fetch(new URL(file, page))).status).toBe(200);
@@ -102,7 +102,7 @@ describe('a health check', () => {
     ],
     ['with HEAD', ['HEAD /livez HTTP/1.1', 'Host: 10.0.0.7:8080'], 200, ''],
   ])('is answered %s', async (_, lines, status, body) => {
-    expect(await ask(port(), lines)).toEqual({ status, body });
+    expect(await request(port(), lines)).toEqual({ status, body });
   });
 
   test('reports when the gateway is unavailable, without a token', async () => {
@@ -118,8 +118,8 @@ describe('a health check', () => {
 });
 
 test('a transaction is found by any id, even behind a proxy that decodes the path', async () => {
-  answerOn(served.orderers, subjects.info(channel), () => infoOf(channel, channelId));
-  answerOn(served.orderers, subjects.transaction(channel), ({ payload }) => {
+  respondOn(served.orderers, subjects.info(channel), () => infoOf(channel, channelId));
+  respondOn(served.orderers, subjects.transaction(channel), ({ payload }) => {
     const id = Buffer.from(payload).toString();
     return { status: 200, channel, channelId, id, state: 'unknown', height: 5 };
   });
@@ -131,18 +131,18 @@ test('a transaction is found by any id, even behind a proxy that decodes the pat
     ['%252e', '%2e'],
     ['a&b=c%3F%23+', 'a&b=c?#+'],
   ]) {
-    const answer = await fetch(`${served.url}/${channel}/transactions/${path}`);
-    expect(await answer.json()).toMatchObject({ status: 200, id });
+    const response = await fetch(`${served.url}/${channel}/transactions/${path}`);
+    expect(await response.json()).toMatchObject({ status: 200, id });
   }
   for (const id of ['.', 'https://shop/17', 'x/../y', '100%25', 'a&b=c?#+']) {
     const query = `?id=${encodeURIComponent(id)}`;
-    const answer = await fetch(`${served.url}/${channel}/transactions${query}`);
-    expect(await answer.json()).toMatchObject({ status: 200, id });
+    const response = await fetch(`${served.url}/${channel}/transactions${query}`);
+    expect(await response.json()).toMatchObject({ status: 200, id });
   }
 });
 
 test('every path answers HEAD like GET, and answers OPTIONS with its allowed methods', async () => {
-  answerOn(served.orderers, subjects.info(channel), () => infoOf(channel, channelId));
+  respondOn(served.orderers, subjects.info(channel), () => infoOf(channel, channelId));
   for (const [path, allowed] of [
     ['/', 'GET, HEAD, OPTIONS'],
     ['/openapi.json', 'GET, HEAD, OPTIONS'],
@@ -173,14 +173,14 @@ describe('a quoted Idempotency-Key', () => {
   function leaderWith(known: string | null): string[] {
     const ids: string[] = [];
     const common = { status: 200, channel, channelId };
-    answerOn(served.orderers, subjects.info(channel), () => infoOf(channel, channelId));
-    answerOn(served.orderers, subjects.transaction(channel), ({ payload }) => {
+    respondOn(served.orderers, subjects.info(channel), () => infoOf(channel, channelId));
+    respondOn(served.orderers, subjects.transaction(channel), ({ payload }) => {
       const id = Buffer.from(payload).toString();
       const state = id === known ? 'committed' : 'unknown';
       const place = { block: 1, index: 0, blockHash: 'cd'.repeat(32) };
       return { ...common, id, state, height: 5, ...(id === known && place) };
     });
-    answerOn(served.orderers, subjects.batch(channel), ({ payload }) => {
+    respondOn(served.orderers, subjects.batch(channel), ({ payload }) => {
       const id = /"?payment-17"?/.exec(Buffer.from(payload).toString('latin1'))![0];
       ids.push(id);
       const place = { block: 1, index: 0, blockHash: 'cd'.repeat(32) };
@@ -192,8 +192,8 @@ describe('a quoted Idempotency-Key', () => {
   async function submit(key: string) {
     const headers = { 'Idempotency-Key': key };
     const url = `${served.url}/${channel}/transactions`;
-    const answer = await fetch(url, { method: 'POST', body: 'x', headers });
-    return { status: answer.status, json: await answer.json() };
+    const response = await fetch(url, { method: 'POST', body: 'x', headers });
+    return { status: response.status, json: await response.json() };
   }
 
   test('is the same id as the unquoted one', async () => {

@@ -1,8 +1,8 @@
-import { channelMismatch, headerNames, refusal } from '@cairn/transport';
+import { channelMismatch, headerNames, rejection } from '@cairn/transport';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import {
-  answerOn,
   infoOf,
+  respondOn,
   type ServedGateway,
   serveGateway,
   subjects,
@@ -45,25 +45,25 @@ async function submit(timeoutMs: number, key: string | null = 'a') {
 
 describe('a submission over HTTP', () => {
   /** The leader's reply to each attempt, in order. The last one repeats. */
-  function leaderThat(...answers: (object | null)[]) {
+  function leaderThat(...responses: (object | null)[]) {
     const attempts: (string | undefined)[] = [];
-    answerOn(served.orderers, subjects.info(channel), () => infoOf(channel, channelId));
-    answerOn(served.orderers, subjects.batch(channel), (message) => {
+    respondOn(served.orderers, subjects.info(channel), () => infoOf(channel, channelId));
+    respondOn(served.orderers, subjects.batch(channel), (message) => {
       attempts.push(message.header(headerNames.timeoutMs));
-      return answers[Math.min(attempts.length, answers.length) - 1] ?? null;
+      return responses[Math.min(attempts.length, responses.length) - 1] ?? null;
     });
     return attempts;
   }
 
   test('is retried like in the client library until it gets a receipt', async () => {
     const details = { channel, channelId, id: 'a' };
-    const attempts = leaderThat(refusal('NOT_LEADER', details), null, receipt);
+    const attempts = leaderThat(rejection('NOT_LEADER', details), null, receipt);
     expect(await submit(5_000)).toEqual({ status: 200, json: receipt });
     expect(attempts).toHaveLength(3);
   });
 
   test('takes its id from the URL, unless the Idempotency-Key header has one', async () => {
-    leaderThat(refusal('NO_LEADER', { channel, channelId }));
+    leaderThat(rejection('NO_LEADER', { channel, channelId }));
     const idOf = async (headers: Record<string, string>) => {
       const response = await fetch(`${served.url}/${channel}/transactions?id=order%2F17`, {
         method: 'POST',
@@ -77,7 +77,7 @@ describe('a submission over HTTP', () => {
   });
 
   test('that times out reports an unknown outcome if it could have been ordered, and otherwise the refusal', async () => {
-    leaderThat(refusal('NO_LEADER', { channel, channelId }));
+    leaderThat(rejection('NO_LEADER', { channel, channelId }));
     expect(await submit(200, null)).toMatchObject({
       status: 503,
       json: { error: { code: 'NO_LEADER' } },
@@ -88,7 +88,7 @@ describe('a submission over HTTP', () => {
     });
     await served.close();
     served = await serveGateway();
-    leaderThat(null, refusal('NO_LEADER', { channel, channelId }));
+    leaderThat(null, rejection('NO_LEADER', { channel, channelId }));
     expect(await submit(1_300)).toMatchObject({
       status: 504,
       json: { error: { code: 'OUTCOME_UNKNOWN' }, id: 'a' },
@@ -99,7 +99,7 @@ describe('a submission over HTTP', () => {
 describe('a channel name', () => {
   test('refers to the ledger that currently has that name', async () => {
     let ledger = channelId;
-    answerOn(served.orderers, subjects.info(channel), () => infoOf(channel, ledger));
+    respondOn(served.orderers, subjects.info(channel), () => infoOf(channel, ledger));
     expect((await get(`/${channel}`)).json).toMatchObject({ channelId });
     ledger = otherId;
     expect((await get(`/${channel}`)).json).toMatchObject({ channelId: otherId });
@@ -107,7 +107,7 @@ describe('a channel name', () => {
 
   test('refers to a specific ledger if the request includes the channel id', async () => {
     let ledger = channelId;
-    answerOn(served.orderers, subjects.info(channel), () => infoOf(channel, ledger));
+    respondOn(served.orderers, subjects.info(channel), () => infoOf(channel, ledger));
     expect((await get(`/${channel}?channelId=${channelId}`)).status).toBe(200);
     ledger = otherId;
     const { status, json } = await get(`/${channel}?channelId=${channelId}`);
@@ -123,10 +123,10 @@ describe('a channel name', () => {
   test('that is reused by a new ledger ends the open streams of the old ledger, which cannot be resumed', async () => {
     let ledger = channelId;
     const { orderers } = served;
-    answerOn(orderers, subjects.info(channel), () => infoOf(channel, ledger));
-    answerOn(orderers, subjects.deliver(channel), (message) => {
+    respondOn(orderers, subjects.info(channel), () => infoOf(channel, ledger));
+    respondOn(orderers, subjects.deliver(channel), (message) => {
       const wanted = message.header(headerNames.channelId) ?? '';
-      return wanted === ledger ? refusal('STOPPING') : channelMismatch(channel, wanted, ledger);
+      return wanted === ledger ? rejection('STOPPING') : channelMismatch(channel, wanted, ledger);
     });
     const response = await fetch(`${served.url}/${channel}/events`);
     ledger = otherId;
@@ -146,12 +146,12 @@ describe('a channel name', () => {
       channelIdOf: () => channelId,
     };
     served = await serveGateway({ orderer });
-    answerOn(served.orderers, subjects.info(channel), () => infoOf(channel, otherId));
+    respondOn(served.orderers, subjects.info(channel), () => infoOf(channel, otherId));
     expect((await get(`/${channel}`)).json).toMatchObject({ channelId: otherId });
   });
 
   test('that no orderer serves gets a 404 response', async () => {
-    answerOn(served.orderers, '$SRV.PING.cairn', () => ({ metadata: { orderer: 'orderer1' } }));
+    respondOn(served.orderers, '$SRV.PING.cairn', () => ({ metadata: { orderer: 'orderer1' } }));
     expect(await get('/nowhere')).toMatchObject({
       status: 404,
       json: { error: { code: 'CHANNEL_NOT_FOUND' } },
@@ -170,8 +170,8 @@ test('without a NATS connection, every route responds with 503 immediately', asy
   // A transaction with this idempotency key might have been ordered earlier.
   const headers = { 'Idempotency-Key': 'order-1' };
   const url = `${served.url}/${channel}/transactions`;
-  const answer = await fetch(url, { method: 'POST', body: 'pay', headers });
-  expect([answer.status, await answer.json()]).toMatchObject([
+  const response = await fetch(url, { method: 'POST', body: 'pay', headers });
+  expect([response.status, await response.json()]).toMatchObject([
     504,
     { id: 'order-1', error: { code: 'OUTCOME_UNKNOWN', cause: 'DISCONNECTED' } },
   ]);

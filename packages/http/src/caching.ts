@@ -3,7 +3,7 @@
  * them on each use: `cairn recover` can replace the last blocks of a channel, and a channel can be
  * re-created with the same name.
  */
-import { type HeaderFields, refuseWith, respond } from './replies.ts';
+import { type HeaderFields, rejectWith, respond } from './replies.ts';
 
 interface RequestHeaders {
   header(name: string): string | undefined;
@@ -46,5 +46,5 @@ export async function applyIfMatch(ifMatch: string, response: Response): Promise
   const isMatch = parseTags(ifMatch).some((each) => each === '*' || each === tag);
   if (isMatch || !(response.ok || response.status === 304)) return response;
   await response.body?.cancel();
-  return refuseWith('PRECONDITION_FAILED');
+  return rejectWith('PRECONDITION_FAILED');
 }

@@ -4,7 +4,7 @@
  * address and together get half of each limit. Memory is counted when the caller controls how long
  * it is held: for slowly sent request bodies and slowly read responses.
  */
-import { type Refusal, refusal } from '@cairn/transport';
+import { type Rejection, rejection } from '@cairn/transport';
 
 export const CONNECTIONS_MAX = 4_096;
 export const REQUESTS_MAX = 4_096;
@@ -49,10 +49,10 @@ export interface Caller {
   disconnect(): void;
 }
 
-export function throttled(): Refusal {
+export function throttled(): Rejection {
   const message =
     'Too many requests from this address are in progress. Wait for the responses and read them.';
-  return refusal('THROTTLED', { message });
+  return rejection('THROTTLED', { message });
 }
 
 /** Returns the IPv4 address, or the /64 prefix of an IPv6 address, since one host can own a /64. */

@@ -19,7 +19,7 @@ const TLS_CURVES = ['prime256v1', 'secp384r1', 'secp521r1'];
 const SERVER_AUTH_USAGE = '1.3.6.1.5.5.7.3.1';
 
 const broken = (reason: string): ChainDefect => ({ isBroken: true, reason });
-const doubtful = (reason: string): ChainDefect => ({ isBroken: false, reason });
+const suspect = (reason: string): ChainDefect => ({ isBroken: false, reason });
 const quoted = (name = ''): string => `"${name.replaceAll('\n', ', ')}"`;
 
 const isSignedBy = (certificate: X509Certificate, issuer: X509Certificate): boolean =>
@@ -61,7 +61,7 @@ function* checkServerCertificate(own: X509Certificate, previous?: X509Certificat
   const curve = own.publicKey.asymmetricKeyDetails?.namedCurve;
   if (curve !== undefined && !TLS_CURVES.includes(curve)) {
     const reason = `has a key on the curve ${curve}, which common TLS clients do not support. Use P-256, P-384 or RSA`;
-    yield curve.startsWith('brainpool') ? doubtful(reason) : broken(reason);
+    yield curve.startsWith('brainpool') ? suspect(reason) : broken(reason);
   }
   if (own.keyUsage?.includes(SERVER_AUTH_USAGE) === false) {
     yield broken('is not for servers: its extended key usage lacks serverAuth');
@@ -70,7 +70,7 @@ function* checkServerCertificate(own: X509Certificate, previous?: X509Certificat
   const lost = namesOf(previous).filter(
     (name) => !namesOf(own).includes(name) && !own.checkHost(name.replace(/^DNS:/, '')),
   );
-  if (lost.length > 0) yield doubtful(`no longer covers ${lost.join(', ')}`);
+  if (lost.length > 0) yield suspect(`no longer covers ${lost.join(', ')}`);
 }
 
 function* checkIssuers(issuers: readonly X509Certificate[]) {
@@ -78,7 +78,7 @@ function* checkIssuers(issuers: readonly X509Certificate[]) {
     // Clients use their own copy of a root. Above the first issuer, they may also reach a root of
     // theirs before this certificate, as with an expired cross-signature.
     const isRoot = isSelfSigned(issuer);
-    const report = issuer === issuers[0] && !isRoot ? broken : doubtful;
+    const report = issuer === issuers[0] && !isRoot ? broken : suspect;
     const subject = `depends on ${quoted(issuer.subject)}, which`;
     if (!isCurrent(issuer)) yield report(`${subject} ${validityOf(issuer)}`);
     if (!issuer.ca && !isRoot) yield report(`${subject} is not a certificate authority`);
@@ -94,7 +94,7 @@ function* checkCompleteness(chain: Chain, path: readonly X509Certificate[], prev
   if (path.length === 1 && (wasIncluded || hasUnused)) {
     yield broken(`lacks the intermediate certificate ${issuer} that signed it`);
   } else if (path.length === 1 || wasIncluded || hasUnused) {
-    yield doubtful(
+    yield suspect(
       `does not include the issuer ${issuer}, so only clients that trust this issuer directly can connect. Append the issuer's certificate to the file`,
     );
   }

@@ -8,7 +8,7 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import { Server as NetServer, type Socket } from 'node:net';
 import { Server as TlsServer } from 'node:tls';
-import { CairnError, HardQuota, type Refusal, refusal } from '@cairn/transport';
+import { CairnError, HardQuota, type Rejection, rejection } from '@cairn/transport';
 import {
   type Caller,
   type CallerLimits,
@@ -34,7 +34,7 @@ export interface EarlyRejection {
   readonly status: number;
   /** Absent if the request could not be parsed. */
   readonly request?: IncomingMessage;
-  readonly refusal?: Refusal;
+  readonly rejection?: Rejection;
 }
 
 export interface ConnectionOptions {
@@ -145,7 +145,7 @@ export class Connections {
   }
 
   /** Admits a request. Returns null if the connection was closed instead. */
-  begin({ socket }: IncomingMessage, response: ServerResponse): Caller | Refusal | null {
+  begin({ socket }: IncomingMessage, response: ServerResponse): Caller | Rejection | null {
     const connection = this.#open.get(socket);
     if (connection === undefined || socket.destroyed) return null;
     const { name, address, requests, isFirst, disconnect } = connection;
@@ -195,7 +195,7 @@ export class Connections {
   }
 
   /** Called after the response is written. Buffered bytes count against the caller's quota. */
-  answered({ reserve }: Caller, { socket }: IncomingMessage, response: ServerResponse): void {
+  finished({ reserve }: Caller, { socket }: IncomingMessage, response: ServerResponse): void {
     const unreadBytes = response.writableLength;
     if (response.closed || unreadBytes === 0) return;
     if (reserve(unreadBytes)) socket.setTimeout(UNREAD_TIMEOUT_MS);
@@ -247,7 +247,7 @@ function closeUnlessUsed(socket: Socket, idleTimeoutMs: number): void {
 /** Returns the last headers and the body of a 431 response. */
 function describeOverflow(): string {
   const message = `The request headers exceed ${REQUEST_HEADER_BYTES_MAX} bytes. If the token is large, request one with fewer claims.`;
-  const body = JSON.stringify({ ...refusal('BAD_HEADER', { message }), status: 431 });
+  const body = JSON.stringify({ ...rejection('BAD_HEADER', { message }), status: 431 });
   return `Content-Type: application/json\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
 }
 

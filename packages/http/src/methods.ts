@@ -1,7 +1,7 @@
 /** Handles unsupported HTTP methods on a path. Call this after adding the path's routes. */
-import { refusal } from '@cairn/transport';
+import { rejection } from '@cairn/transport';
 import type { Hono } from 'hono';
-import { refuse, respond } from './replies.ts';
+import { rejectionResponse, respond } from './replies.ts';
 import type { ServerEnvironment } from './server.ts';
 
 /** Responds to OPTIONS with the allowed methods, and rejects other methods with the same list. */
@@ -17,6 +17,6 @@ export function allowMethods(
     // Another route with the same path may still handle the request.
     if (allowed.includes(req.method)) return next();
     const message = `This route does not support ${req.method}, only ${headers.Allow}.`;
-    return refuse(refusal('METHOD_NOT_ALLOWED', { message }), headers);
+    return rejectionResponse(rejection('METHOD_NOT_ALLOWED', { message }), headers);
   });
 }

@@ -4,9 +4,9 @@ import {
   type ErrorCode,
   errorRow,
   libraryAdvice,
-  type Refusal,
-  type RefusalDetails,
-  refusal,
+  type Rejection,
+  type RejectionDetails,
+  rejection,
 } from '@cairn/transport';
 
 export type HeaderFields = Readonly<Record<string, string>>;
@@ -60,26 +60,26 @@ const httpAdvice = [
   ],
 ] as const;
 
-export function withHttpAdvice(answer: Refusal): Refusal {
+export function withHttpAdvice(body: Rejection): Rejection {
   const message = httpAdvice.reduce(
     (text, [from, to]) => text.replace(from, to),
-    answer.error.message,
+    body.error.message,
   );
-  return { ...answer, error: { ...answer.error, message } };
+  return { ...body, error: { ...body.error, message } };
 }
 
-export function refuse(answer: Refusal, headers: HeaderFields = {}): Response {
-  return json(answer.status, withHttpAdvice(answer), { ...retryFields(answer), ...headers });
+export function rejectionResponse(body: Rejection, headers: HeaderFields = {}): Response {
+  return json(body.status, withHttpAdvice(body), { ...retryFields(body), ...headers });
 }
 
-export function retryFields({ error: { retryAfterMs } }: Refusal): HeaderFields {
+export function retryFields({ error: { retryAfterMs } }: Rejection): HeaderFields {
   return retryAfterMs === undefined
     ? {}
     : { 'Retry-After': String(Math.ceil(retryAfterMs / 1000)) };
 }
 
-export function refuseWith(code: ErrorCode, details: RefusalDetails = {}): Response {
-  return refuse(refusal(code, details));
+export function rejectWith(code: ErrorCode, details: RejectionDetails = {}): Response {
+  return rejectionResponse(rejection(code, details));
 }
 
 export function plainText(text: string): Response {

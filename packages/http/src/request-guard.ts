@@ -7,15 +7,15 @@
  *   400  an unsupported precondition or range, since ignoring it would change the request
  */
 import type { IncomingMessage } from 'node:http';
-import { type Refusal, refusal } from '@cairn/transport';
+import { type Rejection, rejection } from '@cairn/transport';
 import type { AllowedHosts } from './hosts.ts';
 
 /** `url` is a path, or an absolute URL if the client addresses this server as a proxy. */
 export type RequestHead = Pick<IncomingMessage, 'method' | 'url' | 'headers' | 'headersDistinct'>;
 
-export function refusalOf(request: RequestHead, hosts: AllowedHosts): Refusal | null {
-  const denial = hostRefusal(request, hosts) ?? originRefusal(request);
-  return denial ?? (isReading(request) ? null : writeRefusal(request));
+export function rejectionOf(request: RequestHead, hosts: AllowedHosts): Rejection | null {
+  const denial = hostRejection(request, hosts) ?? originRejection(request);
+  return denial ?? (isReading(request) ? null : writeRejection(request));
 }
 
 function isReading({ method }: RequestHead): boolean {
@@ -30,7 +30,7 @@ export function isProbe(request: RequestHead): boolean {
 }
 
 /** HTTP/1.0 clients such as load balancer probes may omit the Host header. Browsers never do. */
-function hostRefusal({ url = '', headersDistinct }: RequestHead, hosts: AllowedHosts) {
+function hostRejection({ url = '', headersDistinct }: RequestHead, hosts: AllowedHosts) {
   // An empty Host header is equivalent to a missing one (RFC 9112, 3.2).
   const given = (headersDistinct.host ?? []).filter((host) => host !== '');
   if (given.length > 1) return badHeader('A request must have only one Host header.');
@@ -40,14 +40,14 @@ function hostRefusal({ url = '', headersDistinct }: RequestHead, hosts: AllowedH
   );
   if (disallowed === undefined) return null;
   const shown = JSON.stringify(disallowed.slice(0, 100));
-  return refusal('HOST_NOT_ALLOWED', {
+  return rejection('HOST_NOT_ALLOWED', {
     message: `This listener does not accept the host name ${shown}. Use its IP address, or add the name to the setting "hosts" (CAIRN_HOSTS).`,
   });
 }
 
-function originRefusal(request: RequestHead): Refusal | null {
+function originRejection(request: RequestHead): Rejection | null {
   if (!isCrossOrigin(request)) return null;
-  return refusal('NOT_ALLOWED', {
+  return rejection('NOT_ALLOWED', {
     message:
       'Cross-origin requests are not allowed. If you use a proxy, it must forward the original Host header.',
   });
@@ -91,7 +91,7 @@ const ignoredInWrites = [
  * Reads support If-Match and If-None-Match. Responses have no modification date, so reads can safely
  * ignore date preconditions.
  */
-function writeRefusal({ headers }: RequestHead): Refusal | null {
+function writeRejection({ headers }: RequestHead): Rejection | null {
   const found = ignoredInWrites.find((name) => headers[name] !== undefined);
   if (found) return badHeader(`The ${found} header is not supported. Send the request without it.`);
   const encoding = textOf(headers['content-encoding']);
@@ -104,9 +104,9 @@ function writeRefusal({ headers }: RequestHead): Refusal | null {
 
 const textOf = (value = ''): string => value.trim().toLowerCase();
 
-function unsupported(form: string): Refusal {
+function unsupported(form: string): Rejection {
   const message = `Unsupported body format: ${form.slice(0, 100)}. Send the raw bytes, for example with curl --data-binary.`;
-  return refusal('UNSUPPORTED_MEDIA_TYPE', { message });
+  return rejection('UNSUPPORTED_MEDIA_TYPE', { message });
 }
 
-const badHeader = (message: string): Refusal => refusal('BAD_HEADER', { message });
+const badHeader = (message: string): Rejection => rejection('BAD_HEADER', { message });

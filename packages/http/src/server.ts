@@ -16,7 +16,7 @@ import {
 import { createServer as createSecureServer, Server as SecureServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { exitCodes, getOrCreate, OperationalError, realClock } from '@cairn/platform';
-import { contentTypes, type Refusal } from '@cairn/transport';
+import { contentTypes, type Rejection } from '@cairn/transport';
 import { getRequestListener } from '@hono/node-server';
 import type { Hono } from 'hono';
 import { applyIfMatch } from './caching.ts';
@@ -25,8 +25,8 @@ import type { Certificate } from './certificate.ts';
 import { type ConnectionOptions, Connections, type EarlyRejection } from './connections.ts';
 import { forwardedPrefix, stripPrefix } from './forwarded.ts';
 import { type AllowedHosts, CACHED_HOSTS_MAX } from './hosts.ts';
-import { refuseWith, retryFields } from './replies.ts';
-import { comparable, isProbe, refusalOf } from './request-guard.ts';
+import { rejectWith, retryFields } from './replies.ts';
+import { comparable, isProbe, rejectionOf } from './request-guard.ts';
 import { RequestTurns } from './request-turns.ts';
 import { BODY_TIMEOUT_MS, HEADERS_TIMEOUT_MS, IDLE_TIMEOUT_MS } from './settings.ts';
 
@@ -120,10 +120,14 @@ function guarded(
   turns: RequestTurns,
   onRejected: (rejection: EarlyRejection) => void,
 ): RequestListener {
-  const reject = (request: IncomingMessage, response: ServerResponse, refusal: Refusal): void => {
+  const reject = (
+    request: IncomingMessage,
+    response: ServerResponse,
+    rejection: Rejection,
+  ): void => {
     const address = request.socket.remoteAddress ?? '';
-    onRejected({ address, status: refusal.status, request, refusal });
-    rejectEarly(response, refusal);
+    onRejected({ address, status: rejection.status, request, rejection });
+    rejectEarly(response, rejection);
   };
   const fetch: Parameters<typeof getRequestListener>[0] = (request, env) => {
     const incoming = env.incoming as AdmittedRequest;
@@ -137,35 +141,35 @@ function guarded(
     // Replaces the global `Response` with a compatible class that creates no web stream for a body
     // that is already in memory. The results of `fetch` are then not `instanceof Response`.
     overrideGlobalObjects: true,
-    errorHandler: () => refuseWith('MALFORMED_REQUEST'),
+    errorHandler: () => rejectWith('MALFORMED_REQUEST'),
   });
   const canonicalHosts = new Map<string | undefined, string | undefined>();
   const canonicalHost = (host: string | undefined) =>
     getOrCreate(canonicalHosts, host, () => comparable(host) ?? host, CACHED_HOSTS_MAX);
-  const answer = async (caller: Caller, request: IncomingMessage, response: ServerResponse) => {
+  const reply = async (caller: Caller, request: IncomingMessage, response: ServerResponse) => {
     // The connection was closed while the request was queued.
     if (request.socket.destroyed) return;
-    const refusal = refusalOf(request, hosts);
-    if (refusal?.error.code === 'HOST_NOT_ALLOWED' && isProbe(request)) {
+    const rejection = rejectionOf(request, hosts);
+    if (rejection?.error.code === 'HOST_NOT_ALLOWED' && isProbe(request)) {
       // Answer a health check with an unknown host name, but without a body. Load balancers send
       // arbitrary host names and need only the status code.
       request.method = 'HEAD';
       response.setHeader('Content-Length', 0);
-    } else if (refusal !== null) return reject(request, response, refusal);
+    } else if (rejection !== null) return reject(request, response, rejection);
     // The Hono adapter accepts IPv6 addresses only in their canonical form.
     request.headers.host = canonicalHost(request.headers.host);
     const prefix = forwardedPrefix(request.headersDistinct['x-forwarded-prefix']?.join());
     request.url = stripPrefix(request.url ?? '/', prefix);
     (request as AdmittedRequest).caller = caller;
     await handle(request, response);
-    connections.answered(caller, request, response);
+    connections.finished(caller, request, response);
   };
   return (request, response) => {
     const caller = connections.begin(request, response);
     if (caller === null) return;
     response.setHeaders(securityHeaders);
     if ('error' in caller) reject(request, response, caller);
-    else turns.run(caller.name, () => void answer(caller, request, response), caller.isFirst);
+    else turns.run(caller.name, () => void reply(caller, request, response), caller.isFirst);
   };
 }
 
@@ -173,13 +177,13 @@ function guarded(
  * Leaves the connection open while Node.js discards the rest of the body. Closing it while bytes
  * are arriving causes a reset, and the client could lose the response (RFC 9112, section 9.6).
  */
-function rejectEarly(response: ServerResponse, refusal: Refusal): void {
-  const body = Buffer.from(JSON.stringify(refusal));
-  response.writeHead(refusal.status, {
+function rejectEarly(response: ServerResponse, rejection: Rejection): void {
+  const body = Buffer.from(JSON.stringify(rejection));
+  response.writeHead(rejection.status, {
     'Content-Type': contentTypes.json,
     'Content-Length': body.length,
     'Cache-Control': 'no-store',
-    ...retryFields(refusal),
+    ...retryFields(rejection),
   });
   response.end(body);
 }

@@ -167,8 +167,8 @@ test('a client can read a refusal that was sent before its request body arrived'
   for (let sent = 0; sent < bytes; sent += part.length) {
     await new Promise((resolve) => socket.write(part, resolve));
   }
-  const [answer] = await once(socket.resume(), 'data');
-  expect(String(answer)).toMatch(/^HTTP\/1.1 421 /);
+  const [response] = await once(socket.resume(), 'data');
+  expect(String(response)).toMatch(/^HTTP\/1.1 421 /);
   socket.write(request('/'));
   await once(socket, 'data');
 });

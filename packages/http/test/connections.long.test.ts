@@ -53,7 +53,7 @@ function open() {
   return { socket, seen };
 }
 
-async function ask(request: string) {
+async function query(request: string) {
   const connection = open();
   connection.socket.write(request);
   await until('the server to reach the expected state', async () =>
@@ -65,7 +65,7 @@ async function ask(request: string) {
 describe('a connection', () => {
   test('waits for the next request until the idle timeout', async () => {
     await start({ headersTimeoutMs: 100, idleTimeoutMs: 1_000 });
-    const { socket, seen } = await ask(GET);
+    const { socket, seen } = await query(GET);
     await sleep(500);
     socket.write(GET);
     await until(
@@ -94,7 +94,7 @@ describe('a connection', () => {
     ['431', GET.replace('Host', `X: ${'x'.repeat(20_000)}\r\nHost`)],
   ])('is closed with %s after a bad request', async (status, request) => {
     await start({ headersTimeoutMs: 100, bodyTimeoutMs: 100 });
-    const { seen } = await ask(request);
+    const { seen } = await query(request);
     expect(seen.text).toMatch(new RegExp(`^HTTP/1.1 ${status} `));
     await until('the server to reach the expected state', async () => seen.isClosed);
   });
@@ -102,7 +102,7 @@ describe('a connection', () => {
   test('gets 100 Continue if the client expects it', async () => {
     await start();
     const head = 'POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 5\r\n';
-    const { socket, seen } = await ask(`${head}Expect: 100-continue\r\n\r\n`);
+    const { socket, seen } = await query(`${head}Expect: 100-continue\r\n\r\n`);
     expect(seen.text).toMatch(/^HTTP\/1.1 100 Continue/);
     socket.write('hello');
     await until('the server to reach the expected state', async () => seen.text.endsWith('hello'));
@@ -110,9 +110,9 @@ describe('a connection', () => {
 
   test('using HTTP/1.0 is closed after the response, unless the client asks for keep-alive', async () => {
     await start();
-    const closed = await ask('GET / HTTP/1.0\r\n\r\n');
+    const closed = await query('GET / HTTP/1.0\r\n\r\n');
     await until('the server to reach the expected state', async () => closed.seen.isClosed);
-    const kept = await ask('GET / HTTP/1.0\r\nConnection: keep-alive\r\n\r\n');
+    const kept = await query('GET / HTTP/1.0\r\nConnection: keep-alive\r\n\r\n');
     await until('the server to reach the expected state', async () =>
       kept.seen.text.endsWith('here'),
     );
@@ -123,7 +123,7 @@ describe('a connection', () => {
 describe('a server that is stopping', () => {
   test('loses no request that is in progress, in transit or on a new connection', async () => {
     const release = await start();
-    const idle = await ask(GET);
+    const idle = await query(GET);
     const busy = open();
     busy.socket.write(GET.replace('/', '/slow'));
     await sleep(50);
@@ -137,15 +137,15 @@ describe('a server that is stopping', () => {
     await closed;
     await until('the server to reach the expected state', async () => busy.seen.isClosed);
     expect(busy.seen.text).toMatch(/Connection: close[\s\S]*late$/i);
-    const refused = open();
-    await until('the server to reach the expected state', async () => refused.seen.isClosed);
-    expect(refused.seen.text).toBe('');
+    const rejected = open();
+    await until('the server to reach the expected state', async () => rejected.seen.isClosed);
+    expect(rejected.seen.text).toBe('');
   });
 
   test('notifies its clients in advance', async () => {
     let isStopping = false;
     await start({ isStopping: () => isStopping });
-    const { socket, seen } = await ask(GET);
+    const { socket, seen } = await query(GET);
     expect(seen.text).toMatch(/Connection: keep-alive/i);
     isStopping = true;
     socket.write(GET);
@@ -156,7 +156,7 @@ describe('a server that is stopping', () => {
   test('does not wait for idle connections', async () => {
     await start();
     open();
-    await ask(GET);
+    await query(GET);
     const startedMs = performance.now();
     await server.close();
     expect(performance.now() - startedMs).toBeLessThan(4_000);

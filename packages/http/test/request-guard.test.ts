@@ -1,5 +1,5 @@
 import { gzipSync } from 'node:zlib';
-import { ask } from '@cairn/test/support/raw-http';
+import { request } from '@cairn/test/support/raw-http';
 import { Hono } from 'hono';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import {
@@ -27,15 +27,15 @@ beforeEach(() => {
   reached = 0;
 });
 
-async function expectRefused(lines: string[], status: number, code: string, body = '') {
-  const answer = await ask(server.port, lines, body);
-  expect(answer.status).toBe(status);
-  expect(JSON.parse(answer.body)).toMatchObject({ status, error: { code } });
+async function expectRejected(lines: string[], status: number, code: string, body = '') {
+  const response = await request(server.port, lines, body);
+  expect(response.status).toBe(status);
+  expect(JSON.parse(response.body)).toMatchObject({ status, error: { code } });
   expect(reached).toBe(0);
 }
 
 async function expectReached(lines: string[], body = '') {
-  expect((await ask(server.port, lines, body)).status).toBe(200);
+  expect((await request(server.port, lines, body)).status).toBe(200);
   expect(reached).toBe(1);
 }
 
@@ -47,11 +47,11 @@ describe('a request for another host', () => {
     ['HTTP/1.0', ['GET / HTTP/1.0', 'Host: evil.example']],
   ])('does not reach a route: %s', async (_what, lines) => {
     const code = lines.length === 3 ? 'BAD_HEADER' : 'HOST_NOT_ALLOWED';
-    await expectRefused(lines, lines.length === 3 ? 400 : 421, code);
+    await expectRejected(lines, lines.length === 3 ? 400 : 421, code);
   });
 
   test('gets an error that names the setting that would allow the host', async () => {
-    const { body } = await ask(server.port, ['GET / HTTP/1.1', 'Host: orderer1']);
+    const { body } = await request(server.port, ['GET / HTTP/1.1', 'Host: orderer1']);
     expect(JSON.parse(body).error.message).toContain('"orderer1"');
     expect(JSON.parse(body).error.message).toContain('CAIRN_HOSTS');
   });
@@ -89,12 +89,12 @@ describe('a request from a web page', () => {
     ['Sec-Fetch-Site: same-site', 'Origin: http://127.0.0.1:8080'],
     ['Sec-Fetch-Site: cross-site', 'Sec-Fetch-Dest: document'],
   ])('cannot write from another origin: %s', async (...headers) => {
-    await expectRefused(post(...headers), 403, 'NOT_ALLOWED', 'x');
+    await expectRejected(post(...headers), 403, 'NOT_ALLOWED', 'x');
   });
 
   test('cannot read from another origin, unless it is a navigation', async () => {
     const get = ['GET /x HTTP/1.1', 'Host: localhost', 'Sec-Fetch-Site: cross-site'];
-    await expectRefused([...get, 'Sec-Fetch-Dest: image'], 403, 'NOT_ALLOWED');
+    await expectRejected([...get, 'Sec-Fetch-Dest: image'], 403, 'NOT_ALLOWED');
     await expectReached([...get, 'Sec-Fetch-Dest: document']);
   });
 
@@ -117,12 +117,12 @@ describe('a header that would change the meaning of the request', () => {
     ['Content-Type: multipart/form-data; boundary=x'],
   ])('is refused with 415: %s', async (header) => {
     const lines = post(header, `Content-Length: ${packed.length}`);
-    await expectRefused(lines, 415, 'UNSUPPORTED_MEDIA_TYPE', packed);
+    await expectRejected(lines, 415, 'UNSUPPORTED_MEDIA_TYPE', packed);
   });
 
   test('is refused with 415: a transfer coding other than chunked', async () => {
     const lines = post('Transfer-Encoding: gzip, chunked');
-    await expectRefused(lines, 415, 'UNSUPPORTED_MEDIA_TYPE', '1\r\nx\r\n0\r\n\r\n');
+    await expectRejected(lines, 415, 'UNSUPPORTED_MEDIA_TYPE', '1\r\nx\r\n0\r\n\r\n');
   });
 
   test.each([
@@ -131,11 +131,15 @@ describe('a header that would change the meaning of the request', () => {
     ['Content-Range: bytes 0-0/9'],
     ['X-HTTP-Method-Override: DELETE'],
   ])('is refused with 400: %s', async (header) => {
-    await expectRefused(post(header, 'Content-Length: 1'), 400, 'BAD_HEADER', 'x');
+    await expectRejected(post(header, 'Content-Length: 1'), 400, 'BAD_HEADER', 'x');
   });
 
   test('is refused with 417: an unknown Expect value', async () => {
-    const { status } = await ask(server.port, post('Expect: a-miracle', 'Content-Length: 1'), 'x');
+    const { status } = await request(
+      server.port,
+      post('Expect: a-miracle', 'Content-Length: 1'),
+      'x',
+    );
     expect({ status, reached }).toEqual({ status: 417, reached: 0 });
   });
 

@@ -26,7 +26,7 @@ class Loop {
   }
 
   /** A request that spends 1 ms in promise callbacks, as a route does. */
-  async ask(caller: string, isFirst = false): Promise<void> {
+  async call(caller: string, isFirst = false): Promise<void> {
     const handle = async () => {
       for (let step = 0; step < 5; step++) await null;
       this.nowMs += 1;
@@ -55,20 +55,20 @@ const eventLoopTurn = () => new Promise((resolve) => setImmediate(resolve));
 describe('HTTP requests', () => {
   test('that arrive together are handled in one slice', async () => {
     const loop = new Loop();
-    for (let at = 0; at < 5; at++) await loop.ask('10.0.0.1');
+    for (let at = 0; at < 5; at++) await loop.call('10.0.0.1');
     await loop.turn();
     expect(loop.handled).toHaveLength(5);
   });
 
   test('on new connections are handled immediately while the time slice lasts', async () => {
     const loop = new Loop();
-    for (let at = 0; at < 100; at++) await loop.ask('10.0.0.1', true);
+    for (let at = 0; at < 100; at++) await loop.call('10.0.0.1', true);
     expect(loop.handled).toHaveLength(HTTP_SLICE_MS);
   });
 
   test('wait until the pending connections have been accepted', async () => {
     const loop = new Loop();
-    await loop.ask('10.0.0.1');
+    await loop.call('10.0.0.1');
     for (let at = 0; at < 3; at++) {
       loop.accept();
       await loop.turn();
@@ -80,7 +80,7 @@ describe('HTTP requests', () => {
 
   test('are not starved by an endless stream of new connections', async () => {
     const loop = new Loop();
-    await loop.ask('10.0.0.1');
+    await loop.call('10.0.0.1');
     for (let at = 0; at <= ACCEPT_MS_MAX; at++) {
       loop.accept();
       await loop.turn();
@@ -90,15 +90,15 @@ describe('HTTP requests', () => {
 
   test('from many connections leave time for other work, and are all handled', async () => {
     const loop = new Loop();
-    for (let at = 0; at < 100; at++) await loop.ask('10.0.0.1');
+    for (let at = 0; at < 100; at++) await loop.call('10.0.0.1');
     for (let turns = 0; turns < 10; turns++) expect(await loop.turn()).toBe(HTTP_SLICE_MS);
     expect(loop.handled).toHaveLength(100);
   });
 
   test('from one IP address do not wait behind requests from another address', async () => {
     const loop = new Loop();
-    for (let at = 0; at < 100; at++) await loop.ask('10.0.0.1');
-    await loop.ask('10.0.0.2');
+    for (let at = 0; at < 100; at++) await loop.call('10.0.0.1');
+    await loop.call('10.0.0.2');
     await loop.turn();
     expect(loop.handled.indexOf('10.0.0.2')).toBe(1);
   });
@@ -128,14 +128,14 @@ test('one turn of the event loop does not serve every ready connection of a list
   const address = { host: '127.0.0.1', port: 0, setting: 'http.' };
   const server = await startServer(app, { ...address, hosts: new AllowedHosts([]) });
   const sockets = Array.from({ length: connections }, () => connect(server.port, '127.0.0.1'));
-  const ask = (path: string) => {
+  const query = (path: string) => {
     for (const socket of sockets) socket.write(`GET ${path} HTTP/1.1\r\nHost: localhost\r\n\r\n`);
   };
   // The server accepts only a few connections per turn. A response proves that one was accepted.
   const accepted = sockets.map((socket) => once(socket, 'data'));
-  ask('/');
+  query('/');
   await Promise.all(accepted);
-  ask('/busy');
+  query('/busy');
   let mostInOneTurn = 0;
   while (handled < connections) {
     const before = handled;

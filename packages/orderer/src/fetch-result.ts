@@ -25,12 +25,12 @@ export function toFetchResult(reply: Uint8Array | null): FetchResult {
   return { kind: 'rejected', bytes: null, code, cause };
 }
 
-/** Asks one member at a time, for as long as `ask` calls `next`. */
-export function askInTurn(
+/** Asks one member at a time, for as long as `attempt` calls `next`. */
+export function tryEachMember(
   [member, ...others]: readonly string[],
-  ask: (member: string, next: () => void) => void,
+  attempt: (member: string, next: () => void) => void,
   exhausted: () => void,
 ): void {
   if (member === undefined) exhausted();
-  else ask(member, () => askInTurn(others, ask, exhausted));
+  else attempt(member, () => tryEachMember(others, attempt, exhausted));
 }

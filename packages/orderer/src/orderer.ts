@@ -482,9 +482,9 @@ export class Orderer {
     this.#shared.pacer.close();
     const { clock } = this.#record.ports;
     const isTransferred = () => this.#leaderTransfers.leaveAll();
-    const isAnswered = () => this.channels.every((each) => each.submissions.openRequests === 0);
+    const isSettled = () => this.channels.every((each) => each.submissions.openRequests === 0);
     waitUntil(clock, isTransferred, TRANSFER_WAIT_MS, () =>
-      waitUntil(clock, isAnswered, OPEN_WORK_MS, () => this.#close(done)),
+      waitUntil(clock, isSettled, OPEN_WORK_MS, () => this.#close(done)),
     );
   }
 

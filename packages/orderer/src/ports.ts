@@ -47,10 +47,10 @@ export interface ArchiveRead {
    * A unique cache-busting token, which forces the origin server to answer. All ranges of one
    * logical read share a token. If null, an intermediate cache may answer.
    */
-  readonly question: string | null;
+  readonly nonce: string | null;
 }
 
-export type ArchiveAnswer = Uint8Array | NetworkFailure;
+export type ArchiveResponse = Uint8Array | NetworkFailure;
 
 export const ARCHIVE_READ_BYTES_MAX = 4 * 1024 * 1024;
 
@@ -60,7 +60,7 @@ export const ARCHIVE_READ_BYTES_MAX = 4 * 1024 * 1024;
  */
 export interface Archive {
   /** Calls `done` exactly once and always asynchronously, even on a timeout. */
-  read(request: ArchiveRead, done: (answer: ArchiveAnswer) => void): void;
+  read(request: ArchiveRead, done: (response: ArchiveResponse) => void): void;
 }
 
 export interface Ports {

@@ -6,7 +6,7 @@
  * the values when Prometheus scrapes them.
  */
 import { blockFaults } from '@cairn/ledger';
-import { messageFaults, type ProposalRefusal } from '@cairn/raft';
+import { messageFaults, type ProposalRejection } from '@cairn/raft';
 import type { SubmissionCode } from '@cairn/transport';
 import { frameFaults } from './frames/index.ts';
 
@@ -76,8 +76,8 @@ export const newChannelCounters = () => ({
   proposalsConfig: 0,
   transactions: 0,
   duplicates: 0,
-  proposalsFailed: new Map() as ReasonCounts<ProposalRefusal>,
-  refused: new Map() as ReasonCounts<SubmissionCode>,
+  proposalsFailed: new Map() as ReasonCounts<ProposalRejection>,
+  rejected: new Map() as ReasonCounts<SubmissionCode>,
   verifyFailures: new Map() as ReasonCounts<VerifyReason>,
   clockSkewed: 0,
   evidence: 0,

@@ -7,8 +7,8 @@ describe('a cluster of five in one thread', () => {
     const cluster = new MemoryCluster({ seed: 1, orderers: 5 });
     cluster.start();
     cluster.awaitLeader();
-    const answer = cluster.ask(subjects.submit('mychannel'), 'hello', { 'Nats-Msg-Id': 'order-1' });
-    expect(answer.json).toMatchObject({
+    const reply = cluster.call(subjects.submit('mychannel'), 'hello', { 'Nats-Msg-Id': 'order-1' });
+    expect(reply.json).toMatchObject({
       status: 200,
       id: 'order-1',
       block: 1,
@@ -24,11 +24,11 @@ describe('a cluster of five in one thread', () => {
     const cluster = new MemoryCluster({ seed: 2, orderers: 5 });
     cluster.start();
     const first = cluster.awaitLeader();
-    cluster.ask(subjects.submit('mychannel'), 'one');
+    cluster.call(subjects.submit('mychannel'), 'one');
     cluster.kill(first);
     const second = cluster.awaitLeader();
     expect(second).not.toBe(first);
-    cluster.ask(subjects.submit('mychannel'), 'two');
+    cluster.call(subjects.submit('mychannel'), 'two');
     const { term } = cluster.channelOf(second);
     cluster.start(first);
     cluster.awaitHeight(3);

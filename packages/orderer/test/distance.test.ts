@@ -11,7 +11,7 @@ function startDistantCluster(options: Partial<ClusterOptions> = {}) {
   cluster.delayMsOf = () => ROUND_TRIP_MS / 2;
   cluster.start();
   const leader = cluster.awaitLeader();
-  expect(cluster.ask(SUBMIT, 'first').status).toBe(200);
+  expect(cluster.call(SUBMIT, 'first').status).toBe(200);
   cluster.awaitHeight(2);
   const follower = cluster.nodes.find(({ name }) => name !== leader)!.name;
   return { cluster, world: cluster.world, leader, follower };
@@ -27,8 +27,8 @@ describe('linearizable reads', () => {
     const limitMs = 3 * ROUND_TRIP_MS + 2 * TICK_MS + 10;
     const replies: unknown[] = [];
     for (let count = 0; count < 30; count++) {
-      const answer = cluster.request(subject, body);
-      world.after(limitMs, () => replies.push(answer.json));
+      const reply = cluster.request(subject, body);
+      world.after(limitMs, () => replies.push(reply.json));
       world.runFor(23);
     }
     world.runFor(limitMs);
@@ -43,7 +43,7 @@ describe('linearizable reads', () => {
       cluster.nodes.map(() => cluster.request(subjects.info('mychannel'), ''));
     const early = readFromAll();
     world.runFor(20);
-    cluster.ask(SUBMIT, 'second');
+    cluster.call(SUBMIT, 'second');
     const late = readFromAll();
     world.runFor(1_000);
     expect([...early, ...late].map(({ json }) => json.height)).toEqual([2, 2, 2, 3, 3, 3]);
@@ -52,9 +52,9 @@ describe('linearizable reads', () => {
   test('a follower stops waiting for a leader that has fallen silent', () => {
     const { cluster, world } = startDistantCluster();
     cluster.isCut = (from, to) => from !== 'client' && to !== 'client';
-    const answers = cluster.nodes.map(() => cluster.request(subjects.fetch('mychannel'), 'newest'));
+    const replies = cluster.nodes.map(() => cluster.request(subjects.fetch('mychannel'), 'newest'));
     world.runFor(1_200 + ROUND_TRIP_MS);
-    const rejected = answers.filter(({ json }) => json?.error.code === 'NO_LEADER');
+    const rejected = replies.filter(({ json }) => json?.error.code === 'NO_LEADER');
     expect(rejected.length).toBeGreaterThanOrEqual(2);
   });
 });
@@ -69,11 +69,11 @@ test.each([3, 5])('%i voters replace an exited leader without a split vote', (or
 
 test('a leader that shuts down commits its open submissions and transfers leadership', () => {
   const { cluster, world, leader } = startDistantCluster();
-  const answer = cluster.request(SUBMIT, 'open');
+  const reply = cluster.request(SUBMIT, 'open');
   world.runFor(ROUND_TRIP_MS / 2 + 5);
   cluster.stop(leader);
   world.runFor(3 * ROUND_TRIP_MS);
-  expect(answer.status).toBe(200);
+  expect(reply.status).toBe(200);
   expect(cluster.leader()?.orderer?.stopping).toBe(false);
 });
 
@@ -97,8 +97,8 @@ test('a busy channel is certified although its followers apply blocks a second l
 test('a restarted follower catches up on many blocks in a few round trips', () => {
   const { cluster, world, follower } = startDistantCluster({ batch: { maxTransactions: 1 } });
   cluster.kill(follower);
-  const answers = Array.from({ length: 30 }, () => cluster.request(SUBMIT, new Uint8Array(50_000)));
-  world.runUntil(() => answers.every(({ done }) => done), 10_000);
+  const replies = Array.from({ length: 30 }, () => cluster.request(SUBMIT, new Uint8Array(50_000)));
+  world.runUntil(() => replies.every(({ done }) => done), 10_000);
   cluster.start(follower);
   world.runFor(8 * ROUND_TRIP_MS);
   expect(cluster.channelOf(follower).height).toBe(32);

@@ -27,7 +27,7 @@ function historyOfIdleChannel(seed: number) {
   cluster.start();
   const steps = [1, 2].map((step) => {
     const leader = cluster.awaitLeader();
-    const { status } = cluster.ask(subjects.submit('mychannel'), 'x');
+    const { status } = cluster.call(subjects.submit('mychannel'), 'x');
     cluster.world.runFor(10_000);
     const keptLeader = cluster.leader()?.name === leader;
     const heights = cluster.alive.map(({ name }) => cluster.blocksOf(name).length);
@@ -49,7 +49,7 @@ test("comparing an archived block with the local one gives the Merkle tree's ver
   const cluster = new MemoryCluster({ seed: 1, orderers: 1 });
   cluster.start();
   const { blocks } = cluster.channelOf(cluster.awaitLeader());
-  for (const payload of ['one', 'two']) cluster.ask(subjects.submit('mychannel'), payload);
+  for (const payload of ['one', 'two']) cluster.call(subjects.submit('mychannel'), payload);
   cluster.world.runFor(1_000);
   const intact = blocks.bytesOf(1);
   const flipped = Array.from({ length: Math.ceil(intact.length / 5) }, (_, step) =>

@@ -24,9 +24,9 @@ function startBusyChannels() {
 /** Returns the time from a submission until its proof arrives. */
 function timeCertifiedReceipt(cluster: MeteredCluster, channel: string): number {
   const startMs = cluster.world.nowMs;
-  const { json } = cluster.ask(subjects.submit(channel), 'x');
+  const { json } = cluster.call(subjects.submit(channel), 'x');
   const headers = { 'Cairn-Wait-Ms': '5000' };
-  const { status } = cluster.ask(subjects.fetch(channel), `proof ${json.block}`, headers);
+  const { status } = cluster.call(subjects.fetch(channel), `proof ${json.block}`, headers);
   expect(status).toBe(200);
   return cluster.world.nowMs - startMs;
 }
@@ -106,7 +106,7 @@ test('a reader gets its certificate within one short window, while other channel
 test("a reader of a channel's last block does not wait for the routine idle delay", () => {
   const { cluster, stop } = startBusyChannels();
   stop();
-  cluster.ask(subjects.submit('tenant0'), 'the first block of its window');
+  cluster.call(subjects.submit('tenant0'), 'the first block of its window');
   expect(timeCertifiedReceipt(cluster, 'tenant0')).toBeLessThan(120);
 });
 

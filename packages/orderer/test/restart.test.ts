@@ -23,9 +23,9 @@ describe('after a restart', () => {
     cluster.isCut = () => false;
     cluster.start(leader, other!.name);
     expect(cluster.awaitLeader(), 'nobody else has as long a log').toBe(leader);
-    expect(cluster.ask(submit, 'x', headers).json).toMatchObject({ block: 1, duplicate: true });
-    expect(cluster.ask(submit, 'other', headers).status).toBe(409);
-    cluster.ask(submit, 'y', { 'Nats-Msg-Id': 'next' });
+    expect(cluster.call(submit, 'x', headers).json).toMatchObject({ block: 1, duplicate: true });
+    expect(cluster.call(submit, 'other', headers).status).toBe(409);
+    cluster.call(submit, 'y', { 'Nats-Msg-Id': 'next' });
     cluster.world.runFor(300);
     const ids = cluster.blocksOf(leader).map(({ body }) => idAt(body, 0));
     expect(ids).toEqual(['config-0', 'once', 'next']);

@@ -2,7 +2,7 @@
 
 export const exitCodes = {
   done: 0,
-  refused: 1,
+  rejected: 1,
   usage: 2,
   notFound: 3,
   unavailable: 4,

@@ -80,7 +80,7 @@ export function handleVote(state: RaftState, message: MessageOf<'vote'>): void {
   const { lastIndex, lastTerm } = message;
   const granted =
     mayVote(state, message) && state.log.isUpToDate({ index: lastIndex, term: lastTerm });
-  answerVote(state, message, granted);
+  respondToVote(state, message, granted);
   if (granted && shouldWithdraw(state, message)) becomeFollower(state, state.term, NO_MEMBER);
 }
 
@@ -96,7 +96,11 @@ function shouldWithdraw(state: RaftState, rival: MessageOf<'vote'>): boolean {
   return !isSameLog || rival.from < state.id;
 }
 
-export function answerVote(state: RaftState, message: MessageOf<'vote'>, granted: boolean): void {
+export function respondToVote(
+  state: RaftState,
+  message: MessageOf<'vote'>,
+  granted: boolean,
+): void {
   const { from: to, pre } = message;
   traceVote(state, message, granted ? 'cast' : 'rejected');
   emit(state, { type: granted ? 'voteCast' : 'voteRejected', to, pre });
@@ -141,8 +145,8 @@ function mayVote(state: RaftState, message: MessageOf<'vote'>): boolean {
 /** Counts a vote on a candidate or pre-candidate if it belongs to the current round (E3). */
 export function handleVoteResponse(state: RaftState, message: MessageOf<'voteResponse'>): void {
   if (message.pre !== (state.role === 'preCandidate')) return;
-  const asked = message.pre && message.granted ? nextTerm(state) : state.term;
-  if (message.term !== asked) return;
+  const requestedTerm = message.pre && message.granted ? nextTerm(state) : state.term;
+  if (message.term !== requestedTerm) return;
   receiveBallot(state, message.from, message.granted, message.pre);
 }
 

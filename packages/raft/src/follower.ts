@@ -72,8 +72,12 @@ function acknowledge(state: RaftState, to: MemberId, index: Index): void {
 function reject(state: RaftState, message: MessageOf<'append'>): void {
   const { from: to, prevIndex: index, prevTerm } = message;
   const own = state.log.termAt(index) ?? 0;
-  const asked = `[logterm: ${prevTerm}, index: ${index}] from ${to}`;
-  trace(state, 'debug', `${state.id} [logterm: ${own}, index: ${index}] rejected MsgApp ${asked}`);
+  const request = `[logterm: ${prevTerm}, index: ${index}] from ${to}`;
+  trace(
+    state,
+    'debug',
+    `${state.id} [logterm: ${own}, index: ${index}] rejected MsgApp ${request}`,
+  );
   sendRejection(state, to, index, prevTerm);
 }
 
@@ -100,7 +104,7 @@ function sendRejection(state: RaftState, to: MemberId, index: Index, atMost: Ter
 /**
  * Tells a stale leader the new term. With CheckQuorum or PreVote it would not otherwise find out.
  */
-export function answerStaleLeader(state: RaftState, to: MemberId): void {
+export function respondToStaleLeader(state: RaftState, to: MemberId): void {
   const { id: from, term } = state;
   queueMessage(state, { type: 'appendResponse', from, to, term, reject: false, index: NO_INDEX });
 }

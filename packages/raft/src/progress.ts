@@ -34,7 +34,7 @@ export class Progress {
   /** Whether the member has responded since the last quorum check. New members start as active. */
   active = true;
   /** The latest quorum check that the member has answered. See `RaftCore.startQuorumCheck`. */
-  answered = 0;
+  confirmedRound = 0;
   state: ProgressStatus['state'] = 'probe';
   match: Index = NO_INDEX;
   next: Index;
@@ -73,7 +73,7 @@ export class Progress {
     this.next = next;
     this.#sentCommit = NO_INDEX;
     this.active = false;
-    this.answered = 0;
+    this.confirmedRound = 0;
     this.ballot = null;
     this.#enter('probe');
   }

@@ -4,7 +4,7 @@ import { indexAfter, NO_MEMBER } from './assert.ts';
 import { applyConfChange } from './confchange.ts';
 import { appendOwn, broadcastAppend } from './replication.ts';
 import type { RaftState } from './state.ts';
-import type { Entry, EntryKind, ProposalRefusal, ProposeResult } from './types.ts';
+import type { Entry, EntryKind, ProposalRejection, ProposeResult } from './types.ts';
 
 export function propose(state: RaftState, kind: EntryKind, data: Uint8Array): ProposeResult {
   const reason = checkProposal(state, kind, data);
@@ -18,7 +18,7 @@ function checkProposal(
   state: RaftState,
   kind: EntryKind,
   data: Uint8Array,
-): ProposalRefusal | null {
+): ProposalRejection | null {
   if (state.role !== 'leader' || state.tracker.self === null) return 'notLeader';
   if (state.transferee !== NO_MEMBER) return 'transferring';
   if (kind !== 'config' || !state.options.validateConfChange) return null;

@@ -31,7 +31,7 @@ import { becomeFollower } from './roles.ts';
 import { beginHeartbeat, isIdle, isPromotable, NOT_DRAWN, type RaftState } from './state.ts';
 import { stepMessage } from './step.ts';
 import { tickOnce } from './ticks.ts';
-import { find, quorumAnswered, trackerOf } from './tracker.ts';
+import { find, isQuorumConfirmed, trackerOf } from './tracker.ts';
 import type {
   Effects,
   HardState,
@@ -228,7 +228,7 @@ export class RaftCore {
   isConfirmed(checkRound: number): boolean {
     const { role, log, term, tracker, id } = this.#state;
     if (role !== 'leader' || log.termAt(log.commit) !== term) return false;
-    return quorumAnswered(tracker, id, checkRound);
+    return isQuorumConfirmed(tracker, id, checkRound);
   }
 
   /** While set, the node does not campaign, not even for a leadership transfer. */

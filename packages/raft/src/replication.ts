@@ -145,7 +145,7 @@ function handleAcknowledgement(state: RaftState, member: Progress, index: Index)
 /**
  * Returns true if a probe has found where the logs match, even though `match` is unchanged. A
  * response with index 0 never counts as a match. A member sends one only to tell a stale leader the
- * new term (`answerStaleLeader`), and it can arrive after that node has become the leader of the
+ * new term (`respondToStaleLeader`), and it can arrive after that node has become the leader of the
  * new term.
  */
 function isProbeMatch({ log }: RaftState, { state, match }: Progress, index: Index): boolean {
@@ -169,7 +169,8 @@ export function handleHeartbeatResponse(
   if (member === undefined || member.id === state.id) return;
   member.active = true;
   // Ignore the echoed number if this leader never started a quorum check with that number.
-  if (message.probe <= state.checkRound) member.answered = Math.max(member.answered, message.probe);
+  if (message.probe <= state.checkRound)
+    member.confirmedRound = Math.max(member.confirmedRound, message.probe);
   member.resume();
   if (member.match < state.log.last || member.state === 'probe') sendAppend(state, member, true);
 }

@@ -10,13 +10,13 @@
 
 import { NO_MEMBER, unreachable } from './assert.ts';
 import {
-  answerVote,
   handleTimeoutNow,
   handleVote,
   handleVoteResponse,
   ignoreVote,
+  respondToVote,
 } from './election.ts';
-import { answerStaleLeader, handleAppend, handleHeartbeat } from './follower.ts';
+import { handleAppend, handleHeartbeat, respondToStaleLeader } from './follower.ts';
 import { trace } from './outbox.ts';
 import { handleAppendResponse, handleHeartbeatResponse } from './replication.ts';
 import { becomeFollower } from './roles.ts';
@@ -26,15 +26,15 @@ import { isWellFormed } from './wellformed.ts';
 
 export function stepMessage(state: RaftState, message: Message): void {
   if (message.to !== state.id || !isWellFormed(message)) return;
-  if (message.term < state.term) answerStale(state, message);
+  if (message.term < state.term) respondToStale(state, message);
   else if (message.term === state.term || enterTerm(state, message)) dispatch(state, message);
 }
 
 /** Without a response, a stale leader or pre-candidate would never learn the current term. */
-function answerStale(state: RaftState, message: Message): void {
+function respondToStale(state: RaftState, message: Message): void {
   const { preVote, checkQuorum } = state.options;
-  if (isFromLeader(message) && (preVote || checkQuorum)) answerStaleLeader(state, message.from);
-  else if (message.type === 'vote' && message.pre) answerVote(state, message, false);
+  if (isFromLeader(message) && (preVote || checkQuorum)) respondToStaleLeader(state, message.from);
+  else if (message.type === 'vote' && message.pre) respondToVote(state, message, false);
 }
 
 /** Handles a message with a higher term. Returns false if it needs no further handling. */

@@ -70,8 +70,8 @@ export function tally(tracker: Tracker) {
 }
 
 /** Returns true if a quorum has answered the given quorum check of the leader `self`. */
-export const quorumAnswered = (tracker: Tracker, self: MemberId, checkRound: number): boolean =>
-  voteBy(tracker, (member) => member.id === self || member.answered >= checkRound) === 'won';
+export const isQuorumConfirmed = (tracker: Tracker, self: MemberId, checkRound: number): boolean =>
+  voteBy(tracker, (member) => member.id === self || member.confirmedRound >= checkRound) === 'won';
 
 /** Returns true if a quorum has been active since the last check (CheckQuorum). */
 export const quorumActive = (tracker: Tracker): boolean =>

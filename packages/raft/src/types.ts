@@ -150,13 +150,18 @@ export type RaftEvent =
       readonly text: string;
     };
 
-export const proposalRefusals = ['notLeader', 'transferring', 'configPending', 'invalid'] as const;
+export const proposalRejections = [
+  'notLeader',
+  'transferring',
+  'configPending',
+  'invalid',
+] as const;
 
-export type ProposalRefusal = (typeof proposalRefusals)[number];
+export type ProposalRejection = (typeof proposalRejections)[number];
 
 export type ProposeResult =
   | { readonly ok: true; readonly term: Term; readonly index: Index }
-  | { readonly ok: false; readonly reason: ProposalRefusal; readonly leader: MemberId };
+  | { readonly ok: false; readonly reason: ProposalRejection; readonly leader: MemberId };
 
 /** The leader's replication state for one member. Invariant: 0 <= match < next. */
 export interface ProgressStatus {

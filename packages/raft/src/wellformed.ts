@@ -65,7 +65,7 @@ export function faultOf(
     case 'append':
       return isLeadersLog(message) ? null : 'badNumber';
     case 'appendResponse':
-      return isAnswerTo(receiver, message) ? null : 'beyondLog';
+      return isPlausibleResponse(receiver, message) ? null : 'beyondLog';
     default:
       return null;
   }
@@ -87,7 +87,7 @@ function isLeadersLog({ entries, prevTerm }: MessageOf<'append'>): boolean {
 }
 
 /** A member can acknowledge or reject only entries that this leader has sent in its term. */
-function isAnswerTo(
+function isPlausibleResponse(
   { role, term, lastIndex }: Receiver,
   message: MessageOf<'appendResponse'>,
 ): boolean {

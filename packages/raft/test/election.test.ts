@@ -117,8 +117,8 @@ describe('votes', () => {
     'a pre-vote for [index, term] %j is granted: %s, regardless of the vote cast [RecvMsgPreVote]',
     (log, grants) => {
       const solo = new Solo({ terms: [2, 2], term: 3, vote: 3 });
-      const answer = grants ? '2<grant@4' : '2<refuse@3';
-      expect(brief(solo.step(vote(2, 4, log, { pre: true })))).toEqual([answer]);
+      const reply = grants ? '2<grant@4' : '2<refuse@3';
+      expect(brief(solo.step(vote(2, 4, log, { pre: true })))).toEqual([reply]);
     },
   );
 
@@ -361,10 +361,10 @@ describe('PreVote', () => {
   test('a stale pre-vote is rejected with the newer term, which the sender adopts [B-22]', () => {
     const solo = new Solo({ term: 5 });
     expect(brief(solo.step(vote(2, 3, [9, 2], { pre: true })))).toEqual(['2<refuse@5']);
-    const asker = new Solo({ term: 2, options: { preVote: true } });
-    asker.campaign();
-    asker.step(ballot(2, 5, false, true));
-    expect([asker.core.role, asker.core.term]).toEqual(['follower', 5]);
+    const requester = new Solo({ term: 2, options: { preVote: true } });
+    requester.campaign();
+    requester.step(ballot(2, 5, false, true));
+    expect([requester.core.role, requester.core.term]).toEqual(['follower', 5]);
   });
 
   test('a split pre-vote recovers [PreVoteWithSplitVote]', () => {
@@ -461,8 +461,8 @@ test('a node that is barred from campaigning (holdBack) still votes', () => {
   expect(solo.step(timeoutNow(2, 1, 1))).toEqual([]);
   expect(solo.tick(100)).toEqual([]);
   expect(solo.core.role).toBe('follower');
-  const [answer] = solo.step(vote(3, 2, [1, 1]));
-  expect(answer).toMatchObject({ type: 'voteResponse', granted: true });
+  const [reply] = solo.step(vote(3, 2, [1, 1]));
+  expect(reply).toMatchObject({ type: 'voteResponse', granted: true });
   solo.core.holdBack(false);
   solo.tick(100);
   expect(solo.core.role).not.toBe('follower');

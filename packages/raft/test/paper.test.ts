@@ -220,9 +220,9 @@ describe('replication (5.3)', () => {
     [3, 3, '2<reject 3 hint 2/2'],
   ])(
     'an append after index %i of term %i gets the response %s [FollowerCheckMsgApp]',
-    (at, prevTerm, answer) => {
+    (at, prevTerm, reply) => {
       const solo = new Solo({ terms: [1, 2], commit: 1 });
-      expect(brief(solo.step(append(2, 3, { prev: [at, prevTerm] })))).toEqual([answer]);
+      expect(brief(solo.step(append(2, 3, { prev: [at, prevTerm] })))).toEqual([reply]);
     },
   );
 

@@ -2,7 +2,7 @@ import type { Index, MemberId, Message } from '@cairn/raft';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { bytes, id, index, type NodeOptions, term } from './network.ts';
-import { acknowledged, brief, granted, heartbeat, heartbeatAnswer, Solo, vote } from './solo.ts';
+import { acknowledged, brief, granted, heartbeat, heartbeatResponse, Solo, vote } from './solo.ts';
 
 type Act =
   | { readonly kind: 'ticks'; readonly count: number }
@@ -16,7 +16,7 @@ const hear = (message: fc.Arbitrary<Message>): fc.Arbitrary<Act> =>
 const act: fc.Arbitrary<Act> = fc.oneof(
   fc.integer({ min: 1, max: 25 }).map((count) => ({ kind: 'ticks' as const, count })),
   hear(fc.tuple(member, near, near).map(([from, at, commit]) => heartbeat(from, at, commit))),
-  hear(fc.tuple(member, near).map(([from, at]) => heartbeatAnswer(from, at))),
+  hear(fc.tuple(member, near).map(([from, at]) => heartbeatResponse(from, at))),
   hear(fc.tuple(member, near, near).map(([from, at, upTo]) => acknowledged(from, at, upTo))),
   hear(fc.tuple(member, near).map(([from, at]) => granted(from, at))),
   hear(fc.tuple(member, near).map(([from, at]) => vote(from, at, [4, 2]))),
@@ -50,7 +50,7 @@ function quietly({ core }: Solo, each: Act): Message[] {
 function hearQuietly(core: Solo['core'], message: Message): Message[] {
   const { from, term: at } = message;
   if (message.type === 'heartbeat' && core.hearQuietHeartbeat(from, at, message.commit)) {
-    return [heartbeatAnswer(1, at)].map((answer) => ({ ...answer, to: from }));
+    return [heartbeatResponse(1, at)].map((reply) => ({ ...reply, to: from }));
   }
   if (message.type === 'heartbeatResponse' && core.hearQuietResponse(from, at)) return [];
   core.step(message);
@@ -58,10 +58,10 @@ function hearQuietly(core: Solo['core'], message: Message): Message[] {
 }
 
 function saidBy(solo: Solo, each: Act, act: (solo: Solo, each: Act) => Message[]): string[] {
-  const answers = act(solo, each);
+  const replies = act(solo, each);
   if (each.kind === 'campaign') solo.core.campaign();
   if (each.kind === 'propose') solo.core.propose(bytes('x'));
-  return brief([...answers, ...solo.drain()]);
+  return brief([...replies, ...solo.drain()]);
 }
 
 function leading(options: Partial<NodeOptions>): Solo {
@@ -73,7 +73,7 @@ function leading(options: Partial<NodeOptions>): Solo {
 /** Runs one tick, followed by responses from a majority. */
 function tickHeard(leader: Solo): void {
   leader.tick(1);
-  leader.step(heartbeatAnswer(2, leader.core.term));
+  leader.step(heartbeatResponse(2, leader.core.term));
 }
 
 describe('an idle Raft group', () => {
@@ -154,11 +154,11 @@ describe('an idle Raft group', () => {
     expect(follower.core.hasEffects()).toBe(false);
     const leader = new Solo({ terms: [1] });
     leader.lead();
-    const answer = (from: number, at: number) => leader.core.hearQuietResponse(id(from), term(at));
-    expect(answer(2, leader.core.term)).toBe(false);
+    const respond = (from: number, at: number) => leader.core.hearQuietResponse(id(from), term(at));
+    expect(respond(2, leader.core.term)).toBe(false);
     leader.step(acknowledged(2, leader.core.term, leader.core.lastIndex));
-    expect(answer(2, leader.core.term)).toBe(true);
-    expect([answer(3, leader.core.term), answer(2, 1), answer(1, 2)]).not.toContain(true);
+    expect(respond(2, leader.core.term)).toBe(true);
+    expect([respond(3, leader.core.term), respond(2, 1), respond(1, 2)]).not.toContain(true);
   });
 
   test('reports when it has only messages to send, and nothing to write or apply', () => {

@@ -22,7 +22,7 @@ import {
   ballot,
   brief,
   granted,
-  heartbeatAnswer,
+  heartbeatResponse,
   rejected,
   Solo,
   type SoloSetting,
@@ -159,10 +159,10 @@ describe('the receiver', () => {
     [[2, 2], [], 4, '2<ack 2', 2],
   ] as const)(
     'an append after %j with entries %j and commit %i gets %s, commit %i [HandleMsgApp, B-35]',
-    (prev, terms, commit, answer, committed) => {
+    (prev, terms, commit, reply, committed) => {
       const solo = new Solo({ terms: [1, 2] });
       const message = append(2, 3, { prev, commit, entries: entriesOf(terms, prev[0] + 1) });
-      expect(brief(solo.step(message))).toEqual([answer]);
+      expect(brief(solo.step(message))).toEqual([reply]);
       expect(solo.core.commit).toBe(committed);
     },
   );
@@ -244,14 +244,14 @@ describe('progress', () => {
     const solo = new Solo();
     solo.lead();
     expect(progressOf(solo, 2).paused).toBe(true);
-    expect(brief(solo.step(heartbeatAnswer(2, 1)))).toEqual(['2<append 0/0 [1/1] commit 0']);
+    expect(brief(solo.step(heartbeatResponse(2, 1)))).toEqual(['2<append 0/0 [1/1] commit 0']);
     // The probe resumes only once per response [HandleHeartbeatResp].
     expect(solo.propose('x')).toEqual([]);
   });
 
   test('the stream respects the size limit for appends [ProgressFlowControl]', () => {
     const solo = leader({ options: { appendBytesMax: 10 } });
-    solo.step({ ...heartbeatAnswer(2, 1) });
+    solo.step({ ...heartbeatResponse(2, 1) });
     solo.core.unreachable(id(2));
     for (const data of ['0123456789', 'abcdefghij', 'xy', 'z']) solo.core.propose(bytes(data));
     const output = brief(solo.drain()).filter((line) => line.startsWith('2<'));
@@ -293,7 +293,7 @@ describe('progress', () => {
 
   test('few bytes are in flight to a member that lacks committed entries', () => {
     const solo = behind(['aaaa', 'bbbb', 'cccc', 'dddd', 'eeee']);
-    expect(to2(solo.step(heartbeatAnswer(2, 1)))).toEqual(['2<append 1/1 [1/2] commit 6']);
+    expect(to2(solo.step(heartbeatResponse(2, 1)))).toEqual(['2<append 1/1 [1/2] commit 6']);
     expect(to2(solo.step(acknowledged(2, 1, 2)))).toHaveLength(2);
     expect(progressOf(solo, 2)).toMatchObject({ inflightFull: false, paused: true });
     expect(to2(solo.propose('f'))).toEqual([]);
@@ -306,12 +306,12 @@ describe('progress', () => {
     const heartbeat = () => solo.tick(defaults.heartbeatTicks);
     let acknowledgedUpTo = 1;
     const acknowledge = () => solo.step(acknowledged(2, 1, ++acknowledgedUpTo));
-    solo.step(heartbeatAnswer(2, 1));
+    solo.step(heartbeatResponse(2, 1));
     acknowledge();
     expect(inflight()).toBe(2);
     for (const expected of [2, 4, 8, 16, 32, 32]) {
       heartbeat();
-      solo.step(heartbeatAnswer(2, 1));
+      solo.step(heartbeatResponse(2, 1));
       acknowledge();
       expect(inflight()).toBe(expected);
     }
@@ -328,10 +328,10 @@ describe('progress', () => {
   test('a member that answers many heartbeats in a burst gets one copy of an append', () => {
     const solo = new Solo();
     solo.lead();
-    const answers = Array.from({ length: 5 }, () => brief(solo.step(heartbeatAnswer(2, 1))));
-    expect(answers.flat()).toEqual(['2<append 0/0 [1/1] commit 0']);
+    const replies = Array.from({ length: 5 }, () => brief(solo.step(heartbeatResponse(2, 1))));
+    expect(replies.flat()).toEqual(['2<append 0/0 [1/1] commit 0']);
     solo.tick();
-    expect(brief(solo.step(heartbeatAnswer(2, 1)))).toHaveLength(1);
+    expect(brief(solo.step(heartbeatResponse(2, 1)))).toHaveLength(1);
   });
 
   test('heartbeats recover a full window whose appends were all lost [RecvHeartbeat, B-43]', () => {
@@ -359,7 +359,7 @@ describe('progress', () => {
     solo.core.unreachable(id(2));
     const rejection = rejected(2, 1, 1, [0, 0]);
     expect(brief(solo.step(rejection))).toEqual([]);
-    expect(brief(solo.step(heartbeatAnswer(2, 1)))).toHaveLength(1);
+    expect(brief(solo.step(heartbeatResponse(2, 1)))).toHaveLength(1);
     expect(brief(solo.step(rejection))).toEqual([]);
     expect(progressOf(solo, 2)).toMatchObject({ state: 'probe', match: 1, next: 2 });
   });
@@ -400,8 +400,8 @@ describe('progress', () => {
     solo.step(ballot(2, solo.core.term + 1, false));
     solo.lead();
     const { term: current } = solo.core;
-    const answer = solo.step(acknowledged(3, current, 0));
-    expect(answer).toEqual([]);
+    const reply = solo.step(acknowledged(3, current, 0));
+    expect(reply).toEqual([]);
     expect(progressOf(solo, 3)).toMatchObject({ state: 'probe', match: 0, next: 4 });
     solo.step(acknowledged(3, current, 3));
     expect(progressOf(solo, 3)).toMatchObject({ state: 'replicate', match: 3 });

@@ -167,7 +167,7 @@ export const heartbeat = (from: number, at: number, commit = 0): Message => ({
   probe: 0,
 });
 
-export const heartbeatAnswer = (from: number, at: number): Message => ({
+export const heartbeatResponse = (from: number, at: number): Message => ({
   type: 'heartbeatResponse',
   from: id(from),
   to: id(1),

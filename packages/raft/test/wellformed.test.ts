@@ -33,8 +33,8 @@ describe('a term is accepted', () => {
     const everyFifthOfASecondForAYear = 5 * 365 * 24 * 3600;
     const clocks = [0, now];
     for (const wallMs of clocks) {
-      const asked = vote(2, everyFifthOfASecondForAYear, [1, 1], { force: true });
-      expect(faultOf(asked, follower, termsExplained(wallMs))).toBeNull();
+      const requested = vote(2, everyFifthOfASecondForAYear, [1, 1], { force: true });
+      expect(faultOf(requested, follower, termsExplained(wallMs))).toBeNull();
     }
   });
 

@@ -32,19 +32,19 @@ export type StoreErrorCode =
 const exitCodeOf: Readonly<Record<StoreErrorCode, number>> = {
   DATA_DIRECTORY_IN_USE: exitCodes.unavailable,
   DATA_FILE_UNUSABLE: exitCodes.notFound,
-  DATA_FILE_EXISTS: exitCodes.refused,
+  DATA_FILE_EXISTS: exitCodes.rejected,
   LMDB_MISSING: exitCodes.unavailable,
   DATA_FILE_DAMAGED: exitCodes.verificationFailed,
   RECORD_DAMAGED: exitCodes.verificationFailed,
-  BLOCK_ELSEWHERE: exitCodes.refused,
-  STORE_TOO_NEW: exitCodes.refused,
-  STORE_TOO_OLD: exitCodes.refused,
+  BLOCK_ELSEWHERE: exitCodes.rejected,
+  STORE_TOO_NEW: exitCodes.rejected,
+  STORE_TOO_OLD: exitCodes.rejected,
   STORE_MISSING: exitCodes.notFound,
-  CHANNEL_EXISTS: exitCodes.refused,
-  CHANNEL_UNKNOWN: exitCodes.refused,
-  WRITE_FAILED: exitCodes.refused,
-  WRITE_STALLED: exitCodes.refused,
-  RULE_BROKEN: exitCodes.refused,
+  CHANNEL_EXISTS: exitCodes.rejected,
+  CHANNEL_UNKNOWN: exitCodes.rejected,
+  WRITE_FAILED: exitCodes.rejected,
+  WRITE_STALLED: exitCodes.rejected,
+  RULE_BROKEN: exitCodes.rejected,
 };
 
 export interface StoreErrorDetails {

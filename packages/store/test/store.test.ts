@@ -81,7 +81,7 @@ const batch = (mark: number, ...ids: readonly [string, number][]): IndexBatch =>
   sources: ids.map(([id, block]) => sourceOf(block, [id], () => new Uint8Array(32).fill(3))),
 });
 
-const refused = (code: string) => expect.objectContaining({ code });
+const rejected = (code: string) => expect.objectContaining({ code });
 
 describe('a store', () => {
   test('is created only once, keeps the number that identifies its data directory, and reports whether it is new', () => {
@@ -93,7 +93,7 @@ describe('a store', () => {
 
   test('is not created unless creation is allowed', () => {
     const empty = new MemoryDisk({ schedule: () => {} });
-    expect(() => Store.open(empty, { directory: null })).toThrow(refused('STORE_MISSING'));
+    expect(() => Store.open(empty, { directory: null })).toThrow(rejected('STORE_MISSING'));
   });
 
   test.each([
@@ -105,7 +105,7 @@ describe('a store', () => {
       const record = { formatVersion, directory: DIRECTORY, channelCount: 0, starts: 0 };
       const other = put(storeKey(), FORMS.store, record);
       disk.damage(storeKey(), () => ('value' in other ? other.value : null));
-      expect(() => Store.open(disk, options)).toThrow(refused(code));
+      expect(() => Store.open(disk, options)).toThrow(rejected(code));
     },
   );
 
@@ -116,7 +116,7 @@ describe('a store', () => {
       durable = true;
     });
     expect(store.channels().map(({ name }) => name)).toEqual(['mychannel']);
-    expect(() => store.channel(channelId(2))).toThrow(refused('CHANNEL_UNKNOWN'));
+    expect(() => store.channel(channelId(2))).toThrow(rejected('CHANNEL_UNKNOWN'));
     settle();
     expect(durable).toBe(true);
     expect(store.channels().map(({ name, slot }) => [name, slot])).toEqual([
@@ -165,8 +165,8 @@ describe('a store', () => {
     store.createChannel(second, () => {});
     const sameName = { ...second, channelId: channelId(3) };
     const sameId = { ...second, name: 'third' };
-    expect(() => store.createChannel(sameName, () => {})).toThrow(refused('CHANNEL_EXISTS'));
-    expect(() => store.createChannel(sameId, () => {})).toThrow(refused('CHANNEL_EXISTS'));
+    expect(() => store.createChannel(sameName, () => {})).toThrow(rejected('CHANNEL_EXISTS'));
+    expect(() => store.createChannel(sameId, () => {})).toThrow(rejected('CHANNEL_EXISTS'));
   });
 
   test('keeps channels separate, and writes a group commit for several channels as one transaction', () => {
@@ -191,7 +191,7 @@ describe('a store', () => {
     const second = created(store, 'second', 2);
     const good = { ...NOTHING, channel, hard: hardState(5, 1, 1) };
     const bad = { ...NOTHING, channel: second, hard: hardState(1, 0, 7) };
-    expect(() => store.commit([good, bad], () => {})).toThrow(refused('RULE_BROKEN'));
+    expect(() => store.commit([good, bad], () => {})).toThrow(rejected('RULE_BROKEN'));
     expect(disk.outstanding).toBe(0);
     write({ hard: hardState(2, 1, 1) });
     expect(channel.load().hard.term).toBe(2);
@@ -318,7 +318,7 @@ describe('assertions that stay on in production', () => {
   test.each(Object.entries(broken))('%s', (_, [update, sentence]) => {
     writeSome();
     const attempt = () => store.commit([{ channel, ...NOTHING, ...update }], () => {});
-    expect(attempt).toThrow(refused('RULE_BROKEN'));
+    expect(attempt).toThrow(rejected('RULE_BROKEN'));
     expect(attempt).toThrow(sentence);
     expect(disk.outstanding).toBe(0);
   });
@@ -375,7 +375,7 @@ describe('damaged records', () => {
     '%s: a flipped bit is reported, and the record is never used',
     (_, [key, read]) => {
       disk.damage(key(), flipped);
-      expect(() => read(channel)).toThrow(refused('RECORD_DAMAGED'));
+      expect(() => read(channel)).toThrow(rejected('RECORD_DAMAGED'));
     },
   );
 
@@ -383,7 +383,7 @@ describe('damaged records', () => {
     '%s: a missing record counts as damage, never as the end of the log',
     (_, [key, read]) => {
       disk.damage(key(), () => null);
-      expect(() => read(channel)).toThrow(refused('RECORD_DAMAGED'));
+      expect(() => read(channel)).toThrow(rejected('RECORD_DAMAGED'));
     },
   );
 
@@ -399,7 +399,7 @@ describe('damaged records', () => {
     created(store, 'second', 2);
     disk.damage(soleKey(0, TABLES.state), flipped);
     const again = Store.open(disk, options);
-    expect(() => again.channel(channelId(1))).toThrow(refused('RECORD_DAMAGED'));
+    expect(() => again.channel(channelId(1))).toThrow(rejected('RECORD_DAMAGED'));
     expect(again.channel(channelId(2)).block(0)).toEqual(bytes('second'));
   });
 });

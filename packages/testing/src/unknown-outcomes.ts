@@ -13,7 +13,7 @@ import {
   headerNames,
   ReceivedMessage,
   type RequestOutcome,
-  refusal,
+  rejection,
 } from '@cairn/transport';
 import { encodeHeaders } from './memory/connection.ts';
 
@@ -62,7 +62,7 @@ const NOWHERE = 'nowhere';
 function finalRejection(subject: string): RequestOutcome {
   // The rejection needs an id. Without an id, the library would keep retrying, because the
   // rejection could belong to another request.
-  const { status, id, error } = refusal('NO_ANSWER', { id: 'injected' });
+  const { status, id, error } = rejection('NO_ANSWER', { id: 'injected' });
   const final = {
     code: error.code,
     message: 'The test ledger injected a fault.',

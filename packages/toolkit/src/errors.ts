@@ -50,15 +50,15 @@ export const usageError = (message: string): CommandError =>
 export const unavailable = (code: CommandErrorCode, message: string): CommandError =>
   new CommandError(code, exitCodes.unavailable, message);
 
-export const refused = (message: string, steps?: string[]): CommandError =>
-  new CommandError('REFUSED', exitCodes.refused, message, steps);
+export const rejected = (message: string, steps?: string[]): CommandError =>
+  new CommandError('REFUSED', exitCodes.rejected, message, steps);
 
 export const notFound = (message: string): CommandError =>
   new CommandError('NOT_FOUND', exitCodes.notFound, message);
 
 /** Reports that the cluster directory is not in the state that the command requires. */
 export const clusterMismatch = (message: string): CommandError =>
-  new CommandError('CLUSTER_MISMATCH', exitCodes.refused, message);
+  new CommandError('CLUSTER_MISMATCH', exitCodes.rejected, message);
 
 export const verificationFailed = (message: string): CommandError =>
   new CommandError('VERIFICATION_FAILED', exitCodes.verificationFailed, message);
@@ -115,8 +115,8 @@ export function describeFailure(error: unknown): Failure {
   }
   if (code !== undefined && syscall !== undefined) {
     const sentence = `Cannot use ${path ?? syscall}: ${systemReason(error)}.`;
-    return { code, exitCode: exitCodes.refused, message: sentence };
+    return { code, exitCode: exitCodes.rejected, message: sentence };
   }
   const sentence = `internal error, please report it: ${withFullStop(message.split('\n')[0] ?? '')}`;
-  return { code: 'INTERNAL', exitCode: exitCodes.refused, message: sentence };
+  return { code: 'INTERNAL', exitCode: exitCodes.rejected, message: sentence };
 }

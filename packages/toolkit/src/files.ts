@@ -25,7 +25,7 @@ export function readError(path: string, error: unknown): CommandError {
     return new CommandError('FILE_UNREADABLE', exitCodes.usage, error.message);
   }
   const missing = (error as NodeJS.ErrnoException).code === 'ENOENT';
-  const exitCode = missing ? exitCodes.notFound : exitCodes.refused;
+  const exitCode = missing ? exitCodes.notFound : exitCodes.rejected;
   const sentence = `Cannot read ${shownPath(path)}: ${systemReason(error).replace(/\.$/, '')}.`;
   return new CommandError('FILE_UNREADABLE', exitCode, sentence);
 }

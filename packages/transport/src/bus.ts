@@ -93,8 +93,8 @@ export interface BusServer {
 export interface ServerPool {
   /** The `host:port` of each listed or discovered server. Empty if there is only one server. */
   readonly addresses: readonly string[];
-  /** Runs `ask` on a temporary connection to an address. Resolves to null if it cannot connect. */
-  probe<T>(address: string, ask: (bus: Bus) => Promise<T>): Promise<T | null>;
+  /** Runs `use` on a temporary connection to an address. Resolves to null if it cannot connect. */
+  probe<T>(address: string, use: (bus: Bus) => Promise<T>): Promise<T | null>;
   /** Moves the connection. As in any reconnection, pending requests fail. */
   moveTo(address: string): Promise<void>;
 }
@@ -147,7 +147,7 @@ export interface Bus {
    */
   ping?(done: () => void): void;
   /** Answers the server's pings without reading them, for a process that is busy but not stuck. */
-  answerPings?(): void;
+  sendPongs?(): void;
   onConnectionChange(handle: (connected: boolean) => void): void;
   close(): Promise<void>;
 }

@@ -129,7 +129,7 @@ export class SoftQuota {
   }
 
   /** Returns `OVERLOADED` if this user alone exhausts the limit, and `THROTTLED` otherwise. */
-  refusalFor(user: string): 'OVERLOADED' | 'THROTTLED' {
+  rejectionFor(user: string): 'OVERLOADED' | 'THROTTLED' {
     return this.#held.size === 1 && this.#held.has(user) ? 'OVERLOADED' : 'THROTTLED';
   }
 }

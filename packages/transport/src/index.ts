@@ -23,7 +23,7 @@ export * from './protocol/live-state.ts';
 export * from './protocol/median-clock.ts';
 export * from './protocol/operator-requests.ts';
 export * from './protocol/permissions.ts';
-export * from './protocol/refusals.ts';
+export * from './protocol/rejections.ts';
 export * from './protocol/replies.ts';
 export * from './protocol/reply-checks.ts';
 export * from './protocol/request-headers.ts';

@@ -12,7 +12,7 @@ describe('a quota that users share', () => {
   test('is fully available to a single user', () => {
     const allowance = new SoftQuota(100);
     expect(takeAll(allowance, 'alice')).toBe(100);
-    expect(allowance.refusalFor('alice')).toBe('OVERLOADED');
+    expect(allowance.rejectionFor('alice')).toBe('OVERLOADED');
   });
 
   test('gives a later user an equal share, regardless of how much the other users hold', () => {
@@ -20,7 +20,7 @@ describe('a quota that users share', () => {
     takeAll(allowance, 'alice');
     expect(takeAll(allowance, 'bob')).toBe(50);
     expect(takeAll(allowance, 'carol')).toBe(33);
-    expect(allowance.refusalFor('carol')).toBe('THROTTLED');
+    expect(allowance.rejectionFor('carol')).toBe('THROTTLED');
     allowance.giveBack('alice', 100);
     expect(takeAll(allowance, 'alice')).toBe(33);
   });

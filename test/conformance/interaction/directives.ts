@@ -85,10 +85,10 @@ function addNodes(environment: Environment, test: Case): void {
   if (test.args.length > 1 && isBootstrap(test.args) && bootstrap.index <= 1) {
     throw new DirectiveError('index must be specified as > 1 due to bootstrap');
   }
-  const refuseUnfitChanges = !isSet(test.args, 'disable-conf-change-validation');
+  const rejectUnfitChanges = !isSet(test.args, 'disable-conf-change-validation');
   for (let added = 0; added < count; added++) {
     const options = optionsOf(environment.nodes.length + 1, test.args);
-    environment.addNode({ options, refuseUnfitChanges, bootstrap });
+    environment.addNode({ options, rejectUnfitChanges, bootstrap });
   }
 }
 

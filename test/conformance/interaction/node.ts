@@ -50,7 +50,7 @@ export interface Bootstrap {
 
 export interface NodeSettings {
   readonly options: RaftOptions;
-  readonly refuseUnfitChanges: boolean;
+  readonly rejectUnfitChanges: boolean;
   readonly bootstrap: Bootstrap;
 }
 
@@ -130,19 +130,19 @@ export class HarnessNode {
 
   /** Unlike etcd, the core does not respond to an append that only carries a new commit index. */
   step(message: Message): void {
-    const answers = this.#gathered.after.length;
+    const replies = this.#gathered.after.length;
     this.act((core) => core.step(message));
-    if (message.type !== 'append' || this.#gathered.after.length > answers) return;
+    if (message.type !== 'append' || this.#gathered.after.length > replies) return;
     const { from: to, to: from, term, prevIndex: index } = message;
-    const answer = { type: 'appendResponse', from, to, term, reject: false, index } as const;
-    this.#gathered.after.push(answer);
+    const reply = { type: 'appendResponse', from, to, term, reject: false, index } as const;
+    this.#gathered.after.push(reply);
   }
 
   #absorb(effects: Effects): void {
     const gathered = this.#gathered;
     for (const message of [...effects.send, ...effects.afterWrite]) {
-      const isAnswer = message.type === 'voteResponse' || message.type === 'appendResponse';
-      (isAnswer ? gathered.after : gathered.before).push(message);
+      const isResponse = message.type === 'voteResponse' || message.type === 'appendResponse';
+      (isResponse ? gathered.after : gathered.before).push(message);
     }
     gathered.committed.push(...effects.commit);
     if (effects.write !== null) this.#gather(effects.write);
@@ -251,7 +251,7 @@ export class HarnessNode {
   }
 
   proposeChange(change: EtcdChange, v1: boolean): boolean {
-    if (this.#settings.refuseUnfitChanges && this.unfit(change) !== null) {
+    if (this.#settings.rejectUnfitChanges && this.unfit(change) !== null) {
       return this.propose(new Uint8Array(0));
     }
     return this.act((core) => core.proposeConfig(encodeChange(change, v1))).ok;

@@ -51,15 +51,15 @@ export function faultsOf(manifest: Manifest): string[] {
   const model = groups[apiVersion]?.[kind] as ModelClass | undefined;
   const place = `${kind}/${metadata.name}`;
   if (model === undefined) return [`${place}: there is no ${kind} in ${apiVersion}`];
-  const asked = new Set<string>();
+  const requested = new Set<string>();
   try {
     // Avoid creating an instance, because its constructor would read every field.
-    model.prototype.validate.call(watched(checked, '', asked));
+    model.prototype.validate.call(watched(checked, '', requested));
   } catch (error) {
     return [`${place}: ${(error as Error).message}`];
   }
   return pathsOf(checked, '')
-    .filter((path) => !asked.has(path))
+    .filter((path) => !requested.has(path))
     .map((path) => `${place}: ${path} is not known`);
 }
 
@@ -75,15 +75,15 @@ function withPlainBase64(manifest: Manifest): Manifest {
   };
 }
 
-/** Returns a proxy that records each field that is read in `asked`. */
-function watched(value: unknown, path: string, asked: Set<string>): unknown {
+/** Returns a proxy that records each field that is read in `requested`. */
+function watched(value: unknown, path: string, requested: Set<string>): unknown {
   if (typeof value !== 'object' || value === null) return value;
   return new Proxy(value, {
     get(target, key, receiver) {
       const inner: unknown = Reflect.get(target, key, receiver);
       if (typeof key === 'symbol' || !Object.hasOwn(target, key)) return inner;
-      asked.add(`${path}/${key}`);
-      return watched(inner, `${path}/${key}`, asked);
+      requested.add(`${path}/${key}`);
+      return watched(inner, `${path}/${key}`, requested);
     },
   });
 }

@@ -4,7 +4,7 @@
  * is. Each application runs one operation at a time, so all bytes on its link belong to that one.
  */
 import { utf8 } from '@cairn/ledger';
-import { CairnError, type RequestOutcome, refusal, refusalIn } from '@cairn/transport';
+import { CairnError, type RequestOutcome, rejection, rejectionIn } from '@cairn/transport';
 import { ExitChecker } from '../faults/exit-checker.ts';
 import { FaultBudget } from '../faults/fault-budget.ts';
 import type { RunOptions, RunResult } from '../runs/run.ts';
@@ -76,7 +76,7 @@ const bareReads: Operation = {
           resolve,
         ),
       );
-      const why = outcome.kind === 'reply' ? refusalIn(outcome.message) : refusal('NO_ANSWER');
+      const why = outcome.kind === 'reply' ? rejectionIn(outcome.message) : rejection('NO_ANSWER');
       if (why !== null) throw new CairnError(why);
     }),
 };

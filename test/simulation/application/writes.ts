@@ -133,13 +133,13 @@ async function append(call: Call, isAtomic: boolean): Promise<void> {
 
 /** Whichever decision is committed must rest on the newest versions, even if the call fails. */
 async function update(call: Call, keys: readonly string[], id = call.history.createId('update')) {
-  const isRefusal = call.rng.happens(0.1);
+  const isRejection = call.rng.happens(0.1);
   call.cost.bytes += keys.length * EXCHANGE_BYTES;
   const receipt = await call.channel.update({ id, keys, ...call.limits }, (newest) => {
     const payload = call.history.createId('decision');
     call.expect((ledger, heightMin) => {
       const written = keys.map((key, at) => versionId(key, (newest[at]?.version ?? 0) + 1));
-      ledger.checkAtomic(isRefusal ? [id] : [id, ...written], payload);
+      ledger.checkAtomic(isRejection ? [id] : [id, ...written], payload);
       if (ledger.payloadOf(id) !== payload) return;
       for (const [at, key] of keys.entries()) {
         const { version = 0, payload: read } = newest[at] ?? {};
@@ -147,7 +147,7 @@ async function update(call: Call, keys: readonly string[], id = call.history.cre
         deepStrictEqual(read && decode(read), ledger.payloadOf(versionId(key, version)));
       }
     });
-    return { payload, append: isRefusal ? [] : keys.map(() => payload) };
+    return { payload, append: isRejection ? [] : keys.map(() => payload) };
   });
   if (receipt.duplicate) call.cost.blocks.push(receipt.block);
   expectReceipt(call, receipt, id, decode(receipt.payload));

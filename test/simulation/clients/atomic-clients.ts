@@ -14,7 +14,7 @@ import {
   type BatchConflict,
   encodeBatch,
   type Receipt,
-  type Refusal,
+  type Rejection,
   type RequestOutcome,
 } from '@cairn/transport';
 import type { Verdict } from '../oracle/observer.ts';
@@ -174,7 +174,7 @@ function ownPlaceOf({ payload }: Submission, id: string, { positions }: FinalCha
 function record(submission: Submission, outcome: RequestOutcome): boolean {
   if (outcome.kind !== 'reply') return false;
   const lines = (utf8Decode(outcome.message.payload) ?? '').split('\n');
-  const replies = lines.map((line) => JSON.parse(line) as Receipt | Refusal);
+  const replies = lines.map((line) => JSON.parse(line) as Receipt | Rejection);
   submission.receipts.push(...replies.flatMap((reply) => ('error' in reply ? [] : [reply])));
   const [first] = replies;
   if (first === undefined || !('error' in first)) return true;

@@ -11,7 +11,7 @@ import { encodeBodyTransaction, type Transaction, utf8, utf8Decode } from '@cair
 import type { MemoryBus } from '@cairn/testing/memory';
 import type { BusMessage, RequestOutcome } from '@cairn/transport';
 import { NEW_BYTES_MAX } from '../../support/next-release.ts';
-import type { Answer, Observer, Submission, Verdict } from '../oracle/observer.ts';
+import type { Observer, Submission, SubmissionReply, Verdict } from '../oracle/observer.ts';
 import { type Cluster, subjects } from '../world/cluster.ts';
 import type { Rng } from '../world/random.ts';
 import { type ClientRequest, type InvalidSigner, newRequest } from './requests.ts';
@@ -312,7 +312,7 @@ export class Clients {
 
   #recordReply(request: ClientRequest, reply: Reply, frameSize: number): void {
     if (request.outcome !== 'open') return;
-    this.#observer.answered(submissionOf(request), answerOf(reply));
+    this.#observer.replied(submissionOf(request), replyOf(reply));
     const { status, error } = reply;
     const isUnknown = status === 504 && error?.proposed !== false && error?.cause === undefined;
     if (isUnknown) request.uncertain = true;
@@ -329,8 +329,8 @@ export class Clients {
     // could refer to a block that some orderers do not serve yet.
     if (this.#cluster.world.nowMs > this.#untilMs) return;
     const { repeatRate = 0, namelessRate = 0 } = this.#behaviour;
-    const isInDoubt = status === 504 && error?.code === 'OUTCOME_UNKNOWN';
-    if (request.outcome !== 'open' && isInDoubt && this.#repeats.happens(repeatRate)) {
+    const mayBeOrdered = status === 504 && error?.code === 'OUTCOME_UNKNOWN';
+    if (request.outcome !== 'open' && mayBeOrdered && this.#repeats.happens(repeatRate)) {
       this.#cluster.world.in(this.#repeats.between(1, 2_000), () => this.#repeat(request));
     }
     if (this.#repeats.happens(namelessRate)) this.#submitWithoutId();
@@ -355,7 +355,7 @@ export class Clients {
       if (reply?.id === undefined) return;
       const submission = { client, attempt: 1, channel: this.#channel, id: reply.id, payload };
       this.#observer.submitted(submission);
-      this.#observer.answered(submission, answerOf(reply));
+      this.#observer.replied(submission, replyOf(reply));
     });
   }
 
@@ -378,7 +378,15 @@ function submissionOf({
   return { client, attempt: attempts, request: number, channel, id, payload };
 }
 
-function answerOf({ status, id, error, duplicate, block, index, blockHash }: Reply): Answer {
+function replyOf({
+  status,
+  id,
+  error,
+  duplicate,
+  block,
+  index,
+  blockHash,
+}: Reply): SubmissionReply {
   const place = status === 200 ? { block: block!, index: index!, blockHash: blockHash! } : null;
   const { code = null, cause = null } = error ?? {};
   return { status, code, cause, isOfId: id !== undefined, duplicate: duplicate === true, place };
@@ -399,8 +407,8 @@ function repliesTo(outcome: RequestOutcome, count: number): Reply[] | null {
   if (outcome.kind === 'noResponders') return Array<Reply>(count).fill({ status: 503 });
   if (outcome.kind !== 'reply') return Array<Reply>(count).fill({ status: 504 });
   const lines = linesOf(outcome.message);
-  const isRefusedWhole = outcome.message.header('Nats-Service-Error-Code') !== undefined;
-  if (isRefusedWhole) return Array<Reply>(count).fill(lines[0]!);
+  const isRejectedWhole = outcome.message.header('Nats-Service-Error-Code') !== undefined;
+  if (isRejectedWhole) return Array<Reply>(count).fill(lines[0]!);
   return lines.length === count ? lines : null;
 }
 

@@ -23,11 +23,11 @@ interface Query {
   readonly subject: string;
   readonly payload: string;
   /** Describes how the reply contradicts a receipt for this block, or returns null. */
-  readonly contradiction: (answer: Json, block: number) => string | null;
+  readonly contradiction: (reply: Json, block: number) => string | null;
 }
 
 export class QueryClients {
-  answered = 0;
+  replied = 0;
   readonly #cluster: Cluster;
   readonly #channel: string;
   readonly #rng: Rng;
@@ -55,17 +55,17 @@ export class QueryClients {
   runUntil(untilMs: number, everyMs: number): void {
     repeat(this.#cluster.world, this.#rng, { untilMs, everyMs }, () => {
       const { acknowledged } = this.#clients;
-      if (acknowledged.length > 0) this.#ask(acknowledged);
+      if (acknowledged.length > 0) this.#request(acknowledged);
     });
   }
 
-  #ask(acknowledged: readonly ClientRequest[]): void {
+  #request(acknowledged: readonly ClientRequest[]): void {
     // Prefer recent receipts, because a lagging orderer lacks the newest blocks.
     const back = this.#rng.below(this.#rng.happens(0.8) ? 4 : acknowledged.length);
     const request = acknowledged[Math.max(0, acknowledged.length - 1 - back)]!;
     const { block } = request.place!;
     const { subject, payload, contradiction } = this.#queryFor(request);
-    const askedAtMs = this.#cluster.world.nowMs;
+    const requestedAtMs = this.#cluster.world.nowMs;
     const headers = { 'Cairn-Wait-Ms': '100' };
     this.#bus.request(
       subject,
@@ -73,12 +73,11 @@ export class QueryClients {
       { timeoutMs: ATTEMPT_MS, headers },
       (outcome) => {
         if (outcome.kind !== 'reply') return;
-        const answer = jsonIn(outcome.message);
-        this.answered += 1;
-        const said =
-          'error' in answer ? contradictionInError(answer) : contradiction(answer, block);
+        const reply = jsonIn(outcome.message);
+        this.replied += 1;
+        const said = 'error' in reply ? contradictionInError(reply) : contradiction(reply, block);
         if (said === null) return;
-        const query = `${subject} ${payload}, asked at ${askedAtMs.toFixed(0)} ms`;
+        const query = `${subject} ${payload}, asked at ${requestedAtMs.toFixed(0)} ms`;
         const text = `${request.id} has a receipt for block ${block}, and the answer to ${query} is ${said}`;
         this.#verdict.fail('promise 4', text);
       },

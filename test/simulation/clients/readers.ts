@@ -50,10 +50,10 @@ export class Readers {
   }
 
   runUntil(untilMs: number, everyMs: number): void {
-    repeat(this.#cluster.world, this.#rng, { untilMs, everyMs }, () => this.#ask());
+    repeat(this.#cluster.world, this.#rng, { untilMs, everyMs }, () => this.#request());
   }
 
-  #ask(): void {
+  #request(): void {
     const node = this.#rng.pick(this.#cluster.nodes);
     const channel = node.channel(this.#channel);
     const height = channel?.height ?? 0;

@@ -50,7 +50,7 @@ export function changedBatch(
 
 /** Returns false if the leader rejects the change, for example because another is in progress. */
 export function propose(channel: Channel, config: ChannelConfig): boolean {
-  let isRefused = false;
+  let isRejected = false;
   const change = {
     settings: settingsOf(config),
     approvals: [],
@@ -60,7 +60,7 @@ export function propose(channel: Channel, config: ChannelConfig): boolean {
     force: true,
   };
   channel.configure(change, (outcome) => {
-    isRefused = typeof outcome === 'object' && 'code' in outcome;
+    isRejected = typeof outcome === 'object' && 'code' in outcome;
   });
-  return !isRefused;
+  return !isRejected;
 }

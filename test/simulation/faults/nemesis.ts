@@ -17,7 +17,7 @@ import { type Action, describeAction, type PlannedAction, type Target } from './
 import { Quarantine } from './quarantine.ts';
 
 /** After these errors, a restart with the same data would fail again. */
-const REFUSALS = new Set([
+const REJECTIONS = new Set([
   'DATA_OLDER_THAN_ACKNOWLEDGED',
   'RECORD_DAMAGED',
   'DATA_DAMAGED',
@@ -35,7 +35,7 @@ export class Nemesis implements Partial<Observer> {
   readonly #observer: Observer;
   /** How long each node stays down after its next exit. */
   readonly #downMs = new Map<NodeName, number>();
-  readonly #refused = new Set<NodeName>();
+  readonly #rejected = new Set<NodeName>();
   readonly #flood: (count: number) => void;
   readonly #ambushes: Ambush[] = [];
   readonly #quarantine: Quarantine;
@@ -71,15 +71,15 @@ export class Nemesis implements Partial<Observer> {
   /** The nodes that are expected to serve clients after all faults are healed. */
   get core(): SimulatedNode[] {
     return this.#cluster.nodes.filter(
-      ({ name }) => !this.#budget.isDamaged(name) && !this.#refused.has(name),
+      ({ name }) => !this.#budget.isDamaged(name) && !this.#rejected.has(name),
     );
   }
 
   life(name: NodeName, event: LifeEvent): void {
     const isEnd = event.kind === 'fatal' || event.kind === 'channelFailed';
-    if (isEnd && REFUSALS.has(event.code)) this.#refused.add(name);
+    if (isEnd && REJECTIONS.has(event.code)) this.#rejected.add(name);
     if (event.kind === 'channelRenewed') {
-      this.#refused.delete(name);
+      this.#rejected.delete(name);
       this.nodesWithLostData.add(name);
     }
     if (event.kind !== 'crashed' && event.kind !== 'stopped' && event.kind !== 'fatal') return;
@@ -122,7 +122,7 @@ export class Nemesis implements Partial<Observer> {
 
   #startAgain(name: NodeName): void {
     if (this.#healed && this.#budget.isDamaged(name)) return;
-    if (this.#refused.has(name)) return;
+    if (this.#rejected.has(name)) return;
     if (!this.#quarantine.has(name) || this.#quarantine.admits(name)) {
       this.#cluster.node(name).start();
     } else {

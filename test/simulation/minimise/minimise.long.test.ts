@@ -27,8 +27,8 @@ describe('delta debugging', () => {
   });
 
   test('returns the shortest list so far if the predicate starts to reject everything', () => {
-    let asked = 0;
-    const holds = (fewer: readonly number[]) => ++asked <= 5 && fewer.includes(8);
+    let requested = 0;
+    const holds = (fewer: readonly number[]) => ++requested <= 5 && fewer.includes(8);
     expect(shortest([1, 2, 3, 4, 5, 6, 7, 8], holds)).toEqual([7, 8]);
   });
 });

@@ -109,9 +109,9 @@ class Minimiser {
 
   /** Tries each of the step's candidates in turn, regenerating them after each success. */
   #each(step: Step): void {
-    let refused = 0;
-    for (let plans = step(this.#plan); refused < plans.length; plans = step(this.#plan)) {
-      if (!this.#tryCandidate(plans[refused]!)) refused += 1;
+    let rejected = 0;
+    for (let plans = step(this.#plan); rejected < plans.length; plans = step(this.#plan)) {
+      if (!this.#tryCandidate(plans[rejected]!)) rejected += 1;
     }
   }
 

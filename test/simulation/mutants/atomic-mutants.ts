@@ -40,8 +40,8 @@ const bugs: readonly Omit<Mutant, 'bug' | 'profile'>[] = [
     name: 'atomic batch not checked at the cut',
     does: 'a queued batch is proposed although the block limit has been lowered',
     file: `${submissions}/submissions.ts`,
-    find: 'const refusal = brokenBatchRule(request, rules, authors) ?? late;',
-    replace: 'const refusal = late;',
+    find: 'const rejection = brokenBatchRule(request, rules, authors) ?? late;',
+    replace: 'const rejection = late;',
     expects: ['I-21'],
   },
   {

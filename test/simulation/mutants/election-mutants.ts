@@ -152,10 +152,10 @@ export const electionMutants: readonly Mutant[] = [
     bug: 'B-24',
     does: 'an acknowledgement given to a leader of an older term counts for the new one',
     file: 'packages/raft/src/step.ts',
-    find: `if (message.term < state.term) answerStale(state, message);
+    find: `if (message.term < state.term) respondToStale(state, message);
       else if (message.term === state.term || enterTerm(state, message))`,
     replace: `if (message.type === 'appendResponse' && message.term < state.term) dispatch(state, message);
-      else if (message.term < state.term) answerStale(state, message);
+      else if (message.term < state.term) respondToStale(state, message);
       else if (message.term === state.term || enterTerm(state, message))`,
     expects: ['I-13', 'I-10', 'scenario'],
     profile: 'network',

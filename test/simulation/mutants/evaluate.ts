@@ -67,7 +67,7 @@ async function firstKill(
   let seeds = 0;
   for (const order of trials) {
     seeds += 1;
-    const found = await worker.ask(mutant, order);
+    const found = await worker.call(mutant, order);
     if (found === null || isPass(found) || !(await isSound(order))) continue;
     return { ...found, order, seeds };
   }

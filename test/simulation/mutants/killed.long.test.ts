@@ -36,7 +36,7 @@ async function isKilled(name: string, trials: readonly Trial[]): Promise<boolean
   const worker = await acquireWorker();
   try {
     for (const order of trials) {
-      const found = await worker.ask(name, order);
+      const found = await worker.call(name, order);
       if (found === null || found.by === 'vacuity') continue;
       if (order.onlyInvariant === undefined || found.by === order.onlyInvariant) return true;
     }

@@ -57,8 +57,8 @@ export const peerMutants: readonly Mutant[] = [
     bug: 'stolen login',
     does: 'frames are accepted from a process that has not completed the handshake',
     file: 'packages/orderer/src/peers/arrivals.ts',
-    find: 'if (answer !== this.#challenge) {',
-    replace: 'if (answer < 0) {',
+    find: 'if (response !== this.#challenge) {',
+    replace: 'if (response < 0) {',
     expects: ['I-23', 'liveness'],
   },
   {

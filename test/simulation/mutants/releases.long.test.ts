@@ -13,10 +13,10 @@ test.each(soundReleases)(
   '$name does not stop a channel whose members run two releases',
   async ({ name, profile }) => {
     const scenario = { kind: 'scenario', scenario: 'two releases', seed: 1 } as const;
-    expect(await worker.ask(name, scenario)).toBeNull();
+    expect(await worker.call(name, scenario)).toBeNull();
     for (const seed of [1, 2, 3]) {
       const order = { kind: 'seed', seed, profile: profile!, safetyMs: 10_000 } as const;
-      expect(await worker.ask(name, order), `seed ${seed}`).toBeNull();
+      expect(await worker.call(name, order), `seed ${seed}`).toBeNull();
     }
   },
 );

@@ -14,7 +14,7 @@ export interface TrialRequest {
 
 const loaded = new Map<string, typeof import('./trial.ts')>();
 
-async function answer({ mutant, order }: TrialRequest): Promise<Detection | null> {
+async function respond({ mutant, order }: TrialRequest): Promise<Detection | null> {
   let code = loaded.get(mutant);
   if (code === undefined) {
     const url = new URL('./trial.js', import.meta.url);
@@ -27,5 +27,5 @@ async function answer({ mutant, order }: TrialRequest): Promise<Detection | null
 
 process.on('disconnect', () => process.exit(0));
 process.on('message', async (request) => {
-  process.send!({ found: await answer(request as TrialRequest) });
+  process.send!({ found: await respond(request as TrialRequest) });
 });

@@ -9,7 +9,7 @@ import { nodeCrypto as crypto } from '@cairn/platform';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { checkout } from '../../docs/checkout.ts';
 import { makeGuardedDirectory } from '../../support/guarded-directory.ts';
-import { answersOf, ModelChannel, signerOf } from '../../support/model-channel.ts';
+import { ModelChannel, repliesOf, signerOf } from '../../support/model-channel.ts';
 import { builtFile, compiled } from './mutant.ts';
 import { witnessMutants } from './witness-mutants.ts';
 
@@ -33,8 +33,8 @@ async function servedAfterFailure(file: string): Promise<number | undefined> {
   const channel = new ModelChannel();
   channel.grow(3);
   const fetch = async (request: string): Promise<Uint8Array | null> => {
-    const answer = answersOf(channel)(request);
-    return typeof answer === 'string' ? utf8(answer) : answer;
+    const reply = repliesOf(channel)(request);
+    return typeof reply === 'string' ? utf8(reply) : reply;
   };
   const now = (): number => channel.timeS * 1_000;
   const { genesis, channelId } = channel;

@@ -16,7 +16,7 @@ const TIMEOUT_MS = 180_000;
 export class WorkerHandle {
   #child: ChildProcess | null = null;
 
-  ask(mutant: string, order: Trial): Promise<Detection | null> {
+  call(mutant: string, order: Trial): Promise<Detection | null> {
     this.#child ??= fork(workerScript, [], { execArgv: ['--max-semi-space-size=32'] });
     const child = this.#child;
     return new Promise((resolve, reject) => {

@@ -20,7 +20,7 @@ test('a correct cluster violates no invariant', () => {
   fixture.send(C, A, acknowledgement(2, 3));
   fixture.commitEverywhere(3);
   const place = { block: 1, index: 0, blockHash: 'hash of a' };
-  fixture.observer.answered(submission, { status: 200, code: null, duplicate: false, place });
+  fixture.observer.replied(submission, { status: 200, code: null, duplicate: false, place });
   fixture.observer.served({ node: B, channel: CHANNEL, number: 1, hash: 'hash of a' });
   fixture.crash(A);
   fixture.elect(B, 3, [C]);

@@ -101,7 +101,7 @@ export interface Submission {
   readonly payload: Uint8Array;
 }
 
-export interface Answer {
+export interface SubmissionReply {
   readonly status: number;
   readonly code: string | null;
   readonly duplicate: boolean;
@@ -174,7 +174,7 @@ export interface Observer {
   /** A line in the orderer's log. */
   logged(node: NodeName, channel: string, term: number, text: string): void;
   submitted(submission: Submission): void;
-  answered(submission: Submission, answer: Answer): void;
+  replied(submission: Submission, reply: SubmissionReply): void;
   served(block: ServedBlock): void;
   /** Describes an injected fault or an administrative action. */
   acted(text: string): void;
@@ -211,7 +211,7 @@ export function observerOf(observers: readonly Partial<Observer>[]): Observer {
     channelChanged: broadcast('channelChanged'),
     logged: broadcast('logged'),
     submitted: broadcast('submitted'),
-    answered: broadcast('answered'),
+    replied: broadcast('replied'),
     served: broadcast('served'),
     acted: broadcast('acted'),
   };

@@ -13,7 +13,7 @@ describe('the oracle', () => {
     const submission = fixture.submit('a');
     replicated(fixture);
     fixture.commitEverywhere(3);
-    fixture.observer.answered(submission, { ...committed, place });
+    fixture.observer.replied(submission, { ...committed, place });
     expect(fixture.violated).toBe('I-16');
   });
 
@@ -24,7 +24,7 @@ describe('the oracle', () => {
     const submission = fixture.submit('a');
     replicated(fixture);
     fixture.crash(A);
-    fixture.observer.answered(submission, { ...committed, place });
+    fixture.observer.replied(submission, { ...committed, place });
     expect(fixture.violated).toBeNull();
   });
 
@@ -33,7 +33,7 @@ describe('the oracle', () => {
     const submission = fixture.submit('a');
     fixture.store(A, {}, [entry(3, 2, 'a')]);
     fixture.crash(A);
-    fixture.observer.answered(submission, { ...committed, place });
+    fixture.observer.replied(submission, { ...committed, place });
     expect(fixture.violated).toBe('I-16');
   });
 
@@ -42,7 +42,7 @@ describe('the oracle', () => {
     const submission = fixture.submit('a');
     replicated(fixture);
     fixture.crash(B);
-    fixture.observer.answered(submission, { ...committed, place });
+    fixture.observer.replied(submission, { ...committed, place });
     expect(fixture.violated).toBe('I-16');
   });
 
@@ -76,8 +76,8 @@ describe('the oracle', () => {
 
   test('reports I-24 if a rejected transaction is committed', () => {
     const fixture = OracleFixture.led();
-    const refusal = { status: 503, code: 'NOT_LEADER', duplicate: false, place: null };
-    fixture.observer.answered(fixture.submit('a'), refusal);
+    const rejection = { status: 503, code: 'NOT_LEADER', duplicate: false, place: null };
+    fixture.observer.replied(fixture.submit('a'), rejection);
     replicated(fixture);
     fixture.view(A, { commit: 3 });
     expect(fixture.violated).toBe('I-24');
@@ -86,7 +86,7 @@ describe('the oracle', () => {
   test('allows a transaction with an unknown outcome to commit', () => {
     const fixture = OracleFixture.led();
     const unknown = { status: 504, code: 'OUTCOME_UNKNOWN', duplicate: false, place: null };
-    fixture.observer.answered(fixture.submit('a'), unknown);
+    fixture.observer.replied(fixture.submit('a'), unknown);
     replicated(fixture);
     fixture.view(A, { commit: 3 });
     expect(fixture.violated).toBeNull();

@@ -14,7 +14,7 @@
 import type { ChannelModel } from './channel-model.ts';
 import { describeEntry, type LogEntry } from './log-tree.ts';
 import type { Checker, Model } from './model.ts';
-import type { Answer, LifeEvent, NodeName, Submission, Verdict } from './observer.ts';
+import type { LifeEvent, NodeName, Submission, SubmissionReply, Verdict } from './observer.ts';
 import type { Replica } from './replica.ts';
 
 const UNKNOWN = 504;
@@ -32,7 +32,7 @@ interface IdHistory {
   /** The attempts that may still commit. */
   open: Attempt[];
   wasTried: boolean;
-  lastRefusal: string;
+  lastRejection: string;
   /** The log index at which the id was committed, or 0. */
   index: number;
 }
@@ -63,7 +63,7 @@ class Replies implements Checker {
     }
     let known = ids.get(id);
     if (known === undefined) {
-      known = { open: [], wasTried: false, lastRefusal: '', index: 0 };
+      known = { open: [], wasTried: false, lastRejection: '', index: 0 };
       ids.set(id, known);
     }
     return known;
@@ -75,8 +75,8 @@ class Replies implements Checker {
     known.open.push({ key: keyOf(submission), begunAt: ++this.#moments, endedAt: null });
   }
 
-  answered(submission: Submission, answer: Answer): void {
-    const { status, code, place, cause = null, isOfId = true } = answer;
+  replied(submission: Submission, reply: SubmissionReply): void {
+    const { status, code, place, cause = null, isOfId = true } = reply;
     if (place !== null) return this.#checkReceipt(submission, place);
     if (status === CONFLICT) return;
     const known = this.#of(submission.channel, submission.id);
@@ -92,7 +92,7 @@ class Replies implements Checker {
       (each) =>
         each !== own && !(isFinalRejection && each.endedAt !== null && each.endedAt < own.begunAt),
     );
-    known.lastRefusal = `${status} ${cause ?? code ?? ''}`;
+    known.lastRejection = `${status} ${cause ?? code ?? ''}`;
   }
 
   life(node: NodeName, event: LifeEvent): void {
@@ -115,7 +115,10 @@ class Replies implements Checker {
     return unreported[number - channel.committedBlocks.length];
   }
 
-  #checkReceipt({ channel: name, id }: Submission, place: NonNullable<Answer['place']>): void {
+  #checkReceipt(
+    { channel: name, id }: Submission,
+    place: NonNullable<SubmissionReply['place']>,
+  ): void {
     const { cluster } = this.#model;
     const entry = this.#blockAt(this.#model.channel(name), place.block);
     const isTrue =
@@ -141,7 +144,7 @@ class Replies implements Checker {
     if (kind !== 'data') return;
     for (const id of this.#model.cluster.idsIn(block!)) {
       const known = this.#of(name, id);
-      const { index: before, wasTried, open, lastRefusal } = known;
+      const { index: before, wasTried, open, lastRejection } = known;
       known.index = index;
       if (before !== 0) {
         const text = `${id} of ${name} is committed at log indexes ${before} and ${index}`;
@@ -149,8 +152,8 @@ class Replies implements Checker {
       }
       if (!wasTried || open.length > 0) continue;
       const text = `${id} of ${name} is committed at log index ${index}`;
-      const refused = `every attempt that could commit it was refused before, last with ${lastRefusal}`;
-      this.#verdict.fail('I-24', `${text}, and ${refused}`);
+      const rejected = `every attempt that could commit it was refused before, last with ${lastRejection}`;
+      this.#verdict.fail('I-24', `${text}, and ${rejected}`);
     }
   };
 }

@@ -91,8 +91,8 @@ class Time implements Checker {
     if (Math.abs(offMs) <= OFF_MS_MAX) return;
     const before = channel.committedBlocks[number - 1]?.block;
     if (offMs > 0 && before != null && cluster.timestampIn(before) === timestampMs) return;
-    const isDoubtful = (node: NodeName) => offMs < 0 && !made.heard.has(node);
-    const isWrong = (node: NodeName) => made.wrong.has(node) || isDoubtful(node);
+    const isAmbiguous = (node: NodeName) => offMs < 0 && !made.heard.has(node);
+    const isWrong = (node: NodeName) => made.wrong.has(node) || isAmbiguous(node);
     if (!this.#isMinority(channel, entry, isWrong)) return;
     const text = `block ${number} of ${channel.name} is dated ${offMs} ms off`;
     const wrong = made.wrong.size === 0 ? 'no clock' : `only the clock of ${[...made.wrong]}`;

@@ -1,6 +1,5 @@
 /** Coverage marks: situations that must occur at least once in a thousand seeds. */
 import type {
-  Answer,
   ChannelView,
   DiskTransaction,
   Garbage,
@@ -9,6 +8,7 @@ import type {
   Observer,
   SentMessage,
   Submission,
+  SubmissionReply,
 } from '../oracle/observer.ts';
 
 export const markNames = [
@@ -203,8 +203,8 @@ export class Coverage implements Partial<Observer> {
     for (const [pattern, name] of marksOfLogLines) if (pattern.test(text)) this.mark(name);
   }
 
-  answered({ id }: Submission, answer: Answer): void {
-    const { status, code, duplicate, cause = null, isOfId } = answer;
+  replied({ id }: Submission, reply: SubmissionReply): void {
+    const { status, code, duplicate, cause = null, isOfId } = reply;
     if (isOfId && code !== null && needProof.has(code)) {
       this.mark(isUuid(id) ? 'id made by an orderer refused' : 'refusal proved by a majority');
     }

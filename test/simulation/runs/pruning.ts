@@ -14,7 +14,7 @@ import type { Rng } from '../world/random.ts';
 const POLL_MS = 50;
 /** How many pruned blocks to fetch from each member at the end of the run. */
 const FETCHES_AT_END = 5;
-const ANSWER_MS = 5_000;
+const REPLY_MS = 5_000;
 const RETRY_MS = 500;
 
 export class PruningChecker {
@@ -64,14 +64,16 @@ export class PruningChecker {
   /** Checks that every member can serve the blocks that it has pruned. */
   check({ blocks }: FinalChain, core: readonly SimulatedNode[]): void {
     const { world } = this.#cluster;
-    const asked = core.flatMap((node) => {
+    const requested = core.flatMap((node) => {
       const kept = node.firstKeptBlock(this.#channel);
       const numbers = Array.from({ length: FETCHES_AT_END }, () => this.#rng.below(kept + 1));
-      return kept === 0 ? [] : numbers.map((number) => this.#ask(node.name, number));
+      return kept === 0 ? [] : numbers.map((number) => this.#query(node.name, number));
     });
-    const isOver = () => asked.every(({ bytes }) => bytes !== null);
-    if (world.runUntil(isOver, ANSWER_MS) || world.stopped) {
-      const wrong = asked.find(({ number, bytes }) => !equalBytes(bytes!, blocks[number]!.bytes));
+    const isOver = () => requested.every(({ bytes }) => bytes !== null);
+    if (world.runUntil(isOver, REPLY_MS) || world.stopped) {
+      const wrong = requested.find(
+        ({ number, bytes }) => !equalBytes(bytes!, blocks[number]!.bytes),
+      );
       if (wrong === undefined) return;
       this.#verdict.fail(
         'I-28',
@@ -79,31 +81,31 @@ export class PruningChecker {
       );
       return;
     }
-    const { node, number, said } = asked.find(({ bytes }) => bytes === null)!;
+    const { node, number, said } = requested.find(({ bytes }) => bytes === null)!;
     this.#verdict.fail('I-28', `${node} does not show the old block ${number}: ${said}`);
   }
 
-  #ask(node: string, number: number): Fetch {
-    const asked: Fetch = { node, number, bytes: null, said: 'no answer' };
-    this.#request(asked);
-    return asked;
+  #query(node: string, number: number): Fetch {
+    const requested: Fetch = { node, number, bytes: null, said: 'no answer' };
+    this.#request(requested);
+    return requested;
   }
 
   /**
    * Retries after an error, because an orderer briefly avoids an archive that failed to respond.
    */
-  #request(asked: Fetch): void {
-    const { node, number } = asked;
+  #request(requested: Fetch): void {
+    const { node, number } = requested;
     const headers = { Accept: 'application/octet-stream' };
-    const options = { timeoutMs: ANSWER_MS, headers };
+    const options = { timeoutMs: REPLY_MS, headers };
     const subject = subjects.fetchFrom(this.#channel, node);
     this.#bus.request(subject, Buffer.from(String(number)), options, (outcome) => {
       if (outcome.kind !== 'reply') return;
       const { message } = outcome;
-      if (message.header('Content-Type') === headers.Accept) asked.bytes = message.payload;
+      if (message.header('Content-Type') === headers.Accept) requested.bytes = message.payload;
       else {
-        asked.said = Buffer.from(message.payload).toString();
-        this.#cluster.world.in(RETRY_MS, () => this.#request(asked));
+        requested.said = Buffer.from(message.payload).toString();
+        this.#cluster.world.in(RETRY_MS, () => this.#request(requested));
       }
     });
   }

@@ -39,14 +39,14 @@ async function serve(waiting: Iterator<SeedJob>, done: WorkerPool['done']): Prom
   let child: ChildProcess | null = null;
   for (let next = waiting.next(); !next.done; next = waiting.next()) {
     child ??= fork(worker, ['worker'], { execArgv: engine });
-    const outcome = await ask(child, next.value);
+    const outcome = await query(child, next.value);
     if (outcome === 'died') child = null;
     done(next.value, outcome);
   }
   child?.disconnect();
 }
 
-function ask(child: ChildProcess, job: SeedJob): Promise<Outcome | 'died'> {
+function query(child: ChildProcess, job: SeedJob): Promise<Outcome | 'died'> {
   return new Promise((resolve) => {
     const settle = (outcome: Outcome | 'died') => {
       child.removeAllListeners('message');

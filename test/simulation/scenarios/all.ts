@@ -8,7 +8,7 @@ import { indexScenarios } from './index-scenarios.ts';
 import { keyScenarios } from './key-scenarios.ts';
 import { membershipScenarios } from './membership-scenarios.ts';
 import { operatorScenarios } from './operator-scenarios.ts';
-import { refusalScenarios } from './refusal-scenarios.ts';
+import { rejectionScenarios } from './rejection-scenarios.ts';
 import { releaseScenarios } from './release-scenarios.ts';
 import { removalScenarios } from './removal-scenarios.ts';
 import { replicationScenarios } from './replication-scenarios.ts';
@@ -23,7 +23,7 @@ export const scenarios: readonly Scenario[] = [
   ...replicationScenarios,
   ...membershipScenarios,
   ...removalScenarios,
-  ...refusalScenarios,
+  ...rejectionScenarios,
   ...keyScenarios,
   ...heightScenarios,
   ...waitingScenarios,

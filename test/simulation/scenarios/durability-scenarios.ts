@@ -490,7 +490,7 @@ export const durabilityScenarios: readonly Scenario[] = [
       const before = harness.interceptor.sent.length;
       harness.start('orderer3');
       const sent = () => harness.interceptor.sent.slice(before);
-      const isAsked = () => sent().some((each) => each.from === 'orderer3' && isVote(each));
+      const isRequested = () => sent().some((each) => each.from === 'orderer3' && isVote(each));
       const isEncouraged = () =>
         sent().some(
           ({ from, message }) =>
@@ -498,7 +498,7 @@ export const durabilityScenarios: readonly Scenario[] = [
         );
       harness.until('orderer2 would vote for orderer3', isEncouraged, 8_000);
       harness.run(100);
-      harness.check(!isAsked(), 'the start of orderer3 is not on the disk of orderer2 yet');
+      harness.check(!isRequested(), 'the start of orderer3 is not on the disk of orderer2 yet');
       harness.finish();
     },
   },

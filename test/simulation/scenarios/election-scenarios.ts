@@ -14,14 +14,14 @@ export const electionScenarios: readonly Scenario[] = [
     play(harness) {
       const third = 'orderer3';
       harness.interceptor.rule = (sent) =>
-        isRefusal(sent) || isPreVoteAfterFirst(sent) || (isAnyVote(sent) && sent.from === third)
+        isRejection(sent) || isPreVoteAfterFirst(sent) || (isAnyVote(sent) && sent.from === third)
           ? 'drop'
           : isVote(sent)
             ? 'hold'
             : 'pass';
       harness.start(...harness.names);
-      const asking = () => harness.interceptor.held.filter(({ to }) => to === third);
-      const candidates = () => [...new Set(asking().map(({ from }) => from))];
+      const request = () => harness.interceptor.held.filter(({ to }) => to === third);
+      const candidates = () => [...new Set(request().map(({ from }) => from))];
       harness.until('two are candidates', () => candidates().length === 2);
       // Pick a node that is still a candidate. One of the two might have started the next election
       // already, and would ignore the vote.
@@ -426,7 +426,7 @@ export const electionScenarios: readonly Scenario[] = [
 const isPreVoteAfterFirst = ({ message }: SentMessage): boolean =>
   message.type === 'vote' && message.pre && message.term > 2;
 
-const isRefusal = ({ message }: SentMessage): boolean =>
+const isRejection = ({ message }: SentMessage): boolean =>
   message.type === 'voteResponse' && !message.granted;
 
 const isStalled = (harness: Harness): boolean =>

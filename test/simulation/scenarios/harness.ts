@@ -335,9 +335,9 @@ export class Harness {
           `${id} was acknowledged at ${reply.block}/${reply.index}: ${position?.block}`,
         );
       }
-      const isRefused = reply?.status === 504 && reply.error?.proposed === false;
+      const isRejected = reply?.status === 504 && reply.error?.proposed === false;
       const others = this.submissions.filter((each) => each.id === id).length;
-      if (isRefused && position !== undefined && others === 1) {
+      if (isRejected && position !== undefined && others === 1) {
         this.#fail('promise 4', `${id} was never ordered and stands at ${position.block}`);
       }
     }

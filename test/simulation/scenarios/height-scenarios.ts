@@ -3,7 +3,7 @@ import { subjects } from '../world/cluster.ts';
 import { CHANNEL, dropping, type Harness, partition } from './harness.ts';
 import type { Scenario } from './scenario.ts';
 
-interface Answer {
+interface SubmissionReply {
   readonly error?: { readonly retryable: boolean };
   readonly block?: { readonly number: number };
   readonly leader?: string | null;
@@ -20,15 +20,15 @@ function checkReads(harness: Harness, height: number): void {
     [subjects.fetch(CHANNEL), 'newest'] as const,
     [subjects.info(CHANNEL), ''] as const,
   ]);
-  const answers: Answer[] = [];
+  const replies: SubmissionReply[] = [];
   for (const [subject, text] of requests) {
     bus.request(subject, Buffer.from(text), { timeoutMs: 10_000 }, (outcome) => {
       if (outcome.kind === 'reply')
-        answers.push(JSON.parse(`${Buffer.from(outcome.message.payload)}`));
+        replies.push(JSON.parse(`${Buffer.from(outcome.message.payload)}`));
     });
   }
-  harness.until('the reads are answered', () => answers.length === requests.length);
-  for (const { error, block, leader, height: reported } of answers) {
+  harness.until('the reads are answered', () => replies.length === requests.length);
+  for (const { error, block, leader, height: reported } of replies) {
     // Without a leader, `info` describes only the orderer that answers.
     if (error?.retryable || leader === null) continue;
     const seen = block === undefined ? reported : block.number + 1;

@@ -187,13 +187,13 @@ export const replicationScenarios: readonly Scenario[] = [
       const before = harness.interceptor.sent.length;
       harness.interceptor.rule = () => 'pass';
       harness.untilAgreed();
-      const refused = harness.interceptor.sent
+      const rejected = harness.interceptor.sent
         .slice(before)
         .filter(
           ({ from, message }) =>
             from === 'orderer1' && message.type === 'appendResponse' && message.reject,
         );
-      harness.check(refused.length <= 4, `the logs met after ${refused.length} refusals`);
+      harness.check(rejected.length <= 4, `the logs met after ${rejected.length} refusals`);
       harness.finish();
     },
   },

@@ -9,7 +9,7 @@ import type { Scenario } from './scenario.ts';
 const bugs = ['writers'];
 const oneBlock = { ...standardLimits.pipeline, blocksInFlightMax: 1 };
 
-function refused(harness: Harness, submission: Submitted, code: string): void {
+function rejected(harness: Harness, submission: Submitted, code: string): void {
   harness.until(`${submission.id} is answered`, () => submission.reply !== null);
   const found = submission.reply?.error?.code;
   harness.check(found === code, `${submission.id} is refused with ${code}, not ${found}`);
@@ -48,7 +48,7 @@ export const writerScenarios: readonly Scenario[] = [
       harness.run(100);
       harness.check(queue.count === before, `${queue.count - before} of them wait in the queue`);
       const codes = ['NOT_SIGNED', 'NOT_A_WRITER', 'NOT_SIGNED'];
-      for (const [at, submission] of strangers.entries()) refused(harness, submission, codes[at]!);
+      for (const [at, submission] of strangers.entries()) rejected(harness, submission, codes[at]!);
       harness.finish();
     },
   },
@@ -68,7 +68,7 @@ export const writerScenarios: readonly Scenario[] = [
       );
       // The transaction is admitted under the old settings, but its block is cut under the new
       // ones.
-      refused(harness, harness.submit('waiting', 'orderer1'), 'NOT_SIGNED');
+      rejected(harness, harness.submit('waiting', 'orderer1'), 'NOT_SIGNED');
       harness.until('it may be open again', () =>
         propose(channel, changeSettings(channel.config, { policies: {} })),
       );

@@ -8,7 +8,6 @@
 
 import type { MemoryDelivery } from '@cairn/testing/memory';
 import type {
-  Answer,
   ChannelView,
   DiskTransaction,
   LifeEvent,
@@ -17,6 +16,7 @@ import type {
   SentMessage,
   ServedBlock,
   Submission,
+  SubmissionReply,
 } from '../oracle/observer.ts';
 import type { World } from '../world/world.ts';
 import { describeMessage, describeTransaction, describeView } from './describe.ts';
@@ -160,8 +160,8 @@ export class Trace implements Observer {
     this.#note(12, '', submission.attempt, submits, submission);
   }
 
-  answered(submission: Submission, answer: Answer): void {
-    this.#note(13, '', answer.status, describeAnswer, { submission, answer });
+  replied(submission: Submission, answer: SubmissionReply): void {
+    this.#note(13, '', answer.status, describeReply, { submission, answer });
   }
 
   served(block: ServedBlock): void {
@@ -221,12 +221,12 @@ function describeChange(change: {
   return `${change.channel}: ${describeView(change.now, change.before)}`;
 }
 
-function describeAnswer({
+function describeReply({
   submission: { client, id },
   answer: { status, code, place },
 }: {
   readonly submission: Submission;
-  readonly answer: Answer;
+  readonly answer: SubmissionReply;
 }): string {
   const where = place === null ? '' : ` at ${place.block}/${place.index}`;
   return `${client} is told of ${id}: ${status}${where} ${code ?? ''}`;

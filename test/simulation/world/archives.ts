@@ -17,7 +17,7 @@ import {
   toHex,
   utf8,
 } from '@cairn/ledger';
-import type { Archive, ArchiveAnswer, ArchiveRead } from '@cairn/orderer';
+import type { Archive, ArchiveRead, ArchiveResponse } from '@cairn/orderer';
 import { networkFailure } from '@cairn/platform';
 import { fileOfBlocks, pathOfBlocks } from '../../support/memory-archive.ts';
 import type { NodeName } from '../oracle/observer.ts';
@@ -116,15 +116,15 @@ export class Archives {
           this.#world.in(TIMEOUT_MS, () => done(networkFailure('silent')));
           return;
         }
-        this.#world.in(1 + this.#rng.around(5), () => done(this.#answer(node, server, request)));
+        this.#world.in(1 + this.#rng.around(5), () => done(this.#respond(node, server, request)));
       },
     };
   }
 
-  #answer(node: NodeName, server: Server, read: ArchiveRead): ArchiveAnswer {
-    const { address, path, from, to, question } = read;
+  #respond(node: NodeName, server: Server, read: ArchiveRead): ArchiveResponse {
+    const { address, path, from, to, nonce } = read;
     if (server.fault === 'away') return networkFailure('notListening');
-    const name = `${path}?${question}`;
+    const name = `${path}?${nonce}`;
     const stored = server.cache?.get(name);
     const file = stored?.file ?? server.files.get(path);
     if (file === undefined) return networkFailure('missing');

@@ -11,9 +11,9 @@ test('events at the same instant run in the order in which they were added, even
   const rng = createRng(3, 'wheel');
   const wheel = new EventWheel();
   const times = Array.from({ length: 500 }, () => rng.below(3) * 4096 + rng.below(40));
-  const asked = times.map((atMs, order) => wheel.add(atMs, () => {}, order));
+  const requested = times.map((atMs, order) => wheel.add(atMs, () => {}, order));
   for (const time of [...new Set(times)].sort((one, other) => one - other)) {
-    const due = asked.filter(({ atMs }) => atMs === time);
+    const due = requested.filter(({ atMs }) => atMs === time);
     expect([...due, null].map(() => wheel.take(time))).toEqual([...due, null]);
   }
 });

@@ -19,7 +19,7 @@ import {
   type LoggingOrderer,
   line,
   linesAfter,
-  refusalLine,
+  rejectionLine,
   returnLines,
   type Way,
   writingLine,
@@ -28,7 +28,7 @@ import {
 export interface BlogStage {
   readonly channel: string;
   readonly orderers: readonly LoggingOrderer[];
-  ask(expression: string): Promise<Sample[]>;
+  queryInstant(expression: string): Promise<Sample[]>;
   stop(orderer: string): Promise<unknown>;
   kill(orderer: string): Promise<unknown>;
   start(orderer: string): Promise<unknown>;
@@ -72,12 +72,12 @@ interface Leader {
 async function leaderOf(stage: BlogStage, except = ''): Promise<Leader> {
   const ofChannel = `channel="${stage.channel}"`;
   const name = await until(stage, 'one orderer leads', async () => {
-    const leading = await stage.ask(`cairn_raft_is_leader{${ofChannel}} == 1`);
+    const leading = await stage.queryInstant(`cairn_raft_is_leader{${ofChannel}} == 1`);
     const [only] = leading.map(({ labels }) => labels.instance ?? '');
     return leading.length === 1 && only !== except ? only : null;
   });
   const own = async (metric: string): Promise<number> => {
-    const [sample] = await stage.ask(`${metric}{${ofChannel},instance="${name}"}`);
+    const [sample] = await stage.queryInstant(`${metric}{${ofChannel},instance="${name}"}`);
     return sample?.value ?? 0;
   };
   return { name, id: await own('cairn_raft_leader_id'), term: await own('cairn_raft_term') };
@@ -118,7 +118,7 @@ async function expectReturn(stage: BlogStage, { old, next, how, missed }: Return
   await stage.start(old.name);
   const fromByte = ends.get(old.name) ?? 0;
   await expectLog(stage, old.name, fromByte, returnLines(old.id, next.id));
-  await expectLog(stage, next.name, ends.get(next.name) ?? 0, [refusalLine(old.id, how)]);
+  await expectLog(stage, next.name, ends.get(next.name) ?? 0, [rejectionLine(old.id, how)]);
   await expectLog(stage, old.name, fromByte, [writingLine(missed)]);
   await expectQueries(stage, { leader: next.name, reporting: stage.orderers.length });
   const { term } = await leaderOf(stage);
@@ -195,7 +195,7 @@ async function expectQuery(
     stage,
     () => `${query} gives ${expected}, but it gave ${seen || 'nothing'}`,
     async () => {
-      seen = read(await stage.ask(query));
+      seen = read(await stage.queryInstant(query));
       return seen === expected ? true : null;
     },
   );

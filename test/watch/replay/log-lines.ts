@@ -130,7 +130,7 @@ export function returnLines(id: number, leaderId: number): RegExp[] {
  * ask for a term that already has a leader, and etcd's Raft rejects that request before it checks
  * the lease.
  */
-export function refusalLine(id: number, wentBy: 'stop' | 'kill'): RegExp {
+export function rejectionLine(id: number, wentBy: 'stop' | 'kill'): RegExp {
   const ignored = line(
     `<n> <log> ignored MsgPreVote from ${id} <log> at term <n>: lease is not expired (remaining ticks: <n>)`,
   );

@@ -6,7 +6,13 @@
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { styleText } from 'node:util';
-import { ask, exitCodes, type ReplayOptions, silentOrderers, WatchError } from '@cairn/grafana';
+import {
+  exitCodes,
+  queryInstant,
+  type ReplayOptions,
+  silentOrderers,
+  WatchError,
+} from '@cairn/grafana';
 import { type BlogStage, replayBlog } from './blog.ts';
 
 /** A smaller cluster cannot elect a leader while one orderer is stopped. */
@@ -32,9 +38,9 @@ export async function replay(options: ReplayOptions): Promise<void> {
   const stage: BlogStage = {
     channel: options.channel,
     orderers: cluster.orderers,
-    ask: (expression) => {
+    queryInstant: (expression) => {
       if (signal.aborted) throw interrupted();
-      return askOrSay(prometheus, expression);
+      return queryOrReport(prometheus, expression);
     },
     stop: (orderer) => end('stop', orderer),
     kill: (orderer) => end('kill', orderer),
@@ -80,9 +86,9 @@ async function requireReady({ cluster, channel }: ReplayOptions): Promise<void> 
   throw new WatchError(exitCodes.unavailable, sentence);
 }
 
-async function askOrSay(prometheus: string, expression: string) {
+async function queryOrReport(prometheus: string, expression: string) {
   try {
-    return await ask(prometheus, expression);
+    return await queryInstant(prometheus, expression);
   } catch (error) {
     const reason = error instanceof Error ? error.message : `${error}`;
     const sentence = `Prometheus at ${prometheus} did not answer "${expression}": ${reason}.`;

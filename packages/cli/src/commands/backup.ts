@@ -10,7 +10,7 @@ import {
 } from '@cairn/cluster';
 import { realRandom } from '@cairn/platform';
 import { drawDirectory, LOST_RECORDS, restoreData, StoreError } from '@cairn/store';
-import { refused, usageError } from '@cairn/toolkit';
+import { rejected, usageError } from '@cairn/toolkit';
 import { z } from 'zod';
 import { defineCommand, shellWord } from '../framework/command.ts';
 import { withAdministration } from '../framework/connection.ts';
@@ -90,7 +90,7 @@ function targetOf(
   requireOrderer(clusterDir, orderer);
   if (existsSync(clusterDir.log(orderer))) return dataDirectoryOf(clusterDir, orderer);
   const message = `${orderer} has never run on this machine. Restore on its own machine, and specify its data directory with --to.`;
-  throw refused(message);
+  throw rejected(message);
 }
 
 function adviceFor({ code, details }: StoreError): string {
@@ -127,7 +127,7 @@ export const restoreCommand = defineCommand({
       });
     });
     const { damagedIndexes, damage } = await restoring.catch((error: unknown) => {
-      throw error instanceof StoreError ? refused(`${error.message}${adviceFor(error)}`) : error;
+      throw error instanceof StoreError ? rejected(`${error.message}${adviceFor(error)}`) : error;
     });
     const start =
       orderer === undefined ? 'Start the orderer' : `Run "cairn orderer start ${orderer}"`;

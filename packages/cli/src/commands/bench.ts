@@ -62,7 +62,7 @@ function reportView(report: Report): string {
  * Returns the exit code for a run in which no transaction was ordered. It is the code that
  * `cairn submit` would return for the run's first error.
  */
-function exitCodeOfRefused({ refused }: Report): number {
+function exitCodeOfRejections({ refused }: Report): number {
   const [code = ''] = Object.keys(refused);
   return isErrorCode(code) ? exitCodeOf(errorRow(code).status) : exitCodes.unavailable;
 }
@@ -167,7 +167,7 @@ export const benchCommand = defineCommand({
       const report = await withProgress(terminal, 'submitting', transactions, (progress) =>
         measure(input, signal, clients, progress),
       );
-      const ended = report.transactions === 0 ? exitCodeOfRefused(report) : exitCodes.done;
+      const ended = report.transactions === 0 ? exitCodeOfRejections(report) : exitCodes.done;
       const exitCode = signal.aborted ? exitCodes.interrupted : ended;
       return { json: report, text: reportView(report), exitCode };
     } finally {

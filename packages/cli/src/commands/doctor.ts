@@ -67,7 +67,7 @@ export const doctorCommand = defineCommand({
         terminal.print(withTypedCommands(terminal, lineOf(line)));
     }
     const ok = !findings.some(isProblem);
-    const exitCode = ok ? exitCodes.done : exitCodes.refused;
+    const exitCode = ok ? exitCodes.done : exitCodes.rejected;
     return { json: { ok, findings }, text: summaryOf(shown), exitCode };
   },
 });

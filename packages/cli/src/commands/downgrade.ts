@@ -1,7 +1,7 @@
 /** `cairn orderer downgrade`: prepares a data directory for a rollback to release 0.5. */
 
 import { downgradeData, StoreError } from '@cairn/store';
-import { refused } from '@cairn/toolkit';
+import { rejected } from '@cairn/toolkit';
 import { z } from 'zod';
 import { defineCommand } from '../framework/command.ts';
 import { argument, commonOptions } from '../framework/options.ts';
@@ -24,7 +24,7 @@ export const downgradeCommand = defineCommand({
     await withProgress(terminal, 'converting ids', 0, (progress) =>
       downgradeData(data, progress),
     ).catch((error: unknown) => {
-      throw error instanceof StoreError ? refused(error.message) : error;
+      throw error instanceof StoreError ? rejected(error.message) : error;
     });
     return { json: { data }, text: [`${tick} Release 0.5 can now open ${data}.`] };
   },

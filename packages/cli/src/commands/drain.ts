@@ -15,7 +15,7 @@ const schema = z.object({ orderer: ordererArgument, ...connectionOptions });
 
 const POLL_MS = 100;
 
-async function ask(
+async function requestDrain(
   verb: 'drain' | 'undrain',
   session: ConnectedSession<z.output<typeof schema>>,
 ): Promise<DrainReply> {
@@ -48,7 +48,7 @@ export const drainCommand = defineCommand({
   schema,
   run: async (input, session) => {
     const { orderer } = input;
-    const json = await withAdministration(input, session, (open) => ask('drain', open));
+    const json = await withAdministration(input, session, (open) => requestDrain('drain', open));
     if (json.leads.length === 0) {
       return { json, text: `${tick} ${orderer} is drained: it leads no channel.` };
     }
@@ -70,7 +70,7 @@ export const undrainCommand = defineCommand({
   },
   schema,
   run: async (input, session) => {
-    const json = await withAdministration(input, session, (open) => ask('undrain', open));
+    const json = await withAdministration(input, session, (open) => requestDrain('undrain', open));
     return { json, text: `${tick} ${input.orderer} can lead again.` };
   },
 });

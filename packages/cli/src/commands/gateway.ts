@@ -143,19 +143,19 @@ function accessLogOf({ accessLog: file, accessLogReads: reads }: Input) {
 async function startOperations(input: Input, gateway: RunningGateway, bus: Connection['bus']) {
   const { operationsHost: host, operationsPort: port, hosts } = input;
   if (port === undefined) return null;
-  const { healthResponse, json, refuseWith, serveOperations } = await import('@cairn/http');
+  const { healthResponse, json, rejectWith, serveOperations } = await import('@cairn/http');
   const { Metrics, metricNames } = await import('@cairn/orderer/metrics');
   const metrics = new Metrics(metricNames.filter((name) => name.startsWith('cairn_http_')));
   metrics.watchHttp(gateway.readings);
   metrics.eventLoopLag.startTimer();
   return serveOperations({ host, port, hosts }, async (path, method) => {
-    if (method !== 'GET' && method !== 'HEAD') return refuseWith('METHOD_NOT_ALLOWED');
+    if (method !== 'GET' && method !== 'HEAD') return rejectWith('METHOD_NOT_ALLOWED');
     if (path === '/livez') return json(200, { live: true });
     if (path === '/healthz') {
       return healthResponse(bus.connected ? null : 'There is no connection to NATS.');
     }
     if (path !== '/metrics') {
-      return refuseWith('NOT_FOUND', { message: 'Not found. Use /livez, /healthz or /metrics.' });
+      return rejectWith('NOT_FOUND', { message: 'Not found. Use /livez, /healthz or /metrics.' });
     }
     return new Response(await metrics.text(), { headers: { 'Content-Type': metrics.contentType } });
   });

@@ -138,7 +138,7 @@ async function rotate(input: Input, session: CommandSession): Promise<Result> {
   }
   if (!all) nameIn(input);
   const rotation = await import('@cairn/cluster/rotation');
-  rotation.refuseRotationInOrganization(session.clusterDir, name);
+  rotation.rejectRotationInOrganization(session.clusterDir, name);
   return await withClusterLock(input, session, async (connection) => {
     const common = { ...connection, input, observer: observerOf(session) };
     const one = async (orderer: string): Promise<boolean> => {
@@ -156,7 +156,7 @@ async function rotate(input: Input, session: CommandSession): Promise<Result> {
     };
     if (all) {
       await rotateAll(connection.clusterDir, name ?? null, {
-        ask: (orderer) => rotation.checkRotation({ ...common, name: orderer }),
+        check: (orderer) => rotation.checkRotation({ ...common, name: orderer }),
         rotate: (orderer, left) => {
           terminal.note(`${left} ${left === 1 ? 'key is' : 'keys are'} left to replace.`);
           return one(orderer);

@@ -88,7 +88,7 @@ async function preview(
   const { submit, duplicate, skip, conflict } = counts;
   return {
     text: `Dry run: ${formatCount(submit, 'record')} would be submitted, ${formatNumber(duplicate + skip)} skipped and ${formatNumber(conflict)} rejected.`,
-    exitCode: conflict === 0 ? exitCodes.done : exitCodes.refused,
+    exitCode: conflict === 0 ? exitCodes.done : exitCodes.rejected,
   };
 }
 

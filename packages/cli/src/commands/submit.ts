@@ -170,9 +170,9 @@ export function withAuthorHint(
   const isUnsigned = error instanceof CairnError && error.code === 'NOT_SIGNED';
   if (!isUnsigned || author !== undefined || user === undefined) return error;
   if (!existsSync(clusterDir.signingSeed(user))) return error;
-  const { refusal } = error;
+  const rejection = error.refusal;
   const message = `This channel only accepts transactions signed by its writers. Add "--author ${user}"; --user only sets the login.`;
-  return new CairnError({ ...refusal, error: { ...refusal.error, message } });
+  return new CairnError({ ...rejection, error: { ...rejection.error, message } });
 }
 
 /** Returns the command that repeats an import with the same id for each line. */

@@ -25,7 +25,7 @@ import { usageError } from '@cairn/toolkit';
 import type { UserAccess } from '@cairn/transport';
 import { z } from 'zod';
 import { type CommandSession, defineCommand, type Result } from '../framework/command.ts';
-import { canAsk, confirm } from '../framework/confirm.ts';
+import { canPrompt, confirm } from '../framework/confirm.ts';
 import {
   argument,
   clusterPrefixOption,
@@ -110,7 +110,7 @@ async function addNatsUser(
  */
 async function confirmFirstToken(yes: boolean, session: CommandSession): Promise<void> {
   const isOpen = !readHttpUsers(session.clusterDir).tokensRequired;
-  if (!isOpen || !canAsk(session.terminal)) return;
+  if (!isOpen || !canPrompt(session.terminal)) return;
   const loss =
     'The REST API and the console are currently open to everyone. Once the first token exists, they reject requests without a token.';
   await confirm(session, { loss, word: 'yes', yes });

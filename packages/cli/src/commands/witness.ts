@@ -23,12 +23,12 @@ import {
 } from '@cairn/toolkit';
 import type { Problem } from '@cairn/witness';
 import {
-  type Answer,
   boundedGet,
   Collector,
   checkpointPath,
   createKeyFile,
   fetchFromAny,
+  type HttpResponse,
   openWitnessKey,
   readKeyFile,
   readLogKey,
@@ -312,7 +312,7 @@ function openCollector(
 const servedBy = ({ witnessed, collector }: Watched) =>
   collector === null ? witnessed.published : collector.witnessed;
 
-function handleRequest(path: string, watched: readonly Watched[]): Answer | null {
+function handleRequest(path: string, watched: readonly Watched[]): HttpResponse | null {
   if (path === '/healthz') {
     const isHealthy = watched.every(({ problem }) => problem === null);
     const channels = watched.map((each) => {

@@ -95,9 +95,9 @@ export async function unreportedArchiveFindings(
  */
 function readArchiveId(reader: HttpArchive, address: string): Promise<string | NetworkFailure> {
   return new Promise((resolve) =>
-    reader.read({ address, path: 'place', from: 1, to: 64, question: null }, (answer) => {
-      if ('cause' in answer) return resolve(answer);
-      const place = Buffer.from(answer).toString().trim();
+    reader.read({ address, path: 'place', from: 1, to: 64, nonce: null }, (reply) => {
+      if ('cause' in reply) return resolve(reply);
+      const place = Buffer.from(reply).toString().trim();
       resolve(place === '' ? networkFailure('damaged') : place);
     }),
   );

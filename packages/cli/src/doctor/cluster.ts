@@ -40,8 +40,8 @@ export async function examineCluster(
       members.filter(hasReported).map(({ name }) => [name, channel] as const),
     ),
   );
-  const asked = [...places].map(([orderer, channel]) => readClock(connection, channel, orderer));
-  const clocks = (await Promise.all(asked)).filter((reading) => reading !== null);
+  const requests = [...places].map(([orderer, channel]) => readClock(connection, channel, orderer));
+  const clocks = (await Promise.all(requests)).filter((reading) => reading !== null);
   return [
     ...status.channels.flatMap((channel) =>
       isForeignStatus(connection.clusterDir, channel)

@@ -215,12 +215,12 @@ async function* examineLogins(
   for (const config of configs) yield await examineLogin(config, known, session.signal);
   // With --config, log in with the orderer's own key, which is allowed to send client requests. An
   // operator who checks a single orderer may have no other key.
-  const asked = input.config === undefined ? input : asOrderer(input, configs[0]!);
+  const effectiveInput = input.config === undefined ? input : asOrderer(input, configs[0]!);
   const orderers = configs.map(({ name }) => name);
   const archives = await Promise.all(configs.map(probeArchives));
   yield archives.flatMap(({ findings }) => findings);
   try {
-    yield await withConnection(asked, session, async (connection) => {
+    yield await withConnection(effectiveInput, session, async (connection) => {
       const channels = known.length > 0 ? known : await discoverChannels(connection);
       const partners = input.config === undefined ? await examinePartners(connection) : [];
       return [...partners, ...(await examineCluster(connection, { channels, orderers }, archives))];

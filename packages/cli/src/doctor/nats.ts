@@ -173,7 +173,7 @@ export async function examineLogin(
   channels: readonly string[],
   signal: AbortSignal,
 ): Promise<Finding[]> {
-  const refused: string[] = [];
+  const rejections: string[] = [];
   try {
     const bus = await connectNatsBus({
       servers: config.nats.servers,
@@ -183,10 +183,10 @@ export async function examineLogin(
       ...(config.nats.tls !== undefined && { tls: config.nats.tls }),
       connectTimeoutMs: CONNECT_TIMEOUT_MS,
       signal,
-      onError: (text) => refused.push(text),
+      onError: (text) => rejections.push(text),
     });
     try {
-      const permissions = await examinePermissions(bus, config, channels, refused);
+      const permissions = await examinePermissions(bus, config, channels, rejections);
       return [finding('login', config.name, 'ok', 'NATS accepts its login.'), permissions];
     } finally {
       await bus.close();
@@ -199,13 +199,13 @@ export async function examineLogin(
   }
 }
 
-/** `refused` is the advice for a login that was rejected for a reason other than expiry. */
-export function loginRemedy({ code, message }: CairnError, refused: string): string {
+/** `rejections` is the advice for a login that was rejected for a reason other than expiry. */
+export function loginRemedy({ code, message }: CairnError, rejections: string): string {
   if (/expired/.test(message)) {
     return 'Renew it: see "expiry" above, and CairnCertificateExpires in docs/operations/alerts.md.';
   }
   const isLogin = code === 'NOT_AUTHENTICATED' || code === 'NOT_ALLOWED';
-  return isLogin ? refused : 'See the findings about the NATS servers.';
+  return isLogin ? rejections : 'See the findings about the NATS servers.';
 }
 
 /** Placeholder names that no real orderer uses. */
@@ -248,13 +248,13 @@ async function examinePermissions(
   bus: Bus,
   config: OrdererConfig,
   channels: readonly string[],
-  refused: readonly string[],
+  rejections: readonly string[],
 ): Promise<Finding> {
   const { publish, subscribe } = probesOf(config, channels);
   for (const subject of subscribe) bus.subscribe(subject, () => {}).close();
   for (const subject of publish) bus.publish(subject, NOTHING);
   const hears = await roundTrip(bus);
-  const denied = refused.map((text) => text.replace(/^permissions violation: /, '')).join(', ');
+  const denied = rejections.map((text) => text.replace(/^permissions violation: /, '')).join(', ');
   bus.publish(subjectsOf(config.prefix).heartbeat({ to: NOBODY, from: ANOTHER }), NOTHING);
   await roundTrip(bus);
   if (!hears) {
@@ -267,7 +267,7 @@ async function examinePermissions(
     const remedy = 'Grant it the orderer permissions that "cairn init" writes to nats/users.conf.';
     return finding('permissions', config.name, 'problem', text, remedy);
   }
-  if (refused.length === 0) {
+  if (rejections.length === 0) {
     const text = 'The server allows it to publish under the names of other orderers.';
     const remedy = 'Give every orderer its own login and permissions, as in nats/users.conf.';
     return finding('permissions', config.name, 'warning', text, remedy);

@@ -291,15 +291,15 @@ export async function examineAccess({
   if (port === 0) return [];
   // The running orderer may have been started with other settings, so try both schemes.
   const urls = [false, true].map((isSecure) => urlOf(connectableHost(host), port, isSecure));
-  const ask = (path: string) => Promise.all(urls.map((url) => probe(`${url}${path}`)));
-  if ((await ask('/healthz')).some(({ body }) => closedSchema.safeParse(body).success)) {
+  const probeAll = (path: string) => Promise.all(urls.map((url) => probe(`${url}${path}`)));
+  if ((await probeAll('/healthz')).some(({ body }) => closedSchema.safeParse(body).success)) {
     const text = 'Its REST API is closed, because it cannot use its users file or access file.';
     const remedy =
       "The orderer's log has the cause. Fix the content, owner or mode of the file. No restart is needed.";
     return [finding('access', name, 'problem', text, remedy)];
   }
   if (/^(127\..*|::1|localhost)$/.test(host)) return [];
-  if (!(await ask('/v1/channels')).some(({ status }) => status === 200)) return [];
+  if (!(await probeAll('/v1/channels')).some(({ status }) => status === 200)) return [];
   const message = `The REST API listens on ${host} and needs no token, so every machine that reaches port ${port} can submit.`;
   const remedy =
     'Create a user with "cairn user add NAME --http", or set "http.host" to 127.0.0.1.';

@@ -57,16 +57,16 @@ export async function examinePartners(connection: Connection): Promise<Finding[]
   if (organizationOf(clusterDir) === null) return [];
   const login =
     cluster && existingLoginSeed(clusterDir, builtInLogin(clusterDir, administratorName));
-  if (login !== null) return await withClusterUser(clusterDir, administratorName, askPartners);
-  return (await askPartners(connection).catch(nullOnCairnError('NOT_ALLOWED'))) ?? [];
+  if (login !== null) return await withClusterUser(clusterDir, administratorName, queryPartners);
+  return (await queryPartners(connection).catch(nullOnCairnError('NOT_ALLOWED'))) ?? [];
 }
 
-async function askPartners(connection: Connection): Promise<Finding[]> {
+async function queryPartners(connection: Connection): Promise<Finding[]> {
   const organizations = knownOrganizations(connection.clusterDir);
   const partners = organizations.slice(1).map(async ({ name, orderers }) => {
     // An orderer replies about any channel name, whether or not it has that channel.
-    const asked = Object.keys(orderers).map((orderer) => askOrderer(orderer, name, connection));
-    if ((await Promise.all(asked)).some((answer) => answer !== null)) {
+    const requests = Object.keys(orderers).map((orderer) => askOrderer(orderer, name, connection));
+    if ((await Promise.all(requests)).some((reply) => reply !== null)) {
       return [finding('routes', name, 'ok', 'Its orderers are reachable.')];
     }
     const remedy = `Ask ${name} whether its servers are running, and whether it has added your current file. "cairn logs nats-server" shows failed routes.`;

@@ -4,12 +4,12 @@
  */
 import { createInterface } from 'node:readline/promises';
 import { trimmed } from '@cairn/platform';
-import { refused, usageError } from '@cairn/toolkit';
+import { rejected, usageError } from '@cairn/toolkit';
 import { paint } from '../terminal/terminal.ts';
 import type { Session } from './command.ts';
 
 /** Returns true if a user is at the terminal to answer a prompt. */
-export const canAsk = ({ interactive }: Session['terminal']): boolean =>
+export const canPrompt = ({ interactive }: Session['terminal']): boolean =>
   interactive && process.stdin.isTTY === true;
 
 /** Returns if the user types `word`, otherwise throws. */
@@ -18,14 +18,14 @@ export async function confirm(
   { loss, word, yes }: { readonly loss: string; readonly word: string; readonly yes: boolean },
 ): Promise<void> {
   if (yes) return;
-  if (!canAsk(terminal)) throw usageError(`${loss} Add --yes to proceed without a prompt.`);
+  if (!canPrompt(terminal)) throw usageError(`${loss} Add --yes to proceed without a prompt.`);
   terminal.note(paint('yellow', loss));
   const lines = createInterface({ input: process.stdin, output: process.stderr });
   try {
-    const answer = await lines.question(`Type ${word} to continue: `, { signal });
-    if (trimmed(answer) === word) return;
+    const typed = await lines.question(`Type ${word} to continue: `, { signal });
+    if (trimmed(typed) === word) return;
   } finally {
     lines.close();
   }
-  throw refused('Nothing was changed.');
+  throw rejected('Nothing was changed.');
 }

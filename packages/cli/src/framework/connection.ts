@@ -132,12 +132,12 @@ export const withConnection = async <Input extends ConnectionInput, T>(
 /** Names the genesis file if the rejected id came from it, because the user never typed that id. */
 function explainMismatch(error: unknown, channel: string, connection: Connection): unknown {
   if (!(error instanceof CairnError) || error.code !== 'CHANNEL_MISMATCH') return error;
-  const { refusal } = error;
+  const rejection = error.refusal;
   const savedId = connection.channelIdOf(channel);
-  if (savedId === null || savedId === refusal.channelId || !error.message.includes(savedId))
+  if (savedId === null || savedId === rejection.channelId || !error.message.includes(savedId))
     return error;
-  const message = `${refusal.error.message} ${adviseOnSavedGenesis(connection.clusterDir, channel)}`;
-  return new CairnError({ ...refusal, error: { ...refusal.error, message } });
+  const message = `${rejection.error.message} ${adviseOnSavedGenesis(connection.clusterDir, channel)}`;
+  return new CairnError({ ...rejection, error: { ...rejection.error, message } });
 }
 
 /** Connects as the cluster's administrator, unless other credentials are given. */

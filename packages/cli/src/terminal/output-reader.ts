@@ -25,7 +25,7 @@ export function watchOutputReader(): (exitCode: number) => void {
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
     if (error.code === 'EPIPE') end();
     process.stderr.write(`cairn: Cannot write to standard output: ${systemReason(error)}.\n`);
-    process.exit(exitCodes.refused);
+    process.exit(exitCodes.rejected);
   });
   return (code) => {
     exitCode = code;

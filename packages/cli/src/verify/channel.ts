@@ -26,14 +26,14 @@ interface Certificate {
 export function membersResult(
   channel: string,
   audit: MembersAudit,
-  answers: readonly InfoAnswer[],
+  replies: readonly InfoAnswer[],
   { height: certifiedHeight, problem }: Certificate,
 ): Result {
   const { members, verified, findings } = audit;
   // Take the member list from the orderer with the most blocks.
-  const [newest] = answers.toSorted((one, other) => other.info.height - one.info.height);
+  const [newest] = replies.toSorted((one, other) => other.info.height - one.info.height);
   const named = newest?.info.members.map(({ name }) => name) ?? [];
-  const silent = named.filter((name) => !answers.some(({ orderer }) => orderer === name));
+  const silent = named.filter((name) => !replies.some(({ orderer }) => orderer === name));
   const lost = members.filter(({ missingFrom }) => missingFrom !== undefined);
   const missing = [...silent, ...lost.map(({ name }) => name)];
   const height = Math.max(0, ...members.map((member) => member.height));
@@ -82,8 +82,8 @@ export function membersResult(
  * Reports each orderer on which the channel has stopped, even if its blocks are valid. A full disk
  * is not reported, because it says nothing about the blocks.
  */
-function stoppedOn(answers: readonly InfoAnswer[]): Finding[] {
-  return answers.flatMap(({ orderer, info: { state, problem } }) =>
+function stoppedOn(replies: readonly InfoAnswer[]): Finding[] {
+  return replies.flatMap(({ orderer, info: { state, problem } }) =>
     state === 'stopped' && problem !== null && problem.code !== 'DISK_FULL'
       ? [{ member: orderer, number: null, message: `${problem.code}: ${problem.message}` }]
       : [],

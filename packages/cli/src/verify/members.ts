@@ -34,21 +34,21 @@ export interface MembersAudit {
  * ledger with the same name, for example from an old backup.
  */
 export function membersOfLedger(
-  answers: readonly {
+  replies: readonly {
     readonly orderer: string;
     readonly info: Pick<InfoReply, 'channelId' | 'height' | 'kept'>;
   }[],
   pinned: string | null,
 ) {
-  const ids = answers.map(({ info }) => info.channelId);
+  const ids = replies.map(({ info }) => info.channelId);
   const countOf = (wanted: string) => ids.filter((id) => id === wanted).length;
   const [most = ''] = ids.toSorted((left, right) => countOf(right) - countOf(left));
   const channelId = pinned ?? most;
-  const members: MemberHeight[] = answers
+  const members: MemberHeight[] = replies
     .filter(({ info }) => info.channelId === channelId)
     .map(({ orderer: name, info: { height, kept } }) => ({ name, height, ...(kept && { kept }) }))
     .sort((left, right) => right.height - left.height || left.name.localeCompare(right.name));
-  const others: Finding[] = answers
+  const others: Finding[] = replies
     .filter(({ info }) => info.channelId !== channelId)
     .map(({ orderer, info }) => ({
       member: orderer,

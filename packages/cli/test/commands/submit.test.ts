@@ -14,10 +14,10 @@ mkdirSync(dirname(seed), { recursive: true });
 writeFileSync(seed, '');
 
 test('a logged-in user who does not sign is told how to sign', () => {
-  const refused = cairnError('NOT_SIGNED', { channel: 'payments', id: 'order-17' });
-  const named = withAuthorHint(refused, { user: 'shop' }, clusterDir);
+  const rejected = cairnError('NOT_SIGNED', { channel: 'payments', id: 'order-17' });
+  const named = withAuthorHint(rejected, { user: 'shop' }, clusterDir);
   const { code, exitCode, message } = describeFailure(named);
-  expect([code, exitCode]).toEqual(['NOT_SIGNED', describeFailure(refused).exitCode]);
+  expect([code, exitCode]).toEqual(['NOT_SIGNED', describeFailure(rejected).exitCode]);
   expect(message).toMatch(/ Add "--author shop"/);
   expect(named).toMatchObject({ refusal: { channel: 'payments', id: 'order-17' } });
 });

@@ -9,7 +9,7 @@ import { listenOnLoopback } from '@cairn/test/support/listen';
 import { expect, onTestFinished, test } from 'vitest';
 import { probeArchives, unreportedArchiveFindings } from '../../src/doctor/archives.ts';
 
-async function archiveThatAnswers(status: number): Promise<string> {
+async function archiveThatReturns(status: number): Promise<string> {
   const server = createServer((_, response) => void response.writeHead(status).end());
   onTestFinished(() => void server.close().closeAllConnections());
   return `http://127.0.0.1:${await listenOnLoopback(server)}`;
@@ -24,7 +24,7 @@ test.each([
   async (status, cause) => {
     const config = {
       name: 'orderer1',
-      archive: [await archiveThatAnswers(status)],
+      archive: [await archiveThatReturns(status)],
       keep: undefined,
     };
     const [ofStatus, ...others] = await unreportedArchiveFindings([config], []);
@@ -35,7 +35,7 @@ test.each([
 );
 
 test('a pruning orderer reports why it cannot read an archive', async () => {
-  const config = { name: 'orderer1', archive: [await archiveThatAnswers(403)], keep: '30d' };
+  const config = { name: 'orderer1', archive: [await archiveThatReturns(403)], keep: '30d' };
   expect(await unreportedArchiveFindings([config], [])).toEqual([]);
 });
 

@@ -13,9 +13,9 @@ import {
   examineTokens,
 } from '../../src/doctor/orderer.ts';
 
-function secureServer(answer: RequestListener) {
+function secureServer(reply: RequestListener) {
   const { certFile, keyFile } = makeAuthority(temporaryFolder()).certify('api', 'DNS:example.com');
-  return createSecureServer({ cert: readFileSync(certFile), key: readFileSync(keyFile) }, answer);
+  return createSecureServer({ cert: readFileSync(certFile), key: readFileSync(keyFile) }, reply);
 }
 
 test.each([
@@ -28,8 +28,8 @@ test.each([
   'an %s API on %s that answers %i to a request without a token is rated %j',
   async (scheme, host, status, states) => {
     const body = JSON.stringify(status === 503 ? { code: 'AUTH_UNAVAILABLE' } : {});
-    const answer: RequestListener = (_, response) => response.writeHead(status).end(body);
-    const server = scheme === 'https' ? secureServer(answer) : createServer(answer);
+    const reply: RequestListener = (_, response) => response.writeHead(status).end(body);
+    const server = scheme === 'https' ? secureServer(reply) : createServer(reply);
     await new Promise<void>((resolve) => server.listen(0, host, resolve));
     onTestFinished(() => void server.close());
     const { port } = server.address() as AddressInfo;

@@ -9,7 +9,7 @@ import { cairnProgram } from '@cairn/test/support/command';
 import { startGuarded } from '@cairn/test/support/guarded-process';
 import { ModelChannel } from '@cairn/test/support/model-channel';
 import { findFreePorts } from '@cairn/test/support/ports';
-import { ask } from '@cairn/test/support/raw-http';
+import { request } from '@cairn/test/support/raw-http';
 import { recordingTerminal, run } from '@cairn/test/support/session';
 import { until } from '@cairn/test/support/until';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
@@ -235,7 +235,7 @@ async function start(line: string): Promise<() => string> {
 }
 
 async function statusOf(port: number, path: string, host: string): Promise<number> {
-  const send = () => ask(port, [`GET ${path} HTTP/1.1`, `Host: ${host}`]).catch(() => null);
+  const send = () => request(port, [`GET ${path} HTTP/1.1`, `Host: ${host}`]).catch(() => null);
   return (await until('the server listens', send)).status;
 }
 

@@ -16,7 +16,7 @@ export interface Row {
   /** Set if the first orderer is killed just before the command. */
   readonly startsFirst?: true;
   /** Set if the command must change nothing while the channel has a leader. */
-  readonly refusesLiveChannel?: true;
+  readonly rejectsLiveChannel?: true;
   /** Set if the purpose of the command is to delete `trade`. */
   readonly deletesLedger?: true;
 }
@@ -219,12 +219,12 @@ export const rows: Readonly<Record<string, Row>> = {
   'recover --channel': {
     line: 'recover -c trade --yes --force',
     isDone: hasLeader,
-    refusesLiveChannel: true,
+    rejectsLiveChannel: true,
   },
   'recover --all': {
     line: 'recover --all --yes --force',
     isDone: hasLeader,
-    refusesLiveChannel: true,
+    rejectsLiveChannel: true,
   },
   'organization remove': {
     line: 'organization remove initech --yes',

@@ -107,7 +107,7 @@ describe.each(Object.keys(states) as StateName[])('%s:', (state) => {
     await enterState(it, state, row.prepare);
     if (row.startsFirst) it.host.kill(it.names.first);
     const [before, check] = [fingerprintOf(it), watchLedgers(it, row.deletesLedger)];
-    const isUnnecessary = row.refusesLiveChannel && it.leader !== undefined;
+    const isUnnecessary = row.rejectsLiveChannel && it.leader !== undefined;
     const limit = row.line.startsWith('member') ? ' --timeout-ms 30000' : '';
 
     const { exitCode, text } = await it.run(row.line + limit, 'acme', row.environment);

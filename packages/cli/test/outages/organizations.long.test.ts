@@ -138,7 +138,7 @@ test('a removed member is listed for as long as it votes', async () => {
 test('no request reaches a namesake', async () => {
   const it = await start();
   await enterState(it, 'a namesake ledger exists');
-  it.host.answersFirst = 'initech-1';
+  it.host.respondsFirst = 'initech-1';
   await it.run(SUBMIT);
   expect(it.host.orderer('initech-1')!.channel('trade')!.height).toBe(1);
   expect(await it.must('fetch 1 -c trade')).toContain('first');

@@ -14,7 +14,7 @@ const table = {
   healthy: {},
   'a stale member answers first': {
     before({ host, names: { third } }) {
-      host.answersFirst = third;
+      host.respondsFirst = third;
       host.delayMs = (...ends) => (ends.includes(third) && !ends.includes(COMMAND) ? null : 1);
     },
   },
@@ -25,7 +25,7 @@ const table = {
       await it.must('member remove {spare} -c trade');
     },
     after(it) {
-      it.host.answersFirst = it.names.spare;
+      it.host.respondsFirst = it.names.spare;
       it.startOrderer(it.names.spare);
     },
   },

@@ -58,7 +58,7 @@ export class VirtualHost {
   /** Returns how long a message takes, or null if it is lost. */
   delayMs: (from: string | null, to: string) => number | null = () => 1;
   /** Receives the first requests of each command that any member could answer. */
-  answersFirst: string | null = null;
+  respondsFirst: string | null = null;
   readonly #broker: MemoryBroker;
   readonly #processes = new Map<number, VirtualProcess>();
   #nextPid = FIRST_PID;
@@ -86,7 +86,7 @@ export class VirtualHost {
       },
       choose: (count, members) => {
         const names = members.map(({ owner }) => owner.name);
-        const at = new Set(names).size > 1 ? names.indexOf(this.answersFirst ?? '') : -1;
+        const at = new Set(names).size > 1 ? names.indexOf(this.respondsFirst ?? '') : -1;
         return at >= 0 && this.#preferredRequests-- > 0 ? at : this.world.random.below(count);
       },
     });

@@ -120,38 +120,38 @@ describe("comparing the members' copies of a block", () => {
 
 test('a block that all members have pruned is read only once, and blocks still on disk are compared', async () => {
   const chain = [genesis.bytes, blockOne('x').bytes];
-  const askedFor = async (...kept: readonly number[]): Promise<string[]> => {
-    const asked: string[] = [];
+  const requestedFrom = async (...kept: readonly number[]): Promise<string[]> => {
+    const requested: string[] = [];
     const channel = {
       channelId: 'ab',
       batchOf: async (member: string, from: number, blocksMax: number) => {
         const blocks = chain.slice(from, from + blocksMax);
-        asked.push(...blocks.map((_, at) => `${member} ${from + at}`));
+        requested.push(...blocks.map((_, at) => `${member} ${from + at}`));
         return blocks;
       },
     } as unknown as ChannelClient;
     const members = kept.map((first, at) => ({ name: `orderer${at + 1}`, height: 2, kept: first }));
     const audit = await auditMembers(channel, members, () => {});
     expect(audit).toMatchObject({ verified: 2, findings: [] });
-    return asked;
+    return requested;
   };
-  expect(await askedFor(1, 1)).toEqual(['orderer1 0', 'orderer1 1', 'orderer2 1']);
-  expect(await askedFor(1, 0)).toEqual(['orderer2 0', 'orderer1 1', 'orderer2 1']);
+  expect(await requestedFrom(1, 1)).toEqual(['orderer1 0', 'orderer1 1', 'orderer2 1']);
+  expect(await requestedFrom(1, 0)).toEqual(['orderer2 0', 'orderer1 1', 'orderer2 1']);
 });
 
 test('a member with a different ledger of the same name is reported, and the audit continues', () => {
-  const answer = (orderer: string, channelId: string, height: number) => ({
+  const respond = (orderer: string, channelId: string, height: number) => ({
     orderer,
     info: { channelId, height },
   });
-  const answers = [answer('a', 'old', 9), answer('b', 'new', 2), answer('c', 'new', 3)];
-  const { channelId, members, others } = membersOfLedger(answers, null);
+  const replies = [respond('a', 'old', 9), respond('b', 'new', 2), respond('c', 'new', 3)];
+  const { channelId, members, others } = membersOfLedger(replies, null);
   expect({ channelId, names: members.map(({ name }) => name) }).toEqual({
     channelId: 'new',
     names: ['c', 'b'],
   });
   expect(others).toMatchObject([{ member: 'a', number: null }]);
-  expect(membersOfLedger(answers, 'old').members).toEqual([{ name: 'a', height: 9 }]);
+  expect(membersOfLedger(replies, 'old').members).toEqual([{ name: 'a', height: 9 }]);
 });
 
 describe('a member that stops answering during the audit', () => {
@@ -173,12 +173,12 @@ describe('a member that stops answering during the audit', () => {
     const retryForMs = failures === Infinity ? 0 : Infinity;
     const patience = { retryForMs, everyMs: 0, note: (text: string) => notes.push(text) };
     const audit = await auditMembers(channel, members, () => {}, null, patience);
-    const answers = members.map(({ name, height }) => ({
+    const replies = members.map(({ name, height }) => ({
       orderer: name,
       info: { height, members },
     }));
     const certificate = { height: 2, problem: null };
-    return { ...membersResult('mychannel', audit, answers as never, certificate), notes };
+    return { ...membersResult('mychannel', audit, replies as never, certificate), notes };
   }
 
   test.each(['NOT_FOUND', 'NO_ANSWER', 'DISCONNECTED'] as const)(

@@ -36,13 +36,13 @@ export interface ChannelWish {
 }
 
 /** Maps each orderer's name to its reply, or to null if it did not respond. */
-export type JoinAnswers = ReadonlyMap<string, JoinReply | null>;
+export type JoinReplies = ReadonlyMap<string, JoinReply | null>;
 
 export interface BootstrapFacts {
   readonly spec: ChannelWish;
   /** The genesis block that an earlier attempt saved after all members had prepared. */
   readonly saved: Genesis | null;
-  readonly answers: JoinAnswers;
+  readonly replies: JoinReplies;
   readonly crypto: Crypto;
   readonly nowMs: number;
   readonly mayReuseName?: boolean | undefined;
@@ -59,20 +59,20 @@ export interface BootstrapPlan {
 
 /** Throws a `CairnError` with the reason and the remedy if the channel must not be created. */
 export function planBootstrap(facts: BootstrapFacts): BootstrapPlan {
-  const { spec, answers } = facts;
+  const { spec, replies } = facts;
   rejectRemoved(facts);
   const existing = existingGenesis(facts);
-  if (existing !== null) return planCompletion(existing, answers);
-  const silent = namesOf(spec.members).filter((name) => answers.get(name) == null);
-  if (silent.length > 0) throw unanswered(spec.channel, silent);
+  if (existing !== null) return planCompletion(existing, replies);
+  const silent = namesOf(spec.members).filter((name) => replies.get(name) == null);
+  if (silent.length > 0) throw noReplyError(spec.channel, silent);
   if (facts.mayReuseName === false) rejectUsedName(facts);
   const genesis = preparedGenesis(facts) ?? newGenesis(facts);
   return { genesis, isNew: true, waiting: namesOf(genesis.config.members), lost: [], silent };
 }
 
 /** Prevents a removed channel from being completed or restored. */
-function rejectRemoved({ spec: { channel }, saved, answers }: BootstrapFacts): void {
-  const known = [...answers.values()].filter((answer) => answer !== null);
+function rejectRemoved({ spec: { channel }, saved, replies }: BootstrapFacts): void {
+  const known = [...replies.values()].filter((reply) => reply !== null);
   const still = known.filter(({ removed }) => removed).map(({ orderer }) => orderer);
   if (still.length > 0) {
     const message = `The removal of ${channel} is not finished: some of its blocks remain on ${still.join(', ')}. Repeat "cairn channel remove -c ${channel}".`;
@@ -80,21 +80,21 @@ function rejectRemoved({ spec: { channel }, saved, answers }: BootstrapFacts): v
   }
   const savedId = saved === null ? '' : toHex(saved.block.hash);
   const isAnywhere = known.some(({ state }) => state === 'active');
-  const hasAll = known.length === answers.size;
+  const hasAll = known.length === replies.size;
   if (!hasAll || isAnywhere || !known.some(({ left }) => left.includes(savedId))) return;
   const message = `Channel ${channel} was removed. To reuse the name for a new ledger, delete its saved genesis block (${channel}.genesis) and run "cairn channel create".`;
   throw cairnError('CHANNEL_REMOVED', { channel, message });
 }
 
-function rejectUsedName({ spec: { channel }, answers }: BootstrapFacts): void {
-  if (![...answers.values()].some((answer) => answer !== null && answer.left.length > 0)) return;
+function rejectUsedName({ spec: { channel }, replies }: BootstrapFacts): void {
+  if (![...replies.values()].some((reply) => reply !== null && reply.left.length > 0)) return;
   const message = `The orderers have deleted an earlier channel named ${channel}. To reuse the name for a new ledger, run "cairn channel create" with its definition.`;
   throw cairnError('CHANNEL_REMOVED', { channel, message });
 }
 
 /** Returns the genesis block in a reply. Throws if it does not match the reply's channel id. */
-export function genesisIn(answer: JoinReply | null, crypto: Crypto): Genesis | null {
-  const { genesis = null, channelId, orderer } = answer ?? {};
+export function genesisIn(reply: JoinReply | null, crypto: Crypto): Genesis | null {
+  const { genesis = null, channelId, orderer } = reply ?? {};
   if (genesis === null) return null;
   const decoded = decodeGenesis(crypto, fromBase64(genesis));
   if (!(decoded instanceof LedgerError) && toHex(decoded.block.hash) === channelId) return decoded;
@@ -106,9 +106,9 @@ export function genesisIn(answer: JoinReply | null, crypto: Crypto): Genesis | n
 const namesOf = (members: readonly { readonly name: string }[]): string[] =>
   members.map(({ name }) => name);
 
-function existingGenesis({ spec, saved, answers, crypto }: BootstrapFacts): Genesis | null {
-  const found = [...answers.values()].flatMap((answer) =>
-    answer?.state === 'active' ? (genesisIn(answer, crypto) ?? []) : [],
+function existingGenesis({ spec, saved, replies, crypto }: BootstrapFacts): Genesis | null {
+  const found = [...replies.values()].flatMap((reply) =>
+    reply?.state === 'active' ? (genesisIn(reply, crypto) ?? []) : [],
   );
   const [first] = found;
   if (first === undefined) return saved;
@@ -126,22 +126,22 @@ function existingGenesis({ spec, saved, answers, crypto }: BootstrapFacts): Gene
   });
 }
 
-function planCompletion(genesis: Genesis, answers: JoinAnswers): BootstrapPlan {
+function planCompletion(genesis: Genesis, replies: JoinReplies): BootstrapPlan {
   const channelId = toHex(genesis.block.hash);
   const { channel, members } = genesis.config;
   const holders = (state: JoinReply['state']): string[] =>
-    [...answers].flatMap(([name, answer]) =>
-      answer?.state === state && answer.channelId === channelId ? [name] : [],
+    [...replies].flatMap(([name, reply]) =>
+      reply?.state === state && reply.channelId === channelId ? [name] : [],
     );
   const [active, prepared] = [holders('active'), holders('prepared')];
   const names = namesOf(members);
-  const silent = names.filter((name) => answers.get(name) == null);
+  const silent = names.filter((name) => replies.get(name) == null);
   const waiting = names.filter((name) => prepared.includes(name));
   const lost = names.filter((name) => ![...active, ...prepared, ...silent].includes(name));
   // Count active orderers that the genesis block does not list too, because all the original
   // members may have been replaced.
   if (active.length + waiting.length > 0) return { genesis, isNew: false, waiting, lost, silent };
-  if (lost.length === 0) throw unanswered(channel, silent);
+  if (lost.length === 0) throw noReplyError(channel, silent);
   throw cairnError('DATA_LOST', {
     channel,
     message: `Channel ${channel} already exists, and its data is lost on ${lost.join(', ')}: mount or restore the data directory. A channel is never created twice.`,
@@ -152,8 +152,8 @@ function planCompletion(genesis: Genesis, answers: JoinAnswers): BootstrapPlan {
 function preparedGenesis(facts: BootstrapFacts): Genesis | null {
   const fits = ({ config }: Genesis): boolean =>
     equalBytes(encodeConfig(configOf(facts, config.createdMs)), encodeConfig(config));
-  const fitting = [...facts.answers.values()]
-    .flatMap((answer) => genesisIn(answer, facts.crypto) ?? [])
+  const fitting = [...facts.replies.values()]
+    .flatMap((reply) => genesisIn(reply, facts.crypto) ?? [])
     .filter(fits)
     .sort((one, other) => (toHex(one.block.hash) < toHex(other.block.hash) ? -1 : 1));
   return fitting[0] ?? null;
@@ -164,7 +164,7 @@ function newGenesis(facts: BootstrapFacts): Genesis {
   return { block: genesisBlock(config, facts.crypto), config };
 }
 
-function configOf({ spec, answers }: BootstrapFacts, createdMs: number): ChannelConfig {
+function configOf({ spec, replies }: BootstrapFacts, createdMs: number): ChannelConfig {
   const definition = {
     ...spec,
     channel: parseChannelName(spec.channel),
@@ -172,13 +172,13 @@ function configOf({ spec, answers }: BootstrapFacts, createdMs: number): Channel
     members: spec.members.map(({ name, role, key }) => ({
       name: parseOrdererName(name),
       role,
-      key: key ?? answers.get(name)!.key,
+      key: key ?? replies.get(name)!.key,
     })),
   };
-  return initialConfig(definition, (name) => answers.get(name)!.directory);
+  return initialConfig(definition, (name) => replies.get(name)!.directory);
 }
 
-const unanswered = (channel: string, names: readonly string[]): Error =>
+const noReplyError = (channel: string, names: readonly string[]): Error =>
   cairnError('NO_ANSWER', {
     channel,
     message: `There is no answer from ${names.join(', ')}: all members of ${channel} must be running when the channel is created.`,

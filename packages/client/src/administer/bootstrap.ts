@@ -13,7 +13,7 @@ import {
   toHex,
 } from '@cairn/ledger';
 import { cairnError, type JoinReply, joinReplyShape, jsonIn } from '@cairn/transport';
-import { type ChannelWish, genesisIn, type JoinAnswers, planBootstrap } from './bootstrap-plan.ts';
+import { type ChannelWish, genesisIn, type JoinReplies, planBootstrap } from './bootstrap-plan.ts';
 import { type AdministrationPorts, administer } from './requests.ts';
 
 export interface FoundingPorts extends AdministrationPorts {
@@ -62,16 +62,16 @@ export async function foundChannel(
 ): Promise<FoundingReport> {
   const { crypto, clock, mayReuseName } = ports;
   const saved = ports.kept === null ? null : orThrow(decodeGenesis(crypto, ports.kept));
-  const answers = await askAll(spec, saved, ports);
-  const plan = planBootstrap({ spec, answers, crypto, nowMs: clock.wallMs(), saved, mayReuseName });
+  const replies = await queryAll(spec, saved, ports);
+  const plan = planBootstrap({ spec, replies, crypto, nowMs: clock.wallMs(), saved, mayReuseName });
   const { genesis, isNew, waiting, lost } = plan;
-  if (isNew) await prepareAll(genesis, answers, ports);
+  if (isNew) await prepareAll(genesis, replies, ports);
   if (isNew || saved === null) ports.keep(genesis.block.bytes);
   const { channel } = genesis.config;
   const begin = { step: 'begin', channel, channelId: toHex(genesis.block.hash) };
   const begun = waiting.map(async (name) => {
-    const answer = await request(name, 'join', begin, ports);
-    return answer?.state === 'active' ? [] : [name];
+    const reply = await request(name, 'join', begin, ports);
+    return reply?.state === 'active' ? [] : [name];
   });
   const silent = [...plan.silent, ...(await Promise.all(begun)).flat()];
   const outcome = isNew ? 'founded' : waiting.length > 0 ? 'finished' : 'existed';
@@ -79,38 +79,38 @@ export async function foundChannel(
 }
 
 /** Queries the requested members, and the members of every genesis block found in a reply. */
-async function askAll(
+async function queryAll(
   { channel, members }: ChannelWish,
   saved: Genesis | null,
   ports: FoundingPorts,
-): Promise<JoinAnswers> {
-  const answers = new Map<string, JoinReply | null>();
+): Promise<JoinReplies> {
+  const replies = new Map<string, JoinReply | null>();
   let next = new Set([...members, ...(saved?.config.members ?? [])].map(({ name }) => `${name}`));
   while (next.size > 0) {
-    const asked = [...next].map(async (name) => {
-      const answer = await askOrderer(name, channel, ports);
-      answers.set(name, answer);
-      return genesisIn(answer, ports.crypto)?.config.members ?? [];
+    const requests = [...next].map(async (name) => {
+      const reply = await askOrderer(name, channel, ports);
+      replies.set(name, reply);
+      return genesisIn(reply, ports.crypto)?.config.members ?? [];
     });
-    const known = (await Promise.all(asked)).flat().map(({ name }) => `${name}`);
-    next = new Set(known.filter((name) => !answers.has(name)));
+    const known = (await Promise.all(requests)).flat().map(({ name }) => `${name}`);
+    next = new Set(known.filter((name) => !replies.has(name)));
   }
-  if (saved === null) return answers;
+  if (saved === null) return replies;
   const savedId = toHex(saved.block.hash);
-  if ([...answers.values()].some((answer) => answer?.channelId === savedId)) return answers;
-  const others = ((await ports.listOrderers?.()) ?? []).filter((name) => !answers.has(name));
-  for (const answer of await Promise.all(others.map((name) => askOrderer(name, channel, ports))))
-    if (answer?.channelId === savedId) answers.set(answer.orderer, answer);
-  return answers;
+  if ([...replies.values()].some((reply) => reply?.channelId === savedId)) return replies;
+  const others = ((await ports.listOrderers?.()) ?? []).filter((name) => !replies.has(name));
+  for (const reply of await Promise.all(others.map((name) => askOrderer(name, channel, ports))))
+    if (reply?.channelId === savedId) replies.set(reply.orderer, reply);
+  return replies;
 }
 
-async function prepareAll({ block, config }: Genesis, answers: JoinAnswers, ports: FoundingPorts) {
+async function prepareAll({ block, config }: Genesis, replies: JoinReplies, ports: FoundingPorts) {
   const genesis = toBase64(block.bytes);
   const channelId = toHex(block.hash);
   const steps = config.members.map(async ({ name }) => {
-    const instead = answers.get(name)?.channelId ?? null;
-    const answer = await request(name, 'join', { step: 'prepare', genesis, instead }, ports);
-    if (answer?.channelId === channelId) return;
+    const instead = replies.get(name)?.channelId ?? null;
+    const reply = await request(name, 'join', { step: 'prepare', genesis, instead }, ports);
+    if (reply?.channelId === channelId) return;
     throw cairnError('NO_ANSWER', {
       message: `${name} did not answer, so channel ${config.channel} has not started on any member: run the command again.`,
     });

@@ -121,14 +121,14 @@ export interface ChannelAnswers {
   readonly runningTwice?: readonly string[];
 }
 
-export function channelStatus(asked: ChannelAnswers): ChannelStatus {
-  const { channel, answers } = asked;
-  const newest = newestAnswer(answers)?.info;
+export function channelStatus(survey: ChannelAnswers): ChannelStatus {
+  const { channel, answers } = survey;
+  const newest = newestReply(answers)?.info;
   const leader = leaderAmong(answers);
   const height = Math.max(0, ...answers.map(({ info }) => info.height));
   const certifiedHeight = Math.max(0, ...answers.map(({ info }) => info.certifiedHeight ?? 0));
   const archived = answers.flatMap(({ info }) => info.archivedHeight ?? []);
-  const voters = votersOf(asked);
+  const voters = votersOf(survey);
   const summary = {
     channel,
     channelId: newest?.channelId ?? null,
@@ -140,15 +140,16 @@ export function channelStatus(asked: ChannelAnswers): ChannelStatus {
     voters: voters.length,
     up: voters.filter(({ part }) => part === 'up').length,
     quorum: Math.floor(voters.length / 2) + 1,
-    members: membersOf(asked, height),
+    members: membersOf(survey, height),
     ...(newest?.frozen === true && { frozen: true as const }),
   };
-  const problems = newest === undefined ? unanswered(asked) : problemsOf(summary, voters, answers);
+  const problems =
+    newest === undefined ? noReplyProblems(survey) : problemsOf(summary, voters, answers);
   const all = [
-    ...duplicateProcessProblems(asked, summary),
+    ...duplicateProcessProblems(survey, summary),
     ...problems,
-    ...namesakeProblems(asked),
-    ...timeProblems(asked),
+    ...namesakeProblems(survey),
+    ...timeProblems(survey),
   ];
   return { ...summary, problems: all };
 }
@@ -166,15 +167,16 @@ interface Voter extends InfoVoter {
   readonly part: Participation;
 }
 
-function votersOf(asked: ChannelAnswers): readonly Voter[] {
-  const voters = newestAnswer(asked.answers)?.info.voters ?? [];
-  return voters.map((voter) => ({ ...voter, part: participationOf(voter, asked) }));
+function votersOf(survey: ChannelAnswers): readonly Voter[] {
+  const voters = newestReply(survey.answers)?.info.voters ?? [];
+  return voters.map((voter) => ({ ...voter, part: participationOf(voter, survey) }));
 }
 
-function participationOf({ id, name }: InfoVoter, asked: ChannelAnswers): Participation {
-  const { answers, without } = asked;
+function participationOf({ id, name }: InfoVoter, survey: ChannelAnswers): Participation {
+  const { answers, without } = survey;
   const own = answers.find(({ orderer }) => orderer === name)?.info;
-  if (asked.consent?.get(name) === 'withdrawn' || asked.namesakes?.includes(name)) return 'stopped';
+  if (survey.consent?.get(name) === 'withdrawn' || survey.namesakes?.includes(name))
+    return 'stopped';
   if (own === undefined) return without?.includes(name) ? 'lost' : 'down';
   if (own.state === 'stopped') return 'stopped';
   if (own.node !== id) return 'lost';
@@ -187,24 +189,24 @@ function participationOf({ id, name }: InfoVoter, asked: ChannelAnswers): Partic
   return follows ? 'up' : 'apart';
 }
 
-export function hasVote(asked: ChannelAnswers, orderer: string): boolean {
-  return votersOf(asked).some(({ name, part }) => name === orderer && part === 'up');
+export function hasVote(survey: ChannelAnswers, orderer: string): boolean {
+  return votersOf(survey).some(({ name, part }) => name === orderer && part === 'up');
 }
 
 /**
  * Whether a majority of the voters is running with its data. Unlike the count of voters that are
  * up, this holds during an election, when a new leader has not heard from its followers yet.
  */
-export function canFormQuorum(asked: ChannelAnswers): boolean {
-  const voters = votersOf(asked);
+export function canFormQuorum(survey: ChannelAnswers): boolean {
+  const voters = votersOf(survey);
   return 2 * voters.filter(({ part }) => part === 'up' || part === 'apart').length > voters.length;
 }
 
 /** Whether ordering could stop without this orderer. False if ordering is known to have stopped. */
-export function isNeeded(asked: ChannelAnswers, orderer: string): boolean {
-  const { quorum, leader } = channelStatus(asked);
-  const possible = votersOf(asked).filter(
-    ({ name, part }) => part === 'up' || asked.overdue?.includes(name),
+export function isNeeded(survey: ChannelAnswers, orderer: string): boolean {
+  const { quorum, leader } = channelStatus(survey);
+  const possible = votersOf(survey).filter(
+    ({ name, part }) => part === 'up' || survey.overdue?.includes(name),
   );
   const mayBeOrdering = leader !== null || possible.length >= quorum;
   const remaining = possible.filter(({ name, part }) => part === 'up' && name !== orderer);
@@ -234,7 +236,7 @@ export function clusterStatus(
 
 function ordererStatus(name: string, channels: readonly ChannelAnswers[]): OrdererStatus {
   const own = channels.flatMap(({ answers }) => answers.filter(({ orderer }) => orderer === name));
-  const disk = own.find((answer) => answer.disk != null)?.disk;
+  const disk = own.find((reply) => reply.disk != null)?.disk;
   const daysLeft = disk == null ? null : diskDaysLeft(disk);
   const { site, natsServer } = own[0]?.network ?? {};
   return {
@@ -250,7 +252,7 @@ function ordererStatus(name: string, channels: readonly ChannelAnswers[]): Order
 }
 
 /** Returns the reply with the newest configuration, which determines the member list. */
-export function newestAnswer(answers: readonly InfoAnswer[]): InfoAnswer | null {
+export function newestReply(answers: readonly InfoAnswer[]): InfoAnswer | null {
   const order = (left: InfoAnswer, right: InfoAnswer): number =>
     right.info.configNumber - left.info.configNumber || right.info.height - left.info.height;
   return answers.toSorted(order)[0] ?? null;
@@ -262,13 +264,13 @@ function leaderAmong(answers: readonly InfoAnswer[]): InfoAnswer | null {
 }
 
 /** Lists the members, followed by the former members that still vote. */
-function membersOf(asked: ChannelAnswers, height: number): MemberStatus[] {
-  const { members = [], voters = [] } = newestAnswer(asked.answers)?.info ?? {};
+function membersOf(survey: ChannelAnswers, height: number): MemberStatus[] {
+  const { members = [], voters = [] } = newestReply(survey.answers)?.info ?? {};
   const leaving = voters
     .filter(({ name }) => !members.some((member) => member.name === name))
-    .map((voter) => memberStatus({ ...voter, role: 'voter' }, asked, height));
+    .map((voter) => memberStatus({ ...voter, role: 'voter' }, survey, height));
   return [
-    ...members.map((member) => memberStatus(member, asked, height)),
+    ...members.map((member) => memberStatus(member, survey, height)),
     ...leaving.map((member) => ({ ...member, leaving: true as const })),
   ];
 }
@@ -324,7 +326,7 @@ const withdrawnMessage = (name: string, channel: string): string =>
   `${name} has withdrawn from ${channel}, and keeps its blocks: it resumes when its owner runs "cairn channel join".`;
 
 /** Orderers without the channel prove nothing about the orderers that did not answer. */
-function unanswered({ channel, without = [], consent, namesakes }: ChannelAnswers): Problem[] {
+function noReplyProblems({ channel, without = [], consent, namesakes }: ChannelAnswers): Problem[] {
   const withdrawn = without.find((name) => consent?.get(name) === 'withdrawn');
   return found({
     NO_CONSENT: withdrawn && withdrawnMessage(withdrawn, channel),
@@ -381,8 +383,8 @@ function problemsOf(
   ];
 }
 
-const duplicateProcessProblems = (asked: ChannelAnswers, { members }: Summary): Problem[] =>
-  (asked.runningTwice ?? [])
+const duplicateProcessProblems = (survey: ChannelAnswers, { members }: Summary): Problem[] =>
+  (survey.runningTwice ?? [])
     .filter((name) => members.some((member) => member.name === name))
     .map((name) => ({
       code: 'RUNS_TWICE',

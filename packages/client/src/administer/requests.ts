@@ -10,7 +10,7 @@ import {
   type HeaderRecord,
   headerNames,
   type RequestOutcome,
-  refusalIn,
+  rejectionIn,
   type Subjects,
   signOperatorRequest,
 } from '@cairn/transport';
@@ -56,8 +56,8 @@ export async function administer(
       if (challengeIn(reply) === undefined) break;
     }
   }
-  const refused = reply && refusalIn(reply);
-  if (refused !== null) throw new CairnError(refused);
+  const rejected = reply && rejectionIn(reply);
+  if (rejected !== null) throw new CairnError(rejected);
   return reply;
 }
 

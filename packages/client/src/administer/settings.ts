@@ -17,13 +17,13 @@ import {
   settingsOf,
   utf8,
 } from '@cairn/ledger';
-import { type BusMessage, isReceipt, type Receipt, refusal } from '@cairn/transport';
+import { type BusMessage, isReceipt, type Receipt, rejection } from '@cairn/transport';
 import type { Author, ConfigureOptions } from '../options.ts';
 import type { ChannelPin } from '../pin.ts';
 import type { ChannelReader, ReaderOptions } from '../read/reader.ts';
-import { ask, type RequestPorts } from '../request/asking.ts';
 import { Deadline } from '../request/deadline.ts';
 import { badReply, fieldsIn } from '../request/replies.ts';
+import { type RequestPorts, requestWithRetries } from '../request/retry.ts';
 import { signerOf } from '../submit/signing.ts';
 
 export interface Configuration {
@@ -79,13 +79,13 @@ export async function configure(
   const { channel } = pin;
   const request = { config: settingsOf(settings), approvals, settledBy, dryRun, force };
   const message = `Channel ${channel} has no leader to accept the change; see \`cairn status\`.`;
-  return await ask(
+  return await requestWithRetries(
     ports,
     {
       pin,
       subject: subjects.configure(channel),
       payload: utf8(JSON.stringify(request)),
-      unserved: () => refusal('NO_LEADER', { channel, leader: null, message }),
+      unserved: () => rejection('NO_LEADER', { channel, leader: null, message }),
       resendMs: RESEND_MS,
       read: (reply) => outcomeIn(reply, pin),
     },

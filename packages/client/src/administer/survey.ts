@@ -11,7 +11,7 @@ import {
   isDrainedIn,
   parseDiskOutlook,
   parseNetworkView,
-  refusalIn,
+  rejectionIn,
   type Subjects,
 } from '@cairn/transport';
 import { ChannelPin } from '../pin.ts';
@@ -28,7 +28,7 @@ import {
   type ClusterStatus,
   clusterStatus,
   type InfoAnswer,
-  newestAnswer,
+  newestReply,
 } from './cluster-status.ts';
 import { requestOnce } from './requests.ts';
 
@@ -139,16 +139,16 @@ export async function surveyChannel(
   const { clock, subjects, isOrderer = false } = ports;
   const channelId = ports.channelIdOf?.(channel) ?? null;
   // This reply only shows whom to ask, so it need not wait for a leader.
-  const first = await askAnyOrderer(ports, channel, { [headerNames.waitMs]: '0' });
-  const askOrderer = async (orderer: string): Promise<InfoResult> => {
+  const first = await queryAnyOrderer(ports, channel, { [headerNames.waitMs]: '0' });
+  const queryOrderer = async (orderer: string): Promise<InfoResult> => {
     const times = twice.includes(orderer) ? DUPLICATE_NAME_REQUESTS : 1;
     const replies = Array.from({ length: times }, () =>
-      askInfo(ports, channel, subjects.infoFrom(channel, orderer)),
+      requestInfo(ports, channel, subjects.infoFrom(channel, orderer)),
     );
     const best = (await Promise.all(replies)).sort((one, other) => rankOf(other) - rankOf(one));
     return best[0] ?? null;
   };
-  const asked = new Set<string>();
+  const queried = new Set<string>();
   const answers: InfoAnswer[] = [];
   const without: string[] = [];
   const consent = new Map<string, ConsentState>();
@@ -162,9 +162,9 @@ export async function surveyChannel(
     names = [...new Set([...names, ...orderersOf(await discover(ports), channel)])];
   }
   for (let round = 0; round < ROUNDS_MAX && names.length > 0; round++) {
-    for (const [at, result] of (await Promise.all(names.map(askOrderer))).entries()) {
+    for (const [at, result] of (await Promise.all(names.map(queryOrderer))).entries()) {
       const orderer = names[at]!;
-      asked.add(orderer);
+      queried.add(orderer);
       if (result === null) continue;
       if (result === 'overdue') overdue.push(orderer);
       else if (typeof result === 'string') {
@@ -174,7 +174,7 @@ export async function surveyChannel(
       else answers.push({ orderer, ...result });
     }
     // A lagging orderer does not list newer members, which would then be reported as down.
-    names = participantsIn(newestAnswer(answers)?.info).filter((name) => !asked.has(name));
+    names = participantsIn(newestReply(answers)?.info).filter((name) => !queried.has(name));
   }
   return {
     channel,
@@ -197,7 +197,7 @@ export async function listChannels(
   known: readonly string[],
 ): Promise<readonly InfoReply[]> {
   const channels = channelsOf(await discover(ports), known);
-  const infos = await queryPermitted(ports, channels, (channel) => askAnyOrderer(ports, channel));
+  const infos = await queryPermitted(ports, channels, (channel) => queryAnyOrderer(ports, channel));
   return infos.filter((info) => info !== null);
 }
 
@@ -233,16 +233,16 @@ function runningTwice(found: readonly DiscoveredService[]): readonly string[] {
   return [...new Set(processes.filter((name, at) => processes.indexOf(name) !== at))].sort();
 }
 
-async function askAnyOrderer(
+async function queryAnyOrderer(
   ports: SurveyPorts,
   channel: string,
   headers?: HeaderRecord,
 ): Promise<InfoReply | null> {
-  const result = await askInfo(ports, channel, ports.subjects.info(channel), headers);
+  const result = await requestInfo(ports, channel, ports.subjects.info(channel), headers);
   return result === null || typeof result === 'string' ? null : result.info;
 }
 
-async function askInfo(
+async function requestInfo(
   ports: SurveyPorts,
   channel: string,
   subject: string,
@@ -252,10 +252,10 @@ async function askInfo(
   if (outcome.kind === 'timeout') return 'overdue';
   if (outcome.kind !== 'reply') return null;
   const { message } = outcome;
-  const refusal = refusalIn(message);
-  if (refusal?.error.code === 'NOT_ALLOWED') throw new CairnError(refusal);
-  if (refusal?.error.code === 'NOT_FOUNDED') return consentStateIn(message) ?? 'NOT_FOUNDED';
-  if (refusal !== null) return null;
+  const rejection = rejectionIn(message);
+  if (rejection?.error.code === 'NOT_ALLOWED') throw new CairnError(rejection);
+  if (rejection?.error.code === 'NOT_FOUNDED') return consentStateIn(message) ?? 'NOT_FOUNDED';
+  if (rejection !== null) return null;
   try {
     // Orderers may serve different ledgers under the same name, so do not pin a channel id.
     return {

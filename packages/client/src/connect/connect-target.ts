@@ -6,7 +6,7 @@ import {
   connectNatsBus,
   inboxPrefixOf,
   type RequestOutcome,
-  refusalIn,
+  rejectionIn,
   subjectsOf,
 } from '@cairn/transport';
 import type { OptionNames, Target } from './target.ts';
@@ -108,5 +108,5 @@ async function isPermitted(bus: Bus, subject: string): Promise<boolean> {
     bus.request(subject, new Uint8Array(0), { timeoutMs: TIMEOUT_MS }, resolve);
     bus.flush();
   });
-  return outcome.kind !== 'reply' || refusalIn(outcome.message)?.error.code !== 'NOT_ALLOWED';
+  return outcome.kind !== 'reply' || rejectionIn(outcome.message)?.error.code !== 'NOT_ALLOWED';
 }

@@ -59,7 +59,7 @@ export class Connection {
     let ping: Cancellable | undefined;
     let timer = clock.after(delayMs, () => {
       const pingedAtMs = clock.monotonicMs();
-      ping = this.#ping.ask(() => {
+      ping = this.#ping.request(() => {
         timer = clock.after(Math.min(delayMs, clock.monotonicMs() - pingedAtMs), callback);
       });
     });

@@ -110,7 +110,7 @@ export class KeyHistory {
     }
     const search = findFirstVersion(query);
     let step = search.next();
-    while (step.done !== true) step = search.next(await this.#answer(query.key, step.value));
+    while (step.done !== true) step = search.next(await this.#probe(query.key, step.value));
     const version = step.value;
     if (version <= query.after || version >= query.before) return END;
     const found = await this.#lookup(versionId(query.key, version));
@@ -119,7 +119,7 @@ export class KeyHistory {
     return query.reverse && query.until === undefined ? this.#fetchPage(query) : END;
   }
 
-  async #answer(key: string, { version, olderThanMs }: VersionProbe): Promise<boolean> {
+  async #probe(key: string, { version, olderThanMs }: VersionProbe): Promise<boolean> {
     const id = versionId(key, version);
     const { state, timestampMs } = await this.#reader.transaction(id, this.#deadline);
     if (state !== 'committed' || olderThanMs === undefined) return state === 'committed';

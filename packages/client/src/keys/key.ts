@@ -22,8 +22,8 @@ import {
 import type { ReadOptions, SubmitOptions, Time } from '../options.ts';
 import { type CommittedTransaction, createLookup } from '../read/lookup.ts';
 import type { ChannelReader } from '../read/reader.ts';
-import type { RequestPorts } from '../request/asking.ts';
 import { Deadline } from '../request/deadline.ts';
+import type { RequestPorts } from '../request/retry.ts';
 import { endingOnReturn } from '../request/signals.ts';
 import type { ChannelWriter } from '../submit/writer.ts';
 import { type KeyEntry, KeyHistory, readNewest } from './key-history.ts';
@@ -173,8 +173,8 @@ export class ChannelKey {
   }
 
   async #requireVersion(reader: ChannelReader, after: number, deadline: Deadline): Promise<void> {
-    const asking = reader.transaction(this.#idOf(after), deadline);
-    const { state } = await asking.catch((error: unknown) => {
+    const request = reader.transaction(this.#idOf(after), deadline);
+    const { state } = await request.catch((error: unknown) => {
       if (!isOutage(error)) throw error;
       // The outcome is unknown: this call has submitted nothing, but the transaction of an earlier
       // identical call may still be ordered.

@@ -29,8 +29,8 @@ import type { ChannelPin } from '../pin.ts';
 import { createLookup } from '../read/lookup.ts';
 import type { ChannelReader } from '../read/reader.ts';
 import { asBuffer } from '../read/verified-block.ts';
-import type { RequestPorts } from '../request/asking.ts';
 import { Deadline } from '../request/deadline.ts';
+import type { RequestPorts } from '../request/retry.ts';
 import { untilDoneOrAborted } from '../request/signals.ts';
 import { type CheckedItem, checkFrameSize, frameBytesOf } from '../submit/atomic.ts';
 import { frameLimits } from '../submit/request.ts';
@@ -138,7 +138,7 @@ export class UpdateBatch {
       } catch (error) {
         // A failure must not rest on versions that may never be committed, so it waits its turn.
         const isFinal = call.keys.every((key) => newest.get(key) === committed.get(key));
-        if (isFinal) this.#answerFromLedger([call], error);
+        if (isFinal) this.#settleFromLedger([call], error);
       }
     }
     return decided;
@@ -166,16 +166,16 @@ export class UpdateBatch {
 
   async #recover(decided: readonly Decided[], error: unknown): Promise<void> {
     const owners = decided.flatMap(({ call, items }) => items.map(() => call));
-    const refused = error instanceof CairnError ? error.refusal.error : undefined;
-    const culprit = owners[refused?.item ?? -1];
-    const isTooLarge = refused?.code === 'BATCH_EXCEEDS_BLOCK';
-    if (refused?.code === 'BATCH_CONFLICT') {
+    const rejected = error instanceof CairnError ? error.refusal.error : undefined;
+    const culprit = owners[rejected?.item ?? -1];
+    const isTooLarge = rejected?.code === 'BATCH_EXCEEDS_BLOCK';
+    if (rejected?.code === 'BATCH_CONFLICT') {
       await this.#resolveConflicts(decided, error as CairnError);
     } else if (isTooLarge && decided.length > 1) {
       this.#queue.callsMax = Math.ceil(decided.length / 2);
     } else {
       // The rejection may be for a version that `cairn recover` has discarded.
-      if (refused?.code === 'VERSION_CONFLICT') for (const call of this.#calls) call.reads.clear();
+      if (rejected?.code === 'VERSION_CONFLICT') for (const call of this.#calls) call.reads.clear();
       for (const call of culprit === undefined ? new Set(owners) : [culprit]) {
         this.#calls.delete(call);
         call.reject(error instanceof CairnError ? errorOfCall(error, call) : error);
@@ -186,7 +186,7 @@ export class UpdateBatch {
   async #resolveConflicts(decided: readonly Decided[], error: CairnError): Promise<void> {
     const taken = new Set(error.conflicts.map(({ id }) => id));
     const repeated = decided.map(({ call }) => call).filter(({ id }) => taken.has(id));
-    this.#answerFromLedger(repeated, cairnError('NO_ANSWER', {}, error));
+    this.#settleFromLedger(repeated, cairnError('NO_ANSWER', {}, error));
     if (repeated.length === taken.size) return;
     const changed: string[] = [];
     const unused = new Set<string | null>();
@@ -211,7 +211,7 @@ export class UpdateBatch {
   }
 
   /** Answers each call with the transaction that has its id, or with `error` if there is none. */
-  #answerFromLedger(calls: readonly UpdateCall[], error: unknown): void {
+  #settleFromLedger(calls: readonly UpdateCall[], error: unknown): void {
     const { pin, ports, reader } = this.#queue.ledger;
     const lookup = createLookup(
       reader,
@@ -232,8 +232,8 @@ export class UpdateBatch {
 }
 
 /** The error of a batch has the id of its first call, and an item that no caller can identify. */
-function errorOfCall({ refusal, cause }: CairnError, { id }: UpdateCall): CairnError {
-  const { item: _, ...rest } = refusal.error;
+function errorOfCall({ refusal: rejection, cause }: CairnError, { id }: UpdateCall): CairnError {
+  const { item: _, ...rest } = rejection.error;
   const error = { ...rest, message: withoutItemPrefix(rest.message) };
-  return new CairnError({ ...refusal, id, error }, cause === undefined ? {} : { cause });
+  return new CairnError({ ...rejection, id, error }, cause === undefined ? {} : { cause });
 }

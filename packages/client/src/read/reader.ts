@@ -31,7 +31,7 @@ import {
   jsonIn,
   type KeyQuery,
   type RequestOutcome,
-  refusal,
+  rejection,
   type Subjects,
   type TransactionReply,
 } from '@cairn/transport';
@@ -39,12 +39,6 @@ import { kindOf, malformed } from '../checks.ts';
 import { READ_WAIT_MS } from '../limits.ts';
 import type { BlockOptions } from '../options.ts';
 import { type ChannelPin, pinHeaders } from '../pin.ts';
-import {
-  ask,
-  type ChannelRequest,
-  type DetourOption,
-  type RequestPorts,
-} from '../request/asking.ts';
 import { Deadline } from '../request/deadline.ts';
 import { HINT, probe } from '../request/discovery.ts';
 import { notServed } from '../request/presence.ts';
@@ -57,6 +51,12 @@ import {
   presentInfo,
   transactionReplyIn,
 } from '../request/replies.ts';
+import {
+  type ChannelRequest,
+  type DetourOption,
+  type RequestPorts,
+  requestWithRetries,
+} from '../request/retry.ts';
 import type { CertifiedBlocks, TreeReadOptions } from '../verify/certified-blocks.ts';
 import {
   ChannelVerifier,
@@ -173,7 +173,7 @@ export class ChannelReader {
       ...pinHeaders(this.#options.pin),
     };
     const request = { payload: utf8(String(from)), headers, read };
-    return this.#ask(this.#source('fetch', orderer), request, Deadline.perStep(this.#ports));
+    return this.#request(this.#source('fetch', orderer), request, Deadline.perStep(this.#ports));
   }
 
   /** Fetches a block that is known to exist, because another block or `info` refers to it. */
@@ -208,7 +208,7 @@ export class ChannelReader {
     });
     const request = { payload: NOTHING, read, detour: this.#detour('info'), onRetry };
     try {
-      return await this.#ask(this.#source('info', orderer), request, deadline);
+      return await this.#request(this.#source('info', orderer), request, deadline);
     } catch (error) {
       const [info] = leaderless;
       if (info === undefined || !(error instanceof CairnError) || !error.retryable) throw error;
@@ -234,7 +234,7 @@ export class ChannelReader {
       throw cairnError('NO_LEADER', { channel, message: why });
     });
     const request = { payload: NOTHING, read, detour: this.#detour('info') };
-    return this.#ask(this.#source('info'), request, deadline);
+    return this.#request(this.#source('info'), request, deadline);
   }
 
   async transaction(id: string, deadline: Deadline): Promise<TransactionReply> {
@@ -247,7 +247,7 @@ export class ChannelReader {
     const { height } = pin;
     const read = this.#withRecoveryCheck((message) => transactionReplyIn(message, pin, id, height));
     const detour = this.#detour('transaction');
-    return this.#ask(source, { payload: utf8(id), id, read, detour }, deadline);
+    return this.#request(source, { payload: utf8(id), id, read, detour }, deadline);
   }
 
   /** Fetches and verifies one page of a key's versions. */
@@ -257,7 +257,7 @@ export class ChannelReader {
     const payload = utf8(formatKeyQuery(query));
     const request = { payload, headers: pinHeaders(pin), read, detour: this.#detour('key') };
     return this.#readVerified('key', deadline, async () => {
-      const page = await this.#ask(this.#source('fetch'), request, deadline);
+      const page = await this.#request(this.#source('fetch'), request, deadline);
       return { ...page, entries: await this.verifier.verifyExcerpts(page.entries, deadline) };
     });
   }
@@ -323,7 +323,7 @@ export class ChannelReader {
     const detour = this.#detour(options.detour ?? null);
     const retries = { resendMs, retryForMs, finalCode, isKnown, detour };
     const request = { payload: utf8(text), headers, read, ...retries };
-    return this.#ask(this.#source('fetch'), request, deadline);
+    return this.#request(this.#source('fetch'), request, deadline);
   }
 
   /**
@@ -350,7 +350,7 @@ export class ChannelReader {
     const { leader } = await this.#confirmedInfo(deadline);
     const read = (message: BusMessage) => Number(message.header(headerNames.timeMs));
     const request = { payload: NOTHING, headers: HINT, read, retryForMs: 0 };
-    const timeMs = await this.#ask(this.#source('info', leader!), request, deadline).catch(
+    const timeMs = await this.#request(this.#source('info', leader!), request, deadline).catch(
       () => null,
     );
     return isCount(timeMs) ? timeMs : null;
@@ -420,7 +420,7 @@ export class ChannelReader {
     const resendMs = typeof name === 'number' && !isPresent ? waitMs + REPLY_MS : undefined;
     const detour = this.#detour(resendMs === undefined ? kindOfFetch(name) : null);
     const request = { payload: utf8(String(name)), headers, read, isKnown, resendMs, detour };
-    return this.#ask(source, request, deadline);
+    return this.#request(source, request, deadline);
   }
 
   /** Fetches a block that is known to exist, and its configuration history down to `from`. */
@@ -439,10 +439,10 @@ export class ChannelReader {
     };
     const payload = utf8(String(number));
     const request = { payload, headers, read, isKnown: true, detour: this.#detour('block') };
-    return this.#ask(this.#source('fetch'), request, Deadline.perStep(this.#ports));
+    return this.#request(this.#source('fetch'), request, Deadline.perStep(this.#ports));
   }
 
-  #ask<T>(
+  #request<T>(
     source: Source,
     request: Omit<ChannelRequest<T>, keyof Source | 'pin' | 'window'>,
     deadline: Deadline,
@@ -450,7 +450,7 @@ export class ChannelReader {
     const { pin } = this.#options;
     if (source.isNamed === true) {
       const resendMs = request.resendMs ?? READ_WAIT_MS + REPLY_MS;
-      return ask(
+      return requestWithRetries(
         this.#ports,
         { pin, ...source, ...request, resendMs, detour: undefined },
         deadline,
@@ -460,7 +460,7 @@ export class ChannelReader {
     // are shared, and reads that have already arrived are waiting for them.
     const isExempt = request.resendMs !== undefined || request.retryForMs !== undefined;
     const window = isExempt ? undefined : this.#window;
-    return ask(this.#ports, { pin, window, ...source, ...request }, deadline);
+    return requestWithRetries(this.#ports, { pin, window, ...source, ...request }, deadline);
   }
 
   #detour(kind: ReadKind | null): DetourOption {
@@ -475,12 +475,12 @@ export class ChannelReader {
   #lookUpLeader(sent: () => void): void {
     const { channel, subjects } = this.#options;
     const { budget, bus } = this.#ports;
-    const answered = (outcome: RequestOutcome): void => {
+    const onOutcome = (outcome: RequestOutcome): void => {
       const info = outcome.kind === 'reply' ? jsonIn(outcome.message) : null;
       if (infoReplyShape.accepts(info)) this.#noteLeader(info);
     };
     budget.after(channel, 0, () => {
-      probe(bus, subjects.info(channel), 2 * REPLY_MS, answered, HINT);
+      probe(bus, subjects.info(channel), 2 * REPLY_MS, onOutcome, HINT);
       sent();
     });
   }
@@ -501,7 +501,7 @@ export class ChannelReader {
     }
     const subject = subjects[`${verb}From`](channel, orderer);
     const message = `Orderer ${orderer} does not serve ${channel}, or is not running. See \`cairn status\`.`;
-    return { subject, unserved: () => refusal('NOT_FOUND', { channel, message }), isNamed: true };
+    return { subject, unserved: () => rejection('NOT_FOUND', { channel, message }), isNamed: true };
   }
 }
 

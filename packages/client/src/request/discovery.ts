@@ -14,7 +14,7 @@ import {
   headerNames,
   jsonIn,
   type RequestOutcome,
-  refusalIn,
+  rejectionIn,
   serviceName,
 } from '@cairn/transport';
 import { afterQueuedMessages } from '../connect/connection.ts';
@@ -87,7 +87,7 @@ export function joinDiscovery(
 ): Cancellable {
   const shared = getOrCreate(discoveries, ports.bus, () => createSharedDiscovery(ports));
   shared.expected.push(...expected);
-  return shared.query.ask(done);
+  return shared.query.request(done);
 }
 
 function createSharedDiscovery(ports: DiscoveryPorts) {
@@ -155,7 +155,7 @@ function collectReplies(
 }
 
 export const isDenied = (outcome: RequestOutcome): boolean =>
-  outcome.kind === 'reply' && refusalIn(outcome.message)?.error.code === 'NOT_ALLOWED';
+  outcome.kind === 'reply' && rejectionIn(outcome.message)?.error.code === 'NOT_ALLOWED';
 
 /** Returns true if NATS denies discovery to this login. `discover` then finds nothing. */
 export const isDiscoveryDenied = ({ bus }: DiscoveryPorts): Promise<boolean> =>

@@ -8,7 +8,7 @@
  * no orderer is running at all, because applications may start before the orderers.
  */
 import type { Cancellable } from '@cairn/platform/clock';
-import { type Refusal, type RequestOutcome, refusal, type Subjects } from '@cairn/transport';
+import { type Rejection, type RequestOutcome, rejection, type Subjects } from '@cairn/transport';
 import type { ChannelPin } from '../pin.ts';
 import { type DiscoveryPorts, HINT, joinDiscovery, probe } from './discovery.ts';
 
@@ -16,34 +16,34 @@ import { type DiscoveryPorts, HINT, joinDiscovery, probe } from './discovery.ts'
 const PROBE_TIMEOUT_MS = 1_000;
 
 /** Receives the error to report. */
-type Answered = (answer: Refusal) => void;
+type AbsenceCallback = (rejection: Rejection) => void;
 
 /**
  * Returns a function that reports `NO_LEADER` if an orderer serves or may serve the channel, and
  * `CHANNEL_NOT_FOUND` otherwise.
  */
 export function createPresenceCheck(ports: DiscoveryPorts, subjects: Subjects, pin: ChannelPin) {
-  const waiting: Answered[] = [];
-  const answerAll: Answered = (answer) => {
-    for (const done of waiting.splice(0)) done(answer);
+  const waiting: AbsenceCallback[] = [];
+  const settleAll: AbsenceCallback = (rejection) => {
+    for (const done of waiting.splice(0)) done(rejection);
   };
   const probed = ({ kind }: RequestOutcome): void => {
     const isGone = kind === 'noResponders';
-    if (!isGone || pin.served) answerAll(noLeader(pin.channel, isGone));
-    else explainAbsence(ports, pin, answerAll);
+    if (!isGone || pin.served) settleAll(noLeader(pin.channel, isGone));
+    else explainAbsence(ports, pin, settleAll);
   };
-  return (done: Answered): void => {
+  return (done: AbsenceCallback): void => {
     if (waiting.push(done) > 1) return;
     probe(ports.bus, subjects.info(pin.channel), PROBE_TIMEOUT_MS, probed, HINT);
   };
 }
 
 /** `isGone` is true if the channel used to be served, but no orderer serves it now. */
-function noLeader(channel: string, isGone: boolean): Refusal {
+function noLeader(channel: string, isGone: boolean): Rejection {
   const message = isGone
     ? `Channel ${channel} is no longer served by any orderer: it was removed, or its orderers are down. See \`cairn status\`.`
     : `Channel ${channel} has no leader; if this persists, see \`cairn status\`.`;
-  return refusal('NO_LEADER', { channel, leader: null, message });
+  return rejection('NO_LEADER', { channel, leader: null, message });
 }
 
 /**
@@ -53,13 +53,13 @@ function noLeader(channel: string, isGone: boolean): Refusal {
 export function explainAbsence(
   ports: DiscoveryPorts,
   { channel, channelId }: ChannelPin,
-  done: Answered,
+  done: AbsenceCallback,
 ): Cancellable {
-  if (channelId !== null) return ports.clock.after(0, () => done(noAnswer(channel)));
+  if (channelId !== null) return ports.clock.after(0, () => done(noReply(channel)));
   return joinDiscovery(ports, [], ({ services, isComplete }) => {
     const isMissing =
       isComplete && services.length > 0 && services.every((each) => each.channel !== channel);
-    done(isMissing ? noSuchChannel(channel) : noAnswer(channel));
+    done(isMissing ? noSuchChannel(channel) : noReply(channel));
   });
 }
 
@@ -67,15 +67,15 @@ export function explainAbsence(
  * Returns the error to report when a subject that all of the channel's orderers subscribe to has no
  * responders.
  */
-export const notServed = ({ channel, served }: ChannelPin): Refusal =>
-  served ? noAnswer(channel) : noSuchChannel(channel);
+export const notServed = ({ channel, served }: ChannelPin): Rejection =>
+  served ? noReply(channel) : noSuchChannel(channel);
 
-export function noAnswer(channel: string): Refusal {
+export function noReply(channel: string): Rejection {
   const message = `No orderer of channel ${channel} answers; if this persists, see \`cairn status\`.`;
-  return refusal('NO_ANSWER', { channel, message });
+  return rejection('NO_ANSWER', { channel, message });
 }
 
-function noSuchChannel(channel: string): Refusal {
+function noSuchChannel(channel: string): Rejection {
   const message = `No orderer serves a channel named ${channel}. \`cairn status\` lists the channels and the running orderers.`;
-  return refusal('CHANNEL_NOT_FOUND', { channel, message });
+  return rejection('CHANNEL_NOT_FOUND', { channel, message });
 }

@@ -125,31 +125,32 @@ export class ServerSearch {
 
   async #surveyChannel(bus: Bus, { pin, members }: Watched, reach: Reach): Promise<void> {
     const { subjects } = this.#ports;
-    const asked = new Set<string>();
+    const queried = new Set<string>();
     let [responding, hasLeader] = [0, false];
-    const ask = async (name: string | null): Promise<void> => {
-      if (name !== null) asked.add(name);
+    const query = async (name: string | null): Promise<void> => {
+      if (name !== null) queried.add(name);
       const subject =
         name === null ? subjects.info(pin.channel) : subjects.infoFrom(pin.channel, name);
       const timeoutMs = Math.min(REPLY_MS * (this.#searches + 1), REPLY_MS_MAX);
-      const info = await askInfo(bus, subject, pin, timeoutMs);
+      const info = await requestInfo(bus, subject, pin, timeoutMs);
       // A login that may not ask has no evidence, so it stays.
       if (info === 'denied') hasLeader = true;
       if (info === null || info === 'denied') return;
       if (name !== null) responding++;
       if (name !== null && info.leader === name) hasLeader = true;
       for (const member of info.members) members.add(member.name);
-      await askOthers();
+      await queryOthers();
     };
-    const askOthers = () => Promise.all([...members].filter((name) => !asked.has(name)).map(ask));
-    await Promise.all([ask(null), askOthers()]);
+    const queryOthers = () =>
+      Promise.all([...members].filter((name) => !queried.has(name)).map(query));
+    await Promise.all([query(null), queryOthers()]);
     reach.leaders += Number(hasLeader);
     reach.members += responding;
-    reach.isIncomplete ||= !hasLeader && responding < Math.max(1, asked.size);
+    reach.isIncomplete ||= !hasLeader && responding < Math.max(1, queried.size);
   }
 }
 
-async function askInfo(
+async function requestInfo(
   bus: Bus,
   subject: string,
   pin: ChannelPin,

@@ -15,19 +15,19 @@ import {
   inboxPrefixOf,
   isErrorCode,
   isPublishAcknowledgement,
-  isRefusal,
+  isRejection,
   jsonIn,
-  type Refusal,
+  type Rejection,
   type RequestOutcome,
-  refusal,
-  refusalIn,
+  rejection,
+  rejectionIn,
   type Subjects,
   type Subscription,
 } from '@cairn/transport';
 import { type ChannelPin, pinHeaders } from '../pin.ts';
 import { BATCH_BLOCKS_MAX, splitBatch } from '../read/block-batch.ts';
-import { notConnected, type RequestPorts } from '../request/asking.ts';
 import { HINT, probe } from '../request/discovery.ts';
+import { notConnected, type RequestPorts } from '../request/retry.ts';
 import { type ProbedStream, SenderProbes } from './sender-probes.ts';
 
 /** The stream restarts after this much silence. A healthy sender sends a heartbeat within 3 s. */
@@ -73,7 +73,7 @@ export interface BlockMessage {
 /** `why` is null if nothing has failed, but the consumer was too slow to stay on this stream. */
 export interface StreamEnd {
   readonly kind: 'end';
-  readonly why: Refusal | null;
+  readonly why: Rejection | null;
 }
 
 export interface Consumer {
@@ -101,7 +101,7 @@ export class Delivery {
   /** Each message is processed once a consumer has asked for block `next` or a later one. */
   #unacknowledged: { readonly message: BusMessage; readonly next: number }[] = [];
   /** The highest block number that a consumer has asked for, and its value at the last acknowledgment. */
-  #asked: number;
+  #demanded: number;
   #acknowledged: number;
   #acknowledgeTimer: Cancellable | null = null;
   #promptAcknowledgments = 0;
@@ -114,7 +114,7 @@ export class Delivery {
     const { ports, subjects, content, pin } = source;
     const { bus, connection } = ports;
     this.#source = source;
-    this.next = this.#asked = this.#acknowledged = start;
+    this.next = this.#demanded = this.#acknowledged = start;
     this.isJoinable = stop === null;
     const reply = bus.createInbox();
     this.#subscription = bus.subscribe(reply, (message) => this.#received(message));
@@ -145,7 +145,7 @@ export class Delivery {
    */
   take(number: number, isShared: boolean): BlockMessage | StreamEnd | null {
     if (!this.covers(number)) return TOO_SLOW;
-    if (number > this.#asked) this.#advance(number);
+    if (number > this.#demanded) this.#advance(number);
     if (number === this.next) return this.#end;
     const at = this.#messages.findLastIndex((each) => each.number <= number);
     const message = this.#messages[at]!;
@@ -158,14 +158,14 @@ export class Delivery {
   #probeAccess(): void {
     const { ports, subjects, pin } = this.#source;
     const probed = (outcome: RequestOutcome): void => {
-      const why = outcome.kind === 'reply' ? refusalIn(outcome.message) : null;
+      const why = outcome.kind === 'reply' ? rejectionIn(outcome.message) : null;
       if (why?.error.code === 'NOT_ALLOWED') this.close(why);
     };
     probe(ports.bus, subjects.info(pin.channel), SILENCE_MS, probed, HINT);
   }
 
   /** Ends the stream after the messages that have already arrived. */
-  close(why: Refusal | null): void {
+  close(why: Rejection | null): void {
     if (this.#end !== null) return;
     this.#end = { kind: 'end', why };
     this.isJoinable = false;
@@ -179,7 +179,7 @@ export class Delivery {
   }
 
   #advance(number: number): void {
-    this.#asked = number;
+    this.#demanded = number;
     this.#trim();
     const processed = this.#unacknowledged.filter(({ next }) => next <= number);
     const bytes = processed.reduce((sum, { message }) => sum + message.payload.length, 0);
@@ -197,7 +197,7 @@ export class Delivery {
 
   /** Never drops a message that the fastest consumer still needs. */
   #trim(): void {
-    const isProcessed = () => (this.#messages[1]?.number ?? this.next) <= this.#asked;
+    const isProcessed = () => (this.#messages[1]?.number ?? this.next) <= this.#demanded;
     while (this.#retainedBytes > RETAINED_BYTES_MAX && isProcessed()) this.#dropOldest();
   }
 
@@ -213,10 +213,10 @@ export class Delivery {
     const { bus } = this.#source.ports;
     this.#acknowledgeTimer?.cancel();
     this.#acknowledgeTimer = null;
-    this.#acknowledged = this.#asked;
+    this.#acknowledged = this.#demanded;
     // The sender may have been silent only because it was waiting for this acknowledgment.
     if (this.#end === null) this.#listen(SILENCE_MS);
-    while (this.#unacknowledged.length > 0 && this.#unacknowledged[0]!.next <= this.#asked) {
+    while (this.#unacknowledged.length > 0 && this.#unacknowledged[0]!.next <= this.#demanded) {
       const { reply } = this.#unacknowledged.shift()!.message;
       if (reply !== null) bus.publish(reply, NOTHING);
     }
@@ -227,7 +227,8 @@ export class Delivery {
     if (this.#end !== null || isPublishAcknowledgement(message)) return;
     const status = message.header(headerNames.status);
     const number = message.header(headerNames.block);
-    if (status !== '100' && number === undefined) return this.close(refusalOf(message, this.next));
+    if (status !== '100' && number === undefined)
+      return this.close(rejectionOf(message, this.next));
     if (!this.isServed) this.#watchSender(senderOf(message));
     this.#listen(SILENCE_MS);
     this.#probeSenderAfter(FIRST_PROBE_MS);
@@ -237,7 +238,7 @@ export class Delivery {
     if (this.#end !== null) return;
     this.#unacknowledged.push({ message, next: this.next });
     // No consumer will take a heartbeat or a repeated block.
-    if (this.next <= this.#asked) this.#acknowledge();
+    if (this.next <= this.#demanded) this.#acknowledge();
     this.isServed = true;
     this.#wakeConsumers();
   }
@@ -266,7 +267,7 @@ export class Delivery {
       // Silence is expected if every consumer is busy, because the sender's window is then full.
       const isAwaited = [...this.consumers].some(({ wake }) => wake !== null);
       this.close(
-        isAwaited ? noAnswer(`The stream of blocks was silent for ${longestMs} ms.`) : null,
+        isAwaited ? noReply(`The stream of blocks was silent for ${longestMs} ms.`) : null,
       );
     });
   }
@@ -275,7 +276,7 @@ export class Delivery {
     if (name === null) return;
     const { ports, subjects, pin } = this.#source;
     const probes = SenderProbes.of(ports, name);
-    const onExit = () => this.close(noAnswer(SENDER_ENDED));
+    const onExit = () => this.close(noReply(SENDER_ENDED));
     this.#sender = { probes, subject: subjects.infoFrom(pin.channel, name), onExit };
     probes.streams.add(this.#sender);
   }
@@ -304,25 +305,25 @@ function senderOf({ reply }: BusMessage): string | null {
 const REMOVED = String(errorRow('CHANNEL_REMOVED').status);
 
 /** Explains the last message of a stream to a consumer that still needs block `next`. */
-function refusalOf(message: BusMessage, next: number): Refusal {
+function rejectionOf(message: BusMessage, next: number): Rejection {
   const status = message.header(headerNames.status);
   if (status === '200') return interrupted(`ended before block ${next}`);
   const value = jsonIn(message);
-  if (isRefusal(value)) return value;
+  if (isRejection(value)) return value;
   const sentence = message.header(headerNames.error);
   if (sentence === undefined && status === '503') {
-    return noAnswer('No orderer is currently serving the channel.');
+    return noReply('No orderer is currently serving the channel.');
   }
-  if (status === REMOVED) return refusal('CHANNEL_REMOVED', { message: sentence });
+  if (status === REMOVED) return rejection('CHANNEL_REMOVED', { message: sentence });
   const code = message.header(headerNames.refusal) ?? '';
   // Any other error ends only this stream, because another orderer may have the next block.
-  if (isErrorCode(code) && errorRow(code).retryable) return refusal(code, { message: sentence });
+  if (isErrorCode(code) && errorRow(code).retryable) return rejection(code, { message: sentence });
   const how = `with status ${status ?? 'none'}: ${sentence ?? 'no reason given'}`;
-  return noAnswer(`The stream of blocks ended ${how}`);
+  return noReply(`The stream of blocks ended ${how}`);
 }
 
 const SENDER_ENDED = 'The orderer that was streaming blocks has stopped.';
 
-export const noAnswer = (message: string): Refusal => refusal('NO_ANSWER', { message });
+export const noReply = (message: string): Rejection => rejection('NO_ANSWER', { message });
 
-export const interrupted = (how: string): Refusal => noAnswer(`The stream of blocks ${how}.`);
+export const interrupted = (how: string): Rejection => noReply(`The stream of blocks ${how}.`);

@@ -7,7 +7,7 @@
  *
  * Only messages are shared. Each consumer verifies its own hash chain, wherever a block came from.
  */
-import type { Refusal } from '@cairn/transport';
+import type { Rejection } from '@cairn/transport';
 import { type BlockMessage, Delivery, type StreamEnd, type StreamSource } from './delivery.ts';
 
 export interface LiveStream extends StreamSource {
@@ -70,7 +70,7 @@ export class Cursor {
   }
 
   /** Ends this consumer's wait, and releases its stream. */
-  close(why: Refusal | null = null): void {
+  close(why: Rejection | null = null): void {
     if (this.#end !== null) return;
     this.#end = { kind: 'end', why };
     this.#shared.cursors--;

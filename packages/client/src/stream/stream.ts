@@ -7,15 +7,15 @@
  */
 import type { HeaderJson } from '@cairn/ledger';
 import type { Cancellable } from '@cairn/platform/clock';
-import { CairnError, cairnError, type Refusal } from '@cairn/transport';
+import { CairnError, cairnError, type Rejection } from '@cairn/transport';
 import { MISMATCHED_REPLIES_MAX } from '../limits.ts';
 import type { FollowOptions, Place } from '../options.ts';
 import { isMismatch } from '../pin.ts';
-import { notConnected, type RequestPorts } from '../request/asking.ts';
 import { backoffMs } from '../request/backoff.ts';
 import { Deadline } from '../request/deadline.ts';
+import { notConnected, type RequestPorts } from '../request/retry.ts';
 import { untilDoneOrAborted } from '../request/signals.ts';
-import { interrupted, noAnswer } from './delivery.ts';
+import { interrupted, noReply } from './delivery.ts';
 import { Cursor, type LiveStream } from './live-stream.ts';
 
 export interface StreamRange extends Pick<FollowOptions, 'kind' | 'onConnectionChange'> {
@@ -124,14 +124,14 @@ async function* readStream<T extends Pick<HeaderJson, 'kind'>>(
   { to, kind, stallTimeoutMs, signal, onConnectionChange }: StreamOptions,
   progress: Progress,
   check: Check<T>,
-): AsyncGenerator<T, Refusal | null, undefined> {
+): AsyncGenerator<T, Rejection | null, undefined> {
   const { budget, clock } = shared.ports;
   const cursor = new Cursor(shared, progress.next, to, progress.failures > 0);
   const abort = () => cursor.close();
   // A stream on an idle channel never fails by itself.
   const stall = () => {
     cursor.distrust();
-    cursor.close(noAnswer(`No block arrived within ${stallTimeoutMs} ms.`));
+    cursor.close(noReply(`No block arrived within ${stallTimeoutMs} ms.`));
   };
   signal.addEventListener('abort', abort);
   try {

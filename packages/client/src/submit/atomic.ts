@@ -9,7 +9,7 @@ import {
   CairnError,
   cairnError,
   type Receipt,
-  refusal,
+  rejection,
   requiredIdsBytes,
   withItemPrefix,
 } from '@cairn/transport';
@@ -94,7 +94,7 @@ export function checkItems(
     } catch (error) {
       if (!(error instanceof CairnError)) throw error;
       const message = withItemPrefix(at, error.message);
-      throw new CairnError(refusal(error.code, { channel, item: at, message }));
+      throw new CairnError(rejection(error.code, { channel, item: at, message }));
     }
   });
 }

@@ -9,7 +9,7 @@
  * an async function, so the resulting array also works as an async iterator. Other inputs may be
  * infinite and can only be iterated.
  */
-import type { RequestPorts } from '../request/asking.ts';
+import type { RequestPorts } from '../request/retry.ts';
 import {
   type Begin,
   type HasRoom,

@@ -38,18 +38,18 @@ import type { Cancellable } from '@cairn/platform/clock';
 import {
   type BusMessage,
   headerNames,
-  type Refusal,
+  type Rejection,
   type RequestOutcome,
-  refusal,
+  rejection,
   type Subjects,
   TIMEOUT_MS_MAX,
   unknownBecauseOf,
 } from '@cairn/transport';
 import { ENVELOPE_BYTES } from '../limits.ts';
 import type { ChannelPin } from '../pin.ts';
-import type { RequestPorts } from '../request/asking.ts';
 import { createPresenceCheck } from '../request/presence.ts';
-import { type Answers, answersFor, forAll, isTooLarge, silence } from './answers.ts';
+import type { RequestPorts } from '../request/retry.ts';
+import { type AttemptResults, forAll, isTooLarge, resultsFor, silence } from './attempt-results.ts';
 import { type LeaderWait, LeaderWatch } from './leader-watch.ts';
 import {
   attemptTimeoutMs,
@@ -65,7 +65,7 @@ import {
   type Outcome,
   outcomeAfter,
   outcomeUnknown,
-  ownRefusal,
+  ownRejection,
   type Pending,
 } from './pending.ts';
 import {
@@ -77,7 +77,7 @@ import {
   requestLimits,
   requestOf,
 } from './request.ts';
-import { type Answer, type AnswerAction, verdictOf } from './verdict.ts';
+import { type AttemptResult, type Verdict, verdictOf } from './verdict.ts';
 import { WaitingQueue } from './waiting-queue.ts';
 import { Window } from './window.ts';
 
@@ -209,8 +209,8 @@ export class FrameSender {
     else if (this.#fits(open)) this.#send(frame, open);
     else if (open.length > 1) this.#split(frame);
     else {
-      const refused = ownRefusal('TRANSACTION_TOO_LARGE', this.#channel, open[0]!);
-      this.#conclude(frame, open, [{ kind: 'obstacle', refusal: refused }], 'jitter');
+      const rejected = ownRejection('TRANSACTION_TOO_LARGE', this.#channel, open[0]!);
+      this.#conclude(frame, open, [{ kind: 'obstacle', rejection: rejected }], 'jitter');
     }
   }
 
@@ -283,8 +283,8 @@ export class FrameSender {
     const channel = this.#channel;
     const message = this.#ports.connection.whyNot;
     for (const pending of open) {
-      pending.lastRefusal = refusal('DISCONNECTED', { channel, id: pending.id, message });
-      pending.isRefusalOfId = false;
+      pending.lastRejection = rejection('DISCONNECTED', { channel, id: pending.id, message });
+      pending.isRejectionOfId = false;
     }
     this.#ports.connection.whenConnected(() => this.#attemptAgain(frame));
   }
@@ -305,8 +305,8 @@ export class FrameSender {
       case 'noResponders': {
         this.#ports.connection.noteFailure(this.#needs.pin, 'NO_ANSWER');
         const pause = this.#plan(frame, outcome);
-        this.#checkPresence((answer) => {
-          this.#conclude(frame, open, this.#absenceFor(open, answer), pause);
+        this.#checkPresence((result) => {
+          this.#conclude(frame, open, this.#absenceFor(open, result), pause);
         });
         break;
       }
@@ -331,38 +331,38 @@ export class FrameSender {
    * so an id that the application chose has an unknown outcome: an earlier submission with that id
    * may be on their disks.
    */
-  #absenceFor(open: readonly Pending[], answer: Refusal): Answers {
-    if (answer.error.code !== 'CHANNEL_NOT_FOUND') {
-      return forAll(open, { kind: 'obstacle', refusal: answer });
+  #absenceFor(open: readonly Pending[], result: Rejection): AttemptResults {
+    if (result.error.code !== 'CHANNEL_NOT_FOUND') {
+      return forAll(open, { kind: 'obstacle', rejection: result });
     }
     const channel = this.#channel;
-    return open.map((pending): Answer => {
-      if (pending.hasNewId) return { kind: 'obstacle', refusal: answer };
-      this.#needs.settle(pending, unknownBecauseOf(answer, channel, pending.id));
-      return { kind: 'obstacle', refusal: answer };
+    return open.map((pending): AttemptResult => {
+      if (pending.hasNewId) return { kind: 'obstacle', rejection: result };
+      this.#needs.settle(pending, unknownBecauseOf(result, channel, pending.id));
+      return { kind: 'obstacle', rejection: result };
     });
   }
 
   #replied(attempt: Attempt, message: BusMessage): void {
     const { frame, open, startMs } = attempt;
     const tookMs = this.#ports.clock.monotonicMs() - startMs;
-    const isRefused = message.header(headerNames.errorCode) !== undefined;
-    const pause = this.#plan(frame, { kind: 'reply', bytes: bytesOf(open), tookMs, isRefused });
-    this.#window.answered();
-    const answers = this.#readReply(attempt, message, tookMs);
-    if (open.length > 1 && answers.every(isTooLarge)) return this.#sendSmaller(frame, open);
-    this.#conclude(frame, open, answers, pause);
+    const isRejected = message.header(headerNames.errorCode) !== undefined;
+    const pause = this.#plan(frame, { kind: 'reply', bytes: bytesOf(open), tookMs, isRejected });
+    this.#window.onReply();
+    const results = this.#readReply(attempt, message, tookMs);
+    if (open.length > 1 && results.every(isTooLarge)) return this.#sendSmaller(frame, open);
+    this.#conclude(frame, open, results, pause);
     if (frame.attempts > 1 && !this.#frames.has(frame)) this.#ports.budget.reward();
   }
 
-  #readReply(attempt: Attempt, message: BusMessage, tookMs: number): Answers {
-    this.#leaders.answered(attempt);
-    const answers = answersFor(this.#needs.pin, attempt.open, message);
-    if (attempt.transitMsMax === null || tookMs <= attempt.transitMsMax) return answers;
+  #readReply(attempt: Attempt, message: BusMessage, tookMs: number): AttemptResults {
+    this.#leaders.onReply(attempt);
+    const results = resultsFor(this.#needs.pin, attempt.open, message);
+    if (attempt.transitMsMax === null || tookMs <= attempt.transitMsMax) return results;
     // If a resend was slower than it declared, the leader may have mistaken the first attempt for an
     // earlier submission. The next resend declares enough time.
     const unclear = silence('OUTCOME_UNKNOWN', `The reply took ${Math.round(tookMs)} ms.`);
-    return answers.map((each) =>
+    return results.map((each) =>
       each.kind === 'receipt' && each.receipt.duplicate ? unclear : each,
     );
   }
@@ -385,7 +385,7 @@ export class FrameSender {
     attempt.timer.cancel();
     this.#ports.connection.noteFailure(this.#needs.pin, 'NO_ANSWER');
     this.#window.timedOut(attempt.shrunk);
-    this.#leaders.ask((leader) => this.#supersede(attempt, leader?.name ?? null));
+    this.#leaders.findLeader((leader) => this.#supersede(attempt, leader?.name ?? null));
   }
 
   /** Prepares a resend, because this attempt may never get a reply. */
@@ -393,7 +393,7 @@ export class FrameSender {
     const { frame, open, timeoutMs, orderer } = attempt;
     if (frame.current !== attempt) return;
     this.#endAttempt(attempt);
-    const pause = this.#plan(frame, { kind: 'unanswered', orderer, leader });
+    const pause = this.#plan(frame, { kind: 'noReply', orderer, leader });
     const message = `No reply arrived within ${timeoutMs} ms.`;
     this.#conclude(frame, open, forAll(open, silence('OUTCOME_UNKNOWN', message)), pause);
   }
@@ -402,23 +402,28 @@ export class FrameSender {
   #handleLateReply(attempt: Attempt, message: BusMessage): void {
     const { frame, open, startMs } = attempt;
     const tookMs = this.#ports.clock.monotonicMs() - startMs;
-    this.#plan(frame, { kind: 'reply', bytes: bytesOf(open), tookMs, isRefused: false });
-    for (const [at, answer] of this.#readReply(attempt, message, tookMs).entries()) {
-      const verdict = verdictOf(answer, true);
+    this.#plan(frame, { kind: 'reply', bytes: bytesOf(open), tookMs, isRejected: false });
+    for (const [at, result] of this.#readReply(attempt, message, tookMs).entries()) {
+      const verdict = verdictOf(result, true);
       if (verdict.kind === 'settled' && !open[at]!.settled) this.#apply(open[at]!, verdict);
     }
     if (frame.members.every((pending) => pending.settled)) this.#release(frame);
   }
 
-  #conclude(frame: Frame, open: readonly Pending[], answers: Answers, pause: PauseKind): void {
+  #conclude(
+    frame: Frame,
+    open: readonly Pending[],
+    results: AttemptResults,
+    pause: PauseKind,
+  ): void {
     let retryAfterMs: number | null = null;
     for (let index = 0; index < open.length; index++) {
       const pending = open[index]!;
       if (pending.settled) continue;
-      const verdict = verdictOf(answers[index]!, pending.mayBeOrdered);
+      const verdict = verdictOf(results[index]!, pending.mayBeOrdered);
       this.#apply(pending, verdict);
-      const askedMs = verdict.kind === 'again' ? verdict.refusal.error.retryAfterMs : undefined;
-      if (askedMs !== undefined) retryAfterMs = Math.max(retryAfterMs ?? 0, askedMs);
+      const delayMs = verdict.kind === 'again' ? verdict.rejection.error.retryAfterMs : undefined;
+      if (delayMs !== undefined) retryAfterMs = Math.max(retryAfterMs ?? 0, delayMs);
     }
     for (const pending of frame.members) {
       const failure = pending.settled ? null : pending.group?.failure;
@@ -429,18 +434,18 @@ export class FrameSender {
     else this.#attemptLater(frame, pause, retryAfterMs);
   }
 
-  #apply(pending: Pending, verdict: AnswerAction): void {
+  #apply(pending: Pending, verdict: Verdict): void {
     if (verdict.kind === 'settled') return this.#needs.settle(pending, verdict.outcome);
-    const isRepeated = pending.lastRefusal?.error.code === verdict.refusal.error.code;
-    pending.lastRefusal = verdict.refusal;
+    const isRepeated = pending.lastRejection?.error.code === verdict.rejection.error.code;
+    pending.lastRejection = verdict.rejection;
     if (verdict.kind === 'again') {
-      pending.mayBeOrdered = verdict.inDoubt;
-      pending.isRefusalOfId = verdict.isOfId;
+      pending.mayBeOrdered = verdict.isAmbiguous;
+      pending.isRejectionOfId = verdict.isOfId;
     } else if (!isUnlimited(pending)) {
       this.#needs.settle(pending, outcomeUnknown(this.#channel, pending));
     } else if (isRepeated) {
       // `untilCommitted` does what `OUTCOME_UNKNOWN` advises: resubmit, and accept that answer.
-      this.#needs.settle(pending, verdict.refusal);
+      this.#needs.settle(pending, verdict.rejection);
     }
   }
 

@@ -18,9 +18,9 @@ import { getOrCreate } from '@cairn/platform';
 import type { Cancellable } from '@cairn/platform/clock';
 import { type BusMessage, headerNames, type RequestOutcome, type Subjects } from '@cairn/transport';
 import type { ChannelPin } from '../pin.ts';
-import type { RequestPorts } from '../request/asking.ts';
 import { HINT } from '../request/discovery.ts';
 import { infoIn } from '../request/replies.ts';
+import type { RequestPorts } from '../request/retry.ts';
 
 /** An orderer that takes longer than this may be paused, so the query is also sent to another. */
 const HEDGE_DELAY_MS = 50;
@@ -118,7 +118,7 @@ export class LeaderWatch {
     if (this.#open.delete(each) && this.#open.size === 0) this.#stop();
   }
 
-  answered(each: LeaderWait): void {
+  onReply(each: LeaderWait): void {
     this.#pollIntervalMs = POLL_INTERVAL_MS_MIN;
     const atMs = this.#ports.clock.monotonicMs();
     const { replies, roundTripMs } = this.#link;
@@ -186,7 +186,7 @@ export class LeaderWatch {
   }
 
   /** Looks up the leader for an open wait. The lookup is dropped if all waits end first. */
-  ask(done: LeaderCallback): void {
+  findLeader(done: LeaderCallback): void {
     this.#startQuery().callers.push(done);
   }
 
@@ -200,7 +200,7 @@ export class LeaderWatch {
 
   #sendQuery(query: Query, count: number): void {
     const { bus, budget, clock, connection } = this.#ports;
-    const askedAtMs = clock.monotonicMs();
+    const requestedAtMs = clock.monotonicMs();
     const { roundTripMs } = this.#link;
     const hedge = () => this.#sendQuery(query, count + 1);
     query.timer =
@@ -214,9 +214,9 @@ export class LeaderWatch {
       if (outcome.kind === 'timeout' || query.hasReply) return;
       query.hasReply = true;
       if (outcome.kind === 'reply') {
-        this.#link.roundTripMs = Math.min(ROUND_TRIP_MS_MAX, clock.monotonicMs() - askedAtMs);
+        this.#link.roundTripMs = Math.min(ROUND_TRIP_MS_MAX, clock.monotonicMs() - requestedAtMs);
       }
-      const leader = this.#leaderIn(outcome, askedAtMs);
+      const leader = this.#leaderIn(outcome, requestedAtMs);
       this.#endQuery(query, leader);
       this.#compare(leader);
     });
@@ -230,11 +230,11 @@ export class LeaderWatch {
     for (const done of query.callers) done(leader);
   }
 
-  #leaderIn(outcome: RequestOutcome, askedAtMs: number): Leader | null {
+  #leaderIn(outcome: RequestOutcome, requestedAtMs: number): Leader | null {
     if (outcome.kind !== 'reply') return null;
     try {
       const name = infoIn(outcome.message, this.#pin).leader;
-      const sinceMs = sinceMsIn(outcome.message, askedAtMs);
+      const sinceMs = sinceMsIn(outcome.message, requestedAtMs);
       if (name === null || sinceMs === null) return name === null ? null : { name, sinceMs };
       if ((this.#newest?.sinceMs ?? sinceMs) <= sinceMs) this.#newest = { name, sinceMs };
       return this.#newest;
@@ -246,7 +246,7 @@ export class LeaderWatch {
   }
 }
 
-function sinceMsIn(message: BusMessage, askedAtMs: number): number | null {
+function sinceMsIn(message: BusMessage, requestedAtMs: number): number | null {
   const text = message.header(headerNames.leaderForMs) ?? '';
-  return /^\d{1,15}$/.test(text) ? askedAtMs - Number(text) : null;
+  return /^\d{1,15}$/.test(text) ? requestedAtMs - Number(text) : null;
 }

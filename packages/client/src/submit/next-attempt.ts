@@ -62,11 +62,11 @@ export type FrameEvent =
       readonly kind: 'reply';
       readonly bytes: number;
       readonly tookMs: number;
-      readonly isRefused: boolean;
+      readonly isRejected: boolean;
     }
   | { readonly kind: 'tooLarge'; readonly transactions: number }
   /** `orderer` is the target of the attempt. `leader` is null if no leader is known. */
-  | { readonly kind: 'unanswered'; readonly orderer: string | null; readonly leader: string | null }
+  | { readonly kind: 'noReply'; readonly orderer: string | null; readonly leader: string | null }
   | { readonly kind: 'newLeader'; readonly leader: string }
   | { readonly kind: 'disconnected'; readonly bytes: number }
   | { readonly kind: 'noResponders' };
@@ -76,7 +76,7 @@ export type FrameEvent =
  * in the rejection, and falls back to `jitter`. `leader` is like `jitter`, but ends as soon as the
  * channel has a new leader.
  */
-export type PauseKind = 'none' | 'jitter' | 'asked' | 'leader';
+export type PauseKind = 'none' | 'jitter' | 'requested' | 'leader';
 
 export interface NextAttempt {
   readonly route: Route;
@@ -88,11 +88,15 @@ export interface NextAttempt {
 export function nextAttempt(event: FrameEvent, route: Route, timeouts: number): NextAttempt {
   switch (event.kind) {
     case 'reply': {
-      const orderer = event.isRefused ? null : route.orderer;
+      const orderer = event.isRejected ? null : route.orderer;
       const slowestMs = Math.max(event.tookMs, route.slowestMs * LATENCY_DECAY);
       const provenBytes = Math.floor((event.bytes * UPLOAD_MS_MAX) / Math.max(1, event.tookMs));
       const bodyBytesMax = Math.max(route.bodyBytesMax, provenBytes);
-      return { route: { ...route, orderer, bodyBytesMax, slowestMs }, timeouts: 0, pause: 'asked' };
+      return {
+        route: { ...route, orderer, bodyBytesMax, slowestMs },
+        timeouts: 0,
+        pause: 'requested',
+      };
     }
     case 'tooLarge': {
       const half = Math.max(1, Math.floor(event.transactions / 2));
@@ -100,7 +104,7 @@ export function nextAttempt(event: FrameEvent, route: Route, timeouts: number): 
       const transactionsMax = Math.min(half, route.transactionsMax);
       return { route: { ...route, transactionsMax }, timeouts, pause: 'none' };
     }
-    case 'unanswered': {
+    case 'noReply': {
       const successive = event.leader === event.orderer ? timeouts + 1 : 0;
       return { route: { ...route, orderer: event.leader }, timeouts: successive, pause: 'none' };
     }
@@ -131,7 +135,7 @@ export function pauseMs(
   retryAfterMs: number | null,
 ): number {
   if (pause === 'none') return 0;
-  return backoffMs(random, attempts, pause === 'asked' ? retryAfterMs : null);
+  return backoffMs(random, attempts, pause === 'requested' ? retryAfterMs : null);
 }
 
 /**

@@ -11,7 +11,7 @@
  * The set is bounded. If an id with an unknown outcome does not fit, the client assumes from then on
  * that any id may have been ordered.
  */
-import { channelMismatch, type Refusal } from '@cairn/transport';
+import { channelMismatch, type Rejection } from '@cairn/transport';
 import type { ChannelPin } from '../pin.ts';
 import { isReceipt, type Outcome } from './pending.ts';
 
@@ -32,7 +32,7 @@ export class UnresolvedIds {
   }
 
   /** Returns the rejection for an id that was previously submitted to another ledger than `pin`. */
-  mismatchOf(id: string, pin: ChannelPin): Refusal | null {
+  mismatchOf(id: string, pin: ChannelPin): Rejection | null {
     const before = this.#ids.size === 0 ? undefined : this.#ids.get(id);
     if (before === undefined || before.pin === pin) return null;
     return channelMismatch(pin.channel, String(before.pin.channelId), String(pin.channelId));

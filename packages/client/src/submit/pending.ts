@@ -27,14 +27,14 @@ import {
   isErrorCode,
   libraryAdvice,
   type Receipt,
-  type Refusal,
-  refusal,
+  type Rejection,
+  rejection,
   unknownBecauseOf,
 } from '@cairn/transport';
 import { timed } from './timed-receipt.ts';
 
 /** A receipt or a rejection. With `OUTCOME_UNKNOWN`, the transaction may still be in a block. */
-export type Outcome = Receipt | Refusal;
+export type Outcome = Receipt | Rejection;
 
 export interface AtomicBatch {
   readonly ids: readonly string[];
@@ -48,7 +48,7 @@ export interface Group {
   /** The group must lie within this many leading positions of a frame. */
   readonly positionsMax: number;
   /** Once this is set, the group's other submissions must not be sent again. */
-  failure: Refusal | null;
+  failure: Rejection | null;
 }
 
 export interface Pending {
@@ -70,9 +70,9 @@ export interface Pending {
   settled: boolean;
   inFlight: boolean;
   mayBeOrdered: boolean;
-  lastRefusal: Refusal | null;
-  /** Whether `lastRefusal` applies to the id itself, rather than to a single attempt. */
-  isRefusalOfId: boolean;
+  lastRejection: Rejection | null;
+  /** Whether `lastRejection` applies to the id itself, rather than to a single attempt. */
+  isRejectionOfId: boolean;
   /** When the first attempt was sent, or null if it has not been sent. */
   firstSentMs: number | null;
   /** The channel height that was known when the first attempt was sent. */
@@ -104,8 +104,8 @@ export function pendingOf(
     settled: false,
     inFlight: false,
     mayBeOrdered: false,
-    lastRefusal: null,
-    isRefusalOfId: false,
+    lastRejection: null,
+    isRejectionOfId: false,
     firstSentMs: null,
     heightThen: 0,
   };
@@ -146,56 +146,64 @@ export function outcomeFor(pending: Pending, outcome: Outcome, channelId: string
  * the reason: the cause in the rejection, the last attempt's error, or `NO_ANSWER` if no reply
  * arrived.
  */
-export function errorOf(refused: Refusal, { lastRefusal }: Pending): CairnError {
-  const { code, cause } = refused.error;
-  if (code !== 'OUTCOME_UNKNOWN' || cause !== undefined) return new CairnError(refused);
-  const isReply = lastRefusal !== null && lastRefusal.error.code !== 'OUTCOME_UNKNOWN';
-  const message = lastRefusal?.error.message ?? 'No reply arrived in time.';
-  const why = isReply ? new CairnError(lastRefusal) : cairnError('NO_ANSWER', { message });
-  return new CairnError(refused, { cause: why });
+export function errorOf(rejected: Rejection, { lastRejection }: Pending): CairnError {
+  const { code, cause } = rejected.error;
+  if (code !== 'OUTCOME_UNKNOWN' || cause !== undefined) return new CairnError(rejected);
+  const isReply = lastRejection !== null && lastRejection.error.code !== 'OUTCOME_UNKNOWN';
+  const message = lastRejection?.error.message ?? 'No reply arrived in time.';
+  const why = isReply ? new CairnError(lastRejection) : cairnError('NO_ANSWER', { message });
+  return new CairnError(rejected, { cause: why });
 }
 
 /** Returns the outcome of a submission that reached its deadline or whose client was closed. */
-export function lastKnownOutcome(channel: string, pending: Pending, otherwise: Refusal): Refusal {
-  const isInDoubt = pending.inFlight || pending.mayBeOrdered;
+export function lastKnownOutcome(
+  channel: string,
+  pending: Pending,
+  otherwise: Rejection,
+): Rejection {
+  const isAmbiguous = pending.inFlight || pending.mayBeOrdered;
   if (isUnlimited(pending)) {
-    const isUnordered = !isInDoubt && (pending.hasNewId || pending.isRefusalOfId);
+    const isUnordered = !isAmbiguous && (pending.hasNewId || pending.isRejectionOfId);
     return isUnordered ? otherwise : unknownBecauseOf(otherwise, channel, pending.id);
   }
-  if (isInDoubt) return outcomeUnknown(channel, pending);
-  const last = pending.lastRefusal ?? otherwise;
+  if (isAmbiguous) return outcomeUnknown(channel, pending);
+  const last = pending.lastRejection ?? otherwise;
   const { cause, message } = last.error;
-  const { id, hasNewId, isRefusalOfId } = pending;
-  if (hasNewId) return cause === undefined ? last : refusal(cause, { channel, id, message });
-  return isRefusalOfId ? last : unknownBecauseOf(last, channel, id);
+  const { id, hasNewId, isRejectionOfId } = pending;
+  if (hasNewId) return cause === undefined ? last : rejection(cause, { channel, id, message });
+  return isRejectionOfId ? last : unknownBecauseOf(last, channel, id);
 }
 
 /** Returns the outcome of a submission that is given up because one before it has failed. */
-export function outcomeAfter(channel: string, pending: Pending, { id, error }: Refusal): Refusal {
+export function outcomeAfter(
+  channel: string,
+  pending: Pending,
+  { id, error }: Rejection,
+): Rejection {
   const reason = error.cause ?? error.code;
   const code = isErrorCode(reason) && reason !== 'OUTCOME_UNKNOWN' ? reason : 'NO_ANSWER';
   const message = `The transaction was held back to keep the order, because ${id} failed with ${code}.`;
-  return lastKnownOutcome(channel, pending, refusal(code, { channel, id: pending.id, message }));
+  return lastKnownOutcome(channel, pending, rejection(code, { channel, id: pending.id, message }));
 }
 
-export function outcomeUnknown(channel: string, pending: Pending): Refusal {
+export function outcomeUnknown(channel: string, pending: Pending): Rejection {
   // Omit a timeout error from the message. It describes only one attempt, and would contradict the
   // rest of the message.
-  const isLate = pending.lastRefusal?.status === 504;
-  const last = isLate ? undefined : pending.lastRefusal?.error.message;
+  const isLate = pending.lastRejection?.status === 504;
+  const last = isLate ? undefined : pending.lastRejection?.error.message;
   const { id, batch } = pending;
-  const doubt =
+  const advice =
     batch === null
       ? `Transaction ${id} may or may not be in a block: an attempt received no reply. Submit it again under the same id, which is always safe.`
       : `The atomic batch that starts with ${id} may or may not be in a block. Submit the same batch again, which is always safe.`;
-  let message = last ? `${doubt} Last error: ${last}` : doubt;
+  let message = last ? `${advice} Last error: ${last}` : advice;
   // Retrying cannot succeed before the upgrade, so that advice comes first.
-  if (pending.lastRefusal?.error.code === 'ORDERER_TOO_OLD') message = `${last} ${doubt}`;
-  return refusal('OUTCOME_UNKNOWN', { channel, id, message });
+  if (pending.lastRejection?.error.code === 'ORDERER_TOO_OLD') message = `${last} ${advice}`;
+  return rejection('OUTCOME_UNKNOWN', { channel, id, message });
 }
 
 /** Rejections that the client generates itself. */
-export type OwnRefusal = keyof typeof messages;
+export type OwnRejection = keyof typeof messages;
 
 const messages = {
   CLIENT_CLOSED:
@@ -207,6 +215,6 @@ const messages = {
     'The timeout expired before the transaction was sent: it will never be in a block. Submit it again.',
 } as const;
 
-export function ownRefusal(code: OwnRefusal, channel: string, { id }: Pending): Refusal {
-  return refusal(code, { channel, id, message: messages[code] });
+export function ownRejection(code: OwnRejection, channel: string, { id }: Pending): Rejection {
+  return rejection(code, { channel, id, message: messages[code] });
 }

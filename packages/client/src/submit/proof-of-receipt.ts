@@ -19,7 +19,7 @@ import {
   type Transaction,
   verifyInclusion,
 } from '@cairn/ledger';
-import { CairnError, type Receipt, refusal } from '@cairn/transport';
+import { CairnError, type Receipt, rejection } from '@cairn/transport';
 import type { ChannelReader } from '../read/reader.ts';
 import type { Deadline } from '../request/deadline.ts';
 import type { CertifiedBlocks } from '../verify/certified-blocks.ts';
@@ -40,7 +40,7 @@ export async function withProof(
     const code = error instanceof CairnError ? error.code : 'NOT_CERTIFIED';
     const why = error instanceof CairnError ? error.message : 'The caller stopped waiting.';
     const message = `${id} is in block ${block} of ${channel}, but has no proof yet. Call \`prove\` with its id. ${why}`;
-    const unproved = refusal(code, { message }).error;
+    const unproved = rejection(code, { message }).error;
     return Object.assign(receipt, { unproved });
   }
 }

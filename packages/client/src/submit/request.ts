@@ -7,7 +7,6 @@
  */
 import { encodeKey, type Transaction, toHex } from '@cairn/ledger';
 import {
-  answersMax,
   BATCH_BYTES_MAX,
   BATCH_HEAD_BYTES,
   BATCH_TRANSACTIONS_MAX,
@@ -15,6 +14,7 @@ import {
   encodeBatch,
   type HeaderRecord,
   headerNames,
+  resultsMax,
   type Subjects,
   TIMEOUT_MS_MAX,
   VERIFY_BATCH_SIZE,
@@ -39,7 +39,7 @@ export function frameLimits(payloadBytesMax: number): FrameLimits {
   const bytesMax = Math.min(BATCH_BYTES_MAX, payloadBytesMax - ENVELOPE_BYTES);
   return {
     bodyBytesMax: bytesMax - BATCH_HEAD_BYTES,
-    transactionsMax: Math.min(BATCH_TRANSACTIONS_MAX, answersMax(payloadBytesMax, 'range')),
+    transactionsMax: Math.min(BATCH_TRANSACTIONS_MAX, resultsMax(payloadBytesMax, 'range')),
   };
 }
 
@@ -98,8 +98,8 @@ export function requestLimits(
 ): RequestLimits {
   const { bodyBytesMax } = frameLimits(payloadBytesMax);
   const timeoutMs = deadlinesOf(members).earliestMs - nowMs;
-  const isInDoubt = members.some(({ mayBeOrdered }) => mayBeOrdered);
-  if (!isInDoubt) return { bodyBytesMax, timeoutMs, sentWithinMs: null };
+  const isAmbiguous = members.some(({ mayBeOrdered }) => mayBeOrdered);
+  if (!isAmbiguous) return { bodyBytesMax, timeoutMs, sentWithinMs: null };
   const firstMs = Math.min(...members.map(({ firstSentMs }) => firstSentMs ?? nowMs));
   return { bodyBytesMax, timeoutMs, sentWithinMs: Math.ceil(nowMs - firstMs + transitMsMax) };
 }

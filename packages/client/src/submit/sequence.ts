@@ -11,7 +11,7 @@
  */
 import type { Transaction } from '@cairn/ledger';
 import type { Clock } from '@cairn/platform/clock';
-import { type ErrorCode, type HeaderRecord, type Refusal, refusal } from '@cairn/transport';
+import { type ErrorCode, type HeaderRecord, type Rejection, rejection } from '@cairn/transport';
 import type { Deadline } from '../request/deadline.ts';
 import {
   bodyBytesOf,
@@ -62,7 +62,7 @@ export class Sequence {
   #current: readonly Pending[] = [];
   /** Whether a group is with the submitter, or is scheduled to be sent. */
   #isBusy = false;
-  #failure: Refusal | null = null;
+  #failure: Rejection | null = null;
 
   constructor(submitter: Submitter, clock: Clock, options: SequenceOptions) {
     this.#submitter = submitter;
@@ -82,7 +82,7 @@ export class Sequence {
 
   /** Sends nothing more. A request that is already in flight may still be committed. */
   cancel(): void {
-    this.#failure ??= refusal('OUTCOME_UNKNOWN');
+    this.#failure ??= rejection('OUTCOME_UNKNOWN');
     this.#submitter.giveUpAfter(this.#current, this.#failure);
   }
 

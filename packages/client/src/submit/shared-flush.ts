@@ -6,7 +6,7 @@
  * must share one callback.
  */
 import { getOrCreate } from '@cairn/platform';
-import type { RequestPorts } from '../request/asking.ts';
+import type { RequestPorts } from '../request/retry.ts';
 
 type FlushPorts = Pick<RequestPorts, 'bus' | 'clock'>;
 

@@ -5,10 +5,10 @@
  * Invariant: Every submission gets exactly one outcome, no later than its deadline, unless it is
  * abandoned.
  */
-import { type Refusal, type Subjects, unknownBecauseOf } from '@cairn/transport';
+import { type Rejection, type Subjects, unknownBecauseOf } from '@cairn/transport';
 import { ENVELOPE_BYTES } from '../limits.ts';
 import type { ChannelPin } from '../pin.ts';
-import type { RequestPorts } from '../request/asking.ts';
+import type { RequestPorts } from '../request/retry.ts';
 import { closeWhileReachable } from '../request/signals.ts';
 import { DeadlineWatch } from './deadlines.ts';
 import { FrameSender } from './frame-sender.ts';
@@ -17,10 +17,10 @@ import {
   isUnlimited,
   lastKnownOutcome,
   type Outcome,
-  type OwnRefusal,
+  type OwnRejection,
   outcomeAfter,
   outcomeFor,
-  ownRefusal,
+  ownRejection,
   type Pending,
 } from './pending.ts';
 import type { FrameLimits } from './request.ts';
@@ -89,7 +89,7 @@ export class Submitter {
   }
 
   /** Settles the open submissions that must not be sent, because an earlier one has failed. */
-  giveUpAfter(members: readonly Pending[], failure: Refusal): void {
+  giveUpAfter(members: readonly Pending[], failure: Rejection): void {
     for (const pending of members) {
       if (!pending.settled) this.#settle(pending, outcomeAfter(this.#channel, pending, failure));
     }
@@ -103,10 +103,10 @@ export class Submitter {
     const isShed = isOverloaded && !isUnlimited(pending);
     const obstacle = this.#obstacleTo(pending) ?? (isShed ? 'OVERLOADED' : null);
     if (obstacle !== null) {
-      const refused = ownRefusal(obstacle, pin.channel, pending);
+      const rejected = ownRejection(obstacle, pin.channel, pending);
       const { id } = pending;
       const isKnown = !unresolvedIds.mayBeOrdered(id);
-      const outcome = isKnown ? refused : unknownBecauseOf(refused, pin.channel, id);
+      const outcome = isKnown ? rejected : unknownBecauseOf(rejected, pin.channel, id);
       if (obstacle !== 'OVERLOADED') return this.#settle(pending, outcome);
       this.#ports.clock.after(OVERLOADED_AFTER_MS, () => {
         if (!pending.settled) this.#settle(pending, outcome);
@@ -117,7 +117,7 @@ export class Submitter {
     this.#waiting.push(pending);
   }
 
-  #obstacleTo({ bodyBytes }: Pending): OwnRefusal | null {
+  #obstacleTo({ bodyBytes }: Pending): OwnRejection | null {
     if (this.#closed) return 'CLIENT_CLOSED';
     const bytesMax = this.#ports.bus.payloadBytesMax - ENVELOPE_BYTES;
     return bodyBytes > bytesMax ? 'TRANSACTION_TOO_LARGE' : null;
@@ -166,8 +166,8 @@ export class Submitter {
     while (!this.#waiting.isEmpty && this.#sender.hasRoom) this.#launchNext();
   };
 
-  #giveUp(pending: Pending, why: OwnRefusal): void {
-    const otherwise = ownRefusal(why, this.#channel, pending);
+  #giveUp(pending: Pending, why: OwnRejection): void {
+    const otherwise = ownRejection(why, this.#channel, pending);
     this.#settle(pending, lastKnownOutcome(this.#channel, pending, otherwise));
   }
 

@@ -19,7 +19,7 @@ import {
   utf8,
 } from '@cairn/ledger';
 import type { Clock, Random } from '@cairn/platform/clock';
-import { cairnError, libraryAdvice, type Refusal, refusal } from '@cairn/transport';
+import { cairnError, libraryAdvice, type Rejection, rejection } from '@cairn/transport';
 import { kindOf, malformed, warnOnce, writeChecks } from '../checks.ts';
 import { findIntendedOption, rejectCondition, releasedItem } from '../compat/released-options.ts';
 
@@ -37,7 +37,7 @@ export function transactionOf(
   submission: Submission,
   freshId: () => TxId,
   isSigned = false,
-): Transaction | Refusal {
+): Transaction | Rejection {
   checkSubmission(submission);
   const { id, payload } = submission;
   const authorship = authorshipOf(submission);
@@ -45,7 +45,7 @@ export function transactionOf(
   if (checkedId instanceof LedgerError) {
     const code = checkedId.code === 'RESERVED_ID' ? 'RESERVED_ID' : 'BAD_ID';
     const message = `The id ${JSON.stringify(id)} cannot be used: ${checkedId.message}. ${libraryAdvice.badId}`;
-    return refusal(code, { channel, id, message });
+    return rejection(code, { channel, id, message });
   }
   const transaction = {
     id: checkedId,
@@ -53,7 +53,7 @@ export function transactionOf(
   };
   if (transaction.payload.length === 0) {
     const message = 'A payload needs at least one byte.';
-    return refusal('EMPTY_TRANSACTION', { channel, id: checkedId, message });
+    return rejection('EMPTY_TRANSACTION', { channel, id: checkedId, message });
   }
   const signatureBytes = isSigned || authorship != null ? AUTHORSHIP_BYTES : 0;
   const bytes = encodedTransactionBytes(transaction) + signatureBytes;
@@ -63,7 +63,7 @@ export function transactionOf(
     return { ...transaction, author: authorship.author, signature: authorship.signature };
   }
   const message = `The transaction has ${bytes} bytes; no channel accepts more than ${TRANSACTION_BYTES_MAX}. Submit its hash instead.`;
-  return refusal('TRANSACTION_TOO_LARGE', { channel, id: checkedId, message });
+  return rejection('TRANSACTION_TOO_LARGE', { channel, id: checkedId, message });
 }
 
 /**
@@ -137,7 +137,7 @@ function rejectMisspelledId(submission: Submission): void {
   }
 }
 
-export function isTransaction(value: Transaction | Refusal): value is Transaction {
+export function isTransaction(value: Transaction | Rejection): value is Transaction {
   return 'payload' in value;
 }
 

@@ -19,48 +19,48 @@
  * A submission is "in doubt" if one of its earlier attempts may be in a block. `pending.ts` decides
  * the outcome of a submission whose deadline has passed.
  */
-import { isLastingCode, type LastingCode, type Receipt, type Refusal } from '@cairn/transport';
+import { isLastingCode, type LastingCode, type Receipt, type Rejection } from '@cairn/transport';
 
-export type Answer =
+export type AttemptResult =
   | { readonly kind: 'receipt'; readonly receipt: Receipt }
   /** The leader has looked up the id, so no earlier submission with it will be ordered either. */
-  | { readonly kind: 'refusal'; readonly refusal: Refusal }
+  | { readonly kind: 'rejection'; readonly rejection: Rejection }
   /**
    * This attempt was not ordered, but an earlier submission with the same id might still be
    * ordered.
    */
-  | { readonly kind: 'obstacle'; readonly refusal: Refusal }
-  /** No valid reply arrived. `refusal` describes what happened instead. */
-  | { readonly kind: 'silence'; readonly refusal: Refusal };
+  | { readonly kind: 'obstacle'; readonly rejection: Rejection }
+  /** No valid reply arrived. `rejection` describes what happened instead. */
+  | { readonly kind: 'silence'; readonly rejection: Rejection };
 
-export type AnswerAction =
-  | { readonly kind: 'settled'; readonly outcome: Receipt | Refusal }
-  | { readonly kind: 'unknown'; readonly refusal: Refusal }
+export type Verdict =
+  | { readonly kind: 'settled'; readonly outcome: Receipt | Rejection }
+  | { readonly kind: 'unknown'; readonly rejection: Rejection }
   | {
       readonly kind: 'again';
-      readonly refusal: Refusal;
-      readonly inDoubt: boolean;
+      readonly rejection: Rejection;
+      readonly isAmbiguous: boolean;
       readonly isOfId: boolean;
     };
 
-export function verdictOf(answer: Answer, inDoubt: boolean): AnswerAction {
-  if (answer.kind === 'receipt') return { kind: 'settled', outcome: answer.receipt };
-  const { kind, refusal } = answer;
-  if (kind === 'silence') return { kind: 'again', refusal, inDoubt: true, isOfId: false };
-  if (refusal.error.retryable) {
-    return { kind: 'again', refusal, inDoubt, isOfId: kind === 'refusal' };
+export function verdictOf(result: AttemptResult, isAmbiguous: boolean): Verdict {
+  if (result.kind === 'receipt') return { kind: 'settled', outcome: result.receipt };
+  const { kind, rejection } = result;
+  if (kind === 'silence') return { kind: 'again', rejection, isAmbiguous: true, isOfId: false };
+  if (rejection.error.retryable) {
+    return { kind: 'again', rejection, isAmbiguous, isOfId: kind === 'rejection' };
   }
-  return inDoubt && !(isLastingCode(refusal.error.code) && isConclusive[refusal.error.code])
-    ? { kind: 'unknown', refusal }
-    : { kind: 'settled', outcome: refusal };
+  return isAmbiguous && !(isLastingCode(rejection.error.code) && isConclusive[rejection.error.code])
+    ? { kind: 'unknown', rejection }
+    : { kind: 'settled', outcome: rejection };
 }
 
 /** Classifies an orderer's rejection, following the table in the orderer's `outcomes.ts`. */
-export function answerOfRefusal(refusal: Refusal): Answer {
-  const { code, cause, proposed } = refusal.error;
-  if (cause !== undefined) return { kind: 'obstacle', refusal };
-  const isUnknown = refusal.status === 504 && proposed !== false;
-  return { kind: isUnknown || code === 'OUTCOME_UNKNOWN' ? 'silence' : 'refusal', refusal };
+export function resultOfRejection(rejection: Rejection): AttemptResult {
+  const { code, cause, proposed } = rejection.error;
+  if (cause !== undefined) return { kind: 'obstacle', rejection };
+  const isUnknown = rejection.status === 504 && proposed !== false;
+  return { kind: isUnknown || code === 'OUTCOME_UNKNOWN' ? 'silence' : 'rejection', rejection };
 }
 
 /**

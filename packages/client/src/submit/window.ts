@@ -35,7 +35,7 @@ export class Window {
     this.#bytes -= bytes;
   }
 
-  answered(): void {
+  onReply(): void {
     this.#framesMax = Math.min(FRAMES_IN_FLIGHT_MAX, this.#framesMax + 1 / this.#framesMax);
   }
 

@@ -25,8 +25,8 @@ import type { UpdateOptions } from '../keys/decision.ts';
 import { TIMEOUT_MS_DEFAULT } from '../limits.ts';
 import type { AtomicOptions, SubmitManyOptions, SubmitOptions } from '../options.ts';
 import type { ChannelReader, ReaderOptions } from '../read/reader.ts';
-import type { RequestPorts } from '../request/asking.ts';
 import { Deadline } from '../request/deadline.ts';
+import type { RequestPorts } from '../request/retry.ts';
 import { throwIfAborted, withManyListeners } from '../request/signals.ts';
 import {
   type AtomicItem,
@@ -157,9 +157,9 @@ export class ChannelWriter {
     // The submitter checks only the first id of a batch.
     const mismatch = unresolvedIds.mismatchOf(options.id, pin);
     if (mismatch === null) return this.#authorOf(options);
-    const refused = { ...mismatch, id: options.id };
-    unresolvedIds.note(refused, pin);
-    throw new CairnError(refused);
+    const rejected = { ...mismatch, id: options.id };
+    unresolvedIds.note(rejected, pin);
+    throw new CairnError(rejected);
   }
 
   /** Signs the items that have no signature yet. */

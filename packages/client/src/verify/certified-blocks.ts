@@ -23,8 +23,8 @@ import {
 import { getOrCreate } from '@cairn/platform';
 import type { Clock } from '@cairn/platform/clock';
 import { CairnError, cairnError } from '@cairn/transport';
-import type { ChannelRequest } from '../request/asking.ts';
 import { Deadline } from '../request/deadline.ts';
+import type { ChannelRequest } from '../request/retry.ts';
 import { CertifiedHeight } from './certified-height.ts';
 import { type FoundState, findState, type StateSource } from './find-state.ts';
 import { hasCode, isHarmless, unverified } from './fork-error.ts';
@@ -260,7 +260,7 @@ export class CertifiedBlocks {
       range !== null && isInRange(crypto, range, number, hash);
     if (isCovered) {
       const attempt = prefetched ?? this.#fetchRange(number, this.#fetchSharedTile);
-      const range = await attempt.catch(nullIfUnanswered);
+      const range = await attempt.catch(nullIfNoReply);
       if (matches(range)) return range;
       const recovery = await this.#awaitRecovery();
       if (recoveries !== this.#recoveries) return this.requireHash(number, hash, deadline);
@@ -396,7 +396,7 @@ function unapprovedRecoveryError(channel: string, number: number): CairnError {
   return cairnError('PIN_NEEDED', { channel, message });
 }
 
-function nullIfUnanswered(error: unknown): null {
+function nullIfNoReply(error: unknown): null {
   if (!isHarmless(error)) throw error;
   return null;
 }

@@ -6,7 +6,7 @@
  *   state   | condition                                | a block above the height  | function
  *   ------- | ---------------------------------------- | ------------------------- | -----------
  *   idle    | the last request ended within a second   | is not certified yet      | heightFor
- *   first   | a request is pending, no height is known | waits for the reply       | #ask
+ *   first   | a request is pending, no height is known | waits for the reply       | #request
  *   pending | a request is pending, a height is known  | waits for at most 200 ms  | waitBriefly
  *   stalled | a block timed out waiting for this reply | is not certified yet      | heightFor
  *
@@ -33,9 +33,9 @@ export class CertifiedHeight {
   head: Head | null = null;
   readonly #clock: Clock;
   readonly #refresh: () => Promise<void>;
-  #askedMs = Number.NEGATIVE_INFINITY;
+  #requestedAtMs = Number.NEGATIVE_INFINITY;
   #intervalMs = REFRESH_INTERVAL_MS;
-  #asking: Promise<void> | null = null;
+  #pendingRequest: Promise<void> | null = null;
   /**
    * The pending height request, if a block has already timed out waiting for it. Later blocks do
    * not wait for this request.
@@ -63,22 +63,22 @@ export class CertifiedHeight {
     this.#lateFailure = null;
     if (missed !== null) throw missed.error;
     if (this.covers(number)) return this.head!.height;
-    if (this.#clock.monotonicMs() - this.#askedMs >= this.#intervalMs) {
-      this.#asking ??= this.#ask().finally(() => {
-        this.#asking = null;
-        this.#askedMs = this.#clock.monotonicMs();
+    if (this.#clock.monotonicMs() - this.#requestedAtMs >= this.#intervalMs) {
+      this.#pendingRequest ??= this.#request().finally(() => {
+        this.#pendingRequest = null;
+        this.#requestedAtMs = this.#clock.monotonicMs();
       });
     }
-    const asking = this.#asking;
-    if (asking !== null && this.head === null) await asking;
-    else if (asking !== null && asking !== this.#stalled) {
-      await this.waitBriefly(asking);
-      if (this.#asking === asking) this.#stalled = asking;
+    const request = this.#pendingRequest;
+    if (request !== null && this.head === null) await request;
+    else if (request !== null && request !== this.#stalled) {
+      await this.waitBriefly(request);
+      if (this.#pendingRequest === request) this.#stalled = request;
     }
     return this.head?.height ?? null;
   }
 
-  async #ask(): Promise<void> {
+  async #request(): Promise<void> {
     try {
       await this.#refresh();
       this.#intervalMs = REFRESH_INTERVAL_MS;

@@ -10,8 +10,8 @@ export class ForkError extends CairnError {
   /** The input for `cairn verify --evidence`. */
   readonly evidence: string;
 
-  constructor(refusal: CairnError['refusal'], evidence: string) {
-    super(refusal);
+  constructor(rejection: CairnError['refusal'], evidence: string) {
+    super(rejection);
     this.evidence = evidence;
   }
 }

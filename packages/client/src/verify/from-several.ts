@@ -15,19 +15,19 @@ export interface FromSeveralOptions {
   readonly saysLittle?: (error: unknown) => boolean;
 }
 
-/** Calls `ask`, which fetches and verifies one reply, until it succeeds or the limit is reached. */
+/** Calls `attempt`, which fetches and verifies one reply, until it succeeds or the limit is reached. */
 export async function fromSeveral<T>(
-  ask: () => Promise<T>,
+  attempt: () => Promise<T>,
   { answersMax, isBadAnswer, saysLittle }: FromSeveralOptions,
 ): Promise<T> {
   let failure: unknown;
-  for (let answers = 1; ; answers++) {
+  for (let attempts = 1; ; attempts++) {
     try {
-      return await ask();
+      return await attempt();
     } catch (error) {
       if (!isBadAnswer(error)) throw error;
-      if (answers === 1 || !saysLittle?.(error)) failure = error;
-      if (answers >= answersMax) throw failure;
+      if (attempts === 1 || !saysLittle?.(error)) failure = error;
+      if (attempts >= answersMax) throw failure;
     }
   }
 }

@@ -216,11 +216,11 @@ export class LightClient {
   async update(options: UpdateOptions = {}): Promise<CertifiedHead> {
     rejectConditions('update', options, UPDATE_OPTIONS);
     const { maxAgeMs = MAX_AGE_MS } = options;
-    const ask = () =>
+    const attempt = () =>
       this.#attempt(maxAgeMs).catch((error) => {
         throw this.#unverified(error);
       });
-    const update = this.#updates.then(() => fromSeveral(ask, CHECKPOINT_RETRIES));
+    const update = this.#updates.then(() => fromSeveral(attempt, CHECKPOINT_RETRIES));
     this.#updates = update.catch(() => {});
     return await update;
   }

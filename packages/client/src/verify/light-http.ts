@@ -6,7 +6,7 @@ import {
   classifyStatus,
   errorCodeOfStatus,
 } from '@cairn/platform/network';
-import { CairnError, cairnError, isRefusal } from '@cairn/transport/errors';
+import { CairnError, cairnError, isRejection } from '@cairn/transport/errors';
 import type { LightFetch } from './tree-source.ts';
 
 // This file runs in both browsers and Node.js, so it uses only APIs that both provide.
@@ -24,26 +24,26 @@ const fetchWithTimeout: Fetch = (url) => fetch(url, { signal: AbortSignal.timeou
 export function fetchFromLog(log: string, get: Fetch = fetchWithTimeout): LightFetch {
   const base = log.replace(/\/+$/, '');
   return async (request) => {
-    const unanswered = (cause: unknown): never => {
+    const noResponse = (cause: unknown): never => {
       if (cause instanceof CairnError) throw cause;
       const message = `${base} cannot be read: ${classifyError(cause).text}.`;
       throw cairnError('NO_ANSWER', { message }, cause);
     };
-    const response = await get(`${base}/${request.replace(' ', '/')}`).catch(unanswered);
+    const response = await get(`${base}/${request.replace(' ', '/')}`).catch(noResponse);
     const { status, headers } = response;
     const unexpected = ({ text }: { readonly text: string }): CairnError =>
       cairnError(errorCodeOfStatus(status), {
         message: `${base} did not return "${request}": ${text}.`,
       });
     if (response.ok && status !== 204) {
-      const body = new Uint8Array(await response.arrayBuffer().catch(unanswered));
+      const body = new Uint8Array(await response.arrayBuffer().catch(noResponse));
       const page = classifyBody(headers.get('content-type'), body);
       if (page !== null) throw unexpected(page);
       return body;
     }
     if (status === 404 && request.startsWith('handover')) return null;
-    const refusal: unknown = await response.json().catch(() => null);
-    if (isRefusal(refusal)) throw new CairnError(refusal);
+    const rejection: unknown = await response.json().catch(() => null);
+    if (isRejection(rejection)) throw new CairnError(rejection);
     throw unexpected(classifyStatus(status, headers.get('location')));
   };
 }

@@ -72,11 +72,11 @@ export class TreeSource {
 
   /** Returns a `TreeSource` that caches replies. Use it to send many requests about one tree. */
   remembering(): TreeSource {
-    const answers = new Map<string, Promise<Uint8Array | null>>();
+    const replies = new Map<string, Promise<Uint8Array | null>>();
     return new TreeSource(this.crypto, (request) => {
-      const answer = answers.get(request) ?? this.#fetch(request);
-      answers.set(request, answer);
-      return answer;
+      const reply = replies.get(request) ?? this.#fetch(request);
+      replies.set(request, reply);
+      return reply;
     });
   }
 

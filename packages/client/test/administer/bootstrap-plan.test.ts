@@ -10,7 +10,7 @@ import {
 } from '@cairn/ledger';
 import type { JoinReply, JoinState } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
-import { type JoinAnswers, planBootstrap } from '../../src/administer/bootstrap-plan.ts';
+import { type JoinReplies, planBootstrap } from '../../src/administer/bootstrap-plan.ts';
 
 const NAMES = ['orderer1', 'orderer2', 'orderer3'];
 const keyOf = (name: string): string =>
@@ -45,7 +45,7 @@ type Standing = JoinState | null | readonly [JoinState, typeof first];
  * Builds one reply per orderer, which reports the orderer's progress in creating the channel. Null
  * means no reply.
  */
-function answers(...standings: readonly Standing[]): JoinAnswers {
+function replies(...standings: readonly Standing[]): JoinReplies {
   return new Map(
     standings.map((standing, at) => {
       const orderer = NAMES[at]!;
@@ -71,12 +71,12 @@ function answers(...standings: readonly Standing[]): JoinAnswers {
   );
 }
 
-const plan = (given: JoinAnswers, saved: typeof first | null = null) =>
-  planBootstrap({ spec, answers: given, saved, crypto: nobleCrypto, nowMs: 7 });
+const plan = (given: JoinReplies, saved: typeof first | null = null) =>
+  planBootstrap({ spec, replies: given, saved, crypto: nobleCrypto, nowMs: 7 });
 
 describe('a channel', () => {
   test('is created with the keys that the members report if no member has it yet', () => {
-    const { isNew, genesis } = plan(answers('none', 'none', 'none'));
+    const { isNew, genesis } = plan(replies('none', 'none', 'none'));
     expect(isNew).toBe(true);
     expect(genesis.config).toMatchObject({ createdMs: 7 });
     expect(genesis.config.members.map(({ key }) => key)).toEqual(NAMES.map(keyOf));
@@ -88,18 +88,18 @@ describe('a channel', () => {
       [['prepared', first], 'none', ['prepared', second]],
       [['prepared', second], ['prepared', first], 'none'],
     ] as const) {
-      const { isNew, genesis } = plan(answers(...standings));
+      const { isNew, genesis } = plan(replies(...standings));
       expect([isNew, toHex(genesis.block.hash)]).toEqual([true, both[0]]);
     }
   });
 
   test('is created from the current definition if an interrupted attempt used a different definition', () => {
     const other = genesisMadeAt(1, { timeoutMs: 5 });
-    expect(plan(answers(['prepared', other], 'none', 'none')).genesis.config.createdMs).toBe(7);
+    expect(plan(replies(['prepared', other], 'none', 'none')).genesis.config.createdMs).toBe(7);
   });
 
   test('is started on the members that only store its genesis block if another member already runs it', () => {
-    expect(plan(answers('active', 'prepared', 'prepared'))).toMatchObject({
+    expect(plan(replies('active', 'prepared', 'prepared'))).toMatchObject({
       isNew: false,
       waiting: ['orderer2', 'orderer3'],
       lost: [],
@@ -107,12 +107,12 @@ describe('a channel', () => {
   });
 
   test('is never recreated once a member has started it, and members without it are reported as having lost it', () => {
-    expect(plan(answers('none', 'none', 'active'))).toMatchObject({
+    expect(plan(replies('none', 'none', 'active'))).toMatchObject({
       isNew: false,
       waiting: [],
       lost: ['orderer1', 'orderer2'],
     });
-    expect(plan(answers('active', ['prepared', second], 'active'))).toMatchObject({
+    expect(plan(replies('active', ['prepared', second], 'active'))).toMatchObject({
       lost: ['orderer2'],
     });
   });
@@ -120,23 +120,23 @@ describe('a channel', () => {
 
 describe('a channel is not created', () => {
   test('while a member is unresponsive, regardless of the other replies', () => {
-    expect(() => plan(answers('none', null, 'none'))).toThrow(/no answer from orderer2/);
+    expect(() => plan(replies('none', null, 'none'))).toThrow(/no answer from orderer2/);
   });
 
   test('if block 0 was saved but every member has lost the channel', () => {
-    expect(() => plan(answers('none', 'none', 'none'), first)).toThrow(
+    expect(() => plan(replies('none', 'none', 'none'), first)).toThrow(
       expect.objectContaining({ code: 'DATA_LOST' }),
     );
   });
 
   test('if the members or the saved block 0 disagree about the identity of the channel', () => {
     const code = expect.objectContaining({ code: 'CHANNEL_EXISTS' });
-    expect(() => plan(answers('active', ['active', second], 'none'))).toThrow(code);
-    expect(() => plan(answers('active', 'active', 'active'), second)).toThrow(code);
+    expect(() => plan(replies('active', ['active', second], 'none'))).toThrow(code);
+    expect(() => plan(replies('active', 'active', 'active'), second)).toThrow(code);
   });
 
   test('if an orderer reports a channel id that does not match its block 0', () => {
-    const lying = new Map(answers('active', 'none', 'none'));
+    const lying = new Map(replies('active', 'none', 'none'));
     lying.set('orderer1', { ...lying.get('orderer1')!, channelId: toHex(second.block.hash) });
     expect(() => plan(lying)).toThrow(expect.objectContaining({ code: 'BAD_REPLY' }));
   });

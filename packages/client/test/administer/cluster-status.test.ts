@@ -14,7 +14,7 @@ const NOW_MS = 1_790_000_000_000;
 const DAY_MS = 86_400_000;
 const NAMES = ['orderer1', 'orderer2', 'orderer3', 'orderer4', 'orderer5'];
 
-function answer(orderer: string, changes: Partial<InfoReply> = {}): InfoAnswer {
+function respond(orderer: string, changes: Partial<InfoReply> = {}): InfoAnswer {
   const members = NAMES.map((name, i) => ({
     id: i + 1,
     name,
@@ -49,14 +49,14 @@ function answer(orderer: string, changes: Partial<InfoReply> = {}): InfoAnswer {
 const statusOf = (answers: readonly InfoAnswer[]) =>
   channelStatus({ channel: 'mychannel', answers });
 
-const codesOf = (answers: readonly InfoAnswer[]) =>
-  statusOf(answers).problems.map(({ code }) => code);
+const codesOf = (replies: readonly InfoAnswer[]) =>
+  statusOf(replies).problems.map(({ code }) => code);
 
 describe('the status of a channel', () => {
   test('reports a frozen channel, based on its newest settings', () => {
     const [first, ...others] = NAMES;
-    const outdated = answer(first!);
-    const frozen = others.map((name) => answer(name, { frozen: true, configNumber: 9 }));
+    const outdated = respond(first!);
+    const frozen = others.map((name) => respond(name, { frozen: true, configNumber: 9 }));
     expect(statusOf([outdated, ...frozen])).toMatchObject({ frozen: true, problems: [] });
     expect(statusOf([outdated])).not.toHaveProperty('frozen');
   });
@@ -64,7 +64,7 @@ describe('the status of a channel', () => {
   test('does not recommend a recovery if no orderer can open the channel', () => {
     const problem = { code: 'DATA_DAMAGED', message: 'The state is missing.' };
     const unopened = { state: 'stopped' as const, leader: null, members: [], voters: [], problem };
-    const { problems } = statusOf([answer('orderer1', unopened)]);
+    const { problems } = statusOf([respond('orderer1', unopened)]);
     expect(problems.find(({ code }) => code === 'MAJORITY_LOST')?.message).toMatch(
       /^No running orderer can open mychannel/,
     );
@@ -79,22 +79,22 @@ describe('the status of a channel', () => {
       members: [],
       problem,
     };
-    const { members } = statusOf([answer('orderer2'), answer('orderer1', unopened)]);
+    const { members } = statusOf([respond('orderer2'), respond('orderer1', unopened)]);
     expect(members[0]).toMatchObject({ state: 'stopped', term: null, height: null, lag: null });
   });
 
   test('reports an orderer that has not verified its data', () => {
     const problem = { code: 'DATA_UNVERIFIED', message: 'Checking.' };
-    const { problems } = statusOf(NAMES.map((name, at) => answer(name, at ? {} : { problem })));
+    const { problems } = statusOf(NAMES.map((name, at) => respond(name, at ? {} : { problem })));
     expect(problems).toEqual([
       { code: 'DATA_UNVERIFIED', message: 'orderer1 has unverified data. Checking.' },
     ]);
   });
 
   test('reports where old blocks are stored, and why they are not being pruned', () => {
-    const own = answer('orderer1', { kept: 512, archivedHeight: 1_024 });
-    const other = answer('orderer2', { kept: 0, archivedHeight: 768, staying: 'It is away.' });
-    const status = statusOf([own, other, answer('orderer3')]);
+    const own = respond('orderer1', { kept: 512, archivedHeight: 1_024 });
+    const other = respond('orderer2', { kept: 0, archivedHeight: 768, staying: 'It is away.' });
+    const status = statusOf([own, other, respond('orderer3')]);
     expect(status.archivedHeight).toBe(768);
     expect(status.members.map(({ kept }) => kept).slice(0, 3)).toEqual([512, undefined, undefined]);
     expect(status.problems).toContainEqual({
@@ -104,12 +104,12 @@ describe('the status of a channel', () => {
   });
 
   test('counts a running but non-participating voter as down', () => {
-    const members = answer('orderer2').info.members.map((member) =>
+    const members = respond('orderer2').info.members.map((member) =>
       member.name === 'orderer5' ? { ...member, active: false } : member,
     );
-    const leader = answer('orderer2', { members });
-    const others = ['orderer3', 'orderer4'].map((name) => answer(name));
-    const apart = answer('orderer5', { leader: null, state: 'pre-candidate' });
+    const leader = respond('orderer2', { members });
+    const others = ['orderer3', 'orderer4'].map((name) => respond(name));
+    const apart = respond('orderer5', { leader: null, state: 'pre-candidate' });
     const channel = { channel: 'mychannel', answers: [leader, ...others, apart] };
     expect(channelStatus(channel)).toMatchObject({ up: 3, quorum: 3 });
     expect(isNeeded(channel, 'orderer3')).toBe(true);
@@ -117,8 +117,8 @@ describe('the status of a channel', () => {
     expect(codesOf(channel.answers)).toContain('MEMBER_APART');
     // The member's own report that it has no leader is not enough to count it as down, because that
     // report may be out of date.
-    expect(statusOf([leader, ...others, answer('orderer5')]).up).toBe(4);
-    const told = answer('orderer2', {
+    expect(statusOf([leader, ...others, respond('orderer5')]).up).toBe(4);
+    const told = respond('orderer2', {
       members,
       unread: [{ name: 'orderer5', version: 7, message: 'Upgrade orderer2.' }],
     });
@@ -128,38 +128,41 @@ describe('the status of a channel', () => {
   });
 
   test('a quorum can be formed by voters that have not heard of the new leader yet', () => {
-    const members = answer('orderer2').info.members.map((member) => ({ ...member, active: false }));
-    const leader = answer('orderer2', { members });
-    const voting = ['orderer1', 'orderer3'].map((name) => answer(name, { leader: null }));
-    const asked = { channel: 'mychannel', answers: [leader, ...voting], without: ['orderer4'] };
-    expect(channelStatus(asked).up).toBe(1);
-    expect(canFormQuorum(asked)).toBe(true);
-    const replaced = answer('orderer3', { node: 0 });
-    expect(canFormQuorum({ ...asked, answers: [leader, voting[0]!, replaced] })).toBe(false);
+    const members = respond('orderer2').info.members.map((member) => ({
+      ...member,
+      active: false,
+    }));
+    const leader = respond('orderer2', { members });
+    const voting = ['orderer1', 'orderer3'].map((name) => respond(name, { leader: null }));
+    const survey = { channel: 'mychannel', answers: [leader, ...voting], without: ['orderer4'] };
+    expect(channelStatus(survey).up).toBe(1);
+    expect(canFormQuorum(survey)).toBe(true);
+    const replaced = respond('orderer3', { node: 0 });
+    expect(canFormQuorum({ ...survey, answers: [leader, voting[0]!, replaced] })).toBe(false);
   });
 
   test('counts a voter as down if its disk is full, or if it lags and is unreachable', () => {
     const problem = { code: 'DISK_FULL', message: 'No space.' };
-    const full = answer('orderer3', { state: 'stopped', leader: null, problem });
-    const members = answer('orderer2').info.members.map((member) => ({
+    const full = respond('orderer3', { state: 'stopped', leader: null, problem });
+    const members = respond('orderer2').info.members.map((member) => ({
       ...member,
       active: member.name !== 'orderer4',
     }));
-    const hanging = answer('orderer4', { height: 9 });
-    const answers = [answer('orderer1'), answer('orderer2', { members }), full, hanging];
-    const asked = { channel: 'mychannel', answers: [...answers, answer('orderer5')] };
-    expect(channelStatus(asked)).toMatchObject({ up: 3, quorum: 3 });
-    expect(NAMES.filter((name) => isNeeded(asked, name))).toEqual([
+    const hanging = respond('orderer4', { height: 9 });
+    const replies = [respond('orderer1'), respond('orderer2', { members }), full, hanging];
+    const survey = { channel: 'mychannel', answers: [...replies, respond('orderer5')] };
+    expect(channelStatus(survey)).toMatchObject({ up: 3, quorum: 3 });
+    expect(NAMES.filter((name) => isNeeded(survey, name))).toEqual([
       'orderer1',
       'orderer2',
       'orderer5',
     ]);
-    expect(codesOf(asked.answers)).toEqual(['DISK_FULL', 'NO_SPARE', 'MEMBER_APART']);
+    expect(codesOf(survey.answers)).toEqual(['DISK_FULL', 'NO_SPARE', 'MEMBER_APART']);
   });
 
   test('never reports the leader as lagging, even if others replied one block later', () => {
     const { members } = statusOf(
-      NAMES.map((name) => answer(name, { height: name === 'orderer2' ? 9 : 10 })),
+      NAMES.map((name) => respond(name, { height: name === 'orderer2' ? 9 : 10 })),
     );
     expect(members.find(({ state }) => state === 'leader')).toMatchObject({ height: 9, lag: 0 });
   });
@@ -170,7 +173,7 @@ describe('the status of a channel', () => {
     const unproved = [{ block: 7, voters: ['orderer6', 'orderer7', 'orderer8'] }];
     const infoOf = (name: string) =>
       name === 'orderer2' ? { uncertified, unproved } : name === 'orderer1' ? { uncertified } : {};
-    const { problems } = statusOf(NAMES.map((name) => answer(name, infoOf(name))));
+    const { problems } = statusOf(NAMES.map((name) => respond(name, infoOf(name))));
     expect(problems).toEqual([
       { code: 'NOT_CERTIFIED', message },
       {
@@ -181,7 +184,7 @@ describe('the status of a channel', () => {
   });
 
   test('lists leader, term, height, quorum and all members when healthy', () => {
-    const status = statusOf(NAMES.map((name) => answer(name)));
+    const status = statusOf(NAMES.map((name) => respond(name)));
     expect(status).toMatchObject({
       channel: 'mychannel',
       channelId: 'ab',
@@ -212,7 +215,7 @@ describe('the status of a channel', () => {
   });
 
   test('has no leader if the leader does not reply, even if the followers still report it as their leader', () => {
-    const status = statusOf(['orderer1', 'orderer3', 'orderer4'].map((name) => answer(name)));
+    const status = statusOf(['orderer1', 'orderer3', 'orderer4'].map((name) => respond(name)));
     expect(status.leader).toBeNull();
     expect(status.problems.map(({ code }) => code)).toEqual([
       'NO_LEADER',
@@ -223,15 +226,15 @@ describe('the status of a channel', () => {
   });
 
   test('trusts the leader with the highest term', () => {
-    const old = answer('orderer1', { leader: 'orderer1', term: 2 });
-    const status = statusOf([old, answer('orderer2'), answer('orderer3')]);
+    const old = respond('orderer1', { leader: 'orderer1', term: 2 });
+    const status = statusOf([old, respond('orderer2'), respond('orderer3')]);
     expect(status.leader).toBe('orderer2');
     expect(status.members[0]?.state).toBe('follower');
   });
 
   test('reports what the leader last knew about a member that is down, and how far others lag', () => {
-    const slow = answer('orderer3', { height: 200 });
-    const leader = answer('orderer2', { height: 300 });
+    const slow = respond('orderer3', { height: 200 });
+    const leader = respond('orderer2', { height: 300 });
     const status = statusOf([leader, slow]);
     expect(status.members[0]).toMatchObject({ state: 'down', term: null, height: 7, lag: 293 });
     expect(status.members[2]).toMatchObject({ state: 'follower', lag: 100 });
@@ -239,22 +242,22 @@ describe('the status of a channel', () => {
   });
 
   test('reports when too few members are up for a quorum', () => {
-    expect(codesOf([answer('orderer2')])).toContain('NO_QUORUM');
+    expect(codesOf([respond('orderer2')])).toContain('NO_QUORUM');
   });
 
   test('explains every problem in a sentence', () => {
-    const three = ['orderer1', 'orderer2', 'orderer3'].map((name) => answer(name));
+    const three = ['orderer1', 'orderer2', 'orderer3'].map((name) => respond(name));
     const sentences = statusOf(three).problems.map(({ message }) => message);
     expect(sentences[0]).toBe('3 of 5 voters are up: one more failure stops ordering.');
     expect(sentences[1]).toBe('orderer4 does not answer: it is down, or disconnected from NATS.');
-    const two = [answer('orderer1', { leader: null }), answer('orderer3', { leader: null })];
+    const two = [respond('orderer1', { leader: null }), respond('orderer3', { leader: null })];
     const meanings = statusOf(two).problems.map(({ message }) => message);
     expect(meanings[0]).toMatch(/no leader now: nothing is ordered until one is elected/);
     expect(meanings[1]).toMatch(/2 of 5 voters are up and 3 are needed\. Ordering is paused/);
   });
 
   test('reports when orderers have different channels with the same name', () => {
-    expect(codesOf([answer('orderer1'), answer('orderer2', { channelId: 'ef' })])).toContain(
+    expect(codesOf([respond('orderer1'), respond('orderer2', { channelId: 'ef' })])).toContain(
       'CHANNEL_ID_DIFFERS',
     );
   });
@@ -277,27 +280,27 @@ describe('a member whose data directory was replaced', () => {
   });
   const members = [member(2, 'orderer2'), member(3, 'orderer3'), member(4, 'orderer1')];
   const of = (orderer: string, node: number, changes: Partial<InfoReply> = {}) =>
-    answer(orderer, { voters, members, node, ...changes });
+    respond(orderer, { voters, members, node, ...changes });
   // The member does not know yet that its new node id is 4.
   const behind = of('orderer1', 0, { height: 3, leader: null });
 
   test('has no vote until it has caught up, so both other voters are needed for a quorum', () => {
     const answers = [behind, of('orderer2', 2), of('orderer3', 3)];
-    const asked = { channel: 'mychannel', answers };
-    expect(channelStatus(asked)).toMatchObject({ voters: 3, up: 2, quorum: 2 });
+    const survey = { channel: 'mychannel', answers };
+    expect(channelStatus(survey)).toMatchObject({ voters: 3, up: 2, quorum: 2 });
     expect(codesOf(answers)).toEqual(['NO_SPARE', 'NO_VOTE']);
-    expect(NAMES.slice(0, 3).map((name) => hasVote(asked, name))).toEqual([false, true, true]);
-    expect(NAMES.slice(0, 3).map((name) => isNeeded(asked, name))).toEqual([false, true, true]);
+    expect(NAMES.slice(0, 3).map((name) => hasVote(survey, name))).toEqual([false, true, true]);
+    expect(NAMES.slice(0, 3).map((name) => isNeeded(survey, name))).toEqual([false, true, true]);
   });
 
   test('loses the quorum if a second member also lost its data, and the remedy is shown', () => {
     const alone = of('orderer3', 3, { leader: null });
-    const asked = { channel: 'mychannel', answers: [behind, alone], without: ['orderer2'] };
-    const { up, problems } = channelStatus(asked);
+    const survey = { channel: 'mychannel', answers: [behind, alone], without: ['orderer2'] };
+    const { up, problems } = channelStatus(survey);
     expect(up).toBe(1);
     expect(problems.map(({ code }) => code)).toEqual(['MAJORITY_LOST', 'DATA_LOST', 'NO_VOTE']);
     expect(problems[0]?.message).toMatch(/\(orderer1, orderer2\).*cairn recover -c mychannel/);
-    expect(isNeeded(asked, 'orderer3'), 'nothing is ordered anyway').toBe(false);
+    expect(isNeeded(survey, 'orderer3'), 'nothing is ordered anyway').toBe(false);
     // A member that is merely down might still have its data.
     const down = channelStatus({ channel: 'mychannel', answers: [behind, alone] });
     expect(down.problems.map(({ code }) => code)).toContain('NO_QUORUM');
@@ -305,7 +308,7 @@ describe('a member whose data directory was replaced', () => {
 });
 
 test('the cluster status lists every known orderer and every member, in numeric order', () => {
-  const channels = [{ channel: 'mychannel', answers: [answer('orderer2')] }];
+  const channels = [{ channel: 'mychannel', answers: [respond('orderer2')] }];
   const status = clusterStatus(['nats://127.0.0.1:4222'], ['orderer10'], channels);
   expect(status.orderers.map(({ name, up }) => `${name} ${up}`)).toEqual([
     'orderer1 false',
@@ -318,17 +321,17 @@ test('the cluster status lists every known orderer and every member, in numeric 
 });
 
 describe('problems that orderers report about themselves', () => {
-  const damaged = answer('orderer4', {
+  const damaged = respond('orderer4', {
     problem: { code: 'DATA_DAMAGED', message: 'Damaged on this disk: block 2.' },
   });
-  const forked = answer('orderer5', {
+  const forked = respond('orderer5', {
     state: 'stopped',
     leader: null,
     problem: { code: 'CHANNEL_FORKED', message: 'Other blocks from 2 on.' },
   });
 
   test('are listed with the names of the orderers, forks first', () => {
-    const sound = ['orderer1', 'orderer2', 'orderer3'].map((name) => answer(name));
+    const sound = ['orderer1', 'orderer2', 'orderer3'].map((name) => respond(name));
     const { problems, up, members } = statusOf([...sound, damaged, forked]);
     expect(problems.map(({ message }) => message)).toEqual([
       'mychannel has forked on orderer5: Other blocks from 2 on.',
@@ -343,11 +346,11 @@ describe('the time check of a channel', () => {
   /** Three orderers with these clock offsets, as seen from a machine with a correct clock. */
   function seenWith(offsMs: readonly number[], newestTimestampMs = NOW_MS) {
     const answers = offsMs.map((offMs, at) => ({
-      ...answer(NAMES[at]!, { newestTimestampMs }),
+      ...respond(NAMES[at]!, { newestTimestampMs }),
       clockMs: NOW_MS + offMs,
     }));
-    const asked = { channel: 'mychannel', answers, ownClockMs: NOW_MS };
-    const { problems } = channelStatus(asked);
+    const survey = { channel: 'mychannel', answers, ownClockMs: NOW_MS };
+    const { problems } = channelStatus(survey);
     const isOfTime = ({ code }: Problem) => code === 'TIME_AHEAD' || code === 'CLOCK_OFF';
     return problems.filter(isOfTime).map(({ message }) => message);
   }
@@ -376,11 +379,11 @@ describe('the time check of a channel', () => {
 
 describe('a broken route', () => {
   const hearing = (orderer: string, seconds: Record<string, number>): InfoAnswer => ({
-    ...answer(orderer),
+    ...respond(orderer),
     network: { peerSilence: new Map(Object.entries(seconds)) },
   });
-  const routesIn = (...answers: InfoAnswer[]) =>
-    statusOf(answers).problems.filter(({ code }) => code === 'ROUTE_DOWN');
+  const routesIn = (...replies: InfoAnswer[]) =>
+    statusOf(replies).problems.filter(({ code }) => code === 'ROUTE_DOWN');
   const first = hearing('orderer1', { orderer2: 0, orderer3: 9 });
   const second = hearing('orderer2', { orderer1: 0, orderer3: 1 });
   const broken = [{ message: expect.stringMatching(/^orderer1 receives nothing from orderer3/) }];
@@ -392,13 +395,13 @@ describe('a broken route', () => {
 
   test('is reported if only a third member hears the far end, or the far end runs 0.7', () => {
     expect(routesIn(first, second)).toMatchObject(broken);
-    expect(routesIn(first, second, answer('orderer3'))).toMatchObject(broken);
+    expect(routesIn(first, second, respond('orderer3'))).toMatchObject(broken);
   });
 
   test('explains why the far end appears to be down', () => {
     const caveat = 'orderer3 only appears to be down';
     expect(routesIn(first, second)[0]!.message).toContain(caveat);
-    expect(routesIn(first, second, answer('orderer3'))[0]!.message).not.toContain(caveat);
+    expect(routesIn(first, second, respond('orderer3'))[0]!.message).not.toContain(caveat);
   });
 
   test('is not reported for a member that is down or has just restarted', () => {

@@ -71,8 +71,8 @@ test('a new member is counted even if the first orderer to reply does not know i
     bus.subscribe(subject, ({ reply }) => bus.publish(reply!, payload));
   }
   const ports = { bus: broker.connect({ name: 'client' }), clock: realClock, subjects };
-  const answers = await surveyChannel({ ...ports, timeoutMs: 10_000 }, 'mychannel', []);
-  expect(channelStatus(answers)).toMatchObject({ leader: 'orderer3', voters: 3, up: 3 });
+  const responses = await surveyChannel({ ...ports, timeoutMs: 10_000 }, 'mychannel', []);
+  expect(channelStatus(responses)).toMatchObject({ leader: 'orderer3', voters: 3, up: 3 });
 });
 
 test('the members are found even if the first orderer to be asked does not reply', async () => {
@@ -90,6 +90,6 @@ test('the members are found even if the first orderer to be asked does not reply
     });
   }
   const ports = { bus: broker.connect({ name: 'client' }), clock: realClock, subjects };
-  const answers = await surveyChannel({ ...ports, timeoutMs: 10_000 }, 'mychannel', []);
-  expect(channelStatus(answers)).toMatchObject({ leader: 'orderer3', voters: 3, up: 3 });
+  const replies = await surveyChannel({ ...ports, timeoutMs: 10_000 }, 'mychannel', []);
+  expect(channelStatus(replies)).toMatchObject({ leader: 'orderer3', voters: 3, up: 3 });
 });

@@ -160,8 +160,8 @@ describe('decisions', () => {
   test('no version is remembered from an earlier batch', async () => {
     await add('first');
     await addElsewhere('second');
-    const refuse: Decide = ([hot]) => ({ payload: `version ${hot?.version}` });
-    expect(textOf(await channel.update({ id: 'third', keys: ['hot'] }, refuse))).toBe('version 2');
+    const reject: Decide = ([hot]) => ({ payload: `version ${hot?.version}` });
+    expect(textOf(await channel.update({ id: 'third', keys: ['hot'] }, reject))).toBe('version 2');
   });
 
   test('decide may modify the payloads that it receives, and reuse its buffers', async () => {

@@ -1,6 +1,6 @@
 import type { Bus } from '@cairn/transport';
 import { expect, test } from 'vitest';
-import { flushSoon } from '../../src/request/asking.ts';
+import { flushSoon } from '../../src/request/retry.ts';
 
 test('requests in the same tick are flushed once, and later ones are flushed again', async () => {
   let flushed = 0;

@@ -1,11 +1,11 @@
 import { Readable } from 'node:stream';
-import { refusal, subjectsOf } from '@cairn/transport';
+import { rejection, subjectsOf } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
 import type { ChannelClient } from '../../src/index.ts';
 import { CHANNEL, sampleChannel } from '../support/sample-channel.ts';
 import { serveDeliver } from '../support/scripted-deliver.ts';
 import {
-  publishRefusal,
+  publishRejection,
   type Stage,
   serveFetch,
   serveInfo,
@@ -128,7 +128,7 @@ describe.each<[string, (channel: ChannelClient) => AsyncIterableIterator<unknown
 describe('a missing permission', () => {
   const deny = ({ ordererBus }: Stage, subject: string) =>
     ordererBus.subscribe(subject, ({ reply }) =>
-      publishRefusal(ordererBus, reply!, refusal('NOT_ALLOWED')),
+      publishRejection(ordererBus, reply!, rejection('NOT_ALLOWED')),
     );
 
   test('ends a stream, instead of being retried as an outage', async () => {

@@ -244,9 +244,9 @@ test('after a recovery, a verifier replaces only the cached configurations that 
 test("the reported height always includes the blocks of the client's own receipts", async () => {
   const world = stage();
   serveBatch(world, ({ ids }) => ids.map((id) => receiptOf(id, { block: 7 })));
-  let answers = 0;
+  let replies = 0;
   world.ordererBus.subscribe(subjectsOf().info(CHANNEL), ({ reply }) => {
-    const height = ++answers % 5 === 0 ? 8 : 7;
+    const height = ++replies % 5 === 0 ? 8 : 7;
     world.ordererBus.publish(reply!, utf8(JSON.stringify({ ...infoReply(), height })));
   });
   const channel = world.client.channel(CHANNEL);

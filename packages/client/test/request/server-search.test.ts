@@ -1,6 +1,6 @@
 /** When a client moves to another NATS server. Server `n` is in the site of `orderer<n>`. */
 import { utf8 } from '@cairn/ledger';
-import { type Bus, headerNames, refusal, type ServerPool, subjectsOf } from '@cairn/transport';
+import { type Bus, headerNames, rejection, type ServerPool, subjectsOf } from '@cairn/transport';
 import { expect, test } from 'vitest';
 import { ChannelPin } from '../../src/pin.ts';
 import { ServerSearch } from '../../src/request/server-search.ts';
@@ -42,7 +42,7 @@ function network() {
       }
       // Followers relay the leader's reply, so every reply names the leader.
       const info = { ...infoReply(), leader: state.leader, members };
-      const body = state.isDenied && site ? refusal('NOT_ALLOWED', {}) : info;
+      const body = state.isDenied && site ? rejection('NOT_ALLOWED', {}) : info;
       const code = body === info ? undefined : '403';
       const header = (name: string) => (name === headerNames.errorCode ? code : undefined);
       const message = { payload: utf8(JSON.stringify(body)), header } as never;
@@ -60,11 +60,11 @@ function network() {
     get addresses() {
       return state.addresses;
     },
-    probe(address, ask) {
+    probe(address, query) {
       state.probedAtMs.add(clock.monotonicMs());
       state.onProbe();
       const server = state.dial(address);
-      return ask(busAt(() => server));
+      return query(busAt(() => server));
     },
     async moveTo(address) {
       state.server = state.dial(address);

@@ -12,7 +12,7 @@ import { BlockVerifier } from '../../src/verify/verifier.ts';
 import { CHANNEL, sampleChannel, signerOf } from '../support/sample-channel.ts';
 import { type DeliverScript, type Fate, serveDeliver } from '../support/scripted-deliver.ts';
 import {
-  refusalOf,
+  rejectionOf,
   type Stage,
   serveFetch,
   serveInfo,
@@ -87,7 +87,7 @@ describe('the consumers of one channel', () => {
       { requiredKeys: ['back', 'busyMs'] },
     );
     const fault = fc.constantFrom<Fate>('lose', 'repeat', 'end', 'leave', 'freeze', {
-      refuse: refusalOf('NO_LEADER', 50),
+      reject: rejectionOf('NO_LEADER', 50),
     });
     const step = fc.oneof(
       { weight: 3, arbitrary: habits },
@@ -100,7 +100,7 @@ describe('the consumers of one channel', () => {
     const play = async (isShared: boolean, [steps, end]: Scenario) => {
       const faults: Fate[] = [];
       let removedAt = Number.POSITIVE_INFINITY;
-      const removed = { refuse: refusalOf('CHANNEL_REMOVED') };
+      const removed = { reject: rejectionOf('CHANNEL_REMOVED') };
       const { world, sample, log, connect, grow, channel } = liveChannel({
         fate: (number) => (number >= removedAt ? removed : (faults.shift() ?? 'send')),
       });
@@ -228,7 +228,7 @@ describe('the consumers of one channel', () => {
   test('resume on one stream after the leader is lost, and are all notified', async () => {
     const { world, log, grow, channel } = liveChannel({
       fate: (number, stream) =>
-        number === 2 && stream === 0 ? { refuse: refusalOf('NO_LEADER') } : 'send',
+        number === 2 && stream === 0 ? { reject: rejectionOf('NO_LEADER') } : 'send',
     });
     const changes = range(0, 5).map(() => [] as unknown[]);
     const consumers = changes.map((own) =>

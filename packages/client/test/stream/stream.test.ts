@@ -7,7 +7,7 @@ import { CHANNEL, type SampleChannel, sampleChannel, signerOf } from '../support
 import { type Fate, serveDeliver } from '../support/scripted-deliver.ts';
 import {
   infoReply,
-  refusalOf,
+  rejectionOf,
   type Stage,
   serveFetch,
   serveInfo,
@@ -66,7 +66,7 @@ describe('reading a range of blocks', () => {
     const fate = fc.oneof(
       { weight: 8, arbitrary: fc.constant<Fate>('send') },
       { weight: 1, arbitrary: fc.constantFrom<Fate>('lose', 'repeat', 'end', 'leave', 'freeze') },
-      { weight: 1, arbitrary: fc.constant<Fate>({ refuse: refusalOf('STOPPING', 50) }) },
+      { weight: 1, arbitrary: fc.constant<Fate>({ reject: rejectionOf('STOPPING', 50) }) },
     );
     await fc.assert(
       fc.asyncProperty(
@@ -212,15 +212,15 @@ describe('following a channel', () => {
     serve(world, channel);
     const inboxPrefix = inboxPrefixOf('orderer2');
     const second = world.broker.connect({ name: 'orderer2', inboxPrefix });
-    const asked: number[] = [];
+    const survey: number[] = [];
     second.subscribe(subjectsOf().infoFrom(CHANNEL, 'orderer2'), () => {
-      asked.push(world.time.monotonicMs());
+      survey.push(world.time.monotonicMs());
     });
     const log = serveDeliver({ ...world, ordererBus: second }, channel);
     const seen = collect(world.client.channel(CHANNEL).follow({ from: 0 }));
     await world.time.pass(1_800);
     expect(log.starts).toEqual([0]);
-    expect(asked).toHaveLength(2);
+    expect(survey).toHaveLength(2);
     second.disconnect();
     const third = serveDeliver(world, channel);
     channel.addData(['after its end']);

@@ -2,13 +2,13 @@
  * Tests how `submitAtomic` handles orderers of older releases, lost replies, and replies that do
  * not match the request.
  */
-import { type CairnError, refusal } from '@cairn/transport';
+import { type CairnError, rejection } from '@cairn/transport';
 import { expect, test } from 'vitest';
 import { CHANNEL } from '../support/sample-channel.ts';
 import {
   type Reply,
   receiptOf,
-  refusalOf,
+  rejectionOf,
   serveBatch,
   serveInfo,
   stage,
@@ -17,11 +17,11 @@ import { accept, submit } from '../support/submitting.ts';
 
 const items = ['a', 'b'].map((id) => ({ id, payload: 'x' }));
 const receipts = [receiptOf('a'), receiptOf('b', { index: 1 })];
-const tooOld = { all: refusalOf('MALFORMED_REQUEST') };
+const tooOld = { all: rejectionOf('MALFORMED_REQUEST') };
 
 function conflictOn(id: string): Reply {
   const conflicts = [{ item: 1, id, block: 1, index: 0, blockHash: '', sameBytes: false }];
-  return { all: refusal('BATCH_CONFLICT', { id: 'a', conflicts }) };
+  return { all: rejection('BATCH_CONFLICT', { id: 'a', conflicts }) };
 }
 
 /**
@@ -63,13 +63,13 @@ test('batches that an older orderer rejects do not delay other submissions', asy
 });
 
 test('a batch that is refused with BATCH_TOO_LARGE is resent without being split', async () => {
-  expect(await outcomeAfter({ all: refusalOf('BATCH_TOO_LARGE') }, receipts)).toBe('committed');
+  expect(await outcomeAfter({ all: rejectionOf('BATCH_TOO_LARGE') }, receipts)).toBe('committed');
 });
 
 test.each(['VERSION_CONFLICT', 'BATCH_EXCEEDS_BLOCK', 'NOT_A_WRITER'] as const)(
   '%s is final only if no earlier attempt can still commit',
   async (code) => {
-    const rejection = { all: { ...refusalOf(code), id: 'a' } };
+    const rejection = { all: { ...rejectionOf(code), id: 'a' } };
     expect(await outcomeAfter(rejection)).toMatchObject({ code });
     expect(await outcomeAfter('silence', rejection)).toMatchObject({
       code: 'OUTCOME_UNKNOWN',
@@ -85,7 +85,7 @@ test('a conflict is final even after a lost reply', async () => {
 test.each<[string, Reply]>([
   ['a conflict of another batch', conflictOn('other')],
   ['receipts in two blocks', [receiptOf('a'), receiptOf('b', { block: 2, index: 1 })]],
-  ['a receipt and a rejection', [receiptOf('a'), { ...refusalOf('ID_CONFLICT'), id: 'b' }]],
+  ['a receipt and a rejection', [receiptOf('a'), { ...rejectionOf('ID_CONFLICT'), id: 'b' }]],
 ])('a reply with %s is not trusted', async (_, reply) => {
   expect(await outcomeAfter(reply)).toMatchObject({
     code: 'OUTCOME_UNKNOWN',

@@ -4,7 +4,7 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { Submission } from '../../src/index.ts';
 import { CHANNEL } from '../support/sample-channel.ts';
-import { receiptOf, refusalOf, serveBatch, stage } from '../support/scripted-orderer.ts';
+import { receiptOf, rejectionOf, serveBatch, stage } from '../support/scripted-orderer.ts';
 
 const numbered = (count: number): Submission[] =>
   Array.from({ length: count }, (_, i) => ({ id: `t${i}`, payload: `payload ${i}` }));
@@ -12,7 +12,7 @@ const numbered = (count: number): Submission[] =>
 function play() {
   const world = stage();
   const heard = serveBatch(world, ({ ids }) =>
-    ids.map((id) => (id === 't1' ? refusalOf('ID_CONFLICT') : receiptOf(id))),
+    ids.map((id) => (id === 't1' ? rejectionOf('ID_CONFLICT') : receiptOf(id))),
   );
   const submitted = () => heard.flatMap(({ ids }) => ids);
   return { world, submitted, channel: world.client.channel(CHANNEL) };

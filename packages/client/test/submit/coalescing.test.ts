@@ -5,7 +5,7 @@ import { CHANNEL } from '../support/sample-channel.ts';
 import {
   type Reply,
   receiptOf,
-  refusalOf,
+  rejectionOf,
   serveBatch,
   stage,
 } from '../support/scripted-orderer.ts';
@@ -28,11 +28,11 @@ function lineOf(mood: Mood, id: string): object {
     case 'duplicate':
       return receiptOf(id, { duplicate: true });
     case 'conflict':
-      return refusalOf('ID_CONFLICT');
+      return rejectionOf('ID_CONFLICT');
     case 'overloaded':
-      return refusalOf('OVERLOADED', 50);
+      return rejectionOf('OVERLOADED', 50);
     case 'notLeader':
-      return refusalOf('NOT_LEADER', 50);
+      return rejectionOf('NOT_LEADER', 50);
     case 'garbage':
       return { nothing: true };
   }
@@ -57,14 +57,14 @@ describe('coalescing', () => {
           sentAfterOutcome.push(...ids.filter((id) => settledOnServer.has(id)));
           const fate = script[index] ?? ['receipt' as const];
           if (fate === 'silence') return 'silence';
-          if (fate === 'refuseAll') return { all: refusalOf('STOPPING', 50) };
+          if (fate === 'refuseAll') return { all: rejectionOf('STOPPING', 50) };
           if (fate === 'short') return [lineOf('receipt', ids[0]!)].slice(0, ids.length - 1);
-          const answers = ids.map((id, i) => lineOf(fate[i % fate.length]!, id));
+          const replies = ids.map((id, i) => lineOf(fate[i % fate.length]!, id));
           for (const [i, id] of ids.entries()) {
             if (['receipt', 'duplicate', 'conflict'].includes(fate[i % fate.length]!))
               settledOnServer.add(id);
           }
-          return answers;
+          return replies;
         });
         const outcomes = new Map<string, Outcome[]>();
         let sent = 0;

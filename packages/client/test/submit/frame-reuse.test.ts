@@ -1,12 +1,12 @@
 import { nodeCrypto } from '@cairn/platform';
-import type { Bus, Refusal } from '@cairn/transport';
+import type { Bus, Rejection } from '@cairn/transport';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { createClient, type Submitted } from '../../src/index.ts';
 import { CHANNEL } from '../support/sample-channel.ts';
 import {
   receiptOf,
-  refusalOf,
+  rejectionOf,
   type Stage,
   serveBatch,
   stage,
@@ -65,10 +65,10 @@ test('a slow service causes no overwritten frames and no mixed-up outcomes', asy
           switch (replies[frame] ?? 'all') {
             case 'some':
               return receipts.map((receipt, at): object =>
-                at % 3 === 0 ? refusalOf('OVERLOADED', 10) : receipt,
+                at % 3 === 0 ? rejectionOf('OVERLOADED', 10) : receipt,
               );
             case 'none':
-              return ids.map(() => refusalOf('OUTCOME_UNKNOWN', 10));
+              return ids.map(() => rejectionOf('OUTCOME_UNKNOWN', 10));
             case 'silence':
               return 'silence';
             case 'late': {
@@ -92,7 +92,7 @@ test('a slow service causes no overwritten frames and no mixed-up outcomes', asy
         for (const { id, outcome } of seen) {
           if (outcome.status === 200)
             expect(outcome).toEqual(receiptOf(id, { index: indexOf(id) }));
-          else expect((outcome as Refusal).error.code).toBe('OUTCOME_UNKNOWN');
+          else expect((outcome as Rejection).error.code).toBe('OUTCOME_UNKNOWN');
         }
       },
     ),

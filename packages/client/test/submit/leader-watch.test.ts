@@ -28,7 +28,7 @@ function watchChannels() {
     const startMs = clock.monotonicMs();
     const wait = { startMs, leaderThen: null, patienceMs: PATIENCE_MS, outlived: () => {} };
     watch.add(wait);
-    return () => watch.answered(wait);
+    return () => watch.onReply(wait);
   };
   return { clock, send, queriesMs };
 }
@@ -37,9 +37,9 @@ test('no channel is queried until the replies to earlier requests on other chann
   const { clock, send, queriesMs } = watchChannels();
   const earlier = ['a', 'b', 'c', 'd'].map(send);
   send('stuck');
-  for (const [at, answer] of earlier.entries()) {
+  for (const [at, respond] of earlier.entries()) {
     await clock.pass(100);
-    answer();
+    respond();
     await clock.pass(1);
     send(`later-${at}`)();
   }

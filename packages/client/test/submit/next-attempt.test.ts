@@ -14,24 +14,24 @@ const route: Route = { orderer: 'one', transactionsMax: 10, bodyBytesMax: 100_00
 const transactionsMax = Number.POSITIVE_INFINITY;
 
 test.each<[FrameEvent, Partial<Route>, number, PauseKind]>([
-  [{ kind: 'reply', bytes: 100, tookMs: 5, isRefused: false }, { slowestMs: 95 }, 0, 'asked'],
+  [{ kind: 'reply', bytes: 100, tookMs: 5, isRejected: false }, { slowestMs: 95 }, 0, 'requested'],
   [
-    { kind: 'reply', bytes: 100, tookMs: 300, isRefused: true },
+    { kind: 'reply', bytes: 100, tookMs: 300, isRejected: true },
     { orderer: null, slowestMs: 300 },
     0,
-    'asked',
+    'requested',
   ],
   [
-    { kind: 'reply', bytes: 20_000, tookMs: 100, isRefused: false },
+    { kind: 'reply', bytes: 20_000, tookMs: 100, isRejected: false },
     { bodyBytesMax: 300_000 },
     0,
-    'asked',
+    'requested',
   ],
   [{ kind: 'tooLarge', transactions: 9 }, { transactionsMax: 4 }, 2, 'none'],
   [{ kind: 'tooLarge', transactions: 50 }, {}, 2, 'none'],
-  [{ kind: 'unanswered', orderer: 'one', leader: 'one' }, {}, 3, 'none'],
-  [{ kind: 'unanswered', orderer: 'one', leader: 'two' }, { orderer: 'two' }, 0, 'none'],
-  [{ kind: 'unanswered', orderer: 'one', leader: null }, { orderer: null }, 0, 'none'],
+  [{ kind: 'noReply', orderer: 'one', leader: 'one' }, {}, 3, 'none'],
+  [{ kind: 'noReply', orderer: 'one', leader: 'two' }, { orderer: 'two' }, 0, 'none'],
+  [{ kind: 'noReply', orderer: 'one', leader: null }, { orderer: null }, 0, 'none'],
   [{ kind: 'newLeader', leader: 'two' }, { orderer: 'two' }, 2, 'none'],
   [
     { kind: 'disconnected', bytes: 200_000 },
@@ -49,7 +49,7 @@ test.each<[FrameEvent, Partial<Route>, number, PauseKind]>([
 
 test('retryAfterMs affects only the delay that follows the reply containing it', () => {
   const least = { below: () => 0, bytes: (count: number) => new Uint8Array(count) };
-  const pauses = ['none', 'jitter', 'leader', 'asked'] as const;
+  const pauses = ['none', 'jitter', 'leader', 'requested'] as const;
   expect(pauses.map((pause) => pauseMs(least, pause, 1, 900))).toEqual([0, 50, 50, 900]);
 });
 

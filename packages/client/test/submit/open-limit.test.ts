@@ -5,7 +5,7 @@ import {
   OPEN_TRANSACTIONS_MIN,
   OpenLimit,
 } from '../../src/submit/open-limit.ts';
-import { receiptOf, refusalOf } from '../support/scripted-orderer.ts';
+import { receiptOf, rejectionOf } from '../support/scripted-orderer.ts';
 
 interface Orderers {
   /** The latency of an outcome without queueing. */
@@ -38,7 +38,7 @@ class Load {
       this.#open = this.limit.max;
       settled(receiptOf('a'));
       // This refusal arrives immediately, so it says nothing about latency.
-      this.limit.measuring(() => {})(refusalOf('TRANSACTION_TOO_LARGE'));
+      this.limit.measuring(() => {})(rejectionOf('TRANSACTION_TOO_LARGE'));
       sum += this.limit.max;
     }
     return sum / count;

@@ -1,6 +1,6 @@
 /** The error for a submission that ends without a known outcome. */
 import { parseTxId } from '@cairn/ledger';
-import { type CairnError, refusal, unknownBecauseOf } from '@cairn/transport';
+import { type CairnError, rejection, unknownBecauseOf } from '@cairn/transport';
 import { expect, test } from 'vitest';
 import { errorOf, outcomeUnknown, pendingOf } from '../../src/submit/pending.ts';
 import { CHANNEL } from '../support/sample-channel.ts';
@@ -9,7 +9,7 @@ test('the error for an unknown outcome never states that the transaction was not
   const transaction = { id: parseTxId('a'), payload: Uint8Array.of(1) };
   const pending = pendingOf(transaction, 0, () => {});
   const messageAfter = (code: 'DEADLINE_PASSED' | 'NO_LEADER') => {
-    pending.lastRefusal = refusal(code, { channel: CHANNEL });
+    pending.lastRejection = rejection(code, { channel: CHANNEL });
     return outcomeUnknown(CHANNEL, pending).error.message;
   };
   expect(messageAfter('DEADLINE_PASSED')).toMatch(/under the same id, which is always safe\.$/);
@@ -20,18 +20,18 @@ test('an unknown outcome always has its reason as `cause`', () => {
   const transaction = { id: parseTxId('a'), payload: Uint8Array.of(1) };
   const pending = pendingOf(transaction, 0, () => {});
   const causeAfter = (
-    last: typeof pending.lastRefusal,
+    last: typeof pending.lastRejection,
     outcome = outcomeUnknown(CHANNEL, pending),
   ) => {
-    pending.lastRefusal = last;
+    pending.lastRejection = last;
     const { code, message } = errorOf(outcome, pending).cause as CairnError;
     return [code, message];
   };
   expect(causeAfter(null)).toEqual(['NO_ANSWER', 'No reply arrived in time.']);
-  const silence = refusal('OUTCOME_UNKNOWN', { message: 'No reply arrived within 5 ms.' });
+  const silence = rejection('OUTCOME_UNKNOWN', { message: 'No reply arrived within 5 ms.' });
   expect(causeAfter(silence)).toEqual(['NO_ANSWER', 'No reply arrived within 5 ms.']);
-  expect(causeAfter(refusal('NO_LEADER', {}))[0]).toBe('NO_LEADER');
-  const named = unknownBecauseOf(refusal('DISCONNECTED', {}), CHANNEL, 'a');
+  expect(causeAfter(rejection('NO_LEADER', {}))[0]).toBe('NO_LEADER');
+  const named = unknownBecauseOf(rejection('DISCONNECTED', {}), CHANNEL, 'a');
   expect(causeAfter(null, named)[0]).toBe('DISCONNECTED');
-  expect(errorOf(refusal('ID_CONFLICT', {}), pending).cause).toBeUndefined();
+  expect(errorOf(rejection('ID_CONFLICT', {}), pending).cause).toBeUndefined();
 });

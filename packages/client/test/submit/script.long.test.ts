@@ -13,7 +13,7 @@ import { sampleChannel } from '../support/sample-channel.ts';
 import {
   type FrameScript,
   receiptOf,
-  refusalOf,
+  rejectionOf,
   serveBatch,
   serveFetch,
   serveInfo,
@@ -25,7 +25,7 @@ const SEEDS = 10;
 const STEPS = 150;
 /** Longer than any submission and read of the script may take. */
 const END_MS = 120_000;
-const refusals = ['NOT_LEADER', 'OVERLOADED', 'OUTCOME_UNKNOWN', 'DEADLINE_PASSED'] as const;
+const rejections = ['NOT_LEADER', 'OVERLOADED', 'OUTCOME_UNKNOWN', 'DEADLINE_PASSED'] as const;
 
 async function play(seed: number) {
   const scene = stage();
@@ -38,17 +38,17 @@ async function play(seed: number) {
   const tell = (...words: readonly unknown[]) =>
     lines.push(`${time.monotonicMs()} ${words.join(' ')}`);
   const ordered = new Set<string>();
-  const answer: FrameScript = ({ ids, message }) => {
+  const reply: FrameScript = ({ ids, message }) => {
     tell('frame', ids, createHash('sha256').update(message.payload).digest('hex'));
     if (happens(15)) return 'silence';
     if (happens(5)) return { raw: 'no line of JSON' };
-    const refused = refusals[random.below(12)];
+    const rejected = rejections[random.below(12)];
     const { channelId } = sample;
-    if (refused !== undefined) return { all: { ...refusalOf(refused, 50), channelId } };
+    if (rejected !== undefined) return { all: { ...rejectionOf(rejected, 50), channelId } };
     for (const id of ids) ordered.add(id);
     return ids.map((id) => receiptOf(id, { channelId }));
   };
-  serveBatch(scene, answer);
+  serveBatch(scene, reply);
   serveInfo(scene, sample);
   serveFetch(scene, sample, (bytes, wanted) => {
     tell('fetch', wanted);

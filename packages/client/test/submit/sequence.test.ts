@@ -6,7 +6,7 @@ import { CHANNEL, signerOf } from '../support/sample-channel.ts';
 import {
   CHANNEL_ID,
   receiptOf,
-  refusalOf,
+  rejectionOf,
   type Stage,
   serveBatch,
   serveInfo,
@@ -27,8 +27,8 @@ const codesOf = (items: readonly Submitted[]) =>
     'error' in outcome ? [outcome.error.code, outcome.error.cause].join(' ').trim() : 200,
   );
 
-const refuse = (id: string, ...reason: Parameters<typeof refusalOf>) => ({
-  ...refusalOf(...reason),
+const reject = (id: string, ...reason: Parameters<typeof rejectionOf>) => ({
+  ...rejectionOf(...reason),
   id,
 });
 
@@ -43,7 +43,7 @@ function start({ client }: Stage, input: Iterable<Submission>, options: SubmitMa
 }
 
 test('concurrent calls each keep their order through lost, partial and rejected requests', async () => {
-  const fault = fc.constantFrom('none', 'lost', 'unanswered', 'partial', 'tooLarge');
+  const fault = fc.constantFrom('none', 'lost', 'noReply', 'partial', 'tooLarge');
   const counts = fc.array(fc.integer({ min: 1, max: 30 }), { minLength: 1, maxLength: 3 });
   const property = fc.asyncProperty(counts, fc.array(fault), async (lengths, faults) => {
     const world = stage(64 * 1024);
@@ -52,10 +52,10 @@ test('concurrent calls each keep their order through lost, partial and rejected 
     serveBatch(world, ({ ids }, index) => {
       const kind = faults[index];
       if (kind === 'lost') return 'silence';
-      if (kind === 'tooLarge' && ids.length > 1) return { all: refusalOf('BATCH_TOO_LARGE') };
+      if (kind === 'tooLarge' && ids.length > 1) return { all: rejectionOf('BATCH_TOO_LARGE') };
       for (const id of kind === 'partial' ? ids.slice(0, ids.length >> 1) : ids) ledger.add(id);
-      if (kind === 'unanswered') return 'silence';
-      return ids.map((id) => (ledger.has(id) ? receiptOf(id) : refuse(id, 'OVERLOADED')));
+      if (kind === 'noReply') return 'silence';
+      return ids.map((id) => (ledger.has(id) ? receiptOf(id) : reject(id, 'OVERLOADED')));
     });
     const inputs = lengths.map((length, at) => numbered(length, `${at}-`, 'x'.repeat(7_000)));
     const calls = inputs.map((input) => start(world, input, { timeoutMs: 60_000 }));
@@ -90,7 +90,7 @@ test('signed transactions stay within the part of a frame that a leader admits t
 test('an invalid or conflicting transaction holds nothing back', async () => {
   const world = stage();
   serveBatch(world, ({ ids }) =>
-    ids.map((id) => (id === 't1' ? refuse(id, 'ID_CONFLICT') : receiptOf(id))),
+    ids.map((id) => (id === 't1' ? reject(id, 'ID_CONFLICT') : receiptOf(id))),
   );
   const seen = start(world, [{ id: 'bad id', payload: 'x' }, ...numbered(6)]);
   await world.time.pass(10);
@@ -99,7 +99,7 @@ test('an invalid or conflicting transaction holds nothing back', async () => {
 
 test('a missing permission stops the call, and each item of an array gets an outcome', async () => {
   const world = stage();
-  const heard = serveBatch(world, ({ ids }) => ids.map((id) => refuse(id, 'NOT_A_WRITER')));
+  const heard = serveBatch(world, ({ ids }) => ids.map((id) => reject(id, 'NOT_A_WRITER')));
   const input = [...numbered(3), { payload: QUARTER }];
   const seen = start(world, input, { concurrency: 1, untilCommitted: true });
   await world.time.pass(10);
@@ -111,7 +111,7 @@ test('a missing permission stops the call, and each item of an array gets an out
 
 test('a timeout closes an endless input, and each transaction that was read gets an outcome', async () => {
   const world = stage();
-  const heard = serveBatch(world, ({ ids }) => ids.map((id) => refuse(id, 'FROZEN')));
+  const heard = serveBatch(world, ({ ids }) => ids.map((id) => reject(id, 'FROZEN')));
   const input = { read: 0, isClosed: false };
   function* endless() {
     try {
@@ -130,9 +130,9 @@ test('a timeout closes an endless input, and each transaction that was read gets
 test('the rest of a frame is not resent without a transaction that has failed', async () => {
   const world = stage();
   const heard = serveBatch(world, () => [
-    refuse('t0', 'NOT_SIGNED'),
+    reject('t0', 'NOT_SIGNED'),
     receiptOf('t1'),
-    refuse('t2', 'OVERLOADED'),
+    reject('t2', 'OVERLOADED'),
   ]);
   const seen = start(world, numbered(3));
   await world.time.pass(5_000);
@@ -146,7 +146,7 @@ test.each([
 ])('with one deadline for the call: %s, %i slow transactions commit', async (isOne, count) => {
   const world = stage();
   serveBatch(world, ({ ids }, index) =>
-    ids.map((id) => (index % 2 === 0 ? refuse(id, 'OVERLOADED', 600) : receiptOf(id))),
+    ids.map((id) => (index % 2 === 0 ? reject(id, 'OVERLOADED', 600) : receiptOf(id))),
   );
   const options = { timeoutMs: 1_000, [ONE_DEADLINE]: isOne };
   const seen = start(world, numbered(12), options);
@@ -159,7 +159,7 @@ test('untilCommitted outlasts the longest timeout that an orderer accepts', asyn
   const world = stage();
   const endMs = world.time.monotonicMs() + 700_000;
   const heard = serveBatch(world, ({ ids, atMs }) =>
-    ids.map((id) => (atMs < endMs && id !== 't0' ? refuse(id, 'FROZEN', 90_000) : receiptOf(id))),
+    ids.map((id) => (atMs < endMs && id !== 't0' ? reject(id, 'FROZEN', 90_000) : receiptOf(id))),
   );
   const seen = start(world, numbered(6), { untilCommitted: true });
   await world.time.pass(900_000);
@@ -170,7 +170,7 @@ test('untilCommitted outlasts the longest timeout that an orderer accepts', asyn
 
 test('nothing more is sent after the application leaves the loop', async () => {
   const world = stage();
-  const heard = serveBatch(world, ({ ids }) => ids.map((id) => refuse(id, 'OVERLOADED')));
+  const heard = serveBatch(world, ({ ids }) => ids.map((id) => reject(id, 'OVERLOADED')));
   const seen = start(world, numbered(6));
   await world.time.pass(10);
   await seen.outcomes.return?.();

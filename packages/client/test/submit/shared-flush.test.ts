@@ -1,6 +1,6 @@
 /** Tests the socket write that the channels of a client share. */
 import { expect, test, vi } from 'vitest';
-import type { RequestPorts } from '../../src/request/asking.ts';
+import type { RequestPorts } from '../../src/request/retry.ts';
 import { SharedFlush } from '../../src/submit/shared-flush.ts';
 
 function setUp() {

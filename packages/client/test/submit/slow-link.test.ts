@@ -8,7 +8,7 @@ import { createClient } from '../../src/index.ts';
 import { CHANNEL } from '../support/sample-channel.ts';
 import {
   receiptOf,
-  refusalOf,
+  rejectionOf,
   type Stage,
   serveBatch,
   serveInfo,
@@ -92,7 +92,7 @@ test.each([true, false])(
 test('a late receipt or conflict counts, and ends the resends', async () => {
   const world = stage();
   const heard = serveSlowly(world, 5_000, (id) =>
-    id === 'a' ? receiptOf(id) : refusalOf('ID_CONFLICT'),
+    id === 'a' ? receiptOf(id) : rejectionOf('ID_CONFLICT'),
   );
   const [a, b] = ['a', 'b'].map((id) => submit(world, { id, trace: { traceparent: id } }));
   await world.time.pass(5_001);
@@ -105,7 +105,7 @@ test('a late receipt or conflict counts, and ends the resends', async () => {
 test('a late rejection is not final, because a newer attempt may still commit', async () => {
   const world = stage();
   serveSlowly(world, 1_500, (id, index) =>
-    index === 0 ? refusalOf('NOT_A_WRITER') : receiptOf(id),
+    index === 0 ? rejectionOf('NOT_A_WRITER') : receiptOf(id),
   );
   const outcome = submit(world, { id: 'a' });
   await world.time.pass(3_000);
@@ -166,7 +166,7 @@ test('the lookups and resends of many silent channels share one budget', async (
 
 test('untilCommitted reports a permanent rejection that follows a lost reply', async () => {
   const world = stage();
-  serveBatch(world, (_, index) => (index === 0 ? 'silence' : [refusalOf('NOT_A_WRITER')]));
+  serveBatch(world, (_, index) => (index === 0 ? 'silence' : [rejectionOf('NOT_A_WRITER')]));
   const call = world.client
     .channel(CHANNEL)
     .submitMany([{ payload: 'x' }], { untilCommitted: true });

@@ -2,7 +2,7 @@
 import { nodeCrypto, type Random } from '@cairn/platform';
 import { expect, test } from 'vitest';
 import { createClient } from '../../src/index.ts';
-import { receiptOf, refusalOf, serveBatch, stage } from '../support/scripted-orderer.ts';
+import { receiptOf, rejectionOf, serveBatch, stage } from '../support/scripted-orderer.ts';
 import { accept, submit } from '../support/submitting.ts';
 import { seededRandom } from '../support/virtual-time.ts';
 
@@ -73,7 +73,7 @@ test('an internal error while handling a reply crashes neither the application n
   const world = { time, broker, ordererBus, clientBus, client };
   const heard = serveBatch(world, ({ ids }, index) => {
     isBroken = index === 0;
-    return isBroken ? { all: refusalOf('OVERLOADED', 50) } : ids.map((id) => receiptOf(id));
+    return isBroken ? { all: rejectionOf('OVERLOADED', 50) } : ids.map((id) => receiptOf(id));
   });
   const outcome = submit(world, { id: 'survivor' });
   await time.pass(2_000);

@@ -4,7 +4,7 @@ import type { Submission, Submitted } from '../../src/index.ts';
 import { CHANNEL, signerOf } from '../support/sample-channel.ts';
 import {
   receiptOf,
-  refusalOf,
+  rejectionOf,
   type Stage,
   serveBatch,
   serveInfo,
@@ -70,7 +70,7 @@ describe('submitMany', () => {
           const world = stage();
           serveBatch(world, ({ ids }, index) =>
             heldBack[index]
-              ? ids.map(() => refusalOf('OVERLOADED', 50))
+              ? ids.map(() => rejectionOf('OVERLOADED', 50))
               : ids.map((id) => receiptOf(id)),
           );
           const seen = collect(channelOf(world).submitMany(numbered(count), { concurrency }));
@@ -87,7 +87,7 @@ describe('submitMany', () => {
   test('yields a refusal in order, without blocking the other submissions', async () => {
     const world = stage();
     serveBatch(world, ({ ids }) =>
-      ids.map((id) => (id === 't1' ? refusalOf('ID_CONFLICT') : receiptOf(id))),
+      ids.map((id) => (id === 't1' ? rejectionOf('ID_CONFLICT') : receiptOf(id))),
     );
     const input = [...numbered(2), { id: 'bad id', payload: 'x' }, { id: 'empty', payload: '' }];
     const seen = collect(channelOf(world).submitMany(input));
@@ -101,8 +101,8 @@ describe('submitMany', () => {
     const up = { isUp: false };
     serveBatch(world, ({ ids }) =>
       ids.map((id) => {
-        if (id === 't1') return refusalOf('ID_CONFLICT');
-        return up.isUp ? receiptOf(id) : refusalOf('OVERLOADED', 50);
+        if (id === 't1') return rejectionOf('ID_CONFLICT');
+        return up.isUp ? receiptOf(id) : rejectionOf('OVERLOADED', 50);
       }),
     );
     const options = { untilCommitted: true, timeoutMs: 10 };
@@ -121,7 +121,7 @@ describe('submitMany', () => {
 
   test('with `untilCommitted` ends when the client is closed', async () => {
     const world = stage();
-    serveBatch(world, ({ ids }) => ids.map(() => refusalOf('OVERLOADED', 50)));
+    serveBatch(world, ({ ids }) => ids.map(() => rejectionOf('OVERLOADED', 50)));
     const seen = collect(channelOf(world).submitMany(numbered(2), { untilCommitted: true }));
     await world.time.pass(100);
     await world.client.close();
@@ -225,8 +225,8 @@ describe('submitMany', () => {
     const heard = serveBatch(world, ({ ids }, index) =>
       ids.map((id) => {
         if (id === 't1') return receiptOf(id, { duplicate: true });
-        if (id === 't2') return refusalOf('ID_CONFLICT');
-        return id === 't3' && index === 0 ? refusalOf('OVERLOADED', 50) : receiptOf(id);
+        if (id === 't2') return rejectionOf('ID_CONFLICT');
+        return id === 't3' && index === 0 ? rejectionOf('OVERLOADED', 50) : receiptOf(id);
       }),
     );
     const seen = collect(channelOf(world).submitMany(numbered(5)));

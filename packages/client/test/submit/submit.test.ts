@@ -1,12 +1,12 @@
 import { utf8 } from '@cairn/ledger';
-import { headerNames, refusal, subjectsOf } from '@cairn/transport';
+import { headerNames, rejection, subjectsOf } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
 import { CHANNEL } from '../support/sample-channel.ts';
 import {
   idsOfFrame,
   infoReply,
   receiptOf,
-  refusalOf,
+  rejectionOf,
   type Stage,
   serveBatch,
   serveInfo,
@@ -124,7 +124,7 @@ describe('retrying', () => {
   test('a temporary refusal is retried with the same id until it succeeds', async () => {
     const world = stage();
     const heard = serveBatch(world, ({ ids }, index) =>
-      index < 3 ? ids.map(() => refusalOf('NOT_LEADER', 100)) : ids.map((id) => receiptOf(id)),
+      index < 3 ? ids.map(() => rejectionOf('NOT_LEADER', 100)) : ids.map((id) => receiptOf(id)),
     );
     const outcome = submit(world, { id: 'again' });
     await world.time.pass(2_000);
@@ -135,7 +135,7 @@ describe('retrying', () => {
   test('retryAfterMs is honored, and extended by at most a quarter', async () => {
     const world = stage();
     const heard = serveBatch(world, ({ ids }, index) =>
-      index === 0 ? ids.map(() => refusalOf('THROTTLED', 800)) : ids.map((id) => receiptOf(id)),
+      index === 0 ? ids.map(() => rejectionOf('THROTTLED', 800)) : ids.map((id) => receiptOf(id)),
     );
     submit(world);
     await world.time.pass(2_000);
@@ -146,7 +146,7 @@ describe('retrying', () => {
 
   test('a permanent refusal rejects immediately', async () => {
     const world = stage();
-    const heard = serveBatch(world, ({ ids }) => ids.map(() => refusalOf('ID_CONFLICT')));
+    const heard = serveBatch(world, ({ ids }) => ids.map(() => rejectionOf('ID_CONFLICT')));
     const outcome = submit(world, { id: 'taken' });
     await world.time.pass(5_000);
     expect(outcome.error?.code).toBe('ID_CONFLICT');
@@ -160,9 +160,9 @@ describe('retrying', () => {
       index === 0
         ? [
             receiptOf('a'),
-            refusalOf('OVERLOADED', 50),
-            refusalOf('ID_CONFLICT'),
-            refusalOf('STOPPING', 50),
+            rejectionOf('OVERLOADED', 50),
+            rejectionOf('ID_CONFLICT'),
+            rejectionOf('STOPPING', 50),
           ]
         : ids.map((id) => receiptOf(id)),
     );
@@ -183,7 +183,7 @@ describe('retrying', () => {
   test('one refusal for the whole frame counts for each of its transactions', async () => {
     const world = stage();
     const heard = serveBatch(world, ({ ids }, index) =>
-      index === 0 ? { all: refusalOf('NOT_LEADER', 50) } : ids.map((id) => receiptOf(id)),
+      index === 0 ? { all: rejectionOf('NOT_LEADER', 50) } : ids.map((id) => receiptOf(id)),
     );
     const outcomes = ['a', 'b'].map((id) => submit(world, { id }));
     await world.time.pass(1_000);
@@ -271,25 +271,25 @@ describe('retrying', () => {
 
   test('a client polls rarely during a long outage', async () => {
     const world = stage();
-    let asked = 0;
+    let survey = 0;
     serveInfo(world);
     world.ordererBus.subscribe(subjectsOf().info(CHANNEL), () => {
-      asked += 1;
+      survey += 1;
     });
     submit(world, { timeoutMs: 60_000 });
     await world.time.pass(5_000);
-    asked = 0;
+    survey = 0;
     await world.time.pass(10_000);
     // Five polls per second, plus one for each attempt to submit.
-    expect(asked).toBeLessThan(100);
+    expect(survey).toBeLessThan(100);
   });
 
   test('the client does not look up the leader while a busy leader keeps replying in order', async () => {
     const world = stage();
     const { time, ordererBus } = world;
-    let asked = 0;
+    let survey = 0;
     ordererBus.subscribe(subjectsOf().info(CHANNEL), () => {
-      asked += 1;
+      survey += 1;
     });
     ordererBus.subscribe(subjectsOf().batch(CHANNEL), ({ payload, reply }) => {
       const lines = accept({ ids: idsOfFrame(payload) }).map((receipt) => JSON.stringify(receipt));
@@ -303,7 +303,7 @@ describe('retrying', () => {
     await time.pass(1_000);
     expect(outcomes.every(({ receipt }) => receipt !== undefined)).toBe(true);
     // Before the first reply, nothing is known about the leader.
-    expect(asked).toBeLessThan(10);
+    expect(survey).toBeLessThan(10);
   });
 
   test('a hung leader is abandoned as soon as an orderer reports its successor', async () => {
@@ -335,10 +335,10 @@ describe('retrying', () => {
     const begunAtMs = time.monotonicMs();
     serveBatch(world, () => 'silence');
     serveBatch(world, accept, subjectsOf().batchTo(CHANNEL, 'orderer2'));
-    let asked = 0;
+    let survey = 0;
     ordererBus.subscribe(subjectsOf().info(CHANNEL), (message) => {
-      asked += 1;
-      if (asked % 2 === 1) return;
+      survey += 1;
+      if (survey % 2 === 1) return;
       const headers = { [headerNames.leaderForMs]: `${time.monotonicMs() - begunAtMs - 20}` };
       const reply = { ...infoReply(), leader: 'orderer2' };
       ordererBus.publish(message.reply!, utf8(JSON.stringify(reply)), { headers });
@@ -371,7 +371,7 @@ describe('retrying', () => {
     );
     const old = serveBatch(
       world,
-      () => ({ all: refusalOf('NOT_LEADER', 100) }),
+      () => ({ all: rejectionOf('NOT_LEADER', 100) }),
       subjectsOf().batchTo(CHANNEL, 'orderer2'),
     );
     serveInfo(world, undefined, () => 'orderer2');
@@ -394,7 +394,7 @@ describe('retrying', () => {
   test('each unanswered attempt lengthens the next timeout, and a reply resets it', async () => {
     const world = stage();
     const heard = serveBatch(world, ({ ids }, index) =>
-      index === 4 ? ids.map(() => refusalOf('OVERLOADED', 100)) : 'silence',
+      index === 4 ? ids.map(() => rejectionOf('OVERLOADED', 100)) : 'silence',
     );
     submit(world, { timeoutMs: 30_000 });
     await world.time.pass(14_000);
@@ -530,7 +530,7 @@ describe('at the deadline', () => {
   test('the outcome stays unknown even if later attempts were refused', async () => {
     const world = stage();
     serveBatch(world, ({ ids }, index) =>
-      index === 0 ? 'silence' : ids.map(() => refusalOf('NOT_LEADER', 100)),
+      index === 0 ? 'silence' : ids.map(() => rejectionOf('NOT_LEADER', 100)),
     );
     const outcome = submit(world, { timeoutMs: 3_000 });
     await world.time.pass(3_001);
@@ -539,7 +539,7 @@ describe('at the deadline', () => {
 
   test('the error is the last refusal if it is certain that no attempt was ordered', async () => {
     const world = stage();
-    serveBatch(world, ({ ids }) => ids.map(() => refusalOf('OVERLOADED', 100)));
+    serveBatch(world, ({ ids }) => ids.map(() => rejectionOf('OVERLOADED', 100)));
     const outcome = submit(world, { timeoutMs: 1_000 });
     await world.time.pass(1_001);
     expect(outcome.error?.code).toBe('OVERLOADED');
@@ -606,14 +606,14 @@ describe('a submission with an application-chosen id, which might have been used
     [
       'an orderer refuses the frame without checking its ids',
       'OVERLOADED',
-      (world: Stage) => serveBatch(world, () => ({ all: refusalOf('OVERLOADED', 100) })),
+      (world: Stage) => serveBatch(world, () => ({ all: rejectionOf('OVERLOADED', 100) })),
     ],
     [
       'the orderer does not know the outcome either',
       'NOT_LEADER',
       (world: Stage) =>
         serveBatch(world, ({ ids }) =>
-          ids.map((id) => ({ ...refusal('OUTCOME_UNKNOWN', { cause: 'NOT_LEADER' }), id })),
+          ids.map((id) => ({ ...rejection('OUTCOME_UNKNOWN', { cause: 'NOT_LEADER' }), id })),
         ),
     ],
   ] as const)(
@@ -725,12 +725,12 @@ describe('the send window', () => {
     expect(heard).toHaveLength(2);
     silent = false;
     await world.time.pass(30_000);
-    const answered = heard.length;
-    expect(answered).toBeGreaterThanOrEqual(40);
+    const replied = heard.length;
+    expect(replied).toBeGreaterThanOrEqual(40);
     silent = true;
     burst('third');
     await world.time.pass(10);
-    expect(heard.length - answered).toBeGreaterThan(2);
+    expect(heard.length - replied).toBeGreaterThan(2);
   });
 
   test('eventually refuses a client that submits without waiting for receipts', async () => {
@@ -750,22 +750,22 @@ describe('the send window', () => {
     const channel = world.client.channel(CHANNEL);
     const payload = 'x'.repeat(250 * 1024);
     let receipts = 0;
-    let refusals = 0;
+    let rejections = 0;
     const work = async () => {
-      while (refusals < 10_000) {
+      while (rejections < 10_000) {
         try {
           await channel.submit(payload);
           receipts += 1;
           return;
         } catch {
-          refusals += 1;
+          rejections += 1;
         }
       }
     };
     const all = Promise.all(Array.from({ length: 1_000 }, work));
     await world.time.pass(5_000);
     await all;
-    expect(refusals).toBeGreaterThan(0);
+    expect(rejections).toBeGreaterThan(0);
     expect(receipts).toBe(1_000);
   });
 });

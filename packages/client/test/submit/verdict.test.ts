@@ -1,10 +1,10 @@
-import { refusal } from '@cairn/transport';
+import { rejection } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
-import { answerOfRefusal, verdictOf } from '../../src/submit/verdict.ts';
+import { resultOfRejection, verdictOf } from '../../src/submit/verdict.ts';
 import { receiptOf } from '../support/scripted-orderer.ts';
 
-const refused = (code: Parameters<typeof refusal>[0], details = {}) =>
-  answerOfRefusal(refusal(code, details));
+const rejected = (code: Parameters<typeof rejection>[0], details = {}) =>
+  resultOfRejection(rejection(code, details));
 
 describe('interpreting an answer', () => {
   test('a receipt settles the submission, even a duplicate', () => {
@@ -16,15 +16,15 @@ describe('interpreting an answer', () => {
   });
 
   test('a permanent refusal is final if it is certain that no earlier attempt was ordered', () => {
-    expect(verdictOf(refused('TRANSACTION_TOO_LARGE'), false)).toMatchObject({ kind: 'settled' });
+    expect(verdictOf(rejected('TRANSACTION_TOO_LARGE'), false)).toMatchObject({ kind: 'settled' });
   });
 
   test('a permanent refusal leaves the outcome unknown after an uncertain attempt', () => {
-    expect(verdictOf(refused('TRANSACTION_TOO_LARGE'), true)).toMatchObject({ kind: 'unknown' });
+    expect(verdictOf(rejected('TRANSACTION_TOO_LARGE'), true)).toMatchObject({ kind: 'unknown' });
   });
 
   test('an id conflict is always final, because it proves that no attempt was ordered', () => {
-    expect(verdictOf(refused('ID_CONFLICT'), true)).toMatchObject({ kind: 'settled' });
+    expect(verdictOf(rejected('ID_CONFLICT'), true)).toMatchObject({ kind: 'settled' });
   });
 
   test('a retryable refusal causes a retry, and does not make the outcome uncertain', () => {
@@ -35,27 +35,30 @@ describe('interpreting an answer', () => {
       'STOPPING',
       'THROTTLED',
     ] as const) {
-      expect(verdictOf(refused(code), false)).toMatchObject({ kind: 'again', inDoubt: false });
+      expect(verdictOf(rejected(code), false)).toMatchObject({ kind: 'again', isAmbiguous: false });
     }
   });
 
   test('an uncertain outcome stays uncertain after later refusals', () => {
-    expect(verdictOf(refused('NOT_LEADER'), true)).toMatchObject({ kind: 'again', inDoubt: true });
+    expect(verdictOf(rejected('NOT_LEADER'), true)).toMatchObject({
+      kind: 'again',
+      isAmbiguous: true,
+    });
   });
 
   test('a 504 makes the outcome uncertain, unless the transaction was never proposed', () => {
-    expect(verdictOf(refused('OUTCOME_UNKNOWN'), false)).toMatchObject({ inDoubt: true });
-    expect(verdictOf(refused('DEADLINE_PASSED'), false)).toMatchObject({ inDoubt: false });
+    expect(verdictOf(rejected('OUTCOME_UNKNOWN'), false)).toMatchObject({ isAmbiguous: true });
+    expect(verdictOf(rejected('DEADLINE_PASSED'), false)).toMatchObject({ isAmbiguous: false });
   });
 
   test('a refusal with a `cause` shows that this attempt was not ordered, but says nothing about earlier uses of the id', () => {
-    const answer = refused('OUTCOME_UNKNOWN', { cause: 'NOT_LEADER' });
-    expect(verdictOf(answer, false)).toMatchObject({ inDoubt: false, isOfId: false });
-    expect(verdictOf(refused('OVERLOADED'), false)).toMatchObject({ isOfId: true });
+    const result = rejected('OUTCOME_UNKNOWN', { cause: 'NOT_LEADER' });
+    expect(verdictOf(result, false)).toMatchObject({ isAmbiguous: false, isOfId: false });
+    expect(verdictOf(rejected('OVERLOADED'), false)).toMatchObject({ isOfId: true });
   });
 
   test('a missing reply makes the outcome uncertain', () => {
-    const answer = { kind: 'silence', refusal: refusal('NO_ANSWER') } as const;
-    expect(verdictOf(answer, false)).toMatchObject({ kind: 'again', inDoubt: true });
+    const result = { kind: 'silence', rejection: rejection('NO_ANSWER') } as const;
+    expect(verdictOf(result, false)).toMatchObject({ kind: 'again', isAmbiguous: true });
   });
 });

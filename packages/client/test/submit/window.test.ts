@@ -22,7 +22,7 @@ test('the window is halved only once if attempts that started together time out'
 test('the window grows by about one frame after every frame in it has been answered', () => {
   const window = new Window();
   window.timedOut(window.shrunk);
-  for (let i = 0; i < 17; i++) window.answered();
+  for (let i = 0; i < 17; i++) window.onReply();
   expect(roomOf(window)).toBe(17);
 });
 
@@ -32,7 +32,7 @@ test('the window always admits at least one frame and never more than the maximu
     fc.property(events, (all) => {
       const window = new Window();
       for (const event of all) {
-        if (event === 'answered') window.answered();
+        if (event === 'answered') window.onReply();
         else window.timedOut(window.shrunk);
         const frames = roomOf(window);
         expect(frames).toBeGreaterThanOrEqual(1);

@@ -3,9 +3,9 @@
  * faults that the test specifies.
  */
 import { type Block, concatBytes, utf8Decode } from '@cairn/ledger';
-import { headerNames, type Refusal, subjectsOf } from '@cairn/transport';
+import { headerNames, type Rejection, subjectsOf } from '@cairn/transport';
 import { CHANNEL, type SampleChannel } from './sample-channel.ts';
-import { publishRefusal, type Stage } from './scripted-orderer.ts';
+import { publishRejection, type Stage } from './scripted-orderer.ts';
 
 const LEAVING = {
   [headerNames.status]: '503',
@@ -27,7 +27,7 @@ export type Fate =
   | 'end'
   /** Ends the stream like an orderer that stops or leaves the channel. */
   | 'leave'
-  | { readonly refuse: Refusal };
+  | { readonly reject: Rejection };
 
 export interface DeliverScript {
   /** What happens to block `number` in the given stream. Streams are counted from 0. */
@@ -111,7 +111,7 @@ export function serveDeliver(
       if (what === 'leave') end(LEAVING);
       if (typeof what === 'object') {
         open = false;
-        publishRefusal(ordererBus, message.reply!, what.refuse);
+        publishRejection(ordererBus, message.reply!, what.reject);
       }
     };
     const send = () => {

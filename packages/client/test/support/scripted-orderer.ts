@@ -14,8 +14,8 @@ import {
   errorRow,
   headerNames,
   type Receipt,
-  type Refusal,
-  refusal,
+  type Rejection,
+  rejection,
   type Subscription,
   subjectsOf,
 } from '@cairn/transport';
@@ -35,7 +35,7 @@ export interface HeardFrame {
 export type FrameScript = (frame: HeardFrame, frameIndex: number) => Reply;
 export type Reply =
   | readonly object[]
-  | { readonly all: Refusal }
+  | { readonly all: Rejection }
   | { readonly raw: string }
   | 'silence';
 
@@ -80,7 +80,7 @@ export function serveBatch(
   heard.subscription = ordererBus.subscribe(subject, (message) => {
     const frame = { ids: idsOfFrame(message.payload), message, atMs: time.monotonicMs() };
     heard.push(frame);
-    answer(ordererBus, message, script(frame, heard.length - 1));
+    respond(ordererBus, message, script(frame, heard.length - 1));
   });
   return heard;
 }
@@ -124,18 +124,18 @@ export function infoReply(channel?: Pick<SampleChannel, 'blocks' | 'channelId'>)
   };
 }
 
-function answer(bus: Bus, message: BusMessage, reply: Reply): void {
+function respond(bus: Bus, message: BusMessage, reply: Reply): void {
   if (reply === 'silence' || message.reply === null) return;
   if ('raw' in reply) bus.publish(message.reply, utf8(reply.raw));
-  else if ('all' in reply) publishRefusal(bus, message.reply, reply.all);
+  else if ('all' in reply) publishRejection(bus, message.reply, reply.all);
   else bus.publish(message.reply, utf8(reply.map((line) => JSON.stringify(line)).join('\n')));
 }
 
-export function publishRefusal(bus: Bus, subject: string, answer: Refusal): void {
-  bus.publish(subject, utf8(JSON.stringify(answer)), {
+export function publishRejection(bus: Bus, subject: string, reply: Rejection): void {
+  bus.publish(subject, utf8(JSON.stringify(reply)), {
     headers: {
-      [headerNames.errorCode]: String(answer.status),
-      [headerNames.error]: answer.error.message,
+      [headerNames.errorCode]: String(reply.status),
+      [headerNames.error]: reply.error.message,
     },
   });
 }
@@ -166,9 +166,9 @@ export function receiptOf(id: string, fields: Partial<Receipt> = {}): Receipt {
   };
 }
 
-export function refusalOf(code: ErrorCode, retryAfterMs?: number): Refusal {
+export function rejectionOf(code: ErrorCode, retryAfterMs?: number): Rejection {
   const details = { channel: CHANNEL, channelId: CHANNEL_ID, message: errorRow(code).meaning };
-  return refusal(code, { ...details, retryAfterMs });
+  return rejection(code, { ...details, retryAfterMs });
 }
 
 /** Serves `fetch` from the sample channel, passing the bytes through `tamper`. */
@@ -183,13 +183,13 @@ export function serveFetch(
     // Reply like a release without checkpoints.
     if (/^(checkpoint|update|proof|handover|tile)/.test(wanted)) {
       const { channelId } = channel;
-      publishRefusal(ordererBus, message.reply!, { ...refusalOf('BAD_NUMBER'), channelId });
+      publishRejection(ordererBus, message.reply!, { ...rejectionOf('BAD_NUMBER'), channelId });
       return;
     }
     asked.push(wanted);
     const block = blockNamed(channel, wanted);
     if (block === undefined) {
-      publishRefusal(ordererBus, message.reply!, refusalOf('BLOCK_NOT_FOUND'));
+      publishRejection(ordererBus, message.reply!, rejectionOf('BLOCK_NOT_FOUND'));
       return;
     }
     ordererBus.publish(message.reply!, tamper(new Uint8Array(block.bytes), wanted), {

@@ -1,16 +1,16 @@
 /** Scripted replies, true or false, about a model channel's blocks and Merkle tree. */
 import { utf8, utf8Decode } from '@cairn/ledger';
-import { answersOf, type ModelChannel, type Serve } from '@cairn/test/support/model-channel';
+import { type ModelChannel, repliesOf, type Serve } from '@cairn/test/support/model-channel';
 import {
   type BusMessage,
   CairnError,
   type ErrorCode,
   headerNames,
-  refusal,
+  rejection,
   subjectsOf,
 } from '@cairn/transport';
 import { CHANNEL } from './sample-channel.ts';
-import { publishRefusal, type Stage } from './scripted-orderer.ts';
+import { publishRejection, type Stage } from './scripted-orderer.ts';
 
 /** The first `certified` blocks are certified. Orderers return the blocks in `served`. */
 export interface Script {
@@ -32,41 +32,45 @@ export interface Script {
 }
 
 export function serve({ ordererBus, time }: Stage, script: Script): void {
-  const answer = (message: BusMessage): void => {
+  const respond = (message: BusMessage): void => {
     const wanted = utf8Decode(message.payload)!;
     const { channel, served = channel, certified, signs = true } = script;
     const block = /^\d+$/.test(wanted) ? served.blocks[Number(wanted)] : undefined;
-    const tree: Serve = answersOf(channel, certified);
+    const tree: Serve = repliesOf(channel, certified);
     const [kind = '', number] = wanted.split(' ');
     if (script.hangs === true && block === undefined) return;
     const { channelId } = channel;
-    const refuse = (code: ErrorCode) =>
-      publishRefusal(ordererBus, message.reply!, refusal(code, { channel: CHANNEL, channelId }));
-    if (script.lacksHashes && wanted.startsWith('tile/entries')) return refuse('BLOCK_NOT_FOUND');
-    if (/^\d+$/.test(wanted) && block === undefined) return refuse('BLOCK_NOT_FOUND');
+    const reject = (code: ErrorCode) =>
+      publishRejection(
+        ordererBus,
+        message.reply!,
+        rejection(code, { channel: CHANNEL, channelId }),
+      );
+    if (script.lacksHashes && wanted.startsWith('tile/entries')) return reject('BLOCK_NOT_FOUND');
+    if (/^\d+$/.test(wanted) && block === undefined) return reject('BLOCK_NOT_FOUND');
     if (kind === 'proof' && (script.behind ?? 0) > 0) {
       script.behind!--;
-      return refuse('BLOCK_NOT_FOUND');
+      return reject('BLOCK_NOT_FOUND');
     }
     if (block !== undefined && (script.lags ?? 0) > 0) {
       script.lags!--;
-      return refuse('BLOCK_NOT_FOUND');
+      return reject('BLOCK_NOT_FOUND');
     }
     const isSigned = signs || wanted.startsWith('tile');
     const isEarly =
       certified === 0 || !isSigned || (kind === 'proof' && Number(number) >= certified);
     const found = isEarly && block === undefined ? null : (block?.bytes ?? tree(wanted));
     if (found === null)
-      return refuse(kind.startsWith('tile') ? 'BLOCK_NOT_FOUND' : 'NOT_CERTIFIED');
+      return reject(kind.startsWith('tile') ? 'BLOCK_NOT_FOUND' : 'NOT_CERTIFIED');
     ordererBus.publish(message.reply!, typeof found === 'string' ? utf8(found) : found, {
       headers: { [headerNames.contentType]: 'application/octet-stream' },
     });
   };
-  ordererBus.subscribe(subjectsOf().fetchFrom(CHANNEL, 'orderer1'), answer);
+  ordererBus.subscribe(subjectsOf().fetchFrom(CHANNEL, 'orderer1'), respond);
   ordererBus.subscribe(subjectsOf().fetch(CHANNEL), (message) => {
     const { delayMs = 0 } = script;
-    if (delayMs === 0) answer(message);
-    else time.after(delayMs, () => answer(message));
+    if (delayMs === 0) respond(message);
+    else time.after(delayMs, () => respond(message));
   });
 }
 

@@ -58,9 +58,9 @@ export function serveLookups({ orderers }: ReturnType<typeof slowNetwork>, paddi
     };
   };
   for (const [at, bus] of orderers.entries()) {
-    const serve = (subject: string, answer: (message: BusMessage) => object) => {
+    const serve = (subject: string, respond: (message: BusMessage) => object) => {
       const reply = (message: BusMessage) =>
-        bus.publish(message.reply!, utf8(JSON.stringify(answer(message)) + padding));
+        bus.publish(message.reply!, utf8(JSON.stringify(respond(message)) + padding));
       bus.subscribe(subject, reply, { queue: 'q' });
     };
     serve(subjects.info(CHANNEL), () => ({ ...infoReply(), members }));

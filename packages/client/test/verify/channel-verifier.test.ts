@@ -10,9 +10,9 @@ import {
 } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
 import {
-  answersOf,
   firstVoters,
   ModelChannel,
+  repliesOf,
   signerOfNode,
 } from '@cairn/test/support/model-channel';
 import { beforeAll, describe, expect, test } from 'vitest';
@@ -25,7 +25,7 @@ import { VirtualTime } from '../support/virtual-time.ts';
 test('excerpts from distant blocks request their tiles concurrently, and each tile once', async () => {
   const model = new ModelChannel(firstVoters, CHANNEL);
   model.grow(3 * TILE_WIDTH);
-  const serve = answersOf(model, model.blocks.length);
+  const serve = repliesOf(model, model.blocks.length);
   const clock = new VirtualTime();
   const tiles: { readonly request: string; readonly atMs: number }[] = [];
   const verifier = new ChannelVerifier({
@@ -37,8 +37,8 @@ test('excerpts from distant blocks request their tiles concurrently, and each ti
     async read(request) {
       if (request.startsWith('tile/entries')) tiles.push({ request, atMs: clock.monotonicMs() });
       await new Promise<void>((resolve) => clock.after(100, resolve));
-      const answer = serve(request)!;
-      return typeof answer === 'string' ? utf8(answer) : answer;
+      const reply = serve(request)!;
+      return typeof reply === 'string' ? utf8(reply) : reply;
     },
   });
   const excerpts = [1, 300, 301, 600, 601].map((number) => {
@@ -72,7 +72,7 @@ describe('a configuration history', () => {
 
   /** Verifies the newest block. Every request takes 100 ms. */
   async function verifyNewest(blocks: readonly Block[]) {
-    const serve = answersOf(model, model.blocks.length);
+    const serve = repliesOf(model, model.blocks.length);
     const clock = new VirtualTime();
     const tilesAtMs = new Map<string, number>();
     const verifier = new ChannelVerifier({
@@ -90,8 +90,8 @@ describe('a configuration history', () => {
       async read(request) {
         if (request.startsWith('tile/entries')) tilesAtMs.set(request, clock.monotonicMs());
         await new Promise<void>((resolve) => clock.after(100, resolve));
-        const answer = serve(request)!;
-        return typeof answer === 'string' ? utf8(answer) : answer;
+        const reply = serve(request)!;
+        return typeof reply === 'string' ? utf8(reply) : reply;
       },
     });
     const outcome = verifier.signatures.verify(blocks.at(-1)!).catch((error: unknown) => error);

@@ -5,7 +5,7 @@
 
 import { encodeBodyTransaction, toHex, transactionAt, utf8 } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
-import { answersOf, ModelChannel } from '@cairn/test/support/model-channel';
+import { ModelChannel, repliesOf } from '@cairn/test/support/model-channel';
 import { describe, expect, test } from 'vitest';
 import { CopyAudit, certifyCopy, type Handover } from '../../src/verify/copies.ts';
 import { LightClient } from '../../src/verify/light-client.ts';
@@ -17,17 +17,17 @@ interface Copy {
 }
 
 function lightOf(channel: ModelChannel): LightClient {
-  const serve = answersOf(channel);
+  const serve = repliesOf(channel);
   const fetch = async (request: string) => {
-    const answer = serve(request);
-    return typeof answer === 'string' ? utf8(answer) : answer;
+    const reply = serve(request);
+    return typeof reply === 'string' ? utf8(reply) : reply;
   };
   return new LightClient({ genesis: channel.genesis, fetch, crypto });
 }
 
 /** Copies the first `size` blocks, although the voters have certified all of them. */
 async function copyOf(channel: ModelChannel, size = channel.size): Promise<Copy> {
-  const serve = answersOf(channel);
+  const serve = repliesOf(channel);
   const light = lightOf(channel);
   const { hash } = channel.blocks[size - 1]!;
   const last = { number: size - 1, hash: toHex(hash) };
@@ -157,7 +157,7 @@ describe('a copy of a channel', () => {
 
 test('overlapping calls of certifyCopy can share a light client across a change of voters', async () => {
   const channel = new ModelChannel();
-  const serve = answersOf(channel);
+  const serve = repliesOf(channel);
   const certify = (light: LightClient, number: number, proof: string) =>
     certifyCopy(light, { number, hash: toHex(channel.blocks[number]!.hash) }, proof, 1);
   channel.grow(3);

@@ -13,9 +13,9 @@ import {
 } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
 import {
-  answersOf,
   firstVoters,
   ModelChannel,
+  repliesOf,
   type Serve,
   signerOf,
 } from '@cairn/test/support/model-channel';
@@ -31,11 +31,11 @@ const administrators = [signerOf(101), signerOf(102)];
 const over =
   (serve: Serve): LightFetch =>
   async (request) => {
-    const answer = serve(request);
-    return typeof answer === 'string' ? utf8(answer) : answer;
+    const reply = serve(request);
+    return typeof reply === 'string' ? utf8(reply) : reply;
   };
 
-const sourceOf = (channel: ModelChannel, serve: Serve = answersOf(channel)) => ({
+const sourceOf = (channel: ModelChannel, serve: Serve = repliesOf(channel)) => ({
   genesis: channel.genesis,
   crypto,
   fetch: over(serve),
@@ -139,7 +139,7 @@ describe('the trusted state of a channel', () => {
     const few = channel.checkpoint({ by: votersOf(channel.config).slice(0, 1) });
     const serve: Serve = (request) => {
       const [kind, size] = request.split(' ');
-      if (kind !== 'update') return answersOf(channel)(request);
+      if (kind !== 'update') return repliesOf(channel)(request);
       const hashes = blockConsistency(crypto, channel.read, Number(size), channel.size);
       return formatUpdate(Number(size), hashes, few);
     };
@@ -169,7 +169,7 @@ describe('a proof for a reader who has a trusted state', () => {
     proofSince(
       rootOf(channel, state),
       proofIn(channel, number),
-      new TreeSource(crypto, over(answersOf(channel))),
+      new TreeSource(crypto, over(repliesOf(channel))),
     );
 
   test('uses the Merkle tree of that state, or includes proofs of the voter changes since that state', async () => {
@@ -222,7 +222,7 @@ test("a supplied checkpoint updates a light client only if the channel's voters 
   channel.recover(2);
   const { text } = channel.checkpoint();
   const unsigned: Serve = (request) => {
-    if (!request.startsWith('update')) return answersOf(channel)(request);
+    if (!request.startsWith('update')) return repliesOf(channel)(request);
     const [signature] = channel.checkpoint().signatures;
     const checkpoint = orThrow(
       parseCheckpoint(formatCheckpoint(channel.checkpoint(), [signature!])),

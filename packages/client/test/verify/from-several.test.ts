@@ -22,18 +22,18 @@ test.each<[string, readonly string[], string, number]>([
     3,
   ],
   ['a fatal error stops further requests', ['lags', 'fork', 'good'], 'fork', 2],
-])('querying several orderers: %s', async (_, answers, outcome, questions) => {
-  let asked = 0;
-  const ask = async (): Promise<string> => {
-    const answer = answers[asked++]!;
-    if (answer === 'good') return answer;
-    throw answer;
+])('querying several orderers: %s', async (_, replies, outcome, queries) => {
+  let survey = 0;
+  const query = async (): Promise<string> => {
+    const reply = replies[survey++]!;
+    if (reply === 'good') return reply;
+    throw reply;
   };
-  const found = fromSeveral(ask, {
+  const found = fromSeveral(query, {
     answersMax: 3,
     isBadAnswer: (error) => error !== 'fork',
     saysLittle: (error) => error === 'junk',
   });
   await expect(found)[outcome === 'good' ? 'resolves' : 'rejects'].toBe(outcome);
-  expect(asked).toBe(questions);
+  expect(survey).toBe(queries);
 });

@@ -16,7 +16,7 @@ import {
 } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
 import { listenDuringTest } from '@cairn/test/support/listen';
-import { answersOf as honest, ModelChannel, type Serve } from '@cairn/test/support/model-channel';
+import { repliesOf as honest, ModelChannel, type Serve } from '@cairn/test/support/model-channel';
 import { errorOf } from '@cairn/test/support/rejection';
 import { CairnError } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
@@ -29,8 +29,8 @@ import { verifyProof } from '../../src/verify/verify-proof.ts';
 const over =
   (serve: Serve): LightFetch =>
   async (request) => {
-    const answer = serve(request);
-    return typeof answer === 'string' ? utf8(answer) : answer;
+    const reply = serve(request);
+    return typeof reply === 'string' ? utf8(reply) : reply;
   };
 
 function lightClient(
@@ -128,12 +128,12 @@ describe('a false reply to a light client', () => {
   channel.grow(20);
 
   test('is dropped, and another orderer is asked', async () => {
-    const answers: Serve[] = [
+    const replies: Serve[] = [
       () => null,
       () => 'nonsense',
       (request) => String(honest(channel)(request)).replace('\n21\n', '\n22\n'),
     ];
-    const serve: Serve = (request) => (answers.shift() ?? honest(channel))(request);
+    const serve: Serve = (request) => (replies.shift() ?? honest(channel))(request);
     expect((await lightClient(channel, serve).update()).height).toBe(21);
   });
 
@@ -262,10 +262,10 @@ test('a light client reads a channel over HTTP, as gateways serve it', async () 
     [4, 0],
     [5, 0],
   ]);
-  const answer = honest(channel);
+  const respond = honest(channel);
   const server = createServer(({ url = '' }, response) => {
     const [, kind, ...rest] = url.replace('/log', '').split('/');
-    const found = answer(kind === 'tile' ? `tile/${rest.join('/')}` : `${kind} ${rest}`);
+    const found = respond(kind === 'tile' ? `tile/${rest.join('/')}` : `${kind} ${rest}`);
     if (found === null) response.writeHead(404);
     response.end(found === null ? '{}' : Buffer.from(found));
   });

@@ -13,7 +13,7 @@ export interface Administration extends Connection {
   readonly observer: Observer;
 }
 
-export function noAnswerError(orderer: string): CairnError {
+export function noReplyError(orderer: string): CairnError {
   const message = `${orderer} did not respond. Start it first, or run "cairn status" to list all orderers.`;
   return cairnError('NO_ANSWER', { message });
 }
@@ -26,7 +26,7 @@ export async function requestFrom(
 ): Promise<unknown> {
   const message = await administer(orderer, verb, body, ports);
   if (message !== null) return jsonIn(message);
-  throw noAnswerError(orderer);
+  throw noReplyError(orderer);
 }
 
 /** Returns the orderers in the directory and in its organization files, running or not. */
@@ -44,13 +44,13 @@ export async function ordererNames(connection: Connection): Promise<string[]> {
 }
 
 /** Asks each orderer about the channel, and returns the replies of those that respond. */
-export async function askOrderers(
+export async function queryOrderers(
   names: readonly string[],
   channel: string,
   connection: Connection,
 ): Promise<JoinReply[]> {
-  const answers = await Promise.all(names.map((name) => askOrderer(name, channel, connection)));
-  return answers.filter((answer) => answer !== null);
+  const replies = await Promise.all(names.map((name) => askOrderer(name, channel, connection)));
+  return replies.filter((reply) => reply !== null);
 }
 
 /** Channels are processed concurrently, because most of the time is spent waiting for orderers. */

@@ -22,7 +22,7 @@ import { recordConsent } from '../directory/consent.ts';
 import { knownOrganizations } from '../directory/organizations.ts';
 import { organizationOf } from '../directory/own-organization.ts';
 import type { ClusterDirectory } from '../directory/paths.ts';
-import { type Administration, askOrderers } from './administration.ts';
+import { type Administration, queryOrderers } from './administration.ts';
 import { howToSign, loadApprovers, type SignerInput, signApprovals } from './approvals.ts';
 import { formatChangeFile } from './change-file.ts';
 import { isForeignOrderer } from './members.ts';
@@ -67,10 +67,10 @@ export async function prepareChange(
   const voters = changesVoters(before.config, settings) ? voterNamesOf(settings) : [];
   const responding = voters.filter((name) => !before.silent.includes(name));
   // A login that may not ask for the sites can still write or review a change.
-  const answers = await askOrderers(responding, before.channel, connection).catch(
+  const replies = await queryOrderers(responding, before.channel, connection).catch(
     nullOnCairnError(),
   );
-  const sites = new Map(answers?.map(({ orderer, site }) => [orderer, site]));
+  const sites = new Map(replies?.map(({ orderer, site }) => [orderer, site]));
   const [own] = knownOrganizations(connection.clusterDir);
   return planChange(before, settings, {
     sites,

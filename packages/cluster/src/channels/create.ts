@@ -18,7 +18,7 @@ import { type ChannelFile, readChannelFile, readChannelFiles } from '../director
 import { readGenesisConfig, resolveDefinition } from '../directory/genesis.ts';
 import { knownOrganizations } from '../directory/organizations.ts';
 import type { Observer } from '../observer.ts';
-import { askOrderers, listedOrderers, ordererNames } from './administration.ts';
+import { listedOrderers, ordererNames, queryOrderers } from './administration.ts';
 import { differencesOf } from './differences.ts';
 import type { ConfirmedState } from './state.ts';
 
@@ -78,7 +78,8 @@ async function assignMembers(
 ): Promise<ChannelFile[]> {
   const orderers = await ordererNames(connection);
   const open = files.filter(({ members }) => members === 'all');
-  const first = open.length === 0 ? [] : await askOrderers(orderers, open[0]!.channel, connection);
+  const first =
+    open.length === 0 ? [] : await queryOrderers(orderers, open[0]!.channel, connection);
   const held = new Map(first.map(({ orderer, channels }) => [orderer, channels]));
   const sites = new Map(first.map(({ orderer, site }) => [orderer, site]));
   const names = [...held.keys()];
@@ -86,8 +87,8 @@ async function assignMembers(
   const presentMembers = async (channel: string) => {
     const kept = connection.clusterDir.genesis(channel);
     if (existsSync(kept)) return readGenesisConfig(kept).members;
-    const answers = await askOrderers(names, channel, connection);
-    const found = answers.find(({ genesis }) => genesis !== null);
+    const replies = await queryOrderers(names, channel, connection);
+    const found = replies.find(({ genesis }) => genesis !== null);
     if (found === undefined) return null;
     return orThrow(decodeGenesis(nodeCrypto, fromBase64(found.genesis!))).config.members;
   };
@@ -122,14 +123,14 @@ export async function rejectNameConflict(
   // The members are asked when they are prepared, and all of them must respond then.
   const isNew = connection.channelIdOf(channel) === null;
   const others = isNew ? listedOrderers(connection).filter((name) => !isMember(name)) : [];
-  const asked = await surveyChannel(connection, channel, others);
-  const { answers, without = [], consent } = asked;
+  const survey = await surveyChannel(connection, channel, others);
+  const { answers, without = [], consent } = survey;
   const keeper = others.find((name) => consent?.get(name) === 'withdrawn');
   if (keeper !== undefined) {
     const message = `${keeper} keeps a channel named ${channel} that it can resume. Choose another name.`;
     throw cairnError('CHANNEL_EXISTS', { channel, message });
   }
-  const voters = channelStatus(asked)
+  const voters = channelStatus(survey)
     .members.filter(({ role }) => role === 'voter')
     .map(({ name }) => name);
   if (voters.length === 0 || voters.some(isMember)) {

@@ -1,7 +1,7 @@
 /** Applies a change from a file, which another administrator may have written long ago. */
 
 import { type Approval, approversOf, type ChannelSettings, sameSettings } from '@cairn/ledger';
-import { describeFailure, formatCount, refused } from '@cairn/toolkit';
+import { describeFailure, formatCount, rejected } from '@cairn/toolkit';
 import { cairnError } from '@cairn/transport';
 import type { Connection } from '../connection.ts';
 import { organizationOf } from '../directory/own-organization.ts';
@@ -37,7 +37,7 @@ function approvalsIn(change: ChangeFile, { config }: ConfirmedState): Approval[]
   const { approvals, settings } = change;
   const [outdated] = findOutdatedApprovals(change);
   if (outdated !== undefined) {
-    throw refused(
+    throw rejected(
       `The change was edited after ${outdated.key} signed it. Have it signed again with "cairn channel config sign".`,
     );
   }

@@ -28,14 +28,14 @@ export async function requestLong(
   const request = requestFrom(orderer, verb, body, { ...patient, timeoutMs: REQUEST_TIMEOUT_MS });
   // Without permission for service discovery, there is no way to tell if the orderer is alive.
   if (process === null) return await request;
-  const answered = new AbortController();
+  const finished = new AbortController();
   const ended = async (): Promise<never> => {
-    await untilSilent(process, connection, answered.signal);
+    await untilSilent(process, connection, finished.signal);
     const seconds = patient.timeoutMs / 1000;
     const message = `${orderer} stopped or lost its connection before finishing: it has not responded for ${seconds} s. Check "cairn status", then repeat this command.`;
     throw cairnError('NO_ANSWER', { message });
   };
-  return await Promise.race([request, ended()]).finally(() => answered.abort());
+  return await Promise.race([request, ended()]).finally(() => finished.abort());
 }
 
 /** Returns the service id of the orderer's current process. The id changes on every restart. */

@@ -1,7 +1,7 @@
 /** Adds, removes and replaces the members of one channel, or of every channel. */
 
 import { type ChannelSettings, type Member, sameSettings } from '@cairn/ledger';
-import { describeFailure, notFound, refused, usageError } from '@cairn/toolkit';
+import { describeFailure, notFound, rejected, usageError } from '@cairn/toolkit';
 import { sortedByName } from '../directory/user-lists.ts';
 import { type Administration, forEachConcurrently } from './administration.ts';
 import { type ChangeInput, finishChange, type SentChange, sendChange } from './change.ts';
@@ -46,7 +46,7 @@ function nextMembers(
     if (isGone && joining.every(isMember)) return members;
     const present = joining.find(isMember);
     if (present !== undefined) {
-      throw refused(
+      throw rejected(
         `${present} is already a member of ${channel}, so it cannot replace another member. Choose a different orderer, or run "cairn member remove ${leaving.join(',')} -c ${channel}".`,
       );
     }

@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { announceChannel } from '@cairn/client/internal';
 import { type Member, type MemberRole, parseOrdererName } from '@cairn/ledger';
-import { notFound, refused, until } from '@cairn/toolkit';
+import { notFound, rejected, until } from '@cairn/toolkit';
 import { cairnError } from '@cairn/transport';
 import { isMap } from 'yaml';
 import type { Connection } from '../connection.ts';
@@ -29,8 +29,8 @@ export async function announceTo(
   { channel, channelId }: ConfirmedState,
   { patient }: Connection,
 ): Promise<string> {
-  const answer = await announceChannel(name, { channel, channelId }, patient);
-  if (answer !== null) return answer.key;
+  const reply = await announceChannel(name, { channel, channelId }, patient);
+  if (reply !== null) return reply.key;
   throw cairnError('NO_ANSWER', {
     message: `${name} did not respond. Start it first, or create it with "cairn orderer add ${name}".`,
   });
@@ -67,7 +67,7 @@ export async function resolveMember(
   const isForeign = trusted !== null && isForeignOrderer(clusterDir, name);
   const key = isForeign ? trusted : await announceTo(name, state, connection);
   if (key === (trusted ?? key)) return { name: parseOrdererName(name), key, role };
-  throw refused(
+  throw rejected(
     `${name} reports the signing key ${key}, but its key in ${clusterDir.directory} is ${trusted}. Another process may be impersonating it, so nothing was changed. Run "cairn status" to check.`,
   );
 }

@@ -18,14 +18,14 @@ import {
   CommandError,
   notFound,
   nullOnCairnError,
-  refused,
+  rejected,
   retryOnCode,
   until,
 } from '@cairn/toolkit';
 import { CairnError, cairnError, jsonIn, type RecoverReply } from '@cairn/transport';
 import type { Connection } from '../connection.ts';
 import { isRemovedHere, isWithdrawnHere, removedId } from '../directory/genesis.ts';
-import { type Administration, askOrderers, ordererNames } from './administration.ts';
+import { type Administration, ordererNames, queryOrderers } from './administration.ts';
 import { howToSign, loadSigners, mergeApprovals, type SignerInput } from './approvals.ts';
 import type { RecoveryFile } from './change-file.ts';
 import { isForeignOrderer } from './members.ts';
@@ -70,12 +70,12 @@ async function survivorsOf(
   names: readonly string[],
   connection: Connection,
 ): Promise<RecoverReply[]> {
-  const asked = names.map(async (name) => {
+  const requests = names.map(async (name) => {
     const request = administer(name, 'recover', { channel, hash: null }, connection);
     const message = await request.catch(nullOnCairnError('NOT_FOUNDED'));
     return message && (jsonIn(message) as RecoverReply);
   });
-  const replies = (await Promise.all(asked)).filter((reply) => reply !== null);
+  const replies = (await Promise.all(requests)).filter((reply) => reply !== null);
   const channelId = connection.channelIdOf(channel);
   return replies
     .filter((reply) => reply.channelId === (channelId ?? reply.channelId))
@@ -104,7 +104,7 @@ async function explainNoSurvivor(
   connection: Connection,
 ): Promise<string> {
   const { clusterDir } = connection;
-  const holders = (await askOrderers(names, channel, connection))
+  const holders = (await queryOrderers(names, channel, connection))
     .filter(({ withdrawn }) => withdrawn)
     .map(({ orderer }) => orderer);
   if (holders.length === 0) return `No running orderer has blocks of ${channel}.`;
@@ -136,7 +136,7 @@ async function planFromCopies(
   const members = state.kind === 'stale' ? participantsOf(state.config) : holders;
   const others = [...new Set(members)].filter((name) => name !== chosen.orderer);
   // Only an orderer's own reply rules out a copy. A withdrawn or damaged copy counts.
-  const replies = await askOrderers(others, channel, connection);
+  const replies = await queryOrderers(others, channel, connection);
   const outdated = others.filter((name) => {
     const reply = replies.find((each) => each.orderer === name);
     return reply === undefined || reply.channelId === chosen.channelId;
@@ -144,12 +144,12 @@ async function planFromCopies(
   const recovery = { channel, survivors, chosen, silent, abandoned, others, outdated, isAlone };
   if (force) return recovery;
   if (chosen.lastTerm !== best.lastTerm || chosen.lastIndex !== best.lastIndex) {
-    throw refused(
+    throw rejected(
       `${best.orderer} has a longer log than ${chosen.orderer}, and the extra entries would be lost. Add --force to proceed anyway.`,
     );
   }
   if (removedId(connection.clusterDir, channel) !== chosen.channelId) return recovery;
-  throw refused(
+  throw rejected(
     `According to ${connection.clusterDir.removedGenesis(channel)}, ${channel} was removed after the copy on ${chosen.orderer} was made. Add --force to bring the channel back, or delete that copy with "cairn member leave ${chosen.orderer} -c ${channel}".`,
   );
 }
@@ -216,12 +216,12 @@ export async function requireApprovals(
   const viaFile =
     given === undefined ? `run "cairn recover -c ${channel} --out change.yaml", and ` : '';
   if (lacking !== null) {
-    throw refused(
+    throw rejected(
       `Nothing was recovered, because ${channel} lacks approval: ${lacking.message}. ${howToSign}, or ${viaFile}have the others run "cairn channel config sign".`,
     );
   }
   if (!isForeignOrderer(context.clusterDir, chosen.orderer)) return approvals;
-  throw refused(
+  throw rejected(
     `Nothing was recovered, because ${chosen.orderer} belongs to another organization. To proceed, ${viaFile}send the file to that organization, which applies it.`,
   );
 }
@@ -279,5 +279,5 @@ export async function planRecoveryFromFile(
   const policies = { admins: { keys: approvals.map(({ key }) => key), required: 0 } };
   const invalid = checkRecoveryApprovals(nodeCrypto, { policies }, placeOf(chosen), approvals);
   if (invalid === null) return plan;
-  throw refused(`${path} was edited after it was signed: ${invalid.message}. Ask for a new file.`);
+  throw rejected(`${path} was edited after it was signed: ${invalid.message}. Ask for a new file.`);
 }

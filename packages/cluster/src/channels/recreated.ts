@@ -7,12 +7,12 @@ import { existsSync } from 'node:fs';
 import { type ClusterStatus, type Known, surveyCluster } from '@cairn/client';
 import { fromBase64 } from '@cairn/ledger';
 import { nullOnCairnError } from '@cairn/toolkit';
-import { headerNames, type RequestOutcome, refusalIn } from '@cairn/transport';
+import { headerNames, type RequestOutcome, rejectionIn } from '@cairn/transport';
 import { type Connection, withClusterUser } from '../connection.ts';
 import { readGenesisConfig } from '../directory/genesis.ts';
 import { organizationOf } from '../directory/own-organization.ts';
 import { administratorName, type ClusterDirectory } from '../directory/paths.ts';
-import { askOrderers, ordererNames } from './administration.ts';
+import { ordererNames, queryOrderers } from './administration.ts';
 
 export const adviseOnSavedGenesis = (clusterDir: ClusterDirectory, channel: string): string =>
   `This directory expects the ledger in ${clusterDir.genesis(channel)}. If ${channel} was removed and re-created from another directory, delete that file.`;
@@ -34,16 +34,16 @@ export async function followRecreated(channel: string, connection: Connection): 
   const { clusterDir, successors } = connection;
   if (!mayFollow(channel, connection)) return false;
   const savedId = connection.channelIdOf(channel)!;
-  const answers = await withClusterUser(clusterDir, administratorName, async (admin) => {
+  const replies = await withClusterUser(clusterDir, administratorName, async (admin) => {
     const names = await ordererNames(admin);
-    const replies = await askOrderers(names, channel, admin);
+    const replies = await queryOrderers(names, channel, admin);
     return replies.length === names.length ? replies : null;
   }).catch(nullOnCairnError());
-  if (!answers?.some(({ left }) => left.includes(savedId))) return false;
+  if (!replies?.some(({ left }) => left.includes(savedId))) return false;
   const { members } = readGenesisConfig(clusterDir.genesis(channel));
-  const original = answers.filter(({ orderer }) => members.some(({ name }) => name === orderer));
+  const original = replies.filter(({ orderer }) => members.some(({ name }) => name === orderer));
   if (!original.every(({ left }) => left.includes(savedId))) return false;
-  const holders = answers.filter(({ state }) => state === 'active');
+  const holders = replies.filter(({ state }) => state === 'active');
   const { channelId, genesis } = holders[0] ?? {};
   if (channelId == null || genesis == null || channelId === savedId) return false;
   if (holders.some((holder) => holder.channelId !== channelId)) return false;
@@ -64,7 +64,7 @@ export async function probeRecreated(channel: string, connection: Connection): P
     bus.request(subjects.info(channel), new Uint8Array(0), options, resolve);
     bus.flush();
   });
-  const code = outcome.kind === 'reply' && refusalIn(outcome.message)?.error.code;
+  const code = outcome.kind === 'reply' && rejectionIn(outcome.message)?.error.code;
   return code === 'CHANNEL_MISMATCH' && (await followRecreated(channel, connection));
 }
 

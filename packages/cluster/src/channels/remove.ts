@@ -7,7 +7,7 @@
 
 import { askOrderer, leaveChannel } from '@cairn/client';
 import { removeFile, writeFile } from '@cairn/platform/files';
-import { formatCount, nullOnCairnError, refused, until } from '@cairn/toolkit';
+import { formatCount, nullOnCairnError, rejected, until } from '@cairn/toolkit';
 import { cairnError, type JoinReply } from '@cairn/transport';
 import type { Connection } from '../connection.ts';
 import { setChannelsListed } from '../directory/cluster-file.ts';
@@ -20,7 +20,7 @@ import {
 } from '../directory/genesis.ts';
 import { organizationOf } from '../directory/own-organization.ts';
 import type { ClusterDirectory } from '../directory/paths.ts';
-import { type Administration, askOrderers, ordererNames } from './administration.ts';
+import { type Administration, ordererNames, queryOrderers } from './administration.ts';
 import { type ChangeInput, failureAfterCommit, sendChange } from './change.ts';
 import { isForeignOrderer } from './members.ts';
 import { participantsOf } from './plan.ts';
@@ -63,19 +63,19 @@ const listOf = (holders: readonly Holder[]): string =>
 export async function planRemoval(channel: string, connection: Connection): Promise<RemovalPlan> {
   const { clusterDir } = connection;
   const names = await ordererNames(connection);
-  const answers = await askOrderers(names, channel, connection);
+  const replies = await queryOrderers(names, channel, connection);
   const isOwn = ({ orderer }: Holder) => !isForeignOrderer(clusterDir, orderer);
-  const channelId = chooseLedger(channel, answers, connection);
+  const channelId = chooseLedger(channel, replies, connection);
   // Leftovers of an earlier ledger with this name go too. Any other namesake is left alone.
   const ids = [channelId, removedId(clusterDir, channel)];
   const copies = await judgeCopies(
-    answers.filter((each) => ids.includes(each.channelId)),
+    replies.filter((each) => ids.includes(each.channelId)),
     connection,
   );
   const ledger = copies.find((copy) => copy.channelId === channelId);
   if (ledger === undefined) {
-    const silent = names.filter((name) => !answers.some(({ orderer }) => orderer === name));
-    return planWithoutCopies(channel, answers.filter(isOwn), silent, connection);
+    const silent = names.filter((name) => !replies.some(({ orderer }) => orderer === name));
+    return planWithoutCopies(channel, replies.filter(isOwn), silent, connection);
   }
   const own = copies.filter(isOwn);
   switch (ledger.standing) {
@@ -105,38 +105,38 @@ export async function planRemoval(channel: string, connection: Connection): Prom
 /** Returns the id of the ledger that the user means by this name, or null if there is none. */
 function chooseLedger(
   channel: string,
-  answers: readonly JoinReply[],
+  replies: readonly JoinReply[],
   { clusterDir, channelIdOf }: Connection,
 ): string | null {
   const saved = channelIdOf(channel);
   if (saved !== null) return saved;
   const removed = removedId(clusterDir, channel);
-  const holders = answers.filter(
+  const holders = replies.filter(
     ({ state, channelId }) => state === 'active' && channelId !== removed,
   );
   const own = holders.filter(({ orderer }) => !isForeignOrderer(clusterDir, orderer));
   const candidates = own.length > 0 || removed !== null ? own : holders;
   if (new Set(candidates.map(({ channelId }) => channelId)).size <= 1)
     return candidates[0]?.channelId ?? removed;
-  throw refused(
+  throw rejected(
     `Nothing was changed, because ${listOf(candidates)} have different ledgers named ${channel}. Run the command in the cluster directory that has the genesis block of the ledger to remove.`,
   );
 }
 
 function planWithoutCopies(
   channel: string,
-  answers: readonly JoinReply[],
+  replies: readonly JoinReply[],
   silent: readonly string[],
   connection: Connection,
 ): RemovalPlan {
   const { clusterDir, channelIdOf } = connection;
-  const prepared = answers.filter(({ state }) => state === 'prepared');
+  const prepared = replies.filter(({ state }) => state === 'prepared');
   if (prepared.length > 0) {
     const loss = `${channel} has not started on any responding orderer. ${listOf(prepared)} will forget it. If it has started on a member that is not responding, it loses these votes.`;
     return { channel, step: 'cancel', prepared, loss };
   }
   if (isRemovedHere(clusterDir, channel)) return { channel, step: 'none', loss: null };
-  const namesakes = answers.filter(({ state }) => state === 'active').map(({ orderer }) => orderer);
+  const namesakes = replies.filter(({ state }) => state === 'active').map(({ orderer }) => orderer);
   if (namesakes.length > 0) throw namesakeError(channel, namesakes, silent, connection);
   const found = `No responding orderer has a channel named ${channel}.`;
   if (silent.length > 0 && channelIdOf(channel) !== null) {
@@ -248,13 +248,13 @@ async function waitUntilKnown(state: ConfirmedState, context: Administration): P
   const { channel, channelId, config } = state;
   const { patient, observer } = context;
   const isLate = async (name: string): Promise<boolean> => {
-    const answer = await askOrderer(name, channel, context);
-    if (answer === null) return true;
-    if (answer.state !== 'active' || answer.channelId !== channelId) return false;
+    const reply = await askOrderer(name, channel, context);
+    if (reply === null) return true;
+    if (reply.state !== 'active' || reply.channelId !== channelId) return false;
     holders.add(name);
-    if (answer.removed) return false;
+    if (reply.removed) return false;
     // A member that was still waiting for its invitation never learns of the removal.
-    const copy = await readOwnCopy(answer, context).catch(nullOnCairnError('NOT_FOUNDED'));
+    const copy = await readOwnCopy(reply, context).catch(nullOnCairnError('NOT_FOUNDED'));
     return copy !== null && copy.info.leader !== null;
   };
   let late: readonly string[] = config.members.map(({ name }) => name);

@@ -16,10 +16,10 @@ import { organizationOf } from '../directory/own-organization.ts';
 import type { ClusterDirectory } from '../directory/paths.ts';
 import {
   type Administration,
-  askOrderers,
   forEachConcurrently,
   listedOrderers,
-  noAnswerError,
+  noReplyError,
+  queryOrderers,
 } from './administration.ts';
 import { loadApprovers, type SignerInput, signApprovals } from './approvals.ts';
 import type { ChangeInput } from './change.ts';
@@ -77,10 +77,10 @@ async function isRemovalCorroborated(
   if (!isRemovedLedger(state, clusterDir)) return false;
   const voters = state.info.voters.map(({ name }) => name);
   const names = [...new Set([...listedOrderers(connection), ...voters])];
-  const answers = await askOrderers(names, state.channel, connection);
+  const replies = await queryOrderers(names, state.channel, connection);
   const isAccountedFor = ({ orderer, channelId, left }: JoinReply) =>
     !voters.includes(orderer) || [channelId, ...left].includes(state.channelId);
-  return answers.length === names.length && answers.every(isAccountedFor);
+  return replies.length === names.length && replies.every(isAccountedFor);
 }
 
 /** `state` describes the holder's ledger. `isRemoved` means that its removal was verified before. */
@@ -96,11 +96,11 @@ function judgeCopy(holder: Holder, state: ChannelState, isRemoved: boolean): Cop
 
 /** Judges the copies in these replies. Waits for a leader only if nothing proves a removal. */
 export async function judgeCopies(
-  answers: readonly JoinReply[],
+  replies: readonly JoinReply[],
   connection: Connection,
   waitMs = connection.patient.timeoutMs,
 ): Promise<Copy[]> {
-  const holders = answers.filter(({ state }) => state === 'active');
+  const holders = replies.filter(({ state }) => state === 'active');
   const ledgers = new Map(holders.map(({ channelId, channel }) => [channelId!, channel]));
   const judged = [...ledgers].map(async ([channelId, channel]) => {
     const judge = async (waitMs: number) => {
@@ -122,7 +122,7 @@ export async function findChannelCopies(
   connection: Connection,
   names: readonly string[],
 ) {
-  const copies = await judgeCopies(await askOrderers(names, channel, connection), connection, 0);
+  const copies = await judgeCopies(await queryOrderers(names, channel, connection), connection, 0);
   return {
     stale: copies.filter(
       ({ standing }) => standing === 'channelRemoved' || standing === 'memberRemoved',
@@ -144,18 +144,18 @@ export async function planLeave(
   context: Administration,
 ): Promise<DeletionPlan> {
   const { patient, observer } = context;
-  const answers = await askOrderers(names, channel, { ...context, timeoutMs: patient.timeoutMs });
+  const replies = await queryOrderers(names, channel, { ...context, timeoutMs: patient.timeoutMs });
   for (const name of names) {
-    const answer = answers.find(({ orderer }) => orderer === name);
-    if (answer === undefined) throw noAnswerError(name);
-    if (answer.state === 'active' || (answer.state === 'none' && answer.left.length > 0)) continue;
+    const reply = replies.find(({ orderer }) => orderer === name);
+    if (reply === undefined) throw noReplyError(name);
+    if (reply.state === 'active' || (reply.state === 'none' && reply.left.length > 0)) continue;
     // A mistyped name deserves its own error.
     requireKnown(await readChannelState(channel, context, { waitMs: 0 }));
     throw notFound(`${name} has no blocks of channel ${channel}.`);
   }
   let copies: Copy[] = [];
   const isSettled = async () => {
-    copies = await judgeCopies(answers, context);
+    copies = await judgeCopies(replies, context);
     return copies.some(isLeaving) ? null : true;
   };
   await until(patient.timeoutMs, isSettled, { signal: observer.signal });
@@ -244,11 +244,11 @@ async function deleteCopy(
   const { orderer, channel, channelId } = deletion;
   const { patient } = connection;
   const leave = async (approvals: readonly Approval[]): Promise<true> => {
-    const answer = await leaveChannel(orderer, channel, patient, {
+    const reply = await leaveChannel(orderer, channel, patient, {
       channelId: channelId!,
       approvals,
     });
-    if (answer === null) throw noAnswerError(orderer);
+    if (reply === null) throw noReplyError(orderer);
     return true;
   };
   if (await leave([]).catch(nullOnCairnError('STILL_A_MEMBER'))) return;

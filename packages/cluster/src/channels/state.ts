@@ -188,8 +188,8 @@ async function readOnce(
     const any = client.channel(channel, { channelId });
     const first = await any.info({ timeoutMs }).catch(returnCairnError);
     if (!(first instanceof CairnError) && isFromLeader(first)) {
-      const answer = { orderer: first.leader!, info: first };
-      return confirmedBy(await readView(answer, connection, [readFromAny, readFromCopy]));
+      const reply = { orderer: first.leader!, info: first };
+      return confirmedBy(await readView(reply, connection, [readFromAny, readFromCopy]));
     }
     const known = cluster === null ? [] : listedOrderers(connection);
     const survey = await surveyChannel(
@@ -197,7 +197,7 @@ async function readOnce(
       channel,
       known,
     );
-    const best = bestAnswer(survey, any.channelId);
+    const best = bestReply(survey, any.channelId);
     silent = silentIn(survey, best === undefined ? known : participantsIn(best.info));
     if (best === undefined) {
       if (
@@ -245,7 +245,7 @@ function confirmedBy(view: Omit<View, 'silent'>): ConfirmedState {
 }
 
 /** Prefers the leader, and then the newest copy. An orderer with a damaged copy lists no members. */
-function bestAnswer({ answers }: ChannelAnswers, channelId: string | null): InfoAnswer | undefined {
+function bestReply({ answers }: ChannelAnswers, channelId: string | null): InfoAnswer | undefined {
   return answers
     .filter(
       ({ info }) => info.members.length > 0 && info.channelId === (channelId ?? info.channelId),
@@ -273,22 +273,22 @@ const silentIn = (survey: ChannelAnswers, names: readonly string[]): string[] =>
       !withoutCopy(survey).includes(name) && !survey.answers.some((it) => it.orderer === name),
   );
 
-type SettingsSource = (answer: InfoAnswer, connection: Connection) => Promise<VerifiedSettings>;
+type SettingsSource = (reply: InfoAnswer, connection: Connection) => Promise<VerifiedSettings>;
 
 /**
  * Adds the verified settings to an answer. Neither source is enough: NATS may route every shared
  * request to a stale member, and a single copy may have pruned a block that verification needs.
  */
 async function readView(
-  answer: InfoAnswer,
+  reply: InfoAnswer,
   connection: Connection,
   [preferred, fallback]: readonly [SettingsSource, SettingsSource],
 ): Promise<Omit<View, 'silent'>> {
-  const { orderer, info } = answer;
-  const { block, settledBy, config } = await preferred(answer, connection).catch((error) => {
+  const { orderer, info } = reply;
+  const { block, settledBy, config } = await preferred(reply, connection).catch((error) => {
     const { code } = returnCairnError(error);
     if (code === 'VERIFICATION_FAILED' || code === 'FORKED') throw error;
-    return fallback(answer, connection);
+    return fallback(reply, connection);
   });
   const { channel, channelId } = info;
   return { channel, channelId, orderer, info, block, settledBy, config };

@@ -18,7 +18,7 @@ export function requireAccess(directory: string, top = directory): void {
   const owner = statSync(top).uid;
   const by = owner === 0 ? 'root' : `user ${owner}`;
   const message = `Cannot write ${denied}, because ${by} created the directory or ran Cairn in it. To take over the directory, run "sudo chown -R ${user} ${top}". In a container, give the volume to this user instead, for example with fsGroup.`;
-  throw new CommandError('FILE_UNWRITABLE', exitCodes.refused, message);
+  throw new CommandError('FILE_UNWRITABLE', exitCodes.rejected, message);
 }
 
 const isDenied = (path: string): boolean =>

@@ -40,8 +40,8 @@ export async function moveDirectory(from: string, folder: string): Promise<strin
     });
     try {
       movePath(unfinished, target);
-    } catch (refusal) {
-      if (!isRenameUnsupported(refusal)) throw refusal;
+    } catch (renameError) {
+      if (!isRenameUnsupported(renameError)) throw renameError;
       await copyDurably(from, target);
       await removeTree(unfinished);
     }

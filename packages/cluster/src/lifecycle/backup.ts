@@ -2,7 +2,7 @@
 import { dirname, join, resolve } from 'node:path';
 import { makeDirectory, namesIn, PARTIAL_SUFFIX, removeTree } from '@cairn/platform/files';
 import { newBackupName } from '@cairn/store';
-import { refused } from '@cairn/toolkit';
+import { rejected } from '@cairn/toolkit';
 import { type BackupProgressReply, type BackupReply, CairnError, jsonIn } from '@cairn/transport';
 import type { Administration } from '../channels/administration.ts';
 import { requestLong } from '../channels/long-request.ts';
@@ -42,7 +42,7 @@ export async function backUp(request: BackupRequest, context: Administration): P
     leftover = `The backup is complete, but its move from ${path} to ${to} was interrupted. Check both places.`;
     // The orderer chose this path, so make sure that it is a backup before moving it.
     if (hasDataFile(path)) return await moveDirectory(path, to);
-    throw refused(
+    throw rejected(
       `${orderer} wrote the backup to ${path} on its own machine, so it cannot be moved from here. Copy it with a tool such as rsync.`,
     );
   } finally {

@@ -200,9 +200,9 @@ export async function assessChannel(
   const first = await surveyChannel(connection, channel, founders);
   // An orderer that is opening many channels is slow, so allow the full timeout before giving up.
   const patient = { ...connection, timeoutMs: connection.patient.timeoutMs };
-  const asked = canFormQuorum(first) ? first : await surveyChannel(patient, channel, founders);
-  const { members } = channelStatus(asked);
-  const isAble = canFormQuorum(asked);
+  const survey = canFormQuorum(first) ? first : await surveyChannel(patient, channel, founders);
+  const { members } = channelStatus(survey);
+  const isAble = canFormQuorum(survey);
   const remedy = isAble
     ? 'it will fetch the blocks from the other members.'
     : 'mount or restore its data directory, because too few voters have their data to form a quorum.';

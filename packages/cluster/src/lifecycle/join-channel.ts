@@ -22,9 +22,9 @@ import {
 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { writeFile } from '@cairn/platform/files';
-import { readFileOrFail, refused, until } from '@cairn/toolkit';
+import { readFileOrFail, rejected, until } from '@cairn/toolkit';
 import { cairnError, type JoinReply } from '@cairn/transport';
-import { noAnswerError, requestFrom } from '../channels/administration.ts';
+import { noReplyError, requestFrom } from '../channels/administration.ts';
 import { isForeignOrderer } from '../channels/members.ts';
 import {
   describeStaleView,
@@ -39,24 +39,24 @@ import { invalidDefinition, readGenesisConfig } from '../directory/genesis.ts';
 import { administratorsOf } from '../directory/keys.ts';
 import { knownOrganizations, ownerOf } from '../directory/organizations.ts';
 
-type Answers = ReadonlyMap<string, JoinReply | null>;
+type Replies = ReadonlyMap<string, JoinReply | null>;
 
 const namesOf = (items: readonly { readonly name: string }[]): string[] =>
   items.map(({ name }) => name);
 
-async function askAll(
+async function queryAll(
   names: readonly string[],
   channel: string,
   { patient }: Pick<Connection, 'patient'>,
 ) {
-  const ask = async (name: string) => [name, await askOrderer(name, channel, patient)] as const;
-  return new Map(await Promise.all([...new Set(names)].map(ask)));
+  const query = async (name: string) => [name, await askOrderer(name, channel, patient)] as const;
+  return new Map(await Promise.all([...new Set(names)].map(query)));
 }
 
 /** Throws if an orderer serves a channel with this name and an id other than `channelId`. */
-function rejectOtherChannel(answers: Answers, channelId: string | null): void {
-  const other = [...answers.values()].find(
-    (answer) => answer?.state === 'active' && answer.channelId !== channelId,
+function rejectOtherChannel(replies: Replies, channelId: string | null): void {
+  const other = [...replies.values()].find(
+    (reply) => reply?.state === 'active' && reply.channelId !== channelId,
   );
   if (other == null) return;
   const { orderer, channel } = other;
@@ -71,21 +71,21 @@ function rejectOtherChannel(answers: Answers, channelId: string | null): void {
 export async function proposeChannel(spec: ChannelWish, connection: Connection): Promise<Genesis> {
   const { channel } = spec;
   const organizations = knownOrganizations(connection.clusterDir);
-  const answers = await askAll(namesOf(spec.members), channel, connection);
-  rejectOtherChannel(answers, null);
+  const replies = await queryAll(namesOf(spec.members), channel, connection);
+  rejectOtherChannel(replies, null);
   const members = spec.members.map(({ name, role, key }) => {
     if (key === undefined) {
       const why = `the key of ${name} is unknown: add its organization's file`;
       throw invalidDefinition(channel, why);
     }
-    const answer = answers.get(name);
-    if (answer == null) {
+    const reply = replies.get(name);
+    if (reply == null) {
       const message = `${name} did not respond. All members must be running, and every organization must have added the files of the others. Run "cairn logs nats-server" to check the routes.`;
       throw cairnError('NO_ANSWER', { channel, message });
     }
-    if (answer.key === key) return { name: parseOrdererName(name), role, key };
-    throw refused(
-      `${name} reports the key ${answer.key}, not ${key}. Ask its owner to export again.`,
+    if (reply.key === key) return { name: parseOrdererName(name), role, key };
+    throw rejected(
+      `${name} reports the key ${reply.key}, not ${key}. Ask its owner to export again.`,
     );
   });
   const owners = organizations.filter((each) => members.some(({ key }) => ownerOf([each], key)));
@@ -100,7 +100,7 @@ export async function proposeChannel(spec: ChannelWish, connection: Connection):
   try {
     const config = initialConfig(
       { ...spec, channel: parseChannelName(channel), createdMs, members, policies },
-      (name) => answers.get(name)!.directory,
+      (name) => replies.get(name)!.directory,
     );
     return { config, block: genesisBlock(config, nodeCrypto) };
   } catch (error) {
@@ -109,11 +109,11 @@ export async function proposeChannel(spec: ChannelWish, connection: Connection):
 }
 
 /** Explains why a channel that is prepared has not started, from its members' replies. */
-function describeWait(answers: Answers, channel: string, channelId: string): string {
-  const reasons = [...answers].flatMap(([name, answer]) => {
-    if (answer === null) return `${name} did not respond`;
-    if (answer.channelId === null) return `${name} has not joined`;
-    return answer.channelId === channelId ? [] : `${name} has joined another genesis block`;
+function describeWait(replies: Replies, channel: string, channelId: string): string {
+  const reasons = [...replies].flatMap(([name, reply]) => {
+    if (reply === null) return `${name} did not respond`;
+    if (reply.channelId === null) return `${name} has not joined`;
+    return reply.channelId === channelId ? [] : `${name} has joined another genesis block`;
   });
   return `${channel} has not started${reasons.length === 0 ? ', although all have joined' : `: ${reasons.join(', ')}`}.`;
 }
@@ -121,12 +121,12 @@ function describeWait(answers: Answers, channel: string, channelId: string): str
 /** Returns null unless this directory has joined the channel, and no member has started it. */
 export async function describePendingChannel(channel: string, connection: Connection) {
   const { members } = readGenesisConfig(connection.clusterDir.genesis(channel));
-  const answers = await askAll(namesOf(members), channel, { patient: connection });
-  const own = [...answers.values()].find(
+  const replies = await queryAll(namesOf(members), channel, { patient: connection });
+  const own = [...replies.values()].find(
     (it) => it?.state === 'prepared' && !isForeignOrderer(connection.clusterDir, it.orderer),
   );
-  const isStarted = [...answers.values()].some((answer) => answer?.state === 'active');
-  return own == null || isStarted ? null : describeWait(answers, channel, own.channelId!);
+  const isStarted = [...replies.values()].some((reply) => reply?.state === 'active');
+  return own == null || isStarted ? null : describeWait(replies, channel, own.channelId!);
 }
 
 interface JoinProposal {
@@ -189,7 +189,7 @@ export async function joinChannel(
   const { bytes, hash } = genesis.block;
   const [channelId, path] = [toHex(hash), clusterDir.genesis(channel)];
   const own = namesOf(requireClusterFile(clusterDir).orderers);
-  const before = await askAll([...own, ...namesOf(members)], channel, connection);
+  const before = await queryAll([...own, ...namesOf(members)], channel, connection);
   rejectOtherChannel(before, channelId);
   const isSaved = existsSync(path) && equalBytes(readFileOrFail(path), bytes);
   // Only a proposal that has not started may be replaced.
@@ -198,10 +198,10 @@ export async function joinChannel(
     throw cairnError('CHANNEL_EXISTS', { channel, message });
   }
   const founders = nodes.filter(({ name }) => own.includes(name));
-  const isStarted = [...before.values()].some((answer) => answer?.state === 'active');
+  const isStarted = [...before.values()].some((reply) => reply?.state === 'active');
   const isLost = founders.some(({ name, directory }) => {
-    const answer = before.get(name);
-    return answer && (answer.directory !== directory || (isSaved && answer.state === 'none'));
+    const reply = before.get(name);
+    return reply && (reply.directory !== directory || (isSaved && reply.state === 'none'));
   });
   if (!isStarted && (isLost || founders.length === 0)) {
     const why = isLost
@@ -228,12 +228,12 @@ export async function joinChannel(
     (name) => before.get(name)?.withdrawn || (proposal.caveat ? hasCopy(name) : isMember(name)),
   );
   if (orderers.length === 0) {
-    throw refused(
+    throw rejected(
       `None of your orderers is a member of ${channel}. Its administrators must first add one with "cairn member add".`,
     );
   }
   const silent = orderers.find((name) => before.get(name) === null);
-  if (silent !== undefined) throw noAnswerError(silent);
+  if (silent !== undefined) throw noReplyError(silent);
   await consent(proposal, orderers);
 
   // An orderer does not start if it holds one genesis block, and its configuration pins another.
@@ -250,7 +250,7 @@ export async function joinChannel(
   await setChannelsListed(clusterDir, [channel], true);
   const report = { channel, channelId, orderers };
   // Asking after preparing ensures that one of two concurrent joins sees both.
-  const after = await askAll(isRunning ? [] : namesOf(members), channel, connection);
+  const after = await queryAll(isRunning ? [] : namesOf(members), channel, connection);
   const waitingFor = [...after.keys()].filter((name) => after.get(name)?.channelId !== channelId);
   if (waitingFor.length > 0) {
     const reason = describeWait(after, channel, channelId);
@@ -258,8 +258,8 @@ export async function joinChannel(
   }
   for (const name of orderers) await send(name, { step: 'begin', channel, channelId });
   const isActive = await until(patient.timeoutMs, async () => {
-    const answers = [...(await askAll(orderers, channel, connection)).values()];
-    return answers.every((answer) => answer?.state === 'active') ? true : null;
+    const replies = [...(await queryAll(orderers, channel, connection)).values()];
+    return replies.every((reply) => reply?.state === 'active') ? true : null;
   });
   return { ...report, state: isActive ? 'active' : 'invited', waitingFor };
 }

@@ -30,13 +30,13 @@ export async function destroyOldKey(
   connection: Connection,
 ): Promise<string | null> {
   const { clusterDir } = connection;
-  const asked = states.map((state) => {
+  const requests = states.map((state) => {
     if (state.kind === 'confirmed') return unprovedIn(state, key, connection);
     const isUnrelated = isForeignOutage(state, clusterDir) && isOutside(name, state, clusterDir);
     if (isUnrelated || isRemovedLedger(state, clusterDir)) return [];
     return [`possible changes of ${state.channel}, which has no leader`];
   });
-  const needing = (await Promise.all(asked)).flat();
+  const needing = (await Promise.all(requests)).flat();
   if (needing.length > 0) return `it is still needed to certify ${needing.join(', ')}`;
   const seeds = readdirSync(clusterDir.directory, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile() && /\.nk(\.|$)/.test(entry.name))

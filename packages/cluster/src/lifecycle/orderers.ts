@@ -4,7 +4,7 @@ import { existsSync, lstatSync, readdirSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { discoverOrderers } from '@cairn/client';
 import { errnoOf, linkFile, makeDirectory, movePath, removeFile } from '@cairn/platform/files';
-import { refused, usageError } from '@cairn/toolkit';
+import { rejected, usageError } from '@cairn/toolkit';
 import { findWithdrawnMemberships, requireChannelsOfOrderer } from '../channels/roles.ts';
 import { readAllChannelStates } from '../channels/state.ts';
 import type { Connection } from '../connection.ts';
@@ -86,11 +86,11 @@ export async function removeOrderer(
   if (serving !== undefined) {
     const { channel } = serving;
     const remedy = `Remove it from the channel with "cairn member remove ${name} -c ${channel}"`;
-    throw refused(`${name} is a member of ${channel}. ${remedy}, then run this command again.`);
+    throw rejected(`${name} is a member of ${channel}. ${remedy}, then run this command again.`);
   }
   const running = await discoverOrderers(connection, [name]);
   if (runningProcess(clusterDir, name) === null && running.includes(name)) {
-    throw refused(
+    throw rejected(
       `${name} is still running, but was not started from this cluster directory. Stop it first.`,
     );
   }

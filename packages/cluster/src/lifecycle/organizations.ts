@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { withoutSpaces } from '@cairn/platform';
 import { removeFile, writeFile } from '@cairn/platform/files';
-import { notFound, readFileOrFail, refused, usageError } from '@cairn/toolkit';
+import { notFound, readFileOrFail, rejected, usageError } from '@cairn/toolkit';
 import { loadSigners } from '../channels/approvals.ts';
 import { requireClusterFile } from '../directory/cluster-file.ts';
 import { withFileLock, withProcessLock } from '../directory/lock.ts';
@@ -60,7 +60,9 @@ async function store(
     const taken = claimsOf(other);
     const [, claim] = [...(file ? claimsOf(file) : [])].find(([value]) => taken.has(value)) ?? [];
     if (claim === undefined) continue;
-    throw refused(`${name} and ${other.name} both list ${claim}. Each organization needs its own.`);
+    throw rejected(
+      `${name} and ${other.name} both list ${claim}. Each organization needs its own.`,
+    );
   }
   const files = sortedByName(file === null ? others : [...others, file]);
   const isChanged = routeFiles(clusterDir, files).some(
@@ -69,7 +71,7 @@ async function store(
   const server = isChanged ? natsServerOf(clusterDir) : null;
   const program = server && findNatsServer(process.env, clusterDir);
   if (server !== null && program === null) {
-    throw refused('Cannot restart NATS, because nats-server was not found. Set NATS_SERVER_BIN.');
+    throw rejected('Cannot restart NATS, because nats-server was not found. Set NATS_SERVER_BIN.');
   }
   // A reload would keep established routes open. Stopping first also means that an interrupted
   // removal cannot leave a server running that still trusts the removed organization.
@@ -137,13 +139,13 @@ export function addOrganization(
   const { name } = file;
   const digitsOf = (text: string) => withoutSpaces(text).toLowerCase();
   if (fingerprint !== undefined && digitsOf(fingerprint) !== digitsOf(fingerprintOf(file))) {
-    throw refused(`${path} does not have that fingerprint. Check it with ${name} again.`);
+    throw rejected(`${path} does not have that fingerprint. Check it with ${name} again.`);
   }
-  if (name === own) throw refused(`${path} is for ${own}, which is your own organization's name.`);
+  if (name === own) throw rejected(`${path} is for ${own}, which is your own organization's name.`);
   return withProcessLock(clusterDir, async () => {
     const prefix = prefixInEffect(clusterDir, requireClusterFile(clusterDir));
     if (file.prefix !== prefix) {
-      throw refused(
+      throw rejected(
         `${name} uses the subject prefix "${file.prefix}", but ${own} uses "${prefix}". All organizations need the same prefix.`,
       );
     }
@@ -156,7 +158,7 @@ export function addOrganization(
           `${path} has the fingerprint ${fingerprintOf(file)}, but ${name} has had ${fingerprintOf(before)}. Continue only if ${name} confirms the new fingerprint by phone or in person.`,
         );
     } else if (before !== undefined && before.exportedAt > file.exportedAt) {
-      throw refused(
+      throw rejected(
         `${path} was exported at ${file.exportedAt}, but you have already added a later file of ${name}, from ${before.exportedAt}.`,
       );
     }
@@ -167,7 +169,7 @@ export function addOrganization(
 /** Throws unless `name` is another organization whose file was added. */
 export function requireAddedOrganization(clusterDir: ClusterDirectory, name: string) {
   if (name === requireOrganization(clusterDir)) {
-    throw refused(`${name} is your own organization. To leave, remove all the others.`);
+    throw rejected(`${name} is your own organization. To leave, remove all the others.`);
   }
   const file = storedFile(clusterDir, name);
   if (file !== undefined) return file;

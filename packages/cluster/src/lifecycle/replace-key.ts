@@ -10,7 +10,7 @@ import { asHash, configOf, decodeBlock, orThrow } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { linkFile, movePath, removeFile } from '@cairn/platform/files';
 import { drawDirectory, renumberData } from '@cairn/store';
-import { readTextOrFail, refused, writeSecret } from '@cairn/toolkit';
+import { readTextOrFail, rejected, writeSecret } from '@cairn/toolkit';
 import { generateSeed, publicKeyOf } from '../directory/keys.ts';
 import { readStore } from '../directory/stored-data.ts';
 import { destroyFile } from './old-keys.ts';
@@ -70,13 +70,13 @@ async function requireNoMember({ name, directory }: Orderer): Promise<void> {
   );
   // Any orderer that has run has data, so an empty directory must be the wrong one.
   if (channels === null) {
-    throw refused(
+    throw rejected(
       `${directory} contains no data for ${name}, so nothing was changed. Run this command with the same environment variables as the orderer, such as CAIRN_DIRECTORY.`,
     );
   }
   const [first] = channels;
   if (first === undefined) return;
-  throw refused(
+  throw rejected(
     `According to its data, ${name} is still a member of ${first.name}, so nothing was changed. Start it, run "cairn member remove ${name} -c ${first.name}", and try again. If it was removed while it was down, delete its old blocks with "cairn member leave ${name} -c ${first.name}".`,
   );
 }

@@ -68,7 +68,7 @@ export function unfinishedRotations(clusterDir: ClusterDirectory) {
 
 export interface RoundSteps {
   /** Throws if the orderer cannot leave its channels at the moment. */
-  ask(name: string): Promise<unknown>;
+  check(name: string): Promise<unknown>;
   /** Rotates one key. Returns false if the command must be run again later. */
   rotate(name: string, left: number): Promise<boolean>;
   note(sentence: string): void;
@@ -81,7 +81,7 @@ export interface RoundSteps {
 export async function rotateAll(
   clusterDir: ClusterDirectory,
   first: string | null,
-  { ask, rotate, note }: RoundSteps,
+  { check, rotate, note }: RoundSteps,
 ): Promise<void> {
   const names = requireClusterFile(clusterDir).orderers.map(({ name }) => name);
   const halfDone = names.filter((name) => isHalfDone(clusterDir, name));
@@ -103,7 +103,7 @@ export async function rotateAll(
     // Skip the up-front check if an interrupted rotation has left one orderer outside its channels,
     // because the check would fail for the other orderers. Each orderer is still checked just
     // before its key is rotated.
-    if (halfDone.length === 0) for (const name of names) await ask(name);
+    if (halfDone.length === 0) for (const name of names) await check(name);
     const others = names.filter((name) => name !== first);
     // An interrupted rotation may have generated its new key before the theft. Finish that rotation
     // first, and then rotate that orderer's key again along with the other keys.

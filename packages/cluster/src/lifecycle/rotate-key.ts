@@ -28,16 +28,16 @@ import {
   type CommandError,
   parseJsonFile,
   readTextOrFail,
-  refused,
+  rejected,
   writeSecret,
 } from '@cairn/toolkit';
 import { CairnError, cairnError } from '@cairn/transport';
 import { z } from 'zod';
 import {
   type Administration,
-  askOrderers,
   forEachConcurrently,
   mapConcurrently,
+  queryOrderers,
 } from '../channels/administration.ts';
 import type { SignerInput } from '../channels/approvals.ts';
 import { sendChange, waitForMembership } from '../channels/change.ts';
@@ -82,11 +82,11 @@ export interface RotationContext extends Administration {
  * Throws the replacement procedure in an organization. The two changes of a rotation cannot be
  * signed together, and the channel would lack a voter while the second one collects signatures.
  */
-export function refuseRotationInOrganization(clusterDir: ClusterDirectory, name = 'OLD'): void {
+export function rejectRotationInOrganization(clusterDir: ClusterDirectory, name = 'OLD'): void {
   const own = organizationOf(clusterDir);
   if (own === null) return;
   const message = 'No key was rotated. In an organization, rotate a key by replacing its orderer:';
-  throw refused(message, replacementSteps(name, own));
+  throw rejected(message, replacementSteps(name, own));
 }
 
 /** A replacement is a single change, so administrators can sign it in turn. */
@@ -117,7 +117,7 @@ export async function rotateKey(context: RotationContext) {
   if ((await keyNow()) === oldKey) await leaveAll(context, oldKey, channels);
   if (isHere) await restartWithNextKey(context, oldKey);
   for (const { channel } of ended) {
-    const copies = await judgeCopies(await askOrderers([name], channel, context), context, 0);
+    const copies = await judgeCopies(await queryOrderers([name], channel, context), context, 0);
     await deleteCopies(
       copies.filter((copy) => copy.standing === 'channelRemoved'),
       input,
@@ -166,18 +166,18 @@ async function leaveAll(
     forEachConcurrently(channels, async ({ channel }) =>
       leave(context, await readConfirmedState(channel, context), key),
     );
-  const isRefused = (error: unknown) =>
+  const isRejected = (error: unknown) =>
     error instanceof CairnError && error.code === 'QUORUM_AT_RISK';
   let failures = await leaveEach();
   // Once the orderer has left some channels, retry the remaining channels, because a peer may have
   // been busy only briefly.
   const isPartly = failures.length < channels.length;
-  for (let tries = 0; isPartly && tries < TRIES_MAX && failures.some(isRefused); tries++) {
+  for (let tries = 0; isPartly && tries < TRIES_MAX && failures.some(isRejected); tries++) {
     await sleep(TRY_AGAIN_MS);
     failures = await leaveEach();
   }
   // Another orderer has stopped since the check. Nothing has changed yet, so cancel the rotation.
-  if (!isPartly && failures.some(isRefused)) {
+  if (!isPartly && failures.some(isRejected)) {
     removeFile(clusterDir.rotation(name));
     removeFile(clusterDir.nextSigningSeed(name));
   }
@@ -199,8 +199,8 @@ async function restartWithNextKey(
 
 async function keyOf(context: RotationContext): Promise<string> {
   const { name } = context;
-  const answer = await askOrderer(name, 'mychannel', context);
-  if (answer !== null) return answer.key;
+  const reply = await askOrderer(name, 'mychannel', context);
+  if (reply !== null) return reply.key;
   const message = `${name} is not responding. It must be running while its key is rotated, so start it first.`;
   throw cairnError('NO_ANSWER', { message });
 }
@@ -219,7 +219,7 @@ async function resumeRotation(context: RotationContext): Promise<ActiveRotation 
   const path = clusterDir.rotation(name);
   if (!existsSync(path)) return null;
   const { key, channels } = parseJsonFile(path, readTextOrFail(path), rotationSchema, (fault) =>
-    refused(
+    rejected(
       `${fault} Delete the file, and add ${name} to any channel that it has left with "cairn member add".`,
     ),
   );
@@ -247,7 +247,7 @@ async function beginRotation(context: RotationContext): Promise<ActiveRotation> 
 
 /** A partially removed channel cannot accept the new key, and would treat the orderer as lost. */
 const unfinishedRemoval = (channel: string): CommandError =>
-  refused(
+  rejected(
     `The removal of ${channel} is incomplete. Run "cairn channel remove -c ${channel}" again first.`,
   );
 
@@ -259,7 +259,7 @@ export async function checkRotation(context: RotationContext): Promise<Rotation>
   const { name, clusterDir } = context;
   const key = await keyOf(context);
   if (hasData(clusterDir, name) && runningProcess(clusterDir, name) === null) {
-    throw refused(
+    throw rejected(
       `${name} was not started by "cairn up" or "cairn orderer start". Start it with one of those commands first.`,
     );
   }
@@ -269,7 +269,7 @@ export async function checkRotation(context: RotationContext): Promise<Rotation>
     if (config.removed) throw unfinishedRemoval(channel);
     const member = config.members.find((each) => each.name === name);
     if (member === undefined) {
-      throw refused(
+      throw rejected(
         `${name} is still leaving ${channel}, and needs its key until then. See "cairn status -c ${channel}".`,
       );
     }
@@ -298,18 +298,18 @@ async function requireVoters(
 ): Promise<void> {
   const { name } = context;
   const voters = votersOf(config).length;
-  if (voters % 2 === 0) throw refused(describeEvenVoters(context, channel, voters));
+  if (voters % 2 === 0) throw rejected(describeEvenVoters(context, channel, voters));
   if (voters === 1) {
-    throw refused(
+    throw rejected(
       `${name} is the only voter of ${channel}. Add two more voters with "cairn member add ORDERER,ORDERER -c ${channel}", run this command again, and then remove them.`,
     );
   }
-  const asked = await surveyChannel(context, channel, participantsOf(config));
+  const survey = await surveyChannel(context, channel, participantsOf(config));
   const others = config.members.filter((member) => member.role === 'voter' && member.name !== name);
-  const down = others.filter((other) => !hasVote(asked, other.name));
+  const down = others.filter((other) => !hasVote(survey, other.name));
   if (others.length - down.length > others.length / 2) return;
   const names = down.map((other) => other.name).join(', ');
-  throw refused(
+  throw rejected(
     `${channel} would lose its quorum without ${name}, because ${names} is down or not voting. Start it first. If it is lost, try "cairn member replace ${name} ORDERER -c ${channel}".`,
   );
 }
@@ -358,8 +358,8 @@ async function join(
   const { name } = context;
   const state = await readConfirmedState(channel, context);
   // The orderer has just started, so on a busy machine the first request may time out.
-  const ask = () => announceTo(name, state, context);
-  await ask().catch(ask);
+  const announce = () => announceTo(name, state, context);
+  await announce().catch(announce);
   // Use the known key: an attacker with the orderer's login could report a different one.
   const added = { name: parseOrdererName(name), key, role };
   await change(context, state, (members) =>

@@ -104,7 +104,7 @@ async function launchAndWait(
   await waitFor(clusterDir, { name: program.name, started, timeoutMs, look });
 }
 
-const natsAnswers = (clusterDir: ClusterDirectory): Promise<boolean> =>
+const isNatsResponding = (clusterDir: ClusterDirectory): Promise<boolean> =>
   lookAtNats(requireClusterFile(clusterDir).nats).then(
     ({ greeting }) => greeting.startsWith('INFO '),
     () => false,
@@ -112,7 +112,7 @@ const natsAnswers = (clusterDir: ClusterDirectory): Promise<boolean> =>
 
 /** Returns whether the cluster's NATS server is running, even if it was started manually. */
 export const isNatsRunning = async (clusterDir: ClusterDirectory): Promise<boolean> =>
-  runningProcess(clusterDir, natsServerName) !== null || (await natsAnswers(clusterDir));
+  runningProcess(clusterDir, natsServerName) !== null || (await isNatsResponding(clusterDir));
 
 export async function startNatsServer(
   clusterDir: ClusterDirectory,
@@ -128,7 +128,9 @@ export async function startNatsServer(
     parameters: ['--config', natsConfiguration],
     environment: natsServerEnvironment(environmentWithoutSettings(process.env)),
   };
-  await launchAndWait(clusterDir, server, NATS_READY_TIMEOUT_MS, () => natsAnswers(clusterDir));
+  await launchAndWait(clusterDir, server, NATS_READY_TIMEOUT_MS, () =>
+    isNatsResponding(clusterDir),
+  );
 }
 
 const cairnProcess = (name: string, words: readonly string[], variables: Environment): Launch => ({
@@ -230,18 +232,18 @@ export const waitForCatchUp = (
     let reported = '';
     const look = async (): Promise<PollResult<CatchUpResult>> => {
       const channels = await surveyAllChannels(connection);
-      const waiting = channels.filter((asked) => isWaitingIn(asked, name));
+      const waiting = channels.filter((survey) => isWaitingIn(survey, name));
       if (waiting.length > 0) {
-        const hasAnswered = waiting.every(
+        const hasReplied = waiting.every(
           ({ answers, namesakes }) =>
-            namesakes?.includes(name) || answers.some((answer) => answer.orderer === name),
+            namesakes?.includes(name) || answers.some((reply) => reply.orderer === name),
         );
-        const isOverdue = hasAnswered && performance.now() > electionDeadlineMs;
+        const isOverdue = hasReplied && performance.now() > electionDeadlineMs;
         const why = isOverdue ? await explainMissingLeader(clusterDir, name, waiting) : null;
         const names = waiting.map(({ channel }) => channel).join(', ');
         return why === null ? { problem: `a leader of ${names}` } : { result: why };
       }
-      const stopped = channels.flatMap((asked) => stoppedIn(asked, name));
+      const stopped = channels.flatMap((survey) => stoppedIn(survey, name));
       const stuck = stopped.find(({ willRejoin }) => !willRejoin);
       if (stuck === undefined) stuckDeadlineMs = performance.now() + ELECTION_MS;
       else if (performance.now() > stuckDeadlineMs) {
@@ -282,11 +284,13 @@ function stoppedIn({ channel, answers }: ChannelAnswers, name: string) {
  * Returns whether the orderer is unresponsive in the channel, holds another ledger with its name, or
  * considers itself a member but knows of no leader.
  */
-export function isWaitingIn(asked: ChannelAnswers, name: string): boolean {
-  const own = asked.answers.find(({ orderer }) => orderer === name)?.info;
-  if (asked.namesakes?.includes(name)) return true;
+export function isWaitingIn(survey: ChannelAnswers, name: string): boolean {
+  const own = survey.answers.find(({ orderer }) => orderer === name)?.info;
+  if (survey.namesakes?.includes(name)) return true;
   if (own === undefined) {
-    return channelStatus(asked).members.some((each) => each.name === name && each.state === 'down');
+    return channelStatus(survey).members.some(
+      (each) => each.name === name && each.state === 'down',
+    );
   }
   const isMember = own.members.some((member) => member.name === name);
   return isMember && own.leader === null && own.state !== 'stopped';
@@ -312,7 +316,7 @@ export async function explainMissingLeader(
     const sentence = `${orderer} holds another ledger named ${clash.channel}. ${remedies.CHANNEL_ID_DIFFERS}`;
     return { standing: '', stale: [sentence] };
   }
-  const short = channels.find((asked) => !canFormQuorum(asked));
+  const short = channels.find((survey) => !canFormQuorum(survey));
   if (short === undefined) return null;
   const { channel, up, voters, quorum, members } = channelStatus(short);
   const isAlone =

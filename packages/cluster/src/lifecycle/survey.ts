@@ -33,12 +33,12 @@ export async function surveyChannels(
   const orderers = connection.cluster?.orderers.map(({ name }) => name) ?? [];
   const surveys: ChannelAnswers[] = [];
   const survey = async ([at, channel]: [number, string]): Promise<void> => {
-    const asked = await surveyChannel(connection, channel, orderers);
+    const survey = await surveyChannel(connection, channel, orderers);
     const hasSwitched =
-      asked.answers.length === 0 &&
-      asked.namesakes !== undefined &&
+      survey.answers.length === 0 &&
+      survey.namesakes !== undefined &&
       (await followRecreated(channel, connection));
-    surveys[at] = hasSwitched ? await surveyChannel(connection, channel, orderers) : asked;
+    surveys[at] = hasSwitched ? await surveyChannel(connection, channel, orderers) : survey;
   };
   const failures = await forEachConcurrently([...channels.entries()], survey, CHANNELS_IN_FLIGHT);
   if (failures.length > 0) throw failures[0];
@@ -101,17 +101,17 @@ export async function describeQuorumRisk(
   clusterDir: ClusterDirectory,
   orderer: string,
 ): Promise<QuorumRisk | null> {
-  const answers = await withClusterUser(clusterDir, clientName, surveyAllChannels);
-  const needing = answers.filter((asked) => isNeeded(asked, orderer));
+  const replies = await withClusterUser(clusterDir, clientName, surveyAllChannels);
+  const needing = replies.filter((survey) => isNeeded(survey, orderer));
   if (needing.length === 0) return null;
   const channels = needing.map(({ channel }) => channel).join(', ');
   const { up, voters, quorum } = channelStatus(needing[0]!);
   const { overdue } = needing[0]!;
-  const doubt =
+  const caveat =
     overdue === undefined
       ? ''
       : ` ${overdue.join(', ')} did not respond in time, but may be running.`;
-  const reason = `Stopping ${orderer} would halt ordering in ${channels}: ${up} of ${voters} voters are up, and ${quorum} are needed.${doubt}`;
+  const reason = `Stopping ${orderer} would halt ordering in ${channels}: ${up} of ${voters} voters are up, and ${quorum} are needed.${caveat}`;
   const small = needing
     .map(channelStatus)
     .find(
@@ -130,12 +130,12 @@ export async function describeQuorumRisk(
  * orderer is not a member of any channel.
  */
 export function catchUpProgress(channels: readonly ChannelAnswers[], orderer: string) {
-  const shares = channels.flatMap((asked) => {
-    const { channel, height, members } = channelStatus(asked);
+  const shares = channels.flatMap((survey) => {
+    const { channel, height, members } = channelStatus(survey);
     const member = members.find(({ name }) => name === orderer);
     if (member === undefined || member.leaving || awaitsConsent(member)) return [];
     const { role, lag } = member;
-    const votes = hasVote(asked, orderer);
+    const votes = hasVote(survey, orderer);
     // For an unresponsive member, `height` is only the last value that the leader saw.
     const here = hasReported(member) ? (member.height ?? 0) : 0;
     const vote = role === 'voter' && !votes ? ', no vote yet' : '';

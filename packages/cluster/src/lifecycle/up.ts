@@ -58,7 +58,7 @@ export type Progress = (step: string) => void;
 
 export type RunningCluster = Awaited<ReturnType<typeof bringUp>>;
 
-const ASK_TIMEOUT_MS = 2_000;
+const QUERY_TIMEOUT_MS = 2_000;
 /** The longest wait for the next channel to elect a leader. */
 const LEADER_TIMEOUT_MS = 30_000;
 const POLL_MS = 100;
@@ -108,19 +108,19 @@ async function waitForLeaders(clusterDir: ClusterDirectory, channels: readonly s
   let unsettled: readonly string[] | null = null;
   let problems: string[] = [];
   const look = async (connection: Connection): Promise<true | null> => {
-    const asked = await (unsettled === null
+    const surveys = await (unsettled === null
       ? surveyAllChannels(connection)
       : surveyChannels(connection, unsettled));
-    for (const { channel, leader } of asked.map(channelStatus)) {
+    for (const { channel, leader } of surveys.map(channelStatus)) {
       if (leader === null) leaders.delete(channel);
       else leaders.set(channel, leader);
     }
     const isSettled = (each: ChannelAnswers): boolean =>
       leaders.has(each.channel) && !running.some(({ name }) => isWaitingIn(each, name));
-    unsettled = asked.filter((each) => !isSettled(each)).map(({ channel }) => channel);
+    unsettled = surveys.filter((each) => !isSettled(each)).map(({ channel }) => channel);
     if (!channels.every((channel) => leaders.has(channel))) return null;
     const late = running.flatMap(({ name }) => {
-      const waiting = asked.filter((each) => isWaitingIn(each, name));
+      const waiting = surveys.filter((each) => isWaitingIn(each, name));
       return waiting.length === 0 ? [] : [{ name, waiting }];
     });
     problems = [];
@@ -144,7 +144,7 @@ async function waitForLeaders(clusterDir: ClusterDirectory, channels: readonly s
 /** The first line of the console's plain-text page contains its version. */
 async function isCurrentVersion(url: string): Promise<boolean> {
   const headers = { Accept: 'text/plain' };
-  const page = await fetch(url, { headers, signal: AbortSignal.timeout(ASK_TIMEOUT_MS) })
+  const page = await fetch(url, { headers, signal: AbortSignal.timeout(QUERY_TIMEOUT_MS) })
     .then((response) => response.text())
     .catch(() => '');
   return page.startsWith(`Cairn ${version},`);

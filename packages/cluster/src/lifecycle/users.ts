@@ -12,7 +12,7 @@ import {
   isBlankFile,
   notFound,
   readSeedFile,
-  refused,
+  rejected,
   unavailable,
   until,
   usageError,
@@ -112,7 +112,7 @@ export function addHttpUser(clusterDir: ClusterDirectory, spec: Omit<UserSpec, '
       writeHttpTokens(clusterDir, name, [entry]);
       current = entry;
     } else if (!satisfiesLifetime(present, lifetimeMs)) {
-      throw refused(
+      throw rejected(
         `${name} already exists, and its token ${describeExpiry(present)}. To replace the token, run "cairn user rotate ${name} --expires DURATION".`,
       );
     } else if (isFirst) writeHttpTokens(clusterDir, name, tokens);
@@ -141,10 +141,12 @@ export function rotateToken(
       if (!readUsers(clusterDir).some((user) => user.name === name)) {
         throw noSuchUser(clusterDir, name);
       }
-      throw refused(`${name} is a NATS user, and only REST API tokens can be rotated.`);
+      throw rejected(`${name} is a NATS user, and only REST API tokens can be rotated.`);
     }
     if (!readHttpUsers(clusterDir).tokensRequired) {
-      throw refused(`Cannot rotate a token: "tokensRequired" is false in ${clusterDir.httpUsers}.`);
+      throw rejected(
+        `Cannot rotate a token: "tokensRequired" is false in ${clusterDir.httpUsers}.`,
+      );
     }
     if (present.expiresAt !== undefined && lifetimeMs === undefined) {
       throw usageError(
@@ -339,7 +341,7 @@ function requireUser(
   if (present === undefined) return;
   if (present.kind === kind && describeAccess(present.access) === describeAccess(access)) return;
   const where = present.kind === 'nats' ? 'NATS' : 'the REST API';
-  throw refused(
+  throw rejected(
     `${name} already exists as a user of ${where} and may ${describeAccess(present.access)}. Choose another name, or run "cairn user remove ${name}" first.`,
   );
 }

@@ -10,7 +10,7 @@ import { fromBase64 } from '@cairn/ledger';
 import { movePath, writeFile } from '@cairn/platform/files';
 import { notFound } from '@cairn/toolkit';
 import { CairnError, cairnError, type JoinReply } from '@cairn/transport';
-import { noAnswerError, requestFrom } from '../channels/administration.ts';
+import { noReplyError, requestFrom } from '../channels/administration.ts';
 import type { Connection } from '../connection.ts';
 import { requireClusterFile, setChannelsListed } from '../directory/cluster-file.ts';
 import { forgetConsent } from '../directory/consent.ts';
@@ -34,22 +34,22 @@ export async function planWithdrawal(
   const { clusterDir, patient } = connection;
   requireOrganization(clusterDir);
   const own = requireClusterFile(clusterDir).orderers.map(({ name }) => name);
-  const ask = async (name: string) => {
+  const query = async (name: string) => {
     const reply = await askOrderer(name, channel, patient);
     // An orderer that is down would serve the channel again after its next start.
-    if (reply === null) throw noAnswerError(name);
+    if (reply === null) throw noReplyError(name);
     return reply;
   };
-  const replies = await Promise.all(own.map(ask));
+  const replies = await Promise.all(own.map(query));
   const channelId =
     connection.channelIdOf(channel) ?? replies.find((it) => it.channelId !== null)?.channelId;
   if (channelId == null) throw notFound(`None of your orderers has joined ${channel}.`);
   const holders = replies
     .filter((reply) => reply.state === 'active' && reply.channelId === channelId)
     .map(({ orderer }) => orderer);
-  const asked = await surveyChannel({ ...connection, channelIdOf: () => channelId }, channel, own);
-  const { leader, up, voters, quorum } = channelStatus(asked);
-  const remaining = up - own.filter((name) => hasVote(asked, name)).length;
+  const survey = await surveyChannel({ ...connection, channelIdOf: () => channelId }, channel, own);
+  const { leader, up, voters, quorum } = channelStatus(survey);
+  const remaining = up - own.filter((name) => hasVote(survey, name)).length;
   const outcome = remaining < quorum ? 'stops ordering' : 'continues';
   const effect =
     leader === null

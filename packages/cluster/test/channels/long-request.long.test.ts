@@ -45,8 +45,8 @@ function request(orderer: string): Promise<unknown> {
 }
 
 test('a request waits for an orderer that works longer than the timeout', async () => {
-  const own = await serveBackups('orderer1', (asked) => {
-    setTimeout(() => asked.respond(utf8('{"path":"/copy"}')), 2 * TIMEOUT_MS);
+  const own = await serveBackups('orderer1', (survey) => {
+    setTimeout(() => survey.respond(utf8('{"path":"/copy"}')), 2 * TIMEOUT_MS);
   });
   expect(await request('orderer1')).toEqual({ path: '/copy' });
   await own.close();

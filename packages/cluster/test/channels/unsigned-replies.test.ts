@@ -5,9 +5,9 @@ import { dirname, join } from 'node:path';
 import { type Approval, type ChannelSettings, toHex } from '@cairn/ledger';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { createMemoryBroker } from '@cairn/test/support/memory';
-import { answersOf, firstVoters, ModelChannel } from '@cairn/test/support/model-channel';
+import { firstVoters, ModelChannel, repliesOf } from '@cairn/test/support/model-channel';
 import { serveScriptedChannel } from '@cairn/test/support/scripted-channel';
-import { cairnError, headerNames, refusal, subjectsOf } from '@cairn/transport';
+import { cairnError, headerNames, rejection, subjectsOf } from '@cairn/transport';
 import { expect, onTestFinished, test } from 'vitest';
 import { loadSigners } from '../../src/channels/approvals.ts';
 import { sendChange } from '../../src/channels/change.ts';
@@ -32,7 +32,7 @@ function scriptedCluster({ servedAs = 'mychannel', hasAdministrator = true } = {
   const broker = createMemoryBroker();
   const bus = broker.connect({ name: 'orderer1' });
   const subjects = subjectsOf();
-  const story = () => ({ blocks, height: blocks.size, tree: answersOf(blocks) });
+  const story = () => ({ blocks, height: blocks.size, tree: repliesOf(blocks) });
   serveScriptedChannel(bus, servedAs, 'orderer1', story);
   const requests: { ended?: { approvals: Approval[] }; approvals?: Approval[] }[] = [];
   const key = publicKeyOf(clusterDir.signingSeed('stranger'));
@@ -44,10 +44,10 @@ function scriptedCluster({ servedAs = 'mychannel', hasAdministrator = true } = {
     bus.subscribe(subjects.admin('orderer1', verb), (message) => {
       requests.push(JSON.parse(Buffer.from(message.payload).toString()));
       // Like an orderer that missed its removal, refuse the first request to leave.
-      const isRefused = verb === 'leave' && requests.length % 2 === 1;
-      const refused = refusal('STILL_A_MEMBER');
-      const headers = isRefused ? { [headerNames.errorCode]: `${refused.status}` } : {};
-      bus.publish(message.reply!, Buffer.from(JSON.stringify(isRefused ? refused : reply)), {
+      const isRejected = verb === 'leave' && requests.length % 2 === 1;
+      const rejected = rejection('STILL_A_MEMBER');
+      const headers = isRejected ? { [headerNames.errorCode]: `${rejected.status}` } : {};
+      bus.publish(message.reply!, Buffer.from(JSON.stringify(isRejected ? rejected : reply)), {
         headers,
       });
       bus.flush();
@@ -55,9 +55,9 @@ function scriptedCluster({ servedAs = 'mychannel', hasAdministrator = true } = {
   }
   bus.subscribe(subjects.configure(servedAs), (message) => {
     requests.push(JSON.parse(Buffer.from(message.payload).toString()));
-    const refused = refusal('NOT_APPROVED', { channel: servedAs, channelId: blocks.channelId });
-    const headers = { [headerNames.errorCode]: `${refused.status}` };
-    bus.publish(message.reply!, Buffer.from(JSON.stringify(refused)), { headers });
+    const rejected = rejection('NOT_APPROVED', { channel: servedAs, channelId: blocks.channelId });
+    const headers = { [headerNames.errorCode]: `${rejected.status}` };
+    bus.publish(message.reply!, Buffer.from(JSON.stringify(rejected)), { headers });
     bus.flush();
   });
   bus.flush();

@@ -7,7 +7,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { moveDirectory } from '../../src/directory/move-directory.ts';
 
 /** Returns a directory in which every rename fails with this code. */
-function folderThatAnswers(inside: string): string {
+function folderThatReturns(inside: string): string {
   const folder = temporaryFolder();
   const rename = vi.spyOn(fs, 'renameSync').mockImplementation((from) => {
     const code = String(from).startsWith(folder) ? inside : 'EXDEV';
@@ -25,7 +25,7 @@ test('a backup is copied directly to its final name', async () => {
   const data = temporaryFolder();
   mkdirSync(join(data, 'newest'));
   writeFileSync(join(data, 'newest', 'data.mdb'), 'blocks');
-  const bucket = folderThatAnswers('ENOSYS');
+  const bucket = folderThatReturns('ENOSYS');
   const moved = await moveDirectory(join(data, 'newest'), bucket);
   expect(readFileSync(join(moved, 'data.mdb'), 'utf8')).toBe('blocks');
   expect([readdirSync(data), readdirSync(bucket)]).toEqual([[], ['newest']]);

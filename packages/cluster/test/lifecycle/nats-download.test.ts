@@ -95,10 +95,10 @@ test.each([
 
 test('endless, unanswered and missing downloads are rejected', async () => {
   const sha256 = '0'.repeat(64);
-  const refusal = (url: string) => download({ url, sha256 }).done;
-  await expect(refusal(`${address}/endless`)).rejects.toThrow(/larger than 33.6 MB/);
-  await expect(refusal(`${address}/missing`)).rejects.toThrow(/returned 404/);
-  await expect(refusal('http://127.0.0.1:1/')).rejects.toThrow(/ECONNREFUSED|bad port/);
+  const rejection = (url: string) => download({ url, sha256 }).done;
+  await expect(rejection(`${address}/endless`)).rejects.toThrow(/larger than 33.6 MB/);
+  await expect(rejection(`${address}/missing`)).rejects.toThrow(/returned 404/);
+  await expect(rejection('http://127.0.0.1:1/')).rejects.toThrow(/ECONNREFUSED|bad port/);
 });
 
 test('a mirror uses the pinned checksum, and an unknown platform needs an explicit one', () => {

@@ -9,7 +9,7 @@ afterEach(() => {
   server?.close();
 });
 
-async function answering(status: number, body: string): Promise<string> {
+async function responding(status: number, body: string): Promise<string> {
   const opened = createServer((_request, response) => response.writeHead(status).end(body));
   server = opened;
   return `http://127.0.0.1:${await listenOnLoopback(opened)}`;
@@ -21,7 +21,7 @@ describe('the readiness check of an orderer', () => {
   test("reports the orderer's first problem", async () => {
     const fine = { channel: 'audit', problem: null };
     const late = { channel: 'mychannel', code: 'NO_LEADER', problem: 'It knows no leader.' };
-    const url = await answering(503, withChannels(fine, late));
+    const url = await responding(503, withChannels(fine, late));
     expect(firstProblem((await fetchReadiness(url))!)).toBe('mychannel: It knows no leader.');
   });
 
@@ -30,7 +30,7 @@ describe('the readiness check of an orderer', () => {
     [true, 'a channel without a leader', withChannels({ code: 'NO_LEADER', problem: 'No.' })],
     [true, 'no channel', '{"ready":false,"code":"NOT_FOUNDED","channels":[]}'],
   ])('returns isOpen = %s for an orderer with %s', async (expected, _what, body) => {
-    expect(isOpen((await fetchReadiness(await answering(503, body)))!)).toBe(expected);
+    expect(isOpen((await fetchReadiness(await responding(503, body)))!)).toBe(expected);
   });
 
   test('returns null if the orderer does not respond', async () => {

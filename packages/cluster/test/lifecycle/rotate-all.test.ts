@@ -37,7 +37,7 @@ beforeEach(() => {
 async function round(first: string | null, interruptedAt = Number.POSITIVE_INFINITY) {
   const [rotated, notes]: [string[], string[]] = [[], []];
   const steps = {
-    ask: async () => {},
+    check: async () => {},
     rotate: async (name: string) => {
       rotated.push(name);
       const isInterrupted = rotated.length === interruptedAt;

@@ -11,7 +11,7 @@ function channel(name: string, height: number, node: number): ChannelAnswers {
     active: true,
     height: 0,
   }));
-  const answer = (orderer: string, own: object): InfoAnswer => ({
+  const respond = (orderer: string, own: object): InfoAnswer => ({
     orderer,
     info: {
       status: 200,
@@ -35,7 +35,10 @@ function channel(name: string, height: number, node: number): ChannelAnswers {
       ...own,
     } as InfoAnswer['info'],
   });
-  return { channel: name, answers: [answer('orderer1', { height, node }), answer('orderer2', {})] };
+  return {
+    channel: name,
+    answers: [respond('orderer1', { height, node }), respond('orderer2', {})],
+  };
 }
 
 test('reports the missing blocks of an orderer for each channel, with its height', () => {

@@ -37,9 +37,9 @@ describe('cairn user add', () => {
     ['yes', 0, true],
   ])(
     'asks for confirmation before adding the first token, which makes the REST API require tokens: %s',
-    async (answer, exitCode, isClosed) => {
+    async (reply, exitCode, isClosed) => {
       const { clusterDir } = clusterThatIsDown();
-      const keyboard = Object.assign(Readable.from([`${answer}\n`]), { isTTY: true });
+      const keyboard = Object.assign(Readable.from([`${reply}\n`]), { isTTY: true });
       const stdin = vi
         .spyOn(process, 'stdin', 'get')
         .mockReturnValue(keyboard as typeof process.stdin);

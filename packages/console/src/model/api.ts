@@ -29,7 +29,7 @@ const PATIENCE_MS = 30_000;
 let waitingSinceMs: number | null = null;
 
 /** A timeout does not distinguish a busy gateway from a dead connection. */
-export const unanswered = (): ApiError =>
+export const timedOut = (): ApiError =>
   waitingSinceMs !== null && performance.now() - waitingSinceMs > PATIENCE_MS
     ? unreachable()
     : new ApiError('SLOW', 'Waiting for the gateway …');
@@ -97,13 +97,13 @@ export async function request(path: string, init: RequestInit = {}): Promise<Res
     // The request was canceled because the page was hidden, so it no longer counts as waiting for
     // the gateway.
     if (init.signal?.reason?.name === 'AbortError') waitingSinceMs = null;
-    throw signal.aborted ? unanswered() : unreachable();
+    throw signal.aborted ? timedOut() : unreachable();
   } finally {
     clearTimeout(timer);
   }
 }
 
-export async function ask(path: string, init: RequestInit = {}): Promise<Response> {
+export async function fetchOk(path: string, init: RequestInit = {}): Promise<Response> {
   const response = await request(path, init);
   if (response.ok) return response;
   const { error } = await response.json().catch(() => ({ error: undefined }));
@@ -116,7 +116,7 @@ export async function ask(path: string, init: RequestInit = {}): Promise<Respons
 }
 
 const json = async <T>(path: string, init?: RequestInit): Promise<T> =>
-  (await ask(path, init)).json();
+  (await fetchOk(path, init)).json();
 
 type Whoami = { readonly user: string | null; readonly subject: string | null };
 
@@ -143,7 +143,7 @@ type Ledger = Pick<ChannelInfo, 'channel' | 'channelId'>;
 /** Fetches the canonical bytes of a block. */
 export async function blockBytes(ledger: Ledger, block: number): Promise<Uint8Array> {
   const path = `${channelPath(ledger.channel)}/blocks/${block}?channelId=${ledger.channelId}`;
-  const response = await ask(path, { headers: { Accept: 'application/octet-stream' } });
+  const response = await fetchOk(path, { headers: { Accept: 'application/octet-stream' } });
   return new Uint8Array(await response.arrayBuffer());
 }
 
@@ -195,7 +195,7 @@ export const newestVersion = async (ledger: Ledger, key: string): Promise<number
 
 /** Fetches the proof file for a transaction. */
 export const transactionProof = async (channel: string, id: string): Promise<Blob> =>
-  (await ask(`${channelPath(channel)}/proof?id=${encodeURIComponent(id)}`)).blob();
+  (await fetchOk(`${channelPath(channel)}/proof?id=${encodeURIComponent(id)}`)).blob();
 
 const CONTROLS = 'cairn-controls';
 
@@ -210,19 +210,19 @@ export function storeControlsKey(): void {
   history.replaceState(null, '', location.pathname + location.search);
 }
 
-const askLocal = (path: string, method = 'POST'): Promise<LocalCluster> =>
+const requestLocal = (path: string, method = 'POST'): Promise<LocalCluster> =>
   json(`${root}v1/local${path}`, { method, headers: { 'Cairn-Controls': kept(CONTROLS) ?? '' } });
 
 /** Returns null if this page is not allowed to control a local cluster. */
 export async function localCluster(): Promise<LocalCluster | null> {
   if (kept(CONTROLS) === null) return null;
   try {
-    return await askLocal('', 'GET');
+    return await requestLocal('', 'GET');
   } catch (error) {
     // The key is invalid or belongs to another cluster.
     const transient = ['SLOW', 'UNREACHABLE', 'AUTH_UNAVAILABLE', 'ISSUER_UNAVAILABLE'];
-    const isRefused = error instanceof ApiError && !transient.includes(error.code);
-    if (isRefused) forget(CONTROLS);
+    const isRejected = error instanceof ApiError && !transient.includes(error.code);
+    if (isRejected) forget(CONTROLS);
     return null;
   }
 }
@@ -234,11 +234,11 @@ let acting: Promise<unknown> = Promise.resolve();
  * of the browser's connections.
  */
 export function actOnOrderer(orderer: string, action: ProcessAction): Promise<LocalCluster> {
-  const acted = acting.then(() => askLocal(`/orderers/${orderer}/${action}`));
+  const acted = acting.then(() => requestLocal(`/orderers/${orderer}/${action}`));
   acting = acted.catch(() => {});
   return acted;
 }
 
 /** Sets the generated load in transactions per second. 0 stops it. */
 export const sendLoad = (channel: string, perSecond: number): Promise<LocalCluster> =>
-  askLocal(`/load?channel=${encodeURIComponent(channel)}&perSecond=${perSecond}`);
+  requestLocal(`/load?channel=${encodeURIComponent(channel)}&perSecond=${perSecond}`);

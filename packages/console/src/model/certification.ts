@@ -18,7 +18,7 @@ export interface Certified {
 /** Null if the block is not known to be certified. */
 export type BlockCertificate = { readonly fault: string | null } | null;
 
-const ANSWERS_MAX = 3;
+const ATTEMPTS_MAX = 3;
 
 /** Errors to display. Other errors only mean that there is no checkpoint yet, or no response. */
 const faults: Readonly<Record<string, string>> = {
@@ -94,13 +94,13 @@ export class Certification {
 
   /** Compares a block with the certified block of the same number. Never rejects. */
   async certificateOf(number: number, hash: Uint8Array): Promise<BlockCertificate> {
-    const ask = async () => {
+    const attempt = async () => {
       const light = await this.#open();
       const proof = utf8Decode((await this.#fetch(`proof ${number}`)) ?? new Uint8Array(0));
       return await light.verifyBlock(number, proof ?? '');
     };
     try {
-      const certified = await fromSeveral(ask, { answersMax: ANSWERS_MAX, isBadAnswer });
+      const certified = await fromSeveral(attempt, { answersMax: ATTEMPTS_MAX, isBadAnswer });
       if (equalBytes(certified.hash, hash)) return { fault: null };
       const fault = `A majority has certified a different block ${number}, with the hash ${toHex(certified.hash)}.`;
       return { fault };

@@ -6,12 +6,12 @@
  */
 import type { HeaderJson } from '@cairn/ledger';
 import { resetApp } from '../browser/navigation.ts';
-import { ApiError, ask, type ChannelInfo, channelPath, unanswered, unreachable } from './api.ts';
+import { ApiError, type ChannelInfo, channelPath, fetchOk, timedOut, unreachable } from './api.ts';
 
 export interface LiveHandlers {
   event(name: string, data: string): void;
   /** Called for each response. `isNew` is true for the first one and after an interruption. */
-  answered(isNew: boolean): void;
+  connected(isNew: boolean): void;
   /** Called when a poll fails. Polling continues. */
   interrupted(error: ApiError): void;
 }
@@ -36,12 +36,12 @@ export function followLive(info: ChannelInfo, handlers: LiveHandlers): () => voi
   const poll = async (): Promise<void> => {
     const headers = { 'Last-Event-ID': lastId };
     const signal = AbortSignal.any([ended.signal, AbortSignal.timeout(timeoutMs)]);
-    const response = await ask(path, { headers, signal });
+    const response = await fetchOk(path, { headers, signal });
     const text = await response.text().catch(() => {
-      throw signal.aborted ? unanswered() : unreachable();
+      throw signal.aborted ? timedOut() : unreachable();
     });
     if (ended.signal.aborted) return;
-    handlers.answered(isNew);
+    handlers.connected(isNew);
     isNew = false;
     for (const { id, event, data } of text.split('\n\n').map(parseEvent)) {
       if (id !== undefined) lastId = id;
@@ -76,7 +76,10 @@ export function followLive(info: ChannelInfo, handlers: LiveHandlers): () => voi
 export async function* headersFrom(channel: string, number: number): AsyncGenerator<HeaderJson> {
   const ended = new AbortController();
   const headers = { 'Last-Event-ID': String(number - 1) };
-  const response = await ask(`${channelPath(channel)}/events`, { headers, signal: ended.signal });
+  const response = await fetchOk(`${channelPath(channel)}/events`, {
+    headers,
+    signal: ended.signal,
+  });
   const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
   try {
     for (let rest = ''; ; ) {

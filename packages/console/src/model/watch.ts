@@ -7,7 +7,7 @@
 import type { HeaderJson } from '@cairn/ledger';
 import type { BlockFill, LiveStep } from '@cairn/transport';
 import { byName } from '../text/text.ts';
-import { type ApiError, type ChannelInfo, channelInfo, unanswered } from './api.ts';
+import { type ApiError, type ChannelInfo, channelInfo, timedOut } from './api.ts';
 import type { Certified } from './certification.ts';
 import { Replay, type Role, type Scene } from './election.ts';
 import { followLive } from './event-stream.ts';
@@ -65,7 +65,7 @@ const SILENT_MS = 2_000;
 /** Election steps are delayed this long, because steps from other orderers may be in transit. */
 const GATHER_MS = 800;
 const SCENE_MS = 900;
-const ASK_CERTIFIED_EVERY_MS = 2_000;
+const CERTIFIED_POLL_MS = 2_000;
 /** Larger than the number of vote events in one response. */
 const KNOWN_VOTES_MAX = 1_000;
 
@@ -107,7 +107,7 @@ export class ChannelWatch {
   #sceneUntilMs = 0;
   #isVerifying = false;
   #startedAtMs = 0;
-  #answeredAtMs = 0;
+  #respondedAtMs = 0;
   /**
    * False while the incoming vote events belong to elections that happened before the page was
    * opened or while it was hidden.
@@ -164,7 +164,7 @@ export class ChannelWatch {
     const heardAtMs = this.orderers.get(name)?.heardAtMs ?? this.#startedAtMs;
     // Measure the orderer's silence up to the gateway's last response, so that a slow gateway does
     // not make the orderer appear down.
-    return this.#answeredAtMs - heardAtMs < SILENT_MS;
+    return this.#respondedAtMs - heardAtMs < SILENT_MS;
   }
 
   /** Returns `unknown` until a role has been received, and during an outage. */
@@ -235,14 +235,14 @@ export class ChannelWatch {
 
   #connect(): void {
     this.#startedAtMs = performance.now();
-    this.#answeredAtMs = this.#startedAtMs;
+    this.#respondedAtMs = this.#startedAtMs;
     this.#showsVotes = false;
     this.#refresh();
     void this.#updateCertified();
-    const certifying = setInterval(() => void this.#updateCertified(), ASK_CERTIFIED_EVERY_MS);
+    const certifying = setInterval(() => void this.#updateCertified(), CERTIFIED_POLL_MS);
     const stopPolling = followLive(this.info, {
       event: (name, data) => this.#receive(name, data),
-      answered: (isNew) => this.#answered(isNew),
+      connected: (isNew) => this.#connected(isNew),
       interrupted: (error) => {
         this.hasResponded = true;
         this.outage = error;
@@ -255,11 +255,11 @@ export class ChannelWatch {
     };
   }
 
-  #answered(isNew: boolean): void {
-    this.#answeredAtMs = performance.now();
+  #connected(isNew: boolean): void {
+    this.#respondedAtMs = performance.now();
     this.outage = null;
     if (isNew) {
-      this.#startedAtMs = this.#answeredAtMs;
+      this.#startedAtMs = this.#respondedAtMs;
       this.#isCaughtUp = false;
     }
     // The first response also contains earlier elections.
@@ -382,7 +382,7 @@ export class ChannelWatch {
   /** Redraws on a timer, which also advances the election replay and reveals silent orderers. */
   #refresh(): void {
     const nowMs = performance.now();
-    if (nowMs - this.#answeredAtMs > SILENT_MS) this.outage ??= unanswered();
+    if (nowMs - this.#respondedAtMs > SILENT_MS) this.outage ??= timedOut();
     if (nowMs >= this.#sceneUntilMs) {
       const scene = this.#replay.next(this.#nowMs - GATHER_MS);
       const hasText = scene !== null && scene.text !== '';

@@ -214,22 +214,22 @@ function MemberTable({ watch, controls }: WatchProps & { readonly controls: Cont
 
 function ProcessButtons({ name, watch, controls }: ControlProps & { readonly name: string }) {
   const { cluster, settle } = controls;
-  const [asked, setAsked] = useState<ProcessAction | null>(null);
+  const [pending, setPending] = useState<ProcessAction | null>(null);
   const found = cluster.orderers.find((orderer) => orderer.name === name);
   const isNeeded = watch.voters.includes(name) && watch.isUp(name) && faultTolerance(watch) === 0;
   // Confirm with a second click, because users can suppress dialogs, which then always return
   // false.
   const act = (action: ProcessAction): void => {
     const isEnd = action !== 'start' && action !== 'resume';
-    const isSure = !isEnd || !isNeeded || asked === action;
-    setAsked(isSure ? null : action);
+    const isSure = !isEnd || !isNeeded || pending === action;
+    setPending(isSure ? null : action);
     if (isSure) settle(actOnOrderer(name, action));
   };
   return (
     <span class="buttons">
-      {asked !== null && isNeeded && (
+      {pending !== null && isNeeded && (
         <span class="bad" role="alert">
-          Without {name} there is no majority and ordering will stop. Click again to {asked} it
+          Without {name} there is no majority and ordering will stop. Click again to {pending} it
           anyway.
         </span>
       )}
@@ -253,9 +253,9 @@ function LoadButtons({ watch, controls }: ControlProps) {
   const { channel } = watch.info;
   const { load } = controls.cluster;
   const now = load?.channel === channel ? load.perSecond : 0;
-  const [asked, setAsked] = useState<number | null>(null);
+  const [pending, setPending] = useState<number | null>(null);
   const send = (perSecond: number): void => {
-    setAsked(null);
+    setPending(null);
     controls.settle(sendLoad(channel, perSecond));
   };
   return (
@@ -267,7 +267,7 @@ function LoadButtons({ watch, controls }: ControlProps) {
             key={perSecond}
             type="button"
             aria-pressed={now === perSecond}
-            onClick={() => (now === perSecond ? send(0) : setAsked(perSecond))}
+            onClick={() => (now === perSecond ? send(0) : setPending(perSecond))}
           >
             {numberText(perSecond)} per second
           </button>
@@ -276,15 +276,15 @@ function LoadButtons({ watch, controls }: ControlProps) {
       <span class="bad" role="alert">
         {controls.fault}
       </span>
-      {asked !== null && (
+      {pending !== null && (
         <p class="alert" role="alert">
-          This writes {numberText(asked)} fake payments per second to <b>{channel}</b>. They are
+          This writes {numberText(pending)} fake payments per second to <b>{channel}</b>. They are
           permanent and can never be deleted.{' '}
           <span class="buttons">
-            <button type="button" onClick={() => send(asked)}>
+            <button type="button" onClick={() => send(pending)}>
               Write fake payments
             </button>
-            <button type="button" onClick={() => setAsked(null)}>
+            <button type="button" onClick={() => setPending(null)}>
               Cancel
             </button>
           </span>

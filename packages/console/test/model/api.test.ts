@@ -12,27 +12,27 @@ test('a slow gateway gets a longer timeout each time, and is not reported as dow
   vi.stubGlobal('location', { pathname: '/', hash: '' });
   const { request } = await import('../../src/model/api.ts');
   vi.useFakeTimers();
-  const answerAfter =
+  const respondAfter =
     (ms: number) =>
     (_: string, { signal }: RequestInit) =>
       new Promise((resolve, reject) => {
         setTimeout(resolve, ms, 'answer');
         signal?.addEventListener('abort', () => reject(signal.reason));
       });
-  const ask = async (): Promise<unknown> => {
-    const answer = request('/v1/channels').catch(({ message }: Error) => message);
+  const fetchOk = async (): Promise<unknown> => {
+    const response = request('/v1/channels').catch(({ message }: Error) => message);
     await vi.advanceTimersByTimeAsync(60_000);
-    return await answer;
+    return await response;
   };
-  vi.stubGlobal('fetch', answerAfter(10_000));
-  expect(await ask()).toMatch(/^Waiting for the gateway/);
-  expect(await ask()).toBe('answer');
+  vi.stubGlobal('fetch', respondAfter(10_000));
+  expect(await fetchOk()).toMatch(/^Waiting for the gateway/);
+  expect(await fetchOk()).toBe('answer');
   // Only a long time without any response is an error.
-  vi.stubGlobal('fetch', answerAfter(1_000_000));
-  expect(await ask()).toMatch(/^Waiting for the gateway/);
-  expect(await ask()).toBe('The gateway is not responding.');
+  vi.stubGlobal('fetch', respondAfter(1_000_000));
+  expect(await fetchOk()).toMatch(/^Waiting for the gateway/);
+  expect(await fetchOk()).toBe('The gateway is not responding.');
   vi.stubGlobal('fetch', () => Promise.reject(new TypeError('fetch failed')));
-  expect(await ask()).toBe('The gateway is not responding.');
+  expect(await fetchOk()).toBe('The gateway is not responding.');
 });
 
 /** Loads the module with a gateway that always sends `reply`, and records the requested URLs. */
@@ -53,9 +53,9 @@ test.each([
   ['payment-17', 'payment-18', 'payment-17'],
 ])(
   'a lookup of %s, to which the gateway replies with the id %s, returns the id %s',
-  async (asked, id, expected) => {
+  async (requested, id, expected) => {
     const { api } = await withReply({ id, state: 'committed', block: 1, index: 0 });
-    expect((await api.transactionPlace('mychannel', asked)).id).toBe(expected);
+    expect((await api.transactionPlace('mychannel', requested)).id).toBe(expected);
   },
 );
 
@@ -82,7 +82,7 @@ test('a poll that times out while its body arrives counts as slow, not as failed
   const info = { channel: 'mychannel', channelId: 'ab', height: 1 } as ChannelInfo;
   vi.useFakeTimers();
   const error = await new Promise((interrupted) => {
-    onTestFinished(followLive(info, { event: () => {}, answered: () => {}, interrupted }));
+    onTestFinished(followLive(info, { event: () => {}, connected: () => {}, interrupted }));
   });
   expect(error).toMatchObject({ code: 'SLOW' });
 });
@@ -93,5 +93,5 @@ test.each([
 ])('an error page of a proxy with status %i is reported as %s', async (status, code) => {
   const { api } = await withReply({});
   vi.stubGlobal('fetch', async () => new Response('<html>', { status }));
-  await expect(api.ask('/v1/channels')).rejects.toMatchObject({ code });
+  await expect(api.fetchOk('/v1/channels')).rejects.toMatchObject({ code });
 });

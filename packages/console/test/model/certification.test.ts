@@ -1,4 +1,4 @@
-import { answersOf, ModelChannel } from '@cairn/test/support/model-channel';
+import { ModelChannel, repliesOf } from '@cairn/test/support/model-channel';
 import { afterEach, expect, test, vi } from 'vitest';
 import type { ChannelInfo } from '../../src/model/api.ts';
 import { Certification } from '../../src/model/certification.ts';
@@ -13,7 +13,7 @@ async function compare(damaged: number, hashOf = 2) {
   vi.stubGlobal('fetch', async (path: string) => {
     if (path.includes('/blocks/0')) return new Response(new Uint8Array(model.genesis));
     if (!path.endsWith('/proof/2')) return new Response(null, { status: 404 });
-    return new Response(++proofs <= damaged ? 'no proof' : String(answersOf(model)('proof 2')));
+    return new Response(++proofs <= damaged ? 'no proof' : String(repliesOf(model)('proof 2')));
   });
   const channel = { channel: 'mychannel', channelId: model.channelId } as ChannelInfo;
   const found = await new Certification(channel).certificateOf(2, model.blocks[hashOf]!.hash);

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { Replay } from '../../src/model/election.ts';
 
 const at = (atMs: number) => ({ atMs, term: 4 });
-const asked = (atMs: number, to: string, isPreVote: boolean): LiveStep => ({
+const requested = (atMs: number, to: string, isPreVote: boolean): LiveStep => ({
   ...at(atMs),
   what: 'asked',
   to,
@@ -28,9 +28,9 @@ function replayed(): Replay {
   replay.add('one', [
     { ...at(2), what: 'leaderLost', name: 'old' },
     { ...at(10), what: 'role', role: 'pre-candidate' },
-    ...['two', 'three'].map((to) => asked(11, to, true)),
+    ...['two', 'three'].map((to) => requested(11, to, true)),
     { ...at(20), what: 'role', role: 'candidate' },
-    ...['two', 'three'].map((to) => asked(21, to, false)),
+    ...['two', 'three'].map((to) => requested(21, to, false)),
     { ...at(30), what: 'role', role: 'leader' },
   ]);
   replay.add('three', [granted(13, true), granted(24, false)]);

@@ -10,13 +10,13 @@ test.each([
   // Block 0 has no leader.
   const firsts = terms.map((_, at) => 1 + terms.slice(0, at).reduce((sum, each) => sum + each, 0));
   const height = 1 + terms.reduce((sum, each) => sum + each, 0);
-  let asked = 0;
+  let requested = 0;
   const headerAt = async (number: number) => {
-    asked += 1;
+    requested += 1;
     expect(number).toBeGreaterThan(0);
     return { number, term: firsts.findLastIndex((first) => first <= number) } as HeaderJson;
   };
   const found = await firstBlocksOfTerms(height, headerAt);
   expect(found.map(({ number }) => number)).toEqual(firsts.toReversed().slice(0, 8));
-  expect(asked).toBeLessThan(8 * 42);
+  expect(requested).toBeLessThan(8 * 42);
 });

@@ -1,5 +1,5 @@
 import { decodeBlock, nobleCrypto, orThrow } from '@cairn/ledger';
-import { answersOf, ModelChannel } from '@cairn/test/support/model-channel';
+import { ModelChannel, repliesOf } from '@cairn/test/support/model-channel';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { ChannelInfo } from '../../src/model/api.ts';
 import {
@@ -44,7 +44,7 @@ test('a certified block vouches only for the block that is hash-linked to it', a
     if (block !== undefined) return new Response(new Uint8Array(block.bytes));
     const request = path.split(`${honest.channelId}/`)[1]!.replace('/', ' ');
     proofs.push(request);
-    return new Response(answersOf(honest)(request) as string);
+    return new Response(repliesOf(honest)(request) as string);
   });
   const info = { channel: 'mychannel', channelId: honest.channelId } as ChannelInfo;
   const verification = new ChannelVerification(info);

@@ -9,7 +9,7 @@ import {
   proveTransaction,
   signatureTypes,
 } from '@cairn/ledger';
-import { answersOf, firstVoters, ModelChannel, signerOf } from '@cairn/test/support/model-channel';
+import { firstVoters, ModelChannel, repliesOf, signerOf } from '@cairn/test/support/model-channel';
 import { witnessed } from '@cairn/test/support/witnessed';
 import { expect, test } from 'vitest';
 import { checkProofFile, genesisIn, kindOf, textIn } from '../../src/proofs/proof-file.ts';
@@ -94,7 +94,7 @@ test('a proof that only former voters signed is rejected if a newer trusted stat
     genesis,
     crypto,
     now: () => exchanged.timeS * 1000,
-    fetch: async (request) => Buffer.from(answersOf(exchanged)(request) ?? ''),
+    fetch: async (request) => Buffer.from(repliesOf(exchanged)(request) ?? ''),
   });
   await light.update();
   const { state } = light;

@@ -46,24 +46,24 @@ const linesAt = (name: string, traceId: string): Line[] =>
 const tracedAt = (name: string, id: string, text: string) =>
   linesAt(name, id).some(({ msg }) => msg.includes(text));
 
-interface Answer {
+interface Reply {
   readonly status: number;
   readonly block: number;
   readonly leader: string;
 }
 
 /** Returns the first line of the reply. */
-function ask(
+function query(
   subject: string,
   payload: Uint8Array = new Uint8Array(0),
   traceparent?: string,
-): Promise<Answer> {
+): Promise<Reply> {
   const headers = traceparent === undefined ? {} : { traceparent };
   return new Promise((resolve, reject) => {
     bus.request(subject, payload, { timeoutMs: 15_000, headers }, (outcome) => {
       if (outcome.kind !== 'reply') return reject(new Error(`${subject}: ${outcome.kind}`));
       const [line = ''] = Buffer.from(outcome.message.payload).toString('utf8').split('\n');
-      resolve(JSON.parse(line) as Answer);
+      resolve(JSON.parse(line) as Reply);
     });
     bus.flush();
   });
@@ -73,14 +73,14 @@ function ask(
 async function leader(): Promise<string> {
   let name: string | null = null;
   await until('a leader is elected', async () => {
-    name = (await ask('cairn.mychannel.info')).leader;
+    name = (await query('cairn.mychannel.info')).leader;
     return name !== null;
   });
   return name!;
 }
 
 const submit = (payload: string, header: string) =>
-  ask('cairn.mychannel.submit', utf8(payload), header);
+  query('cairn.mychannel.submit', utf8(payload), header);
 
 describe("a submission's trace", () => {
   test('is in the log of the leader that replied, and of every member that has the block', async () => {
@@ -89,7 +89,7 @@ describe("a submission's trace", () => {
     const { block } = await submit('traced', header);
     for (const name of names)
       await until('the span is logged', () => tracedAt(name, id, `[${block}]`));
-    const [received, answered] = linesAt(leading, id);
+    const [received, replied] = linesAt(leading, id);
     expect(received).toMatchObject({
       level: 30,
       channel: 'mychannel',
@@ -98,8 +98,8 @@ describe("a submission's trace", () => {
       span_id: '00f067aa0ba902b7',
       trace_flags: '01',
     });
-    expect(answered).toMatchObject({ committed: 1, refused: [], blocks: [block] });
-    expect(answered?.tookMs).toEqual(expect.any(Number));
+    expect(replied).toMatchObject({ committed: 1, refused: [], blocks: [block] });
+    expect(replied?.tookMs).toEqual(expect.any(Number));
     for (const name of names.filter((each) => each !== leading)) {
       const [line, ...more] = linesAt(name, id);
       expect(line).toMatchObject({ level: 30, block, trace_id: id });
@@ -124,7 +124,7 @@ describe("a submission's trace", () => {
     const { id, header } = newTrace();
     const leading = await leader();
     const other = names.find((name) => name !== leading)!;
-    await ask(`cairn.mychannel.submit.${other}`, utf8('x'), header);
+    await query(`cairn.mychannel.submit.${other}`, utf8('x'), header);
     await until('the span is logged', () => tracedAt(other, id, 'rejected with NOT_LEADER'));
     expect(linesAt(leading, id)).toEqual([]);
   });
@@ -136,7 +136,7 @@ describe("a submission's trace", () => {
       transactionBytes('config-9', 'b'),
       transactionBytes('traced-2', 'c'),
     ]);
-    await ask('cairn.mychannel.batch', frame, header);
+    await query('cairn.mychannel.batch', frame, header);
     const leading = await leader();
     await until('the span is logged', () => tracedAt(leading, id, 'Answered'));
     expect(linesAt(leading, id)[1]).toMatchObject({ committed: 2, refused: ['RESERVED_ID'] });

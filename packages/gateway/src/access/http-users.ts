@@ -12,7 +12,7 @@ import { dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { WatchedFile } from '@cairn/http';
 import { parseJsonFile } from '@cairn/toolkit';
-import { fullAccess, type Refusal, refusal } from '@cairn/transport';
+import { fullAccess, type Rejection, rejection } from '@cairn/transport';
 import type { z } from 'zod';
 import { expired, type Identity, unauthenticated } from './identity.ts';
 import { Issuers } from './issuers.ts';
@@ -146,10 +146,10 @@ export class HttpUsers {
   identify(
     authorization: string | undefined,
     arrivedAtMs = performance.now(),
-  ): Identity | Refusal | Promise<Identity | Refusal> {
+  ): Identity | Rejection | Promise<Identity | Rejection> {
     if (arrivedAtMs >= this.#checkedAtMs) this.refresh();
     if (this.#byToken === 'open') return anonymous;
-    if (this.#byToken === 'closed') return refusal('AUTH_UNAVAILABLE');
+    if (this.#byToken === 'closed') return rejection('AUTH_UNAVAILABLE');
     const token = /^Bearer +([\w.~+/=-]+) *$/i.exec(authorization ?? '')?.[1];
     if (token === undefined) return unauthenticated(NO_TOKEN);
     const hash = createHash('sha256').update(token).digest('hex');
@@ -166,7 +166,7 @@ export class HttpUsers {
     return this.#issuers.cached(hash) ?? this.#verify(token, hash);
   }
 
-  async #verify(token: string, hash: string): Promise<Identity | Refusal> {
+  async #verify(token: string, hash: string): Promise<Identity | Rejection> {
     const result = await this.#issuers.verify(token, hash);
     // The files may have changed while the keys were being fetched.
     if (result !== null && this.#hasIssuers && !this.isClosed) return result;

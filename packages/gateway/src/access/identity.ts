@@ -1,5 +1,5 @@
 /** The authenticated caller of a request, and the checks of that caller's permissions. */
-import { type Refusal, readableChannels, refusal, type UserAccess } from '@cairn/transport';
+import { type Rejection, readableChannels, rejection, type UserAccess } from '@cairn/transport';
 
 export interface Identity {
   /** Null if the API requires no token. An issuer and a subject come only from a verified JWT. */
@@ -19,10 +19,10 @@ export const nobody: Identity = {
   expiresAtMs: null,
 };
 
-export const unauthenticated = (message: string): Refusal =>
-  refusal('NOT_AUTHENTICATED', { message });
+export const unauthenticated = (message: string): Rejection =>
+  rejection('NOT_AUTHENTICATED', { message });
 
-export const expired = (atMs: number): Refusal =>
+export const expired = (atMs: number): Rejection =>
   unauthenticated(`The token expired at ${new Date(atMs).toISOString()}. Get a new token.`);
 
 export function mayRead(access: UserAccess, channel: string): boolean {
@@ -33,12 +33,12 @@ export function mayRead(access: UserAccess, channel: string): boolean {
  * Authorizes a request. `channel` is the channel in the path, if any. The error is the same whether
  * or not that channel exists.
  */
-export function refusalFor(
+export function rejectionFor(
   { principal, access }: Identity,
   method: 'GET' | 'POST',
   channel: string | undefined,
-): Refusal | null {
-  const denied = (message: string) => refusal('NOT_ALLOWED', { message });
+): Rejection | null {
+  const denied = (message: string) => rejection('NOT_ALLOWED', { message });
   if (principal !== null && 'issuer' in principal && readableChannels(access)?.length === 0) {
     return denied(
       `The token of ${JSON.stringify(principal.subject)} is valid, but its claims match no grant. Ask your administrator for access.`,

@@ -1,6 +1,6 @@
 /** Verifies JWT access tokens from OIDC providers, and derives permissions from their claims. */
 import { resolve } from 'node:path';
-import { type Refusal, refusal, type UserAccess } from '@cairn/transport';
+import { type Rejection, rejection, type UserAccess } from '@cairn/transport';
 import type { JWTPayload } from 'jose';
 import { expired, type Identity, unauthenticated } from './identity.ts';
 import { IssuerKeys } from './issuer-keys.ts';
@@ -77,7 +77,7 @@ export class Issuers {
   }
 
   /** Returns null if the configuration changed meanwhile, in which case the caller starts over. */
-  async verify(token: string, hash: string): Promise<Identity | Refusal | null> {
+  async verify(token: string, hash: string): Promise<Identity | Rejection | null> {
     const configured = this.#byName;
     const result = await verifyToken(token, hash, configured).catch((error: Error) =>
       unauthenticated(`The token is not valid: ${error.message.slice(0, 200)}.`),
@@ -97,7 +97,7 @@ async function verifyToken(
   token: string,
   hash: string,
   issuers: ReadonlyMap<string, Issuer>,
-): Promise<Verified | Refusal> {
+): Promise<Verified | Rejection> {
   // Most gateways have no issuer, so jose is not loaded at startup.
   const { decodeJwt } = await import('jose');
   // The unverified claim only selects the keys.
@@ -108,18 +108,18 @@ async function verifyToken(
   const areKeysNewer = await issuer.keys.refreshFor(hash);
   const second = await verifyWithCurrentKeys(token, issuer);
   if (typeof second === 'object') return second;
-  if (second === 'unavailable') return refusal('ISSUER_UNAVAILABLE');
+  if (second === 'unavailable') return rejection('ISSUER_UNAVAILABLE');
   if (areKeysNewer) throw new Error('it is not signed by any key of its issuer');
   const message =
     "The token's signing key is unknown, and the identity provider's keys have not been refreshed yet. Retry later.";
-  return refusal('ISSUER_UNAVAILABLE', { message });
+  return rejection('ISSUER_UNAVAILABLE', { message });
 }
 
 /** Tries every key that fits the token's header, because key ids are optional and can repeat. */
 async function verifyWithCurrentKeys(
   token: string,
   { keys, settings }: Issuer,
-): Promise<Verified | Refusal | 'unknownKey' | 'unavailable'> {
+): Promise<Verified | Rejection | 'unknownKey' | 'unavailable'> {
   const { decodeProtectedHeader, errors, jwtVerify } = await import('jose');
   const { alg = '', kid, typ } = decodeProtectedHeader(token);
   if (!ALGORITHMS.includes(alg))

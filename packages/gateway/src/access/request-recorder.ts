@@ -8,7 +8,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { EarlyRejection, JsonResponse, ServerEnvironment } from '@cairn/http';
 import { getOrCreate } from '@cairn/platform';
-import type { Receipt, Refusal } from '@cairn/transport';
+import type { Receipt, Rejection } from '@cairn/transport';
 import type { Route, RouteRequest } from '../route.ts';
 import type { AccessLogFile } from './access-log-file.ts';
 
@@ -27,7 +27,7 @@ const PATH_LENGTH_MAX = 512;
 /** Callers sometimes start a query with an ampersand by mistake. */
 const QUERY_START = /[?#&]/;
 
-interface AnsweredRequest {
+interface RecordedRequest {
   readonly route: Route | undefined;
   readonly incoming: IncomingMessage | undefined;
   readonly address: string;
@@ -39,7 +39,7 @@ interface AnsweredRequest {
 }
 
 type Bindings = ServerEnvironment['Bindings'];
-type Result = Partial<Pick<Receipt, 'block' | 'duplicate'> & Pick<Refusal, 'id' | 'error'>>;
+type Result = Partial<Pick<Receipt, 'block' | 'duplicate'> & Pick<Rejection, 'id' | 'error'>>;
 type Reply = Result & { readonly outcomes?: Result[]; readonly receipts?: Result[] };
 
 export class RequestRecorder {
@@ -50,7 +50,7 @@ export class RequestRecorder {
    * The submissions in progress, as they would be logged if the process stopped now. This is not a
    * Map, whose discarded tables keep finished requests alive and double the cost of collection.
    */
-  readonly #unanswered: (AnsweredRequest | null)[] = [];
+  readonly #pending: (RecordedRequest | null)[] = [];
   readonly #freeSlots: number[] = [];
   #file: AccessLogFile | null;
   readonly #logsReads: boolean;
@@ -72,24 +72,24 @@ export class RequestRecorder {
   }
 
   /** Records a request that reached no route, under the route that it was meant for. */
-  rejected({ address, status, request: incoming, refusal: reply }: EarlyRejection): void {
+  rejected({ address, status, request: incoming, rejection: reply }: EarlyRejection): void {
     const { method, url = '' } = incoming ?? {};
     const [route, pattern] =
       this.#patterns.find(([each, path]) => each.method === method && path.test(url)) ?? [];
     this.#record({ route, incoming, address, channel: pattern?.exec(url)?.[1], status, reply });
   }
 
-  /** Returns the slot to pass to `answered`. */
+  /** Returns the slot to pass to `finished`. */
   began({ incoming }: Bindings, route: Route, request: RouteRequest): number | undefined {
     if (this.#file === null || route.method !== 'POST') return undefined;
     const { address } = request.caller;
-    const slot = this.#freeSlots.pop() ?? this.#unanswered.length;
-    this.#unanswered[slot] = { route, incoming, address, request, status: CALLER_GONE };
+    const slot = this.#freeSlots.pop() ?? this.#pending.length;
+    this.#pending[slot] = { route, incoming, address, request, status: CALLER_GONE };
     return slot;
   }
 
   /** Returns `response`. */
-  answered(
+  finished(
     { caller: { address }, incoming }: Bindings,
     response: JsonResponse,
     route?: Route,
@@ -98,7 +98,7 @@ export class RequestRecorder {
   ): Response {
     const { status, value: reply } = response;
     if (slot !== undefined) {
-      this.#unanswered[slot] = null;
+      this.#pending[slot] = null;
       this.#freeSlots.push(slot);
     }
     this.#record({ route, incoming, address, request, status, reply });
@@ -107,21 +107,21 @@ export class RequestRecorder {
 
   /** Logs the submissions that a shutdown interrupted, because they may still be committed. */
   async close(): Promise<void> {
-    for (const unanswered of this.#unanswered) if (unanswered) this.#record(unanswered);
+    for (const pending of this.#pending) if (pending) this.#record(pending);
     const file = this.#file;
     this.#file = null;
     await file?.close();
   }
 
-  #record(answered: AnsweredRequest): void {
-    const { route, incoming, status } = answered;
+  #record(finished: RecordedRequest): void {
+    const { route, incoming, status } = finished;
     const operation = route?.operationId ?? OTHER;
     const counts = getOrCreate(this.counts, operation, () => new Map<number, number>());
     counts.set(status, (counts.get(status) ?? 0) + 1);
     if (this.#file === null) return;
     const isWanted = this.#logsReads || incoming?.method === 'POST';
-    if (isWanted || isDenied(status, (answered.reply as Reply | undefined)?.error))
-      this.#file.append(lineOf(answered, operation));
+    if (isWanted || isDenied(status, (finished.reply as Reply | undefined)?.error))
+      this.#file.append(lineOf(finished, operation));
   }
 }
 
@@ -129,7 +129,7 @@ const isDenied = (status: number, error: Result['error']): boolean =>
   DENIED_STATUSES.includes(status) || UNCHECKED_TOKEN_CODES.includes(error?.code);
 
 /** Returns the ids in the request, for a reply that does not list them. */
-function idsOf({ route, request }: AnsweredRequest): readonly string[] {
+function idsOf({ route, request }: RecordedRequest): readonly string[] {
   try {
     const id = request && route?.transactionIdOf?.(request);
     return id === undefined ? (request?.ids ?? []) : [id];
@@ -139,11 +139,11 @@ function idsOf({ route, request }: AnsweredRequest): readonly string[] {
   }
 }
 
-function lineOf(answered: AnsweredRequest, operation: string): string {
-  const { route, incoming, address, request, status } = answered;
-  const channel = answered.channel ?? (request?.path('channel') || undefined);
-  const ids = idsOf(answered);
-  const reply = (answered.reply ?? {}) as Reply;
+function lineOf(finished: RecordedRequest, operation: string): string {
+  const { route, incoming, address, request, status } = finished;
+  const channel = finished.channel ?? (request?.path('channel') || undefined);
+  const ids = idsOf(finished);
+  const reply = (finished.reply ?? {}) as Reply;
   const isWrite = route?.method === 'POST';
   const listed = isWrite ? (reply.outcomes ?? reply.receipts) : undefined;
   // A rejected atomic batch reports only its first id, and a disconnected caller gets no reply.

@@ -110,9 +110,9 @@ export const atomicRoute: Route = {
   ],
   body: `\`${EXAMPLE}\`, at most 1 MiB. Each transaction has either an \`id\`, or a \`key\` and \`after\`. For binary data, send \`payload\` in base64 instead of \`text\`. A signed transaction also has \`author\` and \`signature\`. Repeating the same request is always safe.`,
   bodyContent: { [contentTypes.json]: atomicBatchSchema },
-  answer:
+  returns:
     'One receipt per transaction, in request order. If an id or key version is already taken, the response is 409 `BATCH_CONFLICT`, and `error.conflicts` lists those transactions.',
   content: { [contentTypes.json]: atomicReplySchema },
-  refusals: submissionStatuses,
+  errorStatuses: submissionStatuses,
   handle: submitAtomic,
 };

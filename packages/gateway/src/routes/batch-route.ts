@@ -65,9 +65,9 @@ async function submitBatch({ channels }: RouteContext, request: RouteRequest): P
     return json(200, { status: 200, outcomes: await channels.use(selector, work, timeoutMs) });
   } catch (error) {
     if (!(error instanceof CairnError) || !isInconclusive(error, selector.name)) throw error;
-    const { refusal } = error;
+    const rejection = error.refusal;
     // An earlier request with these ids may have been ordered.
-    const outcomes = submissions.map(({ id }) => unknownBecauseOf(refusal, selector.name, id));
+    const outcomes = submissions.map(({ id }) => unknownBecauseOf(rejection, selector.name, id));
     return json(200, { status: 200, outcomes });
   }
 }
@@ -80,9 +80,9 @@ export const batchRoute: Route = {
   parameters: [...channelParameters, timeoutParameter, ...traceHeaders],
   body: '`{"transactions":[{"id":"payment-17","text":"pay 5 to alice"}]}`, at most 1 MiB. For binary data, send `payload` in base64 instead of `text`. Each transaction needs an id, which makes the request safe to retry.',
   bodyContent: { [contentTypes.json]: batchSchema },
-  answer:
+  returns:
     'One outcome per transaction, in request order: a receipt, or the error that a single submission would return. New transactions are committed in request order. An invalid or conflicting transaction is skipped, and any other error holds back the transactions after it. If the whole request is rejected, an earlier request with the same ids may still have been ordered.',
   content: { [contentTypes.json]: batchReplySchema },
-  refusals: [400, 404, 409, 413, 429, 503],
+  errorStatuses: [400, 404, 409, 413, 429, 503],
   handle: submitBatch,
 };

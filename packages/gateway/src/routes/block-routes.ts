@@ -59,10 +59,10 @@ export const blockRoutes: readonly Route[] = [
       },
       channelIdHeader,
     ],
-    answer: 'The block. Its ETag begins with its hash.',
+    returns: 'The block. Its ETag begins with its hash.',
     content: { [contentTypes.json]: blockReplySchema, [contentTypes.bytes]: null },
     hasEtag: true,
-    refusals: [400, 404, 409, 503],
+    errorStatuses: [400, 404, 409, 503],
     handle: getBlock,
   },
   {
@@ -84,10 +84,10 @@ export const blockRoutes: readonly Route[] = [
       waitParameter,
     ],
     isList: true,
-    answer:
+    returns:
       'The blocks, the value of `from` for the next page, and whether the range is complete. The page is empty if no block is in the time range. If block `from` does not exist after the wait, the response is a retryable 404.',
     content: { [contentTypes.json]: pageSchema },
-    refusals: [400, 404, 409, 429, 503],
+    errorStatuses: [400, 404, 409, 429, 503],
     handle: getBlocks,
   },
 ];
@@ -134,9 +134,9 @@ async function getBlock({ channels }: RouteContext, request: RouteRequest): Prom
 /** A block beyond the end of the chain may be created at any moment, so polling is expected. */
 function retryIfMissing(error: unknown): never {
   if (!(error instanceof CairnError) || error.code !== 'BLOCK_NOT_FOUND') throw error;
-  const { refusal } = error;
+  const rejection = error.refusal;
   const retry = { retryable: true, retryAfterMs: POLL_AFTER_MS };
-  throw new CairnError({ ...refusal, error: { ...refusal.error, ...retry } });
+  throw new CairnError({ ...rejection, error: { ...rejection.error, ...retry } });
 }
 
 function parseBlockName(text: string): BlockName {

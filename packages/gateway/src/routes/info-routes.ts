@@ -33,9 +33,9 @@ export const infoRoutes: readonly Route[] = [
     operationId: 'listChannels',
     summary: 'List all channels in the cluster.',
     isList: true,
-    answer: 'The state of each channel, as reported by one of its orderers.',
+    returns: 'The state of each channel, as reported by one of its orderers.',
     content: { [contentTypes.json]: channelsSchema },
-    refusals: [503],
+    errorStatuses: [503],
     handle: getChannels,
   },
   {
@@ -44,10 +44,10 @@ export const infoRoutes: readonly Route[] = [
     operationId: 'getChannel',
     summary: 'Get the height, leader and members of a channel.',
     parameters: channelParameters,
-    answer:
+    returns:
       'The channel state, from the orderer at this address, or from another orderer if this one does not serve the channel. `members` comes from the leader, if it responds.',
     content: { [contentTypes.json]: infoSchema },
-    refusals: [400, 404, 409, 503],
+    errorStatuses: [400, 404, 409, 503],
     handle: getChannel,
   },
   {
@@ -56,9 +56,9 @@ export const infoRoutes: readonly Route[] = [
     operationId: 'getCluster',
     summary: 'Get the leaders, terms, heights, lag and problems of all channels.',
     isList: true,
-    answer: 'The same as `cairn status --json`.',
+    returns: 'The same as `cairn status --json`.',
     content: { [contentTypes.json]: clusterSchema },
-    refusals: [503],
+    errorStatuses: [503],
     handle: getCluster,
   },
   transactionRoute('/v1/channels/{channel}/transactions/{id}', 'getTransaction', 'path'),
@@ -72,9 +72,9 @@ function transactionRoute(path: string, operationId: string, place: 'path' | 'qu
     operationId,
     summary: 'Get the state and position of a transaction, and optionally its payload.',
     parameters: [...channelParameters, idParameter(place), payloadParameter],
-    answer: 'The state of the transaction, and its position if it is committed.',
+    returns: 'The state of the transaction, and its position if it is committed.',
     content: { [contentTypes.json]: transactionReplySchema },
-    refusals: [400, 404, 409, 503],
+    errorStatuses: [400, 404, 409, 503],
     handle: getTransaction,
   };
 }

@@ -88,10 +88,10 @@ const appendRoute: Route = {
   ],
   body: 'The payload: a JSON object with a non-empty string `eventId`.',
   bodyContent: { [contentTypes.json]: keyEventSchema },
-  answer:
+  returns:
     'The receipt, with the new version. If the newest version is not `after`, the response is 409 `VERSION_CONFLICT`.',
   content: { [contentTypes.json]: keyReceiptSchema },
-  refusals: submissionStatuses,
+  errorStatuses: submissionStatuses,
   transactionIdOf: appendedIdOf,
   handle: append,
 };
@@ -120,9 +120,9 @@ const historyRoute: Route = {
     limitParameter,
   ],
   isList: true,
-  answer: 'The entries, and the start of the next page. An unused key has no entries.',
+  returns: 'The entries, and the start of the next page. An unused key has no entries.',
   content: { [contentTypes.json]: historySchema },
-  refusals: [400, 404, 409, 429, 503],
+  errorStatuses: [400, 404, 409, 429, 503],
   handle: getHistory,
 };
 

@@ -68,13 +68,13 @@ function requireKey(key: string, { identity: { access }, header }: RouteRequest)
 export function localRoutes(controls: LocalControls): readonly Route[] {
   const state = (): Response =>
     json(200, { status: 200, orderers: controls.orderers(), load: controls.load });
-  const routes: readonly Omit<Route, 'answer' | 'content'>[] = [
+  const routes: readonly Omit<Route, 'returns' | 'content'>[] = [
     {
       method: 'GET',
       path: '/v1/local',
       operationId: 'getLocalCluster',
       summary: 'List the processes of the local cluster.',
-      refusals: [],
+      errorStatuses: [],
       handle: async () => state(),
     },
     {
@@ -86,7 +86,7 @@ export function localRoutes(controls: LocalControls): readonly Route[] {
         parameter('path', 'orderer', 'The name of the orderer.', z.string()),
         parameter('path', 'action', 'The action to perform.', z.enum(processActions)),
       ],
-      refusals: [404, 500],
+      errorStatuses: [404, 500],
       handle: async (_, request) => {
         const action = processActions.find((each) => each === request.path('action'));
         const orderer = request.path('orderer');
@@ -106,7 +106,7 @@ export function localRoutes(controls: LocalControls): readonly Route[] {
         { ...channelParameter, in: 'query' },
         parameter('query', 'perSecond', 'Transactions per second. 0 stops the load.', rateSchema),
       ],
-      refusals: [400],
+      errorStatuses: [400],
       handle: async (_, request) => {
         const channel = request.query('channel') ?? '';
         const perSecond = Number(request.query('perSecond'));
@@ -120,10 +120,10 @@ export function localRoutes(controls: LocalControls): readonly Route[] {
   ];
   return routes.map((route) => ({
     ...route,
-    answer: 'The orderer processes and the current generated load.',
+    returns: 'The orderer processes and the current generated load.',
     content: { [contentTypes.json]: stateSchema },
     parameters: [...(route.parameters ?? []), keyParameter],
-    refusals: [403, ...route.refusals],
+    errorStatuses: [403, ...route.errorStatuses],
     async handle(context, request) {
       requireKey(controls.key, request);
       return await route.handle(context, request);

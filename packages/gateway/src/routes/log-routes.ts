@@ -27,7 +27,7 @@ const idText =
 const tileText = 'A C2SP tlog-tiles path, such as 0/x001/234 or entries/000.p/17.';
 const logParameters = [channelParameter, parameter('path', 'channelId', idText, z.string())];
 
-interface TextResource extends Pick<Route, 'operationId' | 'summary' | 'answer'> {
+interface TextResource extends Pick<Route, 'operationId' | 'summary' | 'returns'> {
   readonly name: string;
   /** The numeric parameter that ends the path. */
   readonly last?: RouteParameter;
@@ -42,7 +42,7 @@ const textRoute = ({ name, last, ...described }: TextResource): Route => ({
   ...described,
   parameters: last ? [...logParameters, last] : logParameters,
   content: { [textType]: null },
-  refusals: [404, 503],
+  errorStatuses: [404, 503],
   handle: async (context, request) =>
     respond(await readLog(context, request, last ? `${name} ${request.path(last.name)}` : name), {
       'Content-Type': `${textType}; charset=utf-8`,
@@ -55,14 +55,14 @@ export const logRoutes: readonly Route[] = [
     name: 'checkpoint',
     operationId: 'getCheckpoint',
     summary: 'Get the latest checkpoint signed by a majority of the voters.',
-    answer: 'A checkpoint in C2SP tlog-checkpoint format.',
+    returns: 'A checkpoint in C2SP tlog-checkpoint format.',
   }),
   textRoute({
     name: 'update',
     last: numberParameter('size', 'The number of blocks in the older checkpoint.'),
     operationId: 'getUpdate',
     summary: 'Get the latest checkpoint with a consistency proof from an older one.',
-    answer: 'The request body for add-checkpoint in C2SP tlog-witness.',
+    returns: 'The request body for add-checkpoint in C2SP tlog-witness.',
   }),
   textRoute({
     name: 'handover',
@@ -72,14 +72,14 @@ export const logRoutes: readonly Route[] = [
     ),
     operationId: 'getHandover',
     summary: 'Get the proof that the voters of a block handed over to their successors.',
-    answer: 'The proof of a config block, signed by a majority of the previous voters.',
+    returns: 'The proof of a config block, signed by a majority of the previous voters.',
   }),
   textRoute({
     name: 'proof',
     last: numberParameter('block', 'The block number.'),
     operationId: 'getBlockProof',
     summary: 'Get the proof that a checkpoint includes a block.',
-    answer:
+    returns:
       'A .tlog-proof file that contains the block header, or the entire block for a config block.',
   }),
   {
@@ -88,10 +88,10 @@ export const logRoutes: readonly Route[] = [
     operationId: 'getTile',
     summary: 'Get a tile of Merkle tree hashes or block hashes.',
     parameters: [...logParameters, parameter('path', 'tile', tileText, z.string())],
-    answer: 'Up to 256 hashes.',
+    returns: 'Up to 256 hashes.',
     content: { [contentTypes.bytes]: null },
     hasEtag: true,
-    refusals: [400, 404, 503],
+    errorStatuses: [400, 404, 503],
     async handle(context, request) {
       const bytes = await readLog(context, request, `tile/${request.path('tile')}`);
       const tag = `"${toHex(nodeCrypto.sha256(bytes))}"`;
@@ -119,9 +119,9 @@ function proofRoute(path: string, operationId: string, place: 'path' | 'query'):
     operationId,
     summary: 'Get a file that proves offline that a transaction is in the channel.',
     parameters: [...channelParameters, waitParameter, idParameter(place)],
-    answer: 'A .tlog-proof file, which `cairn verify --proof` checks.',
+    returns: 'A .tlog-proof file, which `cairn verify --proof` checks.',
     content: { [textType]: null },
-    refusals: [400, 404, 409, 503],
+    errorStatuses: [400, 404, 409, 503],
     handle: getProof,
   };
 }

@@ -1,6 +1,6 @@
 /** The route that submits one transaction. The client library handles retries. */
 import type { ChannelClient, SubmitOptions } from '@cairn/client';
-import { json, refuse } from '@cairn/http';
+import { json, rejectionResponse } from '@cairn/http';
 import { isName, TRANSACTION_BYTES_MAX } from '@cairn/ledger';
 import {
   authorshipOf,
@@ -11,7 +11,7 @@ import {
   headerNames,
   parseTraceparent,
   type Receipt,
-  type Refusal,
+  type Rejection,
   submissionCodes,
   traceFields,
   tracestateOf,
@@ -77,9 +77,9 @@ export const submitRoute: Route = {
   // Some code generators take the body's type from the first entry, but always encode the body as
   // JSON. If that type were a file, the generated clients would submit `{}`.
   bodyContent: { [contentTypes.json]: jsonPayloadSchema, [contentTypes.bytes]: null },
-  answer: 'The receipt: a majority of voters has the transaction on disk.',
+  returns: 'The receipt: a majority of voters has the transaction on disk.',
   content: { [contentTypes.json]: receiptSchema },
-  refusals: submissionStatuses,
+  errorStatuses: submissionStatuses,
   transactionIdOf: idempotencyKeyOf,
   handle: submit,
 };
@@ -155,11 +155,11 @@ export async function relay(
     return json(200, Array.isArray(result) ? { status: 200, receipts: result } : result);
   } catch (error) {
     if (!(error instanceof CairnError)) throw error;
-    const { refusal } = error;
+    const rejection = error.refusal;
     const isAccurate = isSent || !chosenId || !isInconclusive(error, selector.name);
-    const reported = isAccurate ? refusal : unknownBecauseOf(refusal, selector.name, chosenId);
+    const reported = isAccurate ? rejection : unknownBecauseOf(rejection, selector.name, chosenId);
     logTraced(context, options, reported, `rejected with ${reported.error.code}`);
-    return refuse(reported);
+    return rejectionResponse(reported);
   }
 }
 
@@ -185,7 +185,7 @@ const MALFORMED_KEY =
 function logTraced(
   { log }: RouteContext,
   { trace }: SubmitOptions,
-  { channel, id }: Receipt | Refusal,
+  { channel, id }: Receipt | Rejection,
   ending: string,
 ): void {
   const parsed = parseTraceparent(trace?.traceparent);

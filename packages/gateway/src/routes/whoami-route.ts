@@ -29,9 +29,9 @@ export const whoamiRoute: Route = {
   path: '/v1/whoami',
   operationId: 'whoami',
   summary: 'Get the identity and permissions of the caller.',
-  answer: 'If the API requires no token, `user`, `issuer` and `subject` are all null.',
+  returns: 'If the API requires no token, `user`, `issuer` and `subject` are all null.',
   content: { [contentTypes.json]: whoamiSchema },
-  refusals: [],
+  errorStatuses: [],
   handle: async (_, { identity: { principal, access, expiresAtMs } }) =>
     json(200, {
       status: 200,

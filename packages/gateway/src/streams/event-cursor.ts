@@ -51,7 +51,7 @@ interface Reader<Block> {
   /** A turn starts with its first block. */
   startedAtMs: number | null;
   /** Null unless the cursor is waiting for a block. */
-  askedAtMs: number | null;
+  requestedAtMs: number | null;
   isTurnOver: boolean;
 }
 
@@ -159,9 +159,9 @@ export class EventCursor<Block extends LoggedBlock> implements AsyncIterableIter
     this.#settleCredit(0);
     if (this.#reader?.isTurnOver) this.#closeReader();
     const reader = this.#reader ?? (await this.#openReader());
-    reader.askedAtMs = performance.now();
+    reader.requestedAtMs = performance.now();
     const { done, value: block } = await reader.blocks.next();
-    reader.askedAtMs = null;
+    reader.requestedAtMs = null;
     reader.startedAtMs ??= performance.now();
     if (done === true || reader !== this.#reader) {
       this.#closeReader();
@@ -255,7 +255,7 @@ export class EventCursor<Block extends LoggedBlock> implements AsyncIterableIter
       blocks,
       stop,
       startedAtMs: null,
-      askedAtMs: null,
+      requestedAtMs: null,
       isTurnOver: false,
     };
     return this.#reader;
@@ -268,7 +268,7 @@ export class EventCursor<Block extends LoggedBlock> implements AsyncIterableIter
     reader.isTurnOver = isWanted && nowMs - (reader.startedAtMs ?? nowMs) >= READER_TURN_MS;
     if (this.#state !== 'producing') {
       if (stalledMs > (isWanted ? 0 : READER_STALLED_MS) || reader.isTurnOver) this.#closeReader();
-    } else if (isWanted && nowMs - (reader.askedAtMs ?? nowMs) >= this.#patienceMs) {
+    } else if (isWanted && nowMs - (reader.requestedAtMs ?? nowMs) >= this.#patienceMs) {
       // The next turn is longer, so that a slow orderer or archive gets enough time eventually.
       this.#patienceMs *= 2;
       this.#closeReader();

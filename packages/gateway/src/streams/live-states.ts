@@ -183,15 +183,15 @@ export class LiveStates {
       for (const viewer of viewers) viewer(events);
     });
     const watched: Watched = { viewers, subscription, recent: [], polledAtMs: -RETENTION_MS };
-    const ask = (): void => {
+    const subscribe = (): void => {
       this.#bus.publish(this.#subjects.watch(channel), new Uint8Array(0));
       this.#bus.flush();
       watched.renewal = this.#clock.after(WATCHED_MS / 3, () => {
-        if (this.#isWanted(watched)) ask();
+        if (this.#isWanted(watched)) subscribe();
         else this.#end(channel);
       });
     };
-    ask();
+    subscribe();
     this.#watched.set(channel, watched);
     return watched;
   }

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { afterAll, expect, test } from 'vitest';
 import { HttpUsers } from '../../src/access/http-users.ts';
-import { answerOn, infoOf, serveGateway, subjects } from '../support/served-gateway.ts';
+import { infoOf, respondOn, serveGateway, subjects } from '../support/served-gateway.ts';
 
 const folder = temporaryFolder(afterAll);
 
@@ -43,22 +43,22 @@ test('a missing, damaged or replaced file takes effect on the next request', () 
   const reasons: string[] = [];
   const events = { ...ignored, unusable: (reason: string) => void reasons.push(reason) };
   const users = new HttpUsers(path, events);
-  const answer = (header?: string) => {
+  const response = (header?: string) => {
     const access = users.identify(header);
     return 'error' in access ? access.error.code : 'allowed';
   };
-  expect(answer('Bearer secret')).toBe('AUTH_UNAVAILABLE');
+  expect(response('Bearer secret')).toBe('AUTH_UNAVAILABLE');
   writeFileSync(path, JSON.stringify({ tokensRequired: false, users: [] }));
-  expect(answer()).toBe('allowed');
+  expect(response()).toBe('allowed');
   writeFileSync(path, JSON.stringify({ tokensRequired: true, users: [web] }));
-  expect(answer('Bearer secret')).toBe('allowed');
-  expect(answer('bearer  secret ')).toBe('allowed');
-  const refused = [undefined, '', 'secret', 'Basic secret', 'Bearer ', `Bearer ${tokenSha256}`];
-  for (const header of [...refused, 'Bearer secret, Bearer x', `Bearer ${'x'.repeat(9_000)}`]) {
-    expect(answer(header), header).toBe('NOT_AUTHENTICATED');
+  expect(response('Bearer secret')).toBe('allowed');
+  expect(response('bearer  secret ')).toBe('allowed');
+  const rejected = [undefined, '', 'secret', 'Basic secret', 'Bearer ', `Bearer ${tokenSha256}`];
+  for (const header of [...rejected, 'Bearer secret, Bearer x', `Bearer ${'x'.repeat(9_000)}`]) {
+    expect(response(header), header).toBe('NOT_AUTHENTICATED');
   }
   writeFileSync(path, '{"tokensRequired": false');
-  expect(answer()).toBe('AUTH_UNAVAILABLE');
+  expect(response()).toBe('AUTH_UNAVAILABLE');
   expect(reasons).toHaveLength(2);
 });
 
@@ -98,7 +98,7 @@ test('a busy gateway rejects the first request that is sent after a user was rem
   writeFileSync(usersFile, usersWith(web));
   const { url, close } = await serveGateway({ usersFile });
   // An authenticated request for this invalid block gets 400 without an orderer.
-  const ask = async (): Promise<number> => {
+  const query = async (): Promise<number> => {
     const headers = { Authorization: 'Bearer secret' };
     const response = await fetch(`${url}/payments/blocks/none`, { headers });
     await response.arrayBuffer();
@@ -106,14 +106,14 @@ test('a busy gateway rejects the first request that is sent after a user was rem
   };
   let isDone = false;
   const load = Array.from({ length: 4 }, async () => {
-    while (!isDone) await ask();
+    while (!isDone) await query();
   });
   try {
     for (let round = 0; round < 15; round++) {
       writeFileSync(usersFile, usersWith(web));
-      expect(await ask()).toBe(400);
+      expect(await query()).toBe(400);
       writeFileSync(usersFile, usersWith());
-      expect(await ask()).toBe(401);
+      expect(await query()).toBe(401);
     }
   } finally {
     isDone = true;
@@ -127,7 +127,7 @@ test('a read that is still waiting when its user is removed returns no data', as
   writeFileSync(usersFile, usersWith(web));
   const { url, orderers, close } = await serveGateway({ usersFile });
   let users = [web];
-  answerOn(orderers, subjects.info('payments'), () => {
+  respondOn(orderers, subjects.info('payments'), () => {
     writeFileSync(usersFile, usersWith(...users));
     return infoOf('payments', 'ab'.repeat(32));
   });

@@ -5,7 +5,7 @@ import { temporaryFolder } from '@cairn/test/support/folder';
 import { SignJWT, UnsecuredJWT } from 'jose';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { HttpUsers } from '../../src/access/http-users.ts';
-import { answerOn, infoOf, serveGateway, subjects } from '../support/served-gateway.ts';
+import { infoOf, respondOn, serveGateway, subjects } from '../support/served-gateway.ts';
 
 const issuer = 'https://id.test/realms/acme';
 const rsa = generateKeyPairSync('rsa', { modulusLength: 2048 });
@@ -73,21 +73,21 @@ async function gatewayWith(access: object) {
   const files = filesWith(access);
   const served = await serveGateway({ usersFile: files.usersFile });
   onTestFinished(served.close);
-  const ask = (token: string, path: string, method = 'GET') =>
+  const call = (token: string, path: string, method = 'GET') =>
     fetch(new URL(path, served.url), {
       method,
       headers: { Authorization: `Bearer ${token}` },
       ...(method === 'POST' && { body: 'hello' }),
     });
-  return { ...files, ...served, ask };
+  return { ...files, ...served, call };
 }
 
 test('invalid tokens get 401, and no submission reaches an orderer', async () => {
-  const { ask, orderers } = await gatewayWith({ issuers: [trusted] });
+  const { call, orderers } = await gatewayWith({ issuers: [trusted] });
   const received: string[] = [];
   orderers.subscribe('cairn.>', ({ subject }) => void received.push(subject));
   const valid = await sign();
-  expect((await ask(valid, 'whoami')).status).toBe(200);
+  expect((await call(valid, 'whoami')).status).toBe(200);
   const [header, , signature] = valid.split('.');
   const changed = Buffer.from(JSON.stringify({ ...claims(), sub: 'eve' })).toString('base64url');
   const publicKey = Buffer.from(rsa.publicKey.export({ type: 'spki', format: 'pem' }));
@@ -107,7 +107,7 @@ test('invalid tokens get 401, and no submission reaches an orderer', async () =>
     'not a JWT': 'a.b.c',
   };
   for (const [name, token] of Object.entries(invalid)) {
-    const response = await ask(token, 'channels/payments/transactions', 'POST');
+    const response = await call(token, 'channels/payments/transactions', 'POST');
     expect([response.status, response.headers.get('WWW-Authenticate')], name).toEqual([
       401,
       'Bearer',
@@ -131,8 +131,8 @@ test('the usual token types and algorithms are accepted, with 30 s of clock skew
 });
 
 test('matching grants add up, and a token that matches none gets 403', async () => {
-  const { ask, write } = await gatewayWith({ issuers: [trusted] });
-  const whoami = async (token: string) => (await ask(token, 'whoami')).json();
+  const { call, write } = await gatewayWith({ issuers: [trusted] });
+  const whoami = async (token: string) => (await call(token, 'whoami')).json();
   const billing = await sign({ exp: 4_102_444_800 });
   expect(await whoami(billing)).toEqual({
     status: 200,
@@ -143,15 +143,15 @@ test('matching grants add up, and a token that matches none gets 403', async () 
     write: ['payments'],
     read: ['payments', 'audit'],
   });
-  expect((await ask(billing, 'channels/audit/transactions', 'POST')).status).toBe(403);
-  expect((await ask(billing, 'channels/other')).status).toBe(403);
+  expect((await call(billing, 'channels/audit/transactions', 'POST')).status).toBe(403);
+  expect((await call(billing, 'channels/other')).status).toBe(403);
   // An authorized request for this invalid block gets 400 without an orderer.
-  expect((await ask(billing, 'channels/audit/blocks/none')).status).toBe(400);
+  expect((await call(billing, 'channels/audit/blocks/none')).status).toBe(400);
   const team = { 'https://acme.test/team': 'auditors' };
   expect(await whoami(await sign(team))).toMatchObject({ write: ['payments'], read: null });
   expect(await whoami(await sign({ ...team, realm: null }))).toMatchObject({ write: [] });
   for (const roles of ['billing-interns', [['billing']], { billing: true }]) {
-    expect((await ask(await sign({ realm: { roles } }), 'channels')).status).toBe(403);
+    expect((await call(await sign({ realm: { roles } }), 'channels')).status).toBe(403);
   }
   write('http-access.json', { issuers: [{ ...trusted, grants: [] }] });
   expect(await whoami(billing)).toMatchObject({ status: 403 });
@@ -260,14 +260,14 @@ test('an access file closes an API that requires no tokens', async () => {
 
 test('an expiring token ends its own event stream, and no other', async () => {
   const expiresAt = new Date(Date.now() + 3_600_000).toISOString();
-  const { ask, orderers, write } = await gatewayWith({
+  const { call, orderers, write } = await gatewayWith({
     issuers: [trusted],
     users: [{ ...web, expiresAt }],
   });
-  answerOn(orderers, subjects.info('payments'), () => infoOf('payments', 'ab'.repeat(32)));
+  respondOn(orderers, subjects.info('payments'), () => infoOf('payments', 'ab'.repeat(32)));
   const ended: string[] = [];
   for (const [name, token] of Object.entries({ web: 'secret', ada: await sign() })) {
-    const response = await ask(token, 'channels/payments/live');
+    const response = await call(token, 'channels/payments/live');
     expect(response.status).toBe(200);
     response.text().then(
       () => ended.push(name),
@@ -275,11 +275,11 @@ test('an expiring token ends its own event stream, and no other', async () => {
     );
   }
   write('keys.json', keySet('rsa', 'ec'));
-  expect((await ask(await signWithEc(), 'whoami')).status).toBe(200);
+  expect((await call(await signWithEc(), 'whoami')).status).toBe(200);
   vi.useFakeTimers({ toFake: ['Date'], now: Date.parse(expiresAt) });
   onTestFinished(() => void vi.useRealTimers());
   await expect.poll(() => ended, { timeout: 10_000 }).toEqual(['web']);
-  expect(await (await ask('secret', 'whoami')).text()).toContain(`expired at ${expiresAt}`);
+  expect(await (await call('secret', 'whoami')).text()).toContain(`expired at ${expiresAt}`);
   vi.setSystemTime(Date.parse(expiresAt) + 3 * 86_400_000);
   await expect.poll(() => ended, { timeout: 10_000 }).toEqual(['web', 'ada']);
 });

@@ -13,7 +13,7 @@ import { temporaryFolder } from '@cairn/test/support/folder';
 import { startGuarded } from '@cairn/test/support/guarded-process';
 import { findFreePorts } from '@cairn/test/support/ports';
 import { until } from '@cairn/test/support/until';
-import type { Refusal } from '@cairn/transport';
+import type { Rejection } from '@cairn/transport';
 import { SignJWT } from 'jose';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
 
@@ -69,7 +69,7 @@ async function startGateway() {
   onTestFinished(async () => void (await gateway.kill()));
   await until('the gateway listens', () => gateway.output().includes(`https://127.0.0.1:${port}`));
   const call = (options: object, body?: string) =>
-    new Promise<Partial<Refusal> & { healthy?: boolean }>((resolve, reject) => {
+    new Promise<Partial<Rejection> & { healthy?: boolean }>((resolve, reject) => {
       request({ host: '127.0.0.1', port, ca, ...options }, (response) =>
         resolve(json(response) as Promise<object>),
       )

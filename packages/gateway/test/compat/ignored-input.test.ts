@@ -1,4 +1,4 @@
-import { ask } from '@cairn/test/support/raw-http';
+import { request } from '@cairn/test/support/raw-http';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { checkIgnoredInput } from '../../src/compat/ignored-input.ts';
 import { routes } from '../../src/gateway.ts';
@@ -103,7 +103,7 @@ describe('a gateway', () => {
   ])('rejects %s %s with %s and the body %s', async (method, path, header, body, named) => {
     const head = [`${method} /v1/channels/orders/${path} HTTP/1.1`, 'Host: localhost', header];
     const port = Number(new URL(served.url).port);
-    const answer = await ask(port, [...head, `Content-Length: ${body.length}`], body);
-    expect(answer).toMatchObject({ status: 400, body: expect.stringContaining(named) });
+    const response = await request(port, [...head, `Content-Length: ${body.length}`], body);
+    expect(response).toMatchObject({ status: 400, body: expect.stringContaining(named) });
   });
 });

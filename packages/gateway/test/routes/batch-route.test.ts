@@ -1,21 +1,21 @@
-import { headerNames, refusal } from '@cairn/transport';
+import { headerNames, rejection } from '@cairn/transport';
 import { expect, onTestFinished, test } from 'vitest';
-import { answerOn, infoOf, serveGateway, subjects } from '../support/served-gateway.ts';
+import { infoOf, respondOn, serveGateway, subjects } from '../support/served-gateway.ts';
 
 const [channel, channelId, blockHash] = ['mychannel', 'ab'.repeat(32), 'cd'.repeat(32)];
 const place = { block: 1, index: 0, blockHash, duplicate: false };
 const receipt = { status: 200, channel, channelId, ...place };
 
 /** Posts two transactions that do not fit in one frame. Returns the ids that the leader received. */
-async function post(answer: (attempt: number) => object) {
+async function post(reply: (attempt: number) => object) {
   const { orderers, url, close } = await serveGateway();
   onTestFinished(close);
   const sent: string[] = [];
-  answerOn(orderers, subjects.info(channel), () => infoOf(channel, channelId));
+  respondOn(orderers, subjects.info(channel), () => infoOf(channel, channelId));
   // Each payload repeats its id, so the last byte of a frame identifies the transaction.
-  answerOn(orderers, subjects.batch(channel), ({ payload }) => {
+  respondOn(orderers, subjects.batch(channel), ({ payload }) => {
     const id = String.fromCharCode(payload.at(-1)!);
-    return { id, ...answer(sent.push(id)) };
+    return { id, ...reply(sent.push(id)) };
   });
   const transactions = ['a', 'b'].map((id) => ({ id, text: id.repeat(300_000) }));
   const response = await fetch(`${url}/${channel}/batches`, {
@@ -28,14 +28,14 @@ async function post(answer: (attempt: number) => object) {
 
 test('a transaction is not sent while an earlier one is being retried', async () => {
   const { sent, body } = await post((attempt) =>
-    attempt === 1 ? refusal('NOT_LEADER', { retryAfterMs: 1 }) : receipt,
+    attempt === 1 ? rejection('NOT_LEADER', { retryAfterMs: 1 }) : receipt,
   );
   expect(sent).toEqual(['a', 'a', 'b']);
   expect(body).toMatchObject({ outcomes: [{ status: 200 }, { status: 200 }] });
 });
 
 test('a transaction that is held back has an unknown outcome', async () => {
-  const { sent, body } = await post(() => refusal('NOT_SIGNED'));
+  const { sent, body } = await post(() => rejection('NOT_SIGNED'));
   expect(sent).toEqual(['a']);
   const heldBack = { id: 'b', error: { code: 'OUTCOME_UNKNOWN', cause: 'NOT_SIGNED' } };
   expect(body).toMatchObject({ outcomes: [{ id: 'a', status: 401 }, heldBack] });

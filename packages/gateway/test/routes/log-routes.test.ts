@@ -1,10 +1,10 @@
 /** A channel as a transparency log over HTTP: URLs, content types and caching. */
 import { utf8, utf8Decode } from '@cairn/ledger';
-import { headerNames, refusal } from '@cairn/transport';
+import { headerNames, rejection } from '@cairn/transport';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import {
-  answerOn,
   infoOf,
+  respondOn,
   type ServedGateway,
   serveGateway,
   subjects,
@@ -12,20 +12,20 @@ import {
 
 const channel = 'mychannel';
 const channelId = 'ab'.repeat(32);
-const asked: string[] = [];
+const requested: string[] = [];
 
 let served: ServedGateway;
 beforeEach(async () => {
-  asked.length = 0;
+  requested.length = 0;
   served = await serveGateway();
   const { orderers } = served;
-  answerOn(orderers, subjects.info(channel), () => infoOf(channel, channelId));
+  respondOn(orderers, subjects.info(channel), () => infoOf(channel, channelId));
   orderers.subscribe(subjects.fetch(channel), (message) => {
     const request = utf8Decode(message.payload)!;
-    asked.push(`${request}, for ${message.header(headerNames.channelId)?.slice(0, 2)}`);
-    const answer = refusal('BAD_NUMBER', { channel, channelId });
+    requested.push(`${request}, for ${message.header(headerNames.channelId)?.slice(0, 2)}`);
+    const response = rejection('BAD_NUMBER', { channel, channelId });
     const isBad = request === 'tile/0/7';
-    const payload = isBad ? utf8(JSON.stringify(answer)) : utf8(`answer to ${request}`);
+    const payload = isBad ? utf8(JSON.stringify(response)) : utf8(`answer to ${request}`);
     const headers = isBad ? { headers: { [headerNames.errorCode]: '400' } } : {};
     orderers.publish(message.reply!, payload, headers);
   });
@@ -65,7 +65,7 @@ test('checkpoints are text cached for a second; tiles are bytes revalidated by E
   }
   const personal = await get(`/log/${channelId}/checkpoint`, { Cookie: 'a=b' });
   expect(personal.caching).toBe('private, max-age=1');
-  expect(new Set(asked.map((each) => each.slice(-2)))).toEqual(new Set(['ab']));
+  expect(new Set(requested.map((each) => each.slice(-2)))).toEqual(new Set(['ab']));
 });
 
 test("a URL with another ledger's id is not found, and errors are not cached", async () => {
@@ -77,7 +77,7 @@ test("a URL with another ledger's id is not found, and errors are not cached", a
 });
 
 test("a transaction's proof is a file, looked up by id", async () => {
-  answerOn(served.orderers, subjects.transaction(channel), ({ payload }) => {
+  respondOn(served.orderers, subjects.transaction(channel), ({ payload }) => {
     const id = utf8Decode(payload)!;
     const known = { state: 'committed', block: 4, index: 2, blockHash: 'cd'.repeat(32) };
     const place = id.startsWith('order/') ? known : { state: 'unknown' };

@@ -10,7 +10,7 @@ import { AccessLogFile } from '../../src/access/access-log-file.ts';
 import { RequestRecorder } from '../../src/access/request-recorder.ts';
 import { type GatewayOptions, routes } from '../../src/gateway.ts';
 import { transactionEventSchema } from '../../src/schemas.ts';
-import { answerOn, infoOf, serveGateway, subjects } from '../support/served-gateway.ts';
+import { infoOf, respondOn, serveGateway, subjects } from '../support/served-gateway.ts';
 
 let ledger: ObservedLedger;
 
@@ -189,7 +189,7 @@ test('a position that cannot be checked without a leader makes EventSource recon
   const { url, orderers, close } = await serveGateway();
   onTestFinished(close);
   const info = { ...infoOf('mychannel', 'ab'.repeat(32)), leader: null, state: 'follower' };
-  answerOn(orderers, subjects.info('mychannel'), () => info);
+  respondOn(orderers, subjects.info('mychannel'), () => info);
   const response = await fetch(
     `${url}/mychannel/transaction-events?lastEventId=5:${'0'.repeat(64)}`,
   );

@@ -6,8 +6,8 @@ import { afterEach, describe, expect, test } from 'vitest';
 import { eventText } from '../../src/streams/event-stream.ts';
 import { LiveStates } from '../../src/streams/live-states.ts';
 import {
-  answerOn,
   infoOf,
+  respondOn,
   type ServedGateway,
   serveGateway,
   subjects,
@@ -26,7 +26,7 @@ afterEach(() => served?.close());
 async function serveOneStream(): Promise<string> {
   served = await serveGateway({ streamsMax: 1 });
   const info = infoOf('mychannel', 'ab'.repeat(32));
-  answerOn(served.orderers, subjects.info('mychannel'), () => info);
+  respondOn(served.orderers, subjects.info('mychannel'), () => info);
   return `${served.url}/mychannel/events`;
 }
 
@@ -103,7 +103,7 @@ describe('event streams over HTTP', () => {
     const info = infoOf('mychannel', 'ab'.repeat(32));
     const lagging = { ...info, height: 2, leader: null, state: 'follower' };
     let laggingReplies = Number.POSITIVE_INFINITY;
-    answerOn(served.orderers, subjects.info('mychannel'), () =>
+    respondOn(served.orderers, subjects.info('mychannel'), () =>
       laggingReplies-- > 0 ? lagging : info,
     );
     const url = `${served.url}/mychannel/events`;

@@ -2,8 +2,8 @@
 import { utf8 } from '@cairn/ledger';
 import { afterEach, expect, test } from 'vitest';
 import {
-  answerOn,
   infoOf,
+  respondOn,
   type ServedGateway,
   serveGateway,
   subjects,
@@ -25,7 +25,7 @@ const state = {
 test("viewers receive the orderers' events, except malformed ones", async () => {
   served = await serveGateway();
   const { orderers, url } = served;
-  answerOn(orderers, subjects.info('mychannel'), () => infoOf('mychannel', 'ab'.repeat(32)));
+  respondOn(orderers, subjects.info('mychannel'), () => infoOf('mychannel', 'ab'.repeat(32)));
   const show = (orderer: string, text: string) =>
     orderers.publish(subjects.state('mychannel', orderer), utf8(text));
   orderers.subscribe(subjects.watch('mychannel'), () => {
@@ -50,7 +50,7 @@ test("viewers receive the orderers' events, except malformed ones", async () => 
 test('a viewer can start watching while the channel has no leader', async () => {
   served = await serveGateway();
   const info = { ...infoOf('mychannel', 'ab'.repeat(32)), leader: null, role: 'follower' };
-  answerOn(served.orderers, subjects.info('mychannel'), () => info);
+  respondOn(served.orderers, subjects.info('mychannel'), () => info);
   const { status, body } = await fetch(`${served.url}/mychannel/live`);
   await body!.cancel();
   expect(status).toBe(200);
@@ -59,7 +59,7 @@ test('a viewer can start watching while the channel has no leader', async () => 
 test('polling viewers get a finite response with the newest states', async () => {
   served = await serveGateway();
   const { orderers, url } = served;
-  answerOn(orderers, subjects.info('mychannel'), () => infoOf('mychannel', 'ab'.repeat(32)));
+  respondOn(orderers, subjects.info('mychannel'), () => infoOf('mychannel', 'ab'.repeat(32)));
   let atMs = 5;
   const show = () =>
     orderers.publish(
@@ -67,12 +67,12 @@ test('polling viewers get a finite response with the newest states', async () =>
       utf8(JSON.stringify({ ...state, atMs: atMs++ })),
     );
   orderers.subscribe(subjects.watch('mychannel'), show);
-  const ask = async () => (await fetch(`${url}/mychannel/live?once=true`)).text();
-  const first = await ask();
+  const query = async () => (await fetch(`${url}/mychannel/live?once=true`)).text();
+  const first = await query();
   expect(first.match(/^event: \w+/gm)).toEqual(['event: vote', 'event: role', 'event: fill']);
   expect(first).toMatch(/"orderer":"orderer1","atMs":5,.*"ageMs":\d+}/);
   show();
-  const second = await ask();
+  const second = await query();
   // The response includes both elections, so that viewers miss no election. Of the states, it
   // includes only the newest.
   expect(second.match(/"atMs":[56]}\n/g)).toHaveLength(2);

@@ -8,7 +8,7 @@ import { utf8 } from '@cairn/ledger';
 import { realClock } from '@cairn/platform';
 import type { MemoryBus } from '@cairn/test/support/memory';
 import { MemoryBroker } from '@cairn/test/support/memory';
-import { type BusMessage, headerNames, type Refusal, subjectsOf } from '@cairn/transport';
+import { type BusMessage, headerNames, type Rejection, subjectsOf } from '@cairn/transport';
 import { Gateway, type GatewayOptions } from '../../src/gateway.ts';
 
 export const subjects = subjectsOf('cairn');
@@ -68,16 +68,18 @@ export function infoOf(channel: string, channelId: string): object {
   };
 }
 
-/** Replies on a subject with the result of `answer`, or not at all if that is null. */
-export function answerOn(
+/** Replies on a subject with the result of `response`, or not at all if that is null. */
+export function respondOn(
   orderers: MemoryBus,
   subject: string,
-  answer: (message: BusMessage) => object | null,
+  response: (message: BusMessage) => object | null,
 ): void {
   orderers.subscribe(subject, (message) => {
-    const value = answer(message);
+    const value = response(message);
     if (value === null || message.reply === null) return;
-    const headers = 'error' in value && { [headerNames.errorCode]: `${(value as Refusal).status}` };
+    const headers = 'error' in value && {
+      [headerNames.errorCode]: `${(value as Rejection).status}`,
+    };
     orderers.publish(message.reply, utf8(JSON.stringify(value)), headers ? { headers } : {});
   });
 }

@@ -13,7 +13,7 @@ import { join } from 'node:path';
 import {
   AllowedHosts,
   allowMethods,
-  refuseWith,
+  rejectWith,
   type ServerEnvironment,
   startServer,
 } from '@cairn/http';
@@ -56,20 +56,20 @@ export function archiveFiles(directory: string): Hono<ServerEnvironment> {
     const found = (await isReadPermitted(directory, path))
       ? await files(context, async () => {})
       : null;
-    const answer = found ?? refuseWith(found === null ? 'NOT_ALLOWED' : 'NOT_FOUND');
-    const question = context.req.query(NONCE_NAME) ?? '';
-    const { headers } = answer;
+    const response = found ?? rejectWith(found === null ? 'NOT_ALLOWED' : 'NOT_FOUND');
+    const nonce = context.req.query(NONCE_NAME) ?? '';
+    const { headers } = response;
     // Caches must revalidate, because the checkpoint is replaced regularly and a damaged file can
     // be rewritten.
     headers.set('Cache-Control', 'no-cache');
-    headers.set(NONCE_NAME, NONCE_PATTERN.test(question) ? question : 'none');
+    headers.set(NONCE_NAME, NONCE_PATTERN.test(nonce) ? nonce : 'none');
     // Caches forward range requests only if the full response advertises range support.
     headers.set('Accept-Ranges', 'bytes');
     if (found && TEXT.test(path)) headers.set('Content-Type', 'text/plain; charset=utf-8');
-    return answer;
+    return response;
   });
   allowMethods(app, '*', ['GET']);
-  app.notFound(() => refuseWith('NOT_FOUND'));
+  app.notFound(() => rejectWith('NOT_FOUND'));
   return app;
 }
 

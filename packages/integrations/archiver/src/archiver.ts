@@ -495,12 +495,12 @@ export class Archiver {
    * Retries until a response verifies. Each response may come from a different orderer, and some
    * orderers may lag.
    */
-  async #retryUntilVerified<T>(ask: () => Promise<T | null>): Promise<T> {
+  async #retryUntilVerified<T>(attempt: () => Promise<T | null>): Promise<T> {
     const { channel, signal } = this.#options;
     for (let tries = 1; ; tries++) {
       try {
-        const answer = await ask();
-        if (answer !== null) return answer;
+        const result = await attempt();
+        if (result !== null) return result;
         if (tries >= TRIES_MAX) throw treeMismatchError(channel.name);
       } catch (error) {
         const isTransient = error instanceof CairnError && error.retryable;

@@ -103,10 +103,10 @@ async function certifiedCheckpoint(source: ArchiveSource, root: Root): Promise<S
   if (checkpoint instanceof LedgerError) {
     throw verificationFailed(`${name} is damaged: ${checkpoint.message}.`);
   }
-  let asked = '';
+  let requiredFiles = '';
   const fetch = fetchFromArchive(source);
   const tree = new TreeSource(crypto, (request) => {
-    asked = request;
+    requiredFiles = request;
     return fetch(request);
   });
   const { found } = await tree.certify(root, checkpoint);
@@ -118,7 +118,8 @@ async function certifiedCheckpoint(source: ArchiveSource, root: Root): Promise<S
     if (beginning === null || equalBytes(beginning.root, known.root)) return checkpoint;
     throw verificationFailed(`${name} covers different blocks than the trusted state.`);
   }
-  const handover = asked === '' ? '' : ` ${source.nameOf(asked.replace(' ', '/'))} was read last.`;
+  const handover =
+    requiredFiles === '' ? '' : ` ${source.nameOf(requiredFiles.replace(' ', '/'))} was read last.`;
   const help =
     found.code === 'OTHER_HISTORY' || found.code === 'TOO_FEW_SIGNATURES'
       ? ` If the channel was recovered, pass --state with the output of "cairn channel info -c ${channel} --state".`
@@ -132,14 +133,14 @@ function nullIfDamaged(error: unknown): null {
 }
 
 /**
- * A config block that changes the voters. `asked` lists each N for which the file `handover/N` must
+ * A config block that changes the voters. `requiredFiles` lists each N for which the file `handover/N` must
  * hold the proof of this block.
  */
 interface MembershipChange {
   readonly number: number;
   readonly hash: Uint8Array;
   readonly before: readonly Node[];
-  readonly asked: readonly number[];
+  readonly requiredFiles: readonly number[];
 }
 
 class FilesAudit {
@@ -156,7 +157,7 @@ class FilesAudit {
    * For each config block since the last membership change, the number of the block that follows
    * it.
    */
-  readonly #asked: number[] = [1];
+  readonly #requiredFiles: number[] = [1];
   readonly #changes: MembershipChange[] = [];
 
   constructor(source: ArchiveSource, checkpoint: Checkpoint, channelId: Uint8Array) {
@@ -209,16 +210,16 @@ class FilesAudit {
     if (number === 0 || config.number !== number) return;
     const before = leavingVoters(config.config);
     if (before.length > 0)
-      this.#changes.push({ number, hash, before, asked: this.#asked.splice(0) });
-    this.#asked.push(number + 1);
+      this.#changes.push({ number, hash, before, requiredFiles: this.#requiredFiles.splice(0) });
+    this.#requiredFiles.push(number + 1);
   }
 
   /**
    * Verifies the handovers of a membership change. A missing handover is not an error in itself,
    * because an administrator may have forced the change.
    */
-  async #verifyHandovers({ number, hash, before, asked }: MembershipChange): Promise<void> {
-    for (const from of asked) {
+  async #verifyHandovers({ number, hash, before, requiredFiles }: MembershipChange): Promise<void> {
+    for (const from of requiredFiles) {
       const path = `handover/${from}`;
       const text = await readSmallFile(this.#source, path);
       const proof = text && parseHandover(text);

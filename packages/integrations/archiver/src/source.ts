@@ -73,16 +73,16 @@ export function httpSource(address: string, signal: AbortSignal): ArchiveSource 
     },
     open: async (path) => {
       const url = nameOf(path);
-      const unanswered = (cause: unknown) => {
+      const noResponse = (cause: unknown) => {
         signal.throwIfAborted();
         const message = `${url} cannot be read: ${classifyError(cause).text}.`;
         return cairnError('NO_ANSWER', { message }, cause);
       };
       const response = await fetch(url, { redirect: 'manual', signal }).catch((cause: unknown) => {
-        throw unanswered(cause);
+        throw noResponse(cause);
       });
       const { status, body, headers } = response;
-      if (status === 200) return filePieces(url, response, unanswered);
+      if (status === 200) return filePieces(url, response, noResponse);
       await body?.cancel();
       const found = classifyStatus(status, headers.get('location'));
       if (found.cause === 'notAllowed') notAllowed.set(url, found.text);
@@ -99,7 +99,7 @@ const responseError = (url: string, status: number, { text }: NetworkFailure): E
  * Throws if the server returned an HTML page instead of the file, which would otherwise be reported
  * as damaged.
  */
-async function* filePieces(url: string, response: Response, unanswered: (cause: unknown) => Error) {
+async function* filePieces(url: string, response: Response, noResponse: (cause: unknown) => Error) {
   let type = response.headers.get('content-type');
   try {
     for await (const piece of response.body ?? []) {
@@ -110,7 +110,7 @@ async function* filePieces(url: string, response: Response, unanswered: (cause: 
       yield piece;
     }
   } catch (error) {
-    throw error instanceof CairnError ? error : unanswered(error);
+    throw error instanceof CairnError ? error : noResponse(error);
   }
 }
 

@@ -56,8 +56,8 @@ test('sends the headers that caches need for ranges and changing files', async (
   const file = `${channelId}/blocks/x001/234`;
   expect(await head(file)).toEqual(['bytes', 'no-cache', bytes, 'none']);
   const range = { headers: { Range: 'bytes=2-4' } };
-  const asked = await head(`${file}?x-cairn-question=0af3`, range);
-  expect(asked).toEqual(['bytes', 'no-cache', bytes, '0af3']);
+  const requested = await head(`${file}?x-cairn-question=0af3`, range);
+  expect(requested).toEqual(['bytes', 'no-cache', bytes, '0af3']);
   const forged = await head(`${file}?x-cairn-question=%0d%0aSet-Cookie:a`);
   expect(forged[3]).toBe('none');
   // C2SP tlog-tiles, "Checkpoints".

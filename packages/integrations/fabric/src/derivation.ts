@@ -131,7 +131,7 @@ export interface Step {
    * The reason why the transaction is permanently excluded from the chain, or null if it is
    * included.
    */
-  readonly refusal: string | null;
+  readonly rejection: string | null;
 }
 
 function emit(state: Derivation, transactions: readonly Buffer[]): DerivedBlock {
@@ -161,11 +161,13 @@ export function processConfigBlock(state: Derivation, isRecovered: boolean): Der
  * Processes one Cairn transaction. `known` is the result of `readEnvelope(bytes)`, if available.
  */
 export function derive(state: Derivation, id: string, bytes: Buffer, known?: ReadEnvelope): Step {
-  const skip = (refusal: string): Step => ({ before: [], after: [], refusal });
+  const skip = (rejection: string): Step => ({ before: [], after: [], rejection });
   if (state.hasEnded) return skip('No further Fabric blocks are derived from this Cairn channel.');
   if (isCut(bytes, state.next)) {
     const after = cut(state);
-    return after.length === 0 ? skip('No block is pending.') : { before: [], after, refusal: null };
+    return after.length === 0
+      ? skip('No block is pending.')
+      : { before: [], after, rejection: null };
   }
   try {
     const read = known ?? readEnvelope(bytes);
@@ -191,11 +193,11 @@ export function derive(state: Derivation, id: string, bytes: Buffer, known?: Rea
 function append(state: Derivation, size: number, bytes: Buffer): Step {
   const { preferredMaxBytes, maxMessageCount } = state.configuration.batchSize;
   const before = state.pendingBytes + size > preferredMaxBytes ? cut(state) : [];
-  if (size > preferredMaxBytes) return { before, after: [emit(state, [bytes])], refusal: null };
+  if (size > preferredMaxBytes) return { before, after: [emit(state, [bytes])], rejection: null };
   state.pending.push(bytes);
   state.pendingBytes += size;
   const after = state.pending.length >= maxMessageCount ? cut(state) : [];
-  return { before, after, refusal: null };
+  return { before, after, rejection: null };
 }
 
 function configure(state: Derivation, read: ReadEnvelope, bytes: Buffer): Step {
@@ -204,7 +206,7 @@ function configure(state: Derivation, read: ReadEnvelope, bytes: Buffer): Step {
   const before = cut(state);
   state.lastConfig = state.next;
   state.configuration = configuration;
-  return { before, after: [emit(state, [bytes])], refusal: null };
+  return { before, after: [emit(state, [bytes])], rejection: null };
 }
 
 /**

@@ -130,12 +130,12 @@ async function broadcast(
   ...envelopes: readonly Buffer[]
 ): Promise<number[]> {
   const stream = connect(adapter).broadcast();
-  const answers: number[] = [];
-  stream.on('data', (response: orderer.BroadcastResponse) => answers.push(response.getStatus()));
+  const responses: number[] = [];
+  stream.on('data', (response: orderer.BroadcastResponse) => responses.push(response.getStatus()));
   for (const bytes of envelopes) stream.write(parse(bytes));
   stream.end();
   await once(stream, 'end');
-  return answers;
+  return responses;
 }
 
 type Place = bigint | 'newest' | 'oldest' | 'nextCommit';
@@ -199,10 +199,10 @@ describe('an adapter', () => {
     const adapter = await startJoined();
     const bytes = makeTransaction(client, 'trial');
     log.isStalled = true;
-    const answered = broadcast(adapter, bytes);
+    const replied = broadcast(adapter, bytes);
     await expect.poll(() => log.ids.slice(1)).toEqual([readEnvelope(bytes).transactionId, 'cut-1']);
     log.isStalled = false;
-    expect(await answered).toEqual([200]);
+    expect(await replied).toEqual([200]);
     expect(log.lingeringIds).toEqual([]);
   });
 
@@ -371,11 +371,11 @@ describe('an adapter', () => {
     const path = '/orderer.AtomicBroadcast/Deliver';
     const stream = session.request({ ':method': 'POST', ':path': path });
     stream.end(framed(Buffer.concat(swapped)));
-    const answered: number[] = [];
-    for await (const answer of messagesIn(stream, 2 ** 20)) {
-      answered.push(deliverResponse.read(answer).status);
+    const replied: number[] = [];
+    for await (const response of messagesIn(stream, 2 ** 20)) {
+      replied.push(deliverResponse.read(response).status);
     }
-    expect(answered).toEqual([0, 200]);
+    expect(replied).toEqual([0, 200]);
     session.close();
   });
 
@@ -488,8 +488,8 @@ describe('an adapter', () => {
     const tls = { ca: tlsRoot.pem, cert: server.pem, key: pemOf(server) };
     // The certificate names only the host, like most orderer certificates.
     const source = `127.0.0.1:${old.port}`;
-    const refusal = 'was issued for localhost. Specify the name with --from-name';
-    await expect(adapter.adapter.copy('trial', { source, tls })).rejects.toThrow(refusal);
+    const rejection = 'was issued for localhost. Specify the name with --from-name';
+    await expect(adapter.adapter.copy('trial', { source, tls })).rejects.toThrow(rejection);
     const named = { ...tls, servername: 'localhost' };
     expect(await adapter.adapter.copy('trial', { source, tls: named })).toBe(2);
     const parts = block.read(genesis);
@@ -656,8 +656,8 @@ describe('an adapter', () => {
   test('reports its health as Fabric does', async () => {
     const adapter = await startJoined();
     const health = async () => {
-      const answer = await fetch(`http://127.0.0.1:${adapter.operationsPort}/healthz?verbose`);
-      return { code: answer.status, ...(await answer.json()) };
+      const response = await fetch(`http://127.0.0.1:${adapter.operationsPort}/healthz?verbose`);
+      return { code: response.status, ...(await response.json()) };
     };
     expect(await health()).toMatchObject({ code: 200, status: 'OK', failing: [] });
     adapter.adapter.channels.get('trial')!.failure = 'It is broken.';
@@ -701,8 +701,8 @@ describe('an adapter', () => {
 });
 
 const healthOf = async ({ operationsPort }: RunningAdapter): Promise<object> => {
-  const answer = await fetch(`http://127.0.0.1:${operationsPort}/healthz`);
-  return { code: answer.status, ...(await answer.json()) };
+  const response = await fetch(`http://127.0.0.1:${operationsPort}/healthz`);
+  return { code: response.status, ...(await response.json()) };
 };
 const unhealthy = (text: string): object => ({
   code: 503,

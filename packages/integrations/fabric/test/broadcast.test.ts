@@ -16,7 +16,7 @@ test('a client that disconnects during its first reply does not crash the proces
     throw new Error('The client is gone.');
   }
   const log = { info: () => {}, warn: () => {}, error: () => {} };
-  let answers = 0;
+  let responses = 0;
   await broadcast(
     {
       channels: new Map(),
@@ -28,7 +28,7 @@ test('a client that disconnects during its first reply does not crash the proces
     {
       messages: messages(),
       send: async () => {
-        answers++;
+        responses++;
         await new Promise((resolve) => setTimeout(resolve, 50));
       },
       signal: new AbortController().signal,
@@ -37,7 +37,7 @@ test('a client that disconnects during its first reply does not crash the proces
     },
   );
   process.off('unhandledRejection', note);
-  expect([answers, unhandled]).toEqual([1, []]);
+  expect([responses, unhandled]).toEqual([1, []]);
 });
 
 test.each([

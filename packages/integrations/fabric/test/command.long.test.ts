@@ -93,25 +93,25 @@ async function administer(...words: readonly string[]): Promise<void> {
   expect(exitCode, stderr).toBe(0);
 }
 
-interface Answer {
+interface Reply {
   readonly status: number;
   readonly info: string;
 }
 
-async function submit(bytes: Buffer, itsPort = port): Promise<Answer> {
+async function submit(bytes: Buffer, itsPort = port): Promise<Reply> {
   const client = new orderer.AtomicBroadcastClient(
     `localhost:${itsPort}`,
     ChannelCredentials.createSsl(tlsRoot.pem),
   );
   const stream = client.broadcast();
   stream.write(common.Envelope.deserializeBinary(bytes));
-  const [answer]: orderer.BroadcastResponse[] = await once(stream, 'data');
+  const [response]: orderer.BroadcastResponse[] = await once(stream, 'data');
   stream.end();
   await once(stream.resume(), 'end');
   client.close();
-  return { status: answer!.getStatus(), info: answer!.getInfo() };
+  return { status: response!.getStatus(), info: response!.getInfo() };
 }
-const pay = (): Promise<Answer> => submit(makeTransaction(organization.members.client, 'trial'));
+const pay = (): Promise<Reply> => submit(makeTransaction(organization.members.client, 'trial'));
 const accepted = { status: 200 };
 
 test.skipIf(!canTrace)(

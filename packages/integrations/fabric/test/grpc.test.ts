@@ -51,23 +51,23 @@ class Peer {
     return this.#session.request({ ':method': 'POST', ':path': '/echo' });
   }
 
-  async ask(text: string, isRepeated = false): Promise<string> {
+  async call(text: string, isRepeated = false): Promise<string> {
     const stream = this.open();
     try {
-      return await ask(stream, text);
+      return await query(stream, text);
     } catch (error) {
       if (stream.rstCode !== constants.NGHTTP2_REFUSED_STREAM || isRepeated) throw error;
-      return await this.ask(text, true);
+      return await this.call(text, true);
     } finally {
       stream.close(constants.NGHTTP2_CANCEL);
     }
   }
 }
 
-async function ask(stream: ClientHttp2Stream, text: string): Promise<string> {
+async function query(stream: ClientHttp2Stream, text: string): Promise<string> {
   stream.write(framed(Buffer.from(text)));
-  const answers = messagesIn(stream.iterator({ destroyOnReturn: false }), 100);
-  const { value, done } = await answers.next();
+  const responses = messagesIn(stream.iterator({ destroyOnReturn: false }), 100);
+  const { value, done } = await responses.next();
   if (done === true) throw new Error(`No answer to ${text}.`);
   return `${value}`;
 }
@@ -77,8 +77,8 @@ test('a peer loses no stream even if it cancels more streams than Node.js allows
   const lasting = peer.open();
   for (let sent = 0; sent < 1_200; sent += 50) {
     const texts = Array.from({ length: 50 }, (_, index) => `${sent + index}`);
-    expect(await Promise.all(texts.map((text) => peer.ask(text)))).toEqual(texts);
+    expect(await Promise.all(texts.map((text) => peer.call(text)))).toEqual(texts);
   }
-  expect(await ask(lasting, 'still open')).toBe('still open');
+  expect(await query(lasting, 'still open')).toBe('still open');
   expect(peer.connections).toBeGreaterThan(1);
 });

@@ -14,7 +14,7 @@ export class InputError extends CommandError {
 }
 
 export const unreadable = (message: string): CommandError =>
-  new CommandError('FILE_UNREADABLE', exitCodes.refused, message);
+  new CommandError('FILE_UNREADABLE', exitCodes.rejected, message);
 
 /** `fault` describes the record, and is worded to follow "is not valid CSV:". */
 export const malformed = (source: string, format: 'CSV' | 'JSON', fault: string): CommandError =>

@@ -7,7 +7,7 @@
  */
 import { type ChannelClient, isReceipt, type Outcome, type Submission } from '@cairn/client';
 import { exitCodes } from '@cairn/platform';
-import { CairnError, exitCodeOf, type Refusal, refusal } from '@cairn/transport';
+import { CairnError, exitCodeOf, type Rejection, rejection } from '@cairn/transport';
 import { isSimilar } from './compare.ts';
 import { bothSpellings } from './excerpts.ts';
 import type { ImportPlan, Step } from './import-plan.ts';
@@ -98,7 +98,7 @@ export class LineRun {
       }
       while (this.open.length > 0) {
         const { number: line, id } = this.open.shift()!;
-        const outcome = refusal('OUTCOME_UNKNOWN', { channel: channel.name, id });
+        const outcome = rejection('OUTCOME_UNKNOWN', { channel: channel.name, id });
         this.#count(outcome);
         yield { line, outcome };
       }
@@ -125,9 +125,9 @@ export class LineRun {
    */
   async #resolveConflict(
     step: Step,
-    conflict: Refusal,
+    conflict: Rejection,
     ledger: LedgerLookup,
-  ): Promise<Refusal | null> {
+  ): Promise<Rejection | null> {
     if (step.action === 'skip') return null;
     const earlier = step.earlier ?? (await ledger.payloadOf(step.id));
     if (earlier === null) return conflict;
@@ -151,7 +151,8 @@ export class LineRun {
 }
 
 /** An orderer's internal error is no fault of the line, so the line should be submitted again. */
-const isUnresolved = ({ error }: Refusal): boolean => error.retryable || error.code === 'INTERNAL';
+const isUnresolved = ({ error }: Rejection): boolean =>
+  error.retryable || error.code === 'INTERNAL';
 
 /** Throws if the outcome is a rejection that would also apply to every other line. */
 function throwIfFatal(outcome: Outcome): void {

@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ChannelClient, Outcome, Submission } from '@cairn/client';
 import { temporaryFolder } from '@cairn/test/support/folder';
-import { refusal } from '@cairn/transport';
+import { rejection } from '@cairn/transport';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { contentIds } from '../src/import-ids.ts';
@@ -26,7 +26,7 @@ class Ledger {
   submit({ id, payload }: Submission): Outcome {
     const known = this.ids.indexOf(id!);
     if (known >= 0 && this.payloads[known] !== `${payload}`) {
-      return refusal('ID_CONFLICT', { channel: 'x', id: id! });
+      return rejection('ID_CONFLICT', { channel: 'x', id: id! });
     }
     if (known < 0) {
       this.ids.push(id!);
@@ -71,7 +71,7 @@ class Ledger {
   }
 }
 
-const ASKS = /^Nothing was submitted: .* add --similar skip\. .* add --similar submit/;
+const REQUESTS = /^Nothing was submitted: .* add --similar skip\. .* add --similar submit/;
 
 describe.each<Options>([{}, { idPrefix: 'may' }])('with the options %j', (options) => {
   test.each([
@@ -113,9 +113,9 @@ describe.each<Options>([{}, { idPrefix: 'may' }])('with the options %j', (option
     async (first, second) => {
       const ledger = new Ledger();
       await ledger.import(first, options);
-      const asked = ledger.import(`${second}\n[0]`, options);
-      await expect(asked).rejects.toThrow(ASKS);
-      await expect(asked).rejects.toThrow(`<${second}>, but the ledger has <${first}>`);
+      const requested = ledger.import(`${second}\n[0]`, options);
+      await expect(requested).rejects.toThrow(REQUESTS);
+      await expect(requested).rejects.toThrow(`<${second}>, but the ledger has <${first}>`);
       expect((await ledger.import(second, { ...options, similar: 'skip' })).run.skipped).toBe(1);
       expect(ledger.payloads).toEqual([first]);
       await ledger.import(second, { ...options, similar: 'submit' });
@@ -146,7 +146,7 @@ test.each([
 test('with --records lines, separators and quotes are treated as content', async () => {
   const ledger = new Ledger();
   await ledger.import('x=1,y=2', { records: 'lines' });
-  await expect(ledger.import('x=1;y=2', { records: 'lines' })).rejects.toThrow(ASKS);
+  await expect(ledger.import('x=1;y=2', { records: 'lines' })).rejects.toThrow(REQUESTS);
 });
 
 test('with an id prefix, all JSON records on the same line are ordered', async () => {
@@ -176,7 +176,7 @@ describe('a column of ids', () => {
     ['1001 1002', '1001.0 1002.0', /line 1 has the id "1001.0", but the ledger has "1001"/],
     ['1001 1002', '"1,001" "1,002"', /line 1 has the id "1,001", but the ledger has "1001"/],
     ['400638133393', '4.00638E+11', /line 1 has the rounded number "4.00638E\+11"/],
-    ['1001,11/03/2026', '1002,x 1001,03/11/2026', ASKS],
+    ['1001,11/03/2026', '1002,x 1001,03/11/2026', REQUESTS],
   ])('that changed from %s to %s is rejected', async (first, saved, message) => {
     const ledger = new Ledger();
     await ledger.import(rows(first), { idColumn: '1' });
@@ -246,7 +246,7 @@ describe('importing any two files in turn', () => {
         .import(second!.bytes, options, killAfter)
         .then(() => ledger.import(second!.bytes, options))
         .catch((error: Error) => {
-          expect(error).toMatchObject({ exitCode: 2, message: expect.stringMatching(ASKS) });
+          expect(error).toMatchObject({ exitCode: 2, message: expect.stringMatching(REQUESTS) });
           expect(ledger.payloads).toEqual(first!.lines);
           seen.asked++;
           return null;
@@ -281,6 +281,6 @@ describe('importing any two files in turn', () => {
 
 test('a removed channel ends the import, because running it again cannot complete it', async () => {
   const ledger = new Ledger();
-  ledger.submit = ({ id }) => refusal('CHANNEL_REMOVED', { channel: 'x', id });
+  ledger.submit = ({ id }) => rejection('CHANNEL_REMOVED', { channel: 'x', id });
   await expect(ledger.import('pay 1\npay 2\n')).rejects.toMatchObject({ code: 'CHANNEL_REMOVED' });
 });

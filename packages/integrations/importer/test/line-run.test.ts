@@ -1,6 +1,6 @@
 /** How an import counts its lines, in virtual time. */
 import type { ChannelClient, Submission } from '@cairn/client';
-import { refusal } from '@cairn/transport';
+import { rejection } from '@cairn/transport';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { ImportPlan } from '../src/import-plan.ts';
 import { LineRun } from '../src/line-run.ts';
@@ -26,7 +26,7 @@ test('an internal error leaves the outcome of a line unknown', async () => {
   const steps = () => [{ number: 1, id: 'payment-1' }];
   const channel = {
     async *submitMany(submissions: AsyncIterable<Submission>) {
-      for await (const { id } of submissions) yield { id, outcome: refusal('INTERNAL') };
+      for await (const { id } of submissions) yield { id, outcome: rejection('INTERNAL') };
     },
   } as unknown as ChannelClient;
   const run = new LineRun({ steps } as unknown as ImportPlan);

@@ -74,7 +74,7 @@ const DATABASE_NAME = /^[^\s=:/@][^=:/@]*$/;
  * Matches the `user:password@` part of a URL even if it contains "?". As in release 0.6, the "?" in
  * `host:5432?user=a@b` starts a query instead.
  */
-const QUESTION_IN_USER_INFO =
+const USER_INFO_WITH_QUERY_MARK =
   /(?<=^postgres(?:ql)?:\/\/)(?!(?:\[[^\]]*\]|[^:?@[]|:\d*(?=[,?]))*\?[^@]*=)[^/@]*@/;
 
 export const badConnectionString = (message: string): PostgresError =>
@@ -83,8 +83,9 @@ export const badConnectionString = (message: string): PostgresError =>
 function pairsIn(text: string): string[][] {
   if (DATABASE_NAME.test(text)) return [['dbname', text]];
   const [isUrl, user = '', password = '', hosts = '', dbname = '', query = ''] =
-    URL_PARTS.exec(text.replace(QUESTION_IN_USER_INFO, (info) => info.replaceAll('?', '%3F'))) ??
-    [];
+    URL_PARTS.exec(
+      text.replace(USER_INFO_WITH_QUERY_MARK, (info) => info.replaceAll('?', '%3F')),
+    ) ?? [];
   if (!isUrl) {
     if (text.trim() === '' || text.replace(KEYWORD_PAIR, '') !== '') {
       throw badConnectionString('The database must be a URL like postgres://shop@127.0.0.1/shop.');

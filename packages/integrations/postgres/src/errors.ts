@@ -7,7 +7,7 @@ import {
   OperationalError,
 } from '@cairn/platform';
 
-const REFUSED = exitCodes.refused;
+const REJECTED = exitCodes.rejected;
 export const UNAVAILABLE = exitCodes.unavailable;
 
 /**
@@ -19,7 +19,7 @@ export class PostgresError extends OperationalError {
   readonly code: string;
   readonly exitCode: number;
 
-  constructor(code: string, message: string, exitCode: number = REFUSED) {
+  constructor(code: string, message: string, exitCode: number = REJECTED) {
     super(message);
     this.code = code;
     this.exitCode = exitCode;
@@ -88,7 +88,7 @@ export function explained(error: unknown): unknown {
     const inside = /function \S+\(.*\)(?= line)/.exec(String(where));
     const remedy = (inside ? null : REMEDIES[stateOf(error)]) ?? (hint ? ` ${hint}` : '');
     const said = `PostgreSQL reported: ${message}${inside ? ` (in the ${inside})` : ''}.${remedy}`;
-    return new PostgresError('DATABASE_REFUSED', said, isTransient(error) ? UNAVAILABLE : REFUSED);
+    return new PostgresError('DATABASE_REFUSED', said, isTransient(error) ? UNAVAILABLE : REJECTED);
   }
   const found = connectionFailureOf(error);
   return found === null ? error : unreachable(found);

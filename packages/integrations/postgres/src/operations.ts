@@ -81,7 +81,7 @@ async function read({ database, client }: OperationsOptions): Promise<Reading> {
 export async function startOperations(options: OperationsOptions): Promise<RunningServer> {
   const { channel } = options;
   // Loaded on demand, because these modules are needed only when an operations port is set.
-  const { json, refuseWith, serveOperations } = await import('@cairn/http');
+  const { json, rejectWith, serveOperations } = await import('@cairn/http');
   const { default: prometheus } = await import('prom-client');
   let reading = unknown('The tables have not been read yet.');
   const registry = new prometheus.Registry();
@@ -94,7 +94,7 @@ export async function startOperations(options: OperationsOptions): Promise<Runni
     new prometheus.Gauge({ name, help, labelNames: ['channel'], registers: [registry], collect });
   }
   const server = await serveOperations(options, async (path, method) => {
-    if (method !== 'GET' && method !== 'HEAD') return refuseWith('METHOD_NOT_ALLOWED');
+    if (method !== 'GET' && method !== 'HEAD') return rejectWith('METHOD_NOT_ALLOWED');
     const { problem } = reading;
     if (path === '/livez') return json(200, { live: true });
     if (path === '/readyz') {
@@ -102,7 +102,7 @@ export async function startOperations(options: OperationsOptions): Promise<Runni
       return json(problem === null ? 200 : 503, { ready: problem === null, channels });
     }
     if (path !== '/metrics') {
-      return refuseWith('NOT_FOUND', { message: 'Not found. Use /livez, /readyz or /metrics.' });
+      return rejectWith('NOT_FOUND', { message: 'Not found. Use /livez, /readyz or /metrics.' });
     }
     const headers = { 'Content-Type': registry.contentType };
     return new Response(await registry.metrics(), { headers });

@@ -75,7 +75,7 @@ DELETE FROM "SCHEMA".outbox AS waiting USING "SCHEMA".transactions AS ordered
 WHERE waiting.id = ANY($1::text[]) AND ordered.id = waiting.id
   AND ordered.payload = convert_to(waiting.payload, 'UTF8') RETURNING 1`;
 
-const refuse = `
+const markRejected = `
 UPDATE "SCHEMA".outbox SET refused = $3, reason = $4 WHERE id = $1 AND seq = $2 AND refused IS NULL`;
 
 /**
@@ -154,7 +154,7 @@ export class Outbox {
   async #submit(rows: readonly PendingRow[], signal: AbortSignal): Promise<CairnError | null> {
     const { channel, database, height, onContradiction } = this.#options;
     const copied: string[] = [];
-    const refused: unknown[][] = [];
+    const rejected: unknown[][] = [];
     let obstacle: CairnError | null = null;
     const submissions = rows.map(({ id, payload }) => ({ id, payload }));
     const outcomes = channel.submitMany(submissions, { ordered: true });
@@ -167,11 +167,11 @@ export class Outbox {
         this.#ordered.set(seq, outcome.block);
         if (outcome.block < height()) copied.push(id);
       } else if (PERMANENT_ERRORS.includes(outcome.error.code)) {
-        refused.push([id, seq, outcome.error.code, outcome.error.message]);
+        rejected.push([id, seq, outcome.error.code, outcome.error.message]);
       } else obstacle ??= new CairnError(outcome);
     }
     signal.removeEventListener('abort', leave);
-    for (const values of refused) await database.query(refuse, values);
+    for (const values of rejected) await database.query(markRejected, values);
     const deleted = copied.length > 0 && (await database.query(deleteOrderedEarlier, [copied]));
     if (deleted && deleted.length < copied.length) await onContradiction();
     return obstacle;

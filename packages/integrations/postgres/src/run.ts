@@ -96,9 +96,9 @@ const isRetryable = (error: unknown): boolean =>
 /** Keeps the original error code, because an orderer could otherwise hide a fault by timing out. */
 function explainUnfinishedCheck(original: CairnError, failure: unknown): CairnError {
   if (original.retryable || !isRetryable(failure)) return original;
-  const { refusal } = original;
-  const message = `${refusal.error.message} The check for blocks lost in a recovery did not finish. Restart the connector to repeat the check.`;
-  return new CairnError({ ...refusal, error: { ...refusal.error, message } });
+  const rejection = original.refusal;
+  const message = `${rejection.error.message} The check for blocks lost in a recovery did not finish. Restart the connector to repeat the check.`;
+  return new CairnError({ ...rejection, error: { ...rejection.error, message } });
 }
 
 async function work(options: RunOptions, lease: Lease, report: Report): Promise<void> {

@@ -42,7 +42,7 @@ export function checkSchemaName(name: string): string {
  * text column. The trigger rejects such a payload, because the ledger would keep that text forever
  * instead of the application's bytes.
  */
-const refuseInsert = `
+const rejectInsert = `
 DECLARE most integer := (SELECT bytes_max FROM "SCHEMA".ledger);
 BEGIN
   IF octet_length(NEW.id) + octet_length(NEW.payload) > most THEN
@@ -87,7 +87,7 @@ CREATE OR REPLACE FUNCTION "SCHEMA".json_of(payload bytea) RETURNS jsonb
   LANGUAGE plpgsql IMMUTABLE STRICT AS $function$${jsonOf}$function$;
 CREATE OR REPLACE FUNCTION "SCHEMA".text_of(payload bytea) RETURNS text LANGUAGE plpgsql IMMUTABLE STRICT AS $function$
 BEGIN RETURN pg_catalog.convert_from(payload, 'UTF8'); EXCEPTION WHEN data_exception THEN RETURN NULL; END$function$;
-CREATE OR REPLACE FUNCTION "SCHEMA".refuse_insert() ${TRIGGER_FUNCTION} AS $function$${refuseInsert}$function$;
+CREATE OR REPLACE FUNCTION "SCHEMA".refuse_insert() ${TRIGGER_FUNCTION} AS $function$${rejectInsert}$function$;
 CREATE OR REPLACE FUNCTION "SCHEMA".assign_position() ${TRIGGER_FUNCTION} AS $function$${assignPosition}$function$;`;
 
 const version1 = `

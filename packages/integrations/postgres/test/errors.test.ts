@@ -11,9 +11,9 @@ import { explained, isTransient } from '../src/errors.ts';
 import { checkSchemaName } from '../src/schema.ts';
 
 /** Replies to the first message of the PostgreSQL protocol, which requests TLS. */
-async function serverThat(answer: (socket: Socket) => void): Promise<number> {
+async function serverThat(response: (socket: Socket) => void): Promise<number> {
   const server: Server = createServer((socket) => {
-    socket.on('error', () => {}).once('data', () => answer(socket));
+    socket.on('error', () => {}).once('data', () => response(socket));
   });
   return listenDuringTest(server);
 }
@@ -44,8 +44,8 @@ test.each([
   ],
   ['without TLS', (socket: Socket) => void socket.write('N'), /the server does not speak TLS\.$/],
   ['that ends each connection', (socket: Socket) => void socket.destroy(), /connection/],
-])('the error states the cause for a server %s', async (_, answer, cause) => {
-  const error = await errorAt(await serverThat(answer));
+])('the error states the cause for a server %s', async (_, response, cause) => {
+  const error = await errorAt(await serverThat(response));
   expect(isTransient(error)).toBe(true);
   expect(explained(error)).toMatchObject({
     code: 'DATABASE_UNREACHABLE',

@@ -28,12 +28,12 @@ describe.skipIf(findPostgres() === null)('the operations listener', () => {
     await setting?.close();
   });
 
-  const asked = async (path: string): Promise<readonly [number, string]> => {
-    const answer = await fetch(`${url}${path}`);
-    return [answer.status, await answer.text()];
+  const requested = async (path: string): Promise<readonly [number, string]> => {
+    const response = await fetch(`${url}${path}`);
+    return [response.status, await response.text()];
   };
   const values = async (): Promise<Record<string, number>> => {
-    const samples = parseMetrics((await asked('/metrics'))[1]);
+    const samples = parseMetrics((await requested('/metrics'))[1]);
     return Object.fromEntries(
       ['working', 'lag_blocks', 'waiting_rows', 'refused_rows'].flatMap((name) => {
         const value = samples.get(`cairn_postgres_${name}{channel="mychannel"}`);
@@ -46,12 +46,12 @@ describe.skipIf(findPostgres() === null)('the operations listener', () => {
 
   test("reports the tables' progress, and is ready while they are being updated", async () => {
     await untilTold({ working: 1, lag_blocks: 0, waiting_rows: 0, refused_rows: 0 });
-    expect(await asked('/readyz')).toEqual([
+    expect(await requested('/readyz')).toEqual([
       200,
       '{"ready":true,"channels":[{"channel":"mychannel","problem":null}]}',
     ]);
-    expect((await asked('/livez'))[0]).toBe(200);
-    expect((await asked('/other'))[0]).toBe(404);
+    expect((await requested('/livez'))[0]).toBe(200);
+    expect((await requested('/other'))[0]).toBe(404);
     expect((await fetch(`${url}/metrics`, { method: 'POST' })).status).toBe(405);
   });
 
@@ -60,7 +60,7 @@ describe.skipIf(findPostgres() === null)('the operations listener', () => {
     await cluster.kill('orderer1');
     server.sql(`INSERT INTO cairn.outbox (id, payload) VALUES ('waits', 'x'), ('too', 'y')`);
     await untilTold({ working: 1, waiting_rows: 2, refused_rows: 0 });
-    expect((await asked('/readyz'))[0]).toBe(503);
+    expect((await requested('/readyz'))[0]).toBe(503);
     await cluster.start('orderer1');
     await untilTold({ working: 1, lag_blocks: 0, waiting_rows: 0, refused_rows: 0 });
   });
@@ -68,7 +68,7 @@ describe.skipIf(findPostgres() === null)('the operations listener', () => {
   test('reports a failure and its cause while the database is down', async () => {
     await setting.server.kill();
     await untilTold({ working: 0 });
-    const [status, text] = await asked('/readyz');
+    const [status, text] = await requested('/readyz');
     expect([status, text]).toEqual([
       503,
       expect.stringContaining('Cannot connect to the database'),
@@ -99,7 +99,7 @@ describe.skipIf(findPostgres() === null)('the operations listener', () => {
     };
     signalAll('SIGSTOP');
     onTestFinished(() => signalAll('SIGCONT'));
-    const readiness = async () => (await asked('/readyz'))[1];
+    const readiness = async () => (await requested('/readyz'))[1];
     await expect.poll(readiness, { timeout: 60_000 }).toContain('does not respond');
     command.signal('SIGTERM');
     await command.ended;

@@ -126,11 +126,15 @@ export class Collector {
       this.#options.report({ event: 'damaged', message });
     const round = this.#roundFor(verified);
     const tree = source.remembering();
-    const asked = this.#witnesses.filter((each) => each.isReady && !round.cosignatures.has(each));
+    const remaining = this.#witnesses.filter(
+      (each) => each.isReady && !round.cosignatures.has(each),
+    );
     await new Promise<unknown>((resolve, reject) => {
       // If saving a late cosignature fails, the next call saves again and reports the error.
       const publish = () => this.#publish(round) && resolve(null);
-      const requests = asked.map((witness) => this.#ask(witness, round, tree).then(publish));
+      const requests = remaining.map((witness) =>
+        this.#requestCosignature(witness, round, tree).then(publish),
+      );
       Promise.all(requests).then(resolve, reject);
       publish();
     });
@@ -158,7 +162,11 @@ export class Collector {
     return this.#round;
   }
 
-  async #ask(witness: OutsideWitness, round: Round, tree: TreeSource): Promise<void> {
+  async #requestCosignature(
+    witness: OutsideWitness,
+    round: Round,
+    tree: TreeSource,
+  ): Promise<void> {
     const before = witness.problem;
     const cosignature = await witness.cosign(round.request, tree);
     if (cosignature !== null) round.cosignatures.set(witness, cosignature);

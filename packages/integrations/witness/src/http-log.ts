@@ -24,7 +24,7 @@ export function fetchFromAny(logs: readonly LightFetch[]): LightFetch {
 }
 
 /** Exceeds the size of the proof of the largest config block. */
-const ANSWER_BYTES_MAX = 16 * 1024 * 1024;
+const RESPONSE_BYTES_MAX = 16 * 1024 * 1024;
 
 /** Fetches a whole response, with size and time limits that the server cannot influence. */
 export async function boundedGet(
@@ -33,7 +33,7 @@ export async function boundedGet(
   headers: Readonly<Record<string, string>> = {},
 ): Promise<Response> {
   const signal = AbortSignal.timeout(timeoutMs);
-  const response = await boundedFetch(url, { headers, signal }, ANSWER_BYTES_MAX);
+  const response = await boundedFetch(url, { headers, signal }, RESPONSE_BYTES_MAX);
   if (response !== null) return response;
   throw cairnError('BAD_REPLY', { message: `The response from ${url} exceeds 16 MiB.` });
 }

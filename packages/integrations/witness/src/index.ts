@@ -3,7 +3,7 @@ export { Collector } from './collector.ts';
 export { boundedGet, fetchFromAny } from './http-log.ts';
 export { createKeyFile, readKeyFile, readLogKey, registrationOf } from './log-key.ts';
 export type { Problem } from './outside-witness.ts';
-export { type Answer, checkpointPath, serveWitness } from './server.ts';
+export { checkpointPath, type HttpResponse, serveWitness } from './server.ts';
 export { openWitnessKey } from './witness-key.ts';
 export { WitnessedChannel } from './witnessed-channel.ts';
 export { proveWithWitness } from './witnessed-proof.ts';

@@ -109,7 +109,7 @@ export class OutsideWitness {
     const body = await response.text();
     if (response.status === 200) return this.#verify(checkpoint, body);
     const hasSize = response.status === 409 && /^(0|[1-9]\d*)\n?$/.test(body);
-    if (!hasSize) return this.#refusal(response);
+    if (!hasSize) return this.#rejection(response);
     const held = Number(body);
     if (held > size) {
       const fault = `reports ${held} blocks, but the channel has ${size}. If this persists, the cluster was rolled back, the log key was stolen, or the witness is faulty.`;
@@ -150,7 +150,7 @@ export class OutsideWitness {
     return this.#problem('BAD_COSIGNATURE', fault);
   }
 
-  #refusal({ status, headers }: Response): Problem {
+  #rejection({ status, headers }: Response): Problem {
     const { vkey, requestsPerDay } = this.#options.registration;
     const registration = `${vkey} for ${requestsPerDay} requests per day`;
     if (status === 403 || status === 404) {

@@ -10,7 +10,7 @@ import { systemReason, unavailable } from '@cairn/toolkit';
 import { contentTypes } from '@cairn/transport';
 
 /** A string is sent as plain text, and any other body as JSON. */
-export type Answer = readonly [status: number, body: string | object];
+export type HttpResponse = readonly [status: number, body: string | object];
 
 const CONNECTIONS_MAX = 1_000;
 const limits = { maxHeaderSize: 8_192, headersTimeout: 5_000, requestTimeout: 10_000 };
@@ -19,15 +19,15 @@ const limits = { maxHeaderSize: 8_192, headersTimeout: 5_000, requestTimeout: 10
 export const checkpointPath = (origin: string): string =>
   `/${toHex(nodeCrypto.sha256(utf8(origin)))}/checkpoint`;
 
-/** Starts the server. `answer` returns null for an unknown path. */
+/** Starts the server. `handle` returns null for an unknown path. */
 export async function serveWitness(
   { host, port }: { readonly host: string; readonly port: number },
-  answer: (path: string) => Answer | null,
+  handle: (path: string) => HttpResponse | null,
 ): Promise<Server> {
   const server = createServer(limits, ({ method = '', url = '' }, response) => {
     const isRead = method === 'GET' || method === 'HEAD';
-    const [status, content]: Answer = isRead
-      ? (answer(url.replace(/\?.*$/, '')) ?? [404, 'Not found.\n'])
+    const [status, content]: HttpResponse = isRead
+      ? (handle(url.replace(/\?.*$/, '')) ?? [404, 'Not found.\n'])
       : [405, 'Only GET is supported.\n'];
     const isText = typeof content === 'string';
     const body = isText ? content : `${JSON.stringify(content)}\n`;

@@ -42,7 +42,7 @@ import {
   type CommandError,
   parseJsonFile,
   readTextOrFail,
-  refused,
+  rejected,
   verificationFailed,
 } from '@cairn/toolkit';
 import { cairnError } from '@cairn/transport';
@@ -204,7 +204,7 @@ export class WitnessedChannel {
     // A second process with the same key could concurrently sign a checkpoint of a different size.
     const present = existsSync(this.#stateFile) ? readTextOrFail(this.#stateFile) : null;
     if (present !== this.#stateText) {
-      throw refused(
+      throw rejected(
         `Another process changed ${this.#stateFile}, so nothing was signed. Stop the other witness and restart this one.`,
       );
     }

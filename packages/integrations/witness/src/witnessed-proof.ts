@@ -27,7 +27,7 @@ export interface WitnessedProofOptions {
 }
 
 const PAUSE_MS = 500;
-const ANSWER_TIMEOUT_MS_MIN = 5_000;
+const RESPONSE_TIMEOUT_MS_MIN = 5_000;
 
 export async function proveWithWitness(options: WitnessedProofOptions): Promise<string> {
   const { url, prove, fetch, timeoutMs } = options;
@@ -37,7 +37,7 @@ export async function proveWithWitness(options: WitnessedProofOptions): Promise<
   const deadlineMs = performance.now() + timeoutMs;
   let hasPolled = false;
   const remainingMs = (): number => Math.ceil(deadlineMs - performance.now());
-  const poll = () => readCheckpoint(address, Math.max(ANSWER_TIMEOUT_MS_MIN, remainingMs()));
+  const poll = () => readCheckpoint(address, Math.max(RESPONSE_TIMEOUT_MS_MIN, remainingMs()));
   const finish = async (): Promise<string> => {
     // The first poll is not retried, so that a wrong address is reported immediately.
     const polling = hasPolled

@@ -9,7 +9,7 @@ import {
   policyOf,
   startThreeWitnesses,
 } from '@cairn/test/support/mock-witness';
-import { answersOf, ModelChannel, signerOf } from '@cairn/test/support/model-channel';
+import { ModelChannel, repliesOf, signerOf } from '@cairn/test/support/model-channel';
 import { until } from '@cairn/test/support/until';
 import { expect, onTestFinished, test } from 'vitest';
 import { Collector } from '../src/collector.ts';
@@ -37,7 +37,7 @@ async function setUp(count: number, threshold: number, timeoutMs = 60_000) {
   onTestFinished(() => collector.close());
   const poll = (from = channel, afterMs = INTERVAL_MS) => {
     nowMs += afterMs;
-    const tree = new TreeSource(crypto, async (path) => answersOf(from)(path) as Uint8Array);
+    const tree = new TreeSource(crypto, async (path) => repliesOf(from)(path) as Uint8Array);
     return collector.collect(from.checkpoint(), tree);
   };
   const problem = () => collector.health.witnesses[0]!.problem;

@@ -13,7 +13,7 @@ import { nodeCrypto as crypto } from '@cairn/platform';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { serving, startLog } from '@cairn/test/support/log-server';
 import { type Misbehave, policyOf, startThreeWitnesses } from '@cairn/test/support/mock-witness';
-import { answersOf, firstVoters, ModelChannel } from '@cairn/test/support/model-channel';
+import { firstVoters, ModelChannel, repliesOf } from '@cairn/test/support/model-channel';
 import { cairn } from '@cairn/test/support/session';
 import { until } from '@cairn/test/support/until';
 import { expect, test } from 'vitest';
@@ -49,8 +49,8 @@ const meets = (policy: string, checkpoint: SignedCheckpoint | null): boolean =>
   !(checkPolicy(crypto, orThrow(parsePolicy(crypto, policy)), checkpoint) instanceof LedgerError);
 
 const fetchOf = (channel: ModelChannel) => async (request: string) => {
-  const answer = answersOf(channel)(request);
-  return answer === null ? null : Buffer.from(answer);
+  const response = repliesOf(channel)(request);
+  return response === null ? null : Buffer.from(response);
 };
 
 async function trustedStateOf(channel: ModelChannel): Promise<string> {
@@ -129,7 +129,7 @@ test.each<[string, Misbehave]>([
       served.push(checkpoint?.size === channel.size && meets(policy, checkpoint));
       channel.grow(1);
     }
-    serving(answersOf(channel))(request, response);
+    serving(repliesOf(channel))(request, response);
   };
   await witness.signed(18);
   expect(served).toEqual([true, true, true, true, true]);
@@ -166,7 +166,7 @@ test('without a quorum, the previous checkpoint is served, also after a restart'
   const prove = (timeoutMs: number) =>
     proveWithWitness({
       url: second.url,
-      prove: async () => answersOf(channel)('proof 13 0') as string,
+      prove: async () => repliesOf(channel)('proof 13 0') as string,
       fetch: fetchOf(channel),
       timeoutMs,
     });
@@ -237,7 +237,7 @@ test.each([
   recovered.grow(kept - 1);
   recovered.recover(1);
   if (kept > 5) recovered.grow(5, 'after the recovery');
-  log.handle = serving(answersOf(recovered));
+  log.handle = serving(repliesOf(recovered));
   await until('the recovery is noticed', async () => (await before.health()).status === 503);
   await before.stop();
 

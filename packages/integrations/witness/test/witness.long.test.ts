@@ -7,7 +7,7 @@ import { formatNote, proveTransaction } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { type HandleLog, LOG_TOKEN, serving, startLog } from '@cairn/test/support/log-server';
-import { answersOf, type ModelChannel } from '@cairn/test/support/model-channel';
+import { type ModelChannel, repliesOf } from '@cairn/test/support/model-channel';
 import { channelWithoutHandover } from '@cairn/test/support/recovered-channel';
 import { cairn, recordingTerminal, run } from '@cairn/test/support/session';
 import { until } from '@cairn/test/support/until';
@@ -73,7 +73,7 @@ describe('cairn witness', () => {
 
   test('lets a pending proof request complete as soon as it has signed the block', async () => {
     const channel = newChannel();
-    const log = await startLog(channel, serving(answersOf(channel, 3)));
+    const log = await startLog(channel, serving(repliesOf(channel, 3)));
     const witness = await startWitness(temporaryFolder(), channel.genesis, [log.url]);
     await witness.signed(3);
     const proveIn = (from: ModelChannel) => {
@@ -85,12 +85,12 @@ describe('cairn witness', () => {
       proveWithWitness({
         url: `${witness.url}/`,
         prove: async () => proveIn(from),
-        fetch: async (request) => answersOf(from)(request) as Uint8Array,
+        fetch: async (request) => repliesOf(from)(request) as Uint8Array,
         timeoutMs,
       });
     await expect(proveWith(channel, 100)).rejects.toMatchObject({ code: 'NOT_CERTIFIED' });
     const proof = proveWith(channel, 15_000);
-    log.handle = serving(answersOf(channel, 12));
+    log.handle = serving(repliesOf(channel, 12));
     // The new voters have not signed the witness's checkpoint.
     await witness.signed(12);
     log.handle = (_, response) => void response.destroy();
@@ -121,7 +121,7 @@ describe('cairn witness', () => {
     const proof = proveWithWitness({
       url: `http://127.0.0.1:${port}`,
       prove: async () => proveTransaction(source, channel.blocks[2]!, 0, []),
-      fetch: async (request) => answersOf(channel)(request) as Uint8Array,
+      fetch: async (request) => repliesOf(channel)(request) as Uint8Array,
       timeoutMs: 100,
     });
     await expect(proof).rejects.toMatchObject({
@@ -137,7 +137,7 @@ describe('cairn witness', () => {
     const log = await startLog(channel);
     const first = await startWitness(folder, channel.genesis, [log.url]);
     await first.signed(13);
-    log.handle = serving(answersOf(other));
+    log.handle = serving(repliesOf(other));
     expect((await first.problem('FORKED')).status).toBe(503);
     expect(first.notes.join()).toContain('two histories');
     const directory = join(folder, 'witness');
@@ -148,7 +148,7 @@ describe('cairn witness', () => {
     await first.stop();
 
     // Neither a restart nor an honest server clears the fork.
-    log.handle = serving(answersOf(channel));
+    log.handle = serving(repliesOf(channel));
     channel.grow(1);
     const second = await startWitness(folder, channel.genesis, [log.url]);
     await second.problem('FORKED');
@@ -165,7 +165,7 @@ describe('cairn witness', () => {
     await witness.signed(13);
     const { origin } = channel.checkpoint();
     const bad: readonly (readonly [code: string, handle: HandleLog])[] = [
-      ['STALE', serving(answersOf(channel, 7))],
+      ['STALE', serving(repliesOf(channel, 7))],
       ['VERIFICATION_FAILED', (_, response) => void response.end('nonsense')],
       ['BAD_REPLY', (_, response) => void response.writeHead(302, { Location: '/' }).end()],
       ['NO_ANSWER', () => {}],
@@ -178,7 +178,7 @@ describe('cairn witness', () => {
       expect((await witness.checkpoint(origin))?.size).toBe(13);
     }
     channel.grow(2);
-    log.handle = serving(answersOf(channel));
+    log.handle = serving(repliesOf(channel));
     await witness.signed(15);
   });
 
@@ -203,7 +203,7 @@ describe('cairn witness', () => {
     const log = await startLog(channel);
     const before = new LightClient({
       genesis: channel.genesis,
-      fetch: async (request) => Buffer.from(answersOf(channel)(request) ?? ''),
+      fetch: async (request) => Buffer.from(repliesOf(channel)(request) ?? ''),
     });
     await before.update();
     channel.exchange([

@@ -210,11 +210,11 @@ export function checkPolicy(
     return 'members' in quorum ? quorum.members.flatMap(missingIn) : [quorum.name];
   };
   return notMet(
-    `the policy's quorum "${policy.quorum.label}" is not met. Cosignatures are missing from ${missingIn(policy.quorum).join(', ')}. ${ASK_AGAIN}`,
+    `the policy's quorum "${policy.quorum.label}" is not met. Cosignatures are missing from ${missingIn(policy.quorum).join(', ')}. ${NEW_PROOF_ADVICE}`,
   );
 }
 
-const ASK_AGAIN = 'Ask the sender for a proof from `cairn prove --witness`';
+const NEW_PROOF_ADVICE = 'Ask the sender for a proof from `cairn prove --witness`';
 
 function checkLogSignature(
   crypto: Crypto,
@@ -235,7 +235,8 @@ function checkLogSignature(
     const lines = signatures.filter((line) => line.name === name && equalBytes(line.keyId, id));
     return lines.map(({ signature }) => verifier.verify(utf8(text), signature));
   });
-  if (verdicts.length === 0) return notMet(`the policy's log key has not signed it. ${ASK_AGAIN}`);
+  if (verdicts.length === 0)
+    return notMet(`the policy's log key has not signed it. ${NEW_PROOF_ADVICE}`);
   if (!verdicts.includes(false)) return null;
   return badCosignature("the signature of the policy's log key is invalid");
 }

@@ -57,14 +57,14 @@ describe('two checkpoints of different histories', () => {
 
   test('prove nothing if they are consistent, or were tampered with', () => {
     const fork = forkAt(15, 22);
-    const refused: Fork[] = [
+    const rejected: Fork[] = [
       forkAt(10, 22),
       { ...fork, otherRoot: treeRoot(crypto, right.read, 14) },
       { ...fork, consistency: fork.consistency.slice(1) },
       { ...fork, cosigners: cosigners.slice(0, 1) },
       { ...fork, cosigners: [] },
     ];
-    for (const each of refused) {
+    for (const each of rejected) {
       expectReturned(judgeEvidence(crypto, formatFork(crypto, each)), 'BAD_EVIDENCE');
     }
     const evidence = formatFork(crypto, fork);

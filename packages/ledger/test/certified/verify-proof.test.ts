@@ -223,9 +223,9 @@ describe('a transaction proof', () => {
   test('is rejected with an explanation if a witness has an ML-DSA-44 key', () => {
     const publicKey = new Uint8Array(1_312).fill(7);
     const witnesses = [formatNoteKey(crypto, { name: 'w.example', type: 6, publicKey })];
-    const refusal = checkProof(text, { ...options, witnesses });
-    expectReturned(refusal, 'BAD_KEY');
-    expect(refusal).toMatchObject({ message: expect.stringMatching(/ML-DSA-44.*Ed25519 key/) });
+    const rejection = checkProof(text, { ...options, witnesses });
+    expectReturned(rejection, 'BAD_KEY');
+    expect(rejection).toMatchObject({ message: expect.stringMatching(/ML-DSA-44.*Ed25519 key/) });
   });
 
   test('reports a time by which the transaction existed, confirmed by at least one honest voter', () => {

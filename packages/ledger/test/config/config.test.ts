@@ -210,9 +210,9 @@ describe('writers', () => {
       .sort((left, right) => (left.key < right.key ? -1 : 1));
     const bytes = encodeConfig({ ...config, policies: settings.policies }, approvals);
     expect(orThrow(parseConfig(bytes)).config.policies.writers?.keys).toHaveLength(900);
-    const refusal = settingsWith(writers(1_000));
-    expectReturned(refusal, 'CONFIG_LIMITS');
-    expect((refusal as LedgerError).message).toMatch(/about 900 writers/);
+    const rejection = settingsWith(writers(1_000));
+    expectReturned(rejection, 'CONFIG_LIMITS');
+    expect((rejection as LedgerError).message).toMatch(/about 900 writers/);
   });
 
   test.each([

@@ -130,7 +130,7 @@ test('every step of a membership change is valid, and keeps at least the old or 
 describe('the rules for consecutive configurations', () => {
   const [one, two, three] = config.nodes as [Node, Node, Node];
   const newcomer = joined.nodes.at(-1)!;
-  const refused: [string, ChannelConfig, ChannelConfig][] = [
+  const rejected: [string, ChannelConfig, ChannelConfig][] = [
     ['the same once more', config, config],
     ['another channel', config, { ...config, channel: 'other' as ChannelConfig['channel'] }],
     ['another creation time', config, { ...config, createdMs: 1 }],
@@ -165,7 +165,7 @@ describe('the rules for consecutive configurations', () => {
     ['settings during an exchange', joint, { ...joint, frozen: true }],
   ];
 
-  test.each(refused)('reject %s', (_, previous, next) => {
+  test.each(rejected)('reject %s', (_, previous, next) => {
     expectReturned(checkSuccession(previous, next), 'CONFIG_CHANGE');
   });
 

@@ -19,8 +19,8 @@ import {
 import { getOrCreate, type NetworkFailure, networkFailure, type Random } from '@cairn/platform';
 import {
   ARCHIVE_READ_BYTES_MAX,
-  type ArchiveAnswer,
   type ArchiveRead,
+  type ArchiveResponse,
   type ArchiveSettings,
   type Ports,
 } from '../ports.ts';
@@ -49,7 +49,7 @@ export const archivedFileOf = (channelId: string, number: number): string =>
   `${channelId}/${blockFilePath({ index: Math.floor(number / TILE_WIDTH), width: TILE_WIDTH })}`;
 
 /** Returns a unique cache-busting token for one logical read. */
-export const newQuestion = (random: Random): string => toHex(random.bytes(16));
+export const newNonce = (random: Random): string => toHex(random.bytes(16));
 
 /** Returns whether the archive responded but does not have the requested data intact. */
 export const isLack = ({ cause }: NetworkFailure): boolean =>
@@ -133,8 +133,8 @@ export class Archives {
         return done({ blocks: found });
       }
       if (isLack(found) && !isUncached) {
-        const question = newQuestion(this.#ports.random);
-        return this.#readVerified({ address, path, question }, wanted, (again) =>
+        const nonce = newNonce(this.#ports.random);
+        return this.#readVerified({ address, path, nonce }, wanted, (again) =>
           // Some servers return "not found" for any URL with a query string.
           take('cause' in again && isLack(again) ? found : again, true),
         );
@@ -142,7 +142,7 @@ export class Archives {
       if (isOfFile(found)) this.#missed(address, wanted);
       this.#readFrom(others, wanted, [...failures, found], done);
     };
-    this.#readVerified({ address, path, question: null }, wanted, (found) => take(found, false));
+    this.#readVerified({ address, path, nonce: null }, wanted, (found) => take(found, false));
   }
 
   /** Reads blocks, and returns them only if the first one passes verification. */
@@ -185,17 +185,17 @@ export class Archives {
     });
   }
 
-  #request(read: ArchiveRead, take: (answer: ArchiveAnswer) => void): void {
+  #request(read: ArchiveRead, take: (response: ArchiveResponse) => void): void {
     const { archive, clock } = this.#ports;
-    const askedAtMs = clock.monotonicMs();
-    archive!.read(read, (answer) => {
+    const requestedAtMs = clock.monotonicMs();
+    archive!.read(read, (response) => {
       const nowMs = clock.monotonicMs();
-      if (!('cause' in answer)) {
-        this.#adjustRequestSize(read.address, answer.length, nowMs - askedAtMs);
-      } else if (!isOfFile(answer)) {
-        this.#backoffs.set(read.address, { untilMs: nowMs + BACKOFF_MS, why: answer });
+      if (!('cause' in response)) {
+        this.#adjustRequestSize(read.address, response.length, nowMs - requestedAtMs);
+      } else if (!isOfFile(response)) {
+        this.#backoffs.set(read.address, { untilMs: nowMs + BACKOFF_MS, why: response });
       }
-      take(answer);
+      take(response);
     });
   }
 

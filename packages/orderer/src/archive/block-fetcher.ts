@@ -14,7 +14,7 @@ import { toHex } from '@cairn/ledger';
 import type { Cancellable, NetworkFailure } from '@cairn/platform';
 import type { ChannelStore } from '@cairn/store';
 import { UNNAMED_USER } from '@cairn/transport';
-import { askInTurn, type FetchCallback } from '../fetch-result.ts';
+import { type FetchCallback, tryEachMember } from '../fetch-result.ts';
 import { ARCHIVE_READ_BYTES_MAX, type Clock } from '../ports.ts';
 import { Archives, isLack } from './archives.ts';
 import type { BlockCache, CacheEntry } from './block-cache.ts';
@@ -36,7 +36,7 @@ export interface BlockFetcherOptions {
   /** Returns the names of the other members. */
   members(): readonly string[];
   /** Requests a block's bytes from a member. */
-  askMember(name: string, number: number, done: FetchCallback): void;
+  fetchFromMember(name: string, number: number, done: FetchCallback): void;
   /** Runs a response handler, so that an error in it stops only this channel. */
   guard(work: () => void): void;
 }
@@ -46,7 +46,7 @@ export interface Reader {
   /** If omitted, the reader waits until every source has been tried. */
   readonly waitMs?: number;
   /** False for requests from other orderers, which must not be forwarded. */
-  readonly asksMembers?: boolean;
+  readonly triesMembers?: boolean;
 }
 
 /** Why a block could not be fetched. */
@@ -63,8 +63,8 @@ type Done = (isFound: boolean, why?: FetchFailure) => void;
 
 interface Request {
   readonly number: number;
-  waiting: { readonly asksMembers: boolean; readonly done: Done }[];
-  hasAskedArchives: boolean;
+  waiting: { readonly triesMembers: boolean; readonly done: Done }[];
+  hasTriedArchives: boolean;
   why: FetchFailure;
 }
 
@@ -124,13 +124,13 @@ export class BlockFetcher {
    * timeout.
    */
   fetch(number: number, done: Done, reader: Reader = {}): void {
-    const { user = UNNAMED_USER, waitMs, asksMembers = true } = reader;
+    const { user = UNNAMED_USER, waitMs, triesMembers = true } = reader;
     if (this.find(number) !== null) return done(true);
     const known = this.#requests.get(number);
-    if (known?.hasAskedArchives === true && !asksMembers) return done(false, known.why);
-    const request = known ?? { number, waiting: [], hasAskedArchives: false, why: UNKNOWN };
+    if (known?.hasTriedArchives === true && !triesMembers) return done(false, known.why);
+    const request = known ?? { number, waiting: [], hasTriedArchives: false, why: UNKNOWN };
     const inTime = this.#withTimeout(waitMs, done, () => ({ ...request.why, isLost: false }));
-    request.waiting.push({ asksMembers, done: inTime });
+    request.waiting.push({ triesMembers, done: inTime });
     if (known !== undefined) return;
     const bytesMax = this.#bytesFrom(number);
     this.#requests.set(number, request);
@@ -171,7 +171,7 @@ export class BlockFetcher {
     const bytesMax = this.#bytesFrom(number);
     if (cache.isAwaited || !cache.take(Archives.memoryBytesFor(bytesMax))) return;
     piece.hasPrefetched = true;
-    const request = { number, waiting: [], hasAskedArchives: false, why: UNKNOWN };
+    const request = { number, waiting: [], hasTriedArchives: false, why: UNKNOWN };
     this.#requests.set(number, request);
     this.#readArchives(request, bytesMax);
   }
@@ -198,19 +198,19 @@ export class BlockFetcher {
         const piece = found.blocks && this.#keep(number, found.blocks, bytesMax);
         cache.release(Archives.memoryBytesFor(bytesMax), piece);
         if (found.blocks !== null) return this.#end(request, true);
-        request.hasAskedArchives = true;
+        request.hasTriedArchives = true;
         request.why = summarizeFailures(found.failures);
-        const refused = request.waiting.filter(({ asksMembers }) => !asksMembers);
-        request.waiting = request.waiting.filter(({ asksMembers }) => asksMembers);
-        for (const { done } of refused) done(false, request.why);
-        const ask = this.#askMember.bind(this, request);
-        askInTurn(this.#options.members(), ask, () => this.#end(request, false));
+        const rejected = request.waiting.filter(({ triesMembers }) => !triesMembers);
+        request.waiting = request.waiting.filter(({ triesMembers }) => triesMembers);
+        for (const { done } of rejected) done(false, request.why);
+        const attempt = this.#fetchFromMember.bind(this, request);
+        tryEachMember(this.#options.members(), attempt, () => this.#end(request, false));
       }),
     );
   }
 
-  #askMember(request: Request, member: string, next: () => void): void {
-    const { cache, askMember, isBlock, guard } = this.#options;
+  #fetchFromMember(request: Request, member: string, next: () => void): void {
+    const { cache, fetchFromMember, isBlock, guard } = this.#options;
     const { number, waiting } = request;
     const bytesMax = Archives.memoryBytesFor(0);
     if (waiting.length === 0) return this.#end(request, false);
@@ -218,7 +218,7 @@ export class BlockFetcher {
       request.why = { ...request.why, isLost: false };
       return this.#end(request, false);
     }
-    askMember(member, number, (result) =>
+    fetchFromMember(member, number, (result) =>
       guard(() => {
         const { bytes } = result;
         const isVerified = bytes !== null && isBlock(number, bytes);

@@ -50,7 +50,7 @@ export class KeyVersions {
     const { key, after, before, limit, reverse } = query;
     const search = findFirstVersion(query);
     let step = search.next();
-    while (step.done !== true) step = search.next(this.#answer(key, step.value));
+    while (step.done !== true) step = search.next(this.#probe(key, step.value));
     const needsQuorumCheck = this.startsAtNewest(query);
     const places: VersionPlace[] = [];
     for (let version = step.value; version > after && version < before; ) {
@@ -63,7 +63,7 @@ export class KeyVersions {
     return { places, isTruncated: false, needsQuorumCheck };
   }
 
-  #answer(key: string, { version, olderThanMs }: VersionProbe): boolean {
+  #probe(key: string, { version, olderThanMs }: VersionProbe): boolean {
     const place = this.#transactions.placeOf(versionId(key, version));
     return place !== null && (olderThanMs === undefined || this.#isOlder(place.block, olderThanMs));
   }

@@ -34,7 +34,7 @@ export class SignaturesOnce implements Signatures {
   verify(signed: readonly SignedMessage[], done: (isValid: readonly boolean[]) => void): void {
     const unknown: SignedMessage[] = [];
     const begun: CacheEntry[] = [];
-    const asked = signed.map((each) => {
+    const checks = signed.map((each) => {
       const text = cacheKeyOf(each);
       const known = this.#newest.get(text) ?? this.#older.get(text);
       if (known !== undefined) return known;
@@ -47,7 +47,7 @@ export class SignaturesOnce implements Signatures {
     });
     this.#signatures.verify(unknown, (isValid) => {
       for (const [at, known] of begun.entries()) known.isValid = isValid[at] === true;
-      done(asked.map((known) => known.isValid));
+      done(checks.map((known) => known.isValid));
     });
   }
 }

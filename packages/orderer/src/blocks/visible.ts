@@ -31,7 +31,7 @@ export const WAITING_READS_MAX = 4_000;
 export type WaitEnded = (isAvailable: boolean) => void;
 
 /** Why a user is not allowed to wait, or null if the wait was accepted. */
-export type WaitRefusal = 'OVERLOADED' | 'THROTTLED' | null;
+export type WaitRejection = 'OVERLOADED' | 'THROTTLED' | null;
 
 /** The parts of a channel that waiting readers need. */
 interface WaitingContext {
@@ -88,13 +88,13 @@ export class Reads {
     waitMs: number,
     done: WaitEnded,
     user = UNNAMED_USER,
-  ): WaitRefusal {
+  ): WaitRejection {
     const isBelow = number < this.#height;
     if (isBelow || waitMs === 0 || this.#isOver) {
       done(isBelow);
       return null;
     }
-    if (!this.#shares.take(user)) return this.#shares.refusalFor(user);
+    if (!this.#shares.take(user)) return this.#shares.rejectionFor(user);
     const deadlineAtMs = this.#context.clock.monotonicMs() + waitMs;
     this.#waiting.push({ user, number, deadlineAtMs, done });
     // The commit index might have to be written to disk before the block becomes visible.
@@ -155,7 +155,7 @@ export class VisibleBlocks extends Reads {
   }
 
   /** Waits up to `waitMs` for the block to become visible. See `whenHeightExceeds`. */
-  whenVisible(number: number, waitMs: number, done: WaitEnded, user?: string): WaitRefusal {
+  whenVisible(number: number, waitMs: number, done: WaitEnded, user?: string): WaitRejection {
     const { height, newest } = this.#channel.log;
     const isNear = number >= 0 && number < height + NEAR_BLOCKS;
     const leastMs = number <= newest.state.number ? COMMIT_MS : 0;

@@ -28,7 +28,7 @@ import {
 } from '@cairn/ledger';
 import type { MemberId } from '@cairn/raft';
 import type { InfoDelay } from '@cairn/transport';
-import { Reads, type WaitEnded, type WaitRefusal } from '../blocks/visible.ts';
+import { Reads, type WaitEnded, type WaitRejection } from '../blocks/visible.ts';
 import type { Head } from '../frames/index.ts';
 import { sleep, type Task } from '../resources/task.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
@@ -337,7 +337,7 @@ export class Certification {
    * Waits up to `waitMs` for a block to be certified. Returns an error code if the user is not
    * allowed to wait.
    */
-  whenCertified(number: number, waitMs: number, done: WaitEnded, user?: string): WaitRefusal {
+  whenCertified(number: number, waitMs: number, done: WaitEnded, user?: string): WaitRejection {
     this.#waiting.advance(this.height);
     return this.#waiting.whenHeightExceeds(number, waitMs, done, user);
   }

@@ -43,10 +43,10 @@ const POSTPONED_TICKS = 100;
 export class Certifier<Channel extends CertifiedChannel> {
   readonly #needs: CertifierNeeds<Channel>;
   #isInvestigating = false;
-  #isAsking = false;
+  #isRequestPending = false;
   #pauseTicks = 0;
   /** The handover that is currently being requested from each member in turn. */
-  #search = { handover: '', asked: 0, isUnsure: false };
+  #search = { handover: '', queried: 0, isUnsure: false };
   #candidates = 0;
   /**
    * Round-robin position among the channels in which the leader asks nodes about their handovers.
@@ -73,18 +73,18 @@ export class Certifier<Channel extends CertifiedChannel> {
       if (certification.contradictions.isDue(nowMs)) this.#investigate(channel);
       if (!certification.tree.isStored) certification.completeSoon();
     }
-    this.#askForHandovers();
+    this.#requestHandovers();
   }
 
   #investigate(channel: Channel): void {
     if (this.#isInvestigating) return;
     const { fetch, guard } = this.#needs;
     guard(channel, () =>
-      channel.certification.contradictions.investigate((orderer, request, answer) => {
+      channel.certification.contradictions.investigate((orderer, request, done) => {
         this.#isInvestigating = true;
         fetch(orderer, channel.name, request, (result) => {
           this.#isInvestigating = false;
-          this.#guardOpen(channel, () => answer(result));
+          this.#guardOpen(channel, () => done(result));
         });
       }),
     );
@@ -95,9 +95,9 @@ export class Certifier<Channel extends CertifiedChannel> {
     if (this.#needs.channels().includes(channel)) this.#needs.guard(channel, work);
   }
 
-  #askForHandovers(): void {
+  #requestHandovers(): void {
     if (this.#ticks++ % POSTPONED_TICKS === 0) this.#postponed.clear();
-    if (this.#isAsking || this.#pauseTicks-- > 0) return;
+    if (this.#isRequestPending || this.#pauseTicks-- > 0) return;
     this.#pauseTicks = PAUSE_TICKS;
     const channels = this.#needs.channels();
     for (const channel of channels) {
@@ -105,38 +105,38 @@ export class Certifier<Channel extends CertifiedChannel> {
       const number = handovers.missing.find(
         (each) => handovers.mayKeep(each) && !this.#postponed.has(`${channel.name}/${each}`),
       );
-      if (number !== undefined) return this.#askForMissing(channel, number);
+      if (number !== undefined) return this.#requestMissing(channel, number);
     }
     // Rotate through the channels, because a node that is down would otherwise be queried forever.
     for (let looked = 0; looked < channels.length; looked++) {
       const channel = channels[this.#turn++ % channels.length]!;
-      if (channel.isLeader && this.#askCandidate(channel)) return;
+      if (channel.isLeader && this.#queryCandidate(channel)) return;
     }
   }
 
-  #ask(channel: Channel, orderer: string, handover: number, done: FetchCallback): void {
-    this.#isAsking = true;
+  #request(channel: Channel, orderer: string, handover: number, done: FetchCallback): void {
+    this.#isRequestPending = true;
     this.#needs.fetch(orderer, channel.name, `handover ${handover}`, (result) => {
-      this.#isAsking = false;
+      this.#isRequestPending = false;
       this.#guardOpen(channel, () => done(result));
     });
   }
 
   /** Asks one node whether it has all handovers. Returns false if there is no node to ask. */
-  #askCandidate(channel: Channel): boolean {
+  #queryCandidate(channel: Channel): boolean {
     const { handovers } = channel.certification;
     const { newest } = handovers;
     if (newest === null) return false;
-    const waiting = channel.config.nodes.filter((node) => handovers.isToBeAsked(node));
+    const waiting = channel.config.nodes.filter((node) => handovers.needsQuery(node));
     const candidate = waiting[this.#candidates++ % Math.max(1, waiting.length)];
     if (candidate === undefined) return false;
-    this.#ask(channel, candidate.name, newest, ({ bytes }) => {
+    this.#request(channel, candidate.name, newest, ({ bytes }) => {
       if (bytes !== null && handovers.confirm(candidate.id, bytes)) this.#pauseTicks = 0;
     });
     return true;
   }
 
-  #askForMissing(channel: Channel, number: number): void {
+  #requestMissing(channel: Channel, number: number): void {
     const { handovers } = channel.certification;
     // Outgoing voters are not members any more, but may be the only ones that have the handover.
     const { members, nodes } = channel.config;
@@ -146,10 +146,10 @@ export class Certifier<Channel extends CertifiedChannel> {
     // Start a new search if a different handover is missing now. This orderer might have created
     // the previous one itself in the meantime.
     if (this.#search.handover !== handover) {
-      this.#search = { handover, asked: 0, isUnsure: false };
+      this.#search = { handover, queried: 0, isUnsure: false };
     }
     const search = this.#search;
-    const other = others[search.asked];
+    const other = others[search.queried];
     if (other === undefined) {
       // Postpone the handover even if it can still be created, so that it does not block the
       // searches of other channels.
@@ -159,8 +159,8 @@ export class Certifier<Channel extends CertifiedChannel> {
       search.handover = '';
       return;
     }
-    this.#ask(channel, other, number, (result) => {
-      search.asked += 1;
+    this.#request(channel, other, number, (result) => {
+      search.queried += 1;
       // Other errors, such as an overload, do not show whether the member has the handover.
       search.isUnsure ||=
         result.kind === 'rejected' ? result.code !== 'BLOCK_NOT_FOUND' : result.kind === 'silent';

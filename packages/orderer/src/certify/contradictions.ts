@@ -52,7 +52,7 @@ interface Contradiction {
 }
 
 /** Sends a `fetch` request to another orderer. */
-export type Ask = (orderer: string, request: string, answer: FetchCallback) => void;
+export type FetchFrom = (orderer: string, request: string, done: FetchCallback) => void;
 
 /** Asks the voters what they have committed. Implemented by `ForkWatch`. */
 export interface ForkSuspicions {
@@ -82,7 +82,7 @@ export class Contradictions {
   #current: Contradiction | null = null;
   #attempts = 0;
   #nextAtMs = Number.NEGATIVE_INFINITY;
-  #ask: (request: string, answer: FetchCallback) => void = () => {};
+  #fetch: (request: string, done: FetchCallback) => void = () => {};
 
   constructor(needs: ContradictionsNeeds) {
     this.#needs = needs;
@@ -102,9 +102,9 @@ export class Contradictions {
    * Runs one attempt. It may need retries, because an orderer signs blocks shortly before it serves
    * them.
    */
-  investigate(ask: Ask): void {
+  investigate(fetchFrom: FetchFrom): void {
     const { from, head } = this.#current!;
-    this.#ask = (request, answer) => ask(from, request, answer);
+    this.#fetch = (request, done) => fetchFrom(from, request, done);
     this.#attempts += 1;
     this.#nextAtMs = this.#needs.channel.clock.monotonicMs() + INVESTIGATE_EVERY_MS;
     let level = 0;
@@ -161,7 +161,7 @@ export class Contradictions {
     const width = tileWidthAt(this.#current!.head.size, { level, index });
     const tile = { level, index, width };
     if (width === 0) return this.#searchRest(level, index * TILE_WIDTH);
-    this.#ask(tilePath(tile), ({ bytes: theirs }) => {
+    this.#fetch(tilePath(tile), ({ bytes: theirs }) => {
       if (theirs?.length !== width * HASH_BYTES) return this.#done(false);
       const ours = hashTile(tree.read, level, tile);
       const at = ours.findIndex((byte, position) => byte !== theirs[position]);
@@ -204,9 +204,9 @@ export class Contradictions {
     const own = channel.blocks.blockOf(number);
     const [stored] = tree.hashes(number, number + 1);
     if (!equalBytes(stored!, own.hash)) return this.#end(false);
-    this.#ask(`update ${this.#current!.head.size}`, (update) => {
+    this.#fetch(`update ${this.#current!.head.size}`, (update) => {
       this.#keepCheckpoints(update);
-      this.#ask(`${number}`, ({ kind, bytes }) => {
+      this.#fetch(`${number}`, ({ kind, bytes }) => {
         if (bytes !== null) this.#compare(own, bytes);
         this.#done(kind !== 'silent');
       });

@@ -218,8 +218,8 @@ export class Handovers {
   }
 
   /** Records that a node has the latest handover. Returns false if its answer is anything else. */
-  confirm(node: number, answer: Uint8Array): boolean {
-    const proof = parseProof(this.#channel.crypto, utf8Decode(answer) ?? '');
+  confirm(node: number, reply: Uint8Array): boolean {
+    const proof = parseProof(this.#channel.crypto, utf8Decode(reply) ?? '');
     if (proof instanceof LedgerError || proof.number !== this.newest) return false;
     this.#confirmed.add(node);
     this.#channel.host.markDirty();
@@ -232,7 +232,7 @@ export class Handovers {
   }
 
   /** Returns whether the leader needs to ask this node if it has all handovers. */
-  isToBeAsked({ id, name, votes }: Node): boolean {
+  needsQuery({ id, name, votes }: Node): boolean {
     if (name === this.#channel.orderer.ordererName || this.isHeldBy(id)) return false;
     // Do not ask a voter that is leaving: its copy is not needed, and it might be down.
     const isLeaving = this.#current?.before.some((voter) => voter.id === id) === true;

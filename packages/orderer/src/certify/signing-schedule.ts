@@ -54,8 +54,8 @@ const RENEW_MS = 60_000;
 /** A signed tree head with time 0 is a request for the receiver's own tree head. */
 const HEAD_REQUEST = { size: 0, root: new Uint8Array(32), time: 0, signature: new Uint8Array(64) };
 /** The delay between requests doubles, because thousands of channels may be waiting together. */
-const ASK_MS = 100;
-const ASK_MS_MAX = 1_000;
+const REQUEST_DELAY_MS = 100;
+const REQUEST_DELAY_MS_MAX = 1_000;
 /** How long a channel stays expedited. While readers keep waiting, it is renewed halfway. */
 const EXPEDITED_MS = 2_000;
 
@@ -83,8 +83,8 @@ export class SigningSchedule {
   #signedAtMs = 0;
   /** When `tick` next has work to do. */
   #dueAtMs = 0;
-  #askAtMs = 0;
-  #askDelayMs = ASK_MS;
+  #requestAtMs = 0;
+  #requestDelayMs = REQUEST_DELAY_MS;
   #isEnded = false;
 
   constructor(channel: ChannelFields, needs: ScheduleNeeds) {
@@ -194,9 +194,9 @@ export class SigningSchedule {
     const collected = this.#isSigned
       ? cosignatures.newest!
       : cosignatures.begin(checkpoint, state, nowMs);
-    this.#askAtMs = 0;
-    this.#askDelayMs = ASK_MS;
-    this.#dueAtMs = nowMs + ASK_MS;
+    this.#requestAtMs = 0;
+    this.#requestDelayMs = REQUEST_DELAY_MS;
+    this.#dueAtMs = nowMs + REQUEST_DELAY_MS;
     this.#cosign(collected);
     return true;
   }
@@ -240,13 +240,13 @@ export class SigningSchedule {
     const isMissing = cosignatures.isCosigner(newest) && cosignatures.ownOf(newest) === null;
     if (isMissing || nowMs - this.#signedAtMs >= RENEW_MS) this.#cosign(newest);
     const hasMajority = cosignatures.hasMajority(newest);
-    if (!hasMajority && nowMs >= this.#askAtMs) {
+    if (!hasMajority && nowMs >= this.#requestAtMs) {
       send(HEAD_REQUEST);
-      this.#askAtMs = nowMs + this.#askDelayMs;
-      this.#askDelayMs = Math.min(ASK_MS_MAX, 2 * this.#askDelayMs);
+      this.#requestAtMs = nowMs + this.#requestDelayMs;
+      this.#requestDelayMs = Math.min(REQUEST_DELAY_MS_MAX, 2 * this.#requestDelayMs);
     }
-    if (isMissing) this.#dueAtMs = nowMs + ASK_MS;
-    else this.#dueAtMs = hasMajority ? nowMs + RENEW_MS : this.#askAtMs;
+    if (isMissing) this.#dueAtMs = nowMs + REQUEST_DELAY_MS;
+    else this.#dueAtMs = hasMajority ? nowMs + RENEW_MS : this.#requestAtMs;
   }
 
   /** This orderer's latest signed head, for members that request it, or null if there is none. */

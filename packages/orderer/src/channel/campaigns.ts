@@ -27,7 +27,7 @@ export class Campaigns {
   #isYielding = false;
   #isDue = false;
   /** How this orderer last answered a rival since the leader exited. */
-  #answer: 'granted' | 'rejected' | null = null;
+  #lastVote: 'granted' | 'rejected' | null = null;
 
   constructor(channel: ChannelFields) {
     this.#channel = channel;
@@ -46,7 +46,7 @@ export class Campaigns {
     if (!raft.leaderExited()) return;
     const text = `The process of leader ${leader} has exited: starting an election now`;
     host.logger.info({ term: raft.term }, text);
-    this.#answer = null;
+    this.#lastVote = null;
     this.#campaignSoon({ leader, term: raft.term }, 0);
   }
 
@@ -79,13 +79,13 @@ export class Campaigns {
    */
   get #isElectionUnderway(): boolean {
     const { role } = this.#channel.raft.status;
-    if (role === 'candidate') return this.#answer !== 'rejected';
-    return role === 'follower' && this.#answer === 'granted';
+    if (role === 'candidate') return this.#lastVote !== 'rejected';
+    return role === 'follower' && this.#lastVote === 'granted';
   }
 
   observe(event: RaftEvent): void {
-    if (event.type === 'voteCast') this.#answer = 'granted';
-    else if (event.type === 'voteRejected' && !event.pre) this.#answer = 'rejected';
+    if (event.type === 'voteCast') this.#lastVote = 'granted';
+    else if (event.type === 'voteRejected' && !event.pre) this.#lastVote = 'rejected';
   }
 
   /**

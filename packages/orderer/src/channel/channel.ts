@@ -69,7 +69,7 @@ import type { ChannelIdentity } from '../submissions/reply-writer.ts';
 import { type ReplyToRequest, SubmitRequest, type SubmittedFrame } from '../submissions/request.ts';
 import {
   type StoppedCode,
-  type SubmissionRefusal,
+  type SubmissionRejection,
   Submissions,
 } from '../submissions/submissions.ts';
 import type { ChannelCounters } from '../telemetry.ts';
@@ -426,8 +426,8 @@ export class Channel {
     const firstSentAtMs =
       sentWithinMs === undefined ? undefined : (this.time.nowMs ?? 0) - sentWithinMs;
     const request = new SubmitRequest(frame, nowMs, nowMs + timeoutMs, reply, user, firstSentAtMs);
-    const refusal = this.refusalNow();
-    if (refusal !== null) return this.submissions.outcomes.refuseRequest(request, refusal);
+    const rejection = this.currentRejection();
+    if (rejection !== null) return this.submissions.outcomes.rejectRequest(request, rejection);
     if (frame.mayLinger && timeoutMs >= LINGER_TIMEOUT_MS_MIN) this.#proposer.lingerIfIdle();
     else this.#proposer.stopLingering();
     this.submissions.receive(request);
@@ -444,8 +444,8 @@ export class Channel {
   }
 
   configure(change: SettingsChange, reply: (outcome: ChangeOutcome) => void): void {
-    const refusal = this.refusalNow() ?? (this.quorum.isOutOfSpace ? 'DISK_FULL' : null);
-    if (refusal !== null) return reply({ code: refusal });
+    const rejection = this.currentRejection() ?? (this.quorum.isOutOfSpace ? 'DISK_FULL' : null);
+    if (rejection !== null) return reply({ code: rejection });
     this.quiescence.wake(this.#raft);
     this.#settings.receive(change, reply);
   }
@@ -458,7 +458,7 @@ export class Channel {
     return this.#record.state !== 'failed' && !this.#host.diskReserve.isSpent;
   }
 
-  refusalNow(): SubmissionRefusal | null {
+  currentRejection(): SubmissionRejection | null {
     if (this.#record.state === 'failed') return this.#stoppedCode;
     if (this.#record.state === 'stopping') return 'STOPPING';
     return this.#raft.isLeader ? null : 'NOT_LEADER';

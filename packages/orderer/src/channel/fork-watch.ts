@@ -24,13 +24,13 @@ type ChannelFields = Pick<
 >;
 
 /** Minimum interval between queries. The leader retransmits its append on every heartbeat. */
-const ASK_EVERY_MS = 200;
+const QUERY_INTERVAL_MS = 200;
 
 export class ForkWatch {
   readonly #channel: ChannelFields;
   readonly #contradicting = new Set<MemberId>();
   #conflict: Conflict | null = null;
-  #askedAtMs = Number.NEGATIVE_INFINITY;
+  #queriedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(channel: ChannelFields) {
     this.#channel = channel;
@@ -41,11 +41,11 @@ export class ForkWatch {
     const { raft, clock, link } = this.#channel;
     this.#conflict = conflict;
     const nowMs = clock.monotonicMs();
-    if (nowMs - this.#askedAtMs < ASK_EVERY_MS) return;
-    this.#askedAtMs = nowMs;
-    const question = { kind: 'question', index: this.#channel.log.base.index } as const;
+    if (nowMs - this.#queriedAtMs < QUERY_INTERVAL_MS) return;
+    this.#queriedAtMs = nowMs;
+    const query = { kind: 'question', index: this.#channel.log.base.index } as const;
     for (const member of this.#voters.flat()) {
-      if (member !== raft.id) link.sendCommitNotice(member, question);
+      if (member !== raft.id) link.sendCommitNotice(member, query);
     }
   }
 
@@ -55,8 +55,8 @@ export class ForkWatch {
    */
   receive(from: MemberId, notice: CommitNotice): number | null {
     if (notice.kind === 'question') {
-      const answer = { kind: 'answer', ...this.#pointAt(notice.index) } as const;
-      this.#channel.link.sendCommitNotice(from, answer);
+      const reply = { kind: 'answer', ...this.#pointAt(notice.index) } as const;
+      this.#channel.link.sendCommitNotice(from, reply);
       return null;
     }
     const { store, log, blocks } = this.#channel;

@@ -74,7 +74,7 @@ export function openChannel(context: ChannelContext): Channel {
     cache: host.cache,
     archives: host.archives,
     guard: host.guard,
-    askMember: link.fetchBlock,
+    fetchFromMember: link.fetchBlock,
     isBlock: (number, bytes) => channel.blocks.isBlock(number, bytes),
     members: () =>
       log.config.members.map(({ name }) => name).filter((name) => name !== orderer.ordererName),

@@ -230,12 +230,12 @@ export class Proposer {
   proposeConfig(config: ChannelConfig, approvals: readonly Approval[] = []): boolean {
     const { channelId, crypto, host, log, counters } = this.#channel;
     assert(!this.#isFenced, 'only one configuration change may be pending');
-    const refusal =
+    const rejection =
       checkSuccession(log.config, config) ??
       checkApprovals(crypto, channelId, log.configAt, { config, approvals });
     assert(
-      refusal === null,
-      `a proposed configuration must be a valid successor: ${refusal?.message}`,
+      rejection === null,
+      `a proposed configuration must be a valid successor: ${rejection?.message}`,
     );
     if (!this.#hasTime()) return false;
     const block = this.#buildBlock((number) => configBlockPart(number, config, approvals));

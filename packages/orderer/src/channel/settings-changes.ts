@@ -63,12 +63,12 @@ export interface SettingsChange {
   readonly force: boolean;
 }
 
-export interface ChangeRefusal {
+export interface ChangeRejection {
   readonly code: ErrorCode;
   readonly message?: string | undefined;
 }
 
-export type ChangeOutcome = Receipt | 'wouldBeAccepted' | ChangeRefusal;
+export type ChangeOutcome = Receipt | 'wouldBeAccepted' | ChangeRejection;
 
 type SettingsBlock = Pick<ConfigAt, 'number' | 'settledBy'>;
 
@@ -158,7 +158,7 @@ export class SettingsChanges {
     return toHex(crypto.sha256(settingsSigningBytes(crypto, { channelId, settledBy }, settings)));
   }
 
-  #validate(change: SettingsChange): ChannelConfig | ChangeRefusal {
+  #validate(change: SettingsChange): ChannelConfig | ChangeRejection {
     const { settings, approvals, settledBy, force } = change;
     const { crypto, channelId, log, link } = this.#channel;
     const before = log.configAt;
@@ -204,7 +204,7 @@ export class SettingsChanges {
   }
 }
 
-const notApproved = ({ message }: LedgerError): ChangeRefusal => ({
+const notApproved = ({ message }: LedgerError): ChangeRejection => ({
   code: 'NOT_APPROVED',
   message: sentenceOf(message),
 });

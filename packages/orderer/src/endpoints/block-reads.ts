@@ -4,7 +4,7 @@
  *
  *   block state      | action                                   | error on failure
  *   ---------------- | ---------------------------------------- | ---------------------------------
- *   not visible yet  | wait (`answerWhenVisible`)               | BLOCK_NOT_FOUND, if the leader
+ *   not visible yet  | wait (`respondWhenVisible`)               | BLOCK_NOT_FOUND, if the leader
  *                    |                                          | confirms it
  *   stored locally   | read it                                  |
  *   pruned           | fetch it from an archive or another      | ARCHIVE_UNREACHABLE or
@@ -21,7 +21,7 @@ import type { ServiceRequest } from '@cairn/transport';
 import type { FetchFailure } from '../archive/block-fetcher.ts';
 import { damageIn, prunedBlockIn } from '../blocks/damage.ts';
 import type { ChannelServices, PendingRead, Reader } from './context.ts';
-import { respondRefusal, TOO_MANY } from './replies.ts';
+import { respondRejection, TOO_MANY } from './replies.ts';
 
 /**
  * How long a read waits for a remote block: slightly less than the request timeout of the client
@@ -33,11 +33,15 @@ const NOT_HERE =
   'This orderer does not have the block, and no leader is reachable to confirm whether it exists. Retry the request.';
 const BEHIND = 'This orderer is still catching up with the leader. Retry to reach another orderer.';
 
-/** Calls `answerOrFetch` once the block is visible on this orderer. */
-export function answerWhenVisible(pending: PendingRead, number: number, answer: () => void): void {
+/** Calls `respondOrFetch` once the block is visible on this orderer. */
+export function respondWhenVisible(
+  pending: PendingRead,
+  number: number,
+  leaderState: () => void,
+): void {
   const { context, request, user, waitMs } = pending;
   const { channel, slices } = context;
-  const respond = (): void => answerOrFetch(context, request, pending, answer);
+  const respond = (): void => respondOrFetch(context, request, pending, leaderState);
   let hasWaited = false;
   const done = (isVisible: boolean): void => {
     if (!isVisible) rejectMissing(pending, number);
@@ -46,9 +50,10 @@ export function answerWhenVisible(pending: PendingRead, number: number, answer: 
     else if (hasWaited) slices.resume(user, respond);
     else respond();
   };
-  const refusal = channel.visible.whenVisible(number, waitMs, done, user);
+  const rejection = channel.visible.whenVisible(number, waitMs, done, user);
   hasWaited = true;
-  if (refusal !== null) respondRefusal(request, channel.identity, refusal, { message: TOO_MANY });
+  if (rejection !== null)
+    respondRejection(request, channel.identity, rejection, { message: TOO_MANY });
 }
 
 /**
@@ -57,40 +62,41 @@ export function answerWhenVisible(pending: PendingRead, number: number, answer: 
  */
 function rejectMissing(pending: PendingRead, number: number): void {
   const { context, request, user, isShared, whyLeft } = pending;
-  const { channel, askLeader } = context;
+  const { channel, queryLeader } = context;
   const { identity } = channel;
   const left = whyLeft();
-  if (left !== null) return respondRefusal(request, identity, 'STOPPING', { message: left });
+  if (left !== null) return respondRejection(request, identity, 'STOPPING', { message: left });
   const missingAt = (height: number) =>
-    respondRefusal(request, identity, 'BLOCK_NOT_FOUND', { height });
+    respondRejection(request, identity, 'BLOCK_NOT_FOUND', { height });
   if (!isShared) return missingAt(channel.height);
-  askLeader(request, user, (answer) => {
-    if (answer === null) respondRefusal(request, identity, 'NO_LEADER', { message: NOT_HERE });
-    else if (number >= answer.height) missingAt(answer.height);
-    else respondRefusal(request, identity, 'NO_ANSWER', { message: BEHIND });
+  queryLeader(request, user, (leaderState) => {
+    if (leaderState === null)
+      respondRejection(request, identity, 'NO_LEADER', { message: NOT_HERE });
+    else if (number >= leaderState.height) missingAt(leaderState.height);
+    else respondRejection(request, identity, 'NO_ANSWER', { message: BEHIND });
   });
 }
 
 /**
- * Runs `answer`, which reads a block and replies. If the block is not stored locally, fetches it
+ * Runs `leaderState`, which reads a block and replies. If the block is not stored locally, fetches it
  * and retries. An error fails only this request. `reader` is null for a request that needs no
  * block.
  */
-export function answerOrFetch(
+export function respondOrFetch(
   context: ChannelServices,
   request: ServiceRequest,
   reader: Reader | null,
-  answer: () => void,
+  leaderState: () => void,
   waitMs = PRUNED_BLOCK_WAIT_MS,
 ): void {
   try {
-    answer();
+    leaderState();
   } catch (error) {
     const { channel, clock, ordererName, slices } = context;
     const sinceMs = clock.monotonicMs();
     const again = (): void => {
       const leftMs = waitMs - (clock.monotonicMs() - sinceMs);
-      answerOrFetch(context, request, reader, answer, Math.max(0, leftMs));
+      respondOrFetch(context, request, reader, leaderState, Math.max(0, leftMs));
     };
     fetchMissing(context, error, reader, waitMs, (failure) => {
       if (failure === null) return slices.resume(reader!.user, again);
@@ -98,12 +104,12 @@ export function answerOrFetch(
       const { name, identity } = channel;
       if (damaged !== undefined) {
         const sentence = `On the disk of ${ordererName}, ${damaged} of ${name} is damaged: ask another orderer.`;
-        respondRefusal(request, identity, code, { message: sentence });
+        respondRejection(request, identity, code, { message: sentence });
       } else if (code === 'ARCHIVE_DAMAGED' && reader?.isShared !== true) {
         // Orderers of release 0.4 delete their own damaged copy if a peer returns an error code
         // that they do not know.
-        respondRefusal(request, identity, 'ARCHIVE_UNREACHABLE', { message, cause: code });
-      } else respondRefusal(request, identity, code, { message });
+        respondRejection(request, identity, 'ARCHIVE_UNREACHABLE', { message, cause: code });
+      } else respondRejection(request, identity, code, { message });
     });
   }
 }
@@ -132,7 +138,7 @@ export function fetchMissing(
     if (reader === null) return done(failureOf());
     // Do not ask other members if the request was addressed to this orderer by name. Such a request
     // comes from a peer, which queries the other members itself.
-    const options = { user: reader.user, waitMs, asksMembers: reader.isShared };
+    const options = { user: reader.user, waitMs, triesMembers: reader.isShared };
     channel.fetcher.fetch(number, (isFound, why) => done(isFound ? null : failureOf(why)), options);
   };
   const pruned = prunedBlockIn(error);

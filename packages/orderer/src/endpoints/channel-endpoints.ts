@@ -24,14 +24,14 @@ import {
   type Subscription,
 } from '@cairn/transport';
 import { countReason } from '../telemetry.ts';
-import { answerOrFetch } from './block-reads.ts';
+import { respondOrFetch } from './block-reads.ts';
 import { handleConfigure } from './configure.ts';
 import { type ChannelServices, type EndpointContext, forAllSenders, senderOf } from './context.ts';
 import { DeliverEndpoint } from './deliver.ts';
 import { handleFetch } from './fetch.ts';
 import { handleInfo, handleInfoHere } from './info.ts';
 import { LinearizableReads } from './linearizable-reads.ts';
-import { respondRefusal } from './replies.ts';
+import { respondRejection } from './replies.ts';
 import { readBatch, readSubmit } from './submit.ts';
 import { handleTransaction } from './transaction.ts';
 
@@ -57,7 +57,7 @@ export class ChannelEndpoints {
 
   constructor(services: ChannelServices) {
     const reads = new LinearizableReads(services);
-    this.#context = { ...services, askLeader: reads.ask.bind(reads) };
+    this.#context = { ...services, queryLeader: reads.query.bind(reads) };
     this.#deliver = new DeliverEndpoint(this.#context);
     this.#isShared = this.#shouldShare;
     this.#readers = this.#serveReaders();
@@ -71,15 +71,15 @@ export class ChannelEndpoints {
   #receive(request: ServiceRequest, handle: Handle): void {
     const { channel, slices } = this.#context;
     const work = (): void =>
-      answerOrFetch(this.#context, request, null, () => {
+      respondOrFetch(this.#context, request, null, () => {
         const ignored = findIgnoredHeader(request);
         if (ignored !== null) {
-          respondRefusal(request, channel.identity, ignored.code, { message: ignored.message });
+          respondRejection(request, channel.identity, ignored.code, { message: ignored.message });
         } else if (this.#isForThisLedger(request)) handle(request);
       });
     if (slices.run(senderOf(request), request.payload, work)) return;
-    countReason(channel.counters.refused, 'THROTTLED');
-    if (slices.mayAnswerRefusal()) respondRefusal(request, channel.identity, 'THROTTLED');
+    countReason(channel.counters.rejected, 'THROTTLED');
+    if (slices.maySendRejection()) respondRejection(request, channel.identity, 'THROTTLED');
   }
 
   /** Rejects the request and returns false if it specifies a different channel id. */
@@ -89,12 +89,12 @@ export class ChannelEndpoints {
     if (wanted === '' || wanted === identity.channelId) return true;
     if (!CHANNEL_ID.test(wanted)) {
       const message = `${headerNames.channelId} must be the hash of block 0: 64 lower-case hexadecimal characters.`;
-      respondRefusal(request, identity, 'BAD_HEADER', { message });
+      respondRejection(request, identity, 'BAD_HEADER', { message });
       return false;
     }
-    countReason(counters.refused, 'CHANNEL_MISMATCH');
+    countReason(counters.rejected, 'CHANNEL_MISMATCH');
     const { message } = channelMismatch(name, wanted, identity.channelId).error;
-    respondRefusal(request, identity, 'CHANNEL_MISMATCH', { message });
+    respondRejection(request, identity, 'CHANNEL_MISMATCH', { message });
     return false;
   }
 
@@ -107,7 +107,7 @@ export class ChannelEndpoints {
     const handle: Handle = (request) => {
       const admit = read(this.#context, request);
       if (admit === null || guard(admit)) return;
-      respondRefusal(request, channel.identity, 'INTERNAL');
+      respondRejection(request, channel.identity, 'INTERNAL');
     };
     // `read` rejects oversized requests itself, with a message that includes the limit.
     return { payloadBytesMax: Number.POSITIVE_INFINITY, handle };
@@ -116,7 +116,7 @@ export class ChannelEndpoints {
   /**
    * Answers an `info` request for this channel that NATS delivered to the orderer-wide endpoint.
    */
-  answerInfo(request: ServiceRequest): true {
+  handleInfo(request: ServiceRequest): true {
     handleInfoHere(this.#context, request);
     return true;
   }
@@ -125,7 +125,7 @@ export class ChannelEndpoints {
    * The reason why clients should use another orderer, or null if this orderer is in the NATS queue
    * groups that all members share.
    */
-  get #whyAskAnother(): string | null {
+  get #reasonToRedirect(): string | null {
     if (this.#hasLeft) return HAS_STOPPED;
     return this.#isShared ? null : NO_MEMBER;
   }
@@ -139,7 +139,7 @@ export class ChannelEndpoints {
   #sharedEndpoints(subjects: Subjects): ServiceEndpoint[] {
     const { name } = this.#context.channel;
     const fetch: Handle = (request) =>
-      handleFetch(this.#context, request, () => this.#whyAskAnother);
+      handleFetch(this.#context, request, () => this.#reasonToRedirect);
     const transaction: Handle = (request) => handleTransaction(this.#context, request);
     const deliver: Handle = (request) => this.#deliver.handle(request);
     const info: Handle = (request) => handleInfo(this.#context, request);
@@ -242,7 +242,7 @@ export class ChannelEndpoints {
     this.#readers = this.#serveReaders();
     before?.close();
     if (isShared) this.#deliver.open();
-    else this.#deliver.close(this.#whyAskAnother ?? undefined);
+    else this.#deliver.close(this.#reasonToRedirect ?? undefined);
   }
 
   setLeading(leads: boolean): void {

@@ -15,7 +15,7 @@ import { z } from 'zod';
 import type { Channel } from '../channel/channel.ts';
 import type { SettingsChange } from '../channel/settings-changes.ts';
 import { sentenceOf } from '../submissions/reply-writer.ts';
-import { respondRefusal } from './replies.ts';
+import { respondRejection } from './replies.ts';
 
 /** The ledger package parses `config` and `approvals`. */
 const requestSchema = z.strictObject({
@@ -38,7 +38,7 @@ export function handleConfigure(channel: Channel, request: ServiceRequest): void
   const text = utf8Decode(request.payload) ?? '';
   const change = readChange(isTooDeep(text) ? null : parseJson(text), channel.config);
   if (typeof change === 'string') {
-    return respondRefusal(request, identity, 'MALFORMED_REQUEST', { message: change });
+    return respondRejection(request, identity, 'MALFORMED_REQUEST', { message: change });
   }
   request.release();
   channel.configure(change, (outcome) => {
@@ -46,7 +46,7 @@ export function handleConfigure(channel: Channel, request: ServiceRequest): void
       request.respond(utf8(JSON.stringify({ status: 200, ...identity, dryRun: true })));
     } else if ('code' in outcome) {
       const { code, message } = outcome;
-      respondRefusal(request, identity, code, { message, leader: channel.leaderName });
+      respondRejection(request, identity, code, { message, leader: channel.leaderName });
     } else request.respond(utf8(JSON.stringify(outcome)));
   });
 }

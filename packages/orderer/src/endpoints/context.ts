@@ -55,7 +55,7 @@ export interface ChannelServices extends EndpointServices {
 export type PruningInfo = Pick<InfoReply, 'kept' | 'archivedHeight' | 'staying'>;
 
 /** The channel's state according to the leader, after a quorum check. */
-export interface LeaderAnswer {
+export interface LeaderState {
   /** Number of committed blocks. */
   readonly height: number;
   /** Number of blocks including those that are proposed but not committed. */
@@ -66,14 +66,14 @@ export interface LeaderAnswer {
   readonly info: Uint8Array | null;
 }
 
-export type OnLeaderAnswer = (answer: LeaderAnswer | null) => void;
+export type LeaderStateCallback = (leaderState: LeaderState | null) => void;
 
 export interface EndpointContext extends ChannelServices {
   /**
    * Gets the leader's state. `done` receives null if no leader is confirmed (see
    * `linearizable-reads.ts`).
    */
-  readonly askLeader: (request: ServiceRequest, user: string, done: OnLeaderAnswer) => void;
+  readonly queryLeader: (request: ServiceRequest, user: string, done: LeaderStateCallback) => void;
 }
 
 /** The user who is reading from a block, and how the request was addressed. */

@@ -24,7 +24,7 @@ import {
   type HeaderRecord,
   headerNames,
   parseJson,
-  refusal,
+  rejection,
   type ServiceRequest,
   type Subscription,
 } from '@cairn/transport';
@@ -34,7 +34,7 @@ import type { Channel } from '../channel/channel.ts';
 import { BAD_BLOCKS_MAX, fillBatch, HEADER_BYTES_MAX, readBlocksMax } from './block-batch.ts';
 import { fetchMissing, PRUNED_BLOCK_WAIT_MS } from './block-reads.ts';
 import { type EndpointContext, senderOf } from './context.ts';
-import { respondRefusal } from './replies.ts';
+import { respondRejection } from './replies.ts';
 
 export const UNACKNOWLEDGED_MESSAGES_MAX = 16;
 /**
@@ -137,20 +137,20 @@ export class DeliverEndpoint {
   }
 
   handle(request: ServiceRequest): void {
-    const { channel, askLeader } = this.#context;
+    const { channel, queryLeader } = this.#context;
     const parsed = readDeliverRequest(request.payload);
     const { reply } = request;
     const user = senderOf(request);
     const blocksMax = readBlocksMax(request);
-    if (parsed === null) return this.#refuse(request, 'MALFORMED_REQUEST', USAGE);
-    if (blocksMax === null) return this.#refuse(request, 'BAD_HEADER', BAD_BLOCKS_MAX);
+    if (parsed === null) return this.#reject(request, 'MALFORMED_REQUEST', USAGE);
+    if (blocksMax === null) return this.#reject(request, 'BAD_HEADER', BAD_BLOCKS_MAX);
     if (reply === null) return;
     const isPaced = request.header(headerNames.paced) === 'true';
     const reader = { user, reply, isPaced, blocksMax: parsed.content === 'bytes' ? blocksMax : 1 };
     if (!isAboutNewest(parsed)) return this.#begin(request, reader, parsed, channel.height);
-    askLeader(request, user, (answer) => {
-      if (answer === null) this.#refuse(request, 'NO_LEADER', NEWEST_UNKNOWN);
-      else this.#begin(request, reader, parsed, answer.height);
+    queryLeader(request, user, (leaderState) => {
+      if (leaderState === null) this.#reject(request, 'NO_LEADER', NEWEST_UNKNOWN);
+      else this.#begin(request, reader, parsed, leaderState.height);
     });
   }
 
@@ -162,14 +162,14 @@ export class DeliverEndpoint {
   ): void {
     const range = rangeOf(parsed, height);
     if (range === null)
-      this.#refuse(request, 'MALFORMED_REQUEST', 'stop must not be before start.');
+      this.#reject(request, 'MALFORMED_REQUEST', 'stop must not be before start.');
     // The endpoint closed while this request was in progress.
-    else if (this.#closed !== null) this.#refuse(request, 'STOPPING', this.#closed.message);
+    else if (this.#closed !== null) this.#reject(request, 'STOPPING', this.#closed.message);
     else this.#open(request, reader, range);
   }
 
-  #refuse(request: ServiceRequest, code: ErrorCode, message?: string): void {
-    respondRefusal(request, this.#context.channel.identity, code, { message });
+  #reject(request: ServiceRequest, code: ErrorCode, message?: string): void {
+    respondRejection(request, this.#context.channel.identity, code, { message });
   }
 
   #open(request: ServiceRequest, reader: StreamReader, range: DeliverRange): void {
@@ -177,7 +177,7 @@ export class DeliverEndpoint {
     const { streams } = this.#context;
     if (!streams.take(user)) {
       const message = 'Too many open streams on this orderer. Close some, or use another orderer.';
-      return this.#refuse(request, streams.refusalFor(user), message);
+      return this.#reject(request, streams.rejectionFor(user), message);
     }
     const stream: DeliverStream = new DeliverStream(reader, range, {
       ...this.#context,
@@ -410,7 +410,7 @@ class DeliverStream {
 
   /** Ends the stream early, with an empty message that carries the error's status and headers. */
   end(code: ErrorCode, message?: string): void {
-    const { status, error } = refusal(code, { message });
+    const { status, error } = rejection(code, { message });
     this.#endWith(status, {
       [headerNames.errorCode]: String(status),
       [headerNames.error]: error.message,

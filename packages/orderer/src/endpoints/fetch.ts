@@ -21,11 +21,11 @@ import {
 import { blockReply } from '../blocks/block-json.ts';
 import type { Channel } from '../channel/channel.ts';
 import { BAD_BLOCKS_MAX, fillBatch, readBlocksMax } from './block-batch.ts';
-import { answerWhenVisible } from './block-reads.ts';
+import { respondWhenVisible } from './block-reads.ts';
 import { BAD_HISTORY_FROM, historyOf, readHistoryFrom } from './config-history.ts';
 import { type EndpointContext, type PendingRead, senderOf } from './context.ts';
 import { handleKeyRead } from './key-reads.ts';
-import { respondJson, respondRefusal } from './replies.ts';
+import { respondJson, respondRejection } from './replies.ts';
 import { handleTransaction } from './transaction.ts';
 import { handleTreeRead, treeReadOf, usageOfTreeRead } from './tree-reads.ts';
 
@@ -70,25 +70,25 @@ export function handleFetch(
   const treeRead = treeReadOf(text);
   const keyQuery = parseKeyQuery(text);
   if (keyQuery === null && isKeyQuery(text)) {
-    return respondRefusal(request, identity, 'MALFORMED_REQUEST', { message: KEY_QUERY_USAGE });
+    return respondRejection(request, identity, 'MALFORMED_REQUEST', { message: KEY_QUERY_USAGE });
   }
   const number = (treeRead ?? keyQuery) === null ? blockNumberOf(channel, text) : 0;
   const waitMs = waitMsOf(request);
   if (number === null) {
-    return respondRefusal(request, identity, 'BAD_NUMBER', { message: usageOfTreeRead(text) });
+    return respondRejection(request, identity, 'BAD_NUMBER', { message: usageOfTreeRead(text) });
   }
   if (waitMs === null) {
     const message = `${headerNames.waitMs} must be a whole number of milliseconds`;
-    return respondRefusal(request, identity, 'BAD_HEADER', { message });
+    return respondRejection(request, identity, 'BAD_HEADER', { message });
   }
   const blocksMax = readBlocksMax(request);
   if (blocksMax === null) {
-    return respondRefusal(request, identity, 'BAD_HEADER', { message: BAD_BLOCKS_MAX });
+    return respondRejection(request, identity, 'BAD_HEADER', { message: BAD_BLOCKS_MAX });
   }
   const wantsBytes = accepts(request.header(headerNames.accept), contentTypes.bytes);
   const historyFrom = readHistoryFrom(request);
   if (historyFrom !== null && (Number.isNaN(historyFrom) || !wantsBytes || blocksMax > 1)) {
-    return respondRefusal(request, identity, 'BAD_HEADER', { message: BAD_HISTORY_FROM });
+    return respondRejection(request, identity, 'BAD_HEADER', { message: BAD_HISTORY_FROM });
   }
   // Treat a forwarded request like one sent to any orderer. Orderers of release 0.3 forward a
   // request if their own copy of the block is damaged.
@@ -98,17 +98,17 @@ export function handleFetch(
   request.release();
   if (treeRead !== null) return handleTreeRead(pending, treeRead);
   if (keyQuery !== null) return handleKeyRead(pending, keyQuery);
-  const answer = (known: number): void =>
-    answerWhenVisible(pending, known, () => {
+  const respond = (known: number): void =>
+    respondWhenVisible(pending, known, () => {
       if (wantsBytes) return respondBytes(pending, known, blocksMax, historyFrom);
       const reply = blockReply(visible.with(known).blockOf(known), context.channel.naming);
       respondJson(request, identity, reply);
     });
   const isLocal = whyLeft === null && confirmedName === undefined;
-  if (isLocal || !['newest', 'config'].includes(text)) return answer(number);
-  context.askLeader(request, user, (known) => {
-    if (known !== null) answer(text === 'newest' ? known.height - 1 : known.configNumber);
-    else respondRefusal(request, identity, 'NO_LEADER', { message: NEWEST_UNKNOWN });
+  if (isLocal || !['newest', 'config'].includes(text)) return respond(number);
+  context.queryLeader(request, user, (known) => {
+    if (known !== null) respond(text === 'newest' ? known.height - 1 : known.configNumber);
+    else respondRejection(request, identity, 'NO_LEADER', { message: NEWEST_UNKNOWN });
   });
 }
 
@@ -129,6 +129,6 @@ function respondBytes(
     request.respond(reply, { ...headers, [headerNames.historyBytes]: historyBytes });
   } else if (!request.respond(payload, headers)) {
     const message = `The block has ${payload.length} bytes, which exceeds the max_payload of this NATS server: set it to 1MB.`;
-    respondRefusal(request, identity, 'REPLY_TOO_LARGE', { message });
+    respondRejection(request, identity, 'REPLY_TOO_LARGE', { message });
   }
 }

@@ -13,7 +13,7 @@ import {
 } from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
 import { type EndpointContext, senderOf } from './context.ts';
-import { respondJson, respondRefusal } from './replies.ts';
+import { respondJson, respondRejection } from './replies.ts';
 
 /**
  * Answers a request sent to any orderer with the leader's state, because followers may be behind
@@ -22,11 +22,11 @@ import { respondJson, respondRefusal } from './replies.ts';
  */
 export function handleInfo(context: EndpointContext, request: ServiceRequest): void {
   if (allowsStale(request)) return respondInfo(context, request);
-  context.askLeader(request, senderOf(request), (answer) => {
-    if (answer === null) respondInfo(context, request, false);
-    else if (answer.info === null) respondInfo(context, request);
-    else if (!request.respond(answer.info, headersOf(context))) {
-      respondRefusal(request, context.channel.identity, 'REPLY_TOO_LARGE');
+  context.queryLeader(request, senderOf(request), (leaderState) => {
+    if (leaderState === null) respondInfo(context, request, false);
+    else if (leaderState.info === null) respondInfo(context, request);
+    else if (!request.respond(leaderState.info, headersOf(context))) {
+      respondRejection(request, context.channel.identity, 'REPLY_TOO_LARGE');
     }
   });
 }
@@ -37,8 +37,8 @@ export function handleInfo(context: EndpointContext, request: ServiceRequest): v
  */
 export function handleInfoHere(context: EndpointContext, request: ServiceRequest): void {
   if (!context.channel.isLeader || allowsStale(request)) return respondInfo(context, request);
-  context.askLeader(request, senderOf(request), (answer) =>
-    respondInfo(context, request, answer !== null),
+  context.queryLeader(request, senderOf(request), (leaderState) =>
+    respondInfo(context, request, leaderState !== null),
   );
 }
 

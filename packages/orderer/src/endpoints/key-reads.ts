@@ -9,9 +9,9 @@
 import type { KeyQuery, KeyReply, KeyReplyEntry } from '@cairn/transport';
 import type { LocatedVersions } from '../blocks/key-versions.ts';
 import { assert } from '../errors.ts';
-import { answerOrFetch, answerWhenVisible, fetchMissing } from './block-reads.ts';
+import { fetchMissing, respondOrFetch, respondWhenVisible } from './block-reads.ts';
 import type { PendingRead } from './context.ts';
-import { respondJson, respondRefusal } from './replies.ts';
+import { respondJson, respondRejection } from './replies.ts';
 import { whenCaughtUp } from './transaction.ts';
 
 /** The limit on unfinished pages in memory. Beyond it, a page ends after its first block. */
@@ -31,10 +31,10 @@ export function handleKeyRead(pending: PendingRead, query: KeyQuery): void {
   // Orderers never send key requests, so other members may always be asked for a block.
   const reader = { ...pending, isShared: true };
   const { context, request, user } = reader;
-  const { channel, askLeader } = context;
+  const { channel, queryLeader } = context;
   const { keys } = channel;
   // A search by time reads blocks, which may have to be fetched first.
-  const retryAfterFetch = (work: () => void) => answerOrFetch(context, request, reader, work);
+  const retryAfterFetch = (work: () => void) => respondOrFetch(context, request, reader, work);
 
   retryAfterFetch(() => {
     const located = keys.startsAtNewest(query) ? null : keys.locate(query);
@@ -42,18 +42,18 @@ export function handleKeyRead(pending: PendingRead, query: KeyQuery): void {
     // Committed versions stay readable without a leader, as a truncated page.
     const known = { places: located?.places ?? [], isTruncated: true, needsQuorumCheck: false };
     const giveUp = (code: 'NO_LEADER' | 'NO_ANSWER', message: string): void => {
-      if (known.places.length === 0) respondRefusal(request, channel.identity, code, { message });
+      if (known.places.length === 0) respondRejection(request, channel.identity, code, { message });
       else respondPage(reader, query, known, null);
     };
-    askLeader(request, user, (answer) => {
-      if (answer === null) return giveUp('NO_LEADER', NO_LEADER);
+    queryLeader(request, user, (leaderState) => {
+      if (leaderState === null) return giveUp('NO_LEADER', NO_LEADER);
       const readConfirmed = (): void => {
         const { height } = channel;
-        assert(height >= answer.height, 'a key must be searched with every committed block');
+        assert(height >= leaderState.height, 'a key must be searched with every committed block');
         respondPage(reader, query, keys.locate(query), height);
       };
-      whenCaughtUp(reader, answer.height, () => {
-        if (channel.height < answer.height) giveUp('NO_ANSWER', BEHIND);
+      whenCaughtUp(reader, leaderState.height, () => {
+        if (channel.height < leaderState.height) giveUp('NO_ANSWER', BEHIND);
         else retryAfterFetch(readConfirmed);
       });
     });
@@ -115,7 +115,7 @@ function respondPage(
     });
 
   // A failure to read the first block fails the request. Later failures truncate the page.
-  answerWhenVisible(reader, Math.max(0, ...places.map(({ block }) => block)), () => {
+  respondWhenVisible(reader, Math.max(0, ...places.map(({ block }) => block)), () => {
     const truncated = addBlock();
     if (truncated !== null || !keyPages.take(user)) respond(truncated ?? true);
     else next();

@@ -22,9 +22,9 @@ import {
   subjectsOf,
 } from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
-import { answerOrFetch } from './block-reads.ts';
-import type { ChannelServices, LeaderAnswer, OnLeaderAnswer } from './context.ts';
-import { respondRefusal, TOO_MANY } from './replies.ts';
+import { respondOrFetch } from './block-reads.ts';
+import type { ChannelServices, LeaderState, LeaderStateCallback } from './context.ts';
+import { respondRejection, TOO_MANY } from './replies.ts';
 
 /**
  * How many election timeouts to wait for a leader that still sends heartbeats. Its answer takes two
@@ -36,7 +36,7 @@ export const LINEARIZABLE_READS_MAX = 4_000;
 
 interface LeaderRequest {
   readonly leader: string;
-  readonly callbacks: readonly OnLeaderAnswer[];
+  readonly callbacks: readonly LeaderStateCallback[];
 }
 
 export class LinearizableReads {
@@ -45,7 +45,7 @@ export class LinearizableReads {
   /** The requests in flight, oldest first. */
   readonly #requests: LeaderRequest[] = [];
   /** Queries that arrived after the latest request was sent. */
-  readonly #queued: OnLeaderAnswer[] = [];
+  readonly #queued: LeaderStateCallback[] = [];
   #isWatching = false;
 
   constructor(context: ChannelServices) {
@@ -55,70 +55,75 @@ export class LinearizableReads {
   /**
    * Calls `done` in the user's time slice, or rejects the request if too many queries are waiting.
    */
-  ask(request: ServiceRequest, user: string, done: OnLeaderAnswer): void {
+  query(request: ServiceRequest, user: string, done: LeaderStateCallback): void {
     const { channel, slices } = this.#context;
     if (!this.#shares.take(user)) {
-      const code = this.#shares.refusalFor(user);
-      return respondRefusal(request, channel.identity, code, { message: TOO_MANY });
+      const code = this.#shares.rejectionFor(user);
+      return respondRejection(request, channel.identity, code, { message: TOO_MANY });
     }
     request.release();
-    const onAnswer: OnLeaderAnswer = (answer) => {
+    const callback: LeaderStateCallback = (leaderState) => {
       this.#shares.giveBack(user);
-      slices.resume(user, () => answerOrFetch(this.#context, request, null, () => done(answer)));
+      slices.resume(user, () =>
+        respondOrFetch(this.#context, request, null, () => done(leaderState)),
+      );
     };
-    this.#dispatch([onAnswer]);
+    this.#dispatch([callback]);
   }
 
-  #dispatch(callbacks: readonly OnLeaderAnswer[]): void {
+  #dispatch(callbacks: readonly LeaderStateCallback[]): void {
     const { channel } = this.#context;
     const { isLeader, leaderName } = channel;
-    const tell = (answer: LeaderAnswer | null): void => {
-      for (const onAnswer of callbacks) onAnswer(answer);
+    const tell = (leaderState: LeaderState | null): void => {
+      for (const callback of callbacks) callback(leaderState);
     };
     if (isLeader)
-      channel.checkQuorum((isConfirmed) => (isConfirmed ? this.#answerHere(tell) : tell(null)));
+      channel.checkQuorum((isConfirmed) => (isConfirmed ? this.#respondLocally(tell) : tell(null)));
     else if (leaderName === null) tell(null);
     else if (this.#requests.at(-1)?.leader === leaderName) this.#queued.push(...callbacks);
-    else this.#askLeader(leaderName, callbacks);
+    else this.#queryLeader(leaderName, callbacks);
   }
 
   /**
    * Answers once this leader has applied everything that was committed at the time of the quorum
    * check.
    */
-  #answerHere(tell: OnLeaderAnswer): void {
+  #respondLocally(tell: LeaderStateCallback): void {
     const { channel } = this.#context;
     const { committedHeight } = channel.quorum;
-    if (channel.height >= committedHeight) return tell(answerOf(channel));
-    const done = (isVisible: boolean) => tell(isVisible ? answerOf(channel) : null);
+    if (channel.height >= committedHeight) return tell(leaderStateOf(channel));
+    const done = (isVisible: boolean) => tell(isVisible ? leaderStateOf(channel) : null);
     const { electionTimeoutMs } = channel.peers;
-    const refusal = channel.visible.whenVisible(committedHeight - 1, electionTimeoutMs, done);
-    if (refusal !== null) tell(null);
+    const rejection = channel.visible.whenVisible(committedHeight - 1, electionTimeoutMs, done);
+    if (rejection !== null) tell(null);
   }
 
-  #askLeader(leader: string, callbacks: readonly OnLeaderAnswer[]): void {
+  #queryLeader(leader: string, callbacks: readonly LeaderStateCallback[]): void {
     const { bus, channel, ordererName, subjects } = this.#context;
     const request = { leader, callbacks: [...this.#queued.splice(0), ...callbacks] };
     this.#requests.push(request);
     const subject = subjectsOf(subjects.prefix, ordererName).infoFrom(channel.name, leader);
     const options = { timeoutMs: REPLY_TIMEOUT_ELECTIONS * channel.peers.electionTimeoutMs };
     bus.request(subject, new Uint8Array(0), options, (outcome) =>
-      this.#settle(request, outcome.kind === 'reply' ? answerIn(outcome.message, channel) : null),
+      this.#settle(
+        request,
+        outcome.kind === 'reply' ? leaderStateIn(outcome.message, channel) : null,
+      ),
     );
     bus.flush();
     this.#watchLeader();
   }
 
   /** Ends a request and all earlier ones, because its answer is recent enough for them too. */
-  #settle(request: LeaderRequest, answer: LeaderAnswer | null): void {
+  #settle(request: LeaderRequest, leaderState: LeaderState | null): void {
     const { leaderName } = this.#context.channel;
     const ended = this.#requests.splice(0, this.#requests.indexOf(request) + 1);
     const callbacks = ended.flatMap((each) => each.callbacks);
-    const isReplaced = answer === null && leaderName !== null && leaderName !== request.leader;
+    const isReplaced = leaderState === null && leaderName !== null && leaderName !== request.leader;
     const next = this.#requests.length === 0 ? this.#queued.splice(0) : [];
     if (isReplaced) next.push(...callbacks);
     if (next.length > 0) this.#dispatch(next);
-    if (!isReplaced) for (const onAnswer of callbacks) onAnswer(answer);
+    if (!isReplaced) for (const callback of callbacks) callback(leaderState);
   }
 
   /** Once per tick, gives up on a silent or replaced leader, or sends the queued queries. */
@@ -132,13 +137,13 @@ export class LinearizableReads {
       if (latest === undefined) return;
       const isSilent = channel.leader.isMissingFor(0, channel.peers);
       if (isSilent || latest.leader !== channel.leaderName) this.#settle(latest, null);
-      else if (this.#queued.length > 0) this.#askLeader(latest.leader, []);
+      else if (this.#queued.length > 0) this.#queryLeader(latest.leader, []);
       this.#watchLeader();
     });
   }
 }
 
-const answerOf = ({ height, log, configAt }: Channel): LeaderAnswer => ({
+const leaderStateOf = ({ height, log, configAt }: Channel): LeaderState => ({
   height,
   logHeight: log.newest.state.number + 1,
   configNumber: configAt.number,
@@ -149,7 +154,7 @@ const answerOf = ({ height, log, configAt }: Channel): LeaderAnswer => ({
  * Parses an `info` reply. Returns null unless it comes from this channel's confirmed leader. A
  * leader reports itself only after a quorum check.
  */
-function answerIn(message: BusMessage, { identity, term }: Channel): LeaderAnswer | null {
+function leaderStateIn(message: BusMessage, { identity, term }: Channel): LeaderState | null {
   const info = Object(jsonIn(message)) as Readonly<Record<string, unknown>>;
   const { height, configNumber, state, leader, channelId } = info;
   const logHeight = Number(message.header(headerNames.logHeight));

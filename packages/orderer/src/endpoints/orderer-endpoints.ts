@@ -45,7 +45,7 @@ import type { OrdererRecord } from '../peers/orderer-record.ts';
 import type { Peers } from '../peers/peers.ts';
 import { forAllSenders } from './context.ts';
 import type { Operators } from './operators.ts';
-import { respondRefusal } from './replies.ts';
+import { respondRejection } from './replies.ts';
 
 type OrdererFields = JoiningOrderer &
   Pick<OrdererRecord, 'site' | 'version' | 'ports' | 'subjects'>;
@@ -70,7 +70,7 @@ interface AdminContext {
     transfer(channel: string, to: string | null): ErrorCode | null;
     drain(isDrained: boolean): DrainReply;
   };
-  readonly registry: { answerInfo(channel: string, request: ServiceRequest): boolean };
+  readonly registry: { handleInfo(channel: string, request: ServiceRequest): boolean };
 }
 
 /** Large enough for a base64 genesis block and the surrounding fields. */
@@ -148,18 +148,18 @@ export function serveOrderer(admin: AdminContext): Subscription {
   ): ServiceEndpoint => ({
     ...endpoint(verb, (request) => {
       const { data } = schema.safeParse(jsonIn(request));
-      if (data === undefined) refuse(request, 'MALFORMED_REQUEST', usage[verb]);
+      if (data === undefined) reject(request, 'MALFORMED_REQUEST', usage[verb]);
       else handle(data, request);
     }),
     payloadBytesMax: JOIN_BYTES_MAX,
   });
-  const answerInfo = (request: ServiceRequest): void => {
+  const handleInfo = (request: ServiceRequest): void => {
     const [, channel = ''] = request.subject.split('.');
-    if (admin.registry.answerInfo(channel, request)) return;
+    if (admin.registry.handleInfo(channel, request)) return;
     const state = admin.consent.stateOf(channel);
-    if (state === null) return refuse(request, 'NOT_FOUNDED', noDataMessage(orderer, channel));
+    if (state === null) return reject(request, 'NOT_FOUNDED', noDataMessage(orderer, channel));
     const message = `${orderer} does not serve channel ${channel} until its owner runs "cairn channel join".`;
-    respondRefusal(request, {}, 'NOT_FOUNDED', { message }, { [headerNames.consent]: state });
+    respondRejection(request, {}, 'NOT_FOUNDED', { message }, { [headerNames.consent]: state });
   };
   const drain = (isDrained: boolean) => (request: ServiceRequest) =>
     respond(request, admin.transfers.drain(isDrained));
@@ -169,18 +169,18 @@ export function serveOrderer(admin: AdminContext): Subscription {
     metadata: { orderer, ...place },
     endpoints: [
       jsonEndpoint('join', joinSchema, (body, request) => {
-        const answer = (outcome: StepOutcome) => answerTo(request)({ ...outcome, ...place });
-        if (body.step === 'ask') bootstrap.ask(body.channel, answer);
-        else if (body.step === 'prepare') bootstrap.prepare(body.genesis, body.instead, answer);
-        else bootstrap[body.step](body.channel, body.channelId, answer);
+        const respond = (outcome: StepOutcome) => responderFor(request)({ ...outcome, ...place });
+        if (body.step === 'ask') bootstrap.report(body.channel, respond);
+        else if (body.step === 'prepare') bootstrap.prepare(body.genesis, body.instead, respond);
+        else bootstrap[body.step](body.channel, body.channelId, respond);
       }),
       jsonEndpoint('leave', leaveSchema, ({ channel, ended }, request) =>
-        bootstrap.leave(channel, ended ?? null, answerTo(request)),
+        bootstrap.leave(channel, ended ?? null, responderFor(request)),
       ),
       endpoint('drain', drain(true)),
       endpoint('undrain', drain(false)),
       jsonEndpoint('recover', recoverSchema, (body, request) =>
-        recover(admin.orderer, body, answerTo(request)),
+        recover(admin.orderer, body, responderFor(request)),
       ),
       endpoint('backup', (request) => handleBackup(admin, request)),
       endpoint('backup-progress', (request) => {
@@ -192,10 +192,10 @@ export function serveOrderer(admin: AdminContext): Subscription {
         const code = admin.transfers.transfer(body.channel, body.to);
         // The reply confirms only that the transfer has started. `info` shows the result.
         if (code === null) respond(request, { status: 200, orderer, ...body });
-        else refuse(request, code);
+        else reject(request, code);
       }),
-      ...forAllSenders(subjects, (asked) => [
-        { name: 'info-any', subject: asked.infoFrom('*', orderer), handle: answerInfo },
+      ...forAllSenders(subjects, (ofSender) => [
+        { name: 'info-any', subject: ofSender.infoFrom('*', orderer), handle: handleInfo },
       ]),
     ],
   });
@@ -215,29 +215,29 @@ function admit({ operators, orderer }: AdminContext, verb: string, request: Serv
   if (problem === null) return true;
   const message = `${orderer.ordererName} accepts this ${verb} request only from the keys in its "operators" setting. ${problem} Run the command from the cluster directory of its owner.`;
   const headers = { [headerNames.challenge]: operators.issueChallenge() };
-  respondRefusal(request, {}, 'NOT_AN_OPERATOR', { message }, headers);
+  respondRejection(request, {}, 'NOT_AN_OPERATOR', { message }, headers);
   return false;
 }
 
-const answerTo =
+const responderFor =
   (request: ServiceRequest) =>
   (outcome: StepOutcome | RecoverReply): void => {
-    if ('code' in outcome) refuse(request, outcome.code, outcome.message);
+    if ('code' in outcome) reject(request, outcome.code, outcome.message);
     else respond(request, outcome);
   };
 
 function handleBackup({ orderer, backups, peers }: AdminContext, request: ServiceRequest): void {
-  if (backups === undefined) return refuse(request, 'BACKUP_FAILED');
+  if (backups === undefined) return reject(request, 'BACKUP_FAILED');
   const { to = null } = (jsonIn(request) ?? {}) as { readonly to?: unknown };
   if (to !== null && typeof to !== 'string') {
-    return refuse(
+    return reject(
       request,
       'MALFORMED_REQUEST',
       'backup takes no body, or JSON {"to"} with a path.',
     );
   }
   backups.create(to, (outcome) => {
-    if ('fault' in outcome) return refuse(request, 'BACKUP_FAILED', outcome.fault);
+    if ('fault' in outcome) return reject(request, 'BACKUP_FAILED', outcome.fault);
     const reply: BackupReply = { status: 200, orderer: orderer.ordererName, path: outcome.path };
     // Before replying, make sure that the backup will be recognized as stale if it is ever
     // restored.
@@ -248,5 +248,5 @@ function handleBackup({ orderer, backups, peers }: AdminContext, request: Servic
 const respond = (request: ServiceRequest, reply: object) =>
   request.respond(utf8(JSON.stringify(reply)));
 
-const refuse = (request: ServiceRequest, code: ErrorCode, message?: string) =>
-  respondRefusal(request, {}, code, { message });
+const reject = (request: ServiceRequest, code: ErrorCode, message?: string) =>
+  respondRejection(request, {}, code, { message });

@@ -3,21 +3,21 @@ import { utf8 } from '@cairn/ledger';
 import {
   type ErrorCode,
   type HeaderRecord,
-  type RefusalDetails,
-  refusal,
+  type RejectionDetails,
+  rejection,
   type ServiceRequest,
 } from '@cairn/transport';
 import type { ChannelIdentity } from '../submissions/reply-writer.ts';
 
-export function respondRefusal(
+export function respondRejection(
   request: ServiceRequest,
   identity: Partial<ChannelIdentity>,
   code: ErrorCode,
-  details: RefusalDetails = {},
+  details: RejectionDetails = {},
   headers?: HeaderRecord,
 ): void {
-  const answer = refusal(code, { ...identity, ...details });
-  request.respondError(answer.status, answer.error.message, utf8(JSON.stringify(answer)), headers);
+  const body = rejection(code, { ...identity, ...details });
+  request.respondError(body.status, body.error.message, utf8(JSON.stringify(body)), headers);
 }
 
 export const TOO_MANY =
@@ -31,5 +31,5 @@ export function respondJson(
   headers?: HeaderRecord,
 ): void {
   const isSent = request.respond(utf8(JSON.stringify(value)), headers);
-  if (!isSent) respondRefusal(request, identity, 'REPLY_TOO_LARGE');
+  if (!isSent) respondRejection(request, identity, 'REPLY_TOO_LARGE');
 }

@@ -23,7 +23,7 @@ export const SLICE_MS = 10;
  */
 const PAUSE_TURNS = 16;
 /** Maximum number of rejections that get a reply in one event loop iteration. */
-const REFUSALS_MAX = 50;
+const REJECTIONS_MAX = 50;
 export const WAITING_REQUESTS_MAX = 20_000;
 export const WAITING_REQUEST_BYTES_MAX = 32 * 1024 * 1024;
 
@@ -55,7 +55,7 @@ export class RequestSlices {
   #endsAtMs = 0;
   #isScheduled = false;
   #turn = 0;
-  #refusals = 0;
+  #rejections = 0;
   /** The `servedMs` of the most recently served user, before that user was served. */
   #servedMs = 0;
   #isClosed = false;
@@ -73,9 +73,9 @@ export class RequestSlices {
    * Returns whether one more rejection may get a reply. Each reply costs as much as reading several
    * messages, and the sender of a flood does not need the replies.
    */
-  mayAnswerRefusal(): boolean {
-    this.#refusals += 1;
-    return this.#refusals <= REFUSALS_MAX;
+  maySendRejection(): boolean {
+    this.#rejections += 1;
+    return this.#rejections <= REJECTIONS_MAX;
   }
 
   /**
@@ -140,7 +140,7 @@ export class RequestSlices {
   readonly #nextSlice = (): void => {
     this.#isScheduled = this.#lanes.size > 0 && !this.#isClosed;
     this.#lastMemory = null;
-    this.#refusals = 0;
+    this.#rejections = 0;
     if (!this.#isScheduled) return;
     this.#clock.soon(this.#nextSlice);
     this.#turn += 1;

@@ -5,27 +5,27 @@
 import { attempt, encodeBodyTransaction, LedgerError, parseTxId, utf8 } from '@cairn/ledger';
 import {
   accepts,
-  answersMax,
   authorshipOf,
   contentTypes,
   decodeBatch,
   headerNames,
-  type RefusalDetails,
+  type RejectionDetails,
   type RequestProblem,
   reservationOf,
+  resultsMax,
   type ServiceRequest,
   type SubmissionCode,
   sentWithinMsOf,
   timeoutMsOf,
 } from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
-import { refusalOf } from '../submissions/admission.ts';
+import { rejectionOf } from '../submissions/admission.ts';
 import { linesOf, type Part, rangesOf } from '../submissions/reply-writer.ts';
 import type { SubmittedFrame } from '../submissions/request.ts';
 import { countReason } from '../telemetry.ts';
 import { type ChannelServices, senderOf } from './context.ts';
-import { respondRefusal } from './replies.ts';
-import type { Answered } from './traces.ts';
+import { respondRejection } from './replies.ts';
+import type { ReplyTracer } from './traces.ts';
 
 /**
  * A function that enqueues the validated transactions, or null if the request was already rejected.
@@ -34,13 +34,13 @@ export type Admission = (() => void) | null;
 
 export function readSubmit(context: ChannelServices, request: ServiceRequest): Admission {
   const { channel, traces } = context;
-  const answered = traces.follow(channel, request);
+  const traceReply = traces.follow(channel, request);
   const timeoutMs = timeoutMsOf(request);
   const encoded = timeoutMs === null ? badTimeout : encodeBare(channel, request);
   if (!(encoded instanceof Uint8Array)) {
     // Echo the id as sent, so that the client can match the reply to its request.
     const id = request.header(headerNames.transactionId) || undefined;
-    return refuse(channel, request, answered, encoded.code, { message: encoded.message, id });
+    return reject(channel, request, traceReply, encoded.code, { message: encoded.message, id });
   }
   const id = request.header(headerNames.transactionId) ? 'chosen' : 'made';
   const bounds = Uint32Array.of(0, encoded.length);
@@ -50,23 +50,23 @@ export function readSubmit(context: ChannelServices, request: ServiceRequest): A
   request.release();
   const reply = (outcome: readonly Part[]): void => {
     respondOutcome(channel, request, outcome);
-    answered(outcome);
+    traceReply(outcome);
   };
   return () => channel.submit(frame, timeoutMs!, reply, user);
 }
 
 /** Rejects the whole request with one reply, without examining any of its `count` transactions. */
-function refuse(
+function reject(
   { counters, identity }: Channel,
   request: ServiceRequest,
-  answered: Answered,
+  traceReply: ReplyTracer,
   code: SubmissionCode,
-  details: RefusalDetails,
+  details: RejectionDetails,
   count = 1,
 ): null {
-  countReason(counters.refused, code, count);
-  respondRefusal(request, identity, code, details);
-  answered(code);
+  countReason(counters.rejected, code, count);
+  respondRejection(request, identity, code, details);
+  traceReply(code);
   return null;
 }
 
@@ -75,7 +75,7 @@ function respondOutcome(channel: Channel, request: ServiceRequest, parts: readon
   const line = utf8(linesOf(channel.identity, parts));
   const { verdict } = parts[0]!;
   if ('place' in verdict) request.respond(line);
-  else request.respondError(verdict.refused.status, verdict.refused.message, line);
+  else request.respondError(verdict.rejected.status, verdict.rejected.message, line);
 }
 
 const badTimeout: RequestProblem = {
@@ -91,40 +91,41 @@ function encodeBare(channel: Channel, request: ServiceRequest): Uint8Array | Req
     const id = parseTxId(idText === '' ? channel.submissions.newTransactionId() : idText);
     return encodeBodyTransaction({ id, payload: request.payload, ...authorship });
   });
-  return encoded instanceof LedgerError ? refusalOf(encoded) : encoded;
+  return encoded instanceof LedgerError ? rejectionOf(encoded) : encoded;
 }
 
 /** Parses a batch. The NATS message size limit also applies to the reply. */
 export function readBatch(context: ChannelServices, request: ServiceRequest): Admission {
   const { channel, traces, bus } = context;
-  const answered = traces.follow(channel, request);
+  const traceReply = traces.follow(channel, request);
   const timeoutMs = timeoutMsOf(request);
   const form = accepts(request.header(headerNames.accept), contentTypes.ranges) ? 'range' : 'line';
-  const countMax = answersMax(bus.payloadBytesMax, form);
+  const countMax = resultsMax(bus.payloadBytesMax, form);
   const frame = timeoutMs === null ? badTimeout : frameIn(request.payload, countMax);
   if ('code' in frame) {
-    return refuse(channel, request, answered, frame.code, { message: frame.message });
+    return reject(channel, request, traceReply, frame.code, { message: frame.message });
   }
   const user = senderOf(request);
   const sentWithinMs = sentWithinMsOf(request);
   const mayLinger = request.header(headerNames.linger) === 'true';
   const reservation = frame.requiredIds === undefined ? undefined : reservationOf(request);
-  const refusal = channel.refusalNow() ?? channel.submissions.queue.refusalOfFrame(user, frame);
-  if (refusal !== null) {
+  const rejection =
+    channel.currentRejection() ?? channel.submissions.queue.rejectionOfFrame(user, frame);
+  if (rejection !== null) {
     const count = frame.bounds.length - 1;
-    return refuse(channel, request, answered, refusal, { leader: channel.leaderName }, count);
+    return reject(channel, request, traceReply, rejection, { leader: channel.leaderName }, count);
   }
   request.release();
   const reply = (outcome: readonly Part[]): void => {
     const [first] = outcome;
     // An atomic batch has a single rejection, which names its first id.
-    if (frame.requiredIds !== undefined && first !== undefined && 'refused' in first.verdict) {
+    if (frame.requiredIds !== undefined && first !== undefined && 'rejected' in first.verdict) {
       respondOutcome(channel, request, [{ ...first, count: 1 }]);
     } else if (form === 'range') respondAll(channel, request, rangesOf(channel.identity, outcome));
     // Omit timestamps from the JSON lines. The 0.1 client library passes each line to the
     // application unchanged, and applications might depend on the exact set of fields.
     else respondAll(channel, request, linesOf(channel.identity, outcome, false));
-    answered(outcome);
+    traceReply(outcome);
   };
   return () =>
     channel.submit({ sentWithinMs, mayLinger, reservation, ...frame }, timeoutMs!, reply, user);
@@ -138,7 +139,7 @@ function respondAll({ identity }: Channel, request: ServiceRequest, text: string
   if (request.respond(utf8(text))) return;
   const message =
     'The reply exceeds the max_payload of this NATS server: submit fewer transactions per request.';
-  respondRefusal(request, identity, 'OUTCOME_UNKNOWN', { message });
+  respondRejection(request, identity, 'OUTCOME_UNKNOWN', { message });
 }
 
 /**

@@ -36,7 +36,7 @@ const WAITING_MAX = 1_000;
 const NOTICES_MAX = 100;
 
 /** Called with a request's outcome, or with the error code if the whole request was rejected. */
-export type Answered = (outcome: readonly Part[] | ErrorCode) => void;
+export type ReplyTracer = (outcome: readonly Part[] | ErrorCode) => void;
 
 const untraced = (): void => {};
 
@@ -54,17 +54,17 @@ export class Traces {
     this.#notify = notify;
   }
 
-  follow(channel: Channel, request: ServiceRequest): Answered {
+  follow(channel: Channel, request: ServiceRequest): ReplyTracer {
     const trace = parseTraceparent(request.header(headerNames.traceparent));
     if (trace === null) return untraced;
     const startedMs = this.#clock.monotonicMs();
     this.#write(channel, trace, {}, 'Received a traced submission');
     return (outcome) => {
       const tookMs = Math.round(this.#clock.monotonicMs() - startedMs);
-      const answer = summaryOf(outcome);
-      this.#write(channel, trace, { ...answer, tookMs }, describeAnswer(answer));
+      const summary = summaryOf(outcome);
+      this.#write(channel, trace, { ...summary, tookMs }, describeReply(summary));
       if (!trace.isSampled) return;
-      for (const block of answer.blocks) this.#notify(channel, { block, trace });
+      for (const block of summary.blocks) this.#notify(channel, { block, trace });
     };
   }
 
@@ -72,13 +72,13 @@ export class Traces {
   receive(channel: Channel, { block, trace }: TraceNotice): void {
     if (this.#waiting >= WAITING_MAX || this.#isFlooded()) return;
     this.#waiting += 1;
-    const refusal = channel.visible.whenVisible(block, WAIT_MS, (isHere) => {
+    const rejection = channel.visible.whenVisible(block, WAIT_MS, (isHere) => {
       this.#waiting -= 1;
       const ending = isHere ? '' : ', which this orderer does not have yet';
       const text = `Block [${block}] contains a traced transaction${ending}`;
       this.#write(channel, trace, { block }, text);
     });
-    if (refusal !== null) this.#waiting -= 1;
+    if (rejection !== null) this.#waiting -= 1;
   }
 
   /** Counts a notice, and returns whether too many have arrived in the current second. */
@@ -96,21 +96,21 @@ export class Traces {
   }
 }
 
-function summaryOf(outcome: Parameters<Answered>[0]) {
+function summaryOf(outcome: Parameters<ReplyTracer>[0]) {
   if (typeof outcome === 'string') return { committed: 0, refused: [outcome], blocks: [] };
-  const [blocks, refused] = [new Set<number>(), new Set<ErrorCode>()];
+  const [blocks, rejected] = [new Set<number>(), new Set<ErrorCode>()];
   let committed = 0;
   for (const { count, verdict } of outcome) {
-    if ('refused' in verdict) refused.add(verdict.refused.code);
+    if ('rejected' in verdict) rejected.add(verdict.rejected.code);
     else {
       blocks.add(verdict.place.block);
       committed += count;
     }
   }
-  return { committed, refused: [...refused], blocks: [...blocks] };
+  return { committed, refused: [...rejected], blocks: [...blocks] };
 }
 
-function describeAnswer({ committed, blocks, refused }: ReturnType<typeof summaryOf>): string {
+function describeReply({ committed, blocks, refused }: ReturnType<typeof summaryOf>): string {
   const places = blocks.map((block) => `[${block}]`).join(', ');
   const done = `committed ${committed} in block ${places}`;
   const not = `rejected with ${refused.join(', ')}`;

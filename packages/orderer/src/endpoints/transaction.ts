@@ -11,9 +11,9 @@ import { checkTxId, LedgerError, utf8, utf8Decode } from '@cairn/ledger';
 import type { ErrorCode, ServiceRequest, TransactionReply } from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
 import { sentenceOf } from '../submissions/reply-writer.ts';
-import { answerOrFetch } from './block-reads.ts';
+import { respondOrFetch } from './block-reads.ts';
 import { type EndpointContext, type PendingRead, senderOf } from './context.ts';
-import { respondJson, respondRefusal, TOO_MANY } from './replies.ts';
+import { respondJson, respondRejection, TOO_MANY } from './replies.ts';
 
 /**
  * This wait plus the query to the leader must be shorter than the client library's per-attempt
@@ -28,18 +28,18 @@ export function handleTransaction(
   request: ServiceRequest,
   text = utf8Decode(request.payload) ?? '',
 ): void {
-  const { channel, askLeader } = context;
-  const refuse = (code: ErrorCode, message: string) =>
-    respondRefusal(request, channel.identity, code, { message });
+  const { channel, queryLeader } = context;
+  const reject = (code: ErrorCode, message: string) =>
+    respondRejection(request, channel.identity, code, { message });
   const id = checkTxId(text.trim());
-  if (id instanceof LedgerError) return refuse('BAD_ID', sentenceOf(id.message));
+  if (id instanceof LedgerError) return reject('BAD_ID', sentenceOf(id.message));
   const user = senderOf(request);
   const reply = transactionReply(channel, id);
   if (reply.state === 'committed') return respondJson(request, channel.identity, reply);
-  askLeader(request, user, (answer) => {
-    if (answer === null) return refuse('NO_LEADER', NO_LEADER);
-    whenCaughtUp({ context, request, user }, answer.logHeight, () => {
-      if (channel.height < answer.height) refuse('NO_ANSWER', BEHIND);
+  queryLeader(request, user, (leaderState) => {
+    if (leaderState === null) return reject('NO_LEADER', NO_LEADER);
+    whenCaughtUp({ context, request, user }, leaderState.logHeight, () => {
+      if (channel.height < leaderState.height) reject('NO_ANSWER', BEHIND);
       else respondJson(request, channel.identity, transactionReply(channel, id));
     });
   });
@@ -52,9 +52,10 @@ export function whenCaughtUp(read: WaitingRead, height: number, done: () => void
   const { context, request, user } = read;
   const { channel, slices } = context;
   if (channel.height >= height) return done();
-  const later = () => slices.resume(user, () => answerOrFetch(context, request, null, done));
-  const refusal = channel.visible.whenVisible(height - 1, WAIT_MS, later, user);
-  if (refusal !== null) respondRefusal(request, channel.identity, refusal, { message: TOO_MANY });
+  const later = () => slices.resume(user, () => respondOrFetch(context, request, null, done));
+  const rejection = channel.visible.whenVisible(height - 1, WAIT_MS, later, user);
+  if (rejection !== null)
+    respondRejection(request, channel.identity, rejection, { message: TOO_MANY });
 }
 
 const NO_LEADER =

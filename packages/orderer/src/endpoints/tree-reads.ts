@@ -13,9 +13,9 @@ import {
 } from '@cairn/ledger';
 import { contentTypes, headerNames, type ServiceRequest } from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
-import { answerOrFetch, answerWhenVisible } from './block-reads.ts';
+import { respondOrFetch, respondWhenVisible } from './block-reads.ts';
 import type { PendingRead } from './context.ts';
-import { respondRefusal, TOO_MANY } from './replies.ts';
+import { respondRejection, TOO_MANY } from './replies.ts';
 
 export type TreeRead =
   | { readonly kind: 'checkpoint' }
@@ -58,7 +58,7 @@ export function handleTreeRead(pending: PendingRead, read: TreeRead): void {
   const { channel } = context;
   if (read.kind === 'tile') respondTile(channel, request, read.tile);
   else if (read.kind === 'handover') respondHandover(channel, request, read.block);
-  else if (read.kind === 'proof') answerWhenCertified(pending, read);
+  else if (read.kind === 'proof') respondWhenCertified(pending, read);
   else respondCheckpoint(channel, request, read.kind === 'update' ? read.size : null);
 }
 
@@ -83,7 +83,7 @@ function respondHandover(channel: Channel, request: ServiceRequest, block: numbe
   const text = certification.handovers.from(block);
   if (text !== null) return respondText(request, text);
   const message = `This orderer has no handover at or after block ${block}.`;
-  respondRefusal(request, identity, 'BLOCK_NOT_FOUND', { message });
+  respondRejection(request, identity, 'BLOCK_NOT_FOUND', { message });
 }
 
 function respondTile(channel: Channel, request: ServiceRequest, tile: Tile): void {
@@ -93,7 +93,7 @@ function respondTile(channel: Channel, request: ServiceRequest, tile: Tile): voi
   if (!tree.isComplete) return rejectUncertified(channel, request);
   if (tileWidthAt(height, tile) < tile.width) {
     const message = 'The channel has too few blocks for this tile.';
-    return respondRefusal(request, identity, 'BLOCK_NOT_FOUND', { message, height });
+    return respondRejection(request, identity, 'BLOCK_NOT_FOUND', { message, height });
   }
   const bytes = certification.tile(tile);
   if (bytes === null) return rejectUncertified(channel, request);
@@ -106,18 +106,18 @@ type ProofRead = Extract<TreeRead, { readonly kind: 'proof' }>;
  * Waits until the block is visible, and then until a majority has signed a checkpoint that covers
  * it.
  */
-function answerWhenCertified(pending: PendingRead, read: ProofRead): void {
+function respondWhenCertified(pending: PendingRead, read: ProofRead): void {
   const { context, request, user, waitMs } = pending;
   const { channel, slices } = context;
   const respond = (): void => respondProof(channel, request, read);
   const done = (isCertified: boolean): void => {
-    if (isCertified) slices.resume(user, () => answerOrFetch(context, request, pending, respond));
+    if (isCertified) slices.resume(user, () => respondOrFetch(context, request, pending, respond));
     else rejectUncertified(channel, request);
   };
   channel.certification.expedite(read.block);
-  answerWhenVisible(pending, read.block, () => {
+  respondWhenVisible(pending, read.block, () => {
     const code = channel.certification.whenCertified(read.block, waitMs, done, user);
-    if (code !== null) respondRefusal(request, channel.identity, code, { message: TOO_MANY });
+    if (code !== null) respondRejection(request, channel.identity, code, { message: TOO_MANY });
   });
 }
 
@@ -128,16 +128,16 @@ function respondProof(channel: Channel, request: ServiceRequest, read: ProofRead
   if (proof.code === undefined) return respondText(request, proof.text);
   if (proof.code === 'NOT_CERTIFIED') return rejectUncertified(channel, request, proof.message);
   const message = `Block ${read.block} has no transaction at position ${read.position}.`;
-  respondRefusal(request, identity, proof.code, { message });
+  respondRejection(request, identity, proof.code, { message });
 }
 
 /** Replies with `NOT_CERTIFIED`, including the cause of the delay if it is known. */
 function rejectUncertified(channel: Channel, request: ServiceRequest, why?: string): void {
   const message = why ?? channel.certification.delay(0)?.message;
-  respondRefusal(request, channel.identity, 'NOT_CERTIFIED', { message });
+  respondRejection(request, channel.identity, 'NOT_CERTIFIED', { message });
 }
 
 function respondText(request: ServiceRequest, text: string): void {
   const headers = { [headerNames.contentType]: 'text/plain; charset=utf-8' };
-  if (!request.respond(utf8(text), headers)) respondRefusal(request, {}, 'REPLY_TOO_LARGE');
+  if (!request.respond(utf8(text), headers)) respondRejection(request, {}, 'REPLY_TOO_LARGE');
 }

@@ -16,7 +16,7 @@ import type { InfoReply, ServiceRequest, Subscription } from '@cairn/transport';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
 import { type ChannelProblem, problemOf } from '../state/problem.ts';
 import { forAllSenders } from './context.ts';
-import { respondRefusal } from './replies.ts';
+import { respondRejection } from './replies.ts';
 
 type OrdererFields = Pick<
   OrdererRecord,
@@ -60,11 +60,11 @@ export class UnopenedChannels {
     const { name } = place;
     const identity = { channel: name, channelId: toHex(place.channelId) };
     const handle = (request: ServiceRequest): void =>
-      respondRefusal(request, identity, 'DATA_DAMAGED', { message: problem.message });
-    const endpoints = forAllSenders(subjects, (asked) => [
-      { name: 'fetch-here', subject: asked.fetchFrom(name, orderer), handle },
-      { name: 'submit-here', subject: asked.submitTo(name, orderer), handle },
-      { name: 'batch-here', subject: asked.batchTo(name, orderer), handle },
+      respondRejection(request, identity, 'DATA_DAMAGED', { message: problem.message });
+    const endpoints = forAllSenders(subjects, (ofSender) => [
+      { name: 'fetch-here', subject: ofSender.fetchFrom(name, orderer), handle },
+      { name: 'submit-here', subject: ofSender.submitTo(name, orderer), handle },
+      { name: 'batch-here', subject: ofSender.batchTo(name, orderer), handle },
     ]);
     const description = 'Cairn: a channel whose data is damaged';
     const metadata = { channel: name, orderer };
@@ -78,12 +78,12 @@ export class UnopenedChannels {
   }
 
   /** Answers `info` for a damaged channel. Returns false if no problem is known for this name. */
-  answerInfo(name: string, request: ServiceRequest): boolean {
+  handleInfo(name: string, request: ServiceRequest): boolean {
     const channel = this.#byName.get(name);
     const why = this.whyMissing(name);
     if (channel !== undefined) request.respond(utf8(JSON.stringify(infoOf(channel))));
     else if (why !== undefined) {
-      respondRefusal(request, { channel: name }, 'DATA_DAMAGED', { message: why.message });
+      respondRejection(request, { channel: name }, 'DATA_DAMAGED', { message: why.message });
     }
     return why !== undefined;
   }

@@ -61,7 +61,7 @@ export type Reassembly =
   /** A complete frame: either it was not fragmented, or its last missing fragment has arrived. */
   | { readonly kind: 'frame'; readonly frame: Frame }
   | { readonly kind: 'partial' }
-  | { readonly kind: 'refused'; readonly fault: FrameFault | 'frameTooLarge' | 'checksum' };
+  | { readonly kind: 'rejected'; readonly fault: FrameFault | 'frameTooLarge' | 'checksum' };
 
 interface Fragment {
   readonly frameId: number;
@@ -90,7 +90,7 @@ export function createReassembler(limits: ReassemblyLimits) {
     accept(peer: string, frame: Frame): Reassembly {
       if (frame.kind !== 'fragment') return { kind: 'frame', frame };
       const fragment = readFragment(frame, frameBytesMax);
-      if (typeof fragment === 'string') return { kind: 'refused', fault: fragment };
+      if (typeof fragment === 'string') return { kind: 'rejected', fault: fragment };
       const partials = peers.get(peer) ?? new Map<string, PartialFrame>();
       peers.set(peer, partials);
       const whole = addFragment(partials, fragment, partialFramesMax);
@@ -168,9 +168,9 @@ function addFragment(
  * Validates a reassembled frame. Its envelope must match the one that was checked on its fragments.
  */
 function validateReassembled(fragment: Frame, bytes: Uint8Array, checksum: number): Reassembly {
-  if (crc32(bytes) !== checksum) return { kind: 'refused', fault: 'checksum' };
+  if (crc32(bytes) !== checksum) return { kind: 'rejected', fault: 'checksum' };
   const frame = openFrame(bytes);
-  if (typeof frame === 'string') return { kind: 'refused', fault: frame };
+  if (typeof frame === 'string') return { kind: 'rejected', fault: frame };
   const isValid = frame.kind !== 'fragment' && hasSameEnvelope(frame, fragment);
-  return isValid ? { kind: 'frame', frame } : { kind: 'refused', fault: 'badField' };
+  return isValid ? { kind: 'frame', frame } : { kind: 'rejected', fault: 'badField' };
 }

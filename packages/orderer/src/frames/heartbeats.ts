@@ -36,9 +36,9 @@ const startBytes = 4 + 4 + sealBytes;
 const firstHeartbeatAt = envelopeBytes + 1 + 8 + 2 + 2 * startBytes + 2;
 
 const belowDiskReserveFlag = 1;
-const asksForClockFlag = 2;
+const requestsClockFlag = 2;
 const drainedFlag = 4;
-const knownFlags = belowDiskReserveFlag | asksForClockFlag | drainedFlag;
+const knownFlags = belowDiskReserveFlag | requestsClockFlag | drainedFlag;
 const kinds = { heartbeat: 1, heartbeatResponse: 2 } as const;
 const beatsMax = 0xffff;
 const leadsMax = 0xffff;
@@ -90,7 +90,7 @@ export type Heartbeat =
 
 export interface HeartbeatFrame extends SenderState {
   readonly directory: number;
-  readonly asksForClock: boolean;
+  readonly requestsClock: boolean;
   readonly heartbeats: readonly Heartbeat[];
 }
 
@@ -141,16 +141,16 @@ export class HeartbeatFrameWriter {
     return frames.map((beats) => this.#encode(sender, false, beats));
   }
 
-  frameWithoutHeartbeats(sender: SenderState, asksForClock: boolean): Uint8Array {
-    return this.#encode(sender, asksForClock, { count: 0, writer: new ByteWriter(0) });
+  frameWithoutHeartbeats(sender: SenderState, requestsClock: boolean): Uint8Array {
+    return this.#encode(sender, requestsClock, { count: 0, writer: new ByteWriter(0) });
   }
 
   /** A clock set to a time before 1970 is sent as 0. */
-  #encode(sender: SenderState, asksForClock: boolean, beats: Beats): Uint8Array {
+  #encode(sender: SenderState, requestsClock: boolean, beats: Beats): Uint8Array {
     const { wallMs, isBelowDiskReserve, leads, isDrained, own, known } = sender;
     const flags =
       (isBelowDiskReserve ? belowDiskReserveFlag : 0) |
-      (asksForClock ? asksForClockFlag : 0) |
+      (requestsClock ? requestsClockFlag : 0) |
       (isDrained ? drainedFlag : 0);
     const origin = { channelId: noChannel, node: 0, directory: this.#directory };
     const writer = frameWriter('heartbeats', origin);
@@ -173,20 +173,20 @@ export function decodeHeartbeats(frame: Frame, countMax = beatsMax): HeartbeatFr
   const flags = reader.u8();
   reader.expect((flags & ~knownFlags) === 0, 'unknownFlags');
   const isBelowDiskReserve = (flags & belowDiskReserveFlag) !== 0;
-  const asksForClock = (flags & asksForClockFlag) !== 0;
+  const requestsClock = (flags & requestsClockFlag) !== 0;
   const isDrained = (flags & drainedFlag) !== 0;
   const wallMs = reader.u64();
   const leads = reader.u16();
   const own = readStart(reader);
   const known = readStart(reader);
   const count = reader.u16();
-  reader.expect((count === 0 || !asksForClock) && count <= countMax, 'badField');
+  reader.expect((count === 0 || !requestsClock) && count <= countMax, 'badField');
   const heartbeats: Heartbeat[] = [];
   while (heartbeats.length < count && reader.fault === null) heartbeats.push(readHeartbeat(reader));
   reader.end();
   const { directory } = frame;
   const sender = { directory, wallMs, isBelowDiskReserve, leads, isDrained, own, known };
-  return reader.fault ?? { asksForClock, heartbeats, ...sender };
+  return reader.fault ?? { requestsClock, heartbeats, ...sender };
 }
 
 function readStart(reader: FrameReader): StartMark {

@@ -8,7 +8,7 @@
  *   digest := SHA-256 of everything before the MACs, excluding block bodies
  *   key    := HKDF-SHA256(X25519(own, other), "cairn-mac-v1" 0x00 | sender key | receiver key)
  *
- * `question` and `answer` appear only in `heartbeats` frames. `start` is the random id of the
+ * `challenge` and `response` appear only in `heartbeats` frames. `start` is the random id of the
  * sending process, and `count` is its frame counter. The MAC covers block headers, which contain
  * the Merkle roots of the bodies, so a receiver must verify the body of every block that it
  * accepts. docs/internals/design-decisions.md explains why. No function here throws on received
@@ -93,9 +93,9 @@ export interface FrameNumbers {
 /** The challenge and response in heartbeat frames (see `peers/arrivals.ts`). */
 export interface Greeting {
   /** A challenge that the receiver must echo. */
-  readonly question: number;
+  readonly challenge: number;
   /** The latest challenge that the sender has received from the receiver, or 0 for none. */
-  readonly answer: number;
+  readonly response: number;
 }
 
 /** Returns the maximum number of bytes that authentication adds to a frame. */
@@ -112,14 +112,14 @@ export function addMacs(
   keys: readonly MacKey[],
   trailer: FrameNumbers & Greeting & { readonly version: number },
 ): Payload {
-  const { version, start, count, question, answer } = trailer;
+  const { version, start, count, challenge, response } = trailer;
   const [first, ...others] = isPieces(frame) ? frame : [frame];
   const head = new ByteWriter(first!.length + macTrailerBytes(keys.length)).put(first!);
   markAuthenticated(head.finish(), version);
   const end = others.length === 0 ? head : new ByteWriter();
   const written = (): Pieces =>
     end === head ? [head.finish()] : [head.finish(), ...others, end.finish()];
-  if (kindOf(first!) === 'heartbeats') end.u64(question).u64(answer);
+  if (kindOf(first!) === 'heartbeats') end.u64(challenge).u64(response);
   end.u32(start).u64(count);
   if (!digestInto(crypto, written()))
     throw new RangeError('cannot authenticate a malformed outgoing frame');
@@ -133,8 +133,8 @@ export class AuthenticatedFrame implements FrameNumbers, Greeting {
   readonly frame: Uint8Array;
   readonly start: number;
   readonly count: number;
-  readonly question: number;
-  readonly answer: number;
+  readonly challenge: number;
+  readonly response: number;
   readonly #bytes: Uint8Array;
   readonly #macsAt: number;
 
@@ -146,8 +146,8 @@ export class AuthenticatedFrame implements FrameNumbers, Greeting {
     this.start = readU32(bytes, numbersAt);
     this.count = readU64(bytes, numbersAt + 4);
     const isGreeting = frameBytes < numbersAt;
-    this.question = isGreeting ? readU64(bytes, frameBytes) : 0;
-    this.answer = isGreeting ? readU64(bytes, frameBytes + 8) : 0;
+    this.challenge = isGreeting ? readU64(bytes, frameBytes) : 0;
+    this.response = isGreeting ? readU64(bytes, frameBytes + 8) : 0;
   }
 
   /**
@@ -183,8 +183,8 @@ export function readMacs(bytes: Uint8Array): AuthenticatedFrame | FrameFault {
   const frameBytes = macsAt - numbersBytes - (kind === 'heartbeats' ? greetingBytes : 0);
   if (frameBytes < envelopeBytesOf(bytes)) return 'truncated';
   const parsed = new AuthenticatedFrame(bytes, macsAt, frameBytes);
-  const { count, question, answer } = parsed;
-  return [count, question, answer].includes(Number.NaN) ? 'unsafeInteger' : parsed;
+  const { count, challenge, response } = parsed;
+  return [count, challenge, response].includes(Number.NaN) ? 'unsafeInteger' : parsed;
 }
 
 /** The output of `digestInto`, valid until its next call. */

@@ -50,9 +50,9 @@ export class ChannelRegistry {
   }
 
   /** Answers an `info` request. Returns false if the channel is not in this data directory. */
-  answerInfo(name: string, request: ServiceRequest): boolean {
+  handleInfo(name: string, request: ServiceRequest): boolean {
     const endpoints = this.#open.get(name)?.endpoints;
-    return endpoints?.answerInfo(request) ?? this.unopened.answerInfo(name, request);
+    return endpoints?.handleInfo(request) ?? this.unopened.handleInfo(name, request);
   }
 
   /** Stores a new channel and opens it. */

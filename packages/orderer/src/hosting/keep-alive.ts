@@ -30,7 +30,7 @@ export class KeepAlive {
     const nowMs = clock.monotonicMs();
     if (nowMs - this.#aliveAtMs < BLOCKED_MS_MAX) return;
     this.#aliveAtMs = nowMs;
-    bus.answerPings?.();
-    memberBus.answerPings?.();
+    bus.sendPongs?.();
+    memberBus.sendPongs?.();
   }
 }

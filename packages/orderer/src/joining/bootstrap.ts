@@ -58,7 +58,7 @@ export interface ChannelBootstrapNeeds extends InvitedNeeds {
   readonly end: (channel: string, done: () => void) => void;
 }
 
-export interface StepRefusal {
+export interface StepRejection {
   readonly code: ErrorCode;
   readonly message: string;
 }
@@ -73,7 +73,7 @@ export interface EndedLedger {
   readonly approvals: readonly Approval[];
 }
 
-export type StepOutcome = JoinReply | StepRefusal;
+export type StepOutcome = JoinReply | StepRejection;
 
 const ignore = (): void => {};
 
@@ -127,7 +127,7 @@ export class ChannelBootstrap {
   }
 
   /** Reports the channel's state once no step is in progress for it. */
-  ask(channel: string, done: (outcome: StepOutcome) => void): void {
+  report(channel: string, done: (outcome: StepOutcome) => void): void {
     this.step(channel, done, (end) => end(this.#statusOf(channel)));
   }
 
@@ -167,9 +167,9 @@ export class ChannelBootstrap {
   begin(name: string, channelId: string, done: (outcome: StepOutcome) => void): void {
     this.step(name, done, (end) => {
       const prepared = this.#needs.store.prepared().get(name);
-      const answer = (): void => end(this.#statusOf(name));
-      if (prepared === undefined || !equalBytes(prepared.channelId, fromHex(channelId))) answer();
-      else this.#needs.begin(this.#genesisOf(prepared), answer);
+      const respond = (): void => end(this.#statusOf(name));
+      if (prepared === undefined || !equalBytes(prepared.channelId, fromHex(channelId))) respond();
+      else this.#needs.begin(this.#genesisOf(prepared), respond);
     });
   }
 
@@ -225,8 +225,8 @@ export class ChannelBootstrap {
       if (problemOf(name) === 'DATA_OLDER_THAN_ACKNOWLEDGED') {
         return this.renumber(name, channelId, null, () => finish());
       }
-      this.#needs.fetch(leader, name, `${EARLY_BLOCK}`, (answer) => {
-        if (!this.#canServeAllBlocks(answer)) return finish();
+      this.#needs.fetch(leader, name, `${EARLY_BLOCK}`, (reply) => {
+        if (!this.#canServeAllBlocks(reply)) return finish();
         stop(name, () =>
           store.replaceChannel(channelId, () => {
             finish();
@@ -242,9 +242,9 @@ export class ChannelBootstrap {
    * every block. It can if it returned the block, or if the channel is too short to have the block
    * (BLOCK_NOT_FOUND). Other errors prove nothing.
    */
-  #canServeAllBlocks(answer: FetchResult): boolean {
-    if (answer.kind === 'rejected') return answer.code === 'BLOCK_NOT_FOUND';
-    const block = answer.bytes && orNull(decodeBlock(this.#needs.crypto, answer.bytes));
+  #canServeAllBlocks(reply: FetchResult): boolean {
+    if (reply.kind === 'rejected') return reply.code === 'BLOCK_NOT_FOUND';
+    const block = reply.bytes && orNull(decodeBlock(this.#needs.crypto, reply.bytes));
     return block?.header.number === EARLY_BLOCK;
   }
 
@@ -256,10 +256,10 @@ export class ChannelBootstrap {
     name: string,
     channelId: Uint8Array,
     updateFor: ((renumbered: ChannelStore) => ChannelUpdate) | null,
-    done: (damage: StepRefusal | null) => void,
+    done: (damage: StepRejection | null) => void,
   ): void {
     const { store, end, open } = this.#needs;
-    const reopen = (damage: StepRefusal | null): void => {
+    const reopen = (damage: StepRejection | null): void => {
       open(channelId);
       done(damage);
     };
@@ -321,19 +321,19 @@ export class ChannelBootstrap {
       return done({ code: 'NOT_ALLOWED', message });
     }
     this.step(channel, done, (end) => {
-      const answer = (): void => end(this.#statusOf(channel));
+      const respond = (): void => end(this.#statusOf(channel));
       const { state, channelId: heldId } = this.#statusOf(channel);
-      if (heldId !== null && heldId !== channelId) return answer();
+      if (heldId !== null && heldId !== channelId) return respond();
       consent.revoke(channel, channelId);
-      if (state === 'prepared') return store.discardPrepared(channel, answer);
+      if (state === 'prepared') return store.discardPrepared(channel, respond);
       const held = store.channels().find(({ name }) => name === channel);
-      if (held === undefined || store.isWithdrawn(held)) return answer();
+      if (held === undefined || store.isWithdrawn(held)) return respond();
       if (problemOf(channel) === 'DATA_OLDER_THAN_ACKNOWLEDGED') this.#voidVotes(held);
       this.#withdrawing.add(held);
       stop(channel, () =>
         store.setWithdrawn(held, true, () => {
           this.#withdrawing.delete(held);
-          answer();
+          respond();
         }),
       );
     });
@@ -447,12 +447,12 @@ export function noDataMessage(orderer: string, channel: string): string {
   return `${orderer} holds no data of channel ${channel}: a member receives an existing channel from its leader, and "cairn channel create" creates a new one.`;
 }
 
-function hasLeft({ orderer, channel }: JoinReply): StepRefusal {
+function hasLeft({ orderer, channel }: JoinReply): StepRejection {
   const message = `${orderer} has left channel ${channel} and deleted its blocks. Create a new channel with a new genesis block.`;
   return { code: 'CHANNEL_REMOVED', message };
 }
 
-function exists({ orderer, channel, state, channelId }: JoinReply): StepRefusal {
+function exists({ orderer, channel, state, channelId }: JoinReply): StepRejection {
   const other = `a channel named ${channel} with a different block 0 (${channelId})`;
   const message =
     state === 'active'

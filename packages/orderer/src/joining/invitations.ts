@@ -38,7 +38,7 @@ export class Invitations {
    * Channels answered in this tick. Signing a reply to every frame of a flood would be too
    * expensive.
    */
-  readonly #answered = new Set<Channel>();
+  readonly #replied = new Set<Channel>();
   /** The current series of consecutive invitations, by channel name. */
   readonly #invited = new Map<string, { from: string; atMs: number; count: number }>();
 
@@ -48,12 +48,12 @@ export class Invitations {
   }
 
   tick(): void {
-    this.#answered.clear();
+    this.#replied.clear();
     this.#ticks += 1;
     if (this.#ticks % EVERY_TICKS !== 0) return;
     for (const channel of this.#orderer.channels()) {
       if (channel.isLeader) this.#inviteTo(channel);
-      else if (channel.membership.awaitsInvitation) this.#askAll(channel);
+      else if (channel.membership.awaitsInvitation) this.#queryAll(channel);
     }
   }
 
@@ -61,11 +61,11 @@ export class Invitations {
    * Asks every node for its commit position. The nodes answer if this orderer is still a member,
    * and otherwise tell it that it was removed.
    */
-  #askAll(channel: Channel): void {
-    const question = { kind: 'question', index: channel.standing.applied } as const;
+  #queryAll(channel: Channel): void {
+    const query = { kind: 'question', index: channel.standing.applied } as const;
     for (const { name, id } of channel.config.nodes) {
       if (name === this.#orderer.ordererName) continue;
-      this.#outbound.sendCommitNotice(channel, id as MemberId, question);
+      this.#outbound.sendCommitNotice(channel, id as MemberId, query);
     }
   }
 
@@ -103,8 +103,8 @@ export class Invitations {
     this.receivedForData(channel.name, from);
     const own = channel.membership.nodeNamed(this.#orderer.ordererName);
     const isThisNode = channel.membership.isNamed && own === replaced;
-    if (isThisNode || this.#answered.has(channel)) return;
-    this.#answered.add(channel);
+    if (isThisNode || this.#replied.has(channel)) return;
+    this.#replied.add(channel);
     const { signer } = this.#orderer;
     const { directory } = channel.membership;
     const signature = signer.sign(nodeSigningBytes(channel.channelId, { replaced, directory }));

@@ -23,7 +23,7 @@ import {
 import type { Store } from '@cairn/store';
 import type { Channel } from '../channel/channel.ts';
 import { orNull } from '../errors.ts';
-import { askInTurn, type Fetch } from '../fetch-result.ts';
+import { type Fetch, tryEachMember } from '../fetch-result.ts';
 import type { Identity } from '../state/channel-record.ts';
 import type { Consent } from './consent.ts';
 
@@ -100,11 +100,11 @@ export class InvitedChannels {
         .map(({ name }) => name as string)
         .filter((name) => name !== from.orderer && name !== ordererName);
       const isOwn = ({ name, key }: Member): boolean => name === ordererName && key === publicKey;
-      const ask = (orderer: string, next: () => void): void =>
+      const attempt = (orderer: string, next: () => void): void =>
         this.#configFrom({ ...from, orderer }, (config) =>
           config?.members.some(isOwn) ? accept() : next(),
         );
-      askInTurn(others, ask, reject);
+      tryEachMember(others, attempt, reject);
     });
   }
 

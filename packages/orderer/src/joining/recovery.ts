@@ -42,7 +42,7 @@ import { toStored } from '../blocks/damage.ts';
 import { nextBlock, type Origin } from '../blocks/next-block.ts';
 import type { Channel } from '../channel/channel.ts';
 import { sentenceOf } from '../submissions/reply-writer.ts';
-import { noDataMessage, type StepRefusal } from './bootstrap.ts';
+import { noDataMessage, type StepRejection } from './bootstrap.ts';
 import type { JoiningOrderer } from './joining-orderer.ts';
 
 /** An administrator's recovery request. It needs `approvals` if the channel has administrators. */
@@ -75,7 +75,7 @@ interface Continuation {
  */
 const TERM_GAP = 1_000_000;
 
-type Done = (outcome: RecoverReply | StepRefusal) => void;
+type Done = (outcome: RecoverReply | StepRejection) => void;
 
 /**
  * Recovers a channel on this orderer alone, or only describes its log if the request has no hash.
@@ -102,8 +102,8 @@ export function recover(survivor: JoiningOrderer, request: RecoveryRequest, done
       recovered: false,
     };
     if (request.hash === null) return end(standing);
-    const refusal = refusalOfRecovery(survivor, channel, state, request);
-    if (refusal !== null) return end(refusal);
+    const rejection = checkRecovery(survivor, channel, state, request);
+    if (rejection !== null) return end(rejection);
     bootstrap.renumber(
       channel.name,
       channel.channelId,
@@ -168,12 +168,12 @@ function formerNodeOf(config: ChannelConfig, name: string): number {
   return (proposersOf(config).find(isOwn) ?? config.nodes.find(isOwn))?.id ?? 0;
 }
 
-function refusalOfRecovery(
+function checkRecovery(
   { crypto, ordererName: orderer }: JoiningOrderer,
   { name, channelId, quorum }: Channel,
   state: ChainState,
   { hash, approvals }: RecoveryRequest,
-): StepRefusal | null {
+): StepRejection | null {
   if (quorum.isResponding) {
     const message = `A majority of the voters of ${name} is responding, so the channel needs no recovery.`;
     return { code: 'MAJORITY_ANSWERS', message };

@@ -8,7 +8,7 @@
  */
 
 import { version } from '@cairn/platform/version';
-import { proposalRefusals, type RaftStatus } from '@cairn/raft';
+import { proposalRejections, type RaftStatus } from '@cairn/raft';
 import {
   type Bus,
   type DropReason,
@@ -200,7 +200,7 @@ export const metricTable = {
   cairn_raft_proposals_failed_total: perChannelAnd(
     'reason',
     'Proposals that Raft rejected. Their transactions are requeued for the next attempt.',
-    ({ channel }) => withZeros(channel.counters.proposalsFailed, proposalRefusals),
+    ({ channel }) => withZeros(channel.counters.proposalsFailed, proposalRejections),
   ),
   cairn_ledger_height: perChannel(
     'Number of committed blocks (the latest block number plus 1).',
@@ -266,7 +266,7 @@ export const metricTable = {
   cairn_submit_refused_total: perChannelAnd(
     'code',
     'Transactions rejected by this orderer, by error code.',
-    ({ channel }) => withZeros(channel.counters.refused, submissionCodes),
+    ({ channel }) => withZeros(channel.counters.rejected, submissionCodes),
   ),
   cairn_submit_queue_transactions: perChannel(
     'Transactions admitted but not yet in a block.',

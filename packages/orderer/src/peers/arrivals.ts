@@ -3,7 +3,7 @@
  * earlier process.
  *
  * A MAC proves who created a frame, but not when. Each process therefore sends every peer a random
- * challenge (`question`). Heartbeat frames carry the sender's challenge and its response (`answer`)
+ * challenge (`challenge`). Heartbeat frames carry the sender's challenge and its response (`response`)
  * to the receiver's latest one.
  *
  * Invariants:
@@ -24,7 +24,7 @@ export type Arrival =
   /** Accepted, and the first accepted frame from this peer process. */
   | 'opened'
   /** Like `opened`, except that the peer process was already running when this process started. */
-  | 'answered'
+  | 'rejoined'
   | 'repeated'
   /** The sending process has not answered the challenge. */
   | 'unproven';
@@ -44,7 +44,7 @@ export class Arrivals {
   /** A bitmap of the frames seen in the window, indexed by the frame counter modulo `WINDOW`. */
   readonly #seen = new Uint32Array(WINDOW / 32);
   #challenge: number;
-  #answer = 0;
+  #response = 0;
 
   constructor(random: Pick<Random, 'bytes'>) {
     this.#random = random;
@@ -58,27 +58,27 @@ export class Arrivals {
 
   /** The challenge and response for the next heartbeat frame to the peer. */
   get greeting(): Greeting {
-    return { question: this.#challenge, answer: this.#answer };
+    return { challenge: this.#challenge, response: this.#response };
   }
 
   /** Classifies a frame whose MAC is valid. */
-  classify({ start, count, question, answer }: FrameNumbers & Greeting): Arrival {
+  classify({ start, count, challenge, response }: FrameNumbers & Greeting): Arrival {
     if (start !== this.#start) {
-      if (question !== 0) this.#answer = question;
+      if (challenge !== 0) this.#response = challenge;
       const isNew = start !== this.#unproven;
       this.#unproven = start;
-      if (answer !== this.#challenge) {
+      if (response !== this.#challenge) {
         // A process that has just started has no challenge to answer yet, and sends only heartbeat
         // frames.
-        const isFresh = answer === 0 && question !== 0;
+        const isFresh = response === 0 && challenge !== 0;
         if (isNew) this.#wasRunning = this.#start === null && !isFresh;
         return 'unproven';
       }
       this.#begin(start, count);
-      return isNew || this.#wasRunning ? 'answered' : 'opened';
+      return isNew || this.#wasRunning ? 'rejoined' : 'opened';
     }
     if (!this.#isFirst(count)) return 'repeated';
-    if (question !== 0) this.#answer = question;
+    if (challenge !== 0) this.#response = challenge;
     return 'accepted';
   }
 

@@ -22,7 +22,7 @@ export class ClockExchange {
   readonly #table: PeerTable;
   readonly #heartbeats: HeartbeatSender;
   /** Orderers that were asked for their clock since the last round. */
-  readonly #asked = new Set<Peer>();
+  readonly #requested = new Set<Peer>();
   #ticks = 0;
 
   constructor(orderer: OrdererFields, table: PeerTable, heartbeats: HeartbeatSender) {
@@ -33,28 +33,28 @@ export class ClockExchange {
 
   joined(channel: Channel): void {
     for (const peer of this.#peersIn([channel])) {
-      if (peer.clock.wallMs === null && !this.#asked.has(peer)) this.#send(peer, true);
+      if (peer.clock.wallMs === null && !this.#requested.has(peer)) this.#send(peer, true);
     }
   }
 
-  askAll(): void {
+  requestAll(): void {
     for (const peer of this.#peersIn(this.#orderer.channels())) {
       this.#send(peer, true);
       this.#heartbeats.offerNewest(peer);
     }
   }
 
-  received(from: Peer, wallMs: number, asksForClock: boolean): void {
+  received(from: Peer, wallMs: number, requestsClock: boolean): void {
     from.clock.received(wallMs);
     from.silentSeconds = 0;
-    if (asksForClock) this.#send(from, false);
+    if (requestsClock) this.#send(from, false);
   }
 
   tick(): void {
     this.#ticks += 1;
     if (this.#ticks % EVERY_TICKS !== 0) return;
     const reached = this.#heartbeats.takeReached();
-    this.#asked.clear();
+    this.#requested.clear();
     for (const peer of this.#peersIn(this.#orderer.channels())) {
       // Without a connection, silence says nothing about the peer or the route to it.
       peer.silentSeconds = this.#orderer.ports.memberBus.connected ? peer.silentSeconds + 1 : 0;
@@ -64,9 +64,9 @@ export class ClockExchange {
     }
   }
 
-  #send(to: Peer, asksForClock: boolean): void {
-    if (asksForClock) this.#asked.add(to);
-    this.#heartbeats.sendClock(to, asksForClock);
+  #send(to: Peer, requestsClock: boolean): void {
+    if (requestsClock) this.#requested.add(to);
+    this.#heartbeats.sendClock(to, requestsClock);
     this.#orderer.turns.endSoon();
   }
 

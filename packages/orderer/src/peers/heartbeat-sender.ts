@@ -59,8 +59,8 @@ export class HeartbeatSender {
   }
 
   /** Sends this orderer's clock immediately, in a frame without heartbeats. */
-  sendClock(to: Peer, asksForClock: boolean): void {
-    this.#publish(to, this.#clockFrame(to, asksForClock));
+  sendClock(to: Peer, requestsClock: boolean): void {
+    this.#publish(to, this.#clockFrame(to, requestsClock));
   }
 
   /**
@@ -76,7 +76,7 @@ export class HeartbeatSender {
    * Sends a challenge to a peer process that has not completed the handshake. Replayed frames also
    * trigger this, so it is rate-limited.
    */
-  ask(to: Peer, version: FrameVersion): void {
+  sendChallenge(to: Peer, version: FrameVersion): void {
     const count = this.#greeted.get(to) ?? 0;
     if (count < GREETINGS_MAX) {
       this.#greeted.set(to, count + 1);
@@ -115,9 +115,9 @@ export class HeartbeatSender {
     return getOrCreate(this.#collected, key, begin).writer;
   }
 
-  #clockFrame(to: Peer, asksForClock: boolean): Uint8Array {
+  #clockFrame(to: Peer, requestsClock: boolean): Uint8Array {
     const beats = this.#beatsFor(to, this.#orderer.store.directory);
-    return beats.frameWithoutHeartbeats(this.#stateFor(to), asksForClock);
+    return beats.frameWithoutHeartbeats(this.#stateFor(to), requestsClock);
   }
 
   #stateFor(to: Peer): SenderState {

@@ -78,11 +78,11 @@ interface CheckedFrame {
   /** The sender. */
   readonly peer: Peer;
   /** Set for the first accepted frame from a peer process, and null for later frames. */
-  readonly first: 'answered' | 'opened' | null;
+  readonly first: 'rejoined' | 'opened' | null;
 }
 
 /** Why a message was dropped. Null if it was delivered, or if dropping it is not counted. */
-type Refusal = LinkDropReason | null;
+type Rejection = LinkDropReason | null;
 
 /** The components that react to incoming messages. */
 export interface InboundNeeds {
@@ -148,7 +148,7 @@ export class Inbound {
     if (forgotten > 0) this.#orderer.traffic.drop('incompleteFrame', forgotten);
   }
 
-  #drop(reason: Refusal): void {
+  #drop(reason: Rejection): void {
     if (reason !== null) this.#orderer.traffic.drop(reason);
   }
 
@@ -164,7 +164,7 @@ export class Inbound {
     payload: Uint8Array,
     peers: readonly Peer[],
     channel?: Channel,
-  ): CheckedFrame | Refusal {
+  ): CheckedFrame | Rejection {
     const { ordererName } = this.#orderer;
     const isForSeveral = to === MEMBERS;
     if (!isForSeveral && to !== ordererName) return 'otherReceiver';
@@ -201,7 +201,7 @@ export class Inbound {
     const arrival = peer.arrivals.classify(authenticated);
     if (arrival === 'repeated') return 'repeated';
     if (arrival === 'unproven') {
-      outbound.heartbeats.ask(peer, version);
+      outbound.heartbeats.sendChallenge(peer, version);
       return 'unproven';
     }
     const frame = opened(authenticated.frame, version);
@@ -218,20 +218,20 @@ export class Inbound {
     return typeof authenticated === 'string' ? authenticated : opened(authenticated.frame, version);
   }
 
-  #receive({ subject, payload }: BusMessage): Refusal {
+  #receive({ subject, payload }: BusMessage): Rejection {
     const address = this.#orderer.subjects.parseRaft(subject);
     if (address === null) return 'unknownChannel';
     const channel = this.#byName.get(address.channel);
-    const refusal =
+    const rejection =
       channel === undefined
         ? this.#receiveUnopened(address, payload)
         : this.#receiveIn(channel, address, payload);
     // Multicast messages also reach orderers outside the channel. That is not an error.
     const isForeign = address.to === MEMBERS && channel?.membership.isCurrent !== true;
-    return isForeign ? null : refusal;
+    return isForeign ? null : rejection;
   }
 
-  #receiveIn(channel: Channel, address: RaftAddress, payload: Uint8Array): Refusal {
+  #receiveIn(channel: Channel, address: RaftAddress, payload: Uint8Array): Rejection {
     const { table, invitations } = this.#needs;
     const { membership } = channel;
     const peer = table.of(channel, address.from);
@@ -253,7 +253,7 @@ export class Inbound {
     // frames.
     const reassembly = this.#reassembler.accept(peer!.id, frame);
     if (reassembly.kind === 'frame') return this.#receiveComplete(channel, from, reassembly.frame);
-    return reassembly.kind === 'refused' ? reassembly.fault : null;
+    return reassembly.kind === 'rejected' ? reassembly.fault : null;
   }
 
   /**
@@ -273,7 +273,7 @@ export class Inbound {
    * disk at all, the sender's key might be known from other channels. Without a key, an invitation
    * cannot be authenticated and is only a hint.
    */
-  #receiveUnopened(address: RaftAddress, payload: Uint8Array): Refusal {
+  #receiveUnopened(address: RaftAddress, payload: Uint8Array): Rejection {
     const { store, bootstrap } = this.#orderer;
     const { channel, from, to } = address;
     // Ignore multicast frames of channels that this orderer is not in.
@@ -320,7 +320,7 @@ export class Inbound {
     }
   }
 
-  #receiveComplete(channel: Channel, from: MemberId, frame: Frame): Refusal {
+  #receiveComplete(channel: Channel, from: MemberId, frame: Frame): Rejection {
     const { traffic, traces } = this.#orderer;
     const { length } = frame.bytes;
     if (frame.kind === 'commitQuestion' || frame.kind === 'commitAnswer') {
@@ -340,14 +340,14 @@ export class Inbound {
     if (typeof decoded === 'string') return decoded;
     const { message, seal } = decoded;
     traffic.count(message.type, 'in', length);
-    const refusal = this.#deliver(channel, message);
-    if (refusal === null && seal !== null && isAcknowledgement(message)) {
+    const rejection = this.#deliver(channel, message);
+    if (rejection === null && seal !== null && isAcknowledgement(message)) {
       this.#needs.lostData.acknowledged(channel, message, { directory: frame.directory, seal });
     }
-    return refusal;
+    return rejection;
   }
 
-  #receiveMemberNotice(channel: Channel, from: string, frame: Frame): Refusal {
+  #receiveMemberNotice(channel: Channel, from: string, frame: Frame): Rejection {
     const notice = decodeMemberNotice(frame);
     if (typeof notice === 'string') return notice;
     this.#orderer.traffic.count('notice', 'in', frame.bytes.length);
@@ -374,7 +374,7 @@ export class Inbound {
   }
 
   /** Delivers a message to its channel if a correct member could have sent it. */
-  #deliver(channel: Channel, message: Message): Refusal {
+  #deliver(channel: Channel, message: Message): Rejection {
     const fault = channel.faultOf(message);
     if (fault !== null) return fault;
     this.#needs.lostData.checkMessage(channel, message);
@@ -385,7 +385,7 @@ export class Inbound {
   }
 
   /** Handles a frame that carries the heartbeats or tree heads of several channels. */
-  #receiveShared({ subject, payload }: BusMessage): Refusal {
+  #receiveShared({ subject, payload }: BusMessage): Rejection {
     // An empty message is a liveness probe (`probes.ts`) and needs no reply.
     if (payload.length === 0) return null;
     const address = this.#orderer.subjects.parseHeartbeat(subject);
@@ -412,12 +412,12 @@ export class Inbound {
     diskReserve.heard(from.id, state.isBelowDiskReserve);
     spread.heard(from.id, state);
     // Answer the challenge first, because the peer accepts nothing else until then.
-    clocks.received(from, state.wallMs, state.asksForClock);
+    clocks.received(from, state.wallMs, state.requestsClock);
     starts.received(from, state);
-    if (first !== null) outbound.release(from, first === 'answered');
+    if (first !== null) outbound.release(from, first === 'rejoined');
   }
 
-  #receiveHeads(sender: Peer, frame: Frame): Refusal {
+  #receiveHeads(sender: Peer, frame: Frame): Rejection {
     const heads = decodeHeads(frame);
     if (typeof heads === 'string') return heads;
     this.#orderer.traffic.count('heads', 'in', frame.bytes.length);
@@ -430,7 +430,7 @@ export class Inbound {
     return null;
   }
 
-  #receiveHeartbeat(sender: Peer, heartbeat: Heartbeat, directory: number): Refusal {
+  #receiveHeartbeat(sender: Peer, heartbeat: Heartbeat, directory: number): Rejection {
     const { channelId, node, term, probe } = heartbeat;
     const channel = this.#channelOf(channelId);
     if (channel === undefined) {
@@ -450,8 +450,8 @@ export class Inbound {
     }
     if (heartbeat.type === 'heartbeat') {
       const type = 'heartbeatResponse';
-      const answer = { type, channelId, node: membership.idInFrames, term, probe } as const;
-      this.#needs.outbound.heartbeats.add(sender, channel, answer);
+      const reply = { type, channelId, node: membership.idInFrames, term, probe } as const;
+      this.#needs.outbound.heartbeats.add(sender, channel, reply);
       this.#orderer.turns.endSoon();
     }
     return null;

@@ -40,7 +40,7 @@ export class NewerConfigs {
   /** Ticks remaining until each orderer may be queried again. */
   readonly #pauses = new Map<string, number>();
   readonly #waiting = new Set<string>();
-  #isAsking = false;
+  #isRequestPending = false;
 
   constructor(orderer: OrdererFields, table: PeerTable, fetch: Fetch) {
     this.#orderer = orderer;
@@ -54,7 +54,7 @@ export class NewerConfigs {
     if (this.#pauses.has(orderer) || count >= ORDERERS_MAX) return;
     this.#pauses.set(orderer, PAUSE_TICKS);
     this.#waiting.add(orderer);
-    this.#askNext();
+    this.#queryNext();
   }
 
   tick(): void {
@@ -64,14 +64,14 @@ export class NewerConfigs {
     }
   }
 
-  #askNext(): void {
+  #queryNext(): void {
     const [orderer] = this.#waiting;
-    if (this.#isAsking || orderer === undefined) return;
+    if (this.#isRequestPending || orderer === undefined) return;
     this.#waiting.delete(orderer);
-    this.#isAsking = true;
-    this.#ask(orderer, this.#leaderlessChannels(), () => {
-      this.#isAsking = false;
-      this.#askNext();
+    this.#isRequestPending = true;
+    this.#query(orderer, this.#leaderlessChannels(), () => {
+      this.#isRequestPending = false;
+      this.#queryNext();
     });
   }
 
@@ -88,10 +88,10 @@ export class NewerConfigs {
     return [...open, ...unopened];
   }
 
-  #ask(orderer: string, places: readonly ChannelRef[], done: () => void): void {
+  #query(orderer: string, places: readonly ChannelRef[], done: () => void): void {
     const [place, ...others] = places;
     if (place === undefined) return done();
-    const next = (): void => this.#ask(orderer, others, done);
+    const next = (): void => this.#query(orderer, others, done);
     const channel = this.#orderer.channels().find(({ name }) => name === place.name);
     // If the channel's local data is unreadable, start from block 0, which can be verified because
     // its hash is the channel id.

@@ -98,7 +98,7 @@ export class Peers {
    * Records on disk that this orderer has started, then announces the start to the other orderers.
    */
   begin(): void {
-    this.#starts.begin(() => this.#clockExchange.askAll());
+    this.#starts.begin(() => this.#clockExchange.requestAll());
   }
 
   /** Ensures that any earlier copy of the data directory will be recognized as stale. */

@@ -30,7 +30,7 @@ const LEADERS_TICKS = 10;
  * "No responders" arrives immediately, so if a probe is still pending after this time, the orderer
  * is running.
  */
-const ANSWER_TICKS = 10;
+const REPLY_TICKS = 10;
 /**
  * Probes are cancelled before this timeout, because a timer firing would needlessly wake an idle
  * process.
@@ -46,7 +46,7 @@ export const PROBE: Uint8Array = new Uint8Array(0);
 export class Probes {
   readonly #orderer: OrdererFields;
   /** Number of consecutive "no responders" replies, by orderer name. */
-  readonly #answers = new Map<string, number>();
+  readonly #noResponderCounts = new Map<string, number>();
   #connectedTicks = 0;
   #ticks = 0;
   #hasProbedOnSuspicion = false;
@@ -75,8 +75,8 @@ export class Probes {
       this.#open.shift()!.request.cancel();
     }
     this.#connectedTicks = ports.memberBus.connected ? this.#connectedTicks + 1 : 0;
-    if (this.#connectedTicks <= CONNECTED_TICKS) return this.#answers.clear();
-    const isDue = this.#answers.size > 0 || this.#ticks % IDLE_TICKS === 0;
+    if (this.#connectedTicks <= CONNECTED_TICKS) return this.#noResponderCounts.clear();
+    const isDue = this.#noResponderCounts.size > 0 || this.#ticks % IDLE_TICKS === 0;
     if (isDue || !turns.isIdle) this.#probeLeaders();
   }
 
@@ -102,18 +102,18 @@ export class Probes {
   #probe(name: string): void {
     const { ports, subjects, ordererName: from } = this.#orderer;
     if (!ports.memberBus.connected) return;
-    const before = this.#answers.get(name) ?? 0;
+    const before = this.#noResponderCounts.get(name) ?? 0;
     // The count continues only if the server answers "no responders" again.
-    this.#answers.delete(name);
+    this.#noResponderCounts.delete(name);
     const subject = subjects.heartbeat({ to: name, from });
     const options = { timeoutMs: TIMEOUT_MS };
     const request = ports.memberBus.request(subject, PROBE, options, ({ kind }) => {
       if (kind !== 'noResponders') return;
-      this.#answers.set(name, before + 1);
+      this.#noResponderCounts.set(name, before + 1);
       if (before + 1 === NO_RESPONDERS_REQUIRED) this.#reportExit(name);
       else if (before === 0) ports.clock.after(REPROBE_MS, () => this.#probe(name));
     });
-    this.#open.push({ untilTick: this.#ticks + ANSWER_TICKS, request });
+    this.#open.push({ untilTick: this.#ticks + REPLY_TICKS, request });
   }
 
   #reportExit(name: string): void {

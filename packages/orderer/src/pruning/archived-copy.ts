@@ -5,7 +5,7 @@ import type { NetworkFailure } from '@cairn/platform';
  * A block that the archive failed to return. Pruning is suspended until the archive returns that
  * block.
  */
-export interface Doubt {
+export interface MissingBlock {
   readonly block: number;
   /** The cause, or null after a restart until the block has been checked again. */
   readonly why: NetworkFailure | null;
@@ -19,11 +19,11 @@ export class ArchivedCopy {
   height = 0;
   /** Number of blocks that the archive's checkpoints have covered for at least `durableAfterMs`. */
   durable = 0;
-  doubt: Doubt | null = null;
+  missing: MissingBlock | null = null;
   /** Why the checkpoint cannot be read even though the archive responds. */
   unreadable: NetworkFailure | null = null;
   /** Whether the archive accepts a query string. If it does not, caches cannot be bypassed. */
-  isAskable = true;
+  acceptsNonce = true;
   /** The earliest time at which a failed read is retried. */
   restsUntilMs = Number.NEGATIVE_INFINITY;
   /**

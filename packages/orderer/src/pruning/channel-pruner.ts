@@ -24,14 +24,14 @@ import {
 } from '@cairn/ledger';
 import { clauseOf, type NetworkFailure, networkFailure } from '@cairn/platform';
 import { type ChannelStore, damagedRecord } from '@cairn/store';
-import { archivedFileOf, isLack, isOfFile, isUnproved, newQuestion } from '../archive/archives.ts';
+import { archivedFileOf, isLack, isOfFile, isUnproved, newNonce } from '../archive/archives.ts';
 import { unlessDamaged } from '../blocks/damage.ts';
 import type { Channel } from '../channel/channel.ts';
 import { orNull } from '../errors.ts';
-import type { ArchiveAnswer, ArchiveSettings, Random } from '../ports.ts';
+import type { ArchiveResponse, ArchiveSettings, Random } from '../ports.ts';
 import type { Task } from '../resources/task.ts';
 import type { Logger } from '../telemetry.ts';
-import { ArchivedCopy, type Doubt } from './archived-copy.ts';
+import { ArchivedCopy, type MissingBlock } from './archived-copy.ts';
 import {
   type BlocksToRead,
   type ReadBackNeeds,
@@ -50,7 +50,7 @@ export interface ChannelPrunerNeeds extends ReadBackNeeds {
   whyAway(address: string): NetworkFailure | null;
   /** Returns when the archive last responded, for any channel. */
   heardAtMs(address: string): number;
-  unanswered(address: string, why: NetworkFailure): void;
+  onUnreachable(address: string, why: NetworkFailure): void;
   /**
    * Reports that `bytes` of blocks were pruned. They had been eligible for pruning since `sinceMs`.
    */
@@ -86,9 +86,10 @@ export class ChannelPruner {
     this.#store = store;
     const { addresses, durableAfterMs = HOUR_MS } = needs.settings;
     this.#copies = addresses.map((address) => new ArchivedCopy(address, durableAfterMs));
-    const { doubted } = store;
-    if (doubted === null) return;
-    for (const copy of this.#copies) copy.doubt = { block: doubted, why: null, isLost: false };
+    const { missingInArchive } = store;
+    if (missingInArchive === null) return;
+    for (const copy of this.#copies)
+      copy.missing = { block: missingInArchive, why: null, isLost: false };
   }
 
   get kept(): number {
@@ -123,8 +124,8 @@ export class ChannelPruner {
 
   /** The archive files that are known to be missing or damaged. */
   get faultyFiles(): readonly string[] {
-    return this.#copies.flatMap(({ address, doubt }) =>
-      doubt?.why && isLack(doubt.why) ? this.#fileOf(address, doubt.block) : [],
+    return this.#copies.flatMap(({ address, missing }) =>
+      missing?.why && isLack(missing.why) ? this.#fileOf(address, missing.block) : [],
     );
   }
 
@@ -158,8 +159,8 @@ export class ChannelPruner {
     if (block >= this.#store.kept) return;
     const copy = this.#copies.find((each) => each.address === address);
     if (copy === undefined || copy.missed !== null) return;
-    const { doubt } = copy;
-    if (doubt !== null && !(doubt.why && isUnproved(doubt.why))) return;
+    const { missing } = copy;
+    if (missing !== null && !(missing.why && isUnproved(missing.why))) return;
     copy.missed = block;
     copy.visitAtMs = Number.NEGATIVE_INFINITY;
   }
@@ -194,7 +195,8 @@ export class ChannelPruner {
       const message = `damaged data on its disk must be repaired first: ${damage.summary}.`;
       return { message, clause: 'the orderer has damaged data' };
     }
-    const isKnown = ({ doubt }: ArchivedCopy): boolean => !!doubt?.why && !isUnproved(doubt.why);
+    const isKnown = ({ missing }: ArchivedCopy): boolean =>
+      !!missing?.why && !isUnproved(missing.why);
     const faulty = this.#copies.find(isKnown);
     if (faulty !== undefined) return this.#blockerOf(faulty);
     for (const { address, unreadable } of this.#copies) {
@@ -203,7 +205,7 @@ export class ChannelPruner {
       const what = unreadable === null ? address : this.#fileOf(address, null);
       return { message: `${what} cannot be read: ${why.text}.`, clause: clauseOf(why.cause) };
     }
-    const lacking = this.#copies.find(({ doubt }) => doubt?.why === null);
+    const lacking = this.#copies.find(({ missing }) => missing?.why === null);
     if (lacking !== undefined) return this.#blockerOf(lacking);
     const other = this.#copies.find(({ isOther }) => isOther);
     if (other !== undefined) {
@@ -212,7 +214,7 @@ export class ChannelPruner {
       return { message, clause };
     }
     if (!this.#isNextOld()) return null;
-    const unproved = this.#copies.find(({ doubt }) => doubt !== null);
+    const unproved = this.#copies.find(({ missing }) => missing !== null);
     if (unproved !== undefined) return this.#blockerOf(unproved);
     const lagging = this.#copies.find(({ height }) => height < this.#store.kept + TILE_WIDTH);
     if (lagging === undefined) return null;
@@ -222,9 +224,9 @@ export class ChannelPruner {
     return { message, clause: 'it does not have the newest blocks yet' };
   }
 
-  #blockerOf({ address, doubt }: ArchivedCopy): PruneBlocker {
-    const clause = clauseOf(doubt!.why?.cause ?? 'missing');
-    return { message: this.#describeFailure(address, doubt!), clause };
+  #blockerOf({ address, missing }: ArchivedCopy): PruneBlocker {
+    const clause = clauseOf(missing!.why?.cause ?? 'missing');
+    return { message: this.#describeFailure(address, missing!), clause };
   }
 
   /** Returns the URL of a block's file, or of the checkpoint if `block` is null. */
@@ -234,7 +236,7 @@ export class ChannelPruner {
     return `${address.replace(/\/+$/, '')}/${path}`;
   }
 
-  #describeFailure(address: string, { block, why, isLost }: Doubt): string {
+  #describeFailure(address: string, { block, why, isLost }: MissingBlock): string {
     const file = this.#fileOf(address, block);
     if (why === null) return `${file} was missing block ${block} before the last restart.`;
     if (isUnproved(why)) return `${file} could not be confirmed to exist: ${why.text}.`;
@@ -251,17 +253,19 @@ export class ChannelPruner {
    */
   *#visit(copy: ArchivedCopy): Task {
     const { clock, random, settings } = this.#needs;
-    const answer = yield* this.#readCheckpoint(copy);
-    if ('cause' in answer && answer.cause !== 'missing') return this.#noteUnread(copy, answer);
+    const response = yield* this.#readCheckpoint(copy);
+    if ('cause' in response && response.cause !== 'missing')
+      return this.#noteUnread(copy, response);
     copy.unreadable = null;
     const nowMs = clock.monotonicMs();
-    const checkpoint = 'cause' in answer ? null : orNull(parseCheckpoint(utf8Decode(answer) ?? ''));
+    const checkpoint =
+      'cause' in response ? null : orNull(parseCheckpoint(utf8Decode(response) ?? ''));
     copy.saw(checkpoint === null ? 0 : completeIn(checkpoint.size), nowMs);
     copy.isOther = checkpoint !== null && this.#hasDiverged(checkpoint);
     if (nowMs < copy.visitAtMs) return;
     copy.visitAtMs = nowMs + (settings.durableAfterMs ?? HOUR_MS);
     const { kept } = this.#store;
-    const block = copy.missed ?? copy.doubt?.block ?? (kept === 0 ? null : random.below(kept));
+    const block = copy.missed ?? copy.missing?.block ?? (kept === 0 ? null : random.below(kept));
     copy.missed = null;
     if (block !== null) yield* this.#readBack(copy, block, block + 1);
   }
@@ -270,16 +274,16 @@ export class ChannelPruner {
    * Reads the archive's checkpoint. A copy from an HTTP cache is good enough for tracking progress,
    * but is never sufficient grounds for pruning.
    */
-  *#readCheckpoint(copy: ArchivedCopy): Task<ArchiveAnswer> {
+  *#readCheckpoint(copy: ArchivedCopy): Task<ArchiveResponse> {
     const { archive, random } = this.#needs;
     const path = `${this.#channel.identity.channelId}/checkpoint`;
     const range = { address: copy.address, path, from: 0, to: CHECKPOINT_BYTES_MAX };
-    const answer = yield* readArchive(archive, { ...range, question: newQuestion(random) });
-    const isFound = !('cause' in answer);
-    if (isFound) copy.isAskable = true;
-    if (isFound || !(isUnproved(answer) || answer.cause === 'missing')) return answer;
-    const stored = yield* readArchive(archive, { ...range, question: null });
-    copy.isAskable = 'cause' in stored || isUnproved(answer);
+    const response = yield* readArchive(archive, { ...range, nonce: newNonce(random) });
+    const isFound = !('cause' in response);
+    if (isFound) copy.acceptsNonce = true;
+    if (isFound || !(isUnproved(response) || response.cause === 'missing')) return response;
+    const stored = yield* readArchive(archive, { ...range, nonce: null });
+    copy.acceptsNonce = 'cause' in stored || isUnproved(response);
     return stored;
   }
 
@@ -294,12 +298,12 @@ export class ChannelPruner {
 
   /** Reads the blocks in [from, to) back. Returns their size, or null if any is unavailable. */
   *#readBack(copy: ArchivedCopy, from: number, to: number): Task<number | null> {
-    const { address, isAskable } = copy;
+    const { address, acceptsNonce } = copy;
     const { channelId } = this.#channel.identity;
-    const question = isAskable ? newQuestion(this.#needs.random) : null;
+    const nonce = acceptsNonce ? newNonce(this.#needs.random) : null;
     const isBlock: BlocksToRead['isBlock'] = (number, bytes) => this.#isBlock(number, bytes);
-    const found = yield* readBack(this.#needs, { address, channelId, from, to, question, isBlock });
-    const isProved = isAskable || found.bytes === undefined;
+    const found = yield* readBack(this.#needs, { address, channelId, from, to, nonce, isBlock });
+    const isProved = acceptsNonce || found.bytes === undefined;
     const outcome = isProved ? found : { failure: networkFailure('unasked') };
     this.#note(copy, outcome, from);
     return outcome.bytes ?? null;
@@ -320,30 +324,30 @@ export class ChannelPruner {
 
   /** Records the outcome of a read that started at block `from`. */
   #note(copy: ArchivedCopy, { lacks, failure }: ReadOutcome, from: number): void {
-    const { address, doubt } = copy;
+    const { address, missing } = copy;
     if (failure !== undefined) {
       this.#visitSoon(copy);
       if (isOfFile(failure)) this.#recordFailure(copy, lacks ?? from, failure);
-      else this.#needs.unanswered(address, failure);
+      else this.#needs.onUnreachable(address, failure);
       return;
     }
-    if (doubt?.block !== from) return;
-    copy.doubt = null;
-    const text = `${this.#fileOf(address, doubt.block)} has block ${doubt.block} again`;
+    if (missing?.block !== from) return;
+    copy.missing = null;
+    const text = `${this.#fileOf(address, missing.block)} has block ${missing.block} again`;
     this.#needs.logger.info({}, text);
-    if (this.#copies.every((each) => each.doubt === null)) this.#remember(null);
+    if (this.#copies.every((each) => each.missing === null)) this.#remember(null);
   }
 
   #recordFailure(copy: ArchivedCopy, block: number, why: NetworkFailure): void {
-    const { doubt: before } = copy;
+    const { missing: before } = copy;
     const isKnown = before?.block === block && before.why?.cause === why.cause;
-    copy.doubt = { block, why, isLost: isKnown && before.isLost };
+    copy.missing = { block, why, isLost: isKnown && before.isLost };
     if (!isUnproved(why)) this.#remember(block);
     const report = (isLost: boolean): void => {
-      if (copy.doubt?.block !== block) return;
-      copy.doubt = { block, why, isLost };
+      if (copy.missing?.block !== block) return;
+      copy.missing = { block, why, isLost };
       if (isKnown) return;
-      const text = `Pruning is suspended: ${this.#describeFailure(copy.address, copy.doubt)}`;
+      const text = `Pruning is suspended: ${this.#describeFailure(copy.address, copy.missing)}`;
       this.#needs.logger.error({ file: this.#fileOf(copy.address, block) }, text);
     };
     const isHere = !this.#store.isPruned(block);
@@ -354,7 +358,7 @@ export class ChannelPruner {
   /** Records that the archive's checkpoint could not be read. */
   #noteUnread(copy: ArchivedCopy, why: NetworkFailure): void {
     this.#visitSoon(copy);
-    if (!isOfFile(why)) return this.#needs.unanswered(copy.address, why);
+    if (!isOfFile(why)) return this.#needs.onUnreachable(copy.address, why);
     const before = copy.unreadable;
     copy.unreadable = why;
     if (before?.text === why.text) return;
@@ -375,7 +379,8 @@ export class ChannelPruner {
    */
   #remember(block: number | null): void {
     const isOld = block === null || block < this.#store.kept;
-    if (isOld && block !== this.#store.doubted) this.#store.markDoubted(block, () => {});
+    if (isOld && block !== this.#store.missingInArchive)
+      this.#store.markMissingInArchive(block, () => {});
   }
 
   *#verifyAndPrune(): Task {

@@ -116,12 +116,12 @@ export class Pruner {
       logger: logOf(channel.name),
       archive: {
         read: (request, done) =>
-          archive.read(request, (answer) => {
-            if (!('cause' in answer) || isOfFile(answer)) {
+          archive.read(request, (response) => {
+            if (!('cause' in response) || isOfFile(response)) {
               this.#heardAtMs.set(request.address, clock.monotonicMs());
               this.#backoffs.delete(request.address);
             }
-            done(answer);
+            done(response);
           }),
       },
       clock,
@@ -130,7 +130,7 @@ export class Pruner {
         return backoff !== undefined && clock.monotonicMs() < backoff.untilMs ? backoff.why : null;
       },
       heardAtMs: (address) => this.#heardAtMs.get(address) ?? Number.NEGATIVE_INFINITY,
-      unanswered: (address, why) => {
+      onUnreachable: (address, why) => {
         if (this.#backoffs.get(address)?.why.text !== why.text) {
           const text = `Pruning is paused: ${address} cannot be read: ${why.text}`;
           logOf(channel.name).warn({ address }, text);

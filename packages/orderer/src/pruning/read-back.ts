@@ -15,7 +15,7 @@ import {
 } from '@cairn/ledger';
 import { type NetworkFailure, networkFailure } from '@cairn/platform';
 import { archivedFileOf, isOfFile } from '../archive/archives.ts';
-import type { Archive, ArchiveAnswer, ArchiveRead, Clock } from '../ports.ts';
+import type { Archive, ArchiveRead, ArchiveResponse, Clock } from '../ports.ts';
 import { resultOf, sleep, type Task } from '../resources/task.ts';
 
 export interface ReadBackNeeds {
@@ -31,7 +31,7 @@ export interface BlocksToRead {
   readonly from: number;
   readonly to: number;
   /** The cache-busting token (see `ArchiveRead`). */
-  readonly question: string | null;
+  readonly nonce: string | null;
   /** Returns whether the bytes are the block with this number. */
   isBlock(number: number, bytes: Uint8Array): boolean;
 }
@@ -66,22 +66,23 @@ const PAUSE_MS_MAX = 400;
 const TRIES = 3;
 const TRY_AGAIN_MS = 1_000;
 
-export const readArchive = (archive: Archive, request: ArchiveRead): Task<ArchiveAnswer> =>
+export const readArchive = (archive: Archive, request: ArchiveRead): Task<ArchiveResponse> =>
   resultOf((done) => archive.read(request, done));
 
 export function* readBack(
   { archive, clock }: ReadBackNeeds,
-  { address, channelId, from, to, question, isBlock }: BlocksToRead,
+  { address, channelId, from, to, nonce, isBlock }: BlocksToRead,
 ): Task<ReadOutcome> {
   const path = archivedFileOf(channelId, from);
   const damagedAt = (lacks: number) => ({ lacks, failure: networkFailure('damaged') });
   /** Reads a range that starts with block `number`, or with the file's table of lengths. */
   function* read({ start, end }: ByteRange, number: number): Task<Uint8Array | ReadOutcome> {
     for (let tries = 1; ; tries += 1) {
-      const answer = yield* readArchive(archive, { address, path, from: start, to: end, question });
-      if (!('cause' in answer)) return answer.length >= end - start ? answer : damagedAt(number);
-      if (answer.cause === 'missing') return { lacks: number, failure: answer };
-      if (isOfFile(answer) || tries === TRIES) return { failure: answer };
+      const response = yield* readArchive(archive, { address, path, from: start, to: end, nonce });
+      if (!('cause' in response))
+        return response.length >= end - start ? response : damagedAt(number);
+      if (response.cause === 'missing') return { lacks: number, failure: response };
+      if (isOfFile(response) || tries === TRIES) return { failure: response };
       yield sleep(clock, TRY_AGAIN_MS);
     }
   }

@@ -39,7 +39,7 @@ const codes: Readonly<Record<TransactionFault, SubmissionCode>> = {
 };
 
 /** Converts a transaction decoding error into the rejection that the client receives. */
-export const refusalOf = ({ code, message }: LedgerError) => ({
+export const rejectionOf = ({ code, message }: LedgerError) => ({
   code: codes[code as TransactionFault] ?? 'MALFORMED_TRANSACTION',
   message: sentenceOf(message),
 });
@@ -52,7 +52,7 @@ export function faultIn(request: SubmitRequest, position: number): Problem | nul
   const end = request.endOf(position);
   const fault = checkTransaction(request.bytes, start, end);
   if (fault !== null) {
-    const { code, message } = refusalOf(fault);
+    const { code, message } = rejectionOf(fault);
     return { transaction: { request, position }, code, details: { message } };
   }
   if (isReserved(request, position)) {

@@ -25,7 +25,7 @@ import { type BatchConflict, errorRow, withItemPrefix } from '@cairn/transport';
 import { leafMarkOf } from '../blocks/leaf-mark.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
 import { brokenRuleIn, faultIn } from './admission.ts';
-import type { Outcomes, RefusalReason, TransactionRefusal } from './outcomes.ts';
+import type { Outcomes, RejectionReason, TransactionRejection } from './outcomes.ts';
 import type { SubmitRequest } from './request.ts';
 import { KeyReservations } from './reservations.ts';
 import type { IdLocation } from './waiters.ts';
@@ -56,16 +56,16 @@ export class AtomicBatches {
    * Answers the batch and returns true if it can be decided without queueing it. Returns false if
    * the batch is well-formed and new, and all the ids that it requires exist.
    */
-  answerUnlessNew(request: SubmitRequest): boolean {
+  settleUnlessNew(request: SubmitRequest): boolean {
     const malformed = this.#malformed(request);
-    const refusal = malformed ?? this.#takeTurn(request, this.#judgeIds(request));
+    const rejection = malformed ?? this.#takeTurn(request, this.#judgeIds(request));
     // The first item of a malformed batch may have no valid id.
     const first = malformed === null ? request.refTo(0) : { request, position: 0 };
-    if (refusal !== null) this.#outcomes.refuse(first, refusal.code, refusal.details);
+    if (rejection !== null) this.#outcomes.reject(first, rejection.code, rejection.details);
     return !request.open;
   }
 
-  #malformed(request: SubmitRequest): TransactionRefusal | null {
+  #malformed(request: SubmitRequest): TransactionRejection | null {
     const ids = new Set<string>();
     for (let item = 0; item < request.count; item++) {
       const fault = faultIn(request, item);
@@ -85,10 +85,10 @@ export class AtomicBatches {
    * if the batch is new, or if it repeats a committed batch and has been answered with the original
    * receipts.
    */
-  #judgeIds(request: SubmitRequest): TransactionRefusal | null {
+  #judgeIds(request: SubmitRequest): TransactionRejection | null {
     const { crypto, counters } = this.#channel;
     const conflicts: BatchConflict[] = [];
-    let pending: TransactionRefusal | null = null;
+    let pending: TransactionRejection | null = null;
     let timestampMs = 0;
     for (let item = 0; item < request.count; item++) {
       const found = this.#find(request.bytes, request.idStartOf(item), request.idLengthOf(item));
@@ -118,37 +118,40 @@ export class AtomicBatches {
     return null;
   }
 
-  /** Updates the reservations, and returns `refusal`, or the reason why a new batch must yield. */
-  #takeTurn(request: SubmitRequest, refusal: TransactionRefusal | null): TransactionRefusal | null {
+  /** Updates the reservations, and returns `rejection`, or the reason why a new batch must yield. */
+  #takeTurn(
+    request: SubmitRequest,
+    rejection: TransactionRejection | null,
+  ): TransactionRejection | null {
     const { reservation, count } = request;
     const reservations = this.#reservations;
     const nowMs = this.#channel.clock.monotonicMs();
-    if (reservation === undefined && !reservations.isAnyActive(nowMs)) return refusal;
+    if (reservation === undefined && !reservations.isAnyActive(nowMs)) return rejection;
     const ids = Array.from({ length: count }, (_, item) => request.idOf(item));
-    const isNew = refusal === null && request.open;
+    const isNew = rejection === null && request.open;
     const older = isNew ? reservations.findOlder(ids, reservation, nowMs) : null;
     if (older !== null) return keyReserved(older.key, older.durationMs);
-    if (reservation === undefined) return refusal;
-    if (this.#canRetry(request, ids, refusal)) reservations.reserve(ids, reservation, nowMs);
+    if (reservation === undefined) return rejection;
+    if (this.#canRetry(request, ids, rejection)) reservations.reserve(ids, reservation, nowMs);
     else reservations.release(reservation);
-    return refusal;
+    return rejection;
   }
 
   /** Whether a batch has lost a conflict, and has an unused id that its sender may write. */
   #canRetry(
     request: SubmitRequest,
     ids: readonly string[],
-    refusal: TransactionRefusal | null,
+    rejection: TransactionRejection | null,
   ): boolean {
-    if (refusal?.code !== 'BATCH_CONFLICT' && refusal?.code !== 'ID_PENDING') return false;
+    if (rejection?.code !== 'BATCH_CONFLICT' && rejection?.code !== 'ID_PENDING') return false;
     const { log, authors } = this.#channel;
-    const taken = new Set(refusal.details?.conflicts?.map(({ id }) => id));
+    const taken = new Set(rejection.details?.conflicts?.map(({ id }) => id));
     const item = ids.findIndex((id) => !taken.has(id) && parseVersionId(id) === null);
     return item >= 0 && brokenRuleIn(request, item, log.config, authors) === null;
   }
 
   /** A required id must be committed, or belong to an earlier item of the same batch. */
-  #unmet(request: SubmitRequest): TransactionRefusal | null {
+  #unmet(request: SubmitRequest): TransactionRejection | null {
     const earlier = new Set<string>();
     for (const [item, required] of request.requiredIds!.entries()) {
       if (required !== null && !earlier.has(required)) {
@@ -173,7 +176,7 @@ export function brokenBatchRule(
   request: SubmitRequest,
   rules: WriteRules,
   authors: ChannelRecord['authors'],
-): TransactionRefusal | null {
+): TransactionRejection | null {
   for (let item = 0; item < request.count; item++) {
     const broken = brokenRuleIn(request, item, rules, authors);
     if (broken !== null) return broken.isClosed ? broken : ofItem(item, broken);
@@ -186,18 +189,18 @@ export function brokenBatchRule(
   return { code: 'BATCH_EXCEEDS_BLOCK', details: { message } };
 }
 
-function ofItem(item: number, { code, details }: TransactionRefusal): TransactionRefusal {
+function ofItem(item: number, { code, details }: TransactionRejection): TransactionRejection {
   const { meaning, whatToDo } = errorRow(code);
   const message = withItemPrefix(item, details?.message ?? `${meaning} ${whatToDo}`);
   return { code, details: { message, item } };
 }
 
-function idPending(id: string): TransactionRefusal {
+function idPending(id: string): TransactionRejection {
   const message = `A transaction with the id ${id} is still being ordered.`;
   return { code: 'ID_PENDING', details: { message, retryAfterMs: PENDING_RETRY_AFTER_MS } };
 }
 
-function keyReserved(key: string, durationMs: number): TransactionRefusal {
+function keyReserved(key: string, durationMs: number): TransactionRejection {
   const retryAfterMs = Math.max(
     PENDING_RETRY_AFTER_MS,
     Math.ceil(durationMs / RETRIES_PER_RESERVATION),
@@ -206,7 +209,7 @@ function keyReserved(key: string, durationMs: number): TransactionRefusal {
   return { code: 'ID_PENDING', details: { message, retryAfterMs } };
 }
 
-function describeConflicts(conflicts: readonly BatchConflict[]): RefusalReason {
+function describeConflicts(conflicts: readonly BatchConflict[]): RejectionReason {
   const named = conflicts
     .slice(0, CONFLICTS_NAMED_MAX)
     .map(

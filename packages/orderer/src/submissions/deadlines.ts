@@ -40,15 +40,15 @@ export class Deadlines {
    * `#isAbandoned` by id during one pass over the expired requests.
    */
   end(request: SubmitRequest, nowMs: number, abandoned: Map<string, boolean>): void {
-    const refuse = (transaction: Required<TransactionRef>, at: Waiter['at']): void => {
+    const reject = (transaction: Required<TransactionRef>, at: Waiter['at']): void => {
       const { id } = transaction;
       if (!abandoned.has(id)) abandoned.set(id, this.#isAbandoned(id, nowMs));
       const isOver = at === null && abandoned.get(id) === true;
-      this.#outcomes.refuse(transaction, isOver ? 'DEADLINE_PASSED' : 'OUTCOME_UNKNOWN');
+      this.#outcomes.reject(transaction, isOver ? 'DEADLINE_PASSED' : 'OUTCOME_UNKNOWN');
     };
-    for (const waiter of request.waiters) refuse(waiter, waiter.at);
+    for (const waiter of request.waiters) reject(waiter, waiter.at);
     for (let position = 0; position < request.count; position++) {
-      if (request.isOpen(position)) refuse(request.refTo(position), null);
+      if (request.isOpen(position)) reject(request.refTo(position), null);
     }
   }
 

@@ -27,7 +27,7 @@ import { equalBytes } from '@cairn/ledger';
 import {
   type BatchConflict,
   errorRow,
-  type RefusalDetails,
+  type RejectionDetails,
   type SubmissionCode,
   type TrueOfId,
   trueOfId,
@@ -37,7 +37,7 @@ import type { LeafMark } from '../blocks/leaf-mark.ts';
 import type { TransactionLocation } from '../blocks/transaction-lookup.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
 import { countReason } from '../telemetry.ts';
-import { type Refused, refusedAs } from './reply-writer.ts';
+import { type EncodedRejection, encodeRejection } from './reply-writer.ts';
 import type { SubmitRequest, TransactionRef, Waiter } from './request.ts';
 
 type ChannelFields = Pick<ChannelRecord, 'leader' | 'quorumChecks' | 'counters'>;
@@ -50,16 +50,16 @@ function finalityOf({ request, id }: TransactionRef, code: SubmissionCode): True
  * Details that accompany a rejection code. Rejections with the same message always have the same
  * retry delay.
  */
-export interface RefusalReason {
+export interface RejectionReason {
   readonly message?: string;
   readonly retryAfterMs?: number;
   readonly item?: number;
   readonly conflicts?: readonly BatchConflict[];
 }
 
-export interface TransactionRefusal {
+export interface TransactionRejection {
   readonly code: SubmissionCode;
-  readonly details?: RefusalReason;
+  readonly details?: RejectionReason;
 }
 
 export class Outcomes {
@@ -69,7 +69,7 @@ export class Outcomes {
   /**
    * Caches the last rejection, because a flood of requests is usually rejected for the same reason.
    */
-  #last: { readonly reason: string; readonly refused: Refused } | null = null;
+  #last: { readonly reason: string; readonly rejected: EncodedRejection } | null = null;
 
   /**
    * `unconfirmedMax` bounds the rejections that wait for a quorum check, because a leader that has
@@ -81,19 +81,23 @@ export class Outcomes {
   }
 
   /** Answers with this rejection if it is final for the id, and with OUTCOME_UNKNOWN otherwise. */
-  refuse(transaction: TransactionRef, code: SubmissionCode, details: RefusalReason = {}): void {
+  reject(transaction: TransactionRef, code: SubmissionCode, details: RejectionReason = {}): void {
     const { request, position } = transaction;
     if (!request.isOpen(position)) return;
-    countReason(this.#channel.counters.refused, code, request.countAnsweredWith(position));
+    countReason(this.#channel.counters.rejected, code, request.countSettledWith(position));
     const finality = finalityOf(transaction, code);
     if (finality === 'always') this.#end(transaction, code, details);
     else if (finality === 'confirmed leader' && this.#unconfirmed < this.#unconfirmedMax) {
-      request.refused(position);
+      request.rejected(position);
       this.#confirmAndEnd(transaction, code, details);
     } else this.#endUnknown(transaction, code, details);
   }
 
-  #confirmAndEnd(transaction: TransactionRef, code: SubmissionCode, details: RefusalReason): void {
+  #confirmAndEnd(
+    transaction: TransactionRef,
+    code: SubmissionCode,
+    details: RejectionReason,
+  ): void {
     this.#unconfirmed += 1;
     this.#channel.quorumChecks.request((isLeader) => {
       this.#unconfirmed -= 1;
@@ -102,13 +106,13 @@ export class Outcomes {
     });
   }
 
-  #end(transaction: TransactionRef, code: SubmissionCode, details: RefusalDetails): void {
+  #end(transaction: TransactionRef, code: SubmissionCode, details: RejectionDetails): void {
     const { request, position, id } = transaction;
     const leader = code === 'NOT_LEADER' ? this.#channel.leader.name : undefined;
-    request.end(position, id, { refused: this.#refused(code, { leader, ...details }) });
+    request.end(position, id, { rejected: this.#rejected(code, { leader, ...details }) });
   }
 
-  #endUnknown(transaction: TransactionRef, code: SubmissionCode, details: RefusalReason): void {
+  #endUnknown(transaction: TransactionRef, code: SubmissionCode, details: RejectionReason): void {
     const { message, retryAfterMs } = details;
     const why = whatHappened({ code, message: message ?? errorRow(code).meaning });
     this.#end(transaction, 'OUTCOME_UNKNOWN', {
@@ -123,22 +127,23 @@ export class Outcomes {
    * Rejects a whole request. The reply to a batch lists no ids, so it says only that this request
    * ordered nothing. An earlier request with the same ids might still commit.
    */
-  refuseRequest(request: SubmitRequest, code: SubmissionCode, details: RefusalReason = {}): void {
+  rejectRequest(request: SubmitRequest, code: SubmissionCode, details: RejectionReason = {}): void {
     const { chosenId: id, count } = request;
-    if (id !== undefined) return this.refuse({ request, position: 0, id }, code, details);
-    countReason(this.#channel.counters.refused, code, count);
-    const refused = this.#refused(code, { leader: this.#channel.leader.name, ...details });
+    if (id !== undefined) return this.reject({ request, position: 0, id }, code, details);
+    countReason(this.#channel.counters.rejected, code, count);
+    const rejected = this.#rejected(code, { leader: this.#channel.leader.name, ...details });
     for (let position = 0; position < count; position++) {
-      request.end(position, undefined, { refused });
+      request.end(position, undefined, { rejected });
     }
   }
 
-  #refused(code: SubmissionCode, details: RefusalDetails): Refused {
-    if (details.conflicts !== undefined) return refusedAs(code, details);
+  #rejected(code: SubmissionCode, details: RejectionDetails): EncodedRejection {
+    if (details.conflicts !== undefined) return encodeRejection(code, details);
     const { message, cause, leader } = details;
     const reason = `${code} ${cause} ${leader} ${message}`;
-    if (this.#last?.reason !== reason) this.#last = { reason, refused: refusedAs(code, details) };
-    return this.#last.refused;
+    if (this.#last?.reason !== reason)
+      this.#last = { reason, rejected: encodeRejection(code, details) };
+    return this.#last.rejected;
   }
 
   /**
@@ -151,6 +156,6 @@ export class Outcomes {
     const duplicate = waiter.isDuplicate && request.isFirstSentAfter(timestampMs);
     if (equalBytes(waiter.leafMark, leafMark)) {
       request.end(position, id, { place: { block, index, blockHash, timestampMs }, duplicate });
-    } else this.refuse(waiter, 'ID_CONFLICT');
+    } else this.reject(waiter, 'ID_CONFLICT');
   }
 }

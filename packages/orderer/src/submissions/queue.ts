@@ -97,17 +97,17 @@ export class SubmissionQueue {
    * check is cheap, whereas looking up every id would let a flood of requests exhaust the CPU.
    * Returns null if the prefix that fits should be admitted.
    */
-  refusalOfFrame(user: string, frame: SubmittedFrame): 'OVERLOADED' | 'THROTTLED' | null {
+  rejectionOfFrame(user: string, frame: SubmittedFrame): 'OVERLOADED' | 'THROTTLED' | null {
     if (this.#lanes.find(user) === undefined) return null;
     const hasRoom = this.hasRoomFor(user, frame.bytes.length, frame.bounds.length - 1);
-    return hasRoom ? null : this.refusalFor(user);
+    return hasRoom ? null : this.rejectionFor(user);
   }
 
   /**
    * Returns `OVERLOADED` if this is the only user with queued transactions, and `THROTTLED`
    * otherwise.
    */
-  refusalFor(user: string): 'OVERLOADED' | 'THROTTLED' {
+  rejectionFor(user: string): 'OVERLOADED' | 'THROTTLED' {
     const isAlone = this.#lanes.size === 1 && this.#lanes.find(user) !== undefined;
     return isAlone ? 'OVERLOADED' : 'THROTTLED';
   }

@@ -3,7 +3,7 @@
  * range per run of consecutive transactions with the same outcome. Plain NATS clients read lines.
  * The client library requests ranges, which are about a hundredth of the size.
  */
-import { type ErrorCode, type RefusalDetails, refusal } from '@cairn/transport';
+import { type ErrorCode, type RejectionDetails, rejection } from '@cairn/transport';
 import type { TransactionLocation } from '../blocks/transaction-lookup.ts';
 
 export interface ChannelIdentity {
@@ -12,7 +12,7 @@ export interface ChannelIdentity {
   readonly channelId: string;
 }
 
-export interface Refused {
+export interface EncodedRejection {
   readonly code: ErrorCode;
   readonly status: number;
   readonly message: string;
@@ -23,7 +23,7 @@ export interface Refused {
 /** A transaction's position in the chain, or the reason why it was rejected. */
 export type SubmissionResult =
   | { readonly place: TransactionLocation; readonly duplicate: boolean }
-  | { readonly refused: Refused };
+  | { readonly rejected: EncodedRejection };
 
 /** Consecutive transactions of a request that have the same outcome, starting at position `at`. */
 export interface Part {
@@ -42,8 +42,8 @@ export function sentenceOf(remark: string): string {
   return `${remark.charAt(0).toUpperCase()}${remark.slice(1)}.`;
 }
 
-export function refusedAs(code: ErrorCode, details: RefusalDetails = {}): Refused {
-  const { status, error } = refusal(code, details);
+export function encodeRejection(code: ErrorCode, details: RejectionDetails = {}): EncodedRejection {
+  const { status, error } = rejection(code, details);
   return { code, status, message: error.message, error: JSON.stringify(error) };
 }
 
@@ -59,7 +59,7 @@ export function linesOf(
   const names = `"channel":"${channel}","channelId":"${channelId}"`;
   const lines: string[] = [];
   for (const { count, verdict, idAt } of parts) {
-    const status = 'refused' in verdict ? verdict.refused.status : 200;
+    const status = 'rejected' in verdict ? verdict.rejected.status : 200;
     for (let offset = 0; offset < count; offset++) {
       const result = resultText(verdict, offset, isDated);
       lines.push(`{"status":${status},${names}${idText(idAt(offset))},${result}}`);
@@ -72,7 +72,7 @@ const idText = (id: string | undefined): string =>
   id === undefined ? '' : `,"id":${JSON.stringify(id)}`;
 
 function resultText(verdict: SubmissionResult, offset: number, isDated: boolean): string {
-  if ('refused' in verdict) return `"error":${verdict.refused.error}`;
+  if ('rejected' in verdict) return `"error":${verdict.rejected.error}`;
   const { block, index, blockHash, timestampMs } = verdict.place;
   const time = isDated && timestampMs !== 0 ? `,"timestampMs":${timestampMs}` : '';
   return `"block":${block},"index":${index + offset},"blockHash":"${blockHash}"${time},"duplicate":${verdict.duplicate}`;
@@ -98,9 +98,9 @@ export function rangesOf({ channel, channelId }: ChannelIdentity, parts: readonl
  */
 function continues({ verdict: before, idAt }: Part, count: number, next: Part): boolean {
   const { verdict } = next;
-  if ('refused' in verdict) {
+  if ('rejected' in verdict) {
     const isNamed = (idAt(0) === undefined) === (next.idAt(0) === undefined);
-    return 'refused' in before && before.refused === verdict.refused && isNamed;
+    return 'rejected' in before && before.rejected === verdict.rejected && isNamed;
   }
   return (
     'place' in before &&
@@ -111,6 +111,6 @@ function continues({ verdict: before, idAt }: Part, count: number, next: Part): 
 }
 
 function rangeOf({ verdict, idAt }: Part, count: number): string {
-  const status = 'refused' in verdict ? `,"status":${verdict.refused.status}` : '';
+  const status = 'rejected' in verdict ? `,"status":${verdict.rejected.status}` : '';
   return `{"count":${count}${idText(idAt(0))}${status},${resultText(verdict, 0, true)}}`;
 }

@@ -112,7 +112,7 @@ export class SubmitRequest {
   #bounds: Uint32Array;
   /** Number of transactions that may still be ordered for this request. */
   #openCount: number;
-  #unanswered: number;
+  #unsettledCount: number;
 
   constructor(
     { bytes, bounds, id, requiredIds, reservation }: SubmittedFrame,
@@ -127,7 +127,7 @@ export class SubmitRequest {
     this.#idOrigin = id;
     this.#firstSentAtMs = firstSentAtMs;
     this.#openCount = bounds.length - 1;
-    this.#unanswered = this.#openCount;
+    this.#unsettledCount = this.#openCount;
     this.#states = new Uint8Array(this.#openCount);
     this.#reply = reply;
     this.user = user;
@@ -256,15 +256,15 @@ export class SubmitRequest {
   /**
    * Marks a transaction as not ordered for this request. `end` must follow with the final answer.
    */
-  refused(position: number): void {
+  rejected(position: number): void {
     assert(this.isOpen(position), 'a transaction must not be rejected twice');
-    const count = this.countAnsweredWith(position);
+    const count = this.countSettledWith(position);
     this.#states.fill(REJECTED, position, position + count);
     this.#openCount -= count;
   }
 
   /** Returns how many transactions share one rejection: all of an atomic batch, or just this one. */
-  countAnsweredWith(position: number): number {
+  countSettledWith(position: number): number {
     if (!this.isAtomic) return 1;
     assert(position === 0, 'an atomic batch must be rejected as a whole');
     return this.count;
@@ -273,10 +273,10 @@ export class SubmitRequest {
   /** Answers one transaction. `id` is undefined if its bytes contain no valid id. */
   end(position: number, id: string | undefined, verdict: SubmissionResult): void {
     if (this.#states[position] === ENDED) return;
-    const count = this.countAnsweredWith(position);
+    const count = this.countSettledWith(position);
     if (this.isOpen(position)) this.#openCount -= count;
     this.#states.fill(ENDED, position, position + count);
-    this.#answered({ at: position, count, verdict, idAt: () => id });
+    this.#settle({ at: position, count, verdict, idAt: () => id });
   }
 
   /**
@@ -291,13 +291,14 @@ export class SubmitRequest {
     this.#openCount -= to - from;
     const verdict = { place, duplicate };
     const idAt = (offset: number) => this.idOf(from + offset);
-    this.#answered({ at: from, count: to - from, verdict, idAt });
+    this.#settle({ at: from, count: to - from, verdict, idAt });
   }
 
-  #answered(part: Part): void {
+  #settle(part: Part): void {
     this.#parts.push(part);
-    this.#unanswered -= part.count;
-    if (this.#unanswered === 0) this.#reply(this.#parts.sort((one, other) => one.at - other.at));
+    this.#unsettledCount -= part.count;
+    if (this.#unsettledCount === 0)
+      this.#reply(this.#parts.sort((one, other) => one.at - other.at));
   }
 
   /**

@@ -11,13 +11,13 @@
  *
  *   state      | event                                     | outcome               | function
  *   ---------- | ----------------------------------------- | --------------------- | -----------------
- *   unverified | its signature is not verified in time     | rejected              | #refuseUnverified
+ *   unverified | its signature is not verified in time     | rejected              | #rejectUnverified
  *   new        | its id is in a committed block            | 200 or 409            | #joinExisting
  *   new        | the record of its id is damaged           | DATA_DAMAGED          | #joinExisting
  *   new        | its id is queued or proposed              | waiting               | #joinExisting
  *   new        | same, but there are too many waiters      | 504 OUTCOME_UNKNOWN   | #joinExisting
  *   new        | its id is queued in an atomic batch       | 504 OUTCOME_UNKNOWN   | #joinExisting
- *   new        | the leader does not admit it              | rejected              | #refusalAt
+ *   new        | the leader does not admit it              | rejected              | #rejectionAt
  *   queued     | its deadline passes                       | 504 DEADLINE_PASSED   | dropInvalid, sweep
  *   queued     | same, but others wait for the same id     | 504 OUTCOME_UNKNOWN   | Deadlines.end
  *   queued     | new channel settings forbid it            | rejected              | dropInvalid
@@ -43,7 +43,7 @@ import type { ChannelRecord } from '../state/channel-record.ts';
 import { brokenRuleIn, faultIn } from './admission.ts';
 import { AtomicBatches, brokenBatchRule } from './atomic.ts';
 import { Deadlines } from './deadlines.ts';
-import { Outcomes, type TransactionRefusal } from './outcomes.ts';
+import { Outcomes, type TransactionRejection } from './outcomes.ts';
 import { type Proposal, Proposals } from './proposals.ts';
 import { partsOf, type Run, SubmissionQueue } from './queue.ts';
 import type { SubmitRequest, Waiter } from './request.ts';
@@ -54,7 +54,7 @@ import { type IdLocation, Waiters } from './waiters.ts';
 export type StoppedCode = 'CHANNEL_FAILED' | 'CHANNEL_FORKED';
 
 /** The codes with which an orderer that does not lead the channel rejects transactions. */
-export type SubmissionRefusal = 'NOT_LEADER' | 'STOPPING' | StoppedCode;
+export type SubmissionRejection = 'NOT_LEADER' | 'STOPPING' | StoppedCode;
 
 interface Quorum {
   readonly isOutOfSpace: boolean;
@@ -78,7 +78,7 @@ const tooManySigned = {
   retryAfterMs: 1_000,
 };
 const tooManyWaiters = { message: 'Too many requests are waiting for this transaction. Retry.' };
-const BATCH_EXPIRED: TransactionRefusal = { code: 'DEADLINE_PASSED' };
+const BATCH_EXPIRED: TransactionRejection = { code: 'DEADLINE_PASSED' };
 const inAtomicBatch = { message: 'An atomic batch with this id is still being ordered. Retry.' };
 
 export class Submissions {
@@ -108,7 +108,7 @@ export class Submissions {
       crypto,
       outcomes: this.outcomes,
       find: (id) => this.#find(id, 0, id.length),
-      answered: (request, nowMs) => this.#observe(request, 1, nowMs),
+      settled: (request, nowMs) => this.#observe(request, 1, nowMs),
     });
     this.#deadlines = new Deadlines(this.queue, this.#waiters, this.outcomes);
     this.#batches = new AtomicBatches(channel, this.outcomes, (...id) => this.#find(...id));
@@ -136,23 +136,23 @@ export class Submissions {
     if (this.#channel.log.config.policies.writers === undefined) return this.admit(request);
     for (const part of request.inParts(VERIFY_BATCH_SIZE)) {
       this.#open.add(part);
-      const refusal = this.#unverified.add(part);
-      if (refusal === null) continue;
-      if (part.chosenId === undefined) this.outcomes.refuseRequest(part, refusal, tooManySigned);
-      else this.#refuseUnverified(part, refusal);
+      const rejection = this.#unverified.add(part);
+      if (rejection === null) continue;
+      if (part.chosenId === undefined) this.outcomes.rejectRequest(part, rejection, tooManySigned);
+      else this.#rejectUnverified(part, rejection);
       this.#forgetIfEnded(part);
     }
   }
 
   /** Answers duplicate and malformed transactions as usual, and rejects the rest. */
-  #refuseUnverified(request: SubmitRequest, code: SubmissionCode): void {
+  #rejectUnverified(request: SubmitRequest, code: SubmissionCode): void {
     const details = code === 'DEADLINE_PASSED' ? undefined : tooManySigned;
     this.#triage(request, (position) => {
       const transaction = request.refTo(position);
       // If another request with the same id is awaiting verification, the id might still be
       // ordered, so the outcome is unknown.
       const isUnclear = this.#unverified.has(transaction.id);
-      this.outcomes.refuse(transaction, isUnclear ? 'OUTCOME_UNKNOWN' : code, details);
+      this.outcomes.reject(transaction, isUnclear ? 'OUTCOME_UNKNOWN' : code, details);
     });
   }
 
@@ -172,7 +172,7 @@ export class Submissions {
    */
   #triage(request: SubmitRequest, take: (position: number) => void): void {
     if (!request.isAtomic) this.#triageEach(request, take);
-    else if (!this.#batches.answerUnlessNew(request)) take(0);
+    else if (!this.#batches.settleUnlessNew(request)) take(0);
     this.#forgetIfEnded(request);
   }
 
@@ -180,27 +180,29 @@ export class Submissions {
     for (let position = 0; position < request.count; position++) {
       const problem = faultIn(request, position);
       if (problem !== null)
-        this.outcomes.refuse(problem.transaction, problem.code, problem.details);
+        this.outcomes.reject(problem.transaction, problem.code, problem.details);
       else if (!this.#joinExisting(request, position)) take(position);
     }
   }
 
   #enqueueBatch(request: SubmitRequest, rules: WriteRules): void {
-    const refusal = brokenBatchRule(request, rules, this.#channel.authors) ?? this.#noRoom(request);
-    if (refusal !== null) this.outcomes.refuse(request.refTo(0), refusal.code, refusal.details);
+    const rejection =
+      brokenBatchRule(request, rules, this.#channel.authors) ?? this.#noRoom(request);
+    if (rejection !== null)
+      this.outcomes.reject(request.refTo(0), rejection.code, rejection.details);
     else for (let item = 0; item < request.count; item++) this.queue.push(request, item);
   }
 
-  #noRoom({ user, totalBytes, count }: SubmitRequest): TransactionRefusal | null {
+  #noRoom({ user, totalBytes, count }: SubmitRequest): TransactionRejection | null {
     if (this.#quorum.isOutOfSpace) return { code: 'DISK_FULL' as const };
     const hasRoom = this.queue.hasRoomFor(user, totalBytes, count);
-    return hasRoom ? null : { code: this.queue.refusalFor(user) };
+    return hasRoom ? null : { code: this.queue.rejectionFor(user) };
   }
 
   #enqueue(request: SubmitRequest, position: number, rules: WriteRules): void {
-    const refusal = this.#refusalAt(request, position, rules);
-    if (refusal === null) this.queue.push(request, position);
-    else this.outcomes.refuse(request.refTo(position), refusal.code, refusal.details);
+    const rejection = this.#rejectionAt(request, position, rules);
+    if (rejection === null) this.queue.push(request, position);
+    else this.outcomes.reject(request.refTo(position), rejection.code, rejection.details);
   }
 
   /**
@@ -208,18 +210,18 @@ export class Submissions {
    * never applied to other leaders' blocks, so any release may add to them. The validity rules for
    * blocks are in the ledger package.
    */
-  #refusalAt(
+  #rejectionAt(
     request: SubmitRequest,
     position: number,
     rules: WriteRules,
-  ): TransactionRefusal | null {
+  ): TransactionRejection | null {
     const { user } = request;
     const broken = brokenRuleIn(request, position, rules, this.#channel.authors);
     if (broken?.isClosed === true) return broken;
     if (this.#quorum.isOutOfSpace) return { code: 'DISK_FULL' };
     if (broken !== null) return broken;
     request.hasOverflowed ||= !this.queue.hasRoomFor(user, request.sizeOf(position));
-    return request.hasOverflowed ? { code: this.queue.refusalFor(user) } : null;
+    return request.hasOverflowed ? { code: this.queue.rejectionFor(user) } : null;
   }
 
   #findIdOf(request: SubmitRequest, position: number): IdLocation | null {
@@ -248,13 +250,13 @@ export class Submissions {
     const transaction = request.refTo(position);
     if (found.kind === 'unreadable') {
       request.hasOverflowed = true;
-      this.outcomes.refuse(transaction, 'DATA_DAMAGED');
+      this.outcomes.reject(transaction, 'DATA_DAMAGED');
       return true;
     }
     if (found.kind === 'batched') {
       // There is no `cause`, because clients of earlier releases do not know `ID_PENDING`.
       request.hasOverflowed = true;
-      this.outcomes.refuse(transaction, 'OUTCOME_UNKNOWN', inAtomicBatch);
+      this.outcomes.reject(transaction, 'OUTCOME_UNKNOWN', inAtomicBatch);
       return true;
     }
     this.#channel.counters.duplicates += 1;
@@ -266,7 +268,7 @@ export class Submissions {
     else if (this.#waiters.tryReserve(request.user)) this.#waiters.add(waiter);
     else {
       request.hasOverflowed = true;
-      this.outcomes.refuse(waiter, 'OUTCOME_UNKNOWN', tooManyWaiters);
+      this.outcomes.reject(waiter, 'OUTCOME_UNKNOWN', tooManyWaiters);
     }
     return true;
   }
@@ -283,9 +285,9 @@ export class Submissions {
       const { request } = run;
       if (request.isAtomic) {
         const late = request.isAwaited(nowMs) ? null : BATCH_EXPIRED;
-        const refusal = brokenBatchRule(request, rules, authors) ?? late;
-        if (refusal === null) due.push(run);
-        else this.outcomes.refuse(request.refTo(0), refusal.code, refusal.details);
+        const rejection = brokenBatchRule(request, rules, authors) ?? late;
+        if (rejection === null) due.push(run);
+        else this.outcomes.reject(request.refTo(0), rejection.code, rejection.details);
         continue;
       }
       const codeAt = (position: number): SubmissionCode | null =>
@@ -293,7 +295,7 @@ export class Submissions {
         (this.#deadlines.isAwaited(request, position, nowMs) ? null : 'DEADLINE_PASSED');
       for (const part of partsOf(run, (position) => codeAt(position) === null)) {
         if (part.holds) due.push(part);
-        else this.#refuseQueued(part, (position) => codeAt(position)!);
+        else this.#rejectQueued(part, (position) => codeAt(position)!);
       }
     }
     // The rest of an expired request must leave the queue too. Otherwise a retry would wait for the
@@ -303,12 +305,12 @@ export class Submissions {
   }
 
   /** Rejects dequeued transactions, along with all duplicates that were waiting for them. */
-  #refuseQueued({ request, from, to }: Run, codeOf: (position: number) => SubmissionCode): void {
+  #rejectQueued({ request, from, to }: Run, codeOf: (position: number) => SubmissionCode): void {
     for (let position = from; position < to; position++) {
       const transaction = request.refTo(position);
       const code = codeOf(position);
       for (const each of [transaction, ...this.#waiters.joined(transaction.id)])
-        this.outcomes.refuse(each, code);
+        this.outcomes.reject(each, code);
     }
   }
 
@@ -345,16 +347,16 @@ export class Submissions {
    * Rejects queued transactions, which were never in a block. Proposed ones keep waiting, because
    * they may still commit.
    */
-  lostLeadership(code: SubmissionRefusal): void {
+  lostLeadership(code: SubmissionRejection): void {
     this.#channel.quorumChecks.failAll();
-    for (const request of this.#unverified.takeAll()) this.outcomes.refuseRequest(request, code);
-    for (const run of this.queue.take(this.queue.count)) this.#refuseQueued(run, () => code);
+    for (const request of this.#unverified.takeAll()) this.outcomes.rejectRequest(request, code);
+    for (const run of this.queue.take(this.queue.count)) this.#rejectQueued(run, () => code);
     for (const proposal of this.#proposals.takeAll()) this.#waiters.takeOver(proposal);
   }
 
   /** Ends the requests whose deadline has passed. Called at every tick. */
   sweep(nowMs: number): void {
-    for (const late of this.#unverified.takeLate(nowMs)) this.#refuseUnverified(...late);
+    for (const late of this.#unverified.takeLate(nowMs)) this.#rejectUnverified(...late);
     // The queue may have room again even though no block was committed.
     this.#unverified.advance();
     this.#endExpired(nowMs);
@@ -368,7 +370,7 @@ export class Submissions {
     for (const request of this.#open) {
       if (request.isAwaited(nowMs)) continue;
       this.#open.delete(request);
-      if (this.#unverified.remove(request)) this.#refuseUnverified(request, 'DEADLINE_PASSED');
+      if (this.#unverified.remove(request)) this.#rejectUnverified(request, 'DEADLINE_PASSED');
       if (!request.open) continue;
       swept = true;
       this.#deadlines.end(request, nowMs, abandoned);
@@ -381,12 +383,12 @@ export class Submissions {
    * Answers every open request. Called when this orderer will not learn their outcomes because it
    * is stopping or its disk has stalled.
    */
-  endAll(code: SubmissionRefusal): void {
+  endAll(code: SubmissionRejection): void {
     this.lostLeadership(code);
     for (const request of this.#open) {
-      for (const waiter of request.waiters) this.outcomes.refuse(waiter, 'OUTCOME_UNKNOWN');
+      for (const waiter of request.waiters) this.outcomes.reject(waiter, 'OUTCOME_UNKNOWN');
       // An error may have interrupted admission, leaving transactions neither queued nor waiting.
-      if (request.open) this.outcomes.refuseRequest(request, 'OUTCOME_UNKNOWN');
+      if (request.open) this.outcomes.rejectRequest(request, 'OUTCOME_UNKNOWN');
     }
     this.#open.clear();
     this.#waiters.clear();

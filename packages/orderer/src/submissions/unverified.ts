@@ -77,7 +77,8 @@ export class UnverifiedRequests {
       !isRepeated &&
       !this.has(request.idOf(first)) &&
       this.#work.durationMsOf(ahead * this.#waiting.size) > WAIT_MS_MAX;
-    if (isLate || !this.#transactions.take(user, count)) return this.#transactions.refusalFor(user);
+    if (isLate || !this.#transactions.take(user, count))
+      return this.#transactions.rejectionFor(user);
     this.#requests.add(request);
     this.#countIds(request, 1);
     const lane = this.#waiting.of(user);
@@ -191,7 +192,7 @@ export class UnverifiedRequests {
     const late: [SubmitRequest, 'OVERLOADED' | 'THROTTLED'][] = [];
     for (const [user, lane] of this.#waiting) {
       const { requests } = lane;
-      const code = this.#transactions.refusalFor(user);
+      const code = this.#transactions.rejectionFor(user);
       const first = requests.findIndex(({ receivedAtMs }) => nowMs - receivedAtMs <= WAIT_MS_MAX);
       const taken = this.#takeFrom(lane, 0, first < 0 ? requests.length : first);
       this.#waiting.dropIfEmpty(user);

@@ -25,7 +25,7 @@ export interface WaitersNeeds {
   /** Looks up an id. Returns null if it is neither queued nor in a block. */
   find(id: Uint8Array): IdLocation | null;
   /** Called when a committed block completes one of the request's waiters. */
-  answered(request: SubmitRequest, nowMs: number): void;
+  settled(request: SubmitRequest, nowMs: number): void;
 }
 
 export class Waiters {
@@ -69,7 +69,7 @@ export class Waiters {
     let inBlock = 0;
     for (const { request, from, to } of runs) {
       if (request.isAtomic && request.open) {
-        this.#needs.outcomes.refuse(request.refTo(0), 'OUTCOME_UNKNOWN');
+        this.#needs.outcomes.reject(request.refTo(0), 'OUTCOME_UNKNOWN');
       }
       for (let position = from; position < to; position++, inBlock++) {
         const id = idAt(block.body, inBlock);
@@ -87,7 +87,7 @@ export class Waiters {
    */
   committed(index: Index, term: Term, block: Block | null, nowMs: number): void {
     if (this.#byId.size === 0) return;
-    const { crypto, outcomes, answered } = this.#needs;
+    const { crypto, outcomes, settled } = this.#needs;
     const ids = block === null ? [] : idsOf(block.body);
     for (const [position, id] of ids.entries()) {
       const waiters = this.#byId.get(id);
@@ -96,7 +96,7 @@ export class Waiters {
       for (const waiter of waiters.filter(isOpen)) {
         const leafMark = leafMarkIn(crypto, block!, position);
         outcomes.endWithPlace(waiter, locationIn(block!, position), leafMark);
-        answered(waiter.request, nowMs);
+        settled(waiter.request, nowMs);
       }
     }
     for (const waiters of this.#byId.values()) {
@@ -113,11 +113,11 @@ export class Waiters {
     const found = find(utf8(waiter.id));
     if (found === null) {
       const message = 'Another block replaced the proposed one. Submit again.';
-      outcomes.refuse(waiter, 'NOT_LEADER', { message });
+      outcomes.reject(waiter, 'NOT_LEADER', { message });
     } else if (found.kind === 'queued') waiter.at = null;
     else if (found.kind === 'tail') waiter.at = found.at;
     else if (found.kind === 'committed') outcomes.endWithPlace(waiter, found, found.leafMark);
-    else outcomes.refuse(waiter, 'OUTCOME_UNKNOWN');
+    else outcomes.reject(waiter, 'OUTCOME_UNKNOWN');
   }
 
   /** Drops completed waiters. */

@@ -55,7 +55,7 @@ function cut(names: readonly string[] = ALL): void {
 }
 
 function read(number: number, subject = fetch): Uint8Array | string {
-  const { json, message } = cluster.ask(subject, `${number}`, {
+  const { json, message } = cluster.call(subject, `${number}`, {
     Accept: 'application/octet-stream',
   });
   return json?.error?.code ?? message!.payload;
@@ -92,11 +92,11 @@ beforeEach(() => begin(7));
 
 describe('a block that all orderers have pruned', () => {
   test('is served as before: as bytes, as JSON, with its proof and in a stream', () => {
-    const before = cluster.ask(fetch, '100').json;
+    const before = cluster.call(fetch, '100').json;
     cut();
     expect(read(100)).toEqual(blocks[100]);
-    expect(cluster.ask(fetch, '100').json).toEqual(before);
-    const proof = cluster.ask(fetch, 'proof 101 0').message!.payload;
+    expect(cluster.call(fetch, '100').json).toEqual(before);
+    const proof = cluster.call(fetch, 'proof 101 0').message!.payload;
     expect(Buffer.from(proof).toString()).toMatch(/^c2sp\.org\/tlog-proof/);
     const all = stream(0, BLOCKS - 1);
     cluster.world.runFor(2_000);
@@ -106,11 +106,11 @@ describe('a block that all orderers have pruned', () => {
   test('is fetched once for all concurrent readers', () => {
     cut();
     const name = cluster.leader()!.name;
-    const answers = Array.from({ length: 20 }, () =>
+    const replies = Array.from({ length: 20 }, () =>
       cluster.request(subjects.fetchFrom(CHANNEL, name), '100'),
     );
     cluster.world.runFor(100);
-    expect(answers.every(({ status }) => status === 200)).toBe(true);
+    expect(replies.every(({ status }) => status === 200)).toBe(true);
     // One archive read fetches the table of block lengths, and a second read fetches the block.
     expect(cluster.archive.reads).toHaveLength(2);
   });
@@ -123,16 +123,16 @@ describe('a block that all orderers have pruned', () => {
     expect(all).toEqual({ blocks: blocks.slice(90, 111), end: '200' });
     cluster.archive.damage(SECOND, channelId, 100);
     cluster.world.runFor(20_000);
-    const { code, message, retryable } = cluster.ask(fetch, '100').json.error;
+    const { code, message, retryable } = cluster.call(fetch, '100').json.error;
     expect({ code, retryable }).toEqual({ code: 'ARCHIVE_DAMAGED', retryable: false });
     expect(message).toContain('restore it from a copy of the archive');
     // Orderers of release 0.4 send this request. They would delete their own copy of the block if
     // the reply had any other error code.
-    const named = cluster.ask(subjects.fetchFrom(CHANNEL, 'orderer1'), '100').json;
+    const named = cluster.call(subjects.fetchFrom(CHANNEL, 'orderer1'), '100').json;
     expect(named.error).toMatchObject({ code: 'ARCHIVE_UNREACHABLE', cause: 'ARCHIVE_DAMAGED' });
     cluster.archive.refused.set(SECOND, networkFailure('notAllowed', ' (status 403)'));
     cluster.world.runFor(20_000);
-    expect(cluster.ask(fetch, '100').json.error).toMatchObject({
+    expect(cluster.call(fetch, '100').json.error).toMatchObject({
       code: 'ARCHIVE_UNREACHABLE',
       message: expect.stringContaining('the server does not allow it'),
       retryable: true,
@@ -167,13 +167,13 @@ describe('a block that all orderers have pruned', () => {
   });
 
   test('still yields the original receipt for a resubmission, even without an archive', () => {
-    const first = cluster.ask(submit, '100', { 'Nats-Msg-Id': 'id-100' }).json;
+    const first = cluster.call(submit, '100', { 'Nats-Msg-Id': 'id-100' }).json;
     silence();
     cut();
-    const again = cluster.ask(submit, '100', { 'Nats-Msg-Id': 'id-100' }).json;
+    const again = cluster.call(submit, '100', { 'Nats-Msg-Id': 'id-100' }).json;
     expect(again).toMatchObject({ status: 200, block: first.block, blockHash: first.blockHash });
     expect(again.duplicate).toBe(true);
-    const place = cluster.ask(subjects.transaction(CHANNEL), 'id-100').json;
+    const place = cluster.call(subjects.transaction(CHANNEL), 'id-100').json;
     expect(place).toMatchObject({ state: 'committed', block: first.block });
     expect(cluster.archive.reads).toEqual([]);
   });
@@ -185,13 +185,13 @@ describe('while no archive responds', () => {
   test('readers get a retryable error within two seconds, and ordering is unaffected', () => {
     cut();
     const startedMs = cluster.world.nowMs;
-    const answer = cluster.request(fetch, '100');
+    const reply = cluster.request(fetch, '100');
     const old = stream(100, 200);
-    expect(cluster.ask(submit, 'new').status).toBe(200);
+    expect(cluster.call(submit, 'new').status).toBe(200);
     expect(cluster.world.nowMs - startedMs).toBeLessThan(50);
-    cluster.world.runUntil(() => answer.done && old.end !== null, 10_000);
+    cluster.world.runUntil(() => reply.done && old.end !== null, 10_000);
     expect(cluster.world.nowMs - startedMs).toBeLessThan(1_900);
-    expect(answer.json.error).toMatchObject({ code: 'ARCHIVE_UNREACHABLE', retryable: true });
+    expect(reply.json.error).toMatchObject({ code: 'ARCHIVE_UNREACHABLE', retryable: true });
     expect(old).toEqual({ blocks: [], end: '503' });
     silence(false);
     cluster.world.runFor(4_000);
@@ -215,12 +215,12 @@ describe('while no archive responds', () => {
 
   test('an orderer that is addressed directly does not ask the others', () => {
     cut(['orderer1', 'orderer2']);
-    let asked = 0;
+    let requested = 0;
     cluster.clientBus.subscribe(subjects.fetchFrom(CHANNEL, 'orderer3'), () => {
-      asked += 1;
+      requested += 1;
     });
     expect(read(100, subjects.fetchFrom(CHANNEL, 'orderer1'))).toBe('ARCHIVE_UNREACHABLE');
-    expect(asked).toBe(0);
+    expect(requested).toBe(0);
   });
 });
 
@@ -245,10 +245,10 @@ describe('an orderer that restarts with an empty disk', () => {
     cut();
     const { name, leader, term } = wipe();
     cluster.world.runUntil(() => cluster.archive.reads.length > 0, 30_000);
-    const askedMs = cluster.world.nowMs;
+    const requestedMs = cluster.world.nowMs;
     cluster.world.runUntil(() => cluster.channelOf(name).height >= TILE_WIDTH, 30_000);
     // The blocks are sent as soon as they are available, not at the next heartbeat.
-    expect(cluster.world.nowMs - askedMs).toBeLessThan(50);
+    expect(cluster.world.nowMs - requestedMs).toBeLessThan(50);
     expect(cluster.world.runUntil(() => isBack(name), 30_000)).toBe(true);
     expect(
       cluster
@@ -267,7 +267,7 @@ describe('an orderer that restarts with an empty disk', () => {
     cluster.world.runFor(30_000);
     expect(isBack(name)).toBe(false);
     expect(cluster.channelOf(name).height).toBe(1);
-    expect(cluster.ask(submit, 'new').status).toBe(200);
+    expect(cluster.call(submit, 'new').status).toBe(200);
     expect(cluster.channelOf(leader)).toMatchObject({ isLeader: true, term });
     silence(false);
     expect(cluster.world.runUntil(() => isBack(name), 30_000)).toBe(true);

@@ -14,7 +14,7 @@ function started(orderers: number, aheadMs: Readonly<Record<string, number>> = {
 
 /** Submits a transaction, and returns the error of its block's timestamp in milliseconds. */
 function offAfter(cluster: MemoryCluster): number {
-  const { json } = cluster.ask(subjects.submit('mychannel'), 'one more');
+  const { json } = cluster.call(subjects.submit('mychannel'), 'one more');
   const { height, log } = cluster.channelOf(cluster.awaitLeader());
   expect(json).toMatchObject({ status: 200, block: height - 1 });
   return log.base.state.timestampMs - cluster.wallMs;

@@ -14,10 +14,10 @@ function damaged() {
   cluster.awaitLeader();
   cluster.awaitLeader('another');
   for (const id of ['a', 'b', 'c']) {
-    cluster.ask(subjects.submit('mychannel'), 'x', { 'Nats-Msg-Id': id });
+    cluster.call(subjects.submit('mychannel'), 'x', { 'Nats-Msg-Id': id });
   }
-  cluster.ask(subjects.submit('another'), 'x');
-  cluster.ask(subjects.submit('another'), 'y');
+  cluster.call(subjects.submit('another'), 'x');
+  cluster.call(subjects.submit('another'), 'y');
   cluster.awaitHeight(4);
   cluster.world.runFor(3_000);
   const { name } = cluster.nodes.find((node) => node.name !== cluster.leader()!.name)!;
@@ -50,13 +50,13 @@ function streamOf({ clientBus: bus }: MemoryCluster): readonly (string | undefin
 /** Checks that the channel keeps running on that orderer, and reports the damaged block. */
 function expectToGoOn(cluster: MemoryCluster, name: string): void {
   expect(cluster.channelOf(name).state).toBe('active');
-  const { problem, state } = cluster.ask(subjects.infoFrom('mychannel', name), '').json;
+  const { problem, state } = cluster.call(subjects.infoFrom('mychannel', name), '').json;
   expect(state).not.toBe('stopped');
   expect(problem.code).toBe('DATA_DAMAGED');
   expect(problem.message).toMatch(/^Damaged on this disk: block 2\./);
   expect(cluster.channelOf(name, 'another').damage.count).toBe(0);
   const { height } = cluster.channelOf(name);
-  expect(cluster.ask(subjects.submit('mychannel'), 'goes on').status).toBe(200);
+  expect(cluster.call(subjects.submit('mychannel'), 'goes on').status).toBe(200);
   cluster.awaitHeight(height + 1);
 }
 
@@ -64,20 +64,20 @@ describe('a damaged block', () => {
   test('causes DATA_DAMAGED if the request is addressed to the orderer that has it', () => {
     const { cluster, name } = damaged();
     const subject = subjects.fetchFrom('mychannel', name);
-    expect(cluster.ask(subject, '2').json.error).toMatchObject({
+    expect(cluster.call(subject, '2').json.error).toMatchObject({
       code: 'DATA_DAMAGED',
       retryable: true,
       message: `On the disk of ${name}, block 2 of mychannel is damaged: ask another orderer.`,
     });
-    expect(cluster.ask(subject, '1').json.block.number).toBe(1);
+    expect(cluster.call(subject, '1').json.block.number).toBe(1);
     expectToGoOn(cluster, name);
   });
 
   test('is served by another member if the request addresses no specific orderer', () => {
     const { cluster, name } = damaged();
     for (let turn = 0; turn < 12; turn++) {
-      expect(cluster.ask(subjects.fetch('mychannel'), '2').json.block.number).toBe(2);
-      expect(cluster.ask(subjects.fetch('mychannel'), 'proof 2 0').json, 'no refusal').toBeNull();
+      expect(cluster.call(subjects.fetch('mychannel'), '2').json.block.number).toBe(2);
+      expect(cluster.call(subjects.fetch('mychannel'), 'proof 2 0').json, 'no refusal').toBeNull();
     }
     expectToGoOn(cluster, name);
   });
@@ -88,7 +88,7 @@ describe('a damaged block', () => {
     cluster.start(name);
     expect(cluster.channelOf(name).leaderName).toBeNull();
     for (let turn = 0; turn < 12; turn++) {
-      expect(cluster.ask(subjects.fetch('mychannel'), '2').json.block.number).toBe(2);
+      expect(cluster.call(subjects.fetch('mychannel'), '2').json.block.number).toBe(2);
     }
   });
 
@@ -99,11 +99,11 @@ describe('a damaged block', () => {
     const third = cluster.nodes.find((node) => node.name !== name && node.name !== leader)!;
     damageBlock(cluster, third.name, 3);
     for (let turn = 0; turn < 12; turn++) {
-      expect(cluster.ask(subjects.fetch('mychannel'), '2').json.block.number).toBe(2);
-      expect(cluster.ask(subjects.fetch('mychannel'), '3').json.block.number).toBe(3);
+      expect(cluster.call(subjects.fetch('mychannel'), '2').json.block.number).toBe(2);
+      expect(cluster.call(subjects.fetch('mychannel'), '3').json.block.number).toBe(3);
     }
     for (const each of cluster.nodes) damageBlock(cluster, each.name, 1);
-    const { error } = cluster.ask(subjects.fetch('mychannel'), '1').json;
+    const { error } = cluster.call(subjects.fetch('mychannel'), '1').json;
     expect(error.code, 'no member has it').toBe('DATA_DAMAGED');
   });
 
@@ -142,8 +142,8 @@ test('a block that no member has does not delay the repair of another channel', 
   const { cluster, name } = damaged();
   for (const node of cluster.nodes) if (node.name !== name) damageBlock(cluster, node.name, 2);
   damageBlock(cluster, name, 1, 'another');
-  cluster.ask(subjects.fetchFrom('mychannel', name), '2');
-  cluster.ask(subjects.fetchFrom('another', name), '1');
+  cluster.call(subjects.fetchFrom('mychannel', name), '2');
+  cluster.call(subjects.fetchFrom('another', name), '1');
   cluster.world.runFor(1_500);
   expect(cluster.channelOf(name).repair.state).toBe('waiting');
   expect(cluster.channelOf(name, 'another').counters.blocksRepaired).toBe(1);
@@ -153,9 +153,9 @@ test('leadership moves to the only member whose id index is intact', () => {
   const cluster = new MemoryCluster({ seed: 41, orderers: 3 });
   cluster.start();
   cluster.awaitLeader();
-  const submit = () => cluster.ask(subjects.submit('mychannel'), 'x', { 'Nats-Msg-Id': 'a' }).json;
+  const submit = () => cluster.call(subjects.submit('mychannel'), 'x', { 'Nats-Msg-Id': 'a' }).json;
   const { block } = submit();
-  cluster.ask(subjects.submit('mychannel'), 'x');
+  cluster.call(subjects.submit('mychannel'), 'x');
   cluster.world.runFor(3_000);
   const [first, second, intact] = cluster.nodes;
   // Without this block, no member can rebuild its index.

@@ -75,12 +75,12 @@ describe('waiting reads', () => {
 test('a read of a block in the log waits for its commit, even if the reader did not ask to wait', () => {
   const log = { height: 5, newest: { state: { number: 5 } } };
   const visible = new VisibleBlocks({ ...context, log } as never);
-  const answers = [5, 6].map((number) => {
-    const answer: boolean[] = [];
-    visible.whenVisible(number, 0, (isVisible) => answer.push(isVisible));
-    return answer;
+  const replies = [5, 6].map((number) => {
+    const reply: boolean[] = [];
+    visible.whenVisible(number, 0, (isVisible) => reply.push(isVisible));
+    return reply;
   });
-  expect(answers).toEqual([[], [false]]);
+  expect(replies).toEqual([[], [false]]);
   visible.advance(6);
-  expect(answers).toEqual([[true], [false]]);
+  expect(replies).toEqual([[true], [false]]);
 });

@@ -9,13 +9,13 @@ const signed = (text: string): SignedMessage => ({
 });
 
 test('a duplicate signature is not verified again, even while its first check is running', () => {
-  const asked: string[][] = [];
-  const answers: (() => void)[] = [];
+  const checks: string[][] = [];
+  const replies: (() => void)[] = [];
   const once = new SignaturesOnce({
     verify(messages, done) {
       const texts = messages.map(({ message }) => Buffer.from(message).toString());
-      asked.push(texts);
-      answers.push(() => done(texts.map((text) => text !== 'forged')));
+      checks.push(texts);
+      replies.push(() => done(texts.map((text) => text !== 'forged')));
     },
   });
   const found: (readonly boolean[])[] = [];
@@ -24,10 +24,10 @@ test('a duplicate signature is not verified again, even while its first check is
   };
   verify('a', 'forged', 'a');
   verify('forged', 'b', 'a');
-  for (const answer of answers) answer();
+  for (const respond of replies) respond();
   verify('b', 'forged');
-  answers.at(-1)!();
-  expect(asked).toEqual([['a', 'forged'], ['b'], []]);
+  replies.at(-1)!();
+  expect(checks).toEqual([['a', 'forged'], ['b'], []]);
   expect(found).toEqual([
     [true, false, true],
     [false, true, true],

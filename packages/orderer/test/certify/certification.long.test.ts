@@ -27,12 +27,12 @@ function cluster(orderers = 3, seed = 7): MemoryCluster {
 }
 
 const submit = (world: MemoryCluster, id: string) =>
-  world.ask(subjects.submit('mychannel'), `payload of ${id}`, { 'Nats-Msg-Id': id });
+  world.call(subjects.submit('mychannel'), `payload of ${id}`, { 'Nats-Msg-Id': id });
 
 function textOf(world: MemoryCluster, request: string, from?: string): string {
   const subject =
     from === undefined ? subjects.fetch('mychannel') : subjects.fetchFrom('mychannel', from);
-  const { message, json } = world.ask(subject, request);
+  const { message, json } = world.call(subject, request);
   expect(json, request).toBeNull();
   return utf8Decode(message!.payload)!;
 }
@@ -118,7 +118,7 @@ describe("a channel's checkpoint", () => {
     world.kill(name);
     world.world.runFor(500);
     world.start(name);
-    expect(world.ask(subjects.fetchFrom('mychannel', name), 'checkpoint').json).toMatchObject({
+    expect(world.call(subjects.fetchFrom('mychannel', name), 'checkpoint').json).toMatchObject({
       error: { code: 'NOT_CERTIFIED', retryable: true },
     });
     world.world.runFor(2_000);
@@ -206,7 +206,7 @@ describe('a reader', () => {
     world.awaitHeight(4);
     const hashes = world.blocksOf('orderer1').map(({ hash }) => hash);
     const bytesOf = (request: string) =>
-      world.ask(subjects.fetch('mychannel'), request).message!.payload;
+      world.call(subjects.fetch('mychannel'), request).message!.payload;
     const leaves = hashes.map((hash) => blockLeaf(nodeCrypto, hash));
     expect(bytesOf('tile/0/000.p/4')).toEqual(concatBytes(...leaves));
     expect(bytesOf('tile/0/000.p/2')).toEqual(concatBytes(...leaves.slice(0, 2)));
@@ -226,7 +226,7 @@ describe('a reader', () => {
       ['handover newest', 'BAD_NUMBER'],
       ['update 99', 'NOT_CERTIFIED'],
     ] as const) {
-      expect(world.ask(subjects.fetch('mychannel'), request).json, request).toMatchObject({
+      expect(world.call(subjects.fetch('mychannel'), request).json, request).toMatchObject({
         error: { code },
       });
     }

@@ -1,5 +1,5 @@
 import { utf8 } from '@cairn/ledger';
-import { refusal } from '@cairn/transport';
+import { rejection } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
 import type { Certification } from '../../src/certify/certification.ts';
 import { Certifier } from '../../src/certify/certifier.ts';
@@ -14,7 +14,7 @@ const lacking = (name: string, number: number) =>
 
 /** A channel in which a node is waiting to become a voter. */
 const waiting = (name: string) =>
-  channelWith(name, true, { missing: [], newest: 3, isToBeAsked: () => true, confirm() {} });
+  channelWith(name, true, { missing: [], newest: 3, needsQuery: () => true, confirm() {} });
 
 function channelWith(
   name: string,
@@ -35,44 +35,44 @@ function channelWith(
 }
 
 test('a voter-change proof that is missing on every member does not delay requests for other channels', () => {
-  const asked: string[] = [];
+  const queried: string[] = [];
   const channels = [lacking('first', 5), lacking('second', 7)];
   const certifier = new Certifier({
     ordererName: 'orderer1',
     channels: () => channels,
     monotonicMs: () => 0,
     fetch: (_orderer, channel, request, done) => {
-      asked.push(`${channel} ${request}`);
+      queried.push(`${channel} ${request}`);
       done(toFetchResult(new Uint8Array()));
     },
     guard: (_channel, work) => work(),
   });
   for (let ticks = 0; ticks < 50; ticks++) certifier.tick();
-  expect(asked).toEqual(['first handover 5', 'second handover 7']);
+  expect(queried).toEqual(['first handover 5', 'second handover 7']);
 });
 
 test('a node that is down does not delay the promotion of nodes in other channels', () => {
-  const asked: string[] = [];
+  const queried: string[] = [];
   const channels = [waiting('first'), waiting('second')];
   const certifier = new Certifier({
     ordererName: 'orderer3',
     channels: () => channels,
     monotonicMs: () => 0,
     fetch: (_orderer, channel, _request, done) => {
-      asked.push(channel);
+      queried.push(channel);
       done(toFetchResult(null));
     },
     guard: (_channel, work) => work(),
   });
   for (let ticks = 0; ticks < 24; ticks++) certifier.tick();
-  expect(asked).toEqual(['first', 'second', 'first', 'second']);
+  expect(queried).toEqual(['first', 'second', 'first', 'second']);
 });
 
 describe('a missing proof of a voter change', () => {
   /** Searches for the proof of the voter change in block 7, given each other member's reply. */
-  function search(answers: Readonly<Record<string, object | null>>) {
+  function search(replies: Readonly<Record<string, object | null>>) {
     const said: string[] = [];
-    const others = Object.keys(answers).map((name) => ({ name }));
+    const others = Object.keys(replies).map((name) => ({ name }));
     const missing = [7];
     const lacksNow = {
       missing,
@@ -90,15 +90,15 @@ describe('a missing proof of a voter change', () => {
       monotonicMs: () => 0,
       fetch: (orderer, _channel, _request, done) => {
         said.push(orderer);
-        const answer = answers[orderer]!;
-        done(toFetchResult(answer && utf8(JSON.stringify(answer))));
+        const reply = replies[orderer]!;
+        done(toFetchResult(reply && utf8(JSON.stringify(reply))));
       },
       guard: (_channel, work) => work(),
     });
     for (let ticks = 0; ticks < 30; ticks++) certifier.tick();
     return said;
   }
-  const none = refusal('BLOCK_NOT_FOUND');
+  const none = rejection('BLOCK_NOT_FOUND');
 
   test('is no longer requested once every other member reports that it does not have the proof', () => {
     expect(search({ orderer2: none, orderer3: none })).toEqual([
@@ -106,17 +106,17 @@ describe('a missing proof of a voter change', () => {
     ]);
   });
 
-  test.each([null, refusal('THROTTLED'), refusal('DATA_DAMAGED')])(
+  test.each([null, rejection('THROTTLED'), rejection('DATA_DAMAGED')])(
     'is requested again if a member gives no clear answer',
-    (answer) => {
-      expect(search({ orderer2: none, orderer3: answer })).toEqual([
+    (reply) => {
+      expect(search({ orderer2: none, orderer3: reply })).toEqual([
         ...['orderer2', 'orderer3', 'asked for again'],
       ]);
     },
   );
 
   test('is requested from all members, even if a different proof was found in the meantime', () => {
-    const asked: string[] = [];
+    const queried: string[] = [];
     const missing = [5];
     const handovers = { missing, accept: () => false, notFound() {}, giveUp() {} };
     const others = ['orderer2', 'orderer3', 'orderer4'].map((name) => ({ name }));
@@ -126,15 +126,15 @@ describe('a missing proof of a voter change', () => {
       channels: () => [channel],
       monotonicMs: () => 0,
       fetch: (orderer, _channel, request, done) => {
-        asked.push(`${orderer} ${request}`);
+        queried.push(`${orderer} ${request}`);
         // The orderer has now created this proof itself, and lacks the proof of a different change.
-        if (asked.length === 2) missing[0] = 7;
+        if (queried.length === 2) missing[0] = 7;
         done(toFetchResult(utf8(JSON.stringify(none))));
       },
       guard: (_channel, work) => work(),
     });
     for (let ticks = 0; ticks < 28; ticks++) certifier.tick();
-    expect(asked.slice(0, 5)).toEqual([
+    expect(queried.slice(0, 5)).toEqual([
       'orderer2 handover 5',
       'orderer3 handover 5',
       ...['orderer2 handover 7', 'orderer3 handover 7', 'orderer4 handover 7'],

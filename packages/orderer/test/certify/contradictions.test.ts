@@ -25,7 +25,7 @@ function running(seed: number) {
   cluster.observe = (by) => ({ keepContradiction: (_, text) => kept.push({ by, text }) });
   cluster.start();
   const leader = cluster.awaitLeader();
-  cluster.ask(submit, 'first');
+  cluster.call(submit, 'first');
   cluster.awaitHeight(2);
   const followers = cluster.nodes.map(({ name }) => name).filter((name) => name !== leader);
   return { cluster, kept, leader, followers };
@@ -61,7 +61,7 @@ function lieTo(cluster: MemoryCluster, leader: string, follower: string): void {
 test('a leader that sends two followers different blocks is reported by both', () => {
   const { cluster, kept, leader, followers } = running(21);
   lieTo(cluster, leader, followers[0]!);
-  expect(cluster.ask(submit, 'second').status).toBe(200);
+  expect(cluster.call(submit, 'second').status).toBe(200);
   cluster.world.runFor(3_000);
   const key = encodeKey(cluster.node(leader).signer.publicKey);
   const liars = kept.flatMap(({ by, text }) => {
@@ -88,10 +88,10 @@ test('a wrong local hash does not implicate a member, and the tree is recomputed
     tree.append = append;
     append(Uint8Array.from(hash, (byte) => byte ^ 1) as Hash);
   };
-  cluster.ask(submit, 'second');
+  cluster.call(submit, 'second');
   cluster.world.runFor(3_000);
   expect(certification.height).toBe(3);
-  cluster.ask(submit, 'third');
+  cluster.call(submit, 'third');
   cluster.world.runFor(1_000);
   expect([certification.height, kept]).toEqual([4, []]);
   expect(cluster.channelOf(name!).problem).toBeNull();

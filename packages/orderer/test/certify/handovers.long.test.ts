@@ -22,7 +22,7 @@ function started(seed: number, orderers = 3): MemoryCluster {
   const cluster = new MemoryCluster({ seed, orderers });
   cluster.start();
   cluster.awaitLeader();
-  cluster.ask(submit, 'first', { 'Nats-Msg-Id': 'first' });
+  cluster.call(submit, 'first', { 'Nats-Msg-Id': 'first' });
   return cluster;
 }
 
@@ -48,7 +48,7 @@ function loseSignatures(cluster: MemoryCluster, names: readonly string[], isLost
 function textOf(cluster: MemoryCluster, request: string, from?: string): string {
   const subject =
     from === undefined ? subjects.fetch('mychannel') : subjects.fetchFrom('mychannel', from);
-  const { message, json } = cluster.ask(subject, request, { 'Cairn-Wait-Ms': '5000' });
+  const { message, json } = cluster.call(subject, request, { 'Cairn-Wait-Ms': '5000' });
   expect(json, request).toBeNull();
   return utf8Decode(message!.payload)!;
 }
@@ -77,15 +77,15 @@ describe('the proof of a voter change (handover)', () => {
     for (const name of others) rotateKey(cluster, name, FIVE);
     cluster.start(absent!);
     const options = { crypto: nodeCrypto, genesis: cluster.genesis.get('mychannel')!.bytes };
-    const answers = new Set<string>();
-    const ask = () => {
-      const { message, json } = cluster.ask(subjects.fetchFrom('mychannel', absent!), 'proof 1 0');
+    const replies = new Set<string>();
+    const query = () => {
+      const { message, json } = cluster.call(subjects.fetchFrom('mychannel', absent!), 'proof 1 0');
       if (json === null) orThrow(checkProof(utf8Decode(message!.payload)!, options));
-      answers.add(json === null ? 'proof' : json.error.code);
+      replies.add(json === null ? 'proof' : json.error.code);
       return json === null;
     };
-    expect(cluster.world.runUntil(ask, 20_000)).toBe(true);
-    expect(answers).toContain('NOT_CERTIFIED');
+    expect(cluster.world.runUntil(query, 20_000)).toBe(true);
+    expect(replies).toContain('NOT_CERTIFIED');
   }, 60_000);
 
   test('is on the disks of a majority before a membership change completes', () => {
@@ -98,7 +98,7 @@ describe('the proof of a voter change (handover)', () => {
     changeMembers(cluster, (members) => members.filter(({ name }) => name !== first));
     cluster.world.runFor(60_000);
     expect(channel.config.outgoing).toHaveLength(3);
-    expect(cluster.ask(submit, 'goes on').status).toBe(200);
+    expect(cluster.call(submit, 'goes on').status).toBe(200);
     isLost = false;
     expect(cluster.world.runUntil(() => channel.config.outgoing.length === 0, 2_000)).toBe(true);
     for (const name of [leader, second!]) {
@@ -155,9 +155,9 @@ describe('the proof of a voter change (handover)', () => {
     cluster.world.runFor(30_000);
     const { number, config } = channel.configAt;
     expect(config.outgoing).toHaveLength(3);
-    const refused = changeTo(channel, { members: all })[0];
-    expect(refused).toMatchObject({ code: 'CHANGE_IN_PROGRESS' });
-    expect(refused).toHaveProperty('message', expect.stringContaining('--force'));
+    const rejected = changeTo(channel, { members: all })[0];
+    expect(rejected).toMatchObject({ code: 'CHANGE_IN_PROGRESS' });
+    expect(rejected).toHaveProperty('message', expect.stringContaining('--force'));
     // The same settings without `force` change nothing.
     expect(changeTo(channel, {}, { force: false })).toMatchObject([{ code: 'NO_CHANGE' }]);
     expect(changeTo(channel, {})).toMatchObject([{ status: 200, duplicate: true }]);
@@ -166,7 +166,7 @@ describe('the proof of a voter change (handover)', () => {
     expect(cluster.world.runUntil(() => handovers.lost.length > 0, 20_000)).toBe(true);
     expect(handovers.lost.map((exchange) => exchange.number)).toEqual([number]);
     const options = { crypto: nodeCrypto, genesis: cluster.genesis.get('mychannel')!.bytes };
-    cluster.ask(submit, 'later', { 'Nats-Msg-Id': 'later' });
+    cluster.call(submit, 'later', { 'Nats-Msg-Id': 'later' });
     cluster.world.runFor(500);
     const prove = () => checkProof(textOf(cluster, 'proof 1 0', leader), options);
     expect(prove()).toBeInstanceOf(LedgerError);
@@ -212,7 +212,7 @@ describe('the proof of a voter change (handover)', () => {
     cluster.world.runFor(15_000);
     expect(cluster.channelOf(cluster.awaitLeader()).config.nextNodeId).toBe(5);
     awaitVoters(cluster, NAMES);
-    const answer = cluster.ask(subjects.fetch('mychannel'), 'handover 0');
-    expect(answer.json).toMatchObject({ error: { code: 'BLOCK_NOT_FOUND' } });
+    const reply = cluster.call(subjects.fetch('mychannel'), 'handover 0');
+    expect(reply.json).toMatchObject({ error: { code: 'BLOCK_NOT_FOUND' } });
   });
 });

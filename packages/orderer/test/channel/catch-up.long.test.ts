@@ -19,7 +19,7 @@ const APPENDS = 80;
 
 function submit(cluster: MemoryCluster, count: number, payload = 'x'): void {
   for (let at = 0; at < count; at += 1) {
-    expect(cluster.ask(subjects.submit(CHANNEL), payload).status).toBe(200);
+    expect(cluster.call(subjects.submit(CHANNEL), payload).status).toBe(200);
   }
 }
 
@@ -92,14 +92,14 @@ test('no orderer reports a block as missing if the other orderers have it', () =
   submit(cluster, 5 * CHAIN, LARGE);
   const { height } = cluster.channelOf(leader);
   cluster.start(late!);
-  const answers = new Set<string | number>();
+  const replies = new Set<string | number>();
   const isLate = () => (cluster.node(late!).orderer?.channel(CHANNEL)?.height ?? 0) < height;
   while (isLate()) {
-    const { status, json } = cluster.ask(subjects.fetch(CHANNEL), `${height - 1}`);
-    answers.add(status === 200 ? 200 : json.error.code);
+    const { status, json } = cluster.call(subjects.fetch(CHANNEL), `${height - 1}`);
+    replies.add(status === 200 ? 200 : json.error.code);
   }
-  expect(answers.size).toBeGreaterThan(0);
-  expect(answers).not.toContain('BLOCK_NOT_FOUND');
-  const none = cluster.ask(subjects.fetch(CHANNEL), `${height + 1_000}`);
+  expect(replies.size).toBeGreaterThan(0);
+  expect(replies).not.toContain('BLOCK_NOT_FOUND');
+  const none = cluster.call(subjects.fetch(CHANNEL), `${height + 1_000}`);
   expect(none.json.error.code).toBe('BLOCK_NOT_FOUND');
 });

@@ -71,7 +71,7 @@ describe('a membership change', () => {
     expect(successor).not.toBe(leader);
     expect(cluster.channelOf(successor).config.outgoing).toEqual([]);
     expect(cluster.channelOf(successor).status.conf.voters).toHaveLength(4);
-    expect(cluster.ask(submit, 'after').status).toBe(200);
+    expect(cluster.call(submit, 'after').status).toBe(200);
     expect(problems(cluster)).toEqual([null, null, null, null, null]);
   });
 
@@ -87,7 +87,7 @@ describe('a membership change', () => {
     const { status, height } = cluster.channelOf(cluster.awaitLeader());
     expect(status.conf).toMatchObject({ outgoing: [], learnersNext: [] });
     expect(status.conf.learners).toHaveLength(1);
-    cluster.ask(submit, 'to a learner too');
+    cluster.call(submit, 'to a learner too');
     cluster.awaitHeight(height + 1);
     changeMembers(cluster, (members) => members.map((member) => ({ ...member, role: 'voter' })));
     cluster.world.runFor(2_000);
@@ -111,7 +111,7 @@ describe('a membership change', () => {
     cluster.start(...leaving);
     cluster.world.runFor(10_000);
     expect(cluster.channelOf(leader).config).toMatchObject({ outgoing: [], members: [{}] });
-    expect(cluster.ask(submit, 'alone now').status).toBe(200);
+    expect(cluster.call(submit, 'alone now').status).toBe(200);
   });
 });
 
@@ -120,21 +120,21 @@ describe('rejoining a channel', () => {
     const cluster = new MemoryCluster({ seed: 8, orderers: 3 });
     cluster.start();
     const leader = cluster.awaitLeader();
-    cluster.ask(submit, 'before');
+    cluster.call(submit, 'before');
     const victim = cluster.nodes.find(({ name }) => name !== leader)!.name;
     cluster.kill(victim);
     cluster.wipe(victim);
     cluster.start(victim);
     const isBack = () => cluster.leader() !== null && votersIn(cluster).includes(4);
     expect(cluster.world.runUntil(isBack, 15_000)).toBe(true);
-    expect(cluster.ask(submit, 'after').status).toBe(200);
+    expect(cluster.call(submit, 'after').status).toBe(200);
     cluster.awaitHeight(cluster.channelOf(leader).height);
     expect(votersIn(cluster)).toHaveLength(3);
     const { membership, nodeId, problem } = cluster.channelOf(victim);
     expect([membership.isMember, nodeId, problem]).toEqual([true, 4, null]);
     // The rejoined orderer is now needed for a majority, which shows that its vote counts.
     cluster.kill(cluster.nodes.find(({ name }) => name !== leader && name !== victim)!.name);
-    expect(cluster.ask(submit, 'with its vote').status).toBe(200);
+    expect(cluster.call(submit, 'with its vote').status).toBe(200);
   });
 });
 

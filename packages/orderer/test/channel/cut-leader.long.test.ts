@@ -4,18 +4,18 @@
  * the receipt.
  */
 import { expect, test } from 'vitest';
-import { type Answer, MemoryCluster, subjects } from '../support/memory-cluster.ts';
+import { MemoryCluster, type Reply, subjects } from '../support/memory-cluster.ts';
 
 const CHANNEL = 'mychannel';
 
-interface Question {
+interface Challenge {
   readonly subject: (cut: string) => string;
   readonly payload: (block: number) => string;
   /** Whether a reply is consistent with a receipt for `block`. A retryable error always is. */
-  readonly agrees: (json: Answer['json'], block: number) => boolean;
+  readonly agrees: (json: Reply['json'], block: number) => boolean;
 }
 
-const questions: Readonly<Record<string, Question>> = {
+const queries: Readonly<Record<string, Challenge>> = {
   transaction: {
     subject: () => subjects.transaction(CHANNEL),
     payload: () => 'pay-1',
@@ -49,7 +49,7 @@ function payBehind(seed: number, orderers: number) {
   const cluster = new MemoryCluster({ seed, orderers });
   cluster.start();
   const old = cluster.awaitLeader();
-  cluster.ask(subjects.submit(CHANNEL), 'first', { 'Nats-Msg-Id': 'first' });
+  cluster.call(subjects.submit(CHANNEL), 'first', { 'Nats-Msg-Id': 'first' });
   cluster.world.runFor(200);
   const names = cluster.nodes.map(({ name }) => name);
   const beside = orderers > 3 ? names.find((name) => name !== old) : old;
@@ -58,7 +58,7 @@ function payBehind(seed: number, orderers: number) {
     names.includes(from) && names.includes(to) && isCut(from) !== isCut(to);
   const leader = () => names.find((name) => !isCut(name) && cluster.channelOf(name).isLeader);
   cluster.world.runUntil(() => leader() !== undefined, 10_000);
-  const receipt = cluster.ask(subjects.submitTo(CHANNEL, leader()!), 'pay', {
+  const receipt = cluster.call(subjects.submitTo(CHANNEL, leader()!), 'pay', {
     'Nats-Msg-Id': 'pay-1',
   });
   expect(receipt.status).toBe(200);
@@ -69,22 +69,22 @@ test.each([1, 2, 3, 4, 5, 6].flatMap((seed) => [3, 5].map((size) => [seed, size]
   'seed %i, %i orderers: no reply contradicts the receipt',
   (seed, size) => {
     const { cluster, old, block } = payBehind(seed, size);
-    const all = Object.values(questions).map((question) => ({ question, told: [] as Answer[] }));
+    const all = Object.values(queries).map((challenge) => ({ challenge, told: [] as Reply[] }));
     for (let step = 0; step < 40; step++) {
-      for (const { question, told } of all) {
-        const { subject, payload } = question;
+      for (const { challenge, told } of all) {
+        const { subject, payload } = challenge;
         told.push(cluster.request(subject(old), payload(block), { 'Cairn-Wait-Ms': '10' }));
       }
       cluster.world.runFor(50);
     }
     cluster.world.runFor(3_000);
-    for (const { question, told } of all) {
-      const answers = told.map(({ json }) => json);
-      expect(answers.every((json) => json !== null)).toBe(true);
-      const refused = answers.filter(({ error }) => error !== undefined);
-      const given = answers.filter(({ error }) => error === undefined);
-      expect(refused.filter(({ error }) => !error.retryable)).toEqual([]);
-      expect(given.filter((json) => !question.agrees(json, block))).toEqual([]);
+    for (const { challenge, told } of all) {
+      const replies = told.map(({ json }) => json);
+      expect(replies.every((json) => json !== null)).toBe(true);
+      const rejected = replies.filter(({ error }) => error !== undefined);
+      const given = replies.filter(({ error }) => error === undefined);
+      expect(rejected.filter(({ error }) => !error.retryable)).toEqual([]);
+      expect(given.filter((json) => !challenge.agrees(json, block))).toEqual([]);
       expect(given.length).toBeGreaterThan(0);
     }
   },

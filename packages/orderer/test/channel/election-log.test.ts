@@ -34,7 +34,7 @@ describe('the election log', () => {
     const { cluster, said } = recordingCluster();
     cluster.start();
     const leader = cluster.awaitLeader();
-    expect(cluster.ask(subjects.submit('mychannel'), 'x').status).toBe(200);
+    expect(cluster.call(subjects.submit('mychannel'), 'x').status).toBe(200);
     const id = Number(leader.slice(-1));
     // Another node may campaign at the same time, so the log can contain rejections.
     const expected = [
@@ -92,8 +92,8 @@ describe('the election log', () => {
     cluster.world.runFor(3_000);
     const [id, leaderId] = [first, second].map((name) => Number(name.slice(-1)));
     expect(said(first, new RegExp(`^${id} became pre-candidate at term`))).toHaveLength(1);
-    const refused = new RegExp(`(rejected|ignored) MsgPreVote from ${id} `);
-    expect(said(second, refused)).toHaveLength(1);
+    const rejected = new RegExp(`(rejected|ignored) MsgPreVote from ${id} `);
+    expect(said(second, rejected)).toHaveLength(1);
     expect(said(first, new RegExp(`^${id} became follower at term ${term}$`))).not.toEqual([]);
     expect(said(first, new RegExp(`^Raft leader changed: 0 -> ${leaderId}$`))).toHaveLength(1);
     expect(cluster.channelOf(second).term).toBe(term);

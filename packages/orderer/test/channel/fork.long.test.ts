@@ -25,14 +25,14 @@ function forked(seed: number): Fork {
   const alone = cluster.awaitLeader();
   const [a, b] = cluster.nodes.map(({ name }) => name).filter((name) => name !== alone);
   const others = [a!, b!];
-  cluster.ask(subjects.submit(CHANNEL), 'first');
+  cluster.call(subjects.submit(CHANNEL), 'first');
   cluster.awaitHeight(2);
   cluster.world.runFor(2_000);
   cluster.kill(a!);
   const copy = new Map(cluster.node(a!).content);
   cluster.start(a!);
   cluster.kill(b!);
-  expect(cluster.ask(subjects.submit(CHANNEL), 'lost').status).toBe(200);
+  expect(cluster.call(subjects.submit(CHANNEL), 'lost').status).toBe(200);
   // After one more tick, the commit index on disk covers the block.
   cluster.world.runFor(500);
   cluster.kill(alone);
@@ -44,18 +44,18 @@ function forked(seed: number): Fork {
   for (const key of content.keys()) if (key.startsWith('\x05')) content.delete(key);
   cluster.start(a!, b!);
   cluster.awaitLeader();
-  expect(cluster.ask(subjects.submit(CHANNEL), 'instead').json.block).toBe(2);
+  expect(cluster.call(subjects.submit(CHANNEL), 'instead').json.block).toBe(2);
   return { cluster, alone, others };
 }
 
 const hashAt = (cluster: MemoryCluster, subject: string): string =>
-  cluster.ask(subject, '2').json.block.hash;
+  cluster.call(subject, '2').json.block.hash;
 
 function expectStopped({ cluster, alone, others }: Fork): void {
   const isStopped = () => cluster.channelOf(alone).state === 'failed';
   expect(cluster.world.runUntil(isStopped, 5_000)).toBe(true);
   cluster.world.runFor(100);
-  const { state, problem } = cluster.ask(subjects.infoFrom(CHANNEL, alone), '').json;
+  const { state, problem } = cluster.call(subjects.infoFrom(CHANNEL, alone), '').json;
   expect(state).toBe('stopped');
   expect(problem.code).toBe('CHANNEL_FORKED');
   expect(problem.message).toContain('starting at block 2.');
@@ -64,8 +64,8 @@ function expectStopped({ cluster, alone, others }: Fork): void {
   const shared = Array.from({ length: 12 }, () => hashAt(cluster, subjects.fetch(CHANNEL)));
   expect(new Set(shared)).toEqual(new Set([majority]));
   expect(hashAt(cluster, subjects.fetchFrom(CHANNEL, alone))).not.toBe(majority);
-  expect(cluster.ask(subjects.submit(CHANNEL), 'goes on').status).toBe(200);
-  const { error } = cluster.ask(subjects.submitTo(CHANNEL, alone), 'refused').json;
+  expect(cluster.call(subjects.submit(CHANNEL), 'goes on').status).toBe(200);
+  const { error } = cluster.call(subjects.submitTo(CHANNEL, alone), 'refused').json;
   expect(error.code).toBe('CHANNEL_FORKED');
 }
 
@@ -132,7 +132,7 @@ describe('a fork', () => {
 
   test("is detected at the leader's first message, even if the other history is far ahead", () => {
     const fork = forked(6);
-    for (let more = 0; more < 70; more++) fork.cluster.ask(subjects.submit(CHANNEL), 'more');
+    for (let more = 0; more < 70; more++) fork.cluster.call(subjects.submit(CHANNEL), 'more');
     fork.cluster.start(fork.alone);
     expectStopped(fork);
   });
@@ -141,7 +141,7 @@ describe('a fork', () => {
     const cluster = new MemoryCluster({ seed: 7, orderers: 3 });
     cluster.start();
     const leader = cluster.awaitLeader();
-    cluster.ask(subjects.submit(CHANNEL), 'first');
+    cluster.call(subjects.submit(CHANNEL), 'first');
     cluster.awaitHeight(2);
     for (const { name } of cluster.nodes) {
       if (name === leader) continue;
@@ -155,6 +155,6 @@ describe('a fork', () => {
     cluster.world.runFor(3_000);
     for (const { name } of cluster.nodes) expect(cluster.channelOf(name).problem).toBeNull();
     cluster.awaitLeader();
-    expect(cluster.ask(subjects.submit(CHANNEL), 'second').status).toBe(200);
+    expect(cluster.call(subjects.submit(CHANNEL), 'second').status).toBe(200);
   });
 });

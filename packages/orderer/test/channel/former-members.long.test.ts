@@ -104,7 +104,7 @@ describe('a former member that was added again, and is now the only voter,', () 
   }
 
   const expectCaughtUp = (cluster: MemoryCluster): void =>
-    cluster.awaitHeight(cluster.ask(subjects.submit(channel), 'x').json.block + 1);
+    cluster.awaitHeight(cluster.call(subjects.submit(channel), 'x').json.block + 1);
 
   test('leads an orderer that was down', () => {
     const cluster = removed(83);
@@ -126,7 +126,7 @@ describe('a former member that was added again, and is now the only voter,', () 
 
   test('leads an orderer that catches up past the removal with a new disk', () => {
     const cluster = removed(85);
-    for (let at = 0; at < 30; at++) cluster.ask(subjects.submit(channel), 'x'.repeat(200_000));
+    for (let at = 0; at < 30; at++) cluster.call(subjects.submit(channel), 'x'.repeat(200_000));
     cluster.kill(victim);
     takeOver(cluster);
     cluster.wipe(victim);

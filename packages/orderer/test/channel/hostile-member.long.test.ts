@@ -26,7 +26,7 @@ function withHostileMember() {
   cluster.start();
   const leader = cluster.awaitLeader();
   const [hostile, victim] = cluster.nodes.map(({ name }) => name).filter((name) => name !== leader);
-  const submit = (text: string) => cluster.ask(subjects.submit('mychannel'), text).status;
+  const submit = (text: string) => cluster.call(subjects.submit('mychannel'), text).status;
   expect(submit('before')).toBe(200);
   const { hash: channelId } = cluster.genesis.get('mychannel')!;
   const { directory } = cluster.node(hostile!);
@@ -215,11 +215,11 @@ describe('a Raft group whose term an older release allowed to grow close to the 
     cluster.awaitLeader();
     expect(cluster.channelOf('orderer1').term).toBeGreaterThan(2 ** 52);
     cluster.start('orderer3');
-    expect(cluster.ask(subjects.submit('mychannel'), 'after').status).toBe(200);
+    expect(cluster.call(subjects.submit('mychannel'), 'after').status).toBe(200);
     cluster.awaitHeight(2);
     cluster.kill('orderer1');
     cluster.awaitLeader();
-    expect(cluster.ask(subjects.submit('mychannel'), 'with two').status).toBe(200);
+    expect(cluster.call(subjects.submit('mychannel'), 'with two').status).toBe(200);
   });
 
   test('does not make another member adopt that term if only a single member claims it', () => {
@@ -230,6 +230,6 @@ describe('a Raft group whose term an older release allowed to grow close to the 
     cluster.start('orderer2');
     cluster.awaitLeader();
     cluster.awaitHeight(1);
-    expect(cluster.ask(subjects.submit('mychannel'), 'after').status).toBe(200);
+    expect(cluster.call(subjects.submit('mychannel'), 'after').status).toBe(200);
   });
 });

@@ -33,7 +33,7 @@ const config = initialConfig(
 );
 
 /** Simulates a silent `orderer3` that requests a node for this directory. */
-function askedFor(directory: number) {
+function requestedFrom(directory: number) {
   const { hash: channelId } = genesisBlock(config, nodeCrypto);
   const log = { configAt: { config, number: 0 as BlockNumber, settledBy: channelId } } as ChainLog;
   const peers = { isActive: () => false } as Partial<PeerActivity> as PeerActivity;
@@ -45,7 +45,11 @@ function askedFor(directory: number) {
 }
 
 test('an orderer that has lost its disk is added as a new Raft node with its new data directory', () => {
-  expect(askedFor(204)?.config.nodes.at(-1)).toMatchObject({ id: 4, directory: 204, votes: false });
+  expect(requestedFrom(204)?.config.nodes.at(-1)).toMatchObject({
+    id: 4,
+    directory: 204,
+    votes: false,
+  });
 });
 
 test.each([
@@ -53,5 +57,5 @@ test.each([
   ['that it has already', 103],
   ['that no directory can have', 0],
 ])('a directory %s does not become a node, and the leader continues', (_, directory) => {
-  expect(askedFor(directory)).toBeNull();
+  expect(requestedFrom(directory)).toBeNull();
 });

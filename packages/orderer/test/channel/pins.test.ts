@@ -19,7 +19,7 @@ describe("a channel that is listed in an orderer's configuration", () => {
     changeTo(cluster.channelOf(name), { removed: true });
     cluster.world.runFor(500);
     const leave = subjects.admin(name, 'leave');
-    expect(cluster.ask(leave, '{"channel":"mychannel"}').json).toMatchObject({ state: 'none' });
+    expect(cluster.call(leave, '{"channel":"mychannel"}').json).toMatchObject({ state: 'none' });
     const warning = [expect.stringMatching(/that this orderer has left/)];
     expect(sentences()).toEqual(warning);
     const next = new MemoryCluster({ seed: 701, orderers: 1, batch: { timeoutMs: 7 } });

@@ -27,7 +27,7 @@ beforeEach(() => {
 /** Returns the current settings and the reference that a change must include. */
 function inForce() {
   const { config, configAt, identity } = cluster.channelOf(cluster.awaitLeader());
-  const { settledBy } = cluster.ask(subjects.info('mychannel'), '').json;
+  const { settledBy } = cluster.call(subjects.info('mychannel'), '').json;
   expect(settledBy).toBe(toHex(configAt.settledBy));
   return { settings: settingsOf(config), settledBy, channelId: identity.channelId };
 }
@@ -37,7 +37,7 @@ const bodyOf = (settings: ChannelSettings, settledBy: string, more: object = {})
 
 function change(settings: Partial<ChannelSettings>, more: object = {}) {
   const { settings: before, settledBy } = inForce();
-  return cluster.ask(configure, bodyOf({ ...before, ...settings }, settledBy, more)).json;
+  return cluster.call(configure, bodyOf({ ...before, ...settings }, settledBy, more)).json;
 }
 
 const slower = { maxTransactions: 7, preferredBytes: 1000, maxTransactionBytes: 500, timeoutMs: 9 };
@@ -54,16 +54,16 @@ describe('a settings change', () => {
 
   test('is rejected as malformed if it is nested thousands of levels deep', () => {
     const levels = `${'{"a":'.repeat(10_000)}1${'}'.repeat(10_000)}`;
-    const { json } = cluster.ask(configure, `{"settledBy":"00","config":${levels}}`);
+    const { json } = cluster.call(configure, `{"settledBy":"00","config":${levels}}`);
     expect(json.error.code).toBe('MALFORMED_REQUEST');
   });
 
   test('is applied once, however often it is sent', () => {
     const { settings, settledBy } = inForce();
     const body = bodyOf({ ...settings, batch: slower }, settledBy);
-    const first = cluster.ask(configure, body).json;
+    const first = cluster.call(configure, body).json;
     change({ batch: { ...slower, timeoutMs: 10 } });
-    expect(cluster.ask(configure, body).json).toEqual({ ...first, duplicate: true });
+    expect(cluster.call(configure, body).json).toEqual({ ...first, duplicate: true });
   });
 
   test('is resent to the next leader if the leader crashes', () => {
@@ -77,7 +77,7 @@ describe('a settings change', () => {
     cluster.kill(leader);
     cluster.isCut = () => false;
     cluster.awaitLeader();
-    expect(cluster.ask(configure, body).json).toMatchObject({
+    expect(cluster.call(configure, body).json).toMatchObject({
       status: 200,
       id: expect.stringMatching(/config-\d/),
     });
@@ -102,10 +102,10 @@ describe('a settings change', () => {
       const { publicKey } = nodeCrypto.createSigner(new Uint8Array(32).fill(100 + at));
       return { name: `new${at}` as never, key: encodeKey(publicKey), role: 'learner' as const };
     });
-    const refused = { error: { code: 'MALFORMED_REQUEST' } };
-    const answer = change({ members });
-    expect(answer).toMatchObject(refused);
-    expect(answer.error.message).toContain('at most 32 new keys');
+    const rejected = { error: { code: 'MALFORMED_REQUEST' } };
+    const reply = change({ members });
+    expect(reply).toMatchObject(rejected);
+    expect(reply.error.message).toContain('at most 32 new keys');
     expect(change({ members: members.slice(1) }).error.message).not.toContain('new keys');
   });
 
@@ -125,11 +125,11 @@ describe('a settings change', () => {
     cluster.world.runFor(3_000);
     const { settings, settledBy } = inForce();
     const members = settings.members.filter(({ name }) => name !== leaving!.name);
-    const refused = cluster.ask(configure, bodyOf({ ...settings, members }, settledBy)).json;
-    expect(refused.error).toMatchObject({ code: 'QUORUM_AT_RISK' });
-    expect(refused.error.message).toContain(down!.name);
+    const rejected = cluster.call(configure, bodyOf({ ...settings, members }, settledBy)).json;
+    expect(rejected.error).toMatchObject({ code: 'QUORUM_AT_RISK' });
+    expect(rejected.error.message).toContain(down!.name);
     const dryRun = bodyOf({ ...settings, members }, settledBy, { dryRun: true, force: true });
-    expect(cluster.ask(configure, dryRun).json).toMatchObject({ dryRun: true });
+    expect(cluster.call(configure, dryRun).json).toMatchObject({ dryRun: true });
   });
 
   test('is temporarily rejected while another change is in progress', () => {
@@ -152,7 +152,7 @@ describe('with an administrator policy, a change', () => {
     const approvals = by
       .map((index) => approveSettings(nodeCrypto, signers[index]!, at, next))
       .sort((left, right) => (left.key < right.key ? -1 : 1));
-    return cluster.ask(configure, bodyOf(next, settledBy, { approvals })).json;
+    return cluster.call(configure, bodyOf(next, settledBy, { approvals })).json;
   }
 
   test('needs the signatures that the current policy requires', () => {
@@ -165,24 +165,24 @@ describe('with an administrator policy, a change', () => {
       message: expect.stringContaining(keys[0]!),
     });
     expect(approved([first!, second!], { policies })).toMatchObject({ status: 200 });
-    const refused = { error: { code: 'NOT_APPROVED' } };
-    expect(approved([], { frozen: true })).toMatchObject(refused);
-    expect(approved([first!], { frozen: true })).toMatchObject(refused);
-    expect(approved([first!, stranger!], { frozen: true })).toMatchObject(refused);
+    const rejected = { error: { code: 'NOT_APPROVED' } };
+    expect(approved([], { frozen: true })).toMatchObject(rejected);
+    expect(approved([first!], { frozen: true })).toMatchObject(rejected);
+    expect(approved([first!, stranger!], { frozen: true })).toMatchObject(rejected);
     expect(approved([first!, second!], { frozen: true })).toMatchObject({ status: 200 });
   });
 });
 
 describe('a frozen channel', () => {
   test('accepts no new transaction, and still reports the outcome of an old one', () => {
-    const before = cluster.ask(submit, 'x', { 'Nats-Msg-Id': 'before' }).json;
+    const before = cluster.call(submit, 'x', { 'Nats-Msg-Id': 'before' }).json;
     change({ frozen: true });
-    const refused = cluster.ask(submit, 'x', { 'Nats-Msg-Id': 'after' }).json;
-    expect(refused).toMatchObject({ id: 'after', error: { code: 'FROZEN', retryable: true } });
-    const again = cluster.ask(submit, 'x', { 'Nats-Msg-Id': 'before' }).json;
+    const rejected = cluster.call(submit, 'x', { 'Nats-Msg-Id': 'after' }).json;
+    expect(rejected).toMatchObject({ id: 'after', error: { code: 'FROZEN', retryable: true } });
+    const again = cluster.call(submit, 'x', { 'Nats-Msg-Id': 'before' }).json;
     expect(again).toEqual({ ...before, duplicate: true });
     change({ frozen: false });
-    expect(cluster.ask(submit, 'x', { 'Nats-Msg-Id': 'after' }).json).toMatchObject({ block: 4 });
+    expect(cluster.call(submit, 'x', { 'Nats-Msg-Id': 'after' }).json).toMatchObject({ block: 4 });
   });
 
   test('rejects the transactions that were queued when it was frozen', () => {

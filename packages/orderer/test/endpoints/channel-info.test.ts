@@ -3,7 +3,7 @@ import { channelInfo } from '../../src/endpoints/info.ts';
 import { MemoryCluster, subjects } from '../support/memory-cluster.ts';
 
 const ofAll = (cluster: MemoryCluster) =>
-  cluster.alive.map(({ name }) => cluster.ask(subjects.infoFrom('mychannel', name), '').json);
+  cluster.alive.map(({ name }) => cluster.call(subjects.infoFrom('mychannel', name), '').json);
 
 describe('channel info', () => {
   test("reports each orderer's own role: one is the leader, and the others are followers", () => {

@@ -18,7 +18,9 @@ function clusterWithChanges(payloadBytesMax?: number): MemoryCluster {
   cluster.start();
   const channel = cluster.channelOf(cluster.awaitLeader());
   for (let change = 1; change <= CHANGES; change++) {
-    cluster.ask(subjects.submit('mychannel'), 'x'.repeat(2_000), { 'Nats-Msg-Id': `id-${change}` });
+    cluster.call(subjects.submit('mychannel'), 'x'.repeat(2_000), {
+      'Nats-Msg-Id': `id-${change}`,
+    });
     changeTo(channel, { batch: { ...channel.config.batch, maxTransactions: change } });
     cluster.awaitHeight(2 * change + 1);
   }
@@ -65,7 +67,7 @@ describe('a first read', () => {
 
 describe('the configuration history', () => {
   const fetch = (number: number, headers: Record<string, string>) =>
-    cluster.ask(subjects.fetch('mychannel'), `${number}`, headers);
+    cluster.call(subjects.fetch('mychannel'), `${number}`, headers);
 
   test('holds config blocks and only the headers of data blocks, down to the given block', () => {
     const blocks = cluster.blocksOf('orderer1').map(({ bytes }) => bytes);

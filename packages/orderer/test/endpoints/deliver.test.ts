@@ -39,7 +39,7 @@ function clusterOf(blocks: number, options: Partial<ClusterOptions> = {}): Memor
   const cluster = new MemoryCluster({ seed: 21, orderers: 1, ...options });
   cluster.start();
   cluster.awaitLeader();
-  for (let each = 0; each < blocks; each++) cluster.ask(subjects.submit('mychannel'), `${each}`);
+  for (let each = 0; each < blocks; each++) cluster.call(subjects.submit('mychannel'), `${each}`);
   return cluster;
 }
 
@@ -51,7 +51,7 @@ test.each([
   [10, 4],
 ])('a paced stream that is acknowledged after %i ms sends %i more blocks', (delayMs, more) => {
   const cluster = clusterOf(0);
-  for (const _ of range(1, 6)) cluster.ask(subjects.submit('mychannel'), 'x'.repeat(140_000));
+  for (const _ of range(1, 6)) cluster.call(subjects.submit('mychannel'), 'x'.repeat(140_000));
   const reader = deliver(cluster, { start: 1, content: 'bytes' }, false, { 'Cairn-Paced': 'true' });
   cluster.world.runFor(delayMs);
   expect(reader.numbers).toEqual([1, 2]);
@@ -85,10 +85,10 @@ describe('batches of blocks', () => {
 
   test('are fetched on request, and end at the newest block or the size limit', () => {
     const cluster = clusterOf(2);
-    for (const size of [70_000, 1]) cluster.ask(subjects.submit('mychannel'), 'x'.repeat(size));
+    for (const size of [70_000, 1]) cluster.call(subjects.submit('mychannel'), 'x'.repeat(size));
     cluster.world.runFor(500);
     const fetch = (from: number, blocksMax: string) =>
-      cluster.ask(subjects.fetch('mychannel'), `${from}`, {
+      cluster.call(subjects.fetch('mychannel'), `${from}`, {
         Accept: 'application/octet-stream',
         'Cairn-Blocks-Max': blocksMax,
       });
@@ -112,7 +112,7 @@ describe('a stream of blocks', () => {
     const reader = deliver(cluster, { start: 'next', content: 'header' });
     cluster.world.runFor(5_000);
     expect(reader.status).toEqual(['100', '100']);
-    cluster.ask(subjects.submit('mychannel'), 'more');
+    cluster.call(subjects.submit('mychannel'), 'more');
     cluster.world.runFor(200);
     expect(reader.numbers).toEqual([2]);
   });
@@ -130,7 +130,7 @@ describe('a stream of blocks', () => {
     for (let each = 0; each < 20; each++) {
       world.runFor(333 + 7 * each);
       submittedAtMs = world.nowMs;
-      cluster.ask(subjects.submit('mychannel'), `${each}`);
+      cluster.call(subjects.submit('mychannel'), `${each}`);
     }
     world.runFor(200);
     expect(waitedMs).toHaveLength(3 * 20);
@@ -145,8 +145,8 @@ describe('a stream of blocks', () => {
     expect(reader.messages).toHaveLength(16);
     const another = Array.from({ length: 10 }, () => deliver(cluster, { start: 'next' }));
     cluster.world.runFor(500);
-    const refusal = another.at(-1)!.messages[0]!;
-    expect(refusal.header('Nats-Service-Error-Code'), 'there is room for nine more').toBe('503');
+    const rejection = another.at(-1)!.messages[0]!;
+    expect(rejection.header('Nats-Service-Error-Code'), 'there is room for nine more').toBe('503');
     cluster.world.runFor(5_000);
     const free = deliver(cluster, { start: 'oldest', stop: 0 });
     cluster.world.runFor(500);
@@ -206,7 +206,7 @@ describe('a stream of blocks', () => {
 });
 
 describe('an orderer that has lost its leader', () => {
-  const lastRefusal = ({ messages }: Reader) => messages.at(-1)?.header('Cairn-Refusal');
+  const lastRejection = ({ messages }: Reader) => messages.at(-1)?.header('Cairn-Refusal');
 
   test.each(['voter', 'learner'])('ends its streams after the known blocks, as a %s', (role) => {
     const cluster = started(5, ['mychannel']);
@@ -215,14 +215,14 @@ describe('an orderer that has lost its leader', () => {
     const readers = range(1, 8).map(() => deliver(cluster, { start: 0 }));
     // An idle channel sends fewer heartbeats, which must not look like a missing leader.
     cluster.world.runFor(60_000);
-    expect(readers.filter(lastRefusal)).toEqual([]);
+    expect(readers.filter(lastRejection)).toEqual([]);
 
     const isPeer = (each: string) => each !== name && each.startsWith('orderer');
     cluster.isCut = (from, to) => [from, to].includes(name) && [from, to].some(isPeer);
     cluster.world.runFor(3_000);
-    expect(readers.filter(lastRefusal)).toEqual([]);
+    expect(readers.filter(lastRejection)).toEqual([]);
     cluster.world.runFor(5_000);
-    expect(readers.map(lastRefusal).filter(Boolean)).toEqual(['NO_LEADER', 'NO_LEADER']);
+    expect(readers.map(lastRejection).filter(Boolean)).toEqual(['NO_LEADER', 'NO_LEADER']);
   });
 
   test('serves its blocks to new streams, and never sends them a heartbeat', () => {
@@ -234,10 +234,10 @@ describe('an orderer that has lost its leader', () => {
     const bounded = deliver(cluster, { start: 0, stop: 2 });
     const open = deliver(cluster, { start: 0 });
     cluster.world.runFor(100);
-    expect(lastRefusal(caughtUp)).toBe('NO_LEADER');
+    expect(lastRejection(caughtUp)).toBe('NO_LEADER');
     cluster.world.runFor(2_500);
     expect([bounded.numbers, bounded.status.at(-1)]).toEqual([[0, 1, 2], '200']);
-    expect([open.numbers, lastRefusal(open)]).toEqual([[0, 1, 2], 'NO_LEADER']);
+    expect([open.numbers, lastRejection(open)]).toEqual([[0, 1, 2], 'NO_LEADER']);
     expect(open.status).not.toContain('100');
   });
 });

@@ -80,15 +80,15 @@ function connect(cluster: MemoryCluster, { isOld, forge, ...choice }: Intercepti
 function write(cluster: MemoryCluster, count: number, together: number, bytes = 1): number[] {
   const timesMs = [0];
   while (timesMs.length <= count) {
-    const answers = Array.from(
+    const replies = Array.from(
       { length: Math.min(together, count + 1 - timesMs.length) },
       (_, at) =>
         cluster.request(subjects.submit(CHANNEL), 'x'.repeat(bytes), {
           'Nats-Msg-Id': `account@${timesMs.length + at}`,
         }),
     );
-    cluster.world.runUntil(() => answers.every(({ done }) => done), 5_000);
-    timesMs.push(...answers.map(({ json }) => json.timestampMs));
+    cluster.world.runUntil(() => replies.every(({ done }) => done), 5_000);
+    timesMs.push(...replies.map(({ json }) => json.timestampMs));
   }
   return timesMs;
 }
@@ -160,10 +160,10 @@ describe('a key with 230 versions', () => {
 
   test('distinguishes a truncated page from the end', () => {
     const { height } = cluster.channelOf('orderer1');
-    const ask = (words: string) => cluster.ask(fetch, `key account ${words}`).json;
-    expect(ask('limit=1000')).toMatchObject({ entries: { length: 100 }, truncated: true });
-    expect(ask('after=228')).toMatchObject({ entries: { length: 2 }, truncated: false, height });
-    expect(ask('before=3')).toMatchObject({ truncated: false, height: null });
+    const query = (words: string) => cluster.call(fetch, `key account ${words}`).json;
+    expect(query('limit=1000')).toMatchObject({ entries: { length: 100 }, truncated: true });
+    expect(query('after=228')).toMatchObject({ entries: { length: 2 }, truncated: false, height });
+    expect(query('before=3')).toMatchObject({ truncated: false, height: null });
   });
 
   test.each([
@@ -176,18 +176,18 @@ describe('a key with 230 versions', () => {
     'key account since=1766599200',
     'key account after=1 before=9 since=0 until=0 limit=1 reverse newest',
   ])('rejects the request "%s"', (request) => {
-    expect(cluster.ask(fetch, request).json.error.code).toBe('MALFORMED_REQUEST');
+    expect(cluster.call(fetch, request).json.error.code).toBe('MALFORMED_REQUEST');
   });
 
   test('answers more concurrent pages than it keeps open, and releases them', () => {
     for (let round = 0; round < 2; round++) {
-      const answers = upTo(2 * OPEN_KEY_PAGES_MAX).map(() =>
+      const replies = upTo(2 * OPEN_KEY_PAGES_MAX).map(() =>
         cluster.request(fetch, 'key account limit=30'),
       );
       cluster.world.runFor(1_000);
-      expect(answers.map(({ json }) => json.entries[0].version)).toEqual(answers.map(() => 1));
+      expect(replies.map(({ json }) => json.entries[0].version)).toEqual(replies.map(() => 1));
     }
-    expect(cluster.ask(fetch, 'key account limit=30').json.entries).toHaveLength(30);
+    expect(cluster.call(fetch, 'key account limit=30').json.entries).toHaveLength(30);
   });
 
   const each = (change: (entry: KeyReplyEntry) => Partial<KeyReplyEntry>) => (reply: KeyReply) => ({
@@ -219,7 +219,7 @@ describe('a key with 230 versions', () => {
     const forge = each(({ head }) => ({ head: flip(head, 150) }));
     const { newest } = connect(cluster, { forge });
     await newest();
-    cluster.ask(subjects.submit(CHANNEL), 'x', { 'Nats-Msg-Id': 'fresh@1' });
+    cluster.call(subjects.submit(CHANNEL), 'x', { 'Nats-Msg-Id': 'fresh@1' });
     await expect(newest('fresh')).rejects.toThrow('SIGNATURE');
   });
 
@@ -228,7 +228,7 @@ describe('a key with 230 versions', () => {
     const forge = each(({ head }) => ({ head: offset === null ? head : flip(head, offset) }));
     const { newest } = connect(cluster, { forge });
     await newest();
-    cluster.ask(subjects.submit(CHANNEL), 'x', { 'Nats-Msg-Id': 'recent@1' });
+    cluster.call(subjects.submit(CHANNEL), 'x', { 'Nats-Msg-Id': 'recent@1' });
     expect(await newest('recent')).toMatchObject({ certified: false });
     for (offset of [150, 150, 121]) await expect(newest('recent')).rejects.toThrow('SIGNATURE');
   });
@@ -252,19 +252,19 @@ test('no orderer reports an end before a version that has a receipt', () => {
     cluster.world.runUntil(() => others.includes(cluster.leader()?.name ?? ''), 10_000);
     cluster.world.runFor(50);
     const submit = subjects.submitTo(CHANNEL, cluster.leader()!.name);
-    expect(cluster.ask(submit, 'x', { 'Nats-Msg-Id': `account@${version}` }).status).toBe(200);
-    const askAll = () =>
+    expect(cluster.call(submit, 'x', { 'Nats-Msg-Id': `account@${version}` }).status).toBe(200);
+    const queryAll = () =>
       cluster.nodes.flatMap(({ name }) =>
         ['key account', 'key account reverse limit=1'].map((request) =>
           cluster.request(subjects.fetchFrom(CHANNEL, name), request),
         ),
       );
-    const answers = askAll();
+    const replies = queryAll();
     cluster.world.runFor(version % 2 === 0 ? 3 : 700);
     cluster.isCut = () => false;
-    answers.push(...askAll());
+    replies.push(...queryAll());
     cluster.world.runFor(5_000);
-    for (const [at, { json }] of answers.entries()) {
+    for (const [at, { json }] of replies.entries()) {
       codes.add(json.error?.code ?? 'OK');
       if (json.error !== undefined || (at % 2 === 0 && json.truncated)) continue;
       expect(Math.max(...versionsOf(json.entries))).toBe(version);

@@ -30,7 +30,7 @@ describe("a channel's state", () => {
     watch();
     watch('nothing');
     for (let time = 0; time < 100; time++) {
-      cluster.ask(subjects.submit(CHANNEL), `payload ${time}`);
+      cluster.call(subjects.submit(CHANNEL), `payload ${time}`);
     }
     cluster.world.runFor(2_000);
     const ofLeader = states.filter(({ orderer }) => orderer === leader);

@@ -31,11 +31,11 @@ function started(isFounded = true) {
   return { cluster, channelId: toHex(hash), genesis: toBase64(bytes) };
 }
 
-const ask = (cluster: MemoryCluster) =>
+const query = (cluster: MemoryCluster) =>
   send(cluster, { orderer, verb: 'join', body: { step: 'ask', channel } }).json;
 
 const isDrained = (cluster: MemoryCluster): boolean =>
-  cluster.ask(subjects.infoFrom(channel, orderer), '').message!.header(headerNames.drained) !==
+  cluster.call(subjects.infoFrom(channel, orderer), '').message!.header(headerNames.drained) !==
   undefined;
 
 /** A request that the orderer would carry out, and a check of whether it has. */
@@ -54,14 +54,14 @@ const situations: Record<string, () => Situation> = {
   'join prepare'() {
     const { cluster, genesis } = started(false);
     const body = { step: 'prepare', genesis, instead: null };
-    return { cluster, verb: 'join', body, isDone: () => ask(cluster).state === 'prepared' };
+    return { cluster, verb: 'join', body, isDone: () => query(cluster).state === 'prepared' };
   },
   'join begin'() {
     const { cluster, genesis, channelId } = started(false);
     const prepare = { step: 'prepare', genesis, instead: null };
     sendSigned(cluster, { orderer, verb: 'join', body: prepare });
     const body = { step: 'begin', channel, channelId };
-    return { cluster, verb: 'join', body, isDone: () => ask(cluster).state === 'active' };
+    return { cluster, verb: 'join', body, isDone: () => query(cluster).state === 'active' };
   },
   'join expect'() {
     const { cluster, channelId } = started();
@@ -79,7 +79,7 @@ const situations: Record<string, () => Situation> = {
     const { cluster } = started();
     changeMembers(cluster, (members) => members.filter(({ name }) => name !== orderer));
     cluster.world.runFor(4_000);
-    const isDone = () => ask(cluster).state === 'none';
+    const isDone = () => query(cluster).state === 'none';
     return { cluster, verb: 'leave', body: { channel }, isDone };
   },
   drain() {
@@ -190,7 +190,7 @@ test('an operator deletes a stale copy without approvals, but not while a majori
   setOperators(cluster);
   cluster.start();
   cluster.awaitLeader();
-  const { channelId, hasOperators } = ask(cluster);
+  const { channelId, hasOperators } = query(cluster);
   expect(hasOperators).toBe(true);
   const request = { orderer, verb: 'leave', body: { channel, ended: { channelId } } };
   expect(sendSigned(cluster, request).json.error.code).toBe('STILL_A_MEMBER');

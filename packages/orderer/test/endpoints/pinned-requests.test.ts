@@ -32,7 +32,7 @@ describe('a request with the wrong channel id', () => {
     ['info', ''],
     ['deliver', '{"start":0}'],
   ] as const)('to %s is rejected, and nothing is ordered', (verb, payload) => {
-    const { json } = cluster.ask(subjects[verb](CHANNEL), payload, { [header]: OTHER_ID });
+    const { json } = cluster.call(subjects[verb](CHANNEL), payload, { [header]: OTHER_ID });
     expect(json).toMatchObject({
       status: 409,
       channelId: channelId(),
@@ -45,13 +45,13 @@ describe('a request with the wrong channel id', () => {
   });
 
   test('is rejected as a bad header if the value is not a channel id at all', () => {
-    const { json } = cluster.ask(subjects.submit(CHANNEL), 'hello', { [header]: 'mychannel' });
+    const { json } = cluster.call(subjects.submit(CHANNEL), 'hello', { [header]: 'mychannel' });
     expect(json).toMatchObject({ error: { code: 'BAD_HEADER' } });
   });
 });
 
 test('a request with the right channel id is answered', () => {
-  const { json } = cluster.ask(subjects.submit(CHANNEL), 'hello', { [header]: channelId() });
+  const { json } = cluster.call(subjects.submit(CHANNEL), 'hello', { [header]: channelId() });
   expect(json).toMatchObject({ status: 200, block: 1 });
 });
 
@@ -74,7 +74,7 @@ describe('a header that an orderer does not support', () => {
 
   test('is rejected if it is a condition or filter', () => {
     for (const [verb, payload, name] of conditions) {
-      const { json } = cluster.ask(subjects[verb](CHANNEL), payload, { [name]: '0' });
+      const { json } = cluster.call(subjects[verb](CHANNEL), payload, { [name]: '0' });
       const message = expect.stringContaining(name);
       expect(json.error).toMatchObject({ code: 'BAD_HEADER', message });
     }
@@ -92,6 +92,6 @@ describe('a header that an orderer does not support', () => {
       'Cairn-New',
     ];
     const headers = Object.fromEntries(names.map((name) => [name, 'a']));
-    expect(cluster.ask(subjects.submit(CHANNEL), 'hello', headers).json.block).toBe(1);
+    expect(cluster.call(subjects.submit(CHANNEL), 'hello', headers).json.block).toBe(1);
   });
 });

@@ -58,10 +58,10 @@ class Follower {
 
   constructor(cluster: MemoryCluster) {
     this.#cluster = cluster;
-    this.#ask();
+    this.#request();
   }
 
-  #ask(): void {
+  #request(): void {
     const { clientBus } = this.#cluster;
     const inbox = clientBus.createInbox();
     const subscription = clientBus.subscribe(inbox, (message) => {
@@ -70,10 +70,10 @@ class Follower {
       if (number !== undefined) this.numbers.push(Number(number));
       if (message.reply !== null) clientBus.publish(message.reply, new Uint8Array(0));
       if (number !== undefined || status === '100') return;
-      const refused = message.payload.length > 0 ? JSON.parse(utf8Decode(message.payload)!) : null;
-      this.ends.push([status ?? refused.error.code, message.header(headerNames.error)]);
+      const rejected = message.payload.length > 0 ? JSON.parse(utf8Decode(message.payload)!) : null;
+      this.ends.push([status ?? rejected.error.code, message.header(headerNames.error)]);
       subscription.close();
-      this.#ask();
+      this.#request();
     });
     const wish = { start: this.numbers.length, content: 'header' };
     clientBus.publish(subjects.deliver(CHANNEL), utf8(JSON.stringify(wish)), { reply: inbox });
@@ -84,15 +84,15 @@ const NO_MEMBER = 'This orderer is no longer a member of the channel. Its member
 const upTo = (height: number) => Array.from({ length: height }, (_, number) => number);
 
 /** Queries the shared endpoints often enough to reach every orderer, and returns the replies. */
-function askAll(cluster: MemoryCluster, id: string): Set<string> {
-  const answers = new Set<string>();
+function queryAll(cluster: MemoryCluster, id: string): Set<string> {
+  const replies = new Set<string>();
   for (let turn = 0; turn < 2 * NAMES.length; turn++) {
-    const { height } = cluster.ask(subjects.info(CHANNEL), '').json;
-    const { state } = cluster.ask(subjects.transaction(CHANNEL), id).json;
-    const newest = cluster.ask(subjects.fetch(CHANNEL), 'newest').json.block.number;
-    answers.add(`height ${height}, newest ${newest}, ${state}`);
+    const { height } = cluster.call(subjects.info(CHANNEL), '').json;
+    const { state } = cluster.call(subjects.transaction(CHANNEL), id).json;
+    const newest = cluster.call(subjects.fetch(CHANNEL), 'newest').json.block.number;
+    replies.add(`height ${height}, newest ${newest}, ${state}`);
   }
-  return answers;
+  return replies;
 }
 
 /**
@@ -110,7 +110,7 @@ function followersOfLeaving(seed: number): readonly Follower[] {
     cluster.world.runFor(0.3);
   }
   cluster.world.runFor(500);
-  cluster.ask(submit, 'after');
+  cluster.call(submit, 'after');
   // The last block of the removal may still be pending, so wait for it and not for a fixed time.
   cluster.world.runUntil(() => followers.every(({ numbers }) => numbers.length >= 6), 2_000);
   return followers;
@@ -125,15 +125,15 @@ describe('an orderer that was removed from a channel', () => {
       expect(servedBy(cluster, removed)).toEqual(expect.arrayContaining(shared));
       remove(cluster, removed);
       cluster.awaitLeader();
-      expect(cluster.ask(submit, 'after', { 'Nats-Msg-Id': 'after' }).status).toBe(200);
+      expect(cluster.call(submit, 'after', { 'Nats-Msg-Id': 'after' }).status).toBe(200);
       cluster.world.runFor(100);
-      expect(askAll(cluster, 'after')).toEqual(new Set(['height 6, newest 5, committed']));
+      expect(queryAll(cluster, 'after')).toEqual(new Set(['height 6, newest 5, committed']));
       expect(servedBy(cluster, removed)).toEqual(ownOf(removed));
       restart(cluster, removed);
       expect(servedBy(cluster, removed)).toEqual(ownOf(removed));
-      expect(askAll(cluster, 'after')).toEqual(new Set(['height 6, newest 5, committed']));
-      expect(cluster.ask(subjects.fetchFrom(CHANNEL, removed), '3').status).toBe(200);
-      expect(cluster.ask(subjects.infoFrom(CHANNEL, removed), '').json.height).toBe(5);
+      expect(queryAll(cluster, 'after')).toEqual(new Set(['height 6, newest 5, committed']));
+      expect(cluster.call(subjects.fetchFrom(CHANNEL, removed), '3').status).toBe(200);
+      expect(cluster.call(subjects.infoFrom(CHANNEL, removed), '').json.height).toBe(5);
     },
   );
 
@@ -142,8 +142,8 @@ describe('an orderer that was removed from a channel', () => {
     const removed = followerIn(cluster);
     remove(cluster, removed);
     for (const name of NAMES) if (name !== removed) cluster.kill(name);
-    expect(cluster.ask(subjects.info('audit'), '').status).toBe(200);
-    expect(cluster.ask(subjects.info(CHANNEL), '').status, 'nobody serves it').toBe(503);
+    expect(cluster.call(subjects.info('audit'), '').status).toBe(200);
+    expect(cluster.call(subjects.info(CHANNEL), '').status, 'nobody serves it').toBe(503);
   });
 
   test('stops serving when its removal begins, because it might never learn that the removal completed', () => {
@@ -153,7 +153,7 @@ describe('an orderer that was removed from a channel', () => {
     const channel = cluster.channelOf(removed);
     expect(cluster.world.runUntil(() => channel.config.outgoing.length > 0, 1_000)).toBe(true);
     cluster.isCut = (from, to) => NAMES.includes(from) && to === removed;
-    cluster.ask(submit, 'after', { 'Nats-Msg-Id': 'after' });
+    cluster.call(submit, 'after', { 'Nats-Msg-Id': 'after' });
     cluster.world.runFor(5_000);
     expect(channel.membership.isMember, 'as far as it knows').toBe(true);
     expect(servedBy(cluster, removed)).toEqual(ownOf(removed));
@@ -165,7 +165,7 @@ describe('an orderer that was removed from a channel', () => {
     cluster.world.runFor(500);
     const removed = followerIn(cluster);
     remove(cluster, removed);
-    cluster.ask(submit, 'after');
+    cluster.call(submit, 'after');
     cluster.world.runFor(100);
     for (const { numbers } of followers) expect(numbers).toEqual(upTo(6));
     expect(followers.flatMap(({ ends }) => ends)).toEqual([
@@ -184,10 +184,10 @@ describe('an orderer that was removed from a channel', () => {
     const own = fetch(subjects.fetchFrom(CHANNEL, removed));
     cluster.world.runFor(5);
     remove(cluster, removed);
-    for (const payload of ['one', 'two', 'three']) cluster.ask(submit, payload);
+    for (const payload of ['one', 'two', 'three']) cluster.call(submit, payload);
     cluster.world.runFor(6_000);
-    const answers = new Set(shared.map(({ json }) => json.error?.code ?? json.status));
-    expect(answers).toEqual(new Set([200, 'STOPPING']));
+    const replies = new Set(shared.map(({ json }) => json.error?.code ?? json.status));
+    expect(replies).toEqual(new Set([200, 'STOPPING']));
     expect(own.json.error.code, 'it says what it has').toBe('BLOCK_NOT_FOUND');
   });
 
@@ -210,13 +210,13 @@ describe('an orderer that was removed from a channel', () => {
     const cluster = started(86);
     const removed = followerIn(cluster);
     remove(cluster, removed);
-    cluster.ask(submit, 'without it');
+    cluster.call(submit, 'without it');
     addAgain(cluster, removed, role);
     expect(servedBy(cluster, removed).toSorted()).toEqual(everything(removed));
     const followers = NAMES.map(() => new Follower(cluster));
-    cluster.ask(submit, 'after', { 'Nats-Msg-Id': 'after' });
+    cluster.call(submit, 'after', { 'Nats-Msg-Id': 'after' });
     cluster.world.runFor(500);
-    expect(askAll(cluster, 'after')).toEqual(
+    expect(queryAll(cluster, 'after')).toEqual(
       new Set([`height ${height}, newest ${height - 1}, committed`]),
     );
     for (const follower of followers) {

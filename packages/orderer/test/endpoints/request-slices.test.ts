@@ -25,7 +25,7 @@ class Loop {
     this.slices = new RequestSlices(clock);
   }
 
-  ask(user: string, takesMs = 1, payload = NOTHING): boolean {
+  call(user: string, takesMs = 1, payload = NOTHING): boolean {
     return this.slices.run(user, payload, () => {
       this.nowMs += takesMs;
       this.done.push(user);
@@ -43,13 +43,13 @@ class Loop {
 describe('time-sliced requests', () => {
   test('are handled on arrival while the slice has time left', () => {
     const loop = new Loop();
-    for (let at = 0; at < 5; at++) loop.ask('alice');
+    for (let at = 0; at < 5; at++) loop.call('alice');
     expect(loop.done).toHaveLength(5);
   });
 
   test('from a flood leave time for other work, and are all handled', () => {
     const loop = new Loop();
-    for (let at = 0; at < 100; at++) loop.ask('flood');
+    for (let at = 0; at < 100; at++) loop.call('flood');
     expect(loop.nowMs).toBe(SLICE_MS);
     let longestMs = 0;
     for (let turns = 0; turns < 200; turns++) longestMs = Math.max(longestMs, loop.turn());
@@ -59,8 +59,8 @@ describe('time-sliced requests', () => {
 
   test("from one user do not wait behind another user's flood", () => {
     const loop = new Loop();
-    for (let at = 0; at < 1_000; at++) loop.ask('flood');
-    loop.ask('honest');
+    for (let at = 0; at < 1_000; at++) loop.call('flood');
+    loop.call('honest');
     loop.turn();
     expect(loop.done.indexOf('honest')).toBeGreaterThan(0);
     expect(loop.done.indexOf('honest')).toBeLessThan(2 * SLICE_MS);
@@ -68,9 +68,9 @@ describe('time-sliced requests', () => {
 
   test('from a light user go before those of a heavy user', () => {
     const loop = new Loop();
-    for (let at = 0; at < 100; at++) loop.ask('heavy', 50);
+    for (let at = 0; at < 100; at++) loop.call('heavy', 50);
     loop.turn();
-    for (let at = 0; at < 40; at++) loop.ask('light', 0.1);
+    for (let at = 0; at < 40; at++) loop.call('light', 0.1);
     loop.turn();
     expect(loop.done.filter((user) => user === 'light')).toHaveLength(40);
     expect(loop.done.filter((user) => user === 'heavy').length).toBeLessThan(4);
@@ -79,19 +79,19 @@ describe('time-sliced requests', () => {
   test("are rejected beyond their own user's quota, without affecting others", () => {
     const loop = new Loop();
     let taken = 0;
-    while (loop.ask('flood')) taken += 1;
+    while (loop.call('flood')) taken += 1;
     expect(taken).toBe(WAITING_REQUESTS_MAX + SLICE_MS);
-    expect(loop.ask('honest')).toBe(true);
+    expect(loop.call('honest')).toBe(true);
   });
 
   test('count toward the memory quota with the size of the whole buffer that they keep alive', () => {
     const loop = new Loop();
     const countTaken = (user: string, payloadOf: () => Uint8Array): number => {
       let taken = 0;
-      while (taken < 2_000 && loop.ask(user, 1, payloadOf())) taken += 1;
+      while (taken < 2_000 && loop.call(user, 1, payloadOf())) taken += 1;
       return taken;
     };
-    loop.ask('first', SLICE_MS);
+    loop.call('first', SLICE_MS);
     const chunk = new ArrayBuffer(64 * 1024);
     expect(countTaken('together', () => new Uint8Array(chunk, 0, 100))).toBe(2_000);
     const apart = countTaken('apart', () => new Uint8Array(new ArrayBuffer(64 * 1024), 0, 100));
@@ -100,7 +100,7 @@ describe('time-sliced requests', () => {
 
   test('are dropped once the orderer has stopped', () => {
     const loop = new Loop();
-    for (let at = 0; at < 50; at++) loop.ask('alice');
+    for (let at = 0; at < 50; at++) loop.call('alice');
     const before = loop.done.length;
     loop.slices.close();
     loop.turn();

@@ -16,24 +16,24 @@ test('no orderer reports "unknown" for a transaction that has a receipt', () => 
   for (let round = 0; round < 8; round++) {
     const id = `pay-${round}`;
     cluster.isCut = (from, to) => from === leader && to === behind;
-    const receipt = cluster.ask(subjects.submit(CHANNEL), 'hello', { 'Nats-Msg-Id': id });
+    const receipt = cluster.call(subjects.submit(CHANNEL), 'hello', { 'Nats-Msg-Id': id });
     expect(receipt.status).toBe(200);
-    const ask = () => cluster.request(subjects.transaction(CHANNEL), id);
-    const askByName = () =>
+    const query = () => cluster.request(subjects.transaction(CHANNEL), id);
+    const requestByName = () =>
       cluster.request(subjects.fetchFrom(CHANNEL, behind), `transaction ${id}`);
-    const whileCut = [ask(), ask(), ask(), askByName()];
+    const whileCut = [query(), query(), query(), requestByName()];
     const newest = cluster.request(subjects.fetchFrom(CHANNEL, behind), 'confirmed newest');
     cluster.world.runFor(3);
     if (cluster.channelOf(behind).height <= receipt.json.block) lagged++;
     cluster.isCut = () => false;
-    const after = [ask(), ask(), ask()];
+    const after = [query(), query(), query()];
     cluster.world.runFor(2_000);
     for (const { json } of [...whileCut, ...after]) states.add(json.state ?? json.error.code);
     const found = newest.json.block?.number ?? newest.json.error.code;
     expect([receipt.json.block, 'NO_LEADER']).toContain(found);
-    const byName = cluster.ask(subjects.fetchFrom(CHANNEL, behind), `transaction ${id}`);
+    const byName = cluster.call(subjects.fetchFrom(CHANNEL, behind), `transaction ${id}`);
     expect(byName.json.state).toBe('committed');
-    expect(cluster.ask(subjects.transaction(CHANNEL), 'never').json.state).toBe('unknown');
+    expect(cluster.call(subjects.transaction(CHANNEL), 'never').json.state).toBe('unknown');
   }
   expect(lagged).toBeGreaterThan(4);
   expect(states).toContain('committed');
@@ -48,16 +48,16 @@ test('every orderer reports "committed" for a transaction that has a receipt', (
   let undecided = 0;
   for (let round = 0; round < 10; round++) {
     const id = `pay-${round}`;
-    const receipt = cluster.ask(subjects.submit(CHANNEL), 'hello', { 'Nats-Msg-Id': id });
+    const receipt = cluster.call(subjects.submit(CHANNEL), 'hello', { 'Nats-Msg-Id': id });
     expect(receipt.status).toBe(200);
     for (const { name } of cluster.nodes) {
       if (cluster.channelOf(name).transactions.find(id)?.kind === 'tail') undecided++;
     }
-    const answers = Array.from({ length: 6 }, () =>
+    const replies = Array.from({ length: 6 }, () =>
       cluster.request(subjects.transaction(CHANNEL), id),
     );
     cluster.world.runFor(1_000);
-    for (const { json } of answers) states.add(json.state ?? json.error.code);
+    for (const { json } of replies) states.add(json.state ?? json.error.code);
   }
   expect(undecided).toBeGreaterThan(4);
   expect(states).toEqual(new Set(['committed']));
@@ -68,11 +68,11 @@ test("one user's queries that wait for the leader do not crowd out another user'
   cluster.start();
   const leader = cluster.awaitLeader();
   cluster.isCut = (from, to) => from === leader || to === leader;
-  const ask = (user: string, id: string) =>
+  const query = (user: string, id: string) =>
     cluster.request(subjectsOf('cairn', user).transaction(CHANNEL), id);
-  for (let count = 0; count < 3 * LINEARIZABLE_READS_MAX; count++) ask('clumsy', `none-${count}`);
+  for (let count = 0; count < 3 * LINEARIZABLE_READS_MAX; count++) query('clumsy', `none-${count}`);
   cluster.world.runFor(50);
-  const others = Array.from({ length: 12 }, (_, at) => ask('billing', `none-${at}`));
+  const others = Array.from({ length: 12 }, (_, at) => query('billing', `none-${at}`));
   cluster.world.runFor(5_000);
   const codes = new Set(others.map(({ json }) => json?.state ?? json?.error.code));
   expect(codes).not.toContain('OVERLOADED');

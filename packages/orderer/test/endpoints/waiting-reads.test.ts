@@ -4,7 +4,7 @@ import { WAITING_READS_MAX } from '../../src/blocks/visible.ts';
 import type { EndpointContext } from '../../src/endpoints/context.ts';
 import { handleFetch } from '../../src/endpoints/fetch.ts';
 import { RequestSlices } from '../../src/endpoints/request-slices.ts';
-import { type Answer, MemoryCluster, subjects } from '../support/memory-cluster.ts';
+import { MemoryCluster, type Reply, subjects } from '../support/memory-cluster.ts';
 
 let cluster: MemoryCluster;
 
@@ -14,7 +14,7 @@ beforeEach(() => {
   cluster.awaitLeader();
 });
 
-function fetchNext(subject: string, headers: Record<string, string> = {}): Answer {
+function fetchNext(subject: string, headers: Record<string, string> = {}): Reply {
   const number = cluster.channelOf('orderer1').visible.height;
   return cluster.request(subject, String(number), { 'Cairn-Wait-Ms': '10000', ...headers });
 }
@@ -41,7 +41,7 @@ test('a request that waits for a block does not retain its message, and is answe
     expect(() => request.payload).toThrow('cannot be read after it is released');
     expect(() => request.header('Accept')).toThrow('cannot be read after it is released');
   }
-  cluster.ask(subjects.submit('mychannel'), 'a transaction');
+  cluster.call(subjects.submit('mychannel'), 'a transaction');
   cluster.world.runUntil(() => asJson.done && asBytes.done, 5_000);
   expect(asJson.json.block.number).toBe(1);
   expect(asBytes.message!.header('Content-Type')).toBe(contentTypes.bytes);
@@ -64,12 +64,12 @@ test('the number of waiting reads is limited, and reads within the limit are ans
   const subject = subjects.fetch('mychannel');
   const waiting = Array.from({ length: WAITING_READS_MAX }, () => fetchNext(subject));
   cluster.world.runFor(100);
-  const refused = fetchNext(subject);
+  const rejected = fetchNext(subject);
   cluster.world.runFor(100);
-  expect(refused.json).toMatchObject({ status: 503, error: { code: 'OVERLOADED' } });
-  expect(cluster.ask(subject, 'newest').json).toMatchObject({ status: 200 });
+  expect(rejected.json).toMatchObject({ status: 503, error: { code: 'OVERLOADED' } });
+  expect(cluster.call(subject, 'newest').json).toMatchObject({ status: 200 });
   expect(waiting.filter(({ done }) => done)).toEqual([]);
-  cluster.ask(subjects.submit('mychannel'), 'a transaction');
+  cluster.call(subjects.submit('mychannel'), 'a transaction');
   cluster.world.runUntil(() => waiting.every(({ done }) => done), 5_000);
   expect(new Set(waiting.map(({ json }) => json.block.number))).toEqual(new Set([1]));
 });

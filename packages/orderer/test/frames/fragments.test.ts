@@ -129,7 +129,7 @@ describe('reassembly', () => {
   test('rejects an oversized frame before allocating memory for it', () => {
     const [piece] = splitFrame(frameOf(20_000), 1, 200);
     expect(createReassembler(limits).accept('orderer2', opened(piece!))).toEqual({
-      kind: 'refused',
+      kind: 'rejected',
       fault: 'frameTooLarge',
     });
   });
@@ -139,13 +139,13 @@ describe('reassembly', () => {
     const pieces = splitFrame(frameOf(250), 1, 200);
     reassembler.accept('orderer2', opened(changedAt(pieces[0]!, 100, 0xee)));
     expect(reassembler.accept('orderer2', opened(pieces[1]!))).toEqual({
-      kind: 'refused',
+      kind: 'rejected',
       fault: 'checksum',
     });
   });
 
   test('rejects a reassembled frame with a different envelope, and a nested fragment', () => {
-    const refused = { kind: 'refused', fault: 'badField' };
+    const rejected = { kind: 'rejected', fault: 'badField' };
     const changedPieces = (frame: Uint8Array, position: number, value: number) =>
       splitFrame(frame, 1, 200).map((piece) => opened(changedAt(piece, position, value)));
     for (const [position, value] of [
@@ -155,14 +155,14 @@ describe('reassembly', () => {
       const reassembler = createReassembler(limits);
       const [first, second] = changedPieces(frameOf(180 + envelopeBytes), position, value);
       reassembler.accept('orderer2', first!);
-      expect(reassembler.accept('orderer2', second!)).toEqual(refused);
+      expect(reassembler.accept('orderer2', second!)).toEqual(rejected);
     }
     const [fragment] = splitFrame(frameOf(1000), 1, 250);
     const reassembler = createReassembler(limits);
     const results = splitFrame(fragment!, 2, 200).map((piece) =>
       reassembler.accept('orderer2', opened(piece)),
     );
-    expect(results).toEqual([{ kind: 'partial' }, refused]);
+    expect(results).toEqual([{ kind: 'partial' }, rejected]);
   });
 
   test('never throws, and never returns a frame that was not sent', () => {
@@ -171,7 +171,7 @@ describe('reassembly', () => {
         const writer = frameWriter('fragment', origin);
         writer.put(bytes);
         const result = createReassembler(limits).accept('orderer2', opened(writer.finish()));
-        expect(['partial', 'refused']).toContain(result.kind);
+        expect(['partial', 'rejected']).toContain(result.kind);
       }),
       { numRuns: 1000 },
     );
@@ -179,7 +179,7 @@ describe('reassembly', () => {
     for (let length = envelopeBytes; length < first!.length; length++) {
       const cut = opened(first!.subarray(0, length));
       const result = createReassembler(limits).accept('orderer2', cut);
-      expect(result.kind).toBe('refused');
+      expect(result.kind).toBe('rejected');
     }
   });
 });

@@ -83,7 +83,7 @@ describe('a heartbeat frame', () => {
     const sent = decodeAll([one(100)]);
     expect(encodeHeartbeatFrames(sender, sent, 1_048_576)).toHaveLength(1);
     const frames = encodeHeartbeatFrames(sender, [], 1_048_576);
-    expect(frames.map(decode)).toEqual([{ heartbeats: [], asksForClock: false, ...sender }]);
+    expect(frames.map(decode)).toEqual([{ heartbeats: [], requestsClock: false, ...sender }]);
   });
 
   test('has the documented layout', () => {
@@ -110,14 +110,14 @@ describe('a heartbeat frame', () => {
     const envelope = `05 08 00 00 00000000 0001020304050607 ${'00'.repeat(32)}`;
     const starts = `${'00'.repeat(16)} 00000007 00000008 ${'09'.repeat(8)}`;
     const head = `${envelope} 05 000001a0b0c0d0e0 0203 ${starts} 0001`;
-    const answer = `${'cc'.repeat(32)} 02 00000006 0000000000000003 0000000000000009`;
-    const expected = `${head}${answer}`.replaceAll(' ', '');
+    const reply = `${'cc'.repeat(32)} 02 00000006 0000000000000003 0000000000000009`;
+    const expected = `${head}${reply}`.replaceAll(' ', '');
     expect(Buffer.from(frame!).toString('hex')).toBe(expected);
   });
 
   test("can request the peer's time even if it carries no heartbeats", () => {
-    const [frame] = encodeHeartbeatFrames({ ...sender, asksForClock: true }, [], 1_000_000);
-    expect(decode(frame!)).toMatchObject({ asksForClock: true, heartbeats: [] });
+    const [frame] = encodeHeartbeatFrames({ ...sender, requestsClock: true }, [], 1_000_000);
+    expect(decode(frame!)).toMatchObject({ requestsClock: true, heartbeats: [] });
   });
 
   test('sends a clock that was set to a time before 1970 as 0', () => {

@@ -34,7 +34,7 @@ const atBob = keysOf(bob, alice);
 const atCarol = keysOf(carol, alice);
 
 const origin = { channelId: new Uint8Array(32).fill(7), node: 3, directory: 5 };
-const numbers = { version: 6, start: 0xfffffff0, count: 2 ** 40 + 1, question: 8, answer: 9 };
+const numbers = { version: 6, start: 0xfffffff0, count: 2 ** 40 + 1, challenge: 8, response: 9 };
 
 /** Builds an append with blocks of these lengths. */
 function appendOf(lengths: readonly number[], members: readonly number[] = []): Payload {
@@ -104,7 +104,7 @@ describe('a frame with MACs', () => {
       const read = readMacs(coded(frame, toBob)) as AuthenticatedFrame;
       const isGreeting = whole(frame)[1] === 8;
       expect(read).toMatchObject({ start: numbers.start, count: numbers.count });
-      expect([read.question, read.answer]).toEqual(isGreeting ? [8, 9] : [0, 0]);
+      expect([read.challenge, read.response]).toEqual(isGreeting ? [8, 9] : [0, 0]);
       expect(Buffer.from(read.frame.subarray(3))).toEqual(Buffer.from(whole(frame).subarray(3)));
       expect(openFrame(read.frame)).not.toBeTypeOf('string');
     }

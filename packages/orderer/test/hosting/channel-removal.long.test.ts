@@ -17,9 +17,9 @@ import { changeTo } from '../support/settings.ts';
 const submit = subjects.submit('mychannel');
 
 const leave = (cluster: MemoryCluster, name: string) =>
-  cluster.ask(subjects.admin(name, 'leave'), '{"channel":"mychannel"}').json;
-const ask = (cluster: MemoryCluster, name: string) =>
-  cluster.ask(subjects.admin(name, 'join'), '{"step":"ask","channel":"mychannel"}').json;
+  cluster.call(subjects.admin(name, 'leave'), '{"channel":"mychannel"}').json;
+const query = (cluster: MemoryCluster, name: string) =>
+  cluster.call(subjects.admin(name, 'join'), '{"step":"ask","channel":"mychannel"}').json;
 
 function removeChannel(cluster: MemoryCluster): void {
   const leading = cluster.channelOf(cluster.awaitLeader());
@@ -36,15 +36,15 @@ describe('a removed channel', () => {
   test('permanently rejects new transactions, looks up old ones, and serves its blocks', () => {
     const cluster = started(501);
     removeChannel(cluster);
-    expect(cluster.ask(submit, 'x', { 'Nats-Msg-Id': 'after' }).json).toMatchObject({
+    expect(cluster.call(submit, 'x', { 'Nats-Msg-Id': 'after' }).json).toMatchObject({
       status: 410,
       id: 'after',
       error: { code: 'CHANNEL_REMOVED', retryable: false },
     });
-    const again = cluster.ask(submit, 'before', { 'Nats-Msg-Id': 'before' }).json;
+    const again = cluster.call(submit, 'before', { 'Nats-Msg-Id': 'before' }).json;
     expect(again).toMatchObject({ status: 200, block: 1, duplicate: true });
-    expect(cluster.ask(subjects.fetch('mychannel'), 'newest').json.block.number).toBe(2);
-    expect(cluster.ask(subjects.info('mychannel'), '').json).toMatchObject({ removed: true });
+    expect(cluster.call(subjects.fetch('mychannel'), 'newest').json.block.number).toBe(2);
+    expect(cluster.call(subjects.info('mychannel'), '').json).toMatchObject({ removed: true });
   });
 
   test("ends its readers' streams with a dedicated error code when it is deleted", () => {
@@ -65,15 +65,15 @@ describe('a removed channel', () => {
     expect(leave(cluster, 'orderer1')).toMatchObject({ error: { code: 'STILL_A_MEMBER' } });
     removeChannel(cluster);
     for (const name of NAMES) {
-      expect(ask(cluster, name)).toMatchObject({ state: 'active', removed: true, channels: 2 });
+      expect(query(cluster, name)).toMatchObject({ state: 'active', removed: true, channels: 2 });
       const left = { state: 'none', channels: 1, left: [expect.any(String)] };
       expect(leave(cluster, name)).toMatchObject(left);
       expect(leave(cluster, name)).toMatchObject(left);
     }
     cluster.world.runFor(2_000);
     expect(NAMES.map((name) => recordsOf(cluster, name))).toEqual([0, 0, 0, 0]);
-    expect(cluster.ask(subjects.info('mychannel'), '').status).toBe(503);
-    expect(cluster.ask(subjects.submit('audit'), 'x').status).toBe(200);
+    expect(cluster.call(subjects.info('mychannel'), '').status).toBe(503);
+    expect(cluster.call(subjects.submit('audit'), 'x').status).toBe(200);
     const [old] = cluster.genesis.values();
     const later = new MemoryCluster({ seed: 502, orderers: 4, batch: { timeoutMs: 7 } });
     const [genesis] = later.genesis.values();
@@ -84,13 +84,13 @@ describe('a removed channel', () => {
         instead: null,
       });
     const join = subjects.admin('orderer1', 'join');
-    expect(cluster.ask(join, prepare(old!.bytes)).json.error.code).toBe('CHANNEL_REMOVED');
+    expect(cluster.call(join, prepare(old!.bytes)).json.error.code).toBe('CHANNEL_REMOVED');
     for (const name of NAMES) cluster.found(name, genesis!);
     cluster.awaitLeader();
-    const receipt = cluster.ask(submit, 'new').json;
+    const receipt = cluster.call(submit, 'new').json;
     expect(receipt).toMatchObject({ block: 1, channelId: toHex(genesis!.hash) });
     for (const name of NAMES) restart(cluster, name);
-    expect(cluster.ask(submit, 'newer').json).toMatchObject({ block: 2 });
+    expect(cluster.call(submit, 'newer').json).toMatchObject({ block: 2 });
   });
 
   test('reappears when an older copy is restored, and can then be deleted by channel id', () => {
@@ -98,7 +98,7 @@ describe('a removed channel', () => {
     const copy = new Map(cluster.node('orderer1').content);
     const { channelId } = cluster.channelOf('orderer1').identity;
     const leaveEnded = (id: string) =>
-      cluster.ask(
+      cluster.call(
         subjects.admin('orderer1', 'leave'),
         JSON.stringify({ channel: 'mychannel', ended: { channelId: id, approvals: [] } }),
       ).json;
@@ -140,7 +140,7 @@ describe('a removed channel', () => {
       expect(recordsOf(cluster, 'orderer1')).toBe(0);
       expect(cluster.problemsOf('orderer1')).toEqual([]);
       cluster.awaitLeader('audit');
-      expect(cluster.ask(subjects.submit('audit'), 'x').status).toBe(200);
+      expect(cluster.call(subjects.submit('audit'), 'x').status).toBe(200);
     },
   );
 
@@ -162,7 +162,7 @@ test('an orderer can delete its copy of a channel only after it was removed from
   remove(cluster, name);
   cluster.world.runFor(2_000);
   expect(leave(cluster, name)).toMatchObject({ state: 'none' });
-  expect(cluster.ask(submit, 'x').status).toBe(200);
+  expect(cluster.call(submit, 'x').status).toBe(200);
 });
 
 describe('an orderer can delete a channel after missing its own removal', () => {
@@ -173,7 +173,7 @@ describe('an orderer can delete a channel after missing its own removal', () => 
     const cluster = started(505);
     const name = removedWhileDown(cluster);
     expect(left(cluster, name)).toBe(true);
-    expect(cluster.ask(submit, 'x').status).toBe(200);
+    expect(cluster.call(submit, 'x').status).toBe(200);
   });
 
   test.each([0, 2, 4, 6, 8, 12, 20])(
@@ -189,7 +189,7 @@ describe('an orderer can delete a channel after missing its own removal', () => 
       expect(left(cluster, name)).toBe(true);
       // Rebalancing may be transferring the leadership right now.
       cluster.awaitLeader();
-      expect(cluster.ask(submit, 'x').status).toBe(200);
+      expect(cluster.call(submit, 'x').status).toBe(200);
     },
   );
 });

@@ -16,7 +16,7 @@ function clusterWithBlock() {
   const cluster = new MemoryCluster({ seed: 11, orderers: 3 });
   cluster.start();
   const leader = cluster.awaitLeader();
-  cluster.ask(subjects.submit('mychannel'), 'one');
+  cluster.call(subjects.submit('mychannel'), 'one');
   cluster.awaitHeight(2);
   return { cluster, leader };
 }
@@ -31,7 +31,7 @@ describe('a failed channel', () => {
     const after = cluster.request(subject, '2', { 'Cairn-Wait-Ms': '2000' });
     cluster.world.runFor(1_000);
     expect([before.status, after.status]).toEqual([404, 404]);
-    expect(cluster.ask(subject, '1').json.block.number).toBe(1);
+    expect(cluster.call(subject, '1').json.block.number).toBe(1);
   });
 
   test('does not lead, even if it was the leader when it failed', () => {
@@ -40,20 +40,20 @@ describe('a failed channel', () => {
     expect(cluster.channelOf(leader).isLeader).toBe(false);
     const successor = cluster.awaitLeader();
     expect(successor).not.toBe(leader);
-    expect(cluster.ask(subjects.submit('mychannel'), 'two').status).toBe(200);
-    const refused = cluster.ask(subjects.submitTo('mychannel', leader), 'three');
-    expect(refused.json.error.code).toBe('CHANNEL_FAILED');
+    expect(cluster.call(subjects.submit('mychannel'), 'two').status).toBe(200);
+    const rejected = cluster.call(subjects.submitTo('mychannel', leader), 'three');
+    expect(rejected.json.error.code).toBe('CHANNEL_FAILED');
   });
 
   test('notifies the senders of its queued transactions', () => {
     const { cluster, leader } = clusterWithBlock();
-    const answers = ['a', 'b', 'c'].map((id) =>
+    const replies = ['a', 'b', 'c'].map((id) =>
       cluster.request(subjects.submit('mychannel'), 'x', { 'Nats-Msg-Id': id }),
     );
     cluster.world.runUntil(() => cluster.channelOf(leader).submissions.openRequests > 0, 100);
     cluster.channelOf(leader).fail(problem);
     cluster.world.runFor(100);
-    const causes = answers.map(({ json }) => json.error.cause);
+    const causes = replies.map(({ json }) => json.error.cause);
     expect(new Set(causes)).toEqual(new Set(['CHANNEL_FAILED']));
   });
 
@@ -63,11 +63,11 @@ describe('a failed channel', () => {
     vi.spyOn(submissions.queue, 'push').mockImplementationOnce(() => {
       throw new Error('for a test');
     });
-    const answer = cluster.request(subjects.submit('mychannel'), 'x', { 'Nats-Msg-Id': 'a' });
+    const reply = cluster.request(subjects.submit('mychannel'), 'x', { 'Nats-Msg-Id': 'a' });
     cluster.world.runFor(100);
-    expect(answer.json.error.code).toBe('OUTCOME_UNKNOWN');
+    expect(reply.json.error.code).toBe('OUTCOME_UNKNOWN');
     expect(cluster.awaitLeader()).not.toBe(leader);
-    expect(cluster.ask(subjects.submit('mychannel'), 'two').status).toBe(200);
+    expect(cluster.call(subjects.submit('mychannel'), 'two').status).toBe(200);
   });
 
   test("sends nothing, and does not delay its orderer's shutdown", () => {

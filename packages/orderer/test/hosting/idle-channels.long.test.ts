@@ -9,8 +9,8 @@ test("an idle channel's settings can change between heartbeats while another is 
   const leader = cluster.awaitLeader('idle');
   cluster.awaitLeader();
   for (let round = 0; round < 8; round++) {
-    for (let asked = 0; asked < 60; asked++) {
-      expect(cluster.ask(subjects.submit('mychannel'), 'x').status).toBe(200);
+    for (let requested = 0; requested < 60; requested++) {
+      expect(cluster.call(subjects.submit('mychannel'), 'x').status).toBe(200);
       cluster.world.runFor(100 + round);
     }
     const batch = {

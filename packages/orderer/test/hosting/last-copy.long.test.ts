@@ -9,7 +9,7 @@ const BLOCKS = 12;
 function submit(cluster: MemoryCluster, prefix: string, count: number): void {
   for (let at = 0; at < count; at += 1) {
     const id = { 'Nats-Msg-Id': `${prefix}-${at}` };
-    expect(cluster.ask(subjects.submit(CHANNEL), 'x', id).status).toBe(200);
+    expect(cluster.call(subjects.submit(CHANNEL), 'x', id).status).toBe(200);
   }
 }
 
@@ -47,9 +47,9 @@ const hashesOf = (cluster: MemoryCluster, name: string): string[] =>
   cluster.blocksOf(name).map(({ hash }) => toHex(hash));
 
 function recover(cluster: MemoryCluster, name: string): void {
-  const ask = (hash: string | null) =>
-    cluster.ask(subjects.admin(name, 'recover'), JSON.stringify({ channel: CHANNEL, hash })).json;
-  expect(ask(ask(null).hash)).toMatchObject({ recovered: true });
+  const query = (hash: string | null) =>
+    cluster.call(subjects.admin(name, 'recover'), JSON.stringify({ channel: CHANNEL, hash })).json;
+  expect(query(query(null).hash)).toMatchObject({ recovered: true });
   expect(cluster.awaitLeader()).toBe(name);
 }
 
@@ -83,7 +83,7 @@ describe('the only voter', () => {
     cluster.world.runFor(5_000);
     expect(hashesOf(cluster, 'orderer1').slice(0, hashes.length)).toEqual(hashes);
     for (const id of ['early-0', 'late-1']) {
-      const { json } = cluster.ask(subjects.submit(CHANNEL), 'x', { 'Nats-Msg-Id': id });
+      const { json } = cluster.call(subjects.submit(CHANNEL), 'x', { 'Nats-Msg-Id': id });
       expect(json).toMatchObject({ status: 200, duplicate: true });
     }
     expect(cluster.channelOf('orderer1').damage.count).toBe(0);
@@ -171,7 +171,7 @@ describe('blocks that a recovery abandons', () => {
     cluster.start('orderer3', 'orderer1');
     cluster.world.runFor(5_000);
     const request = JSON.stringify({ step: 'ask', channel: CHANNEL });
-    const { json } = cluster.ask(subjects.admin('orderer1', 'join'), request);
+    const { json } = cluster.call(subjects.admin('orderer1', 'join'), request);
     expect(json).toMatchObject({ height: null, storedHeight: 18 });
     recover(cluster, 'orderer3');
     awaitVote(cluster, 'orderer1');

@@ -9,7 +9,7 @@ test('a transfer that makes the channel fail is not acknowledged', () => {
     throw new Error('an assertion has failed');
   });
   const request = JSON.stringify({ channel: 'mychannel', to: null });
-  const { json } = cluster.ask(subjects.admin(leader, 'transfer'), request);
+  const { json } = cluster.call(subjects.admin(leader, 'transfer'), request);
   expect(json).toMatchObject({ error: { code: 'NOT_LEADER' } });
 });
 
@@ -32,7 +32,7 @@ test.each([false, true])(
     bus!.reconnect();
     cluster.world.runFor(2_000);
     const request = JSON.stringify({ channel: 'mychannel', to: leader });
-    cluster.ask(subjects.admin(cluster.awaitLeader(), 'transfer'), request);
+    cluster.call(subjects.admin(cluster.awaitLeader(), 'transfer'), request);
     cluster.world.runFor(10_000);
     expect(cluster.awaitLeader() === leader).toBe(!isDrained);
   },

@@ -56,19 +56,19 @@ test('an orderer answers the pings of both connections during any long pass over
     return clock.monotonicMs() + busyMs;
   };
   vi.spyOn(world, 'clockOf').mockReturnValue({ ...clock, monotonicMs });
-  const answerPings = vi.fn();
+  const sendPongs = vi.fn();
   const connect = broker.connect.bind(broker);
-  broker.connect = (options) => Object.assign(connect(options), { answerPings });
+  broker.connect = (options) => Object.assign(connect(options), { sendPongs });
   cluster.hasMemberBus = true;
   cluster.start();
-  expect(answerPings.mock.calls.length, 'while opening').toBeGreaterThanOrEqual(2 * 4);
-  expect(new Set(answerPings.mock.contexts).size).toBe(2);
+  expect(sendPongs.mock.calls.length, 'while opening').toBeGreaterThanOrEqual(2 * 4);
+  expect(new Set(sendPongs.mock.contexts).size).toBe(2);
 
   stepMs = 0;
   world.runFor(5_000);
-  answerPings.mockClear();
+  sendPongs.mockClear();
   world.runFor(20_000);
-  expect(answerPings, 'while the event loop runs').not.toHaveBeenCalled();
+  expect(sendPongs, 'while the event loop runs').not.toHaveBeenCalled();
 
   busyMs += 600;
   cluster
@@ -76,5 +76,5 @@ test('an orderer answers the pings of both connections during any long pass over
     .orderer!.channel('tenant0')!
     .checkQuorum(() => {});
   world.runFor(0);
-  expect(answerPings, 'in a turn').toHaveBeenCalledTimes(2);
+  expect(sendPongs, 'in a turn').toHaveBeenCalledTimes(2);
 });

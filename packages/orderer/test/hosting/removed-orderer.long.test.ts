@@ -50,7 +50,7 @@ describe('an orderer that was removed from one of its channels', () => {
     const other = NAMES.find((name) => name !== removed)!;
     cluster.kill(other);
     cluster.awaitLeader('audit');
-    expect(cluster.ask(subjects.submit('audit'), 'three of four').status).toBe(200);
+    expect(cluster.call(subjects.submit('audit'), 'three of four').status).toBe(200);
     cluster.awaitHeight(2, 'audit');
     expect(cluster.problemsOf(removed)).toEqual([]);
   });
@@ -59,19 +59,19 @@ describe('an orderer that was removed from one of its channels', () => {
     const cluster = started(62);
     const removed = followerIn(cluster);
     remove(cluster, removed);
-    cluster.ask(submit, 'after', { 'Nats-Msg-Id': 'after' });
-    const ask = () => {
-      const { json: info } = cluster.ask(subjects.infoFrom('mychannel', removed), '');
-      const { json: refusal } = cluster.ask(subjects.submitTo('mychannel', removed), 'not here');
-      const newest = cluster.ask(subjects.fetchFrom('mychannel', removed), 'newest').json;
+    cluster.call(submit, 'after', { 'Nats-Msg-Id': 'after' });
+    const query = () => {
+      const { json: info } = cluster.call(subjects.infoFrom('mychannel', removed), '');
+      const { json: rejection } = cluster.call(subjects.submitTo('mychannel', removed), 'not here');
+      const newest = cluster.call(subjects.fetchFrom('mychannel', removed), 'newest').json;
       const members = info.members.map(({ name }: { name: string }) => name);
       // Other members' signatures are not stored, and a removed orderer gets no new ones.
       const lasting = { ...info, leader: null, certifiedHeight: 0, members };
-      return { info: lasting, code: refusal.error.code, newest };
+      return { info: lasting, code: rejection.error.code, newest };
     };
-    const before = ask();
+    const before = query();
     restart(cluster, removed);
-    expect(ask()).toEqual(before);
+    expect(query()).toEqual(before);
     expect(before).toMatchObject({ code: 'NOT_LEADER', info: { state: 'follower', height: 5 } });
     expect(cluster.channelOf(removed).membership.isMember).toBe(false);
   });
@@ -134,7 +134,7 @@ describe('an orderer that was removed from one of its channels', () => {
     restart(cluster, removed!);
     expect(cluster.channelOf(removed!).membership.isMember).toBe(false);
     expect(others).toContain(cluster.awaitLeader());
-    expect(cluster.ask(submit, 'two of three').status).toBe(200);
+    expect(cluster.call(submit, 'two of three').status).toBe(200);
   });
 
   test.each(['learner', 'voter'] as const)(
@@ -147,7 +147,7 @@ describe('an orderer that was removed from one of its channels', () => {
       addAgain(cluster, removed, role);
       expect(cluster.channelOf(removed).nodeId).toBe(5);
       const leading = cluster.channelOf(cluster.awaitLeader());
-      expect(cluster.ask(submit, 'again').status).toBe(200);
+      expect(cluster.call(submit, 'again').status).toBe(200);
       cluster.awaitHeight(leading.height);
       restart(cluster, removed);
       const { membership, nodeId, problem } = cluster.channelOf(removed);
@@ -156,7 +156,7 @@ describe('an orderer that was removed from one of its channels', () => {
         nodeId: 5,
         problem: null,
       });
-      expect(cluster.ask(submit, 'and again').status).toBe(200);
+      expect(cluster.call(submit, 'and again').status).toBe(200);
       cluster.awaitHeight(leading.height);
     },
   );
@@ -168,7 +168,7 @@ describe('an orderer that was removed from one of its channels', () => {
     addAgain(cluster, removed);
     const added = cluster.channelOf(removed);
     const lagsMs = ['one', 'two', 'three'].map((payload) => {
-      const { block } = cluster.ask(submit, payload).json;
+      const { block } = cluster.call(submit, payload).json;
       const committedAtMs = cluster.world.nowMs;
       cluster.world.runUntil(() => added.visible.height > block, 5_000);
       return cluster.world.nowMs - committedAtMs;
@@ -195,7 +195,7 @@ describe('an orderer that was removed from one of its channels', () => {
     expect(cluster.world.runUntil(leads, 5_000), 'it leads').toBe(true);
     cluster.isCut = () => false;
     cluster.world.runFor(2_000);
-    expect(cluster.ask(submit, 'after').status).toBe(200);
+    expect(cluster.call(submit, 'after').status).toBe(200);
     cluster.awaitHeight(cluster.channelOf(removed).height);
     expect(cluster.channelOf(late)).toMatchObject({ problem: null, leaderName: removed });
   });
@@ -237,7 +237,7 @@ test('an orderer that was removed from all its channels still runs and serves th
   const removed = followerIn(cluster);
   for (const channel of CHANNELS) remove(cluster, removed, channel);
   restart(cluster, removed);
-  expect(cluster.ask(subjects.fetchFrom('mychannel', removed), '1').status).toBe(200);
+  expect(cluster.call(subjects.fetchFrom('mychannel', removed), '1').status).toBe(200);
   expect(readiness(cluster, removed).ready).toBe(true);
 });
 
@@ -248,8 +248,8 @@ describe('an orderer that was down during its removal', () => {
     const isTold = () => cluster.channelOf(name)?.membership.isOutdated === true;
     expect(cluster.world.runUntil(isTold, 5_000), 'it is told').toBe(true);
     const { number } = cluster.channelOf(cluster.awaitLeader()).configAt;
-    for (let asked = 0; asked < 20; asked++) {
-      const { configNumber } = cluster.ask(subjects.info('mychannel'), '').json;
+    for (let requested = 0; requested < 20; requested++) {
+      const { configNumber } = cluster.call(subjects.info('mychannel'), '').json;
       expect(configNumber).toBe(number);
     }
     expect(readiness(cluster, name).channels[0]).toMatchObject({ problem: null });

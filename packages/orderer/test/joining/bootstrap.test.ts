@@ -15,20 +15,20 @@ function unfounded(seed: number) {
   cluster.start();
   cluster.world.runFor(10);
   const join = (name: string, step: object) =>
-    cluster.ask(subjects.admin(name, 'join'), JSON.stringify(step)).json;
+    cluster.call(subjects.admin(name, 'join'), JSON.stringify(step)).json;
   const prepare = { step: 'prepare', genesis: toBase64(genesis.bytes), instead: null };
   const begin = { step: 'begin', channel: 'mychannel', channelId: toHex(genesis.hash) };
-  return { cluster, join, prepare, begin, ask: { step: 'ask', channel: 'mychannel' } };
+  return { cluster, join, prepare, begin, call: { step: 'ask', channel: 'mychannel' } };
 }
 
 const NAMES = ['orderer1', 'orderer2', 'orderer3'];
 
 describe('creating a channel', () => {
   test('takes two idempotent steps on every member', () => {
-    const { cluster, join, prepare, begin, ask } = unfounded(81);
+    const { cluster, join, prepare, begin, call } = unfounded(81);
     const { channelId, genesis } = { ...begin, ...prepare };
     for (const name of NAMES) {
-      expect(join(name, ask)).toMatchObject({ orderer: name, state: 'none', channelId: null });
+      expect(join(name, call)).toMatchObject({ orderer: name, state: 'none', channelId: null });
       for (const _ of [1, 2]) {
         expect(join(name, prepare)).toMatchObject({ state: 'prepared', channelId, genesis });
       }
@@ -39,7 +39,7 @@ describe('creating a channel', () => {
       expect(join(name, begin)).toMatchObject({ state: 'active', channelId, genesis });
     }
     cluster.awaitLeader();
-    expect(cluster.ask(subjects.submit('mychannel'), 'one').json.block).toBe(1);
+    expect(cluster.call(subjects.submit('mychannel'), 'one').json.block).toBe(1);
     expect(join('orderer1', prepare)).toMatchObject({ state: 'active' });
   });
 
@@ -67,7 +67,7 @@ describe('creating a channel', () => {
     const { cluster, join, prepare, begin } = unfounded(85);
     const ended = { channelId: begin.channelId, approvals: [] };
     const leave = JSON.stringify({ channel: 'mychannel', ended });
-    const withdraw = (name: string) => cluster.ask(subjects.admin(name, 'leave'), leave).json;
+    const withdraw = (name: string) => cluster.call(subjects.admin(name, 'leave'), leave).json;
     for (const name of NAMES) join(name, prepare);
     expect(withdraw('orderer1')).toMatchObject({ state: 'none' });
     for (const name of NAMES) join(name, begin);
@@ -82,13 +82,13 @@ describe('creating a channel', () => {
     const other = wider.genesis.get('mychannel')!;
     const otherPrepare = { ...prepare, genesis: toBase64(other.bytes) };
     join('orderer1', prepare);
-    const refused = { status: 409, error: { code: 'CHANNEL_EXISTS' } };
-    expect(join('orderer1', otherPrepare)).toMatchObject(refused);
+    const rejected = { status: 409, error: { code: 'CHANNEL_EXISTS' } };
+    expect(join('orderer1', otherPrepare)).toMatchObject(rejected);
     const replacing = { ...otherPrepare, instead: begin.channelId };
     expect(join('orderer1', replacing)).toMatchObject({ channelId: toHex(other.hash) });
     expect(join('orderer1', begin)).toMatchObject({ state: 'prepared' });
     join('orderer1', { ...begin, channelId: toHex(other.hash) });
-    expect(join('orderer1', { ...prepare, instead: toHex(other.hash) })).toMatchObject(refused);
+    expect(join('orderer1', { ...prepare, instead: toHex(other.hash) })).toMatchObject(rejected);
     expect(cluster.node('orderer1').orderer!.channels).toHaveLength(1);
   });
 
@@ -110,8 +110,8 @@ describe('creating a channel', () => {
     ['a megabyte', `{"step":"prepare","genesis":"${'A'.repeat(1_000_000)}","instead":null}`],
   ])('rejects %s', (_what, payload) => {
     const { cluster } = unfounded(86);
-    const answer = cluster.ask(subjects.admin('orderer1', 'join'), payload);
-    expect(answer.json).toMatchObject({ status: 400, error: { code: 'MALFORMED_REQUEST' } });
+    const reply = cluster.call(subjects.admin('orderer1', 'join'), payload);
+    expect(reply.json).toMatchObject({ status: 400, error: { code: 'MALFORMED_REQUEST' } });
     expect(cluster.node('orderer1').orderer!.channels).toEqual([]);
   });
 });
@@ -202,19 +202,22 @@ describe('a channel that only one orderer has', () => {
     const { invite, begun } = invited(['mychannel'], ['orderer1'], directory);
     invite('orderer1', 'mychannel');
     expect(begun).toEqual(['mychannel']);
-    const doubted = invited(['mychannel'], ['orderer1'], { ...directory, isCredible: false });
-    doubted.invite('orderer1', 'mychannel');
-    expect(doubted.begun).toEqual([]);
+    const missingInArchive = invited(['mychannel'], ['orderer1'], {
+      ...directory,
+      isCredible: false,
+    });
+    missingInArchive.invite('orderer1', 'mychannel');
+    expect(missingInArchive.begun).toEqual([]);
   });
 });
 
 test('an orderer reports that it lacks a channel only if the request addresses that orderer by name', () => {
   const { cluster } = unfounded(87);
-  const answer = cluster.ask(subjects.infoFrom('mychannel', 'orderer2'), '');
-  expect(answer.json).toMatchObject({
+  const reply = cluster.call(subjects.infoFrom('mychannel', 'orderer2'), '');
+  expect(reply.json).toMatchObject({
     status: 503,
     error: { code: 'NOT_FOUNDED', retryable: false, message: expect.stringContaining('orderer2') },
   });
-  expect(cluster.ask(subjects.info('mychannel'), '').json).toBeNull();
-  expect(cluster.ask(subjects.submit('mychannel'), 'x').status).toBe(503);
+  expect(cluster.call(subjects.info('mychannel'), '').json).toBeNull();
+  expect(cluster.call(subjects.submit('mychannel'), 'x').status).toBe(503);
 });

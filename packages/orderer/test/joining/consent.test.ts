@@ -16,7 +16,8 @@ function start(orderers: number, channels = [channel]) {
   const { hash, bytes: genesis } = cluster.genesis.get(channel)!;
   const step = (step: string, channelId = toHex(hash)) =>
     sendSigned(cluster, { orderer, verb: 'join', body: { step, channel, channelId } }).json;
-  const state = () => consentStateIn(cluster.ask(subjects.infoFrom(channel, orderer), '').message!);
+  const state = () =>
+    consentStateIn(cluster.call(subjects.infoFrom(channel, orderer), '').message!);
   const restart = (whileDown = () => {}) => {
     cluster.kill(orderer);
     whileDown();
@@ -39,7 +40,7 @@ test('an emptied orderer waits for consent, unless its configuration pins the ch
 
 test('a withdrawal needs no leader, outlasts a restart and a pin, and keeps blocks and votes', () => {
   const { cluster, step, state, restart, pin } = start(2);
-  expect(cluster.ask(subjects.submit(channel), 'first').status).toBe(200);
+  expect(cluster.call(subjects.submit(channel), 'first').status).toBe(200);
   cluster.awaitHeight(2);
   cluster.kill('orderer2');
   expect(step('withdraw', '0'.repeat(64)).withdrawn).toBeUndefined();
@@ -50,7 +51,7 @@ test('a withdrawal needs no leader, outlasts a restart and a pin, and keeps bloc
 
   expect(step('expect')).toMatchObject({ state: 'active', height: 2 });
   restart();
-  expect(cluster.ask(subjects.submit(channel), 'second').json.block).toBe(2);
+  expect(cluster.call(subjects.submit(channel), 'second').json.block).toBe(2);
 });
 
 test('a withdrawn copy is deleted only if the request names its ledger', () => {

@@ -15,7 +15,7 @@ function started(hasOperators: boolean) {
   if (hasOperators) setOperators(cluster);
   cluster.start();
   cluster.awaitLeader();
-  expect(cluster.ask(subjects.submit(channel), 'x').status).toBe(200);
+  expect(cluster.call(subjects.submit(channel), 'x').status).toBe(200);
   cluster.world.runFor(1_000);
   return cluster;
 }

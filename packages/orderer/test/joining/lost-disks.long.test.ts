@@ -26,7 +26,7 @@ let submitted = 0;
 function submit(cluster: MemoryCluster, count: number): void {
   for (let at = 0; at < count; at += 1) {
     const id = { 'Nats-Msg-Id': `id-${submitted++}` };
-    expect(cluster.ask(subjects.submit(CHANNEL), 'x', id).status).toBe(200);
+    expect(cluster.call(subjects.submit(CHANNEL), 'x', id).status).toBe(200);
   }
 }
 
@@ -57,7 +57,7 @@ function expectSameBlocks(cluster: MemoryCluster, name: string): void {
   const height = cluster.channelOf(name).height;
   for (let number = 0; number < height; number += 1) {
     const [here, there] = cluster.nodes.map((node) => {
-      const { json } = cluster.ask(subjects.fetchFrom(CHANNEL, node.name), `${number}`);
+      const { json } = cluster.call(subjects.fetchFrom(CHANNEL, node.name), `${number}`);
       return json.block?.hash;
     });
     expect(here, `block ${number}`).toBe(there);
@@ -203,7 +203,7 @@ describe('a damaged copy of a channel', () => {
     damage(cluster, name, tables.block);
     cluster.start(name);
     const request = JSON.stringify({ step: 'ask', channel: CHANNEL });
-    const { json } = cluster.ask(subjects.admin(name, 'join'), request);
+    const { json } = cluster.call(subjects.admin(name, 'join'), request);
     expect(json).toMatchObject({ state: 'active', height: null, genesis: null });
   });
 });

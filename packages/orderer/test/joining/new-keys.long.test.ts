@@ -8,7 +8,7 @@ import { MemoryCluster, subjects } from '../support/memory-cluster.ts';
 import { changeMembers, rotateKey } from '../support/removal.ts';
 
 const submit = (cluster: MemoryCluster, id: string) =>
-  cluster.ask(subjects.submit('mychannel'), id, { 'Nats-Msg-Id': id }).json;
+  cluster.call(subjects.submit('mychannel'), id, { 'Nats-Msg-Id': id }).json;
 
 test('an orderer learns keys that were rotated while it was down, even without its data', () => {
   const cluster = new MemoryCluster({ seed: 51, orderers: 5 });
@@ -64,7 +64,7 @@ test('a key that one channel assigns to an orderer cannot be used to impersonate
   const frame = encodeRaftMessage({ channelId: victim.channelId, node: 2, directory }, vote);
   const { sending } = macKeysOf(nodeCrypto, stranger, cluster.node('orderer1').signer.publicKey);
   const { start, count } = cluster.newestFrom('orderer2', 'orderer1');
-  const numbers = { version: 6, start, count: count + 1_000, question: 0, answer: 0 };
+  const numbers = { version: 6, start, count: count + 1_000, challenge: 0, response: 0 };
   const payload = addMacs(nodeCrypto, frame, [sending], numbers);
   const subject = subjects.raft({ channel: 'mychannel', to: 'orderer1', from: 'orderer2' });
   const { dropped } = cluster.node('orderer1').orderer!.traffic;

@@ -35,14 +35,14 @@ function bereft(seed: number) {
 }
 
 const submit = (cluster: MemoryCluster, id: string) =>
-  cluster.ask(subjects.submit(CHANNEL), 'x', { 'Nats-Msg-Id': id }).json;
+  cluster.call(subjects.submit(CHANNEL), 'x', { 'Nats-Msg-Id': id }).json;
 
 function recover(cluster: MemoryCluster, name: string, wish: object = {}) {
   const subject = subjects.admin(name, 'recover');
-  const ask = (body: object) =>
-    cluster.ask(subject, JSON.stringify({ channel: CHANNEL, ...body })).json;
-  const standing = ask({ hash: null });
-  return ask({ hash: standing.hash, ...wish });
+  const query = (body: object) =>
+    cluster.call(subject, JSON.stringify({ channel: CHANNEL, ...body })).json;
+  const standing = query({ hash: null });
+  return query({ hash: standing.hash, ...wish });
 }
 
 describe('after the loss of a majority', () => {
@@ -129,8 +129,8 @@ describe('after the loss of a majority', () => {
     cluster.world.runFor(5_000);
     expect(channel.config.outgoing).not.toEqual([]);
     const subject = subjects.admin(left, 'recover');
-    const question = JSON.stringify({ channel: CHANNEL, hash: null });
-    const { hash, administrators } = cluster.ask(subject, question).json;
+    const query = JSON.stringify({ channel: CHANNEL, hash: null });
+    const { hash, administrators } = cluster.call(subject, query).json;
     expect(administrators).toEqual([key]);
     const place = { channelId, previousHash: asHash(fromHex(hash)), orderer: left };
     expect(recover(cluster, left).error.code).toBe('NOT_APPROVED');
@@ -146,8 +146,8 @@ describe('after the loss of a majority', () => {
     const { cluster, left } = bereft(63);
     const [name] = left;
     const subject = subjects.admin(name!, 'recover');
-    const question = JSON.stringify({ channel: CHANNEL, hash: null });
-    const { hash } = cluster.ask(subject, question).json;
+    const query = JSON.stringify({ channel: CHANNEL, hash: null });
+    const { hash } = cluster.call(subject, query).json;
     const wish = JSON.stringify({ channel: CHANNEL, hash });
     const [first, second] = [cluster.request(subject, wish), cluster.request(subject, wish)];
     cluster.world.runUntil(() => first.done && second.done, 10_000);

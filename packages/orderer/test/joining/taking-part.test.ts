@@ -37,11 +37,11 @@ test.each([
   const [idle, leaving] = cluster.nodes.map(({ name }) => name).filter((name) => name !== leader);
   expect(cluster.channelOf(leader).peers.activeVoters).toBe(3);
   end(cluster, idle!);
-  expect(cluster.ask(subjects.submit('mychannel'), 'pay').status).toBe(200);
+  expect(cluster.call(subjects.submit('mychannel'), 'pay').status).toBe(200);
   cluster.world.runFor(7_000);
   expect(cluster.awaitLeader()).toBe(leader);
   const { config } = cluster.channelOf(leader);
-  const { settledBy, members } = cluster.ask(subjects.infoFrom('mychannel', leader), '').json;
+  const { settledBy, members } = cluster.call(subjects.infoFrom('mychannel', leader), '').json;
   const active = members.filter((member: { active: boolean }) => member.active);
   expect(active.map(({ name }: { name: string }) => name).sort()).toEqual([leader, leaving].sort());
   expect(cluster.channelOf(leader).peers.activeVoters).toBe(2);
@@ -49,7 +49,7 @@ test.each([
   const without = (name: string) => {
     const next = { ...settings, members: settings.members.filter((each) => each.name !== name) };
     const body = JSON.stringify({ config: next, settledBy, dryRun: true });
-    return cluster.ask(subjects.configure('mychannel'), body).json;
+    return cluster.call(subjects.configure('mychannel'), body).json;
   };
   expect(without(leaving!).error).toMatchObject({ code: 'QUORUM_AT_RISK' });
   expect(without(leaving!).error.message).toContain(idle);
@@ -62,7 +62,7 @@ test('an orderer that has used up half of its disk reserve reports that it has s
   const idle = cluster.nodes.find(({ name }) => name !== cluster.awaitLeader())!.name;
   cluster.freeBytes.set(idle, 0);
   cluster.world.runFor(3_000);
-  const info = cluster.ask(subjects.infoFrom('mychannel', idle), '').json;
+  const info = cluster.call(subjects.infoFrom('mychannel', idle), '').json;
   expect(info).toMatchObject({ state: 'stopped', leader: null, problem: { code: 'DISK_FULL' } });
   expect(cluster.channelOf(idle).counters.elections, 'it cannot write a vote').toBeLessThan(2);
 });

@@ -139,10 +139,10 @@ describe('a scrape', () => {
     const { cluster, scrape } = watchedCluster();
     cluster.start();
     const leader = cluster.awaitLeader();
-    expect(cluster.ask(subjects.submit('mychannel'), 'one', { 'Nats-Msg-Id': 'a' }).status).toBe(
+    expect(cluster.call(subjects.submit('mychannel'), 'one', { 'Nats-Msg-Id': 'a' }).status).toBe(
       200,
     );
-    expect(cluster.ask(subjects.submit('mychannel'), 'one', { 'Nats-Msg-Id': 'a' }).status).toBe(
+    expect(cluster.call(subjects.submit('mychannel'), 'one', { 'Nats-Msg-Id': 'a' }).status).toBe(
       200,
     );
     cluster.awaitHeight(2);
@@ -217,7 +217,7 @@ describe('a scrape', () => {
     const { cluster, scrape } = watchedCluster();
     cluster.start();
     const down = cluster.awaitLeader();
-    for (let block = 0; block < 5; block++) cluster.ask(subjects.submit('mychannel'), `${block}`);
+    for (let block = 0; block < 5; block++) cluster.call(subjects.submit('mychannel'), `${block}`);
     cluster.kill(down);
     const lags = async () => {
       const samples = await scrape(cluster.awaitLeader());
@@ -244,7 +244,7 @@ describe('a scrape', () => {
     cluster.start();
     const leader = cluster.awaitLeader();
     const wiped = cluster.nodes.find(({ name }) => name !== leader)!.name;
-    for (let block = 0; block < 5; block++) cluster.ask(subjects.submit('mychannel'), `${block}`);
+    for (let block = 0; block < 5; block++) cluster.call(subjects.submit('mychannel'), `${block}`);
     cluster.world.runFor(1_000);
     cluster.kill(wiped);
     cluster.wipe(wiped);
@@ -289,14 +289,14 @@ describe('a scrape', () => {
     };
     const isBusy = (from: number) => {
       for (let at = from; at < from + 20; at++) {
-        expect(cluster.ask(subjects.submit('mychannel'), `${at}`).status).toBe(200);
+        expect(cluster.call(subjects.submit('mychannel'), `${at}`).status).toBe(200);
       }
     };
     const before = dropped();
     isBusy(0);
     expect(dropped(), 'it still has the blocks').toEqual(before);
     cluster.world.runFor(3_000);
-    const left = cluster.ask(subjects.admin(outside, 'leave'), '{"channel":"mychannel"}').json;
+    const left = cluster.call(subjects.admin(outside, 'leave'), '{"channel":"mychannel"}').json;
     expect(left).toMatchObject({ state: 'none' });
     expect(cluster.node(outside).orderer!.channel('mychannel')).toBeUndefined();
     isBusy(20);
@@ -320,7 +320,7 @@ describe('a scrape', () => {
     const leader = cluster.awaitLeader();
     const follower = cluster.nodes.find(({ name }) => name !== leader)!.name;
     cluster.clockAheadMs.set(follower, 11_000);
-    cluster.ask(subjects.submit('mychannel'), 'one');
+    cluster.call(subjects.submit('mychannel'), 'one');
     cluster.awaitHeight(2);
     const skewed = async (name: string) =>
       readingOf(await scrape(name), 'cairn_ledger_clock_skewed_total', 'mychannel');
@@ -334,7 +334,7 @@ describe('a scrape', () => {
     const leader = cluster.awaitLeader();
     const late = cluster.nodes.find(({ name }) => name !== leader)!.name;
     cluster.kill(late);
-    for (let block = 0; block < 5; block++) cluster.ask(subjects.submit('mychannel'), `${block}`);
+    for (let block = 0; block < 5; block++) cluster.call(subjects.submit('mychannel'), `${block}`);
     cluster.world.runFor(60_000);
     cluster.start(late);
     cluster.awaitHeight(6);

@@ -6,10 +6,10 @@ function arriving() {
   let drawn = 0;
   const bytes = () => Uint8Array.of(0xff, 0, 0, 0, 0, 0, 0, ++drawn);
   const arrivals = new Arrivals({ bytes });
-  const frame = (start: number, count: number, answer = 0, question = 0) =>
-    arrivals.classify({ start, count, question, answer });
+  const frame = (start: number, count: number, response = 0, challenge = 0) =>
+    arrivals.classify({ start, count, challenge, response });
   const open = (start: number, count: number) =>
-    frame(start, count, arrivals.greeting.question, start);
+    frame(start, count, arrivals.greeting.challenge, start);
   return { arrivals, frame, open };
 }
 
@@ -38,35 +38,35 @@ describe('frames from a peer process', () => {
   test('are rejected once the peer has restarted as a new process, even with a replayed challenge response', () => {
     const { arrivals, frame, open } = arriving();
     open(7, 50);
-    const { question } = arrivals.greeting;
-    expect(frame(8, 1, question - 1)).toBe('unproven');
+    const { challenge } = arrivals.greeting;
+    expect(frame(8, 1, challenge - 1)).toBe('unproven');
     expect(frame(7, 51)).toBe('accepted');
-    expect(frame(8, 2, question)).toBe('opened');
-    expect([frame(7, 52), frame(7, 53, question)]).toEqual(['unproven', 'unproven']);
+    expect(frame(8, 2, challenge)).toBe('opened');
+    expect([frame(7, 52), frame(7, 53, challenge)]).toEqual(['unproven', 'unproven']);
     expect(frame(8, 3)).toBe('accepted');
   });
 });
 
 describe('a peer process that was running before this orderer started is recognized', () => {
   test('by a challenge response in its first frame', () => {
-    expect(arriving().open(7, 101)).toBe('answered');
+    expect(arriving().open(7, 101)).toBe('rejoined');
   });
 
   test.each([
     ['the answer to an earlier process of this orderer', 99, 7],
     ['a message of Raft, as a leader sends', 0, 0],
-  ])('by %s', (_, answer, question) => {
+  ])('by %s', (_, response, challenge) => {
     const { frame, open } = arriving();
-    expect(frame(7, 100, answer, question)).toBe('unproven');
-    expect(open(7, 101)).toBe('answered');
+    expect(frame(7, 100, response, challenge)).toBe('unproven');
+    expect(open(7, 101)).toBe('rejoined');
   });
 });
 
 test('a challenge is answered in the next heartbeat frame', () => {
   const { arrivals, frame } = arriving();
-  expect(arrivals.greeting.answer).toBe(0);
+  expect(arrivals.greeting.response).toBe(0);
   frame(7, 1, 0, 33);
-  expect(arrivals.greeting.answer).toBe(33);
+  expect(arrivals.greeting.response).toBe(33);
   frame(7, 2);
-  expect(arrivals.greeting.answer).toBe(33);
+  expect(arrivals.greeting.response).toBe(33);
 });

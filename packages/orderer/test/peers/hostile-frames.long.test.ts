@@ -24,9 +24,9 @@ test('a forged invitation does not create a channel that its sender made up', ()
   cluster.awaitLeader();
   const made = new MemoryCluster({ seed: 47, orderers: 3, channels: ['ghost'] });
   const { hash: channelId, bytes } = made.genesis.get('ghost')!;
-  let asked = 0;
+  let requested = 0;
   cluster.clientBus.subscribe(subjects.fetchFrom('ghost', 'orderer2'), ({ reply }) => {
-    asked += 1;
+    requested += 1;
     cluster.clientBus.publish(reply!, bytes);
   });
   const origin = { channelId, node: 2, directory: cluster.node('orderer2').directory };
@@ -36,7 +36,7 @@ test('a forged invitation does not create a channel that its sender made up', ()
     cluster.clientBus.publish(subject, payload);
     cluster.world.runFor(5_000);
   }
-  expect(asked).toBeGreaterThan(0);
+  expect(requested).toBeGreaterThan(0);
   expect(cluster.node('orderer1').orderer!.channels.map(({ name }) => name)).toEqual(['mychannel']);
 });
 
@@ -50,7 +50,7 @@ describe('a broker between the orderers', () => {
     cluster.world.runFor(2_000);
     cluster.between = (to, payload) => (to === 'orderer1' ? pass(payload) : [payload]);
     const submit = (): number =>
-      cluster.ask(subjects.submit('mychannel'), 'x'.repeat(500)).json.block;
+      cluster.call(subjects.submit('mychannel'), 'x'.repeat(500)).json.block;
     return { cluster, submit, height: () => cluster.channelOf('orderer1').visible.height };
   }
 

@@ -187,19 +187,19 @@ describe('repeated heartbeats', () => {
     const { term, commit } = channel.standing;
     const { hash: channelId } = cluster.genesis.get('mychannel')!;
     const heartbeat = { type: 'heartbeat', channelId, node: 0, term, commit, probe: 77 } as const;
-    const answers: number[] = [];
+    const replies: number[] = [];
     cluster.clientBus.subscribe(subjects.heartbeatFor(leader), ({ payload }) => {
       const frame = frameIn(payload);
       const decoded = typeof frame === 'string' ? frame : decodeHeartbeats(frame);
       if (typeof decoded === 'string') return;
-      answers.push(...decoded.heartbeats.map(({ probe }) => probe).filter((probe) => probe === 77));
+      replies.push(...decoded.heartbeats.map(({ probe }) => probe).filter((probe) => probe === 77));
     });
     const say = (directory = cluster.node(leader).directory, from = leader) => {
       const [frame] = encodeHeartbeatFrames({ ...sender, directory }, [heartbeat], 1024);
       const payload = from === leader ? cluster.coded(frame!, from, follower) : withoutCode(frame!);
       cluster.clientBus.publish(subjects.heartbeat({ to: follower, from }), payload);
       cluster.world.runFor(20);
-      return answers.length;
+      return replies.length;
     };
     const { dropped } = cluster.node(follower).orderer!.traffic;
     const before = new Map(dropped);
@@ -271,7 +271,7 @@ describe('a frame for several members', () => {
       if (payload.length > 5_000) subjectsSeen.push(subject);
     });
     const leader = cluster.leader()!.name;
-    cluster.ask(subjects.submit('mychannel'), 'x'.repeat(5_000));
+    cluster.call(subjects.submit('mychannel'), 'x'.repeat(5_000));
     cluster.awaitHeight(2);
     expect(subjectsSeen).toEqual([subjects.raftToMembers('mychannel', leader)]);
   });
@@ -412,10 +412,10 @@ describe('a voter with an older copy of its directory', () => {
   test('learns from the leader that it lost acknowledged data, logs this and stops voting', () => {
     const { cluster } = running();
     const victim = cluster.nodes.find(({ name }) => name !== cluster.leader()!.name)!;
-    cluster.ask(subjects.submit('mychannel'), 'one');
+    cluster.call(subjects.submit('mychannel'), 'one');
     cluster.world.runFor(500);
     const yesterday = new Map(victim.content);
-    for (const text of ['two', 'three']) cluster.ask(subjects.submit('mychannel'), text);
+    for (const text of ['two', 'three']) cluster.call(subjects.submit('mychannel'), text);
     cluster.world.runFor(500);
     cluster.kill(victim.name);
     victim.content = yesterday;
@@ -423,16 +423,16 @@ describe('a voter with an older copy of its directory', () => {
     cluster.world.runFor(2_000);
     expect(cluster.problemsOf(victim.name)[0]).toMatch(/older than what this orderer acknowl/);
     expect(victim.orderer!.channels.map(({ state }) => state)).toEqual(['failed', 'failed']);
-    expect(cluster.ask(subjects.submit('mychannel'), 'four').status).toBe(200);
+    expect(cluster.call(subjects.submit('mychannel'), 'four').status).toBe(200);
   });
 
   test('is not suspected of data loss if it was only offline', () => {
     const { cluster } = running();
     const victim = cluster.nodes.find(({ name }) => name !== cluster.leader()!.name)!;
-    cluster.ask(subjects.submit('mychannel'), 'one');
+    cluster.call(subjects.submit('mychannel'), 'one');
     cluster.world.runFor(500);
     cluster.kill(victim.name);
-    cluster.ask(subjects.submit('mychannel'), 'two');
+    cluster.call(subjects.submit('mychannel'), 'two');
     cluster.start(victim.name);
     cluster.awaitHeight(3);
     expect(cluster.problemsOf(victim.name)).toEqual([]);
@@ -442,7 +442,7 @@ describe('a voter with an older copy of its directory', () => {
 describe('a voter with an empty directory', () => {
   const wiped = () => {
     const { cluster } = running();
-    cluster.ask(subjects.submit('mychannel'), 'one');
+    cluster.call(subjects.submit('mychannel'), 'one');
     const victim = cluster.nodes.find(({ name }) => name !== cluster.leader()!.name)!.name;
     cluster.kill(victim);
     cluster.wipe(victim);
@@ -452,7 +452,7 @@ describe('a voter with an empty directory', () => {
 
   test('becomes a voter again automatically, and the others continue', () => {
     const { cluster, victim } = wiped();
-    expect(cluster.ask(subjects.submit('mychannel'), 'two').status).toBe(200);
+    expect(cluster.call(subjects.submit('mychannel'), 'two').status).toBe(200);
     const isBack = () => cluster.channelOf(victim)?.membership.isMember === true;
     expect(cluster.world.runUntil(isBack, 10_000)).toBe(true);
     cluster.awaitHeight(cluster.channelOf(cluster.awaitLeader()).height);
@@ -466,11 +466,11 @@ describe('a single-member channel', () => {
     cluster.start();
     cluster.awaitLeader();
     const headers = { 'Nats-Msg-Id': 'only' };
-    const first = cluster.ask(subjects.submit('mychannel'), 'x', headers).json;
+    const first = cluster.call(subjects.submit('mychannel'), 'x', headers).json;
     cluster.kill('orderer1');
     cluster.start('orderer1');
     cluster.awaitLeader();
-    const again = cluster.ask(subjects.submit('mychannel'), 'x', headers).json;
+    const again = cluster.call(subjects.submit('mychannel'), 'x', headers).json;
     expect(again).toEqual({ ...first, duplicate: true });
     const startedAtMs = cluster.world.nowMs;
     cluster.stop('orderer1');

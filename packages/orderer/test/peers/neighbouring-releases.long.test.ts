@@ -35,7 +35,7 @@ function running(release: Release | null = null) {
   };
   const submit = (count: number) => {
     for (let at = 0; at < count; at++) {
-      const { status, json } = cluster.ask(subjects.submit('mychannel'), `text ${at}`);
+      const { status, json } = cluster.call(subjects.submit('mychannel'), `text ${at}`);
       expect(status).toBe(200);
       receipts.push(json);
     }
@@ -102,7 +102,7 @@ test('an orderer whose frames cannot be read is reported with its version', () =
   exchange('orderer3', releaseAfterNext);
   cluster.world.runFor(10_000);
   expect(unreadBy('orderer1')).toEqual(['orderer3']);
-  expect(cluster.ask(subjects.infoFrom('mychannel', 'orderer1'), '').json.unread).toEqual(
+  expect(cluster.call(subjects.infoFrom('mychannel', 'orderer1'), '').json.unread).toEqual(
     cluster.channelOf('orderer1').unreadMembers,
   );
   const [unread] = cluster.channelOf('orderer1').unreadMembers;
@@ -121,16 +121,16 @@ test('a new configuration field cannot be used until all members understand it',
       config: { ...settingsOf(config), ...settings },
       settledBy: toHex(configAt.settledBy),
     };
-    return cluster.ask(subjects.configure('mychannel'), JSON.stringify(body)).json;
+    return cluster.call(subjects.configure('mychannel'), JSON.stringify(body)).json;
   };
   const withField = { frozen: true };
   for (const name of ['orderer1', 'orderer2']) exchange(name, nextRelease);
   cluster.channelOf(cluster.awaitLeader()).leadership.transfer('orderer1');
   cluster.world.runFor(15_000);
   expect(cluster.leader()!.name).toBe('orderer1');
-  const refused = change(withField);
-  expect(refused.error.code).toBe('ORDERER_TOO_OLD');
-  expect(refused.error.message).toContain(`orderer3 has not reported support for ${newField}`);
+  const rejected = change(withField);
+  expect(rejected.error.code).toBe('ORDERER_TOO_OLD');
+  expect(rejected.error.message).toContain(`orderer3 has not reported support for ${newField}`);
   // Changes that do not use the new field are accepted without waiting for the upgrade.
   expect(change({ batch: { ...defaultBatch, timeoutMs: 50 } }).status).toBe(200);
   cluster.kill('orderer3');

@@ -57,12 +57,12 @@ describe('a leader', () => {
     }
     cluster.world.runFor(3_000);
     expect(cluster.channelOf(leader)).toMatchObject({ isLeader: true, term });
-    expect(cluster.ask(subjects.submit('mychannel'), 'x').json).toMatchObject({ status: 200 });
+    expect(cluster.call(subjects.submit('mychannel'), 'x').json).toMatchObject({ status: 200 });
   });
 });
 
 describe('probes', () => {
-  function watched(answers: readonly ('noResponders' | 'timeout')[], isIdle = false) {
+  function watched(replies: readonly ('noResponders' | 'timeout')[], isIdle = false) {
     const ended: string[] = [];
     const sent: string[] = [];
     const again: (() => void)[] = [];
@@ -74,7 +74,7 @@ describe('probes', () => {
       request: (subject, payload, _options, done) => {
         expect(payload).toBe(PROBE);
         sent.push(subject);
-        done({ kind: answers[sent.length - 1] ?? 'noResponders' });
+        done({ kind: replies[sent.length - 1] ?? 'noResponders' });
         return { cancel: () => {} };
       },
     };

@@ -39,7 +39,7 @@ function order(height: number): void {
 
 /** Copies the blocks as `cairn archive` does. */
 function archive(...addresses: readonly string[]): void {
-  const { message } = cluster.ask(subjects.fetch('mychannel'), 'checkpoint');
+  const { message } = cluster.call(subjects.fetch('mychannel'), 'checkpoint');
   for (const address of addresses) {
     cluster.archive.fill(address, channelId, blocks);
     cluster.archive.files.set(`${address}/${channelId}/checkpoint`, message!.payload as Uint8Array);
@@ -59,7 +59,7 @@ const staying = (name = 'orderer1'): string | undefined => {
 const hasCut = (blocks: number): boolean =>
   cluster.world.runUntil(() => kept().every((each) => each === blocks), 5_000);
 
-const info = () => cluster.ask(subjects.infoFrom('mychannel', 'orderer1'), '').json;
+const info = () => cluster.call(subjects.infoFrom('mychannel', 'orderer1'), '').json;
 
 function start(durableAfterMs: number): void {
   cluster = new MemoryCluster({
@@ -218,7 +218,7 @@ describe('old blocks', () => {
     wait(KEEP_MS + HOUR_MS);
     expect(hasCut(512)).toBe(true);
     for (const address of [FIRST, SECOND]) cluster.archive.damage(address, channelId, 300);
-    expect(cluster.ask(subjects.fetch('mychannel'), '300').json).toMatchObject({
+    expect(cluster.call(subjects.fetch('mychannel'), '300').json).toMatchObject({
       error: { code: 'ARCHIVE_DAMAGED' },
     });
     wait(70_000);
@@ -232,8 +232,8 @@ describe('old blocks', () => {
     wait(3_000);
     cluster.archive.files.delete(`${FIRST}/${fileOf(1)}`);
     cluster.archive.files.delete(`${SECOND}/${fileOf(1)}`);
-    const asked = subjects.fetchFrom('mychannel', 'orderer1');
-    expect(cluster.ask(asked, '300').json).toMatchObject({
+    const requested = subjects.fetchFrom('mychannel', 'orderer1');
+    expect(cluster.call(requested, '300').json).toMatchObject({
       error: { code: 'ARCHIVE_UNREACHABLE' },
     });
     wait(2_000);

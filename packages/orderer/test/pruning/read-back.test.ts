@@ -21,14 +21,14 @@ function pausesFor(blockMs: number): readonly number[] {
   };
   const lengths = formatBlockLengths(Array.from({ length: TILE_WIDTH }, () => BLOCK_BYTES));
   const archive = {
-    read: ({ from, to }: { from: number; to: number }, done: (answer: Uint8Array) => void) =>
+    read: ({ from, to }: { from: number; to: number }, done: (reply: Uint8Array) => void) =>
       done(from === 0 ? lengths : new Uint8Array(to - from)),
   };
   const isBlock = () => {
     nowMs += blockMs;
     return true;
   };
-  const range = { from: 0, to: TILE_WIDTH, question: null };
+  const range = { from: 0, to: TILE_WIDTH, nonce: null };
   const blocks = { address: 'http://archive', channelId: 'ab', ...range, isBlock };
   const task = readBack({ archive, clock }, blocks);
   let next = task.next();

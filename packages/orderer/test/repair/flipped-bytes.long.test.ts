@@ -28,7 +28,7 @@ beforeEach(() => {
     cluster.awaitLeader(channel);
     for (let number = 1; number < BLOCKS; number++) {
       const id = { 'Nats-Msg-Id': `id-${number}` };
-      expect(cluster.ask(subjects.submit(channel), 'x', id).status).toBe(200);
+      expect(cluster.call(subjects.submit(channel), 'x', id).status).toBe(200);
     }
     cluster.awaitHeight(BLOCKS, channel);
   }
@@ -64,14 +64,14 @@ function startWith(key: string, at: number): boolean {
 
 /** Queries the orderer directly, and describes any wrong reply. Returns null if all are correct. */
 function faultOf(channel: string): string | null {
-  const info = cluster.ask(subjects.infoFrom(channel, name), '').json;
+  const info = cluster.call(subjects.infoFrom(channel, name), '').json;
   if (info?.error?.code === 'DATA_DAMAGED') return null;
   if (info?.status !== 200) return `info: ${JSON.stringify(info)}`;
   for (const [number, hash] of hashes.entries()) {
-    const { json } = cluster.ask(subjects.fetchFrom(channel, name), String(number));
+    const { json } = cluster.call(subjects.fetchFrom(channel, name), String(number));
     const isRight = channel !== CHANNEL || json?.block?.hash === hash;
-    const isRefused = json?.error?.code === 'DATA_DAMAGED';
-    if (json === null || !(json.block === undefined ? isRefused : isRight)) {
+    const isRejected = json?.error?.code === 'DATA_DAMAGED';
+    if (json === null || !(json.block === undefined ? isRejected : isRight)) {
       return `block ${number}: ${JSON.stringify(json).slice(0, 200)}`;
     }
   }
@@ -81,10 +81,10 @@ function faultOf(channel: string): string | null {
 describe('a flipped bit', () => {
   test('anywhere in the store leads to correct replies or DATA_DAMAGED', () => {
     const faults: string[] = [];
-    let refused = 0;
+    let rejected = 0;
     for (const [at, [key, value]] of [...sound].entries()) {
       const offset = (at * 7919) % value.length;
-      if (!startWith(key, offset)) refused += 1;
+      if (!startWith(key, offset)) rejected += 1;
       else {
         const found = [faultOf(CHANNEL), faultOf(OTHER)].filter((fault) => fault !== null);
         faults.push(...found.map((fault) => `${keyOf(key)} byte ${offset}: ${fault}`));
@@ -92,7 +92,7 @@ describe('a flipped bit', () => {
     }
     expect(faults).toEqual([]);
     expect(cluster.node(name).orderer, 'the process runs').not.toBeNull();
-    expect(refused, 'only the first record is needed by every channel').toBeLessThanOrEqual(1);
+    expect(rejected, 'only the first record is needed by every channel').toBeLessThanOrEqual(1);
   }, 120_000);
 
   test.each(['e', 'f', 'p'])(
@@ -104,13 +104,13 @@ describe('a flipped bit', () => {
       for (let number = 1; number < 12; number++) {
         for (const channel of [CHANNEL, OTHER]) {
           const id = { 'Nats-Msg-Id': `id-${number}` };
-          let { json } = cluster.ask(subjects.submit(channel), 'x', id);
+          let { json } = cluster.call(subjects.submit(channel), 'x', id);
           if (json.status !== 200) {
             // A leader that needs the damaged record transfers leadership, and its successor
             // replies.
             expect(JSON.stringify(json)).toContain('DATA_DAMAGED');
             cluster.world.runFor(500);
-            ({ json } = cluster.ask(subjects.submit(channel), 'x', id));
+            ({ json } = cluster.call(subjects.submit(channel), 'x', id));
           }
           expect(json).toMatchObject({ status: 200, block: number, duplicate: number < BLOCKS });
         }

@@ -36,11 +36,11 @@ class Fixture {
   }
 
   get info() {
-    return this.cluster.ask(subjects.infoFrom('mychannel', NAME), '').json;
+    return this.cluster.call(subjects.infoFrom('mychannel', NAME), '').json;
   }
 
   submit(number: number) {
-    return this.cluster.ask(subjects.submit('mychannel'), 'x', { 'Nats-Msg-Id': `id-${number}` })
+    return this.cluster.call(subjects.submit('mychannel'), 'x', { 'Nats-Msg-Id': `id-${number}` })
       .json;
   }
 
@@ -52,7 +52,7 @@ class Fixture {
       channelId,
       cluster.blocksOf(NAME).map(({ bytes }) => bytes),
     );
-    const { message } = cluster.ask(subjects.fetch('mychannel'), 'checkpoint');
+    const { message } = cluster.call(subjects.fetch('mychannel'), 'checkpoint');
     cluster.archive.files.set(`${ARCHIVE}/${channelId}/checkpoint`, message!.payload as Uint8Array);
   }
 
@@ -148,7 +148,7 @@ describe('with pruning', () => {
     cluster.awaitLeader();
     expect(fixture.submit(3)).toMatchObject({ block: 3, duplicate: true });
     expect(fixture.submit(519)).toMatchObject({ error: { code: 'OUTCOME_UNKNOWN' } });
-    const lookup = cluster.ask(subjects.transaction('mychannel'), 'id-519').json;
+    const lookup = cluster.call(subjects.transaction('mychannel'), 'id-519').json;
     expect(lookup).toMatchObject({ error: { code: 'DATA_DAMAGED' } });
     expect(fixture.submit(520)).toMatchObject({ block: 520, duplicate: false });
     cluster.archive.silent.clear();

@@ -25,8 +25,8 @@ const channel = (name = VICTIM) => cluster.channelOf(name);
 const storeOf = (name = VICTIM) =>
   cluster.node(name).orderer!.store.channel(channel(name).channelId);
 const problem = (name = VICTIM) =>
-  cluster.ask(subjects.infoFrom('mychannel', name), '', { 'Cairn-Wait-Ms': '0' }).json.problem;
-const read = (number: number) => cluster.ask(subjects.fetchFrom('mychannel', VICTIM), `${number}`);
+  cluster.call(subjects.infoFrom('mychannel', name), '', { 'Cairn-Wait-Ms': '0' }).json.problem;
+const read = (number: number) => cluster.call(subjects.fetchFrom('mychannel', VICTIM), `${number}`);
 
 /** Deletes the records with these numbers from each table that `tables` lists by its letter. */
 function lose(name: string, tables: string, first: number, last: number, step = 1): void {

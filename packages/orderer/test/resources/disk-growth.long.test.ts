@@ -138,10 +138,10 @@ test('an orderer reports in info how long its disk will last, even after a resta
   cluster.start();
   cluster.awaitLeader();
   const headers = () => {
-    const { message } = cluster.ask(subjects.infoFrom('mychannel', 'orderer1'), '');
+    const { message } = cluster.call(subjects.infoFrom('mychannel', 'orderer1'), '');
     return [message?.header('Cairn-Disk-Room-Bytes'), message?.header('Cairn-Disk-Bytes-Per-Day')];
   };
-  expect(cluster.ask(subjects.submit('mychannel'), 'pay').status).toBe(200);
+  expect(cluster.call(subjects.submit('mychannel'), 'pay').status).toBe(200);
   cluster.awaitHeight(2);
   expect(headers()).toEqual([String(1_000 * MEBIBYTE), undefined]);
   cluster.world.runFor(HOUR_MS);
@@ -163,8 +163,8 @@ test('a config block that inherits the timestamp of block 0 is not used as the s
   cluster.world.runFor(2 * HOUR_MS);
   const settings = { ...settingsOf(config), frozen: true };
   const body = JSON.stringify({ config: settings, settledBy: toHex(configAt.settledBy) });
-  expect(cluster.ask(subjects.configure('mychannel'), body).status).toBe(200);
+  expect(cluster.call(subjects.configure('mychannel'), body).status).toBe(200);
   cluster.world.runFor(2 * HOUR_MS);
-  const { message } = cluster.ask(subjects.infoFrom('mychannel', 'orderer1'), '');
+  const { message } = cluster.call(subjects.infoFrom('mychannel', 'orderer1'), '');
   expect(message?.header('Cairn-Disk-Bytes-Per-Day')).toBeUndefined();
 });

@@ -13,7 +13,7 @@ function running() {
   const cluster = new MemoryCluster({ seed: 8, orderers: 3 });
   cluster.start();
   const leader = cluster.awaitLeader();
-  const submit = () => cluster.ask(subjects.submit('mychannel'), 'pay');
+  const submit = () => cluster.call(subjects.submit('mychannel'), 'pay');
   expect(submit().status).toBe(200);
   cluster.awaitHeight(2);
   const leave = (mebibytes: number, ...those: string[]): void => {
@@ -81,9 +81,9 @@ describe('a disk that fills up', () => {
   test('stops submissions when a majority is out of space, and still serves blocks', () => {
     const { cluster, submit, leave } = running();
     leave(50, 'orderer1', 'orderer2');
-    const refused = submit();
-    expect([refused.status, refused.json.error.code]).toEqual([507, 'DISK_FULL']);
-    expect(cluster.ask(subjects.fetch('mychannel'), '1').status).toBe(200);
+    const rejected = submit();
+    expect([rejected.status, rejected.json.error.code]).toEqual([507, 'DISK_FULL']);
+    expect(cluster.call(subjects.fetch('mychannel'), '1').status).toBe(200);
     leave(100, 'orderer1');
     expect(submit().status).toBe(200);
   });
@@ -120,7 +120,7 @@ describe('a disk that fills up', () => {
     leave(0, ...names);
     cluster.start();
     cluster.world.runFor(5_000);
-    expect(cluster.ask(subjects.fetchFrom('mychannel', 'orderer2'), '1').status).toBe(200);
+    expect(cluster.call(subjects.fetchFrom('mychannel', 'orderer2'), '1').status).toBe(200);
     leave(1_000, ...names);
     cluster.awaitLeader();
   });

@@ -34,8 +34,8 @@ function giveAllTo(cluster: MemoryCluster, name: string, channels: readonly stri
   expect(cluster.world.runUntil(step, 5_000), `${name} leads all`).toBe(true);
 }
 
-const ask = (cluster: MemoryCluster, name: string, verb: string) =>
-  cluster.ask(subjects.admin(name, verb), '{}').json;
+const query = (cluster: MemoryCluster, name: string, verb: string) =>
+  cluster.call(subjects.admin(name, verb), '{}').json;
 
 describe('leaders', () => {
   test('become balanced to within one channel, and then stay in place', () => {
@@ -59,7 +59,7 @@ describe('leaders', () => {
     const channels = namesOf(6);
     const several = started(603, 3, channels);
     several.freeBytes.set('orderer2', 40 * 1024 * 1024);
-    ask(several, 'orderer3', 'drain');
+    query(several, 'orderer3', 'drain');
     several.world.runFor(2_000);
     giveAllTo(several, 'orderer1', channels);
     several.world.runFor(30_000);
@@ -72,38 +72,38 @@ describe('a drained orderer', () => {
     const channels = namesOf(6);
     const cluster = started(604, 3, channels);
     giveAllTo(cluster, 'orderer1', channels);
-    expect(ask(cluster, 'orderer1', 'drain')).toMatchObject({ drained: true, stays: [] });
-    const isFree = () => ask(cluster, 'orderer1', 'drain').leads.length === 0;
+    expect(query(cluster, 'orderer1', 'drain')).toMatchObject({ drained: true, stays: [] });
+    const isFree = () => query(cluster, 'orderer1', 'drain').leads.length === 0;
     expect(cluster.world.runUntil(isFree, 1_000)).toBe(true);
     for (const channel of channels) cluster.awaitLeader(channel);
     const [own, ...others] = countsOf(cluster, channels);
     expect(own).toBe(0);
     expect(Math.min(...others)).toBeGreaterThanOrEqual(2);
-    const info = cluster.ask(subjects.infoFrom('channel-0', 'orderer1'), '');
+    const info = cluster.call(subjects.infoFrom('channel-0', 'orderer1'), '');
     expect(info.message?.header('Cairn-Drained')).toBe('true');
     cluster.kill('orderer2');
     cluster.world.runFor(20_000);
     expect(countsOf(cluster, channels)).toEqual([0, 0, 6]);
-    expect(ask(cluster, 'orderer1', 'undrain')).toMatchObject({ drained: false });
+    expect(query(cluster, 'orderer1', 'undrain')).toMatchObject({ drained: false });
     cluster.world.runFor(60_000);
     expect(countsOf(cluster, channels)).toEqual([3, 0, 3]);
   });
 
   test('still leads if no other voter can, as when all voters are drained', () => {
     const cluster = started(605, 3, ['mychannel']);
-    for (const { name } of cluster.nodes) ask(cluster, name, 'drain');
+    for (const { name } of cluster.nodes) query(cluster, name, 'drain');
     cluster.world.runFor(2_000);
     const last = cluster.awaitLeader();
-    expect(ask(cluster, last, 'drain')).toMatchObject({
+    expect(query(cluster, last, 'drain')).toMatchObject({
       leads: ['mychannel'],
       stays: ['mychannel'],
     });
     cluster.kill(last);
     const next = cluster.awaitLeader('mychannel', 15_000);
-    expect(cluster.ask(subjects.submit('mychannel'), 'x').status).toBe(200);
+    expect(cluster.call(subjects.submit('mychannel'), 'x').status).toBe(200);
     // A graceful stop transfers leadership even to a drained orderer immediately.
     cluster.start(last);
-    ask(cluster, last, 'drain');
+    query(cluster, last, 'drain');
     cluster.world.runFor(3_000);
     cluster.stop(next);
     const isLed = () => ![next, undefined].includes(cluster.leader()?.name);

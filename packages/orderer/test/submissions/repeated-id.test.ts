@@ -8,7 +8,7 @@ import { MemoryCluster, subjects } from '../support/memory-cluster.ts';
 test("if a faulty leader repeats an id, followers accept the block and still return the id's first receipt", () => {
   const cluster = new MemoryCluster({ seed: 5, orderers: 3 });
   const submit = (payload: string, id: string) =>
-    cluster.ask(subjects.submit('mychannel'), payload, { 'Nats-Msg-Id': id });
+    cluster.call(subjects.submit('mychannel'), payload, { 'Nats-Msg-Id': id });
   cluster.start();
   const faulty = cluster.awaitLeader();
   const first = submit('pay 5', 'payment-17').json;

@@ -1,7 +1,12 @@
-import { ANSWER_BYTES_MAX, errorCodes } from '@cairn/transport';
+import { errorCodes, RESULT_BYTES_MAX } from '@cairn/transport';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { linesOf, type Part, rangesOf, refusedAs } from '../../src/submissions/reply-writer.ts';
+import {
+  encodeRejection,
+  linesOf,
+  type Part,
+  rangesOf,
+} from '../../src/submissions/reply-writer.ts';
 
 const identity = { channel: 'mychannel', channelId: 'ab'.repeat(32) };
 const blockHash = 'cd'.repeat(32);
@@ -11,19 +16,19 @@ test('no answer exceeds the space reserved for it in a message', () => {
   const longest = { channel: `c${'x'.repeat(62)}`, channelId: 'ab'.repeat(32) };
   const idAt = () => '"'.repeat(64);
   const place = { block: Number.MAX_SAFE_INTEGER, index: 4_999, blockHash, timestampMs };
-  const refusals = errorCodes.map((code) => refusedAs(code, { leader: longest.channel }));
-  const verdicts = [{ place, duplicate: false }, ...refusals.map((refused) => ({ refused }))];
+  const rejections = errorCodes.map((code) => encodeRejection(code, { leader: longest.channel }));
+  const verdicts = [{ place, duplicate: false }, ...rejections.map((rejected) => ({ rejected }))];
   const frame = rangesOf(longest, []).length;
   for (const verdict of verdicts) {
     const parts = [{ at: 0, count: 1, verdict, idAt }];
-    expect(linesOf(longest, parts).length).toBeLessThan(ANSWER_BYTES_MAX.line - 200);
-    expect(rangesOf(longest, parts).length - frame).toBeLessThan(ANSWER_BYTES_MAX.range);
+    expect(linesOf(longest, parts).length).toBeLessThan(RESULT_BYTES_MAX.line - 200);
+    expect(rangesOf(longest, parts).length - frame).toBeLessThan(RESULT_BYTES_MAX.range);
   }
 });
 
 const character = fc.integer({ min: 0x21, max: 0x7e }).map((code) => String.fromCharCode(code));
 const id = fc.string({ unit: character, minLength: 1, maxLength: 64 });
-const refusals = [refusedAs('ID_CONFLICT'), refusedAs('OVERLOADED')];
+const rejections = [encodeRejection('ID_CONFLICT'), encodeRejection('OVERLOADED')];
 
 /**
  * The outcomes of one request. Some of the transactions are adjacent in a block, and some are not.
@@ -33,7 +38,7 @@ const parts = fc
     fc.record({
       ids: fc.array(id, { minLength: 1, maxLength: 3 }),
       verdict: fc.oneof(
-        fc.constantFrom(...refusals).map((refused) => ({ refused })),
+        fc.constantFrom(...rejections).map((rejected) => ({ rejected })),
         fc
           .record({ block: fc.nat(1), index: fc.nat(4), duplicate: fc.boolean() })
           .map(({ block, index, duplicate }) => ({

@@ -142,7 +142,7 @@ describe('a queue that is shared by users', () => {
   test("accepts a user's equal share, even if another user has filled the queue", () => {
     const queue = new SubmissionQueue({ transactionsMax: 100, bytesMax: 1e9 }, 1);
     pushAll(queue, requestOf(idsOf('flood', 100), 'x', 'flood'));
-    expect([queue.hasRoomFor('flood', 1), queue.refusalFor('flood')]).toEqual([
+    expect([queue.hasRoomFor('flood', 1), queue.rejectionFor('flood')]).toEqual([
       false,
       'OVERLOADED',
     ]);
@@ -151,20 +151,23 @@ describe('a queue that is shared by users', () => {
       false,
     ]);
     pushAll(queue, requestOf(idsOf('honest', 50), 'x', 'honest'));
-    expect([queue.hasRoomFor('honest', 1), queue.refusalFor('honest')]).toEqual([
+    expect([queue.hasRoomFor('honest', 1), queue.rejectionFor('honest')]).toEqual([
       false,
       'THROTTLED',
     ]);
-    expect([queue.hasRoomFor('flood', 1), queue.refusalFor('flood')]).toEqual([false, 'THROTTLED']);
+    expect([queue.hasRoomFor('flood', 1), queue.rejectionFor('flood')]).toEqual([
+      false,
+      'THROTTLED',
+    ]);
   });
 
   test('rejects a frame that fits only in part if its user already has transactions queued', () => {
     const queue = new SubmissionQueue({ transactionsMax: 100, bytesMax: 1e9 }, 1);
     const frame = frameOf(idsOf('next', 60).map((id) => encoded(id, 'x')));
-    expect(queue.refusalOfFrame('alice', frame)).toBeNull();
+    expect(queue.rejectionOfFrame('alice', frame)).toBeNull();
     pushAll(queue, requestOf(idsOf('alice', 60), 'x', 'alice'));
-    expect(queue.refusalOfFrame('alice', frame)).toBe('OVERLOADED');
-    expect(queue.refusalOfFrame('bob', frame)).toBeNull();
+    expect(queue.rejectionOfFrame('alice', frame)).toBe('OVERLOADED');
+    expect(queue.rejectionOfFrame('bob', frame)).toBeNull();
   });
 
   test("puts the transactions of a rejected proposal back at the front of each user's queue", () => {

@@ -8,14 +8,14 @@ import {
 } from '../support/submission-fixture.ts';
 
 const receipt = (duplicate: boolean) => [{ status: 200, duplicate }];
-const refused = (status: number, code: string) => [{ status, error: { code } }];
+const rejected = (status: number, code: string) => [{ status, error: { code } }];
 
 /** This request ordered nothing, but an earlier request with the same id might have. */
 const cause = {
   status: 504,
   error: { code: 'OUTCOME_UNKNOWN', cause: expect.any(String) },
 };
-const passed = refused(504, 'DEADLINE_PASSED')[0]!;
+const passed = rejected(504, 'DEADLINE_PASSED')[0]!;
 
 describe('the life cycle of a submission', () => {
   test('a committed transaction gets its receipt once', () => {
@@ -61,7 +61,7 @@ describe('the life cycle of a submission', () => {
   test('a full queue rejects new transactions', () => {
     const fixture = new SubmissionFixture({ transactionsMax: 1, bytesMax: 1024 });
     fixture.submit([['a', 'x']]);
-    expect(fixture.submit([['b', 'x']]).lines).toMatchObject(refused(503, 'OVERLOADED'));
+    expect(fixture.submit([['b', 'x']]).lines).toMatchObject(rejected(503, 'OVERLOADED'));
     expect(fixture.submit([['a', 'x']]).lines, 'a duplicate needs no room').toBeNull();
   });
 
@@ -105,7 +105,7 @@ describe('the life cycle of a submission', () => {
     const fresh = fixture.submit([['b', 'x'.repeat(100)]]);
     fixture.commit(5, 2, block);
     expect(again.lines).toMatchObject(receipt(true));
-    expect(fresh.lines).toMatchObject([{ id: 'b', ...refused(413, 'TRANSACTION_TOO_LARGE')[0] }]);
+    expect(fresh.lines).toMatchObject([{ id: 'b', ...rejected(413, 'TRANSACTION_TOO_LARGE')[0] }]);
   });
 
   test('losing leadership fails queued transactions, while proposed transactions keep waiting for an outcome', () => {
@@ -117,7 +117,7 @@ describe('the life cycle of a submission', () => {
     expect(queued.lines).toMatchObject([cause]);
     expect(proposed.lines).toBeNull();
     fixture.submissions.sweep(2_000);
-    expect(proposed.lines).toMatchObject(refused(504, 'OUTCOME_UNKNOWN'));
+    expect(proposed.lines).toMatchObject(rejected(504, 'OUTCOME_UNKNOWN'));
   });
 
   test('shutdown answers every pending request', () => {
@@ -157,7 +157,7 @@ describe('a transaction proposed by a deposed leader', () => {
     const fixture = new SubmissionFixture();
     const { held } = heldAt(fixture);
     fixture.commit(4, 3, blockOf([encoded('a', 'other')], 4));
-    expect(held.lines).toMatchObject(refused(409, 'ID_CONFLICT'));
+    expect(held.lines).toMatchObject(rejected(409, 'ID_CONFLICT'));
   });
 
   test('is not ordered when another entry commits at its index', () => {
@@ -229,7 +229,7 @@ describe('deadlines', () => {
     const late = fixture.submit([['a', 'x']], 100);
     fixture.submissions.sweep(100);
     fixture.quorumChecks.advance();
-    expect(late.lines).toMatchObject(refused(504, 'DEADLINE_PASSED'));
+    expect(late.lines).toMatchObject(rejected(504, 'DEADLINE_PASSED'));
     expect(fixture.submissions.queue.count).toBe(0);
     expect(fixture.submissions.queue.bytes).toBe(0);
   });
@@ -239,9 +239,9 @@ describe('deadlines', () => {
     const late = fixture.submit([['a', 'x']], 100);
     const other = fixture.submit([['a', 'other bytes']], 1_000);
     fixture.submissions.sweep(100);
-    expect(late.lines).toMatchObject(refused(504, 'OUTCOME_UNKNOWN'));
+    expect(late.lines).toMatchObject(rejected(504, 'OUTCOME_UNKNOWN'));
     fixture.commit(5, 2, fixture.propose(5, 2));
-    expect(other.lines).toMatchObject(refused(409, 'ID_CONFLICT'));
+    expect(other.lines).toMatchObject(rejected(409, 'ID_CONFLICT'));
     expect(late.replies).toBe(1);
   });
 
@@ -263,38 +263,40 @@ describe('a rejection that names a transaction id', () => {
    * The rejections that only a leader can issue. Each comes from a leader that has not yet passed a
    * quorum check.
    */
-  const refusals: readonly [string, (fixture: SubmissionFixture) => { lines: unknown[] | null }][] =
+  const rejections: readonly [
+    string,
+    (fixture: SubmissionFixture) => { lines: unknown[] | null },
+  ][] = [
+    ['DEADLINE_PASSED', (fixture) => lateIn(fixture)],
     [
-      ['DEADLINE_PASSED', (fixture) => lateIn(fixture)],
-      [
-        'TRANSACTION_TOO_LARGE',
-        (fixture) => {
-          fixture.bytesMax = 10;
-          return fixture.submit([['a', 'x'.repeat(100)]]);
-        },
-      ],
-      [
-        'FROZEN',
-        (fixture) => {
-          fixture.isFrozen = true;
-          return fixture.submit([['a', 'x']]);
-        },
-      ],
-      [
-        'DISK_FULL',
-        (fixture) => {
-          fixture.isOutOfSpace = true;
-          return fixture.submit([['a', 'x']]);
-        },
-      ],
-      [
-        'OVERLOADED',
-        (fixture) => {
-          fixture.submit([['b', 'x'.repeat(900)]]);
-          return fixture.submit([['a', 'x'.repeat(900)]]);
-        },
-      ],
-    ];
+      'TRANSACTION_TOO_LARGE',
+      (fixture) => {
+        fixture.bytesMax = 10;
+        return fixture.submit([['a', 'x'.repeat(100)]]);
+      },
+    ],
+    [
+      'FROZEN',
+      (fixture) => {
+        fixture.isFrozen = true;
+        return fixture.submit([['a', 'x']]);
+      },
+    ],
+    [
+      'DISK_FULL',
+      (fixture) => {
+        fixture.isOutOfSpace = true;
+        return fixture.submit([['a', 'x']]);
+      },
+    ],
+    [
+      'OVERLOADED',
+      (fixture) => {
+        fixture.submit([['b', 'x'.repeat(900)]]);
+        return fixture.submit([['a', 'x'.repeat(900)]]);
+      },
+    ],
+  ];
 
   function lateIn(fixture: SubmissionFixture) {
     const late = fixture.submit([['a', 'x']], 100);
@@ -308,9 +310,9 @@ describe('a rejection that names a transaction id', () => {
     return fixture;
   };
 
-  test.each(refusals)('%s is held until a quorum check confirms the leader', (code, refuse) => {
+  test.each(rejections)('%s is held until a quorum check confirms the leader', (code, reject) => {
     const fixture = unconfirmed();
-    const submitted = refuse(fixture);
+    const submitted = reject(fixture);
     fixture.quorumChecks.advance();
     expect(submitted.lines).toBeNull();
     fixture.isConfirmed = true;
@@ -318,30 +320,33 @@ describe('a rejection that names a transaction id', () => {
     expect(submitted.lines).toMatchObject([{ id: 'a', error: { code } }]);
   });
 
-  test.each(refusals)('%s is not reported by a leader that fails the quorum check', (_, refuse) => {
-    const fixture = unconfirmed();
-    const submitted = refuse(fixture);
-    fixture.quorumChecks.advance();
-    fixture.submissions.lostLeadership('NOT_LEADER');
-    expect(submitted).toMatchObject({ replies: 1, lines: [{ id: 'a', ...cause }] });
-    expect(fixture.quorumChecks.isPending).toBe(false);
-  });
+  test.each(rejections)(
+    '%s is not reported by a leader that fails the quorum check',
+    (_, reject) => {
+      const fixture = unconfirmed();
+      const submitted = reject(fixture);
+      fixture.quorumChecks.advance();
+      fixture.submissions.lostLeadership('NOT_LEADER');
+      expect(submitted).toMatchObject({ replies: 1, lines: [{ id: 'a', ...cause }] });
+      expect(fixture.quorumChecks.isPending).toBe(false);
+    },
+  );
 
   test('is reported without a quorum check if this orderer generated the id', () => {
     const fixture = unconfirmed();
     fixture.isFrozen = true;
     const frame = { ...frameOf([encoded('a', 'x')]), id: 'made' } as const;
-    expect(fixture.submitFrame(frame).lines).toMatchObject(refused(503, 'FROZEN'));
+    expect(fixture.submitFrame(frame).lines).toMatchObject(rejected(503, 'FROZEN'));
   });
 
   test('is not reported by an orderer that does not lead', () => {
     const fixture = new SubmissionFixture();
     const [request, batch] = [{ id: 'chosen' } as const, {}].map((id) => {
       const frame = { ...frameOf([encoded('a', 'x')]), ...id };
-      return fixture.refuseRequest(frame, 'NOT_LEADER');
+      return fixture.rejectRequest(frame, 'NOT_LEADER');
     });
     expect(request!.lines).toMatchObject([{ id: 'a', ...cause }]);
-    expect(batch!.lines).toMatchObject(refused(503, 'NOT_LEADER'));
+    expect(batch!.lines).toMatchObject(rejected(503, 'NOT_LEADER'));
     expect(batch!.lines).not.toMatchObject([{ id: 'a' }]);
   });
 
@@ -362,9 +367,9 @@ describe('memory limits', () => {
     const first = fixture.submit([['a', 'x']]);
     const waiting = Array.from({ length: 4 }, () => fixture.submit([['a', 'x']]));
     const late = fixture.submit([['a', 'x']]);
-    expect(late.lines).toMatchObject([{ id: 'a', ...refused(504, 'OUTCOME_UNKNOWN')[0] }]);
+    expect(late.lines).toMatchObject([{ id: 'a', ...rejected(504, 'OUTCOME_UNKNOWN')[0] }]);
     const block = fixture.propose(5, 2);
-    expect(fixture.submit([['a', 'x']]).lines).toMatchObject(refused(504, 'OUTCOME_UNKNOWN'));
+    expect(fixture.submit([['a', 'x']]).lines).toMatchObject(rejected(504, 'OUTCOME_UNKNOWN'));
     fixture.commit(5, 2, block);
     for (const each of [first, ...waiting]) expect(each).toMatchObject({ replies: 1 });
     fixture.foundCommitted('a', block);

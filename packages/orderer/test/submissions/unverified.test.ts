@@ -121,7 +121,7 @@ test('a request that has already ended is not admitted', () => {
   add('one', 0, 'a');
   expect(unverified.takeAll()).toHaveLength(1);
   expect(unverified.has('a')).toBe(false);
-  for (const answer of answers) answer();
+  for (const respond of answers) respond();
   expect(admitted).toEqual([]);
 });
 

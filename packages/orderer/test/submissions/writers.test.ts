@@ -29,14 +29,14 @@ function running(options: Partial<ClusterOptions>) {
   const begin = (id: string, signer: KeyPair | null, author?: Uint8Array) =>
     cluster.request(subjects.submit('mychannel'), id, headersOf(id, signer, author));
   const submit = (id: string, signer: KeyPair | null, author?: Uint8Array) => {
-    const answer = begin(id, signer, author);
-    cluster.world.runUntil(() => answer.done, 10_000);
-    return answer.json;
+    const reply = begin(id, signer, author);
+    cluster.world.runUntil(() => reply.done, 10_000);
+    return reply.json;
   };
   return { cluster, begin, submit };
 }
 
-const refusedWith = (code: string) => ({ error: { code, retryable: false } });
+const rejectedWith = (code: string) => ({ error: { code, retryable: false } });
 
 describe('a channel with a writer policy', () => {
   test("orders its writers' transactions on all members, and rejects all others", () => {
@@ -44,10 +44,10 @@ describe('a channel with a writer policy', () => {
     expect(submit('signed', writer)).toMatchObject({ status: 200, block: 1 });
     expect(submit('unsigned', null)).toMatchObject({
       id: 'unsigned',
-      ...refusedWith('NOT_SIGNED'),
+      ...rejectedWith('NOT_SIGNED'),
     });
-    expect(submit('strange', stranger)).toMatchObject(refusedWith('NOT_A_WRITER'));
-    expect(submit('forged', stranger, writer.publicKey)).toMatchObject(refusedWith('NOT_SIGNED'));
+    expect(submit('strange', stranger)).toMatchObject(rejectedWith('NOT_A_WRITER'));
+    expect(submit('forged', stranger, writer.publicKey)).toMatchObject(rejectedWith('NOT_SIGNED'));
     expect(submit('second', writer)).toMatchObject({ status: 200, block: 2 });
     cluster.awaitHeight(3);
   });
@@ -59,7 +59,7 @@ describe('a channel with a writer policy', () => {
     changeTo(channel, { policies: { writers } });
     cluster.awaitHeight(3);
     expect(submit('early', null)).toEqual({ ...receipt, duplicate: true });
-    expect(submit('late', null)).toMatchObject(refusedWith('NOT_SIGNED'));
+    expect(submit('late', null)).toMatchObject(rejectedWith('NOT_SIGNED'));
     changeTo(channel, { policies: {} });
     cluster.awaitHeight(4);
     expect(submit('late', null)).toMatchObject({ status: 200 });

@@ -159,7 +159,7 @@ const hasIntactFork = ({ cluster }: Scenario, content: Content): boolean =>
 export function expectRecovery(scenario: Scenario, content: Content): void {
   const cluster = startWith(scenario, content);
   cluster.world.runFor(300);
-  expectNoFalseAnswer(scenario, cluster);
+  expectNoFalseReply(scenario, cluster);
   if (hasIntactFork(scenario, content)) {
     // Other damage can keep the channel from opening, but its forked blocks must never be discarded.
     cluster.world.runFor(30_000);
@@ -185,27 +185,27 @@ export function expectRecovery(scenario: Scenario, content: Content): void {
     expect(isHealthy(), `The orderer has not recovered: ${problems}`).toBe(true);
   };
   waitUntilHealthy();
-  expect(expectNoFalseAnswer(scenario, cluster), 'blocks that were refused').toBe(0);
+  expect(expectNoFalseReply(scenario, cluster), 'blocks that were refused').toBe(0);
   // Only the leader looks up ids.
   const transfer = JSON.stringify({ channel: CHANNEL, to: VICTIM });
   const leads = (): boolean => cluster.leader()?.name === VICTIM;
   for (let attempt = 0; attempt < 10 && !leads(); attempt++) {
-    cluster.ask(subjects.admin(cluster.awaitLeader(), 'transfer'), transfer);
+    cluster.call(subjects.admin(cluster.awaitLeader(), 'transfer'), transfer);
     cluster.world.runUntil(leads, 1_000);
   }
   expect(cluster.awaitLeader()).toBe(VICTIM);
   for (const [id, block] of scenario.receipts) {
-    const { json } = cluster.ask(subjects.submit(CHANNEL), payloadOf(id), { 'Nats-Msg-Id': id });
+    const { json } = cluster.call(subjects.submit(CHANNEL), payloadOf(id), { 'Nats-Msg-Id': id });
     expect(json).toMatchObject({ status: 200, block, duplicate: true });
   }
-  expect(cluster.ask(subjects.submit(CHANNEL), 'new').status).toBe(200);
+  expect(cluster.call(subjects.submit(CHANNEL), 'new').status).toBe(200);
   expect(cluster.node(VICTIM).orderer!.unopened).toEqual([]);
 }
 
 export const payloadOf = (id: string): string => (id.endsWith('2') ? id.repeat(1_000) : id);
 
 /** Sends the victim every kind of request. Returns the number of blocks that it refused. */
-function expectNoFalseAnswer({ hashes, receipts }: Scenario, cluster: MemoryCluster): number {
+function expectNoFalseReply({ hashes, receipts }: Scenario, cluster: MemoryCluster): number {
   const admin = (verb: string, body: object) =>
     cluster.request(subjects.admin(VICTIM, verb), JSON.stringify({ channel: CHANNEL, ...body }));
   admin('join', { step: 'ask' });
@@ -220,8 +220,8 @@ function expectNoFalseAnswer({ hashes, receipts }: Scenario, cluster: MemoryClus
     const subject = subjects.submitTo(CHANNEL, VICTIM);
     return { block, answer: cluster.request(subject, payloadOf(id), { 'Nats-Msg-Id': id }) };
   });
-  const answers = [...blocks, ...submissions.map(({ answer }) => answer)];
-  cluster.world.runUntil(() => answers.every(({ done }) => done), 30_000);
+  const replies = [...blocks, ...submissions.map(({ answer }) => answer)];
+  cluster.world.runUntil(() => replies.every(({ done }) => done), 30_000);
   for (const { block, answer } of submissions) {
     expect(answer.status).not.toBe(409);
     if (answer.status === 200) expect(answer.json).toMatchObject({ block, duplicate: true });
@@ -243,7 +243,7 @@ export function createScenario(
   cluster.start();
   cluster.awaitLeader();
   const ids = Array.from({ length: blockCount }, (_, at) => `id-${at}`);
-  const answers = ids.map((id, at) => {
+  const replies = ids.map((id, at) => {
     if (at % 50 === 0) cluster.world.runFor(200);
     return cluster.request(subjects.submit(CHANNEL), payloadOf(id), { 'Nats-Msg-Id': id });
   });
@@ -258,7 +258,7 @@ export function createScenario(
   const blocks = cluster.blocksOf(VICTIM);
   for (const address of options.archives ?? []) {
     const channelId = toHex(blocks[0]!.hash);
-    const { message } = cluster.ask(subjects.fetch(CHANNEL), 'checkpoint');
+    const { message } = cluster.call(subjects.fetch(CHANNEL), 'checkpoint');
     const bytes = blocks.map((block) => Uint8Array.from(block.bytes));
     cluster.archive.fill(address, channelId, bytes);
     cluster.archive.files.set(`${address}/${channelId}/checkpoint`, message!.payload as Uint8Array);
@@ -266,13 +266,13 @@ export function createScenario(
     expect(cluster.world.runUntil(() => stored.kept > 0, 300_000)).toBe(true);
   }
   const stored = cluster.node(VICTIM).orderer!.store.channel(blocks[0]!.hash);
-  if (stored.kept > 0) stored.markDoubted(3, () => {});
+  if (stored.kept > 0) stored.markMissingInArchive(3, () => {});
   if (isForked) stored.markForked(blockCount, () => {});
   const prepared = { name: 'prepared', channelId: new Uint8Array(32).fill(1), genesis: utf8('x') };
   cluster.node(VICTIM).orderer!.store.prepareChannel(prepared, () => {});
   for (const { name } of cluster.nodes) cluster.stop(name);
   cluster.world.runFor(3_000);
-  const receipts = ids.map((id, at): [string, number] => [id, answers[at]!.json.block]);
+  const receipts = ids.map((id, at): [string, number] => [id, replies[at]!.json.block]);
   return {
     options,
     cluster,

@@ -13,7 +13,7 @@ export function attacked() {
   const cluster = new MemoryCluster({ seed: 44, orderers: 3 });
   cluster.start();
   cluster.awaitLeader();
-  cluster.ask(subjects.submit('mychannel'), 'before');
+  cluster.call(subjects.submit('mychannel'), 'before');
   cluster.world.runFor(2_000);
   const stateOf = () =>
     cluster.nodes.map(({ name }) => {
@@ -54,7 +54,7 @@ export function attacked() {
   };
 
   const expectOrdering = (): void => {
-    const { status, json } = cluster.ask(subjects.submit('mychannel'), 'after');
+    const { status, json } = cluster.call(subjects.submit('mychannel'), 'after');
     expect(status).toBe(200);
     cluster.awaitHeight(json.block + 1);
     const chains = cluster.nodes.map(({ name }) => toHex(cluster.blocksOf(name).at(-1)!.hash));

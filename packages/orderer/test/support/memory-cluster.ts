@@ -394,27 +394,27 @@ export class MemoryCluster {
     headers: Record<string, string> = {},
     timeoutMs = 20_000,
     bus: Bus = this.clientBus,
-  ): Answer {
-    const answer: Answer = { done: false, status: 0, json: null, message: null };
+  ): Reply {
+    const reply: Reply = { done: false, status: 0, json: null, message: null };
     const bytes = typeof payload === 'string' ? utf8(payload) : payload;
     bus.request(subject, bytes, { timeoutMs, headers }, (outcome) => {
-      answer.done = true;
+      reply.done = true;
       if (outcome.kind !== 'reply') {
-        answer.status = outcome.kind === 'noResponders' ? 503 : 504;
+        reply.status = outcome.kind === 'noResponders' ? 503 : 504;
         return;
       }
-      answer.message = outcome.message;
-      answer.json = jsonOf(outcome.message);
-      answer.status = answer.json?.status ?? 200;
+      reply.message = outcome.message;
+      reply.json = jsonOf(outcome.message);
+      reply.status = reply.json?.status ?? 200;
     });
-    return answer;
+    return reply;
   }
 
   /** Sends a request, and runs until the reply arrives. */
-  ask(subject: string, payload: string | Uint8Array, headers: Record<string, string> = {}): Answer {
-    const answer = this.request(subject, payload, headers);
-    this.world.runUntil(() => answer.done, 30_000);
-    return answer;
+  call(subject: string, payload: string | Uint8Array, headers: Record<string, string> = {}): Reply {
+    const reply = this.request(subject, payload, headers);
+    this.world.runUntil(() => reply.done, 30_000);
+    return reply;
   }
 
   blocksOf(name: string, channel = 'mychannel'): Block[] {
@@ -430,7 +430,7 @@ const isOfMembers = (subject: string): boolean => /\.(raft|heartbeat)\./.test(su
 // biome-ignore lint/suspicious/noExplicitAny: the shape of an answer is what the tests check
 type Json = any;
 
-export interface Answer {
+export interface Reply {
   done: boolean;
   status: number;
   json: Json;

@@ -22,7 +22,7 @@ export const send = (
   cluster: MemoryCluster,
   { orderer, verb, body }: AdminRequest,
   headers: Record<string, string> = {},
-) => cluster.ask(subjects.admin(orderer, verb), JSON.stringify(body), headers);
+) => cluster.call(subjects.admin(orderer, verb), JSON.stringify(body), headers);
 
 export const challengeOf = (cluster: MemoryCluster, orderer: string): string =>
   send(cluster, { orderer, verb: 'leave', body: {} }).message?.header(headerNames.challenge) ?? '';

@@ -15,7 +15,7 @@ export function started(seed: number, channels = ['mychannel', 'audit']): Memory
   const cluster = new MemoryCluster({ seed, orderers: NAMES.length, channels });
   cluster.start();
   for (const channel of channels) cluster.awaitLeader(channel);
-  cluster.ask(submit, 'before', { 'Nats-Msg-Id': 'before' });
+  cluster.call(submit, 'before', { 'Nats-Msg-Id': 'before' });
   return cluster;
 }
 

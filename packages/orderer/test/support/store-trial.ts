@@ -88,7 +88,7 @@ export async function createLedger(directory: string): Promise<Ledger> {
   const cluster = new MemoryCluster({ seed: 6, orderers: 1, batch: { maxTransactions: 1 } });
   const submit = (count: number): void => {
     for (let at = 0; at < count; at++) {
-      cluster.ask(subjects.submit(CHANNEL), 'x'.repeat(at % 10 === 2 ? 9_000 : 1_500));
+      cluster.call(subjects.submit(CHANNEL), 'x'.repeat(at % 10 === 2 ? 9_000 : 1_500));
     }
     cluster.world.runFor(3_000);
   };
@@ -414,9 +414,9 @@ export async function runTrial(root: string, ledger: Ledger, seed: number): Prom
     }
   } catch (error) {
     // A file whose two headers both look like another format is left untouched.
-    const isRefused = error instanceof StoreError && error.code === 'DATA_FILE_UNUSABLE';
+    const isRejected = error instanceof StoreError && error.code === 'DATA_FILE_UNUSABLE';
     const headers = damages.filter(({ target }) => target.endsWith('header'));
-    if (isRefused && headers.length >= 2) members[0]!.outcomes.push('refused');
+    if (isRejected && headers.length >= 2) members[0]!.outcomes.push('refused');
     else failure = `seed ${seed}: ${(error as Error).message} (${steps.join('; ')})`;
     for (const member of members) await member.stop();
   }

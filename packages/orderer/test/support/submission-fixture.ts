@@ -22,7 +22,7 @@ import { QuorumChecks } from '../../src/state/quorum-checks.ts';
 import { bodyParts, type Run } from '../../src/submissions/queue.ts';
 import { linesOf, type Part } from '../../src/submissions/reply-writer.ts';
 import { SubmitRequest, type SubmittedFrame } from '../../src/submissions/request.ts';
-import { type SubmissionRefusal, Submissions } from '../../src/submissions/submissions.ts';
+import { type SubmissionRejection, Submissions } from '../../src/submissions/submissions.ts';
 import { newChannelCounters, silentChannelObserver } from '../../src/telemetry.ts';
 
 export interface Submitted {
@@ -118,9 +118,9 @@ export class SubmissionFixture {
     return submitted;
   }
 
-  refuseRequest(frame: SubmittedFrame, code: SubmissionRefusal): Submitted {
+  rejectRequest(frame: SubmittedFrame, code: SubmissionRejection): Submitted {
     const submitted = this.#requestOf(frame, 1_000, 0);
-    this.submissions.outcomes.refuseRequest(submitted.request, code);
+    this.submissions.outcomes.rejectRequest(submitted.request, code);
     return submitted;
   }
 

@@ -103,7 +103,7 @@ export class SubmissionModel {
     this.#noteEnds('stop', before);
     const { queue, openRequests, bytesInFlight } = this.fixture.submissions;
     expect([queue.count, queue.bytes, openRequests, bytesInFlight]).toEqual([0, 0, 0, 0]);
-    for (const tracked of this.#all) this.#checkAnswers(tracked);
+    for (const tracked of this.#all) this.#checkReplies(tracked);
   }
 
   #carryOut(step: Step): void {
@@ -313,44 +313,45 @@ export class SubmissionModel {
     );
   }
 
-  #checkAnswers(tracked: Tracked): void {
+  #checkReplies(tracked: Tracked): void {
     const { replies, lines } = tracked.submitted;
     expect(replies).toBe(1);
     expect(lines).toHaveLength(tracked.frame.length);
-    for (const [at, line] of lines!.entries()) this.#checkAnswer(tracked, at, line as Answer);
+    for (const [at, line] of lines!.entries())
+      this.#checkReply(tracked, at, line as SubmissionReply);
   }
 
-  #checkAnswer(tracked: Tracked, at: number, answer: Answer): void {
+  #checkReply(tracked: Tracked, at: number, reply: SubmissionReply): void {
     const [id, payload] = tracked.frame[at]!;
     const end = tracked.ends[at]!;
     const found = this.#committedUnder(id);
-    const hint = `${JSON.stringify(answer)} ${JSON.stringify(end)}`;
-    expect(answer.id, hint).toBe(id);
-    if (answer.status === 200) {
-      const { block, index, blockHash, duplicate } = answer;
+    const hint = `${JSON.stringify(reply)} ${JSON.stringify(end)}`;
+    expect(reply.id, hint).toBe(id);
+    if (reply.status === 200) {
+      const { block, index, blockHash, duplicate } = reply;
       expect(end.after, hint).toBe('committed');
       expect(found, hint).toEqual({ id, payload, block, index, blockHash });
       const isFirst = tracked.frame.findIndex(([other]) => other === id) === at;
       if (isFirst) expect(duplicate, hint).toBe(tracked.stoodBefore[at] !== 'nowhere');
-    } else if (answer.error.code === 'ID_CONFLICT') {
+    } else if (reply.error.code === 'ID_CONFLICT') {
       expect(end.after, hint).toBe('committed');
       expect(found?.payload, hint).not.toBe(payload);
-    } else if (answer.error.cause !== undefined) {
+    } else if (reply.error.cause !== undefined) {
       this.#checkNeverCommits(`${this.#all.indexOf(tracked)}/${at}`, hint);
-    } else if (answer.error.code === 'OUTCOME_UNKNOWN') {
+    } else if (reply.error.code === 'OUTCOME_UNKNOWN') {
       const isOver = end.cause === 'stop' || end.atMs >= tracked.deadlineAtMs;
       expect(isOver || end.cause === 'submit', hint).toBe(true);
       if (end.cause === 'submit') expect(['queued', 'tail'], hint).toContain(end.after);
     } else {
-      if (answer.error.code !== 'RESERVED_ID')
+      if (reply.error.code !== 'RESERVED_ID')
         expect(tracked.heldElsewhere[at], `${hint} and another log holds it`).not.toBe(true);
-      this.#checkRefusal(answer.error.code, tracked, at, hint);
+      this.#checkRejection(reply.error.code, tracked, at, hint);
       this.#checkNeverCommits(`${this.#all.indexOf(tracked)}/${at}`, hint);
     }
   }
 
   /** Checks a final rejection, which claims that the transaction will never be in a block. */
-  #checkRefusal(code: string, { ends, deadlineAtMs, frame }: Tracked, at: number, hint: string) {
+  #checkRejection(code: string, { ends, deadlineAtMs, frame }: Tracked, at: number, hint: string) {
     const { cause, before, after, atMs } = ends[at]!;
     switch (code) {
       case 'DEADLINE_PASSED':
@@ -385,7 +386,7 @@ export class SubmissionModel {
   }
 }
 
-type Answer =
+type SubmissionReply =
   | {
       readonly status: 200;
       readonly id: string;

@@ -7,7 +7,7 @@ import { exitCodes, OperationalError } from '../errors.ts';
 export class FileError extends OperationalError {
   override readonly name = 'FileError';
   readonly code = 'FILE_UNWRITABLE';
-  readonly exitCode = exitCodes.refused;
+  readonly exitCode = exitCodes.rejected;
 }
 
 const systemErrorOf = (error: unknown) =>

@@ -332,15 +332,18 @@ export class StoredChannel implements ChannelPlace {
    * known. If the record itself is damaged, the value is 0. The caller then checks block 0 in the
    * archives, which clears or rewrites the record.
    */
-  get doubted(): number | null {
-    const key = soleKey(this.slot, TABLES.doubted);
+  get missingInArchive(): number | null {
+    const key = soleKey(this.slot, TABLES.missingInArchive);
     const record = this.#disk.get(key);
-    return record === undefined ? null : (openRecord(key, record, FORMS.doubted) ?? 0);
+    return record === undefined ? null : (openRecord(key, record, FORMS.missingInArchive) ?? 0);
   }
 
-  markDoubted(number: number | null, done: () => void): void {
-    const key = soleKey(this.slot, TABLES.doubted);
-    this.#disk.commit([number === null ? remove(key) : put(key, FORMS.doubted, number)], done);
+  markMissingInArchive(number: number | null, done: () => void): void {
+    const key = soleKey(this.slot, TABLES.missingInArchive);
+    this.#disk.commit(
+      [number === null ? remove(key) : put(key, FORMS.missingInArchive, number)],
+      done,
+    );
   }
 
   /** The records that must be checked, or null if no check is required. */

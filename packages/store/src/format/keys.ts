@@ -30,7 +30,7 @@ const RECORDS = 0x10;
 export const TABLES = {
   block: 0x42, // B
   configBlock: 0x43, // C
-  doubted: 0x44, // D
+  missingInArchive: 0x44, // D
   hashes: 0x45, // E
   fork: 0x46, // F
   subtree: 0x48, // H
@@ -92,7 +92,7 @@ export const preparedNameOf = (key: Uint8Array): string =>
   Buffer.from(key.subarray(1)).toString('latin1');
 
 /** Tables that hold a single record per channel. */
-type SoleName = 'doubted' | 'indexManifest' | 'kept' | 'state' | 'terms' | 'unverified';
+type SoleName = 'missingInArchive' | 'indexManifest' | 'kept' | 'state' | 'terms' | 'unverified';
 type SoleTable = (typeof TABLES)[SoleName];
 
 export const soleKey = (slot: number, table: SoleTable): Uint8Array => keyIn(slot, table, REST_AT);

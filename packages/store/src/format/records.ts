@@ -354,7 +354,7 @@ export const FORMS = {
     removed: u64(),
   }),
   hashes: list(bytes(HASH_BYTES)),
-  doubted: u64(),
+  missingInArchive: u64(),
   /** Only the presence of this record matters. */
   withdrawn: fields<Record<never, never>>({}),
   /** The block number at which the channel forked. */

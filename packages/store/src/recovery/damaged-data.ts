@@ -54,7 +54,7 @@ export async function openDataDirectory(
     if (!isDamage(error)) throw error;
     const path = join(options.directory, `damaged-${ports.wallMs()}.mdb`);
     const salvage = await replaceDataFile(options, path, ports);
-    const [isSalvaged, isRenumbered] = [salvage !== 'failed', salvage === 'doubtful'];
+    const [isSalvaged, isRenumbered] = [salvage !== 'failed', salvage === 'possiblyStale'];
     ports.setAside({ error, path, isSalvaged, isRenumbered });
     return await openAndValidate(options, ports);
   }
@@ -72,7 +72,7 @@ async function replaceDataFile(
   const lock = await lockDirectory(directory);
   try {
     const salvage = await salvageRecords(path, { ...options, directory: unfinished });
-    if (salvage === 'doubtful') await renumberData(unfinished, ports.numbers().fresh);
+    if (salvage === 'possiblyStale') await renumberData(unfinished, ports.numbers().fresh);
     const isSalvaged = salvage !== 'failed';
     // Prefer a hard link to a rename, so that a crash here cannot leave the directory without a
     // data file. The orderer would then start with no data.

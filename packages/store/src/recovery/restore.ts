@@ -77,7 +77,8 @@ export async function restoreData(options: RestoreOptions): Promise<Restored> {
       (error) => salvageAfter(error, from, unfinished),
     );
     const { damage, intactSlots } = await checkRecords(unfinished, stage(0.4, 0.9));
-    if (salvage === 'doubtful') damage.unshift('the data file, whose latest write may be missing');
+    if (salvage === 'possiblyStale')
+      damage.unshift('the data file, whose latest write may be missing');
     if (salvage !== null && damage.length > 0 && !isLossAccepted) {
       const message = `The backup ${from} has damaged pages, which affect ${damage.join(', ')}.`;
       throw new StoreError('DATA_FILE_DAMAGED', message, { path: from, record: LOST_RECORDS });

@@ -52,7 +52,7 @@ const VALUE_BYTES_MAX = 64 * 1024 * 1024;
  * - `doubtful`: the latest writes may be missing, so the data needs a new identity.
  * - `failed`: the result is not a usable store, or does not fit on the disk.
  */
-export type Salvage = 'current' | 'doubtful' | 'failed';
+export type Salvage = 'current' | 'possiblyStale' | 'failed';
 
 /** Writes the intact records of the file at `path` to a new data directory. */
 export async function salvageRecords(path: string, options: LmdbDiskOptions): Promise<Salvage> {
@@ -64,7 +64,7 @@ export async function salvageRecords(path: string, options: LmdbDiskOptions): Pr
     for (const meta of [...usable.filter(isNewest), ...usable.filter((it) => !isNewest(it))]) {
       await removeTree(options.directory);
       const isCurrent = await unlessDamaged(() => copyTree(path, file, meta, options));
-      if (isCurrent !== null) return isCurrent && isNewest(meta) ? 'current' : 'doubtful';
+      if (isCurrent !== null) return isCurrent && isNewest(meta) ? 'current' : 'possiblyStale';
     }
     return 'failed';
   } finally {

@@ -289,14 +289,14 @@ describe('in the pruned range', () => {
 });
 
 test('the number of a block that is marked as suspect survives a restart, until the mark is cleared', () => {
-  expect(channel.doubted).toBeNull();
-  channel.markDoubted(7, () => {});
+  expect(channel.missingInArchive).toBeNull();
+  channel.markMissingInArchive(7, () => {});
   restart();
-  expect(channel.doubted).toBe(7);
-  disk.damage(soleKey(channel.slot, TABLES.doubted), (value) => value.subarray(1));
-  expect(channel.doubted).toBe(0);
-  channel.markDoubted(null, () => {});
-  expect(channel.doubted).toBeNull();
+  expect(channel.missingInArchive).toBe(7);
+  disk.damage(soleKey(channel.slot, TABLES.missingInArchive), (value) => value.subarray(1));
+  expect(channel.missingInArchive).toBe(0);
+  channel.markMissingInArchive(null, () => {});
+  expect(channel.missingInArchive).toBeNull();
 });
 
 describe('during pruning', () => {
@@ -372,7 +372,7 @@ describe('during pruning', () => {
 });
 
 describe('pruning is refused', () => {
-  const refused = (rule: RegExp): void => {
+  const rejected = (rule: RegExp): void => {
     written = [];
     expect(cut).toThrow(rule);
     expect([written, channel.kept]).toEqual([[], 0]);
@@ -380,7 +380,7 @@ describe('pruning is refused', () => {
 
   test('if it would remove one of the newest 256 committed blocks', () => {
     write({ blocks: 600, committed: 510 });
-    refused(/latest 256 committed blocks must not be pruned/);
+    rejected(/latest 256 committed blocks must not be pruned/);
     const hard = hardState(2, 0, indexOf(511));
     store.commit([{ channel, ...NOTHING, hard }], () => {});
     cut();
@@ -389,12 +389,12 @@ describe('pruning is refused', () => {
 
   test('while the ids of the blocks are not yet in the index', () => {
     write({ indexed: 254 });
-    refused(/ids are indexed/);
+    rejected(/ids are indexed/);
   });
 
   test('while the tree lacks the hash of one of the blocks', () => {
     write({ isHashed: (number) => number !== 255 });
-    refused(/all their hashes are stored/);
+    rejected(/all their hashes are stored/);
   });
 
   test('if a block is damaged and must be repaired first', () => {
@@ -406,13 +406,13 @@ describe('pruning is refused', () => {
 
   test('while the tree lacks the subtree root of the blocks', () => {
     write({ roots: 0 });
-    refused(/subtree root is stored/);
+    rejected(/subtree root is stored/);
   });
 
   test('if the blocks come after a fork, because they are the evidence', () => {
     write();
     channel.markForked(255, () => {});
-    refused(/evidence/);
+    rejected(/evidence/);
     channel.markForked(256, () => {});
     cut();
     expect(channel.kept).toBe(256);

@@ -56,7 +56,7 @@ test('an id that a faulty leader repeated keeps its first position', () => {
   for (let batch = 0; batch < 20; batch += 1) {
     ledger.issue([...ledger.places.keys()]);
     ledger.settle();
-    expect(ledger.wrongAnswers()).toEqual([]);
+    expect(ledger.wrongResults()).toEqual([]);
   }
   ledger.becomeLegacy().expectIntact();
 });
@@ -72,7 +72,7 @@ describe('a large merge', () => {
       ledger.step();
       // The second write is issued while the step is in flight.
       const places = ledger.issue(ledger.newIds(5));
-      expect(ledger.wrongAnswers(997)).toEqual([]);
+      expect(ledger.wrongResults(997)).toEqual([]);
       ledger.crash(steps % 3);
       if (steps % 3 === 2) for (const [id, place] of places) ledger.places.set(id, place);
       ledger.expectIntact(997);
@@ -132,7 +132,7 @@ describe('damage', () => {
         ledger.open();
         // A segment whose filter is damaged can still answer lookups from its entries.
         const expected = table === TABLES.indexFilter ? [] : ['damaged'];
-        expect([...new Set(ledger.wrongAnswers())]).toEqual(expected);
+        expect([...new Set(ledger.wrongResults())]).toEqual(expected);
         expect(ledger.faults).toEqual([expect.stringMatching(/id index/)]);
         expect([...ledger.channel.scrub()].filter((step) => step.damage !== null)).toHaveLength(1);
       }
@@ -145,7 +145,7 @@ describe('damage', () => {
     ledger.add(30, 100).step();
     expect(ledger.reported).toMatchObject([{ code: 'RECORD_DAMAGED' }]);
     expect(ledger.channel.index.statistics.runs).toBeLessThan(16);
-    expect([...new Set(ledger.wrongAnswers())]).toEqual(['damaged']);
+    expect([...new Set(ledger.wrongResults())]).toEqual(['damaged']);
   });
 
   test('in a filter is repaired by the scrub without a rebuild', () => {
@@ -164,7 +164,7 @@ describe('damage', () => {
       ledger.disk.damage(ledger.keysOf(TABLES.legacyIndex)[5]!, damage);
       ledger.add(2, 10).finishBackgroundWork();
       expect(ledger.reported).toMatchObject([{ code: 'RECORD_DAMAGED' }]);
-      expect([...new Set(ledger.wrongAnswers())]).toEqual(['damaged']);
+      expect([...new Set(ledger.wrongResults())]).toEqual(['damaged']);
       expect(ledger.faults).toEqual([expect.stringMatching(/id index/)]);
     },
   );

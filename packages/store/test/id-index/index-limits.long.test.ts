@@ -20,7 +20,7 @@ test('the filter budget is used fully, starting with the smallest runs', () => {
   ledger.finishBackgroundWork();
   expect(ledger.channel.index.statistics.runs).toBe(4);
   expect(ledger.readsPerNewId()).toBeCloseTo(0.5, 1);
-  expect(ledger.wrongAnswers(101)).toEqual([]);
+  expect(ledger.wrongResults(101)).toEqual([]);
 });
 
 test('the format version is raised at about a million new ids, however small the blocks', () => {

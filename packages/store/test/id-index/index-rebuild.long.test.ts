@@ -19,19 +19,19 @@ describe.each([
     const ledger = mixed();
     ledger.disk.damage(keyOf(ledger), flipBit);
     ledger.open();
-    const unanswered = ledger.wrongAnswers().length;
-    expect(unanswered).toBeGreaterThan(0);
+    const pending = ledger.wrongResults().length;
+    expect(pending).toBeGreaterThan(0);
     for (let step = 0; ledger.channel.index.needsRebuild; step += 1) {
       expect(step).toBeLessThan(100);
       ledger.issueRebuildStep();
       const places = ledger.issue(ledger.newIds(5));
-      expect(ledger.wrongAnswers(7).filter((answer) => answer !== 'damaged')).toEqual([]);
+      expect(ledger.wrongResults(7).filter((reply) => reply !== 'damaged')).toEqual([]);
       ledger.crash(step % 3);
       if (step % 3 === 2) for (const [id, place] of places) ledger.places.set(id, place);
-      const wrong = ledger.wrongAnswers();
-      expect(wrong.filter((answer) => answer !== 'damaged')).toEqual([]);
+      const wrong = ledger.wrongResults();
+      expect(wrong.filter((reply) => reply !== 'damaged')).toEqual([]);
       // The intact parts of the old index keep answering lookups.
-      if (part !== 'the manifest') expect(wrong.length).toBeLessThan(unanswered + 20);
+      if (part !== 'the manifest') expect(wrong.length).toBeLessThan(pending + 20);
     }
     ledger.finishBackgroundWork();
     ledger.add(1, 1).add(1, 1).expectIntact();
@@ -61,7 +61,7 @@ function finish(ledger: Ledger): void {
   for (let step = 0; step < 100 && ledger.channel.index.needsRebuild; step += 1) {
     ledger.issueRebuildStep();
     ledger.settle();
-    expect(ledger.wrongAnswers(7).filter((answer) => answer !== 'damaged')).toEqual([]);
+    expect(ledger.wrongResults(7).filter((reply) => reply !== 'damaged')).toEqual([]);
   }
   ledger.expectIntact();
 }

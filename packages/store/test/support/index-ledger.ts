@@ -178,12 +178,12 @@ export class Ledger {
   }
 
   /** Looks up every `stride`th id, and an absent id next to it. Returns the wrong answers. */
-  wrongAnswers(stride = 1): (string | null)[] {
+  wrongResults(stride = 1): (string | null)[] {
     return [...this.places]
       .filter((_, at) => at % stride === 0)
       .flatMap(([id, place]) => {
-        const answers = [this.placeOf(id), this.placeOf(`!${id.slice(0, 63)}`)];
-        return answers.filter((answer, at) => answer !== [place, null][at]);
+        const replies = [this.placeOf(id), this.placeOf(`!${id.slice(0, 63)}`)];
+        return replies.filter((reply, at) => reply !== [place, null][at]);
       });
   }
 
@@ -194,7 +194,7 @@ export class Ledger {
   }
 
   expectIntact(stride = 1): void {
-    expect(this.wrongAnswers(stride)).toEqual([]);
+    expect(this.wrongResults(stride)).toEqual([]);
     expect(this.faults).toEqual([]);
     expect(this.reported).toEqual([]);
     expect(this.channel.index.statistics.ids).toBe(this.places.size);

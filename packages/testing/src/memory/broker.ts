@@ -118,15 +118,15 @@ export class MemoryBroker {
   }
 
   /** Like NATS, sends an empty message with status 503 to the requesting connection only. */
-  private sayNoResponders(asker: MemoryConnection, reply: string): void {
-    const answer: OutgoingMessage = {
+  private sayNoResponders(requester: MemoryConnection, reply: string): void {
+    const response: OutgoingMessage = {
       subject: reply,
       payload: new Uint8Array(0),
       reply: null,
       headerBlock: encodeHeaders({ [headerNames.status]: '503' }),
     };
     for (const interest of this.interests.find(reply)) {
-      if (interest.owner === asker) this.deliver(null, interest, answer);
+      if (interest.owner === requester) this.deliver(null, interest, response);
     }
   }
 

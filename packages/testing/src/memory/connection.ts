@@ -88,7 +88,7 @@ export class MemoryConnection implements MemoryBus, BusCore {
   private readonly router: Router;
   private readonly mux: RequestMux;
   private readonly registrations = new Map<Interest, { subject: string; remove: () => void }>();
-  private readonly answerable = new Set<string>();
+  private readonly replySubjects = new Set<string>();
   private readonly listeners: ((connected: boolean) => void)[] = [];
   private state: 'connected' | 'disconnected' | 'closed' = 'connected';
 
@@ -143,12 +143,12 @@ export class MemoryConnection implements MemoryBus, BusCore {
   private mayPublish(subject: string): boolean {
     const { permissions } = this.options;
     if (permissions === undefined || isAllowed(permissions.publish, subject)) return true;
-    return permissions.allowResponses && this.answerable.delete(subject);
+    return permissions.allowResponses && this.replySubjects.delete(subject);
   }
 
   /** Permits one response to the reply subject of an incoming message. */
   noteReply(reply: string | null): void {
-    if (reply !== null && this.options.permissions?.allowResponses) this.answerable.add(reply);
+    if (reply !== null && this.options.permissions?.allowResponses) this.replySubjects.add(reply);
   }
 
   request(...request: Parameters<Bus['request']>): Cancellable {
@@ -198,7 +198,7 @@ export class MemoryConnection implements MemoryBus, BusCore {
     if (this.state !== 'connected') return;
     this.state = 'disconnected';
     this.epoch += 1;
-    this.answerable.clear();
+    this.replySubjects.clear();
     for (const registration of this.registrations.values()) registration.remove();
     this.mux.disconnected();
     this.announce();

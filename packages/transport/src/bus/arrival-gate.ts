@@ -10,7 +10,7 @@
  */
 import type { BusMessage, HeaderRecord, PublishOptions } from '../bus.ts';
 import type { ErrorCode } from '../protocol/error-table.ts';
-import { refusal } from '../protocol/refusals.ts';
+import { rejection } from '../protocol/rejections.ts';
 import { headerNames } from '../protocol/subjects.ts';
 import type { ReceivedMessage } from './headers.ts';
 
@@ -75,7 +75,7 @@ export class ArrivalGate {
     if (reply === null) return;
     const found = `The headers have ${headerBytes} bytes`;
     const message = `${found}; at most ${HEADER_BLOCK_BYTES_MAX} are allowed.`;
-    const { payload, headers } = refusalMessage('BAD_HEADER', message);
+    const { payload, headers } = rejectionMessage('BAD_HEADER', message);
     this.#ports.publish(reply, payload, { headers });
   }
 
@@ -100,17 +100,17 @@ export class ArrivalGate {
 /**
  * Encodes a rejection as a NATS service error: JSON, with the status and message also in headers.
  */
-export function refusalMessage(
+export function rejectionMessage(
   code: ErrorCode,
   message: string,
 ): { readonly status: number; readonly payload: Uint8Array; readonly headers: HeaderRecord } {
-  const answer = refusal(code, { message });
+  const body = rejection(code, { message });
   return {
-    status: answer.status,
-    payload: new TextEncoder().encode(JSON.stringify(answer)),
+    status: body.status,
+    payload: new TextEncoder().encode(JSON.stringify(body)),
     headers: {
-      [headerNames.errorCode]: String(answer.status),
-      [headerNames.error]: answer.error.message,
+      [headerNames.errorCode]: String(body.status),
+      [headerNames.error]: body.error.message,
     },
   };
 }

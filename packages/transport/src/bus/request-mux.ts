@@ -13,13 +13,13 @@ import type { Cancellable } from '@cairn/platform/clock';
 import type { Bus, BusMessage, RequestOptions, RequestOutcome, Subscription } from '../bus.ts';
 import { deniedRequest } from '../protocol/permissions.ts';
 import { headerNames } from '../protocol/subjects.ts';
-import { type ArrivalGate, refusalMessage } from './arrival-gate.ts';
+import { type ArrivalGate, rejectionMessage } from './arrival-gate.ts';
 import { isPublishAcknowledgement } from './publish-acknowledgements.ts';
 
 /** The bus operations that requests and services depend on. */
 export interface BusCore extends Pick<Bus, 'payloadBytesMax' | 'publish' | 'createInbox'> {
   readonly gate: ArrivalGate;
-  subscribe(...asked: Parameters<Bus['subscribe']>): CoreSubscription;
+  subscribe(...parameters: Parameters<Bus['subscribe']>): CoreSubscription;
   /** Returns a unique subject token. On a real network it must be unguessable. */
   createToken(): string;
   setTimer(delayMs: number, fire: () => void): Cancellable;
@@ -78,7 +78,7 @@ export class RequestMux {
 
   /** Fails the open requests to this subject with `NOT_ALLOWED`, because no reply can arrive. */
   notAllowed(subject: string): void {
-    const { payload, headers } = refusalMessage('NOT_ALLOWED', deniedRequest(subject));
+    const { payload, headers } = rejectionMessage('NOT_ALLOWED', deniedRequest(subject));
     for (const [token, request] of [...this.#pending]) {
       if (request.subject !== subject) continue;
       const header = (name: string) => headers[name];

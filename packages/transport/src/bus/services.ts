@@ -18,7 +18,7 @@ import type {
 } from '../bus.ts';
 import type { ErrorCode } from '../protocol/error-table.ts';
 import { headerNames } from '../protocol/subjects.ts';
-import { refusalMessage } from './arrival-gate.ts';
+import { rejectionMessage } from './arrival-gate.ts';
 import { headerBytesOf } from './headers.ts';
 import type { BusCore, CoreSubscription } from './request-mux.ts';
 
@@ -94,28 +94,28 @@ function subscribeVerb(
   describe: () => object,
 ): readonly CoreSubscription[] {
   let secondOfLast = 0;
-  let answers = 0;
-  const answersTo = new Map<string, number>();
-  const answer = ({ reply }: BusMessage): void => {
+  let replies = 0;
+  const repliesTo = new Map<string, number>();
+  const respond = ({ reply }: BusMessage): void => {
     if (reply === null) return;
     const second = Math.floor(core.nowMs() / 1000);
     if (second !== secondOfLast) {
-      answers = 0;
-      answersTo.clear();
+      replies = 0;
+      repliesTo.clear();
     }
     secondOfLast = second;
     // The inbox prefix identifies the requester: `_INBOX.<user>` or `_INBOX.<connection>`.
-    const asker = reply.split('.', 2).join('.');
-    const own = (answersTo.get(asker) ?? 0) + 1;
-    const askers = answersTo.size + (own === 1 ? 1 : 0);
-    if (answers >= DISCOVERY_PER_SECOND_MAX && own > DISCOVERY_PER_SECOND_MAX / askers) return;
-    answers += 1;
-    answersTo.set(asker, own);
+    const requester = reply.split('.', 2).join('.');
+    const own = (repliesTo.get(requester) ?? 0) + 1;
+    const requesters = repliesTo.size + (own === 1 ? 1 : 0);
+    if (replies >= DISCOVERY_PER_SECOND_MAX && own > DISCOVERY_PER_SECOND_MAX / requesters) return;
+    replies += 1;
+    repliesTo.set(requester, own);
     core.publish(reply, new TextEncoder().encode(JSON.stringify(describe())));
   };
   const subject = `$SRV.${verb}`;
   return [subject, `${subject}.${serviceName}`, `${subject}.${serviceName}.${id}`].map((name) =>
-    core.subscribe(name, answer),
+    core.subscribe(name, respond),
   );
 }
 
@@ -145,7 +145,7 @@ function handle(core: BusCore, endpoint: ServiceEndpoint, request: ServiceReques
 }
 
 function reject(request: ServiceRequest, code: ErrorCode, message: string): void {
-  const { status, payload } = refusalMessage(code, message);
+  const { status, payload } = rejectionMessage(code, message);
   request.respondError(status, message, payload);
 }
 

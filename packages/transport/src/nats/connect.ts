@@ -3,7 +3,7 @@ import { unescape as percentDecode } from 'node:querystring';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CERTIFICATE_CODES, classifyError } from '@cairn/platform';
 import { errorRow } from '../protocol/error-table.ts';
-import { type CairnError, cairnError } from '../protocol/refusals.ts';
+import { type CairnError, cairnError } from '../protocol/rejections.ts';
 import type { NatsCredentials } from './credentials.ts';
 import { whatHasExpired } from './expiry.ts';
 import type { NatsTls } from './tls-settings.ts';
@@ -86,18 +86,19 @@ export function connectError(
   const expired = whatHasExpired({ ...options, credentials }, Date.now());
   const why = expired === null ? '' : ` ${expired}`;
   const where = options.servers.map(withoutSecrets).join(', ');
-  const refused = (what: string) =>
+  const loginFailure = (what: string) =>
     cairnError('NOT_AUTHENTICATED', { message: `NATS at ${where} ${what}` }, cause);
   const certFile = options.tls?.certFile;
   switch (failure.kind) {
     case 'notAuthenticated':
-      if (credentials.kind === 'none') return refused(`refuses a client without a login.${why}`);
-      return refused(`refuses this login.${why}`);
+      if (credentials.kind === 'none')
+        return loginFailure(`refuses a client without a login.${why}`);
+      return loginFailure(`refuses this login.${why}`);
     case 'certificateRefused':
-      if (certFile === undefined) return refused('requires a client certificate.');
-      return refused(`refuses the client certificate ${certFile}: ${failure.detail}.${why}`);
+      if (certFile === undefined) return loginFailure('requires a client certificate.');
+      return loginFailure(`refuses the client certificate ${certFile}: ${failure.detail}.${why}`);
     case 'handshakeRefused':
-      return refused(
+      return loginFailure(
         "refuses the TLS handshake. Either it requires a client certificate, or it supports none of this client's cipher suites.",
       );
     case 'notTrusted': {
@@ -113,12 +114,12 @@ export function connectError(
 }
 
 /** OpenSSL error codes which indicate that the server rejected the client certificate. */
-const REFUSAL_CODES = /ALERT_.*(CERT|UNKNOWN_CA|ACCESS_DENIED)/;
+const CERTIFICATE_ALERT_CODES = /ALERT_.*(CERT|UNKNOWN_CA|ACCESS_DENIED)/;
 
 /** `reason` is the description that OpenSSL gives. */
 export function dialFailureOf(error: Error & { code?: string; reason?: string }): DialFailure {
   const { code = '', message, reason = message } = error;
-  if (REFUSAL_CODES.test(code)) {
+  if (CERTIFICATE_ALERT_CODES.test(code)) {
     return { kind: 'certificateRefused', detail: reason.replace(/^.*alert /, '') };
   }
   if (code.endsWith('ALERT_HANDSHAKE_FAILURE')) return { kind: 'handshakeRefused' };

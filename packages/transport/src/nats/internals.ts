@@ -90,12 +90,12 @@ function parseOnArrival(protocol: NatsProtocol): void {
  * are answered in advance. A paused process sends nothing, so the server still drops it promptly.
  */
 function createKeepAlive(protocol: NatsProtocol): () => void {
-  let answeredAtMs = performance.now();
+  let pongAtMs = performance.now();
   return () => {
     const isDownloading = protocol.parser.msgBuf !== undefined;
     if (protocol.heartbeats.pendings.length > 0) protocol.heartbeats._reset();
-    if (!isDownloading || performance.now() - answeredAtMs < keepAliveMs) return;
-    answeredAtMs = performance.now();
+    if (!isDownloading || performance.now() - pongAtMs < keepAliveMs) return;
+    pongAtMs = performance.now();
     protocol.processPing();
   };
 }

@@ -19,11 +19,11 @@ const lookups = new Map<string, Promise<LookupAddress[]>>();
 export function lookUp(host: string): Promise<LookupAddress[]> {
   return getOrCreate(lookups, host, () => {
     const startMs = performance.now();
-    const answer = promisify(dns.lookup)(host, { all: true, hints: dns.ADDRCONFIG });
+    const addresses = promisify(dns.lookup)(host, { all: true, hints: dns.ADDRCONFIG });
     const forget = () => lookups.delete(host);
     const keep = () => setTimeout(forget, REUSE_FACTOR * (performance.now() - startMs)).unref();
-    answer.then(keep, forget);
-    return answer;
+    addresses.then(keep, forget);
+    return addresses;
   });
 }
 

@@ -51,7 +51,7 @@ import type {
   Subscription,
 } from '../bus.ts';
 import { bytesIn, isPieces, type Payload } from '../pieces.ts';
-import { cairnError } from '../protocol/refusals.ts';
+import { cairnError } from '../protocol/rejections.ts';
 import {
   connectError,
   credentialsOf,
@@ -325,13 +325,13 @@ class NatsBus implements PooledBus, ServerPool, BusCore {
     return addresses.length > 1 || this.protocol.info?.cluster ? addresses : [];
   }
 
-  async probe<T>(address: string, ask: (bus: Bus) => Promise<T>): Promise<T | null> {
+  async probe<T>(address: string, use: (bus: Bus) => Promise<T>): Promise<T | null> {
     const server = this.serverAt(address);
     const bus = server && (await connectProbe(this.options, server).catch(() => null));
     if (!bus) return null;
     this.probes.add(bus);
     try {
-      return this.closing ? null : await ask(bus);
+      return this.closing ? null : await use(bus);
     } finally {
       this.probes.delete(bus);
       await bus.close();
@@ -414,8 +414,8 @@ class NatsBus implements PooledBus, ServerPool, BusCore {
     return { close: () => native.unsubscribe(), drain };
   }
 
-  request(...asked: Parameters<Bus['request']>): Cancellable {
-    return this.mux.request(...asked);
+  request(...parameters: Parameters<Bus['request']>): Cancellable {
+    return this.mux.request(...parameters);
   }
 
   serve(definition: ServiceDefinition): Subscription {
@@ -443,7 +443,7 @@ class NatsBus implements PooledBus, ServerPool, BusCore {
     else queueMicrotask(finish);
   }
 
-  answerPings(): void {
+  sendPongs(): void {
     if (this.connected) this.protocol.processPing();
   }
 

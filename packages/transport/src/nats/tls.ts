@@ -4,7 +4,7 @@ import { isIP, type Socket } from 'node:net';
 import { finished } from 'node:stream/promises';
 import { checkServerIdentity } from 'node:tls';
 import { readInput, shownPath } from '@cairn/platform';
-import { cairnError } from '../protocol/refusals.ts';
+import { cairnError } from '../protocol/rejections.ts';
 import { systemReasonOf } from './credentials.ts';
 import type { NatsTls } from './tls-settings.ts';
 

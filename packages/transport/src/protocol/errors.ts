@@ -2,6 +2,6 @@
 export type { HeaderRecord } from '../bus.ts';
 export { isListOptionName, isVersionName } from '../compat/conditions.ts';
 export type { ErrorCode } from './error-table.ts';
-export { CairnError, cairnError, channelMismatch } from './refusals.ts';
-export { isRefusal } from './reply-checks.ts';
+export { CairnError, cairnError, channelMismatch } from './rejections.ts';
+export { isRejection } from './reply-checks.ts';
 export { headerNames } from './subjects.ts';

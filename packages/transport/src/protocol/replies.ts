@@ -39,7 +39,7 @@ export interface Receipt extends ChannelReply {
   /** A `.tlog-proof` file. The client library adds it to submissions with `certified: true`. */
   readonly proof?: string;
   /** Why `proof` is missing. The transaction is committed, and `prove` can fetch a proof later. */
-  readonly unproved?: RefusalError;
+  readonly unproved?: RejectionError;
 }
 
 const blockTime = count
@@ -82,7 +82,7 @@ export const batchConflictShape = object<BatchConflict>({
   sameBytes: boolean.describe('True if the committed transaction is identical to the item.'),
 });
 
-export interface RefusalError {
+export interface RejectionError {
   /** A stable code that applications can compare. `docs/reference/errors.md` lists all codes. */
   readonly code: ErrorCode;
   /** A human-readable message. Its wording may change between releases. */
@@ -109,24 +109,24 @@ export interface RefusalError {
 }
 
 /** A failed request. The transaction is in no block, unless `error.code` is `OUTCOME_UNKNOWN`. */
-export interface Refusal {
+export interface Rejection {
   /** The HTTP status code, from 400 to 599. */
   readonly status: number;
   readonly channel?: string;
   readonly channelId?: string;
   readonly id?: string;
-  readonly error: RefusalError;
+  readonly error: RejectionError;
 }
 
 /** Accepts any text, because later releases may add codes. */
 export const errorCodeShape = oneOf(errorCodes).accepting(text.accepts);
 
-export const refusalShape = object<Refusal>({
+export const rejectionShape = object<Rejection>({
   status: integer(400, 599),
   channel: text.optional().unchecked(),
   channelId: hash.optional().unchecked(),
   id: text.optional().unchecked(),
-  error: object<RefusalError>({
+  error: object<RejectionError>({
     code: errorCodeShape,
     message: text,
     retryable: boolean.describe('True if retrying with the same id may succeed.'),
@@ -164,19 +164,19 @@ export type OutcomeRange = {
   /** The id of the first transaction. Omitted if that transaction has no valid id. */
   readonly id?: string;
 } & (
-  | Pick<Refusal, 'status' | 'error'>
+  | Pick<Rejection, 'status' | 'error'>
   /** `index` is the position of the first transaction; the others follow. */
   | Pick<Receipt, 'block' | 'index' | 'blockHash' | 'timestampMs' | 'duplicate'>
 );
 
 /** The maximum size of one transaction's answer, as a JSON line or as a range. */
-export const ANSWER_BYTES_MAX = { line: 1024, range: 520 } as const;
+export const RESULT_BYTES_MAX = { line: 1024, range: 520 } as const;
 const REPLY_HEADER_BYTES_MAX = 4 * 1024;
 
 /** Returns how many answers fit in one message, given the server's `max_payload`. */
-export function answersMax(payloadBytesMax: number, form: keyof typeof ANSWER_BYTES_MAX): number {
+export function resultsMax(payloadBytesMax: number, form: keyof typeof RESULT_BYTES_MAX): number {
   const availableBytes = payloadBytesMax - REPLY_HEADER_BYTES_MAX;
-  return Math.max(1, Math.floor(availableBytes / ANSWER_BYTES_MAX[form]));
+  return Math.max(1, Math.floor(availableBytes / RESULT_BYTES_MAX[form]));
 }
 
 /**

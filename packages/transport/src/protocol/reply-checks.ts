@@ -5,8 +5,8 @@
  */
 import { utf8Decode } from '@cairn/ledger';
 import type { BusMessage } from '../bus.ts';
-import { refusal } from './refusals.ts';
-import { type Receipt, type Refusal, receiptShape, refusalShape } from './replies.ts';
+import { rejection } from './rejections.ts';
+import { type Receipt, type Rejection, receiptShape, rejectionShape } from './replies.ts';
 import { headerNames } from './subjects.ts';
 
 export interface RequestTarget {
@@ -41,16 +41,16 @@ export function jsonIn({ payload }: BusMessage): unknown {
 
 export const isReceipt: (value: unknown) => value is Receipt = receiptShape.accepts;
 
-export const isRefusal = refusalShape.accepts;
+export const isRejection = rejectionShape.accepts;
 
 /** Returns a message's rejection, `BAD_REPLY` for another service's error, or null for no error. */
-export function refusalIn(message: BusMessage): Refusal | null {
+export function rejectionIn(message: BusMessage): Rejection | null {
   const code = message.header(headerNames.errorCode);
   if (code === undefined) return null;
   const value = jsonIn(message);
-  if (isRefusal(value)) return value;
+  if (isRejection(value)) return value;
   const sentence = message.header(headerNames.error) ?? 'no reason given';
-  return refusal('BAD_REPLY', {
+  return rejection('BAD_REPLY', {
     message: `The reply is not from a Cairn orderer: status ${code}, ${sentence}.`,
   });
 }

@@ -69,7 +69,7 @@ export async function settled(bus: Bus): Promise<void> {
   subscription.close();
 }
 
-export function ask(
+export function request(
   bus: Bus,
   subject: string,
   payload = '',
@@ -80,8 +80,8 @@ export function ask(
   });
 }
 
-export async function askText(bus: Bus, subject: string, payload = ''): Promise<string> {
-  const outcome = await ask(bus, subject, payload);
+export async function requestText(bus: Bus, subject: string, payload = ''): Promise<string> {
+  const outcome = await request(bus, subject, payload);
   return outcome.kind === 'reply' ? textOf(outcome.message) : outcome.kind;
 }
 
@@ -235,7 +235,7 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
 
     test('immediately answers a request that has no responders', async () => {
       const bus = await connect();
-      expect(await ask(bus, 'nobody.home')).toEqual({ kind: 'noResponders' });
+      expect(await request(bus, 'nobody.home')).toEqual({ kind: 'noResponders' });
     });
 
     test('tells a publisher with a reply subject that there are no subscribers', async () => {
@@ -251,7 +251,7 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
     test('times out an unanswered request', async () => {
       const bus = await connect();
       bus.subscribe('silent', () => {});
-      expect(await ask(bus, 'silent', '', { timeoutMs: 50 })).toEqual({ kind: 'timeout' });
+      expect(await request(bus, 'silent', '', { timeoutMs: 50 })).toEqual({ kind: 'timeout' });
     });
 
     test('answers a ping after the queued messages, or when it is closed', async () => {
@@ -292,10 +292,10 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
           bus.publish(reply ?? '', bytesOf(text));
         }
       });
-      const outcome = await ask(bus, 'captured');
-      const answer =
+      const outcome = await request(bus, 'captured');
+      const reply =
         outcome.kind === 'reply' ? new TextDecoder().decode(outcome.message.payload) : '';
-      expect(answer).toContain('"status":200');
+      expect(reply).toContain('"status":200');
     });
 
     test('never answers a cancelled request', async () => {
@@ -359,7 +359,7 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
         expect(publisher.publish('news', bytesOf(`lost ${number}`))).toBe(false);
         await new Promise((resolve) => setTimeout(resolve, 10));
       }
-      expect(await ask(publisher, 'news')).toEqual({ kind: 'disconnected' });
+      expect(await request(publisher, 'news')).toEqual({ kind: 'disconnected' });
       await given.world.startServer();
       await eventually(() => publisher.connected && subscriber.connected);
       await settled(subscriber);
@@ -377,15 +377,15 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
       server.subscribe('silent', () => {});
       server.serve(serviceAt('door', echo));
       await settled(server);
-      expect(await askText(bus, 'door', 'before')).toBe('before');
-      const open = ask(bus, 'silent', '', { timeoutMs: 60_000 });
+      expect(await requestText(bus, 'door', 'before')).toBe('before');
+      const open = request(bus, 'silent', '', { timeoutMs: 60_000 });
       await settled(bus);
       await given.world.stopServer();
       expect(await open).toEqual({ kind: 'disconnected' });
       await given.world.startServer();
       await eventually(() => bus.connected && server.connected);
       await settled(server);
-      expect(await askText(bus, 'door', 'after')).toBe('after');
+      expect(await requestText(bus, 'door', 'after')).toBe('after');
     });
 
     test('lets an orderer publish only as itself', async () => {
@@ -441,9 +441,9 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
     test('immediately reports a request that the server denies as not allowed', async () => {
       const alice = await connect('alice');
       const outcomes = await Promise.all([
-        ask(alice, subjects.admin('orderer1', 'stop'), '', { timeoutMs: 60_000 }),
-        ask(alice, subjects.admin('orderer1', 'stop'), '', { timeoutMs: 60_000 }),
-        ask(alice, subjects.info('mychannel')),
+        request(alice, subjects.admin('orderer1', 'stop'), '', { timeoutMs: 60_000 }),
+        request(alice, subjects.admin('orderer1', 'stop'), '', { timeoutMs: 60_000 }),
+        request(alice, subjects.info('mychannel')),
       ]);
       expect(outcomes.map(({ kind }) => kind)).toEqual(['reply', 'reply', 'noResponders']);
       const [first] = outcomes;
@@ -462,8 +462,8 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
       orderer.serve(serviceAt(ofUsers.infoFrom('mychannel', 'orderer1'), echo));
       await settled(orderer);
       const own = subjectsOf('cairn', 'alice');
-      expect(await askText(alice, own.info('mychannel'), 'any')).toBe('any');
-      expect(await askText(alice, own.infoFrom('mychannel', 'orderer1'), 'one')).toBe('one');
+      expect(await requestText(alice, own.info('mychannel'), 'any')).toBe('any');
+      expect(await requestText(alice, own.infoFrom('mychannel', 'orderer1'), 'one')).toBe('one');
     });
 
     test('lets a user query an orderer, and send exactly one acknowledgement for each message from that orderer', async () => {
@@ -493,19 +493,19 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
       const bus = await connect();
       bus.serve(serviceAt('door', echo));
       await settled(bus);
-      await askText(bus, 'door', 'x');
-      const ping = JSON.parse(await askText(bus, '$SRV.PING'));
+      await requestText(bus, 'door', 'x');
+      const ping = JSON.parse(await requestText(bus, '$SRV.PING'));
       expect(ping).toMatchObject({
         type: 'io.nats.micro.v1.ping_response',
         name: 'cairn',
         version: '1.2.3',
         metadata: { channel: 'mychannel', orderer: 'orderer1' },
       });
-      const info = JSON.parse(await askText(bus, '$SRV.INFO.cairn'));
+      const info = JSON.parse(await requestText(bus, '$SRV.INFO.cairn'));
       expect(info.endpoints).toEqual([
         { name: 'door', subject: 'door', queue_group: 'q', metadata: { verb: 'door' } },
       ]);
-      const statistics = JSON.parse(await askText(bus, `$SRV.STATS.cairn.${ping.id}`));
+      const statistics = JSON.parse(await requestText(bus, `$SRV.STATS.cairn.${ping.id}`));
       expect(statistics.endpoints[0]).toMatchObject({ num_requests: 1, num_errors: 0 });
     });
 
@@ -521,7 +521,7 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
         );
       }
       await settled(bus);
-      for (let number = 0; number < 40; number++) await askText(bus, 'door', 'x');
+      for (let number = 0; number < 40; number++) await requestText(bus, 'door', 'x');
       expect((counts[0] ?? 0) + (counts[1] ?? 0)).toBe(40);
       expect(Math.min(...counts)).toBeGreaterThan(0);
     });
@@ -534,12 +534,12 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
         ),
       );
       await settled(bus);
-      const outcome = await ask(bus, 'door');
+      const outcome = await request(bus, 'door');
       if (outcome.kind !== 'reply') throw new Error(outcome.kind);
       expect(outcome.message.header('Nats-Service-Error-Code')).toBe('503');
       expect(outcome.message.header('Nats-Service-Error')).toBe('no leader now');
       expect(textOf(outcome.message)).toBe('{"status":503}');
-      const statistics = JSON.parse(await askText(bus, '$SRV.STATS.cairn'));
+      const statistics = JSON.parse(await requestText(bus, '$SRV.STATS.cairn'));
       expect(statistics.endpoints[0]).toMatchObject({
         num_requests: 1,
         num_errors: 1,
@@ -560,13 +560,13 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
       );
       await settled(bus);
       const outcomes = await Promise.all(
-        Array.from({ length: 20 }, () => ask(client, 'door', 'x', { timeoutMs: 2000 })),
+        Array.from({ length: 20 }, () => request(client, 'door', 'x', { timeoutMs: 2000 })),
       );
       expect(outcomes.filter((outcome) => outcome.kind === 'timeout')).toEqual([]);
       expect(outcomes.filter((outcome) => outcome.kind === 'reply')).toHaveLength(handled);
       expect(handled).toBeGreaterThan(0);
-      expect(await ask(client, 'door')).toEqual({ kind: 'noResponders' });
-      expect(await ask(client, '$SRV.PING.cairn')).toEqual({ kind: 'noResponders' });
+      expect(await request(client, 'door')).toEqual({ kind: 'noResponders' });
+      expect(await request(client, '$SRV.PING.cairn')).toEqual({ kind: 'noResponders' });
     });
 
     test('does not let a requester choose the subject on which an orderer publishes', async () => {
@@ -589,13 +589,13 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
       let received = 0;
       bus.subscribe('news', () => received++);
       await settled(bus);
-      const open = ask(bus, 'news.silent', '', { timeoutMs: 60_000 });
+      const open = request(bus, 'news.silent', '', { timeoutMs: 60_000 });
       await bus.close();
       await bus.close();
       expect(['disconnected', 'noResponders']).toContain((await open).kind);
       expect(bus.connected).toBe(false);
       expect(bus.publish('news', bytesOf(''))).toBe(false);
-      expect(await ask(bus, 'news')).toEqual({ kind: 'disconnected' });
+      expect(await request(bus, 'news')).toEqual({ kind: 'disconnected' });
       other.publish('news', bytesOf(''));
       await settled(other);
       expect(received).toBe(0);

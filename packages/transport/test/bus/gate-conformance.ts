@@ -3,12 +3,12 @@ import { describe, expect, test } from 'vitest';
 import { HEADER_BLOCK_BYTES_MAX } from '../../src/bus/arrival-gate.ts';
 import type { BusMessage } from '../../src/index.ts';
 import {
-  ask,
-  askText,
   type BusWorld,
   bytesOf,
   echo,
   eventually,
+  request,
+  requestText,
   serviceAt,
   settled,
   textOf,
@@ -39,7 +39,7 @@ export function describeGate(name: string, openWorld: () => Promise<BusWorld>): 
       await eventually(() => reasons.length === 3 * replies.length);
       expect(new Set(reasons)).toEqual(new Set(['badReply']));
       expect(received).toBe(0);
-      expect(await askText(bus, 'door', 'still here')).toBe('still here');
+      expect(await requestText(bus, 'door', 'still here')).toBe('still here');
     });
 
     test('rejects an oversized header block, regardless of its content', async () => {
@@ -48,8 +48,8 @@ export function describeGate(name: string, openWorld: () => Promise<BusWorld>): 
       const handled: (string | undefined)[] = [];
       bus.serve(serviceAt('door', (request) => handled.push(request.header('Nats-Msg-Id'))));
       const inbox = bus.createInbox();
-      const answers: BusMessage[] = [];
-      bus.subscribe(inbox, (message) => answers.push(message));
+      const replies: BusMessage[] = [];
+      bus.subscribe(inbox, (message) => replies.push(message));
       await settled(bus);
       const headed = (lines: string) => ({
         subject: 'door',
@@ -63,11 +63,11 @@ export function describeGate(name: string, openWorld: () => Promise<BusWorld>): 
         headed(`X:${'y'.repeat(most - 3)}\r\n`),
         headed(many.join('')),
       );
-      await eventually(() => answers.length === 2);
+      await eventually(() => replies.length === 2);
       expect(handled).toEqual(['17']);
       expect(reasons).toEqual(['longHeaders', 'longHeaders']);
-      expect(answers[0]!.header('Nats-Service-Error-Code')).toBe('400');
-      expect(JSON.parse(textOf(answers[0]!)).error.code).toBe('BAD_HEADER');
+      expect(replies[0]!.header('Nats-Service-Error-Code')).toBe('400');
+      expect(JSON.parse(textOf(replies[0]!)).error.code).toBe('BAD_HEADER');
     });
 
     test('parses malformed headers as far as possible', async () => {
@@ -106,7 +106,7 @@ export function describeGate(name: string, openWorld: () => Promise<BusWorld>): 
       await settled(bus);
       bus.publish('news', bytesOf('one'));
       bus.publish('news', bytesOf('two'));
-      const outcome = await ask(bus, 'door');
+      const outcome = await request(bus, 'door');
       if (outcome.kind !== 'reply') throw new Error(outcome.kind);
       expect(outcome.message.header('Nats-Service-Error-Code')).toBe('500');
       expect(JSON.parse(textOf(outcome.message)).error.code).toBe('INTERNAL');
@@ -125,13 +125,13 @@ export function describeGate(name: string, openWorld: () => Promise<BusWorld>): 
       const roomy = { ...endpoint!, name: 'roomy', subject: 'roomy', payloadBytesMax: 2_000 };
       bus.serve({ ...definition, endpoints: [endpoint!, roomy] });
       await settled(bus);
-      expect(await askText(bus, 'door', 'x'.repeat(1_024))).toHaveLength(1_024);
-      expect(await askText(bus, 'roomy', 'x'.repeat(2_000))).toHaveLength(2_000);
-      const refused = [
-        await askText(bus, 'door', 'x'.repeat(1_025)),
-        await askText(bus, 'roomy', 'x'.repeat(2_001)),
+      expect(await requestText(bus, 'door', 'x'.repeat(1_024))).toHaveLength(1_024);
+      expect(await requestText(bus, 'roomy', 'x'.repeat(2_000))).toHaveLength(2_000);
+      const rejected = [
+        await requestText(bus, 'door', 'x'.repeat(1_025)),
+        await requestText(bus, 'roomy', 'x'.repeat(2_001)),
       ];
-      expect(refused.map((text) => JSON.parse(text).error)).toEqual([
+      expect(rejected.map((text) => JSON.parse(text).error)).toEqual([
         expect.objectContaining({
           code: 'MALFORMED_REQUEST',
           message: 'The request has 1025 bytes; door takes at most 1024.',

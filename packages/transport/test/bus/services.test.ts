@@ -12,26 +12,26 @@ function steppedWorld() {
     advance: (ms: number) => {
       nowMs += ms;
     },
-    ask(subject: string): BusMessage[] {
-      const answers: BusMessage[] = [];
+    call(subject: string): BusMessage[] {
+      const replies: BusMessage[] = [];
       const inbox = bus.createInbox();
-      bus.subscribe(inbox, (message) => answers.push(message));
+      bus.subscribe(inbox, (message) => replies.push(message));
       bus.publish(subject, bytesOf(''), { reply: inbox });
-      return answers;
+      return replies;
     },
   };
 }
 
 test('a delayed reply counts its processing time, and an unanswered request counts none', () => {
-  const { bus, advance, ask } = steppedWorld();
+  const { bus, advance, call } = steppedWorld();
   const waiting: ServiceRequest[] = [];
   bus.serve(serviceAt('door', (request) => waiting.push(request)));
-  const answers = ask('door');
-  ask('door');
+  const replies = call('door');
+  call('door');
   advance(12);
   waiting[0]?.respond(bytesOf('late'));
-  expect(answers.map(textOf)).toEqual(['late']);
-  const [statistics] = ask('$SRV.STATS').map((message) => JSON.parse(textOf(message)));
+  expect(replies.map(textOf)).toEqual(['late']);
+  const [statistics] = call('$SRV.STATS').map((message) => JSON.parse(textOf(message)));
   expect(statistics.started).toBe('1970-01-01T00:16:40.000Z');
   expect(statistics.endpoints).toEqual([
     {
@@ -61,44 +61,44 @@ test('a message without a reply subject is handled, and answering it does nothin
 });
 
 test('every instance answers discovery, each under its own id', () => {
-  const { bus, ask } = steppedWorld();
+  const { bus, call } = steppedWorld();
   bus.serve(serviceAt('door', () => {}));
   bus.serve(serviceAt('door', () => {}));
-  const ids = ask('$SRV.PING.cairn').map((message) => JSON.parse(textOf(message)).id);
+  const ids = call('$SRV.PING.cairn').map((message) => JSON.parse(textOf(message)).id);
   expect(new Set(ids).size).toBe(2);
-  expect(ask(`$SRV.INFO.cairn.${ids[0]}`)).toHaveLength(1);
+  expect(call(`$SRV.INFO.cairn.${ids[0]}`)).toHaveLength(1);
 });
 
 test('a released request can still be answered, but its payload cannot be read', () => {
-  const { bus, ask } = steppedWorld();
+  const { bus, call } = steppedWorld();
   const waiting: ServiceRequest[] = [];
   bus.serve(serviceAt('door', (request) => waiting.push(request)));
-  const answers = ask('door');
+  const replies = call('door');
   waiting[0]!.release();
   expect(() => waiting[0]!.payload).toThrow('cannot be read after it is released');
   waiting[0]!.respond(bytesOf('late'));
-  expect(answers.map(textOf)).toEqual(['late']);
+  expect(replies.map(textOf)).toEqual(['late']);
 });
 
 test('a client that polls discovery in a loop does not hide services from other clients', () => {
   const { bus, advance } = steppedWorld();
   bus.serve(serviceAt('door', () => {}));
-  const answersTo = { clumsy: 0, billing: 0 };
+  const repliesTo = { clumsy: 0, billing: 0 };
   for (const user of ['clumsy', 'billing'] as const) {
     bus.subscribe(`_INBOX.${user}.*`, () => {
-      answersTo[user] += 1;
+      repliesTo[user] += 1;
     });
   }
-  const ask = (user: string, times: number): void => {
+  const request = (user: string, times: number): void => {
     for (let time = 0; time < times; time++) {
       bus.publish('$SRV.PING.cairn', bytesOf(''), { reply: `_INBOX.${user}.${time}` });
     }
   };
-  ask('clumsy', 3_000);
-  ask('billing', 3);
-  ask('clumsy', 3_000);
-  expect(answersTo).toEqual({ clumsy: 500, billing: 3 });
+  request('clumsy', 3_000);
+  request('billing', 3);
+  request('clumsy', 3_000);
+  expect(repliesTo).toEqual({ clumsy: 500, billing: 3 });
   advance(1_000);
-  ask('clumsy', 1);
-  expect(answersTo.clumsy).toBe(501);
+  request('clumsy', 1);
+  expect(repliesTo.clumsy).toBe(501);
 });

@@ -28,7 +28,7 @@ test('a table returns exactly the matching entries, in insertion order', () => {
     .array(fc.constantFrom('a', 'b'), { minLength: 1, maxLength: 3 })
     .map((tokens) => tokens.join('.'));
   fc.assert(
-    fc.property(fc.array(pattern), fc.array(fc.nat()), subject, (patterns, removals, asked) => {
+    fc.property(fc.array(pattern), fc.array(fc.nat()), subject, (patterns, removals, requested) => {
       const table = new SubjectTable<number>();
       const entries = patterns.map((text, number) => ({
         text,
@@ -38,9 +38,9 @@ test('a table returns exactly the matching entries, in insertion order', () => {
       const removed = new Set(removals.map((position) => position % (patterns.length || 1)));
       for (const position of removed) entries[position]?.remove();
       const expected = entries
-        .filter(({ text, number }) => !removed.has(number) && matchesSubject(text, asked))
+        .filter(({ text, number }) => !removed.has(number) && matchesSubject(text, requested))
         .map(({ number }) => number);
-      expect(table.find(asked)).toEqual(expected);
+      expect(table.find(requested)).toEqual(expected);
     }),
   );
 });

@@ -139,7 +139,7 @@ test('a process that answers pings in advance stays connected while its event lo
   const [busy, stuck] = [await watch('busy'), await watch('stuck')];
   const neverWoken = new Int32Array(new SharedArrayBuffer(4));
   for (let step = 0; step < 200; step++) {
-    busy.bus.answerPings?.();
+    busy.bus.sendPongs?.();
     Atomics.wait(neverWoken, 0, 0, 20);
   }
   await eventually(() => stuck.states.includes(false));

@@ -350,11 +350,11 @@ test('a bug in the library causes a warning, and the application keeps running',
 
 test('the next reply subject cannot be guessed from earlier ones', async () => {
   const server = await startServer();
-  const [asker, stranger, service] = await Promise.all([1, 2, 3].map(() => connect(server)));
+  const [requester, stranger, service] = await Promise.all([1, 2, 3].map(() => connect(server)));
   const replySubjects: string[] = [];
-  const ask = () =>
+  const request = () =>
     new Promise<string>((resolve) => {
-      asker!.request('question', bytesOf(''), { timeoutMs: 5000 }, (outcome) =>
+      requester!.request('question', bytesOf(''), { timeoutMs: 5000 }, (outcome) =>
         resolve(outcome.kind === 'reply' ? textOf(outcome.message) : outcome.kind),
       );
     });
@@ -372,7 +372,7 @@ test('the next reply subject cannot be guessed from earlier ones', async () => {
   });
   service!.flush();
   await settled(service!);
-  for (let round = 0; round < 3; round++) expect(await ask()).toBe('the truth');
+  for (let round = 0; round < 3; round++) expect(await request()).toBe('the truth');
   expect(new Set(replySubjects).size).toBe(3);
   for (const subject of replySubjects) expect(subject.split('.').at(-1)).toMatch(/^[\w-]{36}$/);
 });
@@ -388,8 +388,8 @@ test("a plain client discovers the services with its library's tools", async () 
   const bare = await connectBare({ servers: server.url });
   cleanups.push(() => bare.close());
   expect((await bare.request('door', 'hello')).string()).toBe('hello');
-  const refused = await bare.request('other');
-  expect(refused.headers?.get('Nats-Service-Error-Code')).toBe('503');
+  const rejected = await bare.request('other');
+  expect(rejected.headers?.get('Nats-Service-Error-Code')).toBe('503');
   const client = bare.services.client();
   const [pings, infos, stats] = [[], [], []] as object[][];
   for await (const ping of await client.ping('cairn')) pings?.push(ping);

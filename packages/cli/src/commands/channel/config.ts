@@ -30,7 +30,7 @@ import {
 } from '@cairn/cluster';
 import { type Approval, type ChannelSettings, type Signer, settingsOf } from '@cairn/ledger';
 import { writeFile, writeOutput } from '@cairn/platform/files';
-import { describeFailure, formatCount, refused, usageError } from '@cairn/toolkit';
+import { describeFailure, formatCount, rejected, usageError } from '@cairn/toolkit';
 import { CairnError, cairnError } from '@cairn/transport';
 import { editUntilAccepted } from '../../editor.ts';
 import type { CommandSession, Result } from '../../framework/command.ts';
@@ -253,7 +253,7 @@ export async function editConfig(input: ChannelInput, session: CommandSession): 
           writeFile(kept, formatChangeFile({ ...change, approvals }));
           const message = `${error.message} The change is saved in ${kept}. Have the others sign it with "cairn channel config sign", then apply it.`;
           // Return the error instead of throwing it, because there is nothing to fix in the editor.
-          return { failure: refused(message) };
+          return { failure: rejected(message) };
         });
       }),
   );

@@ -30,7 +30,7 @@ export interface CreateInput extends ConnectionInput, CreationRequest {
   readonly json: boolean;
 }
 
-function unaskedNotes(channel: string, unasked: readonly string[]): string[] {
+function unreachedWarnings(channel: string, unasked: readonly string[]): string[] {
   const warning = `${unasked.join(', ')} did not respond, and may already have a channel named ${channel}. Check "cairn status" once all orderers are back, before applications use this name.`;
   return unasked.length === 0 ? [] : [warningLine(warning)];
 }
@@ -60,7 +60,7 @@ function resultOf(report: CreationReport): Result {
       unasked,
     },
     text: `${tick} ${describeCreation(report)} (${channelId})`,
-    notes: [...notes, ...(outcome === 'founded' ? unaskedNotes(channel, unasked) : [])],
+    notes: [...notes, ...(outcome === 'founded' ? unreachedWarnings(channel, unasked) : [])],
   };
 }
 
@@ -109,7 +109,7 @@ async function propose(
   return {
     json,
     text: [describeProposal(organizations, channelId, config), done],
-    notes: unaskedNotes(config.channel, unasked),
+    notes: unreachedWarnings(config.channel, unasked),
   };
 }
 

@@ -42,12 +42,12 @@ class Rejection extends Error {
   }
 }
 
-type Answer = { readonly status: Status; readonly info: string };
+type BroadcastResponse = { readonly status: Status; readonly info: string };
 
 export async function broadcast(options: Service, { messages, send }: Call): Promise<void> {
-  const open: Promise<Answer>[] = [];
+  const open: Promise<BroadcastResponse>[] = [];
   /** Sends the oldest pending response. Returns false if the stream must be closed. */
-  const answerFirst = async (): Promise<boolean> => {
+  const respondToFirst = async (): Promise<boolean> => {
     const { status, info } = (await open.shift())!;
     await send(broadcastResponse.write({ status: statuses[status], info }));
     return status === 'SUCCESS';
@@ -63,27 +63,27 @@ export async function broadcast(options: Service, { messages, send }: Call): Pro
   let next = readNext();
   for (;;) {
     const isReady = open.length < IN_FLIGHT_MAX;
-    const first = open[0]?.then(() => 'answer' as const);
+    const first = open[0]?.then(() => 'response' as const);
     const event = await Promise.race([...(isReady ? [next] : []), ...(first ? [first] : [])]);
-    if (event === 'answer') {
-      if (!(await answerFirst())) return;
+    if (event === 'response') {
+      if (!(await respondToFirst())) return;
     } else if (event.done === true) {
-      while (open.length > 0) if (!(await answerFirst())) return;
+      while (open.length > 0) if (!(await respondToFirst())) return;
       return;
     } else {
-      open.push(answerTo(options, event.value));
+      open.push(handleEnvelope(options, event.value));
       next = readNext();
     }
   }
 }
 
-async function answerTo(options: Service, message: Buffer): Promise<Answer> {
+async function handleEnvelope(options: Service, message: Buffer): Promise<BroadcastResponse> {
   const { metrics, log } = options;
   const labels = { channel: 'unknown', type: 'unknown' };
   let transaction = '';
   const beganMs = performance.now();
   let checkedMs: number | null = null;
-  let answer: Answer = { status: 'SUCCESS', info: '' };
+  let response: BroadcastResponse = { status: 'SUCCESS', info: '' };
   try {
     const bytes = inOrder(message);
     const read = readEnvelope(bytes);
@@ -94,19 +94,19 @@ async function answerTo(options: Service, message: Buffer): Promise<Answer> {
     checkedMs = performance.now();
     await order();
   } catch (error) {
-    answer = answerFor(error, log);
-    const [status, reason] = [statuses[answer.status], answer.info];
+    response = responseFor(error, log);
+    const [status, reason] = [statuses[response.status], response.info];
     const denial = error instanceof Rejection ? error.denial : null;
     log.warn({ ...labels, transaction, status, reason, ...denial }, 'Rejected a transaction');
   }
-  const all = { channel: labels.channel, type: labels.type, status: answer.status };
+  const all = { channel: labels.channel, type: labels.type, status: response.status };
   const endedMs = performance.now();
   metrics.add('broadcast_processed_count', all);
   metrics.add('broadcast_validate_duration', all, ((checkedMs ?? endedMs) - beganMs) / 1_000);
   if (checkedMs !== null) {
     metrics.add('broadcast_enqueue_duration', all, (endedMs - checkedMs) / 1_000);
   }
-  return answer;
+  return response;
 }
 
 const typeNames = new Map<bigint, string>([
@@ -115,7 +115,7 @@ const typeNames = new Map<bigint, string>([
   [headerTypes.endorserTransaction, 'ENDORSER_TRANSACTION'],
 ]);
 
-function answerFor(error: unknown, log: Log): Answer {
+function responseFor(error: unknown, log: Log): BroadcastResponse {
   if (error instanceof Rejection) return { status: error.status, info: error.message };
   if (error instanceof Rejected) return { status: 'BAD_REQUEST', info: error.message };
   if (error instanceof CairnError) {

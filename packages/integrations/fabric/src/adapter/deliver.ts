@@ -20,7 +20,7 @@ export async function deliver(options: Service, call: Call): Promise<void> {
   metrics.add('deliver_streams_opened');
   try {
     for await (const message of call.messages) {
-      const status = await answer(options, call, message);
+      const status = await handle(options, call, message);
       if (call.signal.aborted) return;
       await call.send(deliverResponse.write({ status: statuses[status] }));
       if (status !== 'SUCCESS') return;
@@ -30,7 +30,7 @@ export async function deliver(options: Service, call: Call): Promise<void> {
   }
 }
 
-async function answer(options: Service, call: Call, message: Buffer): Promise<Status> {
+async function handle(options: Service, call: Call, message: Buffer): Promise<Status> {
   try {
     const request = readEnvelope(inOrder(message));
     requireFresh(options, call, message);

@@ -362,14 +362,14 @@ export class FollowedChannel {
       const step = derive(this.#state, id, bytes, known);
       this.#storeBlocks(step.before, place(index));
       this.#storeBlocks(step.after, place(index + 1));
-      if (order !== undefined) order.outcome = step.refusal;
+      if (order !== undefined) order.outcome = step.rejection;
       this.#checkSigner();
-      if (step.refusal === null) {
+      if (step.rejection === null) {
         if (this.#state.pending.length === 1) this.#times.firstAtMs = nowMs;
         this.#times.lastAtMs = nowMs;
         if (!id.startsWith('cut-')) this.#pacer.record(cairn.timestampMs);
       } else if (!id.startsWith('cut-')) {
-        const fields = { transaction: id, reason: step.refusal };
+        const fields = { transaction: id, reason: step.rejection };
         this.#options.log.warn(fields, 'Ordered by Cairn but excluded from the Fabric chain');
       }
     }

@@ -55,7 +55,7 @@ async function join(adapter: Adapter, request: IncomingMessage): Promise<Reply> 
   }
 }
 
-async function answer(adapter: Adapter, request: IncomingMessage): Promise<Reply> {
+async function handle(adapter: Adapter, request: IncomingMessage): Promise<Reply> {
   const { method } = request;
   const [url = ''] = (request.url ?? '').split('?');
   if (url === ROOT) {
@@ -91,7 +91,7 @@ export function createParticipationServer(
   const ca = clientAuthorities && [...clientAuthorities];
   const tls = { cert, key, ca, requestCert: true, rejectUnauthorized: true };
   return createServer(tls, async (request, response) => {
-    const { status, body, headers } = await answer(adapter, request).catch((error: unknown) => {
+    const { status, body, headers } = await handle(adapter, request).catch((error: unknown) => {
       onError(error);
       return failed(500, 'The request failed.');
     });

@@ -85,13 +85,13 @@ export class OrderedLog {
 
   #submit(payload: Uint8Array | string, id: string): Partial<Receipt> {
     const details = { channel: 'trial', channelId: 'ab'.repeat(32), id };
-    const refuse = (code: 'NO_LEADER' | 'ID_CONFLICT', retryable: boolean): CairnError =>
+    const reject = (code: 'NO_LEADER' | 'ID_CONFLICT', retryable: boolean): CairnError =>
       new CairnError({
         ...details,
         status: 503,
         error: { code, message: code, retryable },
       } as never);
-    if (this.isDown) throw refuse('NO_LEADER', true);
+    if (this.isDown) throw reject('NO_LEADER', true);
     const bytes = Buffer.from(payload);
     const before = this.#places.get(id);
     if (before === undefined) {
@@ -100,7 +100,7 @@ export class OrderedLog {
       return { ...details, block: this.#blocks.length - 1, index: 0, duplicate: false };
     }
     const [first] = this.#blocks[before] as readonly Ordered[];
-    if (!first!.payload.equals(bytes)) throw refuse('ID_CONFLICT', false);
+    if (!first!.payload.equals(bytes)) throw reject('ID_CONFLICT', false);
     return { ...details, block: before, index: 0, duplicate: true };
   }
 

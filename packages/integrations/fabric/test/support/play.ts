@@ -17,8 +17,8 @@ export function play(first: Buffer, events: readonly Event[]): Played {
       blocks.push(...processConfigBlock(state, event.config === 'recovered'));
       continue;
     }
-    const { before, after, refusal } = derive(state, event.id, event.bytes);
-    taken.push(refusal === null);
+    const { before, after, rejection } = derive(state, event.id, event.bytes);
+    taken.push(rejection === null);
     blocks.push(...before, ...after);
   }
   return {

@@ -16,35 +16,39 @@ import {
   isAbout,
   isCount,
   isReceipt,
-  isRefusal,
+  isRejection,
   parseJson,
   type RangesReply,
   type Receipt,
-  type Refusal,
-  refusal,
+  type Rejection,
+  rejection,
 } from '@cairn/transport';
 import type { ChannelPin } from '../pin.ts';
 import type { Pending } from './pending.ts';
-import { type Answer, answerOfRefusal } from './verdict.ts';
+import { type AttemptResult, resultOfRejection } from './verdict.ts';
 
-export type Answers = readonly Answer[];
+export type AttemptResults = readonly AttemptResult[];
 
 /** Returns one answer per submission of a request. An atomic batch is a single submission. */
-export function answersFor(
+export function resultsFor(
   pin: ChannelPin,
   open: readonly Pending[],
   message: BusMessage,
-): Answers {
+): AttemptResults {
   const batchIds = open[0]?.batch?.ids;
-  const answers = answersIn(pin, batchIds ?? open.map(({ id }) => id), message);
-  return batchIds === undefined ? answers : [answerToBatch(pin.channel, batchIds, answers)];
+  const results = resultsIn(pin, batchIds ?? open.map(({ id }) => id), message);
+  return batchIds === undefined ? results : [resultOfBatch(pin.channel, batchIds, results)];
 }
 
-function answerToBatch(channel: string, ids: readonly string[], answers: Answers): Answer {
-  const first = answers[0]!;
+function resultOfBatch(
+  channel: string,
+  ids: readonly string[],
+  results: AttemptResults,
+): AttemptResult {
+  const first = results[0]!;
   if (first.kind === 'receipt') {
     const { block, index } = first.receipt;
-    const isWhole = answers.every(
+    const isWhole = results.every(
       (each, at) =>
         each.kind === 'receipt' &&
         each.receipt.block === block &&
@@ -52,12 +56,12 @@ function answerToBatch(channel: string, ids: readonly string[], answers: Answers
     );
     return isWhole ? first : invalidReply(channel, 'it acknowledges only part of an atomic batch');
   }
-  const { id, error } = first.refusal;
+  const { id, error } = first.rejection;
   // A follower that runs an older release also sends this rejection, so the rejection does not
   // prove that the leader rejected the batch.
   if (error.code === 'MALFORMED_REQUEST') {
     const message = `An orderer of ${channel} runs a release without atomic batches. Upgrade all members of the channel to 0.7 or later.`;
-    return { kind: 'silence', refusal: refusal('ORDERER_TOO_OLD', { channel, message }) };
+    return { kind: 'silence', rejection: rejection('ORDERER_TOO_OLD', { channel, message }) };
   }
   const { conflicts = [] } = error;
   const isOwn = id === ids[0] && conflicts.every((each) => each.id === ids[each.item]);
@@ -66,68 +70,72 @@ function answerToBatch(channel: string, ids: readonly string[], answers: Answers
 }
 
 /** Returns one answer per id, validating each separately. */
-export function answersIn(pin: ChannelPin, ids: readonly string[], message: BusMessage): Answers {
+export function resultsIn(
+  pin: ChannelPin,
+  ids: readonly string[],
+  message: BusMessage,
+): AttemptResults {
   const { channel } = pin;
   const lines = utf8Decode(message.payload)?.split('\n');
   if (lines === undefined) return forAll(ids, invalidReply(channel, 'the reply is not UTF-8'));
   if (lines.at(-1) === '') lines.pop();
   const values = lines.map(parseJson);
   if (message.header(headerNames.errorCode) !== undefined && lines.length === 1) {
-    return forAll(ids, answerToAll(pin, values[0]));
+    return forAll(ids, resultForAll(pin, values[0]));
   }
-  if (lines.length === 1 && isRanges(values[0])) return answersInRanges(pin, ids, values[0]);
+  if (lines.length === 1 && isRanges(values[0])) return resultsInRanges(pin, ids, values[0]);
   if (lines.length !== ids.length) {
     const found = `${lines.length} lines for ${ids.length} transactions`;
     return forAll(ids, invalidReply(channel, `the reply has ${found}`));
   }
-  return ids.map((id, index) => answerTo(pin, id, values[index]));
+  return ids.map((id, index) => resultFor(pin, id, values[index]));
 }
 
 function isRanges(value: unknown): value is RangesReply {
   return typeof value === 'object' && value !== null && 'ranges' in value;
 }
 
-function answersInRanges(
+function resultsInRanges(
   pin: ChannelPin,
   ids: readonly string[],
   { channel: named, channelId, ranges }: RangesReply,
-): Answers {
-  const answers: Answer[] = [];
+): AttemptResults {
+  const results: AttemptResult[] = [];
   const counts = Array.isArray(ranges) ? ranges.map((range) => range?.count) : [];
   if (!counts.every(isCount) || counts.reduce((sum, count) => sum + count, 0) !== ids.length) {
     return forAll(ids, invalidReply(pin.channel, 'its ranges do not match the frame'));
   }
   for (const { count, ...first } of ranges) {
     const value = { status: 200, channel: named, channelId, ...first };
-    const at = answers.length;
-    const answer = answerTo(pin, ids[at] ?? '', value);
+    const at = results.length;
+    const result = resultFor(pin, ids[at] ?? '', value);
     for (let offset = 0; offset < count; offset++) {
-      answers.push(answerAtOffset(answer, offset, ids[at + offset]!));
+      results.push(resultAtOffset(result, offset, ids[at + offset]!));
     }
   }
-  return answers;
+  return results;
 }
 
 /** Returns the answer for the transaction at `offset` within a range. */
-function answerAtOffset(first: Answer, offset: number, id: string): Answer {
-  if (first.kind !== 'receipt') return { kind: first.kind, refusal: { ...first.refusal, id } };
+function resultAtOffset(first: AttemptResult, offset: number, id: string): AttemptResult {
+  if (first.kind !== 'receipt') return { kind: first.kind, rejection: { ...first.rejection, id } };
   const { receipt } = first;
   return { kind: 'receipt', receipt: { ...receipt, id, index: receipt.index + offset } };
 }
 
-export function forAll(transactions: readonly unknown[], answer: Answer): Answers {
-  return transactions.map(() => answer);
+export function forAll(transactions: readonly unknown[], result: AttemptResult): AttemptResults {
+  return transactions.map(() => result);
 }
 
 /** Returns the answer for a request that received no reply. */
-export function silence(code: 'OUTCOME_UNKNOWN' | 'DISCONNECTED', message: string): Answer {
-  return { kind: 'silence', refusal: refusal(code, { message }) };
+export function silence(code: 'OUTCOME_UNKNOWN' | 'DISCONNECTED', message: string): AttemptResult {
+  return { kind: 'silence', rejection: rejection(code, { message }) };
 }
 
-export const isTooLarge = (answer: Answer): boolean =>
-  answer.kind !== 'receipt' && answer.refusal.error.code === 'BATCH_TOO_LARGE';
+export const isTooLarge = (result: AttemptResult): boolean =>
+  result.kind !== 'receipt' && result.rejection.error.code === 'BATCH_TOO_LARGE';
 
-function answerTo(pin: ChannelPin, id: string, value: unknown): Answer {
+function resultFor(pin: ChannelPin, id: string, value: unknown): AttemptResult {
   const { channel } = pin;
   if (isReceipt(value)) {
     // Check this before the channel id, because the first accepted answer pins the channel id.
@@ -139,47 +147,48 @@ function answerTo(pin: ChannelPin, id: string, value: unknown): Answer {
     pin.noteReceipt(value.block);
     return { kind: 'receipt', receipt: value };
   }
-  if (!isRefusal(value))
+  if (!isRejection(value))
     return invalidReply(channel, 'a line is neither a receipt nor a rejection');
   if (!isAbout(value, { channel, channelId: null, id })) {
     return invalidReply(channel, `received a rejection that is not for ${id}`);
   }
-  const answer = checkRefusalChannel(pin, value);
+  const result = checkRejectionChannel(pin, value);
   // A rejection without an id reveals nothing about earlier submissions of this transaction.
-  const isOfId = value.id !== undefined || answer.kind !== 'refusal' || answer.refusal !== value;
-  return isOfId ? answer : { kind: 'obstacle', refusal: value };
+  const isOfId =
+    value.id !== undefined || result.kind !== 'rejection' || result.rejection !== value;
+  return isOfId ? result : { kind: 'obstacle', rejection: value };
 }
 
-function answerToAll(pin: ChannelPin, value: unknown): Answer {
+function resultForAll(pin: ChannelPin, value: unknown): AttemptResult {
   const { channel } = pin;
-  if (!isRefusal(value))
+  if (!isRejection(value))
     return invalidReply(channel, 'received a service error without a rejection');
   if (!isAbout(value, { channel, channelId: null })) {
     return invalidReply(channel, `received a rejection for ${value.channel}`);
   }
-  const answer = checkRefusalChannel(pin, value);
-  const isBelieved = answer.kind !== 'receipt' && answer.refusal === value;
-  if (!isBelieved || value.id !== undefined) return answer;
-  return { kind: mayBeMisdirected(value) ? 'silence' : 'obstacle', refusal: value };
+  const result = checkRejectionChannel(pin, value);
+  const isBelieved = result.kind !== 'receipt' && result.rejection === value;
+  if (!isBelieved || value.id !== undefined) return result;
+  return { kind: mayBeMisdirected(value) ? 'silence' : 'obstacle', rejection: value };
 }
 
 /**
  * Returns whether a rejection may have been meant for another request. `NOT_ALLOWED` is never
  * misdirected, because the NATS server reports that error on this connection.
  */
-function mayBeMisdirected({ status, error }: Refusal): boolean {
+function mayBeMisdirected({ status, error }: Rejection): boolean {
   return status === 504 || (!error.retryable && error.code !== 'NOT_ALLOWED');
 }
 
-function checkRefusalChannel(pin: ChannelPin, value: Refusal): Answer {
+function checkRejectionChannel(pin: ChannelPin, value: Rejection): AttemptResult {
   const { status, channelId, error } = value;
   // A rejection has no channel id if it was issued before the channel was looked up.
-  if (channelId === undefined || pin.accepts(channelId)) return answerOfRefusal(value);
-  const { refusal } = pin.mismatch(channelId);
+  if (channelId === undefined || pin.accepts(channelId)) return resultOfRejection(value);
+  const rejection = pin.mismatch(channelId).refusal;
   const isUnclear = status === 504 && error.proposed !== false;
-  if (isUnclear || refusal.error.code === 'BAD_REPLY') return { kind: 'silence', refusal };
+  if (isUnclear || rejection.error.code === 'BAD_REPLY') return { kind: 'silence', rejection };
   pin.giveUpFor(channelId);
-  return { kind: 'refusal', refusal };
+  return { kind: 'rejection', rejection };
 }
 
 /**
@@ -187,17 +196,17 @@ function checkRefusalChannel(pin: ChannelPin, value: Refusal): Answer {
  * client's first requests carry no id, and release 0.2 and earlier do not check it. In those cases
  * the transaction ends up in a block of the other ledger.
  */
-function orderedInOtherLedger(pin: ChannelPin, receipt: Receipt): Answer {
+function orderedInOtherLedger(pin: ChannelPin, receipt: Receipt): AttemptResult {
   const { channelId, id, block } = receipt;
-  const { refusal } = pin.mismatch(channelId);
-  if (refusal.error.code === 'BAD_REPLY') return { kind: 'silence', refusal };
+  const rejection = pin.mismatch(channelId).refusal;
+  if (rejection.error.code === 'BAD_REPLY') return { kind: 'silence', rejection };
   pin.giveUpFor(channelId);
   if (!pin.isGiven) return { kind: 'receipt', receipt };
-  const message = `${refusal.error.message} An orderer of an older release has ordered ${id} there, in block ${block}.`;
-  return { kind: 'refusal', refusal: { ...refusal, error: { ...refusal.error, message } } };
+  const message = `${rejection.error.message} An orderer of an older release has ordered ${id} there, in block ${block}.`;
+  return { kind: 'rejection', rejection: { ...rejection, error: { ...rejection.error, message } } };
 }
 
-function invalidReply(channel: string, why: string): Answer {
+function invalidReply(channel: string, why: string): AttemptResult {
   const message = `The reply for ${channel} is not from a Cairn orderer: ${why}.`;
-  return { kind: 'silence', refusal: refusal('BAD_REPLY', { channel, message }) };
+  return { kind: 'silence', rejection: rejection('BAD_REPLY', { channel, message }) };
 }

@@ -10,29 +10,29 @@ interface Vector {
   readonly value: readonly [number, string];
 }
 
-type Answer<T> =
+type QueryResponse<T> =
   | { readonly status: 'success'; readonly data: T }
   | { readonly status: 'error'; readonly error: string };
 
 /** Long enough for any of these queries, even on an overloaded machine. */
-const ANSWER_TIMEOUT_MS = 30_000;
+const RESPONSE_TIMEOUT_MS = 30_000;
 
 /** Returns the data of a response, or throws the error that Prometheus reports. */
-async function answered<T>(url: URL): Promise<T> {
-  const response = await fetch(url, { signal: AbortSignal.timeout(ANSWER_TIMEOUT_MS) });
-  const answer = (await response.json()) as Answer<T>;
-  if (answer.status === 'success') return answer.data;
-  throw new Error(answer.error);
+async function fetchData<T>(url: URL): Promise<T> {
+  const response = await fetch(url, { signal: AbortSignal.timeout(RESPONSE_TIMEOUT_MS) });
+  const body = (await response.json()) as QueryResponse<T>;
+  if (body.status === 'success') return body.data;
+  throw new Error(body.error);
 }
 
 /** Parses a number in Prometheus's format. */
 export const numberOf = (text: string): number => Number(text.replace('Inf', 'Infinity'));
 
 /** Evaluates an expression at the current time. */
-export async function ask(prometheus: string, expression: string): Promise<Sample[]> {
+export async function queryInstant(prometheus: string, expression: string): Promise<Sample[]> {
   const url = new URL('/api/v1/query', prometheus);
   url.searchParams.set('query', expression);
-  const { result } = await answered<{ readonly result: readonly Vector[] }>(url);
+  const { result } = await fetchData<{ readonly result: readonly Vector[] }>(url);
   return result.map(({ metric, value }) => ({ labels: metric, value: numberOf(value[1]) }));
 }
 
@@ -43,13 +43,13 @@ export interface Series {
 }
 
 /** Evaluates an expression at every step of a time range, in seconds. */
-export async function askRange(
+export async function queryRange(
   prometheus: string,
   query: string,
   { start, end, step }: Readonly<Record<'start' | 'end' | 'step', number>>,
 ): Promise<Series[]> {
   const search = new URLSearchParams({ query, start: `${start}`, end: `${end}`, step: `${step}` });
-  const { result } = await answered<{
+  const { result } = await fetchData<{
     readonly result: readonly { metric: Vector['metric']; values: Vector['value'][] }[];
   }>(new URL(`/api/v1/query_range?${search}`, prometheus));
   return result.map(({ metric, values }) => ({
@@ -66,5 +66,5 @@ export async function labelValues(
 ): Promise<string[]> {
   const url = new URL(`/api/v1/label/${label}/values`, prometheus);
   url.searchParams.set('match[]', selector);
-  return await answered<string[]>(url);
+  return await fetchData<string[]>(url);
 }

@@ -2,8 +2,8 @@ import type { BusMessage } from '@cairn/transport';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { ChannelPin } from '../../src/pin.ts';
-import { answersIn } from '../../src/submit/answers.ts';
-import { CHANNEL_ID, receiptOf, refusalOf } from '../support/scripted-orderer.ts';
+import { resultsIn } from '../../src/submit/attempt-results.ts';
+import { CHANNEL_ID, receiptOf, rejectionOf } from '../support/scripted-orderer.ts';
 
 function message(text: string, headers: Record<string, string> = {}): BusMessage {
   const payload = new TextEncoder().encode(text);
@@ -18,7 +18,7 @@ describe('parsing the reply to a batch frame', () => {
   test('every reply yields one answer per transaction, in order', () => {
     const line = fc.oneof(
       fc.constantFrom('a', 'b', 'c').map((id) => JSON.stringify(receiptOf(id))),
-      fc.constant(JSON.stringify(refusalOf('NOT_LEADER'))),
+      fc.constant(JSON.stringify(rejectionOf('NOT_LEADER'))),
       fc.json(),
       fc.string(),
     );
@@ -27,10 +27,10 @@ describe('parsing the reply to a batch frame', () => {
     const ids = fc.subarray(['a', 'b', 'c'], { minLength: 1 });
     fc.assert(
       fc.property(ids, reply, headers, (wanted, text, marks) => {
-        const answers = answersIn(pinned(), wanted, message(text, marks));
-        expect(answers).toHaveLength(wanted.length);
-        for (const [index, answer] of answers.entries()) {
-          if (answer.kind === 'receipt') expect(answer.receipt.id).toBe(wanted[index]);
+        const results = resultsIn(pinned(), wanted, message(text, marks));
+        expect(results).toHaveLength(wanted.length);
+        for (const [index, result] of results.entries()) {
+          if (result.kind === 'receipt') expect(result.receipt.id).toBe(wanted[index]);
         }
       }),
     );
@@ -41,7 +41,7 @@ describe('parsing the reply to a batch frame', () => {
 
   test('one range of receipts covers several consecutive transactions', () => {
     const { block, blockHash } = receiptOf('a');
-    const { status, error } = refusalOf('ID_CONFLICT');
+    const { status, error } = rejectionOf('ID_CONFLICT');
     const timestampMs = 1_766_530_800_000;
     const reply = rangesReply([
       { count: 2, id: 'a', block, index: 7, blockHash, timestampMs, duplicate: false },
@@ -49,18 +49,18 @@ describe('parsing the reply to a batch frame', () => {
     ]);
     const about = { channelId: CHANNEL_ID, channel: 'demo' };
     const place = { ...about, block, blockHash, timestampMs, duplicate: false };
-    expect(answersIn(pinned(), ['a', 'b', 'c'], reply)).toEqual([
+    expect(resultsIn(pinned(), ['a', 'b', 'c'], reply)).toEqual([
       { kind: 'receipt', receipt: { status: 200, id: 'a', index: 7, ...place } },
       { kind: 'receipt', receipt: { status: 200, id: 'b', index: 8, ...place } },
-      { kind: 'refusal', refusal: expect.objectContaining({ id: 'c', status: 409, error }) },
+      { kind: 'rejection', rejection: expect.objectContaining({ id: 'c', status: 409, error }) },
     ]);
   });
 
   test('a reply from a release 0.4 orderer has no timestamp', () => {
     const { block, index, blockHash, duplicate } = receiptOf('a');
     const reply = rangesReply([{ count: 2, id: 'a', block, index, blockHash, duplicate }]);
-    for (const answer of answersIn(pinned(), ['a', 'b'], reply)) {
-      expect(answer.kind === 'receipt' && 'timestampMs' in answer.receipt).toBe(false);
+    for (const result of resultsIn(pinned(), ['a', 'b'], reply)) {
+      expect(result.kind === 'receipt' && 'timestampMs' in result.receipt).toBe(false);
     }
   });
 
@@ -76,63 +76,63 @@ describe('parsing the reply to a batch frame', () => {
     const ranges = given.map((each) =>
       each === null ? null : { id: 'a', block, index: 0, blockHash, duplicate: false, ...each },
     );
-    const answers = answersIn(pinned(), ['a', 'b'], rangesReply(ranges as object[]));
-    expect(answers.map(({ kind }) => kind)).toEqual(['silence', 'silence']);
+    const results = resultsIn(pinned(), ['a', 'b'], rangesReply(ranges as object[]));
+    expect(results.map(({ kind }) => kind)).toEqual(['silence', 'silence']);
   });
 
   test('receipts from another ledger with the same name do not resolve any submission', () => {
     const { block, blockHash } = receiptOf('a');
     const range = { count: 1, id: 'a', block, index: 0, blockHash, duplicate: false };
-    const [answer] = answersIn(pinned(), ['a'], rangesReply([range], '12'.repeat(32)));
-    expect(answer).toMatchObject({
-      kind: 'refusal',
-      refusal: { error: { code: 'CHANNEL_MISMATCH' } },
+    const [result] = resultsIn(pinned(), ['a'], rangesReply([range], '12'.repeat(32)));
+    expect(result).toMatchObject({
+      kind: 'rejection',
+      rejection: { error: { code: 'CHANNEL_MISMATCH' } },
     });
   });
 
   test('a trailing newline does not count as an extra line', () => {
-    const answers = answersIn(pinned(), ['a'], message(`${JSON.stringify(receiptOf('a'))}\n`));
-    expect(answers).toEqual([{ kind: 'receipt', receipt: receiptOf('a') }]);
+    const results = resultsIn(pinned(), ['a'], message(`${JSON.stringify(receiptOf('a'))}\n`));
+    expect(results).toEqual([{ kind: 'receipt', receipt: receiptOf('a') }]);
   });
 
   test('receipts in the wrong order are rejected', () => {
-    const answers = answersIn(pinned(), ['a', 'b'], lines(receiptOf('b'), receiptOf('a')));
-    expect(answers.map(({ kind }) => kind)).toEqual(['silence', 'silence']);
+    const results = resultsIn(pinned(), ['a', 'b'], lines(receiptOf('b'), receiptOf('a')));
+    expect(results.map(({ kind }) => kind)).toEqual(['silence', 'silence']);
   });
 
   test('a receipt from another channel is rejected, and its channel id is not pinned', () => {
     const pin = new ChannelPin('demo', null);
     const reply = lines(receiptOf('a', { channel: 'audit', channelId: '12'.repeat(32) }));
-    expect(answersIn(pin, ['a'], reply)[0]!.kind).toBe('silence');
+    expect(resultsIn(pin, ['a'], reply)[0]!.kind).toBe('silence');
     expect(pin.channelId).toBe(null);
   });
 
   test('a refusal for a different id does not resolve any submission', () => {
-    const other = { ...refusalOf('TRANSACTION_TOO_LARGE'), id: 'b' };
-    expect(answersIn(pinned(), ['a'], lines(other))[0]!.kind).toBe('silence');
+    const other = { ...rejectionOf('TRANSACTION_TOO_LARGE'), id: 'b' };
+    expect(resultsIn(pinned(), ['a'], lines(other))[0]!.kind).toBe('silence');
   });
 
   test('a refusal without an id leaves open whether an earlier request ordered the transaction', () => {
-    const refused = refusalOf('NOT_LEADER');
-    const { status, error } = refused;
-    for (const reply of [lines(refused), rangesReply([{ count: 1, status, error }])]) {
-      expect(answersIn(pinned(), ['a'], reply)[0]!.kind).toBe('obstacle');
+    const rejected = rejectionOf('NOT_LEADER');
+    const { status, error } = rejected;
+    for (const reply of [lines(rejected), rangesReply([{ count: 1, status, error }])]) {
+      expect(resultsIn(pinned(), ['a'], reply)[0]!.kind).toBe('obstacle');
     }
-    expect(answersIn(pinned(), ['a'], lines({ ...refused, id: 'a' }))[0]!.kind).toBe('refusal');
+    expect(resultsIn(pinned(), ['a'], lines({ ...rejected, id: 'a' }))[0]!.kind).toBe('rejection');
   });
 
   test('a reply with a missing line counts as no reply for all its transactions', () => {
-    const answers = answersIn(pinned(), ['a', 'b'], lines(receiptOf('a')));
-    expect(answers.map(({ kind }) => kind)).toEqual(['silence', 'silence']);
+    const results = resultsIn(pinned(), ['a', 'b'], lines(receiptOf('a')));
+    expect(results.map(({ kind }) => kind)).toEqual(['silence', 'silence']);
   });
 
   test('a binary reply counts as no reply', () => {
     const reply = { ...message(''), payload: Uint8Array.of(0xff, 0xfe) };
-    expect(answersIn(pinned(), ['a'], reply)[0]!.kind).toBe('silence');
+    expect(resultsIn(pinned(), ['a'], reply)[0]!.kind).toBe('silence');
   });
 
   test('a receipt with a negative block number counts as no reply', () => {
-    expect(answersIn(pinned(), ['a'], lines(receiptOf('a', { block: -1 })))[0]!.kind).toBe(
+    expect(resultsIn(pinned(), ['a'], lines(receiptOf('a', { block: -1 })))[0]!.kind).toBe(
       'silence',
     );
   });

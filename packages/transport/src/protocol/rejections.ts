@@ -2,9 +2,9 @@
 import { shareClass } from '@cairn/ledger';
 import { exitCodes } from '@cairn/platform/errors';
 import { type ErrorCode, errorRow, isErrorCode } from './error-table.ts';
-import type { BatchConflict, Refusal, RefusalError } from './replies.ts';
+import type { BatchConflict, Rejection, RejectionError } from './replies.ts';
 
-export interface RefusalDetails {
+export interface RejectionDetails {
   /** Overrides the table's generic message, for example to include the offending value. */
   readonly message?: string | undefined;
   /** Overrides the table's delay. Ignored if the code is not retryable. */
@@ -23,7 +23,7 @@ export interface RefusalDetails {
 }
 
 /** Creates the rejection for an error code. `DEADLINE_PASSED` implies `proposed: false`. */
-export function refusal(code: ErrorCode, details: RefusalDetails = {}): Refusal {
+export function rejection(code: ErrorCode, details: RejectionDetails = {}): Rejection {
   const row = errorRow(code);
   const { channel, channelId, id, leader, height, cause, item, conflicts } = details;
   const retryable = row.retryable && !permanentCauses.has(cause);
@@ -44,17 +44,17 @@ const definedFields = <T extends object>(fields: T): Given<T> =>
 const permanentCauses = new Set<ErrorCode | undefined>(['CLIENT_CLOSED', 'CHANNEL_NOT_FOUND']);
 
 /** Converts a rejection to `OUTCOME_UNKNOWN` when an earlier submission may still be ordered. */
-export function unknownBecauseOf({ error }: Refusal, channel: string, id: string): Refusal {
+export function unknownBecauseOf({ error }: Rejection, channel: string, id: string): Rejection {
   const cause = error.cause ?? error.code;
   const submit = permanentCauses.has(cause) ? 'once this is fixed, submit' : 'submit';
   const message =
     `${whatHappened(error)} An earlier submission of ${id} may still be in a block: ` +
     `${submit} it again under the same id, which is always safe.`;
-  return refusal('OUTCOME_UNKNOWN', { channel, id, cause, leader: error.leader, message });
+  return rejection('OUTCOME_UNKNOWN', { channel, id, cause, leader: error.leader, message });
 }
 
 /** Returns a rejection's message without its guarantee that the transaction is in no block. */
-export function whatHappened({ code, message }: Pick<RefusalError, 'code' | 'message'>): string {
+export function whatHappened({ code, message }: Pick<RejectionError, 'code' | 'message'>): string {
   if (code === 'DEADLINE_PASSED') return 'The timeout expired.';
   return code === 'CLIENT_CLOSED' ? 'The client was closed.' : message;
 }
@@ -69,7 +69,7 @@ export const libraryAdvice = {
 } as const;
 
 /** Returns the table's advice with a leading space, or '' if the message is a custom one. */
-export function adviceFor({ code, message }: Pick<RefusalError, 'code' | 'message'>): string {
+export function adviceFor({ code, message }: Pick<RejectionError, 'code' | 'message'>): string {
   if (!isErrorCode(code)) return '';
   const { meaning, whatToDo } = errorRow(code);
   return message === meaning ? ` ${whatToDo}` : '';
@@ -88,18 +88,18 @@ export class CairnError extends Error {
   readonly code: ErrorCode;
   // This field is private because Node.js prints the public fields of an uncaught error, and the
   // rejection would repeat the message.
-  readonly #refusal: Refusal;
+  readonly #rejection: Rejection;
 
   /** By default, `cause` is the error that the rejection specifies as its cause. */
-  constructor(answer: Refusal, options: ErrorOptions | undefined = causeIn(answer.error)) {
-    super(`${answer.error.message}${adviceFor(answer.error)}`, options);
-    this.code = answer.error.code;
-    this.#refusal = answer;
+  constructor(body: Rejection, options: ErrorOptions | undefined = causeIn(body.error)) {
+    super(`${body.error.message}${adviceFor(body.error)}`, options);
+    this.code = body.error.code;
+    this.#rejection = body;
   }
 
   /** The full rejection from the orderer, including the transaction id, leader and retry delay. */
-  get refusal(): Refusal {
-    return this.#refusal;
+  get refusal(): Rejection {
+    return this.#rejection;
   }
 
   /** The HTTP status code, from 400 to 599. */
@@ -126,27 +126,27 @@ export class CairnError extends Error {
 shareClass(CairnError, 'CairnError');
 
 /** A newer orderer may report a cause that this release does not know. */
-const causeIn = ({ cause }: RefusalError): ErrorOptions | undefined =>
+const causeIn = ({ cause }: RejectionError): ErrorOptions | undefined =>
   cause === undefined || !isErrorCode(cause) ? undefined : { cause: cairnError(cause) };
 
 export function cairnError(
   code: ErrorCode,
-  details: RefusalDetails = {},
+  details: RejectionDetails = {},
   cause?: unknown,
 ): CairnError {
-  const answer = refusal(code, details);
-  return cause === undefined ? new CairnError(answer) : new CairnError(answer, { cause });
+  const body = rejection(code, details);
+  return cause === undefined ? new CairnError(body) : new CairnError(body, { cause });
 }
 
 /**
  * Creates the rejection for a request that expected channel id `wanted` but reached channel id
  * `found`.
  */
-export function channelMismatch(channel: string, wanted: string, found: string): Refusal {
+export function channelMismatch(channel: string, wanted: string, found: string): Rejection {
   const message =
     `Here, the channel ${channel} has the id ${found}, not ${wanted}: the old channel was removed, or another ` +
     'cluster has it, or two ledgers share the name. Check the server address and `cairn status`. If the channel was re-created, use the new id and read from block 0.';
-  return refusal('CHANNEL_MISMATCH', { channel, channelId: found, message });
+  return rejection('CHANNEL_MISMATCH', { channel, channelId: found, message });
 }
 
 /** Maps a status to an exit code: 200 is done, 404 not found, and 429, 503 and 504 unavailable. */
@@ -154,7 +154,7 @@ export function exitCodeOf(status: number): number {
   if (status === 200) return exitCodes.done;
   if (status === 404) return exitCodes.notFound;
   if (status === 429 || status === 503 || status === 504) return exitCodes.unavailable;
-  return exitCodes.refused;
+  return exitCodes.rejected;
 }
 
 const isVerificationFailure = (code: ErrorCode): boolean =>

@@ -25,10 +25,10 @@ import {
   type ErrorCode,
   type HeaderRecord,
   isAbout,
-  type Refusal,
+  type Rejection,
   type RequestOutcome,
-  refusal,
-  refusalIn,
+  rejection,
+  rejectionIn,
 } from '@cairn/transport';
 import type { Connection } from '../connect/connection.ts';
 import { MISMATCHED_REPLIES_MAX } from '../limits.ts';
@@ -36,7 +36,7 @@ import type { ChannelPin } from '../pin.ts';
 import { backoffMs } from './backoff.ts';
 import type { RetryBudget } from './budget.ts';
 import type { Deadline } from './deadline.ts';
-import { explainAbsence, noAnswer } from './presence.ts';
+import { explainAbsence, noReply } from './presence.ts';
 import type { ReadKind, ReadRoute } from './read-route.ts';
 import type { ReadWindow, WindowSlot } from './read-window.ts';
 import { reasonOf, whenClosed, withManyListeners } from './signals.ts';
@@ -73,7 +73,7 @@ export interface ChannelRequest<T> {
   readonly detour?: DetourOption | undefined;
   /** Parses the reply. Throws a `CairnError` if it does not match the request. */
   readonly read: (message: BusMessage, isDetour: boolean) => T;
-  readonly unserved: () => Refusal;
+  readonly unserved: () => Rejection;
   readonly onRetry?: (() => void) | undefined;
   /** Set if the request is for one specific orderer's copy, so `DATA_DAMAGED` is not retried. */
   readonly isNamed?: boolean;
@@ -108,10 +108,10 @@ export interface RequestPorts {
 }
 
 /** `isUnexpected` is set if the reply did not match the request. */
-type Result<T> = { readonly value: T } | { readonly why: Refusal; readonly isUnexpected?: true };
+type Result<T> = { readonly value: T } | { readonly why: Rejection; readonly isUnexpected?: true };
 
 /** Rejects with the signal's reason or a `CairnError`. The request is one step of the deadline. */
-export function ask<T>(
+export function requestWithRetries<T>(
   ports: RequestPorts,
   request: ChannelRequest<T>,
   deadline: Deadline,
@@ -149,7 +149,7 @@ class PendingRequest<T> {
   #attempts = 0;
   #unexpectedReplies = 0;
   /** The latest error, or null if there has been only silence. */
-  #failure: Refusal | null = null;
+  #failure: Rejection | null = null;
 
   constructor(
     ports: RequestPorts,
@@ -285,7 +285,7 @@ class PendingRequest<T> {
     if (attempt === this.#latest) this.#retryNow();
   }
 
-  #rejected(attempt: Attempt, why: Refusal, isUnexpected = false): void {
+  #rejected(attempt: Attempt, why: Rejection, isUnexpected = false): void {
     const { finalCode, detour } = this.#request;
     const { code } = why.error;
     const isTransient = isRetried(this.#request, why) || code === finalCode;
@@ -305,11 +305,11 @@ class PendingRequest<T> {
     const why = unserved();
     if (why.error.code !== 'CHANNEL_NOT_FOUND') return this.#failed(why);
     this.#stopWaiting();
-    this.#failure = noAnswer(pin.channel);
-    this.#next = explainAbsence(this.#ports, pin, (answer) => this.#failed(answer));
+    this.#failure = noReply(pin.channel);
+    this.#next = explainAbsence(this.#ports, pin, (rejection) => this.#failed(rejection));
   }
 
-  #failed(why: Refusal, isUnexpected = false): void {
+  #failed(why: Rejection, isUnexpected = false): void {
     const { connection, random } = this.#ports;
     const { pin } = this.#request;
     const { code, retryAfterMs = null } = why.error;
@@ -349,7 +349,7 @@ class PendingRequest<T> {
     const { pin, subject } = this.#request;
     const message = `No reply arrived on ${subject} in time. Retry; if it persists, see \`cairn status\`.`;
     const why = connection.connected
-      ? (this.#failure ?? refusal('NO_ANSWER', { message }))
+      ? (this.#failure ?? rejection('NO_ANSWER', { message }))
       : notConnected(connection);
     connection.noteFailure(pin, why.error.code);
     if (why.error.code === 'CHANNEL_MISMATCH') pin.giveUpFor(why.channelId);
@@ -395,7 +395,7 @@ class PendingRequest<T> {
 
 function isRetried(
   { isNamed, isKnown, finalCode }: ChannelRequest<unknown>,
-  { error }: Refusal,
+  { error }: Rejection,
 ): boolean {
   if (error.code === 'BLOCK_NOT_FOUND' && isKnown === true) return true;
   if (error.code === 'DATA_DAMAGED' && isNamed === true) return false;
@@ -407,11 +407,11 @@ function classifyReply<T>(
   message: BusMessage,
   isDetour: boolean,
 ): Result<T> {
-  const found = refusalIn(message);
+  const found = rejectionIn(message);
   if (found !== null) {
     const { channel, channelId } = pin;
-    const asked = { channel, channelId, ...(id !== undefined && { id }) };
-    if (isAbout(found, asked) && found.error.code !== 'BAD_REPLY') return { why: found };
+    const expected = { channel, channelId, ...(id !== undefined && { id }) };
+    if (isAbout(found, expected) && found.error.code !== 'BAD_REPLY') return { why: found };
     return { why: explainUnexpectedReply(pin, found), isUnexpected: true };
   }
   try {
@@ -422,17 +422,17 @@ function classifyReply<T>(
   }
 }
 
-function explainUnexpectedReply(pin: ChannelPin, found: Refusal): Refusal {
+function explainUnexpectedReply(pin: ChannelPin, found: Rejection): Rejection {
   const { channel, channelId, error } = found;
   if (error.code === 'BAD_REPLY') return found;
   const isOtherLedger = channelId !== undefined && !isAbout({ channelId }, pin);
   return isOtherLedger && channel === pin.channel
     ? pin.mismatch(channelId).refusal
-    : refusal('BAD_REPLY', { channel: pin.channel });
+    : rejection('BAD_REPLY', { channel: pin.channel });
 }
 
-export const notConnected = ({ whyNot }: Connection): Refusal =>
-  refusal('DISCONNECTED', { message: whyNot });
+export const notConnected = ({ whyNot }: Connection): Rejection =>
+  rejection('DISCONNECTED', { message: whyNot });
 
 const flushing = new WeakSet<Bus>();
 

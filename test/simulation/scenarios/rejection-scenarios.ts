@@ -39,7 +39,7 @@ function checkRetry(harness: Harness, repeated: Submitted, among?: readonly stri
   harness.check(isUnknown, `and the repeated one was told ${reply?.error?.code}`);
 }
 
-export const refusalScenarios: readonly Scenario[] = [
+export const rejectionScenarios: readonly Scenario[] = [
   {
     key: 'stale refusal',
     name: 'a deposed leader issues no final rejection',

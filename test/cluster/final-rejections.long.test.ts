@@ -8,7 +8,7 @@ import type { CairnError } from '@cairn/transport';
 import type { NatsConnection } from 'nats';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { makeCluster, type TestCluster } from '../support/cluster.ts';
-import { ask } from '../support/plain-nats.ts';
+import { request } from '../support/plain-nats.ts';
 
 interface Reply {
   readonly status: number;
@@ -52,8 +52,8 @@ describe.sequential('after an unknown outcome', () => {
       const headers = { 'Idempotency-Key': id, 'Cairn-Timeout-Ms': '500' };
       const signal = AbortSignal.timeout(20_000);
       const request = { method: 'POST', body: 'pay 5', headers, signal };
-      const answer = fetch(`${cluster.place(leader).http}${path}`, request);
-      const json = answer.then((response) => response.json() as Promise<Reply>);
+      const reply = fetch(`${cluster.place(leader).http}${path}`, request);
+      const json = reply.then((response) => response.json() as Promise<Reply>);
       return codeOf(await json.catch(() => null));
     },
     leader: (id: string) => bareSubmit('cairn.mychannel.submit', id),
@@ -62,14 +62,16 @@ describe.sequential('after an unknown outcome', () => {
 
   async function bareSubmit(subject: string, id: string): Promise<Told> {
     const fields = { 'Nats-Msg-Id': id, 'Cairn-Timeout-Ms': '500' };
-    const answer = await ask(bare, subject, 'pay 5', fields).catch(() => 'no responders' as const);
-    return answer === 'no responders' ? 'OUTCOME_UNKNOWN' : codeOf(answer.json);
+    const reply = await request(bare, subject, 'pay 5', fields).catch(
+      () => 'no responders' as const,
+    );
+    return reply === 'no responders' ? 'OUTCOME_UNKNOWN' : codeOf(reply.json);
   }
 
-  function codeOf(answer: Reply | null): Told {
+  function codeOf(reply: Reply | null): Told {
     // A lost connection also leaves the outcome unknown.
-    if (answer === null) return 'OUTCOME_UNKNOWN';
-    return answer.status === 200 ? 'receipt' : (answer.error?.code ?? 'nonsense');
+    if (reply === null) return 'OUTCOME_UNKNOWN';
+    return reply.status === 200 ? 'receipt' : (reply.error?.code ?? 'nonsense');
   }
 
   test.each([
@@ -96,7 +98,7 @@ describe.sequential('after an unknown outcome', () => {
       await cluster.waitForLeader('mychannel', isReplaced ? leader : null);
       if (isReplaced) cluster.continue(leader);
       await Promise.all(applications);
-      const refused = [...told].filter(
+      const rejected = [...told].filter(
         ([, code]) => code !== 'receipt' && code !== 'OUTCOME_UNKNOWN',
       );
       await client.channel('mychannel').submit('all that came before is ordered by now');
@@ -104,7 +106,7 @@ describe.sequential('after an unknown outcome', () => {
       for await (const { transactions } of client.channel('mychannel').blocks()) {
         for (const { id } of transactions) ordered.add(id);
       }
-      expect(refused.filter(([id]) => ordered.has(id))).toEqual([]);
+      expect(rejected.filter(([id]) => ordered.has(id))).toEqual([]);
       expect([...told.values()].filter((code) => code === 'receipt').length).toBeGreaterThan(0);
     },
     180_000,

@@ -8,7 +8,7 @@ import {
   exitCodeOf,
   exitCodeOfError,
   isErrorCode,
-  refusal,
+  rejection,
 } from '../../src/index.ts';
 
 describe('the error table', () => {
@@ -40,7 +40,7 @@ describe('the error table', () => {
 
 describe('a refusal', () => {
   test('takes status, retryability and text from the table', () => {
-    expect(refusal('NOT_LEADER', { leader: 'orderer2' })).toEqual({
+    expect(rejection('NOT_LEADER', { leader: 'orderer2' })).toEqual({
       status: 503,
       error: {
         code: 'NOT_LEADER',
@@ -55,7 +55,7 @@ describe('a refusal', () => {
   test('includes the known details, and no others', () => {
     const details = { message: 'Block 9 is not there yet.', height: 5, leader: undefined };
     expect(
-      refusal('BLOCK_NOT_FOUND', { ...details, channel: 'mychannel', id: 'payment-17' }),
+      rejection('BLOCK_NOT_FOUND', { ...details, channel: 'mychannel', id: 'payment-17' }),
     ).toEqual({
       status: 404,
       channel: 'mychannel',
@@ -70,18 +70,18 @@ describe('a refusal', () => {
   });
 
   test('distinguishes "there is no leader" (null) from a leader field that is omitted', () => {
-    expect(refusal('NOT_LEADER', { leader: null }).error.leader).toBeNull();
-    expect('leader' in refusal('NOT_LEADER').error).toBe(false);
+    expect(rejection('NOT_LEADER', { leader: null }).error.leader).toBeNull();
+    expect('leader' in rejection('NOT_LEADER').error).toBe(false);
   });
 
   test('with the code DEADLINE_PASSED reports that the transaction was never proposed', () => {
-    expect(refusal('DEADLINE_PASSED').error.proposed).toBe(false);
-    expect('proposed' in refusal('OUTCOME_UNKNOWN').error).toBe(false);
+    expect(rejection('DEADLINE_PASSED').error.proposed).toBe(false);
+    expect('proposed' in rejection('OUTCOME_UNKNOWN').error).toBe(false);
   });
 
   test('has no retry delay if a retry cannot succeed', () => {
-    expect('retryAfterMs' in refusal('ID_CONFLICT', { retryAfterMs: 5 }).error).toBe(false);
-    expect(refusal('OVERLOADED', { retryAfterMs: 5 }).error.retryAfterMs).toBe(5);
+    expect('retryAfterMs' in rejection('ID_CONFLICT', { retryAfterMs: 5 }).error).toBe(false);
+    expect(rejection('OVERLOADED', { retryAfterMs: 5 }).error.retryAfterMs).toBe(5);
   });
 });
 
@@ -102,7 +102,7 @@ describe('a CairnError', () => {
     expect(error).toBeInstanceOf(CairnError);
     expect(error).toMatchObject({ code: 'NO_NATS', status: 503, retryable: true, cause });
     expect(error.message).toBe('No NATS server answers.');
-    expect(error.refusal).toEqual(refusal('NO_NATS', { message: 'No NATS server answers.' }));
+    expect(error.refusal).toEqual(rejection('NO_NATS', { message: 'No NATS server answers.' }));
   });
 
   test('has the exit code for its status, except that a failed verification has its own exit code', () => {
