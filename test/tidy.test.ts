@@ -180,6 +180,20 @@ test.each(packageNames)('%s declares what its tests import, except the harness',
   expect(undeclared).toEqual([]);
 });
 
+test('benchmarks share code only through their support directory', () => {
+  const benchOf = (path: string) => /^test\/bench\/(?!support\/)([^/]+)\//.exec(path)?.[1];
+  const crossing = sources
+    .filter(({ path }) => path.startsWith('test/bench/') && path !== 'test/bench/main.ts')
+    .flatMap((source) =>
+      specifiersIn(source)
+        .filter((specifier) => specifier.startsWith('.'))
+        .map((specifier) => posix.join(posix.dirname(source.path), specifier))
+        .filter((target) => ![undefined, benchOf(source.path)].includes(benchOf(target)))
+        .map((target) => `${source.path} imports ${target}`),
+    );
+  expect(crossing).toEqual([]);
+});
+
 test('every listed exception is for a file that exists', () => {
   const { doubleCasts, startedByName } = exceptions;
   const listed = [doubleCasts, startedByName].flatMap(Object.keys);

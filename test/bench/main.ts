@@ -1,62 +1,36 @@
 /** `npm run bench` lists the benchmarks, and `npm run bench -- <name> [flags]` runs one. */
-import { accessBench } from './access.ts';
 import { ageBench } from './age/age.ts';
 import { type Bench, say } from './bench.ts';
 import { callsBench } from './calls/calls.ts';
-import { certifiedBench } from './certified.ts';
 import { churnBench } from './churn/churn.ts';
-import { consoleBench } from './console/console.ts';
 import { consumersBench } from './consumers/consumers.ts';
-import { distanceBench } from './distance.ts';
 import { fabricPeerBench } from './fabric/commits.ts';
 import { fabricBench } from './fabric/fabric.ts';
-import { framesBench } from './frames.ts';
-import { freeSpaceBench } from './free-space.ts';
-import { keysBench } from './keys.ts';
-import { lightBench } from './light/light.ts';
-import { merchantBench } from './merchant/merchant.ts';
+import { keysBench } from './keys/keys.ts';
 import { mixedBench } from './mixed.ts';
 import { describeFlags, UsageError } from './options.ts';
-import { peersBench } from './peers/peers.ts';
+import { peersBench } from './peers.ts';
 import { postgresBench } from './postgres.ts';
 import { profileBench } from './profile/profile.ts';
 import { restartBench } from './restart.ts';
 import { roundTripsBench } from './round-trips.ts';
 import { scaleBench } from './scale/scale.ts';
-import { signedBench } from './signed.ts';
-import { sizingBench } from './sizing/sizing.ts';
-import { startBench } from './start.ts';
-import { storeBench } from './store.ts';
-import { transfersBench } from './transfers.ts';
 
 const benches: readonly Bench[] = [
   callsBench,
   consumersBench,
-  accessBench,
   peersBench,
-  lightBench,
-  distanceBench,
   roundTripsBench,
-  startBench,
   restartBench,
-  sizingBench,
   scaleBench,
   churnBench,
   ageBench,
   mixedBench,
-  consoleBench,
   fabricBench,
   fabricPeerBench,
   postgresBench,
   profileBench,
-  framesBench,
-  storeBench,
-  freeSpaceBench,
-  signedBench,
-  certifiedBench,
   keysBench,
-  transfersBench,
-  merchantBench,
 ];
 
 function list(shown: readonly Bench[]): void {

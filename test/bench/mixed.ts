@@ -8,16 +8,16 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { inspect } from 'node:util';
 import type { ChannelClient } from '@cairn/client';
 import { type Bench, say } from './bench.ts';
-import { startGateway, writeUsersFile } from './calls/targets.ts';
 import { dataFolder, readFlags, UsageError, type Values } from './options.ts';
-import { payloadOf } from './peers/payload.ts';
-import { ScaleCluster } from './scale/cluster.ts';
-import { addChannel, format, submitAll } from './scale/load.ts';
-import { ownMemoryMiB } from './scale/resources.ts';
+import { startCairn } from './support/cairn-cluster.ts';
+import { thisCheckout } from './support/checkout.ts';
 import type { NamedProcess } from './support/cpu-time.ts';
-import { makeFolder } from './support/folder.ts';
-import { describeMachine } from './support/machine.ts';
+import { startGateway, writeUsersFile } from './support/gateway.ts';
+import { payloadOf, submitAll } from './support/load.ts';
+import { format } from './support/report.ts';
+import { ownMemoryMiB } from './support/resources.ts';
 import { spreadOf } from './support/statistics.ts';
+import { type Workspace, withWorkspace } from './support/workspace.ts';
 
 const flags = {
   minutes: { value: 30, meaning: 'duration of the load' },
@@ -42,11 +42,7 @@ export const mixedBench: Bench = {
     if (values.minutes * values.channels === 0) {
       throw new UsageError('--minutes and --channels must be at least 1.');
     }
-    for (const line of describeMachine('.')) say(line);
-    const folder = makeFolder(values.folder);
-    await ScaleCluster.run({ folder: folder.path }, (cluster) => measure(cluster, values)).finally(
-      () => folder.remove(),
-    );
+    await withWorkspace(values.folder, (workspace) => measure(workspace, values));
   },
 };
 
@@ -155,12 +151,13 @@ async function stay(open: (signal: AbortSignal) => Promise<AsyncIterable<unknown
   return items;
 }
 
-async function measure(cluster: ScaleCluster, values: Values<typeof flags>): Promise<void> {
+async function measure(workspace: Workspace, values: Values<typeof flags>): Promise<void> {
+  const cluster = await startCairn(workspace, { path: thisCheckout, isOther: false });
   const names = Array.from({ length: values.channels }, (_, at) => `mixed-${at}`);
-  for (const name of names) await addChannel(cluster, name);
+  for (const name of names) await cluster.addChannel(name);
   const usersFile = join(cluster.folder, 'http-users.json');
   writeUsersFile(usersFile, null);
-  const gateway = await startGateway(cluster, usersFile);
+  const gateway = await startGateway(workspace, cluster, usersFile);
   const client = await cluster.connect();
   const channels = names.map((name) => client.channel(name));
   const totals = Object.entries(LOADS).map(([name, load]) => ({ name, load, done: 0, failed: 0 }));
@@ -185,11 +182,11 @@ async function measure(cluster: ScaleCluster, values: Values<typeof flags>): Pro
       { name: 'NATS', pid: cluster.broker.pid },
       { name: 'client', pid: process.pid },
     ];
-    await reportMemory([...cluster.orderers, gateway.process, ...others], values.minutes);
+    await reportMemory([...cluster.orderers, gateway, ...others], values.minutes);
   } finally {
     isRunning = false;
     await Promise.all(workers);
-    await Promise.all([client.close(), gateway.process.kill()]);
+    await client.close();
   }
   for (const { name, done, failed } of totals) say(`${name}: ${format(done)}, ${failed} failures`);
   if (totals.some(({ done, failed }) => done === 0 || failed > 0)) {

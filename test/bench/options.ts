@@ -74,3 +74,19 @@ export function describeFlags(flags: Flags): string[] {
       `  --${name.padEnd(20)} ${meaning}${value === false ? '' : ` [${value}]`}`,
   );
 }
+
+/** Returns `name` if it is one of `choices`, and otherwise throws a `UsageError`. */
+export function parseChoice<Choice extends string>(
+  flag: string,
+  name: string,
+  choices: readonly Choice[],
+): Choice {
+  const choice = choices.find((each) => each === name);
+  if (choice !== undefined) return choice;
+  throw new UsageError(`--${flag} does not accept "${name}". Choose from ${choices.join(', ')}.`);
+}
+
+export function parseCounts(flag: string, text: string): number[] {
+  if (/^[1-9]\d*(,[1-9]\d*)*$/.test(text)) return [...new Set(text.split(',').map(Number))];
+  throw new UsageError(`--${flag} takes positive integers separated by commas, not "${text}".`);
+}

@@ -4,7 +4,7 @@
  */
 import type { Client } from '@cairn/client';
 import { type Bench, say } from './bench.ts';
-import { dataFolder, readFlags, UsageError, type Values } from './options.ts';
+import { dataFolder, parseCounts, readFlags, type Values } from './options.ts';
 import { type LocalCluster, withLocalCluster } from './support/local-cluster.ts';
 import { describeMachine } from './support/machine.ts';
 
@@ -36,12 +36,10 @@ interface Cost {
 }
 
 async function runRestart({ channels, folder }: Values<typeof flags>): Promise<void> {
-  if (!/^[1-9]\d*(,[1-9]\d*)*$/.test(channels)) {
-    throw new UsageError(`--channels takes numbers separated by commas, not "${channels}"`);
-  }
+  const counts = parseCounts('channels', channels);
   for (const line of describeMachine('.')) say(line);
   const results: Cost[][] = [];
-  for (const count of channels.split(',').map(Number)) {
+  for (const count of counts) {
     const names = Array.from({ length: count }, (_, at) => `tenant${at}`);
     const plan = { folder, orderers: 3, channels: names };
     results.push(await withLocalCluster(plan, (cluster) => measureEvents(cluster, names)));

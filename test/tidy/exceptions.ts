@@ -99,8 +99,6 @@ export const startedByName: Exceptions = {
   'packages/store/test/children/foreign-reader.ts': 'bundled and started by support/children.ts',
   'packages/store/test/children/reader.ts': 'bundled and started by support/children.ts',
   'packages/store/test/children/writer.ts': 'bundled and started by support/children.ts',
-  'test/bench/peers/cairn-client.ts': 'started as a process by its name',
-  'test/bench/peers/bare-client.ts': 'started as a process by its name',
 };
 
 /** Environment variables that are not settings, but must be documented. */

@@ -2,12 +2,18 @@
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { type Bench, say } from '../bench.ts';
-import { dataFolder, type Flags, readFlags, UsageError, type Values } from '../options.ts';
-import { thisCheckout } from '../scale/cluster.ts';
-import { parseChoice } from '../scale/flags.ts';
-import { format } from '../scale/load.ts';
+import {
+  dataFolder,
+  type Flags,
+  parseChoice,
+  readFlags,
+  UsageError,
+  type Values,
+} from '../options.ts';
+import { thisCheckout } from '../support/checkout.ts';
 import { makeFolder } from '../support/folder.ts';
 import { describeMachine, loadAverage } from '../support/machine.ts';
+import { format } from '../support/report.ts';
 import { type Ledger, ledgerOf } from './ledgers.ts';
 import { type Candidate, OldCluster } from './old-cluster.ts';
 import * as recovery from './recovery-rows.ts';

@@ -22,8 +22,7 @@ import {
   parseTxId,
 } from '@cairn/ledger';
 import { fastestCrypto } from '@cairn/platform/sodium';
-import { CHANNEL } from '../peers/cairn-cluster.ts';
-import { payloadOf } from '../peers/payload.ts';
+import { CHANNEL, payloadOf } from '../support/load.ts';
 
 export const VOTER = 'orderer1';
 export const LEARNER = 'orderer2';

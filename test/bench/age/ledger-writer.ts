@@ -22,8 +22,8 @@ import {
   Store,
   type SubtreeRoot,
 } from '@cairn/store';
-import { CHANNEL } from '../peers/cairn-cluster.ts';
-import { rethrow } from '../scale/offline-fill.ts';
+import { fatal as rethrow } from '../../support/fatal.ts';
+import { CHANNEL } from '../support/load.ts';
 import { crypto, type History, VOTER_DIRECTORY } from './history.ts';
 import { keptBlockRecords, logRecords, prunedTileRecords, pruningRecords } from './records.ts';
 

@@ -4,9 +4,9 @@ import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { TILE_WIDTH } from '@cairn/ledger';
 import { withLmdbDisk } from '@cairn/store';
+import { fatal as rethrow } from '../../support/fatal.ts';
 import { say } from '../bench.ts';
-import { format } from '../scale/load.ts';
-import { rethrow } from '../scale/offline-fill.ts';
+import { format } from '../support/report.ts';
 import { History } from './history.ts';
 import { LedgerWriter } from './ledger-writer.ts';
 

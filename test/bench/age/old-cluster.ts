@@ -7,9 +7,10 @@ import { encodeSeed } from '@cairn/ledger';
 import { type GuardedProcess, startGuarded } from '../../support/guarded-process.ts';
 import { startNatsServer } from '../../support/nats-server.ts';
 import { freePorts } from '../../support/ports.ts';
-import { cliOf, Orderer } from '../scale/cluster.ts';
-import { sum } from '../scale/resources.ts';
+import { Orderer } from '../support/cairn-cluster.ts';
+import { cliOf } from '../support/checkout.ts';
 import { childrenCpuSeconds, cpuSecondsOf, type NamedProcess } from '../support/cpu-time.ts';
+import { sum } from '../support/statistics.ts';
 import { LEARNER, seedOf, VOTER } from './history.ts';
 import { copyDataFile, type Ledger, type LedgerPlan, ledgerOf } from './ledgers.ts';
 

@@ -1,6 +1,6 @@
 /** Collects the figures of all candidates, and prints them as one table. */
 import { say } from '../bench.ts';
-import { format } from '../scale/load.ts';
+import { format } from '../support/report.ts';
 import type { Candidate, Rate } from './old-cluster.ts';
 
 /** These limits define "no cliffs". */

@@ -2,10 +2,17 @@
  * Draws the write throughput as an SVG bar chart. It has its own background, because an embedded
  * image cannot know the color of the page around it.
  */
-import { format } from '../scale/load.ts';
+import { format, type Series } from '../support/report.ts';
 import { spreadOf } from '../support/statistics.ts';
 import type { System } from './flags.ts';
-import { type Cell, type Results, titleOf } from './results.ts';
+import { SYSTEM_NAMES } from './targets.ts';
+import { CALL_RATE } from './throughput.ts';
+
+/** The form in which `--json` saves the results. */
+export interface Results {
+  readonly sizeBytes: number;
+  readonly series: readonly Series[];
+}
 
 const WIDTH = 720;
 const MARGIN = 20;
@@ -16,7 +23,12 @@ const BAR_HEIGHT = 17;
 const BAR_LEFT = 200;
 const BAR_WIDTH_MAX = 440;
 const LABEL_GAP = 8;
-const SYSTEM_ORDER: readonly System[] = ['library', 'rest', 'etcd', 'jetstream'];
+const LABELS: readonly (readonly [System, string])[] = [
+  ['library', 'Cairn submit'],
+  ['rest', 'Cairn REST'],
+  ['etcd', 'etcd'],
+  ['jetstream', 'JetStream (not synced)'],
+];
 
 const STYLE = `
     svg { font: 14px system-ui, sans-serif; fill: #1f2328 }
@@ -38,9 +50,9 @@ interface Group {
   readonly bars: readonly Bar[];
 }
 
-export function drawChart({ cells, sizeBytes }: Results): string {
-  const groups = groupByCallers(cells);
-  if (groups.length === 0) throw new Error('--chart needs figures from "--parts write".');
+export function drawChart({ series, sizeBytes }: Results): string {
+  const groups = groupByCallers(series);
+  if (groups.length === 0) throw new Error('--chart needs writes to one channel from one process.');
   const title = 'Transactions per second, with one call per transaction';
   const note = `Three members, ${sizeBytes}-byte payloads, random ids. Each group has its own scale.`;
   const description = groups.map(
@@ -68,21 +80,21 @@ export function drawChart({ cells, sizeBytes }: Results): string {
   return `<svg xmlns="http://www.w3.org/2000/svg" ${size} ${roles}>\n  ${elements.join('\n  ')}\n</svg>\n`;
 }
 
-/** Shows the median of each system, with the fewest caller processes that were measured. */
-function groupByCallers(cells: readonly Cell[]): Group[] {
-  const writes = cells
-    .filter(({ part, isOther, channels }) => part === 'write' && !isOther && channels === 1)
-    .sort((left, right) => left.callers - right.callers || left.processes - right.processes);
-  return [...new Set(writes.map((cell) => cell.callers))].map((callers) => ({
-    title: callers === 1 ? '1 caller' : `${callers} callers`,
-    bars: SYSTEM_ORDER.flatMap((system) => {
-      const cell = writes.find((each) => each.callers === callers && each.system === system);
-      if (cell === undefined) return [];
-      const label = system === 'jetstream' ? `${titleOf(cell)} (not synced)` : titleOf(cell);
-      const { median } = spreadOf(cell.rounds.map((figures) => figures.callsPerSecond));
-      return [{ system, label, rate: median }];
-    }),
-  }));
+/** Shows the median of each system, for the loads that specify only a number of callers. */
+function groupByCallers(all: readonly Series[]): Group[] {
+  const counts = all.flatMap(({ load }) => /^callers=(\d+)$/.exec(load)?.[1] ?? []).map(Number);
+  return [...new Set(counts)]
+    .sort((left, right) => left - right)
+    .map((callers) => ({
+      title: callers === 1 ? '1 caller' : `${callers} callers`,
+      bars: LABELS.flatMap(([system, label]) => {
+        const series = all.find(
+          (each) => each.load === `callers=${callers}` && each.system === SYSTEM_NAMES[system],
+        );
+        const rates = series?.rounds.map((figures) => figures[CALL_RATE]!);
+        return rates === undefined ? [] : [{ system, label, rate: spreadOf(rates).median }];
+      }),
+    }));
 }
 
 function drawGroup({ title, bars }: Group, top: number): string[] {

@@ -1,76 +1,109 @@
 /** Calls each system through the Node.js client that an application would use. */
 import { randomInt, randomUUID } from 'node:crypto';
-import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import type { ChannelClient } from '@cairn/client';
 import { connect } from 'nats';
-import { numbered, STREAM, SUBJECT } from '../peers/jetstream-cluster.ts';
-import { payloadOf } from '../peers/payload.ts';
+import { connectWith } from '../support/checkout.ts';
+import { CHANNEL, numbered, payloadOf, STREAM, SUBJECT } from '../support/load.ts';
 
-interface CairnPlan {
-  readonly checkout: string;
-  readonly channel: string;
-}
+export const READ_CHANNEL = 'small-blocks';
 
-export type ClientPlan = { readonly url: string; readonly sizeBytes: number } & (
-  | ({ readonly call: 'submit' } & CairnPlan)
-  | ({ readonly call: 'block'; readonly blocks: number } & CairnPlan)
-  | { readonly call: 'etcd' | 'jetstream' }
-  | { readonly call: 'message'; readonly blocks: number }
+export type ClientPlan = {
+  readonly url: string;
+  readonly sizeBytes: number;
+  /** The number of blocks or messages that can be read. */
+  readonly blocks: number;
+} & (
+  | { readonly system: 'library'; readonly checkout: string }
+  | { readonly system: 'etcd' | 'jetstream' }
 );
 
-/** Makes one call to the channel or stream with this number, and rejects unless the call had its full effect. */
-export type Call = (channel: number) => Promise<void>;
+export type Operation = 'write' | 'read' | 'certify' | 'deliver';
 
-export async function connectClient(plan: ClientPlan): Promise<Call> {
+/** Makes one call to the channel or stream with this number, and rejects unless it had its effect. */
+export type Call = (channel: number) => Promise<unknown>;
+
+/** Each function prepares the calls of one measurement, which ends when `until` is aborted. */
+export type Operations = Partial<Record<Operation, (until: AbortSignal) => Call | Promise<Call>>>;
+
+export function connectClient(plan: ClientPlan): Promise<Operations> {
   const payload = Buffer.from(payloadOf(plan.sizeBytes));
-  switch (plan.call) {
-    case 'submit': {
-      const client = await connectCairn(plan.url, plan);
-      const channels: ChannelClient[] = [];
-      return async (at) => {
-        channels[at] ??= client.channel(numbered(plan.channel, at));
-        const { duplicate } = await channels[at].submit(payload, { id: randomUUID() });
-        if (duplicate) throw new Error('Cairn reported a new id as a duplicate.');
-      };
-    }
-    case 'block': {
-      const channel = (await connectCairn(plan.url, plan)).channel(plan.channel);
-      return async () => {
-        await channel.block(1 + randomInt(plan.blocks));
-      };
-    }
-    case 'etcd': {
-      const { Etcd3 } = await import('etcd3');
-      const client = new Etcd3({ hosts: plan.url });
-      return async () => {
-        const key = randomUUID();
-        const put = client.put(key).value(payload);
-        const { succeeded } = await client.if(key, 'Create', '==', 0).then(put).commit();
-        if (!succeeded) throw new Error('etcd reported that a new key exists.');
-      };
-    }
-    case 'jetstream': {
-      const stream = (await connect({ servers: plan.url, noAsyncTraces: true })).jetstream();
-      return async (at) => {
-        const { duplicate } = await stream.publish(numbered(SUBJECT, at), payload, {
-          msgID: randomUUID(),
-        });
-        if (duplicate) throw new Error('JetStream reported a new id as a duplicate.');
-      };
-    }
-    case 'message': {
-      const connection = await connect({ servers: plan.url, noAsyncTraces: true });
-      const { streams } = await connection.jetstreamManager();
-      return async () => {
-        await streams.getMessage(STREAM, { seq: 1 + randomInt(plan.blocks) });
-      };
-    }
+  switch (plan.system) {
+    case 'library':
+      return connectCairn(plan, plan.checkout, payload);
+    case 'etcd':
+      return connectEtcd(plan, payload);
+    case 'jetstream':
+      return connectJetStream(plan, payload);
   }
 }
 
-async function connectCairn(url: string, { checkout }: CairnPlan) {
-  const entry = pathToFileURL(join(checkout, 'packages/client/dist/index.js'));
-  const library: typeof import('@cairn/client') = await import(entry.href);
-  return library.connect({ servers: url });
+async function connectCairn(
+  { url, blocks }: ClientPlan,
+  checkout: string,
+  payload: Buffer,
+): Promise<Operations> {
+  const client = await connectWith(checkout, url);
+  const channels: ChannelClient[] = [];
+  const channelAt = (at: number) => (channels[at] ??= client.channel(numbered(CHANNEL, at)));
+  const small = client.channel(READ_CHANNEL);
+  return {
+    write: () => async (at) => {
+      const { duplicate } = await channelAt(at).submit(payload, { id: randomUUID() });
+      if (duplicate) throw new Error('Cairn reported a new id as a duplicate.');
+    },
+    read: () => () => small.block(1 + randomInt(blocks)),
+    certify: () => (at) => channelAt(at).submit(payload, { id: randomUUID(), certified: true }),
+    deliver: (until) => startConsumer(channelAt(0), payload, until),
+  };
+}
+
+/** Returns a call that submits a transaction, and ends when a consumer has received it. */
+async function startConsumer(
+  channel: ChannelClient,
+  payload: Buffer,
+  until: AbortSignal,
+): Promise<Call> {
+  const waiting = new Map<string, () => void>();
+  const consume = async (from: number) => {
+    for await (const { transactions } of channel.follow({ from, until })) {
+      for (const { id } of transactions) waiting.get(id)?.();
+    }
+  };
+  void consume(await channel.height());
+  const call = () => {
+    const id = randomUUID();
+    // The receipt is not awaited. A rejection is unhandled, and fails the benchmark.
+    void channel.submit(payload, { id });
+    return new Promise<void>((received) => waiting.set(id, received));
+  };
+  // The first call also waits for the stream to open, so it is not measured.
+  await call();
+  return call;
+}
+
+async function connectEtcd({ url }: ClientPlan, payload: Buffer): Promise<Operations> {
+  const { Etcd3 } = await import('etcd3');
+  const client = new Etcd3({ hosts: url });
+  return {
+    write: () => async () => {
+      const key = randomUUID();
+      const put = client.put(key).value(payload);
+      const { succeeded } = await client.if(key, 'Create', '==', 0).then(put).commit();
+      if (!succeeded) throw new Error('etcd reported that a new key exists.');
+    },
+  };
+}
+
+async function connectJetStream({ url, blocks }: ClientPlan, payload: Buffer): Promise<Operations> {
+  const connection = await connect({ servers: url, noAsyncTraces: true });
+  const stream = connection.jetstream();
+  const { streams } = await connection.jetstreamManager();
+  return {
+    write: () => async (at) => {
+      const options = { msgID: randomUUID() };
+      const { duplicate } = await stream.publish(numbered(SUBJECT, at), payload, options);
+      if (duplicate) throw new Error('JetStream reported a new id as a duplicate.');
+    },
+    read: () => () => streams.getMessage(STREAM, { seq: 1 + randomInt(blocks) }),
+  };
 }

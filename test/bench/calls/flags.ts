@@ -1,34 +1,39 @@
 /** Command-line options of the `calls` benchmark. */
-import { existsSync } from 'node:fs';
-import { join, resolve } from 'node:path';
-import { dataFolder, type Flags, readFlags, UsageError } from '../options.ts';
-import { parseChoice } from '../scale/flags.ts';
+import {
+  dataFolder,
+  type Flags,
+  parseChoice,
+  parseCounts,
+  readFlags,
+  UsageError,
+  type Values,
+} from '../options.ts';
+import { checkoutsOf, otherCheckout } from '../support/checkout.ts';
+import { formatLoad, type Load, loadOf, parseLoad } from './loads.ts';
 
-const PARTS = ['write', 'read'] as const;
+const PARTS = ['write', 'read', 'idle', 'failover', 'channels'] as const;
 const SYSTEMS = ['library', 'rest', 'etcd', 'jetstream'] as const;
 const REST_SERVERS = ['gateway', 'leader', 'follower'] as const;
 
-export type Part = (typeof PARTS)[number];
 export type System = (typeof SYSTEMS)[number];
 
 export const flags = {
-  parts: { value: PARTS.join(), meaning: 'write transactions, read blocks by number, or both' },
+  parts: { value: 'write,read', meaning: `parts to run, from ${PARTS.join(', ')}` },
   systems: { value: SYSTEMS.join(), meaning: 'systems to measure, separated by commas' },
-  against: { value: '', meaning: 'another built checkout of Cairn, measured in the same rounds' },
+  against: otherCheckout,
   callers: { value: '1,16,256', meaning: 'write: concurrent callers, separated by commas' },
-  channels: {
-    value: '1',
-    meaning: 'write: channels or streams that share the callers; REST and etcd always use one',
-  },
+  channels: { value: '1', meaning: 'write: channels or streams that share the callers' },
   readers: { value: '256', meaning: 'read: concurrent callers, separated by commas' },
-  processes: { value: '1,4', meaning: 'processes that share the callers; wrk always uses one' },
-  rounds: { value: 5, meaning: 'measurements of each cell' },
-  seconds: { value: 2, meaning: 'duration of one measurement' },
-  'warm-up': { value: 4, meaning: 'unmeasured seconds of load from each client before round 1' },
-  'lone-warm-up': {
-    value: 3_000,
-    meaning: 'unmeasured sequential writes, if --callers includes 1',
+  processes: { value: '1,4', meaning: 'write, read: processes that share the callers' },
+  loads: {
+    value: '',
+    meaning: 'replaces the four options above, as in "callers=1 rate=400,channels=32"',
   },
+  'idle-channels': { value: '500,1000', meaning: 'channels: counts, separated by commas' },
+  rounds: { value: 5, meaning: 'measurements of each load on each system' },
+  seconds: { value: 2, meaning: 'duration of one measurement' },
+  'warm-up': { value: 4, meaning: 'unmeasured seconds of each kind of load before round 1' },
+  'lone-warm-up': { value: 3_000, meaning: 'unmeasured sequential writes, for a lone caller' },
   blocks: { value: 10_000, meaning: 'one-transaction blocks to read; writing them warms up V8' },
   size: { value: 256, meaning: 'payload size in bytes' },
   'rest-server': {
@@ -36,7 +41,7 @@ export const flags = {
     meaning: `process that serves REST: ${REST_SERVERS.join(', ')}`,
   },
   token: { value: false, meaning: 'require a bearer token for REST' },
-  json: { value: '', meaning: 'save the figures of every round to this file' },
+  json: { value: '', meaning: 'write, read: save the figures of every round to this file' },
   chart: { value: '', meaning: 'write an SVG chart of the write throughput to this file' },
   from: { value: '', meaning: 'load the figures from this --json file instead of measuring' },
   folder: dataFolder,
@@ -50,24 +55,29 @@ export function parseOptions(words: readonly string[]) {
   for (const flag of ['rounds', 'seconds', 'size', 'blocks'] as const) {
     if (values[flag] === 0) throw new UsageError(`--${flag} must be at least 1.`);
   }
-  const against = values.against && resolve(values.against);
-  if (against !== '' && !existsSync(join(against, 'packages/client/dist/index.js'))) {
-    throw new UsageError(`${against} is not a built checkout. Run "npm ci" there first.`);
-  }
+  const loads =
+    values.loads === '' ? combine(values) : values.loads.trim().split(/\s+/).map(parseLoad);
+  const distinct = new Map(loads.map((load) => [formatLoad(load), load]));
   return {
     ...values,
-    against,
     parts,
+    checkouts: checkoutsOf(values.against),
     systems: values.systems.split(',').map((name) => parseChoice('systems', name, SYSTEMS)),
-    callers: parseCounts('callers', values.callers),
-    channels: parseCounts('channels', values.channels),
-    readers: parseCounts('readers', values.readers),
-    processes: parseCounts('processes', values.processes),
+    loads: [...distinct.values()].filter(({ read }) => parts.includes(read ? 'read' : 'write')),
+    'idle-channels': parseCounts('idle-channels', values['idle-channels']).sort((a, b) => a - b),
     'rest-server': parseChoice('rest-server', values['rest-server'], REST_SERVERS),
   };
 }
 
-function parseCounts(flag: string, text: string): number[] {
-  if (/^[1-9]\d*(,[1-9]\d*)*$/.test(text)) return [...new Set(text.split(',').map(Number))];
-  throw new UsageError(`--${flag} takes positive integers separated by commas, not "${text}".`);
+/** Returns every combination of the counts, with no more channels or processes than callers. */
+function combine(values: Values<typeof flags>): Load[] {
+  const countsOf = (flag: 'callers' | 'readers' | 'channels' | 'processes', max = Infinity) =>
+    parseCounts(flag, values[flag]).map((count) => Math.min(count, max));
+  const writes = countsOf('callers').flatMap((callers) =>
+    countsOf('channels', callers).map((channels) => ({ callers, channels })),
+  );
+  const reads = countsOf('readers').map((callers) => ({ callers, read: true }));
+  return [...writes, ...reads].flatMap((fields) =>
+    countsOf('processes', fields.callers).map((processes) => loadOf({ ...fields, processes })),
+  );
 }

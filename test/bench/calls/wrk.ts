@@ -4,9 +4,8 @@ import { randomInt } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { startGuarded } from '../../support/guarded-process.ts';
-import { payloadOf } from '../peers/payload.ts';
-import type { Part } from './flags.ts';
-import type { LoadGenerator, LoadReport } from './load.ts';
+import { payloadOf } from '../support/load.ts';
+import type { LoadGenerator, LoadReport } from './generator.ts';
 
 /** wrk omits slower responses from its latencies, so this exceeds the gateway's own timeout. */
 const TIMEOUT = '30s';
@@ -47,7 +46,7 @@ function done(summary, latency)
   local errors, failures = summary.errors, threads[1]:get("failures")
   if failures > 0 then print("First failed response: " .. threads[1]:get("firstFailure")) end
   print(string.format(
-    '\\nRESULT {"calls":%d,"seconds":%f,"p50Ms":%f,"p99Ms":%f,"failures":%d,"socketErrors":%d}',
+    '\\nRESULT {"calls":%d,"seconds":%f,"p50":%f,"p99":%f,"failures":%d,"socketErrors":%d}',
     summary.requests, summary.duration / 1e6, latency:percentile(50) / 1e3,
     latency:percentile(99) / 1e3, failures,
     errors.connect + errors.read + errors.write + errors.timeout))
@@ -55,15 +54,14 @@ end
 `;
 
 export interface WrkPlan {
-  readonly part: Part;
-  readonly channelUrl: string;
+  readonly channelUrls: { readonly write: string; readonly read: string };
   readonly token: string | null;
   readonly blocks: number;
   readonly sizeBytes: number;
   readonly folder: string;
 }
 
-type WrkResult = Omit<LoadReport, 'cpuUs'> & { failures: number; socketErrors: number };
+type WrkResult = LoadReport & { failures: number; socketErrors: number };
 
 /** Returns null if wrk is not installed. */
 export function wrkVersion(): string | null {
@@ -72,23 +70,21 @@ export function wrkVersion(): string | null {
 }
 
 export function prepareWrk(plan: WrkPlan): LoadGenerator {
-  const { part, channelUrl, token, blocks, folder } = plan;
+  const { channelUrls, token, blocks, folder } = plan;
   const script = join(folder, 'calls.lua');
   writeFileSync(script, SCRIPT);
   const payload = Buffer.from(payloadOf(plan.sizeBytes)).toString('hex');
-  return {
-    async run({ callers, seconds }) {
-      const parameters = [
-        ...['-t1', `-c${callers}`, `-d${seconds}s`, '--timeout', TIMEOUT, '-s', script],
-        ...(token === null ? [] : ['-H', `Authorization: Bearer ${token}`]),
-        ...[channelUrl, '--', String(randomInt(2 ** 47)), part, String(blocks), payload],
-      ];
-      const outputFile = join(folder, 'wrk.log');
-      const wrk = await startGuarded({ command: 'wrk', parameters, outputFile });
-      await wrk.ended;
-      return parseOutput(wrk.output());
-    },
-    stop() {},
+  return async ({ callers, read }, seconds) => {
+    const part = read ? 'read' : 'write';
+    const parameters = [
+      ...['-t1', `-c${callers}`, `-d${seconds}s`, '--timeout', TIMEOUT, '-s', script],
+      ...(token === null ? [] : ['-H', `Authorization: Bearer ${token}`]),
+      ...[channelUrls[part], '--', String(randomInt(2 ** 47)), part, String(blocks), payload],
+    ];
+    const outputFile = join(folder, 'wrk.log');
+    const wrk = await startGuarded({ command: 'wrk', parameters, outputFile });
+    await wrk.ended;
+    return parseOutput(wrk.output());
   };
 }
 
@@ -96,7 +92,7 @@ function parseOutput(output: string): LoadReport {
   const json = /^RESULT (.*)$/m.exec(output)?.[1];
   if (json === undefined) throw new Error(`wrk failed:\n${output}`);
   const { failures, socketErrors, ...report } = JSON.parse(json) as WrkResult;
-  if (failures === 0 && socketErrors === 0 && report.calls > 0) return { ...report, cpuUs: null };
+  if (failures === 0 && socketErrors === 0 && report.calls > 0) return report;
   const counts = `${report.calls} responses, ${failures} failures and ${socketErrors} socket errors`;
   throw new Error(`wrk received ${counts}:\n${output}`);
 }

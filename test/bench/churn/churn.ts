@@ -4,8 +4,8 @@
  */
 import { type Bench, say, sayMeanwhile } from '../bench.ts';
 import { dataFolder, readFlags, UsageError, type Values } from '../options.ts';
-import { format } from '../scale/load.ts';
 import { describeMachine } from '../support/machine.ts';
+import { format } from '../support/report.ts';
 import { withElections } from './elections.ts';
 import { type ProcessPart, withProcesses } from './processes.ts';
 import type { Workload } from './workload.ts';

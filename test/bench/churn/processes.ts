@@ -13,15 +13,14 @@ import { nodeCrypto } from '@cairn/platform';
 import { type Bus, connectNatsBus, subjectsOf } from '@cairn/transport';
 import { SignJWT } from 'jose';
 import { until } from '../../support/until.ts';
-import { type Orderer, ScaleCluster } from '../scale/cluster.ts';
-import { addChannel } from '../scale/load.ts';
+import { CairnCluster, type Orderer } from '../support/cairn-cluster.ts';
 import { makeFolder } from '../support/folder.ts';
 import { liveHeapBytes, type Workload } from './workload.ts';
 
 export type ProcessPart = keyof typeof cycles;
 
 interface Stage {
-  readonly cluster: ScaleCluster;
+  readonly cluster: CairnCluster;
   readonly client: Client;
   readonly bus: Bus;
   /** Returns the headers of a request with a new access token. */
@@ -37,7 +36,7 @@ const TIMEOUT_MS = 60_000;
 const SETTLE_MS = 3_000;
 
 /** One gateway serves all HTTP requests, so that it sees every cycle. */
-const urlOf = ({ orderers }: ScaleCluster, path: string): string =>
+const urlOf = ({ orderers }: CairnCluster, path: string): string =>
   `${orderers[0]!.http}/v1/channels/${path}`;
 
 async function read(url: string, headers: Record<string, string>): Promise<void> {
@@ -146,8 +145,8 @@ export async function withProcesses(
     const readBytes = () => Number(readFileSync(fileOf(name), 'utf8')) || null;
     return [name, await until(`${name} reports its heap`, readBytes, TIMEOUT_MS)] as const;
   };
-  await ScaleCluster.run({ folder, usersFile, nodeOptions }, async (cluster) => {
-    await addChannel(cluster, CHANNEL);
+  await CairnCluster.run({ folder, usersFile, nodeOptions }, async (cluster) => {
+    await cluster.addChannel(CHANNEL);
     const client = await cluster.connect();
     const servers = [cluster.broker.url];
     const bus = await connectNatsBus({ servers, credentials: { kind: 'none' }, name: 'bench' });

@@ -3,24 +3,21 @@
  * All clusters stay up throughout, and take turns under load. The orderer that leads the channel
  * serves the event streams, which is the worst case for writes.
  */
-import { type ChildProcess, fork } from 'node:child_process';
-import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
-import { type Bench, say } from '../bench.ts';
-import { nextMessage } from '../calls/load.ts';
-import { formatTable } from '../calls/report.ts';
-import { findOrderer } from '../calls/targets.ts';
+import type { Bench } from '../bench.ts';
 import { dataFolder, type Flags, readFlags, UsageError, type Values } from '../options.ts';
-import { CHANNEL, thisCheckout } from '../peers/cairn-cluster.ts';
-import { startJetStream } from '../peers/jetstream-cluster.ts';
-import { ScaleCluster } from '../scale/cluster.ts';
-import { addChannel, alternate, format } from '../scale/load.ts';
-import { sum, waitUntilQuiet } from '../scale/resources.ts';
-import { cpuSecondsOf, type NamedProcess } from '../support/cpu-time.ts';
-import { makeFolder } from '../support/folder.ts';
-import { describeMachine, settleDisk } from '../support/machine.ts';
-import { formatSpread, latencyReportOf, spreadOf } from '../support/statistics.ts';
+import { startCairn } from '../support/cairn-cluster.ts';
+import { checkoutsOf, otherCheckout } from '../support/checkout.ts';
+import { startCpuMeter } from '../support/cpu-time.ts';
+import { startJetStream } from '../support/jetstream-cluster.ts';
+import { CHANNEL } from '../support/load.ts';
+import { settleDisk } from '../support/machine.ts';
+import { type Figures, report, reportLoadRatios, systemOf } from '../support/report.ts';
+import { waitUntilQuiet } from '../support/resources.ts';
+import { runRounds } from '../support/rounds.ts';
+import { latencyReportOf } from '../support/statistics.ts';
+import { startWorker, type Worker } from '../support/worker.ts';
+import { type Workspace, withWorkspace } from '../support/workspace.ts';
 import type { WorkerPlan, WorkerReport, WorkerRequest } from './worker-process.ts';
 
 const flags = {
@@ -28,9 +25,9 @@ const flags = {
   events: { value: '0,200,2000', meaning: 'event streams, as COUNT or COUNT/PROCESSES' },
   'library-rate': { value: 100, meaning: 'writes per second with library consumers' },
   'events-rate': { value: 50, meaning: 'writes per second with event streams' },
-  against: { value: '', meaning: 'another built checkout of Cairn, measured in the same rounds' },
+  against: otherCheckout,
   'no-jetstream': { value: false, meaning: 'do not measure the ordered consumers of JetStream' },
-  rounds: { value: 5, meaning: 'measurements of each cell' },
+  rounds: { value: 5, meaning: 'measurements of each load on each system' },
   seconds: { value: 2, meaning: 'duration of one measurement' },
   'warm-up': { value: 3, meaning: 'unmeasured seconds of each kind of load, at 4 times the rate' },
   size: { value: 256, meaning: 'payload size in bytes' },
@@ -45,6 +42,7 @@ const SETTLE_MS = 250;
 const DRAIN_MS = 2_000;
 const WARM_UP_CONSUMERS = 10;
 const STREAMS_MAX = 100_000;
+const WRITE_LATENCY = 'Write p50, ms';
 
 interface Load {
   readonly kind: 'library' | 'events';
@@ -54,32 +52,13 @@ interface Load {
 }
 
 interface Target {
-  readonly name: string;
-  readonly servers: readonly NamedProcess[];
-  readonly writer: ChildProcess;
-  readonly readers: readonly ChildProcess[];
+  readonly system: string;
+  readonly servers: readonly { readonly pid: number }[];
+  readonly writer: Worker<WorkerRequest, WorkerReport>;
+  readonly readers: readonly Worker<WorkerRequest, WorkerReport>[];
   /** Absent for JetStream. */
   readonly findEventsUrl?: () => Promise<string>;
   readonly waitUntilQuiet?: () => Promise<unknown>;
-}
-
-/** CPU times are per write. */
-const COLUMNS = {
-  writeP50Ms: 'Write p50, ms',
-  writeP99Ms: 'Write p99, ms',
-  deliveryP50Ms: 'Delivery p50, ms',
-  deliveryP99Ms: 'Delivery p99, ms',
-  serverCpuMs: 'Server CPU, ms',
-  consumerCpuMs: 'Consumer CPU, ms',
-  missingPercent: 'Missing, %',
-} as const;
-
-type Figures = Readonly<Record<keyof typeof COLUMNS, number>>;
-
-interface Cell {
-  readonly target: Target;
-  readonly load: Load;
-  readonly rounds: Figures[];
 }
 
 export const consumersBench: Bench = {
@@ -89,16 +68,10 @@ export const consumersBench: Bench = {
   async run(words) {
     const options = readFlags(flags, words);
     const loads = [...parseLoads('library', options), ...parseLoads('events', options)];
-    for (const line of describeMachine(options.folder)) say(line);
-    const folder = makeFolder(options.folder);
-    const stops: (() => unknown)[] = [() => folder.remove()];
-    try {
+    await withWorkspace(options.folder, async (workspace) => {
       const processes = Math.max(...loads.map((load) => load.processes));
-      const targets = await startTargets(folder.path, options, processes, stops);
-      for (const line of describe(await runRounds(targets, loads, options))) say(line);
-    } finally {
-      for (const stop of stops.toReversed()) await stop();
-    }
+      await compare(await startTargets(workspace, options, processes), loads, options);
+    });
   },
 };
 
@@ -111,103 +84,84 @@ function parseLoads(kind: Load['kind'], options: Options): Load[] {
   });
 }
 
-/** Adds a function to `stops` for everything that it starts. */
 async function startTargets(
-  folder: string,
+  workspace: Workspace,
   options: Options,
   processes: number,
-  stops: (() => unknown)[],
 ): Promise<Target[]> {
   const startWorkers = async (url: string, checkout: string | null) => {
-    const script = fileURLToPath(new URL('./worker-process.js', import.meta.url));
-    const plan = JSON.stringify({ url, checkout, sizeBytes: options.size } satisfies WorkerPlan);
-    const workers = Array.from({ length: 1 + processes }, () =>
-      fork(script, [plan], { serialization: 'advanced' }),
-    );
-    stops.push(...workers.map((worker) => () => worker.kill()));
-    await Promise.all(workers.map(nextMessage));
-    return { writer: workers[0]!, readers: workers.slice(1) };
+    const script = new URL('./worker-process.js', import.meta.url);
+    const plan: WorkerPlan = { url, checkout, sizeBytes: options.size };
+    const start = () => startWorker<WorkerRequest, WorkerReport>(workspace, script, plan);
+    const [writer, ...readers] = await Promise.all(Array.from({ length: 1 + processes }, start));
+    return { writer: writer!, readers };
   };
   const targets: Target[] = [];
-  const checkouts = { Cairn: thisCheckout, other: options.against && resolve(options.against) };
-  for (const [name, checkout] of Object.entries(checkouts).filter(([, path]) => path !== '')) {
+  for (const checkout of checkoutsOf(options.against)) {
     const limits = { deliverStreamsMax: STREAMS_MAX };
-    const cluster = await ScaleCluster.start({ folder: join(folder, name), checkout, limits });
-    stops.push(() => cluster.close());
-    await addChannel(cluster, CHANNEL);
+    const cluster = await startCairn(workspace, checkout, { limits });
+    await cluster.addChannel(CHANNEL);
     targets.push({
-      name,
-      servers: [...cluster.orderers, { name: 'NATS', pid: cluster.broker.pid }],
+      system: systemOf('Cairn', checkout),
+      servers: [...cluster.orderers, cluster.broker],
       findEventsUrl: async () =>
-        `${await findOrderer(cluster, CHANNEL, 'leader')}/v1/channels/${CHANNEL}/events`,
+        `${(await cluster.findRoles(CHANNEL)).leader[0].http}/v1/channels/${CHANNEL}/events`,
       waitUntilQuiet: () => waitUntilQuiet(cluster.orderers),
-      ...(await startWorkers(cluster.broker.url, checkout)),
+      ...(await startWorkers(cluster.broker.url, checkout.path)),
     });
   }
   if (options['no-jetstream'] || options.library === '') return targets;
-  const cluster = await startJetStream({ folder: join(folder, 'js'), garbagePercent: 0 });
-  stops.push(() => cluster.stop());
-  const workers = await startWorkers(cluster.url, null);
-  return [...targets, { name: 'JetStream', servers: cluster.processes, ...workers }];
+  const { url, roles } = await startJetStream(workspace);
+  const servers = Object.values(roles).flat();
+  return [...targets, { system: 'JetStream', servers, ...(await startWorkers(url, null)) }];
 }
 
-async function runRounds(targets: readonly Target[], loads: readonly Load[], options: Options) {
-  const cellsOf = (load: Load): Cell[] =>
+const nameOf = ({ kind, consumers, processes, rate }: Load): string =>
+  `${kind} at ${rate}/s, ${consumers} in ${processes}`;
+
+async function compare(targets: readonly Target[], loads: readonly Load[], options: Options) {
+  const trialsOf = (load: Load, seconds: number) =>
     targets
       .filter(({ findEventsUrl }) => load.kind === 'library' || findEventsUrl !== undefined)
-      .map((target) => ({ target, load, rounds: [] }));
+      .map((target) => ({
+        system: target.system,
+        load: nameOf(load),
+        measure: () => measure(target, load, seconds),
+      }));
   for (const kind of ['library', 'events'] as const) {
     const widest = loads.findLast((load) => load.kind === kind);
     if (widest === undefined || options['warm-up'] === 0) continue;
     const load = { ...widest, consumers: WARM_UP_CONSUMERS, rate: 4 * widest.rate };
-    for (const cell of cellsOf(load)) await measure(cell, options['warm-up']);
+    for (const trial of trialsOf(load, options['warm-up'])) await trial.measure();
   }
-  const cells = loads.flatMap(cellsOf);
-  for (let round = 1; round <= options.rounds; round++) {
-    for (const cell of alternate(cells, round)) {
-      const figures = await measure(cell, options.seconds);
-      cell.rounds.push(figures);
-      const latencies = `write ${format(figures.writeP50Ms, 1)}, delivery ${format(figures.deliveryP50Ms, 1)}`;
-      say(
-        `round ${round}/${options.rounds}, ${labelsOf(cell).join(', ')}: p50 in ms: ${latencies}`,
-      );
-    }
-  }
-  return cells;
+  const trials = loads.flatMap((load) => trialsOf(load, options.seconds));
+  const results = await runRounds(trials, options.rounds);
+  report('Consumers', results);
+  reportLoadRatios('With / without consumers', results, WRITE_LATENCY, (name) =>
+    nameOf({ ...loads.find((load) => nameOf(load) === name)!, consumers: 0, processes: 1 }),
+  );
 }
 
-function ask(worker: ChildProcess, request: WorkerRequest): Promise<WorkerReport> {
-  const report = nextMessage<WorkerReport>(worker);
-  worker.send(request);
-  return report;
-}
-
-async function measure({ target, load }: Cell, seconds: number): Promise<Figures> {
+async function measure(target: Target, load: Load, seconds: number): Promise<Figures> {
   const { writer, servers } = target;
   const { consumers, processes, rate } = load;
   const readers = target.readers.slice(0, processes);
-  const readCpuMs = (): number[] =>
-    [servers, readers.map(({ pid }) => ({ name: `${pid}`, pid: pid! }))].map(
-      (group) => sum([...cpuSecondsOf(group).values()]) * 1_000,
-    );
   settleDisk();
-  const [after = 0] = (await ask(writer, { step: 'write', rate, seconds: 0 })).positions;
+  const [after = 0] = (await writer.request({ step: 'write', rate, seconds: 0 })).positions;
   const events = load.kind === 'events' && { eventsUrl: await target.findEventsUrl!() };
   // JetStream can time out when consumers are created concurrently.
   for (const [at, reader] of readers.entries()) {
     const count = Math.floor((consumers + at) / processes);
-    await ask(reader, { step: 'follow', count, after, ...events });
+    await reader.request({ step: 'follow', count, after, ...events });
   }
   await sleep(SETTLE_MS);
-  const cpuBeforeMs = readCpuMs();
-  const writes = await ask(writer, { step: 'write', rate, seconds });
+  const readCpuUs = startCpuMeter({ servers, readers });
+  const writes = await writer.request({ step: 'write', rate, seconds });
   const drain = { step: 'drain', last: Math.max(...writes.positions), waitMs: DRAIN_MS } as const;
-  await Promise.all(readers.map((reader) => ask(reader, drain)));
-  const [serverCpuMs, consumerCpuMs] = readCpuMs().map(
-    (cpuMs, at) => (cpuMs - cpuBeforeMs[at]!) / (rate * seconds),
-  );
-  const reports = await Promise.all(readers.map((reader) => ask(reader, { step: 'stop' })));
-  // Closing thousands of streams must not slow down the next cell.
+  await Promise.all(readers.map((reader) => reader.request(drain)));
+  const cpuUs = readCpuUs(rate * seconds);
+  const reports = await Promise.all(readers.map((reader) => reader.request({ step: 'stop' })));
+  // Closing thousands of streams must not slow down the next measurement.
   if (consumers > 1_000) await target.waitUntilQuiet?.();
   const writeMs = writes.endsMs.map((endMs, at) => endMs - writes.startsMs[at]!);
   const deliveryMs = deliveryLatenciesOf(writes, reports);
@@ -215,13 +169,13 @@ async function measure({ target, load }: Cell, seconds: number): Promise<Figures
   const delivery = latencyReportOf(Float64Array.from(deliveryMs));
   const expected = rate * seconds * (1 + consumers);
   return {
-    writeP50Ms: write.p50,
-    writeP99Ms: write.p99,
-    deliveryP50Ms: delivery.p50,
-    deliveryP99Ms: delivery.p99,
-    serverCpuMs: serverCpuMs!,
-    consumerCpuMs: consumerCpuMs!,
-    missingPercent: 100 * (1 - (writeMs.length + deliveryMs.length) / expected),
+    [WRITE_LATENCY]: write.p50,
+    'Write p99, ms': write.p99,
+    'Delivery p50, ms': delivery.p50,
+    'Delivery p99, ms': delivery.p99,
+    'Server CPU, µs/write': cpuUs.servers!,
+    'Consumer CPU, µs/write': cpuUs.readers!,
+    'Missing, %': 100 * (1 - (writeMs.length + deliveryMs.length) / expected),
   };
 }
 
@@ -236,50 +190,4 @@ function deliveryLatenciesOf(writes: WorkerReport, reports: readonly WorkerRepor
       (position, at) => startsMs.get(position)?.map((ms) => endsMs[at]! - ms) ?? [],
     ),
   );
-}
-
-const labelsOf = ({ target, load }: Cell): string[] => [
-  target.name,
-  `${load.kind} at ${load.rate}/s`,
-  `${load.consumers} in ${load.processes}`,
-];
-
-function describe(cells: readonly Cell[]): string[] {
-  const labels = ['System', 'Load', 'Consumers in processes'];
-  const names = Object.keys(COLUMNS) as (keyof Figures)[];
-  const spread = (values: number[], digits: number) =>
-    values.some(Number.isFinite)
-      ? formatSpread(spreadOf(values.filter(Number.isFinite)), digits)
-      : '';
-  const rows = cells.map((cell) => [
-    ...labelsOf(cell),
-    ...names.map((name) =>
-      spread(
-        cell.rounds.map((figures) => figures[name]),
-        1,
-      ),
-    ),
-  ]);
-  const ratioOf = (cell: Cell, name: keyof Figures, isBaseline: (other: Cell) => boolean) => {
-    const baseline = cells.find(isBaseline);
-    if (baseline === undefined || baseline === cell) return '';
-    const ratios = cell.rounds.map((figures, at) => figures[name] / baseline.rounds[at]![name]);
-    return spread(ratios, 2);
-  };
-  const ratios = cells.map((cell) => {
-    const isUnread = ({ target, load }: Cell) =>
-      target === cell.target && load.kind === cell.load.kind && load.consumers === 0;
-    const isOther = ({ target, load }: Cell) => target.name === 'other' && load === cell.load;
-    return [
-      ...labelsOf(cell),
-      ratioOf(cell, 'writeP50Ms', isUnread),
-      ratioOf(cell, 'writeP50Ms', isOther),
-      ratioOf(cell, 'deliveryP50Ms', isOther),
-    ];
-  });
-  const ratioTitles = ['Write / no consumers', 'Write / other', 'Delivery / other'];
-  return [
-    ...formatTable('Per write: median (min..max)', [...labels, ...Object.values(COLUMNS)], rows),
-    ...formatTable('Paired ratios of the medians', [...labels, ...ratioTitles], ratios),
-  ];
 }

@@ -1,19 +1,16 @@
 /**
- * A process that writes at a fixed rate, or that runs consumers on one connection. It stays up
- * between measurements, so that its code stays optimized, and exits when the benchmark does.
+ * A worker that writes at a fixed rate, or that runs consumers on one connection.
  *
  * A position is a block number, or a JetStream sequence number. Times come from the system's
  * monotonic clock, which all processes share.
  */
 import { randomUUID } from 'node:crypto';
 import { get } from 'node:http';
-import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { pathToFileURL } from 'node:url';
 import { connect, DeliverPolicy } from 'nats';
-import { CHANNEL } from '../peers/cairn-cluster.ts';
-import { STREAM, SUBJECT } from '../peers/jetstream-cluster.ts';
-import { payloadOf } from '../peers/payload.ts';
+import { connectWith } from '../support/checkout.ts';
+import { CHANNEL, payloadOf, STREAM, SUBJECT } from '../support/load.ts';
+import { serve } from '../support/worker.ts';
 
 export interface WorkerPlan {
   readonly url: string;
@@ -47,9 +44,7 @@ interface System {
 const nowMs = (): number => Number(process.hrtime.bigint()) / 1e6;
 
 async function connectCairn({ url, checkout, sizeBytes }: WorkerPlan): Promise<System> {
-  const entry = pathToFileURL(join(checkout!, 'packages/client/dist/index.js'));
-  const library: typeof import('@cairn/client') = await import(entry.href);
-  const channel = (await library.connect({ servers: url })).channel(CHANNEL);
+  const channel = (await connectWith(checkout!, url)).channel(CHANNEL);
   const payload = payloadOf(sizeBytes);
   const consume: System['follow'] = async (after, receive, until) => {
     for await (const { number, transactions } of channel.follow({ from: after + 1, until })) {
@@ -103,7 +98,7 @@ const followEvents =
 const emptyReport = (): WorkerReport => ({ positions: [], startsMs: [], endsMs: [] });
 
 /** An open loop: a slow write does not postpone the next one. */
-async function write(rate: number, seconds: number): Promise<WorkerReport> {
+async function write(system: System, rate: number, seconds: number): Promise<WorkerReport> {
   const report = emptyReport();
   const writeOnce = async () => {
     const startMs = nowMs();
@@ -125,7 +120,12 @@ async function write(rate: number, seconds: number): Promise<WorkerReport> {
 let deliveries = emptyReport();
 let consumers: { readonly stop: AbortController; position: number }[] = [];
 
-async function follow(count: number, after: number, eventsUrl?: string): Promise<WorkerReport> {
+async function follow(
+  system: System,
+  count: number,
+  after: number,
+  eventsUrl?: string,
+): Promise<WorkerReport> {
   const start = eventsUrl === undefined ? system.follow : followEvents(eventsUrl);
   const report = emptyReport();
   deliveries = report;
@@ -150,17 +150,16 @@ async function drain(last: number, waitMs: number): Promise<WorkerReport> {
   return emptyReport();
 }
 
-async function perform(request: WorkerRequest): Promise<WorkerReport> {
-  if (request.step === 'write') return write(request.rate, request.seconds);
-  if (request.step === 'follow') return follow(request.count, request.after, request.eventsUrl);
+async function perform(system: System, request: WorkerRequest): Promise<WorkerReport> {
+  if (request.step === 'write') return write(system, request.rate, request.seconds);
+  if (request.step === 'follow')
+    return follow(system, request.count, request.after, request.eventsUrl);
   if (request.step === 'drain') return drain(request.last, request.waitMs);
   for (const { stop } of consumers) stop.abort();
   return deliveries;
 }
 
-process.on('disconnect', () => process.exit());
-const plan: WorkerPlan = JSON.parse(process.argv[2]!);
-const system = await (plan.checkout === null ? connectJetStream(plan) : connectCairn(plan));
-// A failure is an unhandled rejection, which ends this process and fails the benchmark.
-process.on('message', async (request: WorkerRequest) => process.send!(await perform(request)));
-process.send!('ready');
+await serve(async (plan: WorkerPlan) => {
+  const system = await (plan.checkout === null ? connectJetStream(plan) : connectCairn(plan));
+  return (request: WorkerRequest) => perform(system, request);
+});

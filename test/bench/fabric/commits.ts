@@ -5,7 +5,7 @@
 import { until } from '../../support/until.ts';
 import { type Bench, say } from '../bench.ts';
 import { readFlags, type Values } from '../options.ts';
-import { networkFlags, report, runRounds, type Side, withServices } from './comparison.ts';
+import { compare, networkFlags, type Side, withServices } from './comparison.ts';
 import { Gateway } from './gateway.ts';
 import { type Peer, startPeer } from './peer.ts';
 import { measureLone, measureRate, rateFlags } from './rate.ts';
@@ -43,7 +43,7 @@ async function runCommits(values: Values<typeof flags>): Promise<void> {
       say(`warming up ${name}`);
       await measureRate(gateway, { rate: rates[0]!, seconds: values['warm-up'] }, []);
     }
-    await runRounds(sides, values.rounds, async (side) => {
+    await compare(sides, 'with a peer', values.rounds, async (side) => {
       const { peer, gateway } = members.get(side)!;
       const others = [
         { name: 'peer', pid: peer.pid },
@@ -57,7 +57,6 @@ async function runCommits(values: Values<typeof flags>): Promise<void> {
       return figures;
     });
     for (const [side, { peer, gateway }] of members) {
-      report(side);
       if (values.failover > 0) await commitDuringFailover(side, gateway, values.failover);
       gateway.close();
       await peer.close();

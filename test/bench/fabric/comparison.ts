@@ -7,7 +7,8 @@ import { dataFolder, UsageError, type Values } from '../options.ts';
 import type { CpuSeconds } from '../support/cpu-time.ts';
 import { makeFolder } from '../support/folder.ts';
 import { describeMachine } from '../support/machine.ts';
-import { formatSpread, spreadOf } from '../support/statistics.ts';
+import { type Figures, report, systemOf } from '../support/report.ts';
+import { runRounds } from '../support/rounds.ts';
 import { Network, type Service } from './network.ts';
 import { connect, isServing } from './orderer-client.ts';
 
@@ -20,14 +21,9 @@ export const networkFlags = {
   folder: dataFolder,
 };
 
-export type Figures = Record<string, number>;
-
 export interface Side {
   readonly name: string;
   readonly service: Service;
-  readonly rounds: Figures[];
-  /** The same configuration with the checkout in `--against`. */
-  readonly baseline: Side | undefined;
 }
 
 const START_TIMEOUT_MS = 60_000;
@@ -44,21 +40,16 @@ export async function withServices(
   process.env.TMPDIR = folder.path;
   const network = new Network(resolve(programs), folder.path, { keys, isV2: against !== '' });
   const sides: Side[] = [];
-  const add = (name: string, service: Service, baseline?: Side): Side => {
-    const side = { name, service, rounds: [], baseline };
-    sides.push(side);
-    return side;
-  };
+  const add = (name: string, service: Service) => sides.push({ name, service });
   for (const timeout of etcdraft === 'none' ? [] : (etcdraft || timeouts).split(',')) {
     add(`etcdraft, ${timeout}`, await network.etcdraft(timeout));
   }
   const program = resolve(against, 'packages/cli/bin/cairn.js');
   for (const timeout of timeouts.split(',')) {
-    const baseline =
-      against === ''
-        ? undefined
-        : add(`${against}, ${timeout}`, await network.cairn(timeout, program));
-    add(`Cairn, ${timeout}`, await network.cairn(timeout), baseline);
+    const name = `Cairn, ${timeout}`;
+    if (against !== '')
+      add(systemOf(name, { isOther: true }), await network.cairn(timeout, program));
+    add(name, await network.cairn(timeout));
   }
   for (const { name, service } of sides) {
     for (const client of connect(network, service)) {
@@ -71,23 +62,20 @@ export async function withServices(
   await folder.remove();
 }
 
-/** Reverses the order of the sides in every other round, so that drift affects them equally. */
-export async function runRounds(
+/** Measures the sides in paired rounds, and prints the results. */
+export async function compare(
   sides: readonly Side[],
-  count: number,
+  load: string,
+  rounds: number,
   measure: (side: Side) => Promise<Figures>,
 ): Promise<void> {
-  for (let round = 1; round <= count; round++) {
-    say(`round ${round} of ${count}`);
-    for (const side of round % 2 === 0 ? sides.toReversed() : sides) {
-      side.rounds.push(await measure(side));
-    }
-  }
+  const trials = sides.map((side) => ({ system: side.name, load, measure: () => measure(side) }));
+  report('Fabric', await runRounds(trials, rounds));
 }
 
 /** Returns the CPU time of the whole ordering service and of each kind of process in it. */
 export function cpuFigures(spent: CpuSeconds, transactions: number): Figures {
-  const figures: Figures = {};
+  const figures: Record<string, number> = {};
   for (const [name, seconds] of spent) {
     for (const part of ['ordering service', name.replace(/\d$/, 's')]) {
       const key = `CPU µs per tx, ${part}`;
@@ -95,21 +83,4 @@ export function cpuFigures(spent: CpuSeconds, transactions: number): Figures {
     }
   }
   return figures;
-}
-
-export function report({ name, rounds, baseline }: Side): void {
-  say(`\n${name}${baseline ? ` (paired ratios to ${baseline.name})` : ''}`);
-  const keys = Object.keys(rounds[0] ?? {});
-  const width = Math.max(...keys.map(({ length }) => length));
-  for (const key of keys) {
-    const values = rounds.map((each) => each[key]!);
-    const spread = spreadOf(values);
-    const ratios = baseline?.rounds.map((each, round) => values[round]! / each[key]!);
-    const cells = [
-      key.padEnd(width),
-      formatSpread(spread, spread.median < 100 ? 1 : 0).padEnd(26),
-      ratios ? formatSpread(spreadOf(ratios), 2) : '',
-    ];
-    say(`  ${cells.join('  ').trimEnd()}`);
-  }
 }

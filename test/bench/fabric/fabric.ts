@@ -11,15 +11,8 @@ import { common, type orderer } from '@hyperledger/fabric-protos';
 import { type Bench, say } from '../bench.ts';
 import { readFlags, type Values } from '../options.ts';
 import { cpuSecondsOf, spentBetween } from '../support/cpu-time.ts';
-import {
-  cpuFigures,
-  type Figures,
-  networkFlags,
-  report,
-  runRounds,
-  type Side,
-  withServices,
-} from './comparison.ts';
+import type { Figures } from '../support/report.ts';
+import { compare, cpuFigures, networkFlags, type Side, withServices } from './comparison.ts';
 import type { Service } from './network.ts';
 import { type Client, connect, envelopeOf, follow } from './orderer-client.ts';
 import { type Committer, measureLone, measureRate, rateFlags } from './rate.ts';
@@ -125,19 +118,18 @@ async function runFabricBench(values: Values<typeof flags>): Promise<void> {
     if (values.rate === 0) {
       const saturate = (side: Side) => measure(side.service, clients.get(side)!, signer, values);
       for (const side of sides) await saturate(side);
-      await runRounds(sides, values.rounds, saturate);
+      await compare(sides, 'saturated', values.rounds, saturate);
     } else {
       const committers = new Map(
         sides.map((side) => [side, createCommitter(clients.get(side)!, signer)]),
       );
       const warmUp = { rate: values.rate, seconds: values['warm-up'] };
       await Promise.all([...committers.values()].map((each) => measureRate(each, warmUp, [])));
-      await runRounds(sides, values.rounds, async (side) => ({
+      await compare(sides, 'fixed rate', values.rounds, async (side) => ({
         ...(await measureLone(committers.get(side)!, values.lone)),
         ...(await measureRate(committers.get(side)!, values, side.service.processes)),
       }));
     }
-    for (const side of sides) report(side);
     for (const client of [...clients.values()].flat()) client.close();
   });
 }

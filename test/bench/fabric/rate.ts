@@ -1,8 +1,9 @@
 /** Offers transactions at a fixed rate or one at a time, and measures latency and CPU time. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { cpuSecondsOf, type NamedProcess, spentBetween } from '../support/cpu-time.ts';
+import type { Figures } from '../support/report.ts';
 import { latencyReportOf } from '../support/statistics.ts';
-import { cpuFigures, type Figures } from './comparison.ts';
+import { cpuFigures } from './comparison.ts';
 
 export interface Commit {
   readonly block: number;
@@ -64,7 +65,7 @@ export async function measureRate(
     ...Array.from({ length: leadIn + count }, (_, index) => send(index - leadIn)),
   ]);
   const { p50, p99 } = latencyReportOf(committedMs);
-  const figures: Figures = {
+  const figures: Record<string, number> = {
     'commit p50 ms': p50,
     'commit p99 ms': p99,
     'accepted p50 ms': latencyReportOf(acceptedMs).p50,

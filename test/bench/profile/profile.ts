@@ -3,13 +3,15 @@
  * process's hot functions.
  */
 import { readdirSync, readFileSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { type Bench, say } from '../bench.ts';
-import { readFlags, type Values } from '../options.ts';
-import { describeRound } from '../peers/report.ts';
-import { planOf, runRound } from '../peers/round.ts';
-import { makeFolder } from '../support/folder.ts';
-import { describeMachine } from '../support/machine.ts';
+import { dataFolder, readFlags, type Values } from '../options.ts';
+import { startBulkClient } from '../support/bulk.ts';
+import { startCairn } from '../support/cairn-cluster.ts';
+import { thisCheckout } from '../support/checkout.ts';
+import { CHANNEL } from '../support/load.ts';
+import { formatFigure } from '../support/report.ts';
+import { type Workspace, withWorkspace } from '../support/workspace.ts';
 import { type CpuProfile, selfTimes } from './self-time.ts';
 
 const flags = {
@@ -17,39 +19,40 @@ const flags = {
   size: { value: 1024, meaning: 'bytes of a payload' },
   open: { value: 4000, meaning: 'transactions open at once' },
   top: { value: 25, meaning: 'functions to show of each process' },
-  folder: { value: 'test/dist/bench-data', meaning: 'where data and profiles are written' },
+  folder: dataFolder,
 };
 
 export const profileBench: Bench = {
   name: 'profile',
   summary: 'Cairn under load: the functions in which each process spends its time',
   flags,
-  run: async (words) => runProfile(readFlags(flags, words)),
+  async run(words) {
+    const options = readFlags(flags, words);
+    await withWorkspace(options.folder, (workspace) => runProfile(workspace, options));
+  },
 };
 
-async function runProfile(values: Values<typeof flags>): Promise<void> {
-  for (const line of describeMachine('.')) say(line);
-  const folder = makeFolder(values.folder);
-  try {
-    const profiles = resolve(folder.path);
-    const nodeOptions = (name: string) => [
-      ...['--cpu-prof', `--cpu-prof-dir=${profiles}`],
-      `--cpu-prof-name=${name}.cpuprofile`,
-    ];
-    const plan = planOf({ ...values, 'warm-up': 2 }, values.size, 1);
-    const round = await runRound('Cairn', plan, {
-      ordererNodeOptions: nodeOptions,
-      clientNodeOptions: nodeOptions('client'),
-    });
-    say(describeRound(round));
-    for (const [role, seconds] of round.cpuSeconds) {
-      say(`${role.padEnd(10)} ${(seconds * 1000).toFixed(1)} us of CPU a transaction`);
-    }
-    for (const file of readdirSync(profiles).filter((name) => name.endsWith('.cpuprofile'))) {
-      report(join(profiles, file), file.replace('.cpuprofile', ''), values.top);
-    }
-  } finally {
-    await folder.remove();
+async function runProfile(workspace: Workspace, options: Values<typeof flags>): Promise<void> {
+  const { folder } = workspace;
+  const nodeOptions = (name: string) => [
+    ...['--cpu-prof', `--cpu-prof-dir=${folder}`],
+    `--cpu-prof-name=${name}.cpuprofile`,
+  ];
+  const checkout = { path: thisCheckout, isOther: false };
+  const cluster = await startCairn(workspace, checkout, { nodeOptions });
+  await cluster.addChannel(CHANNEL);
+  const cairn = { checkout: thisCheckout, channel: CHANNEL };
+  const plan = { url: cluster.broker.url, sizeBytes: options.size, records: 1, cairn };
+  const client = await startBulkClient(workspace, plan, nodeOptions('client'));
+  const roles = await cluster.findRoles(CHANNEL);
+  const request = { seconds: options.seconds, window: options.open };
+  const figures = await client.measure(request, { ...roles, NATS: [cluster.broker] });
+  for (const [title, value] of Object.entries(figures)) say(`${title}: ${formatFigure(value)}`);
+  say(`The leader is ${roles.leader[0].name}.`);
+  // A process writes its profile only when it exits normally.
+  await Promise.all([client.stop(), cluster.stopAll()]);
+  for (const file of readdirSync(folder).filter((name) => name.endsWith('.cpuprofile'))) {
+    report(join(folder, file), file.replace('.cpuprofile', ''), options.top);
   }
 }
 

@@ -11,11 +11,11 @@ import {
   openLmdbDisk,
   Store,
 } from '@cairn/store';
+import { fatal } from '../../support/fatal.ts';
 import { say } from '../bench.ts';
+import { format } from '../support/report.ts';
+import { diskBytes, evictFromCache } from '../support/resources.ts';
 import type { ScaleOptions } from './flags.ts';
-import { format } from './load.ts';
-import { rethrow } from './offline-fill.ts';
-import { diskBytes, evictFromCache } from './resources.ts';
 
 const CHANNEL_ID = new Uint8Array(32).fill(1);
 const ID_BYTES = 16;
@@ -60,13 +60,13 @@ async function withStore(
   filterCacheBytes: number,
   use: (store: Store, disk: FileDisk) => Promise<void>,
 ): Promise<void> {
-  const disk = await openLmdbDisk({ directory, fatal: rethrow, stallMs: 600_000 });
+  const disk = await openLmdbDisk({ directory, fatal, stallMs: 600_000 });
   await use(Store.open(disk, { directory: () => 1, randomBytes, filterCacheBytes }), disk);
   await disk.close();
 }
 
 function maintain(store: Store, disk: FileDisk): Promise<void> {
-  store.maintainIndexes((_, error) => rethrow(error));
+  store.maintainIndexes((_, error) => fatal(error));
   return new Promise((done) => disk.commit([], done));
 }
 

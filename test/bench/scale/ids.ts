@@ -7,19 +7,21 @@ import { randomUUID } from 'node:crypto';
 import type { Client } from '@cairn/client';
 import type { Samples } from '../../support/metrics.ts';
 import { say } from '../bench.ts';
-import { UsageError } from '../options.ts';
-import type { ScaleCluster } from './cluster.ts';
-import { parseChoice, type ScaleOptions } from './flags.ts';
-import { addChannel, alternate, format, submitAll, timeSeconds } from './load.ts';
+import { parseChoice, UsageError } from '../options.ts';
+import type { CairnCluster } from '../support/cairn-cluster.ts';
+import { submitAll, timeSeconds } from '../support/load.ts';
+import { format } from '../support/report.ts';
 import {
   cpuSeconds,
   deviceBytesWritten,
   diskBytes,
   evictFromCache,
   ownMemoryMiB,
-  sum,
   waitUntilQuiet,
-} from './resources.ts';
+} from '../support/resources.ts';
+import { alternate } from '../support/rounds.ts';
+import { sum } from '../support/statistics.ts';
+import type { ScaleOptions } from './flags.ts';
 
 const KINDS = ['ascending', 'uuid', 'customer'] as const;
 type Kind = (typeof KINDS)[number];
@@ -78,10 +80,10 @@ function parseKinds({ kinds, ids, steps }: ScaleOptions): Series[] {
   });
 }
 
-export async function measureIds(cluster: ScaleCluster, options: ScaleOptions): Promise<void> {
+export async function measureIds(cluster: CairnCluster, options: ScaleOptions): Promise<void> {
   const all = parseKinds(options);
   say('\nids: CPU and bytes are per orderer, and include background work after the step (settle).');
-  for (const name of ['warm-up', ...all.map(({ kind }) => kind)]) await addChannel(cluster, name);
+  for (const name of ['warm-up', ...all.map(({ kind }) => kind)]) await cluster.addChannel(name);
   const runSteps = async (client: Client, round: number) => {
     for (const series of alternate(all, round)) {
       const step = await measureStep(cluster, client, series, options.size);
@@ -111,7 +113,7 @@ function countLeaderChanges(samples: Samples): number {
 }
 
 async function measureStep(
-  { orderers, folder }: ScaleCluster,
+  { orderers, folder }: CairnCluster,
   client: Client,
   { kind, stepSize, nextId, steps }: Series,
   sizeBytes: number,

@@ -6,15 +6,16 @@
  * therefore needs twice the size of the largest ledger on disk.
  */
 import { randomUUID } from 'node:crypto';
-import { rmSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { freePorts } from '../../support/ports.ts';
 import { say } from '../bench.ts';
-import { CHANNEL, thisCheckout } from '../peers/cairn-cluster.ts';
-import { type Orderer, ScaleCluster } from './cluster.ts';
+import { CairnCluster, type Orderer } from '../support/cairn-cluster.ts';
+import { thisCheckout } from '../support/checkout.ts';
+import { CHANNEL, submitAll, timeSeconds } from '../support/load.ts';
+import { format } from '../support/report.ts';
+import { diskBytes, waitUntilQuiet } from '../support/resources.ts';
 import type { ScaleOptions } from './flags.ts';
-import { addChannel, format, submitAll, timeSeconds } from './load.ts';
-import { diskBytes, waitUntilQuiet } from './resources.ts';
 
 const PAYLOAD_BYTES = 4_096;
 /** Pruning is paced, so only this many blocks are timed. */
@@ -23,7 +24,7 @@ const POLL_MS = 250;
 const TARGET = ['--channel', CHANNEL];
 
 interface Ledger {
-  readonly cluster: ScaleCluster;
+  readonly cluster: CairnCluster;
   readonly voter: Orderer;
   readonly genesis: string;
   /** The id of a transaction in the oldest data block. */
@@ -33,7 +34,7 @@ interface Ledger {
 export async function measureOperations(folder: string, options: ScaleOptions): Promise<void> {
   for (const gigabytes of options.gigabytes.split(',').map(Number)) {
     say(`\noperations: ${gigabytes} GB of ${format(PAYLOAD_BYTES)}-byte payloads, one voter`);
-    await ScaleCluster.run({ folder }, async (cluster) => {
+    await CairnCluster.run({ folder }, async (cluster) => {
       await cluster.killOrderer(cluster.orderers[2]!);
       const ledger = await fill(cluster, gigabytes * 1e9);
       await measureQueries(ledger);
@@ -66,9 +67,9 @@ async function measure<Result>(
   return result as Result;
 }
 
-async function fill(cluster: ScaleCluster, bytes: number): Promise<Ledger> {
+async function fill(cluster: CairnCluster, bytes: number): Promise<Ledger> {
   const voter = cluster.orderers[0]!;
-  await addChannel(cluster, CHANNEL, { voters: [voter.name] });
+  await cluster.addChannel(CHANNEL, { voters: [voter.name] });
   const client = await cluster.connect();
   const channel = client.channel(CHANNEL);
   const oldestId = randomUUID();
@@ -150,7 +151,7 @@ async function measureArchive(ledger: Ledger): Promise<void> {
   const { cluster, voter, genesis, oldestId } = ledger;
   const directory = join(cluster.folder, 'archive');
   const state = join(cluster.folder, 'state');
-  await cluster.saveOutput(state, 'channel', 'info', ...TARGET, '--state');
+  writeFileSync(state, await cluster.output('channel', 'info', ...TARGET, '--state'));
   const archive = ['archive', ...TARGET, '--to', directory, '--once', '--state', state];
   await measure(ledger, 'archive', () => cluster.cli(...archive));
   await measure(ledger, 'archive again', () => cluster.cli(...archive));

@@ -1,90 +1,40 @@
-/** `scale`: measures how throughput, startup and reads depend on a ledger's size and its ids. */
-import { existsSync, rmSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+/** `scale`: measures how throughput and maintenance depend on a ledger's ids and its bytes. */
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { type Bench, say } from '../bench.ts';
-import { readFlags, UsageError } from '../options.ts';
-import { makeFolder } from '../support/folder.ts';
-import { describeMachine } from '../support/machine.ts';
-import { ScaleCluster } from './cluster.ts';
-import { measureColdStart } from './cold-start.ts';
+import { parseChoice, readFlags } from '../options.ts';
+import { CairnCluster } from '../support/cairn-cluster.ts';
+import { timeSeconds } from '../support/load.ts';
+import { format } from '../support/report.ts';
+import { withWorkspace } from '../support/workspace.ts';
 import { measureFilters } from './filters.ts';
-import { flags, parseChoice, type ScaleOptions } from './flags.ts';
-import { measureGap } from './gap.ts';
+import { flags, PARTS, type ScaleOptions } from './flags.ts';
 import { measureIds } from './ids.ts';
-import { measureKills } from './kills.ts';
-import { format, timeSeconds } from './load.ts';
 import { measureOperations } from './operations.ts';
-import { measureImports, measurePaired } from './paired.ts';
-import { measureReads } from './reads.ts';
-import { measureRebuild } from './rebuild.ts';
+import { measureTurnover } from './turnover.ts';
 
-const PARTS = [
-  'ids',
-  'start',
-  'paired',
-  'imports',
-  'reads',
-  'operations',
-  'kills',
-  'rebuild',
-  'gap',
-  'filters',
-] as const;
-type Part = (typeof PARTS)[number];
+type Measure = (folder: string, options: ScaleOptions) => Promise<void>;
+
+const MEASURES: Readonly<Record<(typeof PARTS)[number], Measure>> = {
+  ids: (folder, options) => CairnCluster.run({ folder }, (cluster) => measureIds(cluster, options)),
+  operations: measureOperations,
+  filters: measureFilters,
+  turnover: measureTurnover,
+};
 
 export const scaleBench: Bench = {
   name: 'scale',
-  summary:
-    'throughput with any ids, cold starts, reads and maintenance on large ledgers (Linux only)',
+  summary: 'throughput, memory and maintenance with many ids or many gigabytes',
   flags,
-  run: async (words) => {
+  async run(words) {
     const options = readFlags(flags, words);
-    const parts = new Set(
-      options.parts.split(',').map((name) => parseChoice('parts', name, PARTS)),
-    );
-    const against = options.against && resolve(options.against);
-    if (against !== '' && !existsSync(join(against, 'packages/client/dist/index.js'))) {
-      throw new UsageError(`${against} is not a built checkout. Run "npm run build" there first.`);
-    }
-    for (const part of ['paired', 'imports'] as const) {
-      if (against === '' && parts.delete(part)) say(`Skipping "${part}": it needs --against.`);
-    }
-    await runParts(parts, { ...options, against });
+    const parts = options.parts.split(',').map((name) => parseChoice('parts', name, PARTS));
+    await withWorkspace(options.folder, async ({ folder }) => {
+      const data = join(folder, 'data');
+      for (const part of parts) {
+        say(`"${part}" took ${format(await timeSeconds(() => MEASURES[part](data, options)))} s.`);
+        rmSync(data, { recursive: true, force: true });
+      }
+    });
   },
 };
-
-async function runParts(parts: ReadonlySet<Part>, options: ScaleOptions): Promise<void> {
-  const folder = makeFolder(options.folder);
-  for (const line of describeMachine(folder.path)) say(line);
-  say(`Three orderers, ${options.size}-byte payloads`);
-  const data = join(folder.path, 'data');
-  const run = async (part: Part, measure: () => Promise<void>) => {
-    if (parts.has(part)) say(`"${part}" took ${format(await timeSeconds(measure))} s.`);
-  };
-  const clear = () => rmSync(data, { recursive: true, force: true });
-  try {
-    if (parts.has('ids') || parts.has('start')) {
-      // The two parts share a cluster, so that "start" reuses the ledger that "ids" has written.
-      await ScaleCluster.run({ folder: data }, async (cluster) => {
-        await run('ids', () => measureIds(cluster, options));
-        await run('start', () => measureColdStart(cluster, options));
-      });
-      clear();
-    }
-    await run('paired', () => measurePaired(data, options));
-    clear();
-    await run('imports', () => measureImports(data, options));
-    clear();
-    await run('reads', () => measureReads(data, options));
-    clear();
-    await run('operations', () => measureOperations(data, options));
-    await run('kills', () => measureKills(data, options));
-    await run('rebuild', () => measureRebuild(data, options));
-    clear();
-    await run('gap', () => measureGap(data, options));
-    clear();
-    await run('filters', () => measureFilters(data, options));
-  } finally {
-    await folder.remove();
-  }
-}

@@ -4,11 +4,15 @@
  */
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
+import { sum } from './statistics.ts';
 
 export interface NamedProcess {
   readonly name: string;
   readonly pid: number;
 }
+
+/** Processes, keyed by their role. */
+export type ProcessGroups = Readonly<Record<string, readonly { readonly pid: number }[]>>;
 
 /** Seconds, keyed by process name. */
 export type CpuSeconds = ReadonlyMap<string, number>;
@@ -44,4 +48,14 @@ function secondsOf(pid: number, firstField = 14): number {
 
 export function spentBetween(before: CpuSeconds, after: CpuSeconds): CpuSeconds {
   return new Map([...after].map(([name, seconds]) => [name, seconds - (before.get(name) ?? 0)]));
+}
+
+/** Returns a function that reports each group's microseconds since now, per unit of work. */
+export function startCpuMeter(groups: ProcessGroups): (units: number) => Record<string, number> {
+  const read = (role: string) => sum(groups[role]!.map(({ pid }) => secondsOf(pid)));
+  const before = Object.keys(groups).map((role) => ({ role, seconds: read(role) }));
+  return (units) =>
+    Object.fromEntries(
+      before.map(({ role, seconds }) => [role, ((read(role) - seconds) * 1e6) / units]),
+    );
 }

@@ -1,6 +1,7 @@
 /**
- * A cluster that the CLI runs with default settings. Its NATS server also has a monitoring port,
- * and can be placed behind a proxy that delays every connection.
+ * A cluster that `cairn up` runs with default settings, for benchmarks that measure the commands
+ * which manage it. Its NATS server also has a monitoring port, and can be placed behind a proxy
+ * that delays every connection.
  */
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';

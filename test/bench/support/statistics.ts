@@ -8,6 +8,9 @@ export interface Spread {
   readonly max: number;
 }
 
+export const sum = (values: readonly number[]): number =>
+  values.reduce((total, value) => total + value, 0);
+
 /** Returns the nearest-rank percentile of an ascending list, or NaN if the list is empty. */
 export function percentile(sorted: ArrayLike<number>, fraction: number): number {
   const rank = Math.ceil(sorted.length * fraction);

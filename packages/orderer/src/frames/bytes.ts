@@ -92,10 +92,7 @@ export class FrameReader {
   }
 }
 
-/**
- * Smaller arrays are copied, which is cheaper than sending them as separate pieces
- * (`npm run bench -- frames`).
- */
+/** Smaller arrays are copied, which is cheaper than sending them as separate pieces. */
 const lentBytesMin = 32 * 1024;
 
 /** Returns how many of these bytes `lend` copies. */

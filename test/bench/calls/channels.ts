@@ -1,0 +1,96 @@
+/**
+ * The `channels` part of `calls`: the cost of hundreds of idle channels. The clusters grow to each
+ * count in turn, so no channel is created twice.
+ */
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Client } from '@cairn/client';
+import { say } from '../bench.ts';
+import type { CairnCluster } from '../support/cairn-cluster.ts';
+import { payloadOf, timeMs, timeSeconds } from '../support/load.ts';
+import { type Figures, format, report } from '../support/report.ts';
+import { runRounds } from '../support/rounds.ts';
+import type { Workspace } from '../support/workspace.ts';
+import type { CallsOptions } from './flags.ts';
+import { IDLE_AFTER_MS, measureIdle } from './idle.ts';
+import type { CairnSide } from './targets.ts';
+
+const SUBMIT_TIMEOUT_MS = 300_000;
+
+interface Side extends CairnSide {
+  readonly client: Client;
+  readonly names: string[];
+  creationSeconds: number;
+}
+
+export async function measureChannels(
+  workspace: Workspace,
+  cairnSides: readonly CairnSide[],
+  options: CallsOptions,
+): Promise<void> {
+  const sides: Side[] = [];
+  for (const side of cairnSides) {
+    const client = await side.cluster.connect();
+    workspace.defer(() => client.close());
+    sides.push({ ...side, client, names: [], creationSeconds: 0 });
+  }
+  const compare = (load: string, rounds: number, measure: (side: Side) => Promise<Figures>) =>
+    runRounds(
+      sides.map((side) => ({ system: side.system, load, measure: () => measure(side) })),
+      rounds,
+    );
+  const payload = payloadOf(options.size);
+  for (const count of options['idle-channels']) {
+    // The channels are created in one step per round, which makes the creation a paired figure.
+    const missing = count - sides[0]!.names.length;
+    const step = Math.ceil(missing / options.rounds);
+    const created = await compare('create', Math.ceil(missing / step), (side) =>
+      create(side, Math.min(step, count - side.names.length)),
+    );
+    // A client's first call to a channel also discovers the channel, so it is not measured.
+    for (const side of sides) await writeToEach(side, payload);
+    const written = await compare('one write to each', options.rounds, async (side) => {
+      await sleep(IDLE_AFTER_MS);
+      return { Seconds: await timeSeconds(() => writeToEach(side, payload)) };
+    });
+    const idle = await measureIdle(sides, 'idle', options);
+    const scraped = await compare('scrape', options.rounds, ({ cluster }) => scrape(cluster));
+    report(`${format(count)} channels`, [...created, ...written, ...idle, ...scraped]);
+    say('');
+    for (const { system, creationSeconds } of sides) {
+      say(`${system} took ${format(creationSeconds, 1)} s to create ${format(count)} channels.`);
+    }
+  }
+}
+
+/** Runs one `cairn channel create` on a directory of definitions. */
+async function create(side: Side, count: number): Promise<Figures> {
+  const { cluster, names } = side;
+  const directory = join(cluster.folder, `definitions-${names.length}`);
+  const members = cluster.orderers.map(({ name }) => name).join(', ');
+  mkdirSync(directory);
+  for (let at = 0; at < count; at++) {
+    const name = `tenant${names.length}`;
+    names.push(name);
+    writeFileSync(join(directory, `${name}.yaml`), `channel: ${name}\nmembers: [${members}]\n`);
+  }
+  const seconds = await timeSeconds(() => cluster.output('channel', 'create', '-f', directory));
+  side.creationSeconds += seconds;
+  return { 'Per channel, ms': (seconds * 1_000) / count };
+}
+
+function writeToEach({ client, names }: Side, payload: Uint8Array): Promise<unknown> {
+  const options = { timeoutMs: SUBMIT_TIMEOUT_MS };
+  return Promise.all(names.map((name) => client.channel(name).submit(payload, options)));
+}
+
+async function scrape({ orderers }: CairnCluster): Promise<Figures> {
+  let bytes = 0;
+  const durationMs = await timeMs(async () => {
+    const response = await fetch(`${orderers[0]!.place.operations}/metrics`);
+    if (!response.ok) throw new Error(`The scrape failed with status ${response.status}.`);
+    bytes = (await response.arrayBuffer()).byteLength;
+  });
+  return { 'Duration, ms': durationMs, 'Size, MB': bytes / 1e6 };
+}

@@ -1,0 +1,95 @@
+/**
+ * Runs three clustered NATS servers with one file-based JetStream stream of three replicas. It uses
+ * the default settings, optionally with the garbage collector tuned as in Cairn's broker.
+ *
+ * JetStream acknowledges before it syncs, while Cairn syncs first. The client connects to the
+ * stream's leader, so that no message needs an extra hop.
+ */
+import { join } from 'node:path';
+import { connect, type JetStreamManager, RetentionPolicy, StorageType } from 'nats';
+import { startNatsServer, type TestNatsServer } from '../../support/nats-server.ts';
+import { freePorts } from '../../support/ports.ts';
+import { until } from '../../support/until.ts';
+import { numbered, STREAM, SUBJECT } from './load.ts';
+import { type PeerCluster, rolesOf } from './peer-cluster.ts';
+import type { Workspace } from './workspace.ts';
+
+const NAMES = ['server1', 'server2', 'server3'];
+const START_TIMEOUT_MS = 30_000;
+
+export interface JetStreamOptions {
+  /** Defaults to 1. The client connects to the leader of the first. */
+  readonly streams?: number;
+  /** The servers' `GOGC`, or 0 for Go's default. */
+  readonly garbagePercent?: number;
+}
+
+export async function startJetStream(
+  workspace: Workspace,
+  { garbagePercent = 0, streams = 1 }: JetStreamOptions = {},
+): Promise<PeerCluster> {
+  const clusterPorts = await freePorts(NAMES.length);
+  const servers: TestNatsServer[] = [];
+  const environment = garbagePercent > 0 ? { GOGC: String(garbagePercent) } : {};
+  workspace.defer(() => Promise.all(servers.map((server) => server.stop())));
+  for (const [at, name] of NAMES.entries()) {
+    const directory = join(workspace.folder, 'jetstream', name);
+    const configuration = configurationOf(name, directory, clusterPorts, at);
+    servers.push(await startNatsServer({ configuration, environment }));
+  }
+  const urls = servers.map(({ url }) => url);
+  for (let at = 1; at < streams; at++) await createStream(urls, at);
+  const name = await createStream(urls, 0);
+  const leader = NAMES.indexOf(name);
+  if (leader < 0) throw new Error(`The stream is led by the unknown server ${name}.`);
+  return { url: urls[leader]!, roles: rolesOf(servers, leader) };
+}
+
+function configurationOf(
+  name: string,
+  directory: string,
+  clusterPorts: readonly number[],
+  own: number,
+): string {
+  const routes = clusterPorts.map((port) => `"nats-route://127.0.0.1:${port}"`);
+  return `
+    server_name: ${name}
+    jetstream { store_dir: "${directory}", max_file_store: 100GB, max_memory_store: 1GB }
+    cluster {
+      name: bench
+      listen: "127.0.0.1:${clusterPorts[own]}"
+      routes: [${routes.join(', ')}]
+    }
+  `;
+}
+
+/** Creates the stream, and returns the name of the server that leads it. */
+async function createStream(servers: string[], at: number): Promise<string> {
+  const connection = await connect({ servers, noAsyncTraces: true });
+  try {
+    const manager = await connection.jetstreamManager({ checkAPI: false });
+    return await until('the stream has a leader', () => tryToCreate(manager, at), START_TIMEOUT_MS);
+  } finally {
+    await connection.close();
+  }
+}
+
+/** Returns null while the cluster is still forming. */
+async function tryToCreate(manager: JetStreamManager, at: number): Promise<string | null> {
+  const name = numbered(STREAM, at);
+  try {
+    await manager.streams.add({
+      name,
+      subjects: [numbered(SUBJECT, at)],
+      storage: StorageType.File,
+      retention: RetentionPolicy.Limits,
+      num_replicas: NAMES.length,
+    });
+    const { cluster } = await manager.streams.info(name);
+    const areCurrent =
+      cluster?.replicas?.filter(({ current }) => current).length === NAMES.length - 1;
+    return areCurrent ? (cluster?.leader ?? null) : null;
+  } catch {
+    return null;
+  }
+}

@@ -1,0 +1,26 @@
+/** The temporary directory of one run of a benchmark, and the cleanup of all that the run starts. */
+import { say } from '../bench.ts';
+import { makeFolder } from './folder.ts';
+import { describeMachine, isMemory } from './machine.ts';
+
+export interface Workspace {
+  readonly folder: string;
+  /** Runs `cleanUp` at the end, in the reverse order of registration. */
+  defer(cleanUp: () => unknown): void;
+}
+
+/** Describes the machine, and runs `work` with a new directory in `parent`. */
+export async function withWorkspace<Result>(
+  parent: string,
+  work: (workspace: Workspace) => Promise<Result>,
+): Promise<Result> {
+  const { path, remove } = makeFolder(parent);
+  const cleanUps: (() => unknown)[] = [remove];
+  try {
+    for (const line of describeMachine(parent)) say(line);
+    if (isMemory(path)) say('WARNING: this folder is in memory, not on a disk.');
+    return await work({ folder: path, defer: (cleanUp) => void cleanUps.push(cleanUp) });
+  } finally {
+    for (const cleanUp of cleanUps.toReversed()) await cleanUp();
+  }
+}
