@@ -22,10 +22,10 @@ const [payment, debit, credit] = [
 ];
 const transfer = [payment, debit, credit];
 
-const submitted = (items: Item[], answer: Reply = { kind: 'unknown' }): Observation => ({
+const submitted = (items: Item[], reply: Reply = { kind: 'unknown' }): Observation => ({
   kind: 'submission',
   items,
-  answer,
+  reply,
   endedMs: 1_000,
 });
 const receipts = (block: number): Reply => ({

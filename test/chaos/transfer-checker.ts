@@ -38,7 +38,7 @@ export type Reply =
 export interface Submission {
   readonly kind: 'submission';
   readonly items: readonly Item[];
-  readonly answer: Reply;
+  readonly reply: Reply;
   readonly endedMs: number;
 }
 
@@ -130,18 +130,18 @@ const isAt = (found: Place | undefined, { block, index, blockHash }: Place): boo
 
 function* checkReplies(byId: ById, submissions: readonly Submission[]): Generator<string> {
   // After a transient rejection, an identical submission may still commit.
-  const notRejected = submissions.filter(({ answer }) => answer.kind !== 'rejected');
+  const notRejected = submissions.filter(({ reply }) => reply.kind !== 'rejected');
   const mayCommit = new Set(notRejected.map(({ items }) => JSON.stringify(items)));
-  for (const { items, answer } of submissions) {
+  for (const { items, reply } of submissions) {
     const { id } = items[0]!;
-    if (answer.kind === 'committed') {
-      const isPlaced = items.every((item, at) => isAt(byId.get(item.id), answer.places[at]!));
+    if (reply.kind === 'committed') {
+      const isPlaced = items.every((item, at) => isAt(byId.get(item.id), reply.places[at]!));
       if (!isPlaced || !isCommitted(byId, items)) yield `a receipt for ${id} is false`;
     }
-    if (answer.kind !== 'rejected') continue;
-    const isFinal = answer.code.endsWith('_CONFLICT') || !mayCommit.has(JSON.stringify(items));
-    if (isFinal && isCommitted(byId, items)) yield `${id} is committed despite ${answer.code}`;
-    for (const conflict of answer.conflicts) {
+    if (reply.kind !== 'rejected') continue;
+    const isFinal = reply.code.endsWith('_CONFLICT') || !mayCommit.has(JSON.stringify(items));
+    if (isFinal && isCommitted(byId, items)) yield `${id} is committed despite ${reply.code}`;
+    for (const conflict of reply.conflicts) {
       const found = byId.get(conflict.id);
       const isSame = items.some((item) => item.id === found?.id && item.payload === found.payload);
       if (!isAt(found, conflict) || conflict.sameBytes !== isSame) {
@@ -157,8 +157,8 @@ function* checkReads(
   submissions: readonly Submission[],
 ): Generator<string> {
   const acknowledgedMs = new Map<string, number>();
-  for (const { items, answer, endedMs } of submissions) {
-    if (answer.kind !== 'committed') continue;
+  for (const { items, reply, endedMs } of submissions) {
+    if (reply.kind !== 'committed') continue;
     for (const { id } of items) {
       acknowledgedMs.set(id, Math.min(endedMs, acknowledgedMs.get(id) ?? endedMs));
     }

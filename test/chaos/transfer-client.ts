@@ -51,7 +51,7 @@ async function submit(batch: readonly (AtomicItem & { payload: string })[]): Pro
     id: item.key === undefined ? item.id : `${item.key}@${item.after + 1}`,
     payload: item.payload,
   }));
-  const end = (answer: Reply) => report({ kind: 'submission', items, answer, endedMs: Date.now() });
+  const end = (reply: Reply) => report({ kind: 'submission', items, reply, endedMs: Date.now() });
   try {
     // A declined payment is a plain submission, which races with batches that have the same id.
     const receipts =

@@ -43,7 +43,7 @@ export async function runTransfers(
     ]);
     say('all workers have exited; reading the chain from every orderer and every directory');
     const { chain, faults } = await verifiedChain(cluster, channel);
-    const replies = reported.flatMap((each) => (each.kind === 'submission' ? [each.answer] : []));
+    const replies = reported.flatMap((each) => (each.kind === 'submission' ? [each.reply] : []));
     const count = (text: string) => chain.filter(({ payload }) => payload.includes(text)).length;
     return {
       failedLeaders: tally(upgrade.failedLeaders),
@@ -51,7 +51,7 @@ export async function runTransfers(
       paid: count('"paid"'),
       declined: count('"declined"'),
       observations: tally(reported.map(({ kind }) => kind)),
-      answers: tally(replies.map((each) => (each.kind === 'rejected' ? each.code : each.kind))),
+      replies: tally(replies.map((each) => (each.kind === 'rejected' ? each.code : each.kind))),
       violations: [...faults, ...checkTransfers(chain, [...openings, ...reported])],
     };
   } finally {
@@ -66,8 +66,8 @@ async function open(channel: ChannelClient, account: string): Promise<Submission
   const id = `${account}@1`;
   const payload = JSON.stringify({ amount: OPENING_BALANCE, balance: OPENING_BALANCE });
   const places = [await channel.submit(payload, { id, timeoutMs: 60_000 })];
-  const answer = { kind: 'committed', places } as const;
-  return { kind: 'submission', items: [{ id, payload }], answer, endedMs: Date.now() };
+  const reply = { kind: 'committed', places } as const;
+  return { kind: 'submission', items: [{ id, payload }], reply, endedMs: Date.now() };
 }
 
 /** Stops the cluster, verifies and compares all copies of the chain, and returns its content. */

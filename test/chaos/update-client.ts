@@ -65,7 +65,7 @@ async function attempt(id: string): Promise<boolean> {
     report({
       kind: 'submission',
       items,
-      answer: { kind: 'committed', places },
+      reply: { kind: 'committed', places },
       endedMs: Date.now(),
     });
     for (const read of reads) report({ kind: 'read', ...read, startedMs });
@@ -74,8 +74,8 @@ async function attempt(id: string): Promise<boolean> {
   } catch (error) {
     const isUnknown = error instanceof CairnError && error.code === 'OUTCOME_UNKNOWN';
     if (!isUnknown && error !== signal?.reason) throw error;
-    const answer = { kind: 'unknown' } as const;
-    if (items.length > 0) report({ kind: 'submission', items, answer, endedMs: Date.now() });
+    const reply = { kind: 'unknown' } as const;
+    if (items.length > 0) report({ kind: 'submission', items, reply, endedMs: Date.now() });
     return false;
   }
 }

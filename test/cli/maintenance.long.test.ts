@@ -20,7 +20,7 @@ import { promisify } from 'node:util';
 import type { ChannelStatus } from '@cairn/client';
 import { decodeSeed, encodeKey, encodeSeed, orThrow } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
-import { lookAtNats } from '@cairn/transport';
+import { probeNatsServer } from '@cairn/transport';
 import { afterEach, expect, test } from 'vitest';
 import { checkout } from '../docs/checkout.ts';
 import { cairn } from '../support/command.ts';
@@ -225,7 +225,10 @@ test('the commands find a NATS server that was restarted by hand', async () => {
   const { pid } = JSON.parse(readFileSync(join(dir, 'run', 'nats-server.json'), 'utf8'));
   process.kill(pid, 'SIGKILL');
   const { nats } = JSON.parse(readFileSync(join(dir, 'cluster.json'), 'utf8'));
-  await until('the port is free', async () => (await lookAtNats(nats).catch(() => null)) === null);
+  await until(
+    'the port is free',
+    async () => (await probeNatsServer(nats).catch(() => null)) === null,
+  );
   const server = await startGuarded({
     command: findNatsServer(),
     parameters: ['--config', join(dir, 'nats', 'nats-server.conf')],

@@ -116,7 +116,7 @@ const sections: readonly Section[] = [
         file: ['orderer', 'blocks/visible'],
         limits: [
           [
-            'NEAR_BLOCKS',
+            'WAITABLE_BLOCKS',
             'A read waits for a block only if its number is less than the height plus this value.',
           ],
           [
@@ -140,7 +140,7 @@ const sections: readonly Section[] = [
             'Time without a leader after which an orderer ends a stream that has caught up.',
           ],
           [
-            'GIVE_UP_MS',
+            'ACKNOWLEDGEMENT_TIMEOUT_MS',
             'Time after which a stream is closed if the client sends no acknowledgements.',
           ],
         ],

@@ -19,7 +19,10 @@ import { signerOf } from '../simulation/world/crypto.ts';
 import { firstDirectoryOf } from '../simulation/world/node.ts';
 import { EPOCH_MS } from '../simulation/world/node-clock.ts';
 
-/** `terms` starts with the term of block 0, at index 1. `heardOf` is the orderer's current term. */
+/**
+ * `terms` starts with the term of block 0, at index 1. `startIfPrepared` is the orderer's current
+ * term.
+ */
 export function writeInitialLog(
   cluster: Cluster,
   name: string,

@@ -49,13 +49,13 @@ beforeEach(() => {
 });
 
 interface Differently {
-  readonly answers?: Readonly<Record<string, number | readonly number[]>>;
+  readonly replies?: Readonly<Record<string, number | readonly number[]>>;
   submit?(): void;
 }
 
 /** Runs the replay against a healthy fake cluster, up to the step that stops the leader. */
 function replayed(differently: Differently): Promise<void> {
-  const said = { ...areAlive, ...differently.answers };
+  const said = { ...areAlive, ...differently.replies };
   const samples = (expression: string): Sample[] =>
     [said[expression] ?? []].flat().map((value, at) => ({
       labels: { channel: 'mychannel', instance: names[at] ?? '' },
@@ -105,7 +105,7 @@ describe('the replay', () => {
     ['sum(cairn_raft_is_leader{channel="mychannel"})', 2],
   ])('fails on a wrong answer to %s', async (query, body) => {
     logged('orderer1', ...election);
-    const ended = replayed({ answers: { [query]: body } });
+    const ended = replayed({ replies: { [query]: body } });
     const seen = [body].flat().length === 0 ? 'nothing' : [body].flat().join(' ');
     await expect(ended).rejects.toThrow(new RegExp(`gives .*, but it gave ${seen}\\.$`));
   });
@@ -127,8 +127,8 @@ describe('the replay', () => {
 
   test('fails without a leader', async () => {
     const nobody = { 'cairn_raft_is_leader{channel="mychannel"} == 1': [] };
-    await expect(replayed({ answers: nobody })).rejects.toThrow('one orderer leads');
+    await expect(replayed({ replies: nobody })).rejects.toThrow('one orderer leads');
     const two = { 'cairn_raft_is_leader{channel="mychannel"} == 1': [1, 1] };
-    await expect(replayed({ answers: two })).rejects.toThrow('one orderer leads');
+    await expect(replayed({ replies: two })).rejects.toThrow('one orderer leads');
   });
 });

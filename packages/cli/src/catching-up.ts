@@ -2,7 +2,7 @@
 import type { ChannelStatus, ClusterStatus, MemberStatus } from '@cairn/client';
 import { hasReported } from '@cairn/client/internal';
 import { formatNumber } from '@cairn/toolkit';
-import { BEHIND_MAX } from '@cairn/transport';
+import { NORMAL_LAG_MAX } from '@cairn/transport';
 import { columns } from './terminal/present.ts';
 import { formatTimeLeft } from './terminal/progress.ts';
 import { paint } from './terminal/terminal.ts';
@@ -16,10 +16,10 @@ const SPAN_MS = 5_000;
 const BAR_LENGTH = 16;
 
 export function isCatchingUp(member: MemberStatus): boolean {
-  return (member.lag ?? 0) > BEHIND_MAX && hasReported(member) && member.state !== 'stopped';
+  return (member.lag ?? 0) > NORMAL_LAG_MAX && hasReported(member) && member.state !== 'stopped';
 }
 
-export class CatchingUp {
+export class CatchUpTracker {
   #samples: readonly Sample[] = [];
 
   add({ channels }: ClusterStatus, atMs: number): void {

@@ -26,7 +26,7 @@ export interface EditedText {
   readonly whatToDo: (path: string) => string;
 }
 
-const MARK = '# Not accepted: ';
+const ERROR_LINE_PREFIX = '# Not accepted: ';
 /** Limits retries, because a script used as the editor could repeat the same mistake forever. */
 const ATTEMPTS_MAX = 20;
 
@@ -63,7 +63,7 @@ export async function editUntilAccepted<Result>(
         isRejected = isMistake(error);
         if (!isMistake(error) || text === shown || attempt === ATTEMPTS_MAX) throw error;
         const reason = describeFailure(error).message.replace(/\s+/g, ' ');
-        shown = `${MARK}${reason}\n${text.startsWith(MARK) ? text.replace(/^.*\n/, '') : text}`;
+        shown = `${ERROR_LINE_PREFIX}${reason}\n${text.startsWith(ERROR_LINE_PREFIX) ? text.replace(/^.*\n/, '') : text}`;
         writeFile(path, shown);
       }
     }

@@ -12,7 +12,7 @@ import { CairnError } from '@cairn/transport';
 import { cheatText } from './commands/cheat.ts';
 import { commands, topics } from './commands/index.ts';
 import { cairnVersion } from './commands/version.ts';
-import { type Named, type Session, show } from './framework/command.ts';
+import { type NameKind, type Session, show } from './framework/command.ts';
 import { parseCommandLine } from './framework/command-line.ts';
 import { withTypedCommands } from './framework/typed-commands.ts';
 import { bypassProxyForLoopback } from './proxy-variables.ts';
@@ -21,7 +21,7 @@ import { describeUnknownVariables } from './unknown-variables.ts';
 
 function namesForCompletion(
   { environment }: Terminal,
-  kind: Named,
+  kind: NameKind,
   directory = environment.CAIRN_DIR,
 ): readonly string[] {
   const place = localClusterDirectory({ ...environment, CAIRN_DIR: directory });
@@ -52,7 +52,7 @@ function report(terminal: Terminal, error: unknown, json: boolean): number {
   return exitCode;
 }
 
-const notes = ['"cairn --help" lists all commands.'];
+const usageNotes = ['"cairn --help" lists all commands.'];
 
 const NO_COLOR_FLAG = '--no-color';
 
@@ -82,10 +82,14 @@ export async function run(given: readonly string[], session: Session): Promise<n
   };
   let json = words.includes('--json');
   try {
-    const names = (kind: Named, directory?: string) => namesForCompletion(own, kind, directory);
+    const names = (kind: NameKind, directory?: string) => namesForCompletion(own, kind, directory);
     // Exit with a usage error, so that a script with an empty command variable fails visibly.
     if (words.length === 0) {
-      return show(terminal, { text: cheatText(terminal), notes, exitCode: exitCodes.usage }, false);
+      return show(
+        terminal,
+        { text: cheatText(terminal), notes: usageNotes, exitCode: exitCodes.usage },
+        false,
+      );
     }
     const line = { commands, topics, version: cairnVersion(), terminal, names };
     const parsed = parseCommandLine(line, words);

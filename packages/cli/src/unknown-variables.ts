@@ -6,7 +6,7 @@ import { nearestOf } from '@cairn/client/internal';
 import { ordererSettings } from '@cairn/daemon/config';
 import type { Command } from './framework/command.ts';
 
-const PROTECTIVE = /^CAIRN_(HTTP|.*(TLS|SSL|CERT))/;
+const SECURITY_VARIABLE = /^CAIRN_(HTTP|.*(TLS|SSL|CERT))/;
 /** Kubernetes defines such variables for every Service, such as `cairn-https`. */
 const SERVICE_LINK = /_(SERVICE|PORT)(_|$)/;
 
@@ -15,7 +15,7 @@ export function describeUnknownVariables(
   commands: readonly Command[],
 ): string[] {
   const names = Object.keys(environment).filter(
-    (name) => PROTECTIVE.test(name) && !SERVICE_LINK.test(name),
+    (name) => SECURITY_VARIABLE.test(name) && !SERVICE_LINK.test(name),
   );
   if (names.length === 0) return [];
   const known = [

@@ -2,7 +2,7 @@
 import { type ClusterStatus, channelStatus } from '@cairn/client';
 import type { InfoReply } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
-import { CatchingUp } from '../src/catching-up.ts';
+import { CatchUpTracker } from '../src/catching-up.ts';
 import { statusView } from '../src/commands/status.ts';
 import { withoutColor } from '../src/terminal/terminal.ts';
 
@@ -48,7 +48,7 @@ describe('a member that is catching up', () => {
   const viewAfter = (
     looks: readonly (readonly [atMs: number, height: number, third: number])[],
   ) => {
-    const catchingUp = new CatchingUp();
+    const catchingUp = new CatchUpTracker();
     const statuses = looks.map(([atMs, height, third]) => {
       const status = statusWith(height, third);
       catchingUp.add(status, atMs);

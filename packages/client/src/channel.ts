@@ -59,10 +59,10 @@ import {
 } from './stream/transaction-stream.ts';
 import type { AtomicItem, AtomicReceipt } from './submit/atomic.ts';
 import type { SubmittedList } from './submit/awaited.ts';
-import { UnresolvedIds } from './submit/open-ids.ts';
 import { ReceiptAudit } from './submit/receipt-audit.ts';
 import type { Submissions, Submitted } from './submit/submit-many.ts';
 import type { Submission } from './submit/transactions.ts';
+import { UnresolvedIds } from './submit/unresolved-ids.ts';
 import { ChannelWriter, type WriterOptions } from './submit/writer.ts';
 import type { LightOptions } from './verify/certified-blocks.ts';
 import type { FoundState } from './verify/find-state.ts';

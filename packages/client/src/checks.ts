@@ -30,26 +30,26 @@ export type Check = (value: unknown) => string | null;
 
 export type Checks<Options> = Readonly<Record<keyof Options, Check>>;
 
-export const must =
+export const createCheck =
   (holds: (value: unknown) => boolean, what: string): Check =>
   (value) =>
     holds(value) ? null : what;
 
-export const text = must((value) => typeof value === 'string' && value !== '', 'text');
-export const boolean = must((value) => typeof value === 'boolean', 'true or false');
-const bytes = must((value) => asBytes(value) !== null, 'bytes (a Uint8Array)');
-export const duration = must(
+export const text = createCheck((value) => typeof value === 'string' && value !== '', 'text');
+export const boolean = createCheck((value) => typeof value === 'boolean', 'true or false');
+const bytes = createCheck((value) => asBytes(value) !== null, 'bytes (a Uint8Array)');
+export const duration = createCheck(
   (value) => typeof value === 'number' && value >= 0 && value < Number.POSITIVE_INFINITY,
   'a number of milliseconds',
 );
-const signal = must(isSignal, 'an AbortSignal');
+const signal = createCheck(isSignal, 'an AbortSignal');
 const hasMethod = (value: unknown, name: string): boolean =>
   typeof Object(value)[name] === 'function';
 
-export const having = (method: string, what: string): Check =>
-  must((value) => hasMethod(value, method), what);
+export const createMethodCheck = (method: string, what: string): Check =>
+  createCheck((value) => hasMethod(value, method), what);
 
-const author = must(
+const author = createCheck(
   (value) => (typeof value === 'string' && value !== '') || hasMethod(value, 'sign'),
   'a user of the local cluster, the path of a file with a signing seed, or a signer',
 );
@@ -78,14 +78,14 @@ export const writeChecks: Checks<Omit<SubmitOptions, 'id'>> = {
   timeoutMs: duration,
   signal,
   author,
-  authorship: must(
+  authorship: createCheck(
     (value) =>
       isBytes(Object(value).author, PUBLIC_KEY_BYTES) &&
       isBytes(Object(value).signature, SIGNATURE_BYTES),
     '{ author, signature }: Uint8Arrays of 32 and 64 bytes',
   ),
   certified: boolean,
-  trace: must(
+  trace: createCheck(
     (value) => isTrace(value) || isEmptyTrace(value),
     'headers of W3C Trace Context: { traceparent, tracestate? }',
   ),
@@ -96,7 +96,7 @@ export const submitChecks: Checks<SubmitOptions> = { id: () => null, ...writeChe
 
 export const submitManyChecks: Checks<SubmitManyOptions> = {
   timeoutMs: duration,
-  concurrency: must(
+  concurrency: createCheck(
     (value) => typeof value === 'number' && !Number.isNaN(value),
     'a whole number, or Infinity',
   ),
@@ -121,19 +121,19 @@ export const blockChecks: Checks<BlockOptions> = { ...treeChecks, certified: boo
 export const configureChecks: Checks<ConfigureOptions> = {
   ...readChecks,
   settledBy: text,
-  approvals: must(Array.isArray, 'a list of approvals'),
+  approvals: createCheck(Array.isArray, 'a list of approvals'),
   dryRun: boolean,
   force: boolean,
 };
 
 const endOf = (...names: readonly string[]): Check =>
-  must(
+  createCheck(
     (value) => typeof value === 'number' || names.includes(value as string),
     `a block number or one of ${names.join(', ')}`,
   );
 
 const startOf = (...names: readonly string[]): Check =>
-  must(
+  createCheck(
     (value) => isPlace(value) || endOf(...names)(value) === null,
     `a block number or one of ${names.join(', ')}, or { number, hash } of the last block processed`,
   );
@@ -144,7 +144,7 @@ function isPlace(value: unknown): boolean {
   return isCount(number) && isHash(hash) && (channelId === undefined || isHash(channelId));
 }
 
-const kind = must((value) => value === 'data' || value === 'config', 'data or config');
+const kind = createCheck((value) => value === 'data' || value === 'config', 'data or config');
 
 /** Also recognizes a `Date` from another realm, such as Jest's, unlike `instanceof`. */
 const isDate = (value: unknown) => Object.prototype.toString.call(value) === '[object Date]';
@@ -153,17 +153,17 @@ const isDate = (value: unknown) => Object.prototype.toString.call(value) === '[o
  * Applications pass these numbers to mean "no end". The first number is the time of the latest
  * valid `Date`.
  */
-const endsOfTime: readonly unknown[] = [8.64e15, Number.MAX_SAFE_INTEGER, Number.MAX_VALUE];
+const NO_END_VALUES: readonly unknown[] = [8.64e15, Number.MAX_SAFE_INTEGER, Number.MAX_VALUE];
 
-export const time = must(
+export const time = createCheck(
   (value) =>
     typeof value === 'number'
-      ? isPlausibleUnixMs(value) || endsOfTime.includes(value)
+      ? isPlausibleUnixMs(value) || NO_END_VALUES.includes(value)
       : isDate(value) && !Number.isNaN(Number(value)),
   'a valid Date, or a Unix time in milliseconds such as 1766599200000 (not seconds, microseconds or the digits of a date)',
 );
 
-const blockNumber = must(isCount, 'a block number');
+const blockNumber = createCheck(isCount, 'a block number');
 
 export const searchChecks: Checks<SearchOptions> = {
   ...readChecks,
@@ -188,7 +188,7 @@ export const followChecks: Checks<FollowOptions> = {
   kind,
   until: signal,
   signal,
-  onConnectionChange: must((value) => typeof value === 'function', 'a function'),
+  onConnectionChange: createCheck((value) => typeof value === 'function', 'a function'),
 };
 
 /**

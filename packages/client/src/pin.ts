@@ -10,7 +10,7 @@
  *   nothing is ordered.
  * - From the first reply: calls in progress fail with `CHANNEL_MISMATCH`, and nothing is ordered.
  *   Later calls use the new ledger, but the transaction ids of the earlier calls are rejected once
- *   more (see `open-ids.ts`).
+ *   more (see `unresolved-ids.ts`).
  * - From nowhere (a REST request without a channel id): the ledger that currently has the name
  *   serves the request.
  *

@@ -3,7 +3,7 @@ import { nodeCrypto } from '@cairn/platform';
 import { type ObservedLedger, startObservedLedger } from '@cairn/test/support/observed-ledger';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { ReceiptAudit } from '../src/submit/receipt-audit.ts';
-import { timed } from '../src/submit/timed-receipt.ts';
+import { withBlockTime } from '../src/submit/timed-receipt.ts';
 import { receiptOf } from './support/scripted-orderer.ts';
 import { VirtualTime } from './support/virtual-time.ts';
 
@@ -48,7 +48,7 @@ test('the audit checks a receipt as it arrived, even if the application has modi
   const [time, confirm] = [new VirtualTime(), vi.fn()];
   const blocks = { recoveries: 0, height: { heightFor: async () => 2 }, confirm };
   const audit = new ReceiptAudit(time, blocks as never);
-  const receipt = timed(receiptOf('payment-17', { timestampMs: 5 }));
+  const receipt = withBlockTime(receiptOf('payment-17', { timestampMs: 5 }));
   audit.received(receipt);
   Object.assign(receipt, { id: 'row-1' });
   await time.pass(1_000);

@@ -35,20 +35,20 @@ describe('a reply to a different request', () => {
     const world = stage();
     const channel = sampleChannel();
     let count = 0;
-    const { asked } = serveFetch(world, channel, (bytes) =>
+    const { requested } = serveFetch(world, channel, (bytes) =>
       ++count < 3 ? new Uint8Array(audit.blocks[0]!.bytes) : bytes,
     );
     const { block } = await blockOf(world, channel.channelId);
     expect(block).toMatchObject({ number: 0, channel: CHANNEL });
-    expect(asked).toEqual(['0', '0', '0']);
+    expect(requested).toEqual(['0', '0', '0']);
   });
 
   test('fails a read if it keeps arriving', async () => {
     const world = stage();
     const channel = sampleChannel();
-    const { asked } = serveFetch(world, channel, () => new Uint8Array(audit.blocks[0]!.bytes));
+    const { requested } = serveFetch(world, channel, () => new Uint8Array(audit.blocks[0]!.bytes));
     expect(await blockOf(world, channel.channelId)).toEqual({ code: 'CHANNEL_MISMATCH' });
-    expect(asked).toHaveLength(20);
+    expect(requested).toHaveLength(20);
   });
 
   test('is ignored even if it is a refusal', async () => {

@@ -2,7 +2,7 @@
 import { type ComponentChildren, render } from 'preact';
 import { useEffect, useErrorBoundary, useMemo, useRef, useState } from 'preact/hooks';
 import { useListener } from './browser/listener.ts';
-import { go, resetApp, useAddress } from './browser/navigation.ts';
+import { navigate, resetApp, useAddress } from './browser/navigation.ts';
 import { supportPageTranslation } from './browser/page-translation.ts';
 import {
   channelHref,
@@ -162,7 +162,7 @@ function ChannelSelector({ name, channels }: ChannelList & { readonly name: stri
       <select
         aria-label="Channel"
         value={name ?? ''}
-        onChange={({ currentTarget }) => go(channelHref(currentTarget.value))}
+        onChange={({ currentTarget }) => navigate(channelHref(currentTarget.value))}
       >
         {name === null && <option value="">Choose a channel</option>}
         {(name === null || names.includes(name) ? names : [name, ...names]).map((each) => (
@@ -180,7 +180,7 @@ function ChannelPages({ info, channels, place }: ChannelProps & { readonly info:
   const [, redraw] = useState(0);
   const watch = useMemo(() => new ChannelWatch(info, () => redraw((count) => count + 1)), [info]);
   useEffect(() => watch.start(), [watch]);
-  useDroppedFiles(() => go(proofHref(info.channel)));
+  useDroppedFiles(() => navigate(proofHref(info.channel)));
   useTitle(titleOf(place, info.channel));
   const health = healthOf(watch);
   const bar = (
@@ -265,7 +265,7 @@ function Search({ channel }: { readonly channel: string }) {
     const text = input.current!.value.trim();
     if (text === '') return;
     input.current!.value = '';
-    go(searchHref(channel, text));
+    navigate(searchHref(channel, text));
   };
   return (
     <search>

@@ -21,7 +21,7 @@ const SAMPLE_MS = 1_000;
  * The number of heap size samples. Under load, at least one of them is taken just after a
  * collection, so the smallest sample approximates the live heap.
  */
-const SAMPLES = 15;
+const HEAP_SAMPLE_COUNT = 15;
 
 /**
  * How much bytecode a function executes before V8 considers optimizing it. The default in Node.js
@@ -80,7 +80,7 @@ export function tuneEngine(): void {
   const usedBytes: number[] = [];
   setInterval(() => {
     usedBytes.push(getHeapStatistics().used_heap_size);
-    if (usedBytes.length < SAMPLES) return;
+    if (usedBytes.length < HEAP_SAMPLE_COUNT) return;
     const percent = growingPercent(Math.min(...usedBytes.splice(0)));
     setFlagsFromString(`--heap-growing-percent=${percent}`);
   }, SAMPLE_MS).unref();

@@ -81,7 +81,7 @@ export class HttpArchive implements Archive {
     const progressTimer = setTimeout(giveUp, PROGRESS_TIMEOUT_MS);
     request.on('socket', (socket) => {
       idleTimer.refresh();
-      for (const step of socket.connecting ? STEPS : [])
+      for (const step of socket.connecting ? CONNECTION_EVENTS : [])
         socket.once(step, () => idleTimer.refresh());
     });
     // The server may have closed a keep-alive connection just as it was reused, so retry.
@@ -142,7 +142,7 @@ export class HttpArchive implements Archive {
 }
 
 /** Each step of the connection setup counts as activity, since it can be slow on a distant host. */
-const STEPS = ['lookup', 'connect', 'secureConnect'] as const;
+const CONNECTION_EVENTS = ['lookup', 'connect', 'secureConnect'] as const;
 
 const isConnected = ({ socket }: ClientRequest): boolean => socket !== null && !socket.connecting;
 

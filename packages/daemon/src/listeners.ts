@@ -49,7 +49,7 @@ export async function startGateway(
   disk: FileDisk,
 ): Promise<RunningGateway> {
   const { config, logger } = context;
-  const health = new Health(() => factsOf(context, orderer, disk));
+  const health = new Health(() => readinessFactsOf(context, orderer, disk));
   const user = await permittedUser(bus, config.prefix, config.name);
   const options = {
     bus,
@@ -97,7 +97,7 @@ function pinnedIdOf(name: string, { operators }: OrdererConfig, orderer: Orderer
 const hostsOf = ({ hosts, name, http, operations }: OrdererConfig): AllowedHosts =>
   new AllowedHosts([...hosts, name, http.host, operations.host]);
 
-function factsOf(
+function readinessFactsOf(
   { config, nats }: ProcessContext,
   orderer: Orderer,
   disk: FileDisk,

@@ -28,7 +28,7 @@ const PROBES_REQUIRED = 2;
 const TIMEOUT_MS = 2_000;
 const DISCARD_PORT = 9;
 /** Members exchange a frame every second. */
-const HEARD_SECONDS_MAX = 3;
+const HEALTHY_SILENCE_SECONDS_MAX = 3;
 
 type OrdererView = Pick<Orderer, 'name' | 'subjects' | 'channels' | 'peerSilence' | 'stopping'>;
 
@@ -94,7 +94,7 @@ async function reachesPeers(bus: Bus, orderer: OrdererView): Promise<boolean> {
   for (const channel of orderer.channels) {
     const silence = orderer.peerSilence([channel]);
     for (const [name, seconds] of silence.size > 0 ? silence : [[orderer.name, 0] as const]) {
-      if (seconds > HEARD_SECONDS_MAX) continue;
+      if (seconds > HEALTHY_SILENCE_SECONDS_MAX) continue;
       subjects.set(name, orderer.subjects.infoFrom(channel.name, name));
     }
   }

@@ -21,7 +21,7 @@ import {
 } from '@cairn/ledger';
 import { countReason, type Logger, Orderer } from '@cairn/orderer';
 import { StartError } from '@cairn/orderer/errors';
-import { endingsOf, Metrics, surroundingsOf } from '@cairn/orderer/metrics';
+import { createHostReadings, expiriesOf, Metrics } from '@cairn/orderer/metrics';
 import type { ArchiveSettings, Ports } from '@cairn/orderer/ports';
 import {
   genesisIn,
@@ -36,7 +36,7 @@ import { fastestCrypto } from '@cairn/platform/sodium';
 import { version } from '@cairn/platform/version';
 import {
   dataSetAsideMs,
-  drawDirectory,
+  deriveDirectoryId,
   type FileDisk,
   openDataDirectory,
   StoreError,
@@ -47,7 +47,7 @@ import {
   connectNatsBus,
   inboxPrefixOf,
   type PooledBus,
-  warnOfEndings,
+  warnOfExpiries,
 } from '@cairn/transport';
 import { OnlineBackups } from './backups.ts';
 import { keepMsOf, natsLoginOf, type OrdererConfig } from './config.ts';
@@ -191,7 +191,7 @@ async function openDisk(
         wallMs: () => realClock.wallMs(),
         numbers: () => ({
           known: directoryOfKey(encodeKey(signer.publicKey)),
-          fresh: drawDirectory(realRandom.bytes(8)),
+          fresh: deriveDirectoryId(realRandom.bytes(8)),
         }),
       },
     );
@@ -285,16 +285,16 @@ function createOrderer(
       channelObserver: (channel) => metrics.channelObserver(channel),
       channelLeft: (channel) => metrics.forget(channel),
       storeObserver: metrics.storeObserver,
-      ticked: (lateMs) => metrics.eventLoopLag.late(lateMs),
+      ticked: (lateMs) => metrics.eventLoopLag.recordLag(lateMs),
       keepEvidence: (channel, reason, block) => keep(`${channel}-${reason}`, 'block', block),
       keepContradiction: (channel, text) => keep(`${channel}-contradiction`, 'txt', utf8(text)),
     },
   );
   const nats = { ...config.nats, servers };
-  const surroundings = surroundingsOf(directory, natsLoginOf(config), nats, disk.limitBytes);
+  const surroundings = createHostReadings(directory, natsLoginOf(config), nats, disk.limitBytes);
   metrics.watch(orderer, ports.bus, surroundings);
-  warnOfEndings(
-    () => endingsOf(surroundings),
+  warnOfExpiries(
+    () => expiriesOf(surroundings),
     (sentence) => logger.warn({ code: 'EXPIRES' }, sentence),
   );
   return orderer;

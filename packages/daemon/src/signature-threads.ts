@@ -49,14 +49,14 @@ interface Thread {
  * The number of signatures per batch, which is one or two milliseconds of work. That outweighs the
  * cost of messaging a thread, and adds little latency.
  */
-const BATCH = 32;
+const BATCH_SIZE = 32;
 /**
  * With at least this many signatures queued, as during catch-up, throughput matters more than
  * latency. One more thread is used, and batches grow so that threads stay busy while the event loop
  * processes earlier results.
  */
-const BACKLOG = 1_024;
-const BACKLOG_BATCH = 512;
+const BACKLOG_THRESHOLD = 1_024;
+const BACKLOG_BATCH_SIZE = 512;
 const KEYS_MAX = 1_000;
 
 /** Inline JavaScript, so that the worker runs the same from sources, builds and bundles. */
@@ -152,10 +152,10 @@ export class SignatureThreads implements Signatures {
 
   #work(): void {
     while (this.#waiting.length > 0) {
-      const hasBacklog = this.#waiting.length >= BACKLOG;
+      const hasBacklog = this.#waiting.length >= BACKLOG_THRESHOLD;
       const thread = this.#idleThread(hasBacklog ? this.#backlogThreadsMax : this.#threadsMax);
       if (thread === null) return;
-      thread.tasks = this.#waiting.splice(0, hasBacklog ? BACKLOG_BATCH : BATCH);
+      thread.tasks = this.#waiting.splice(0, hasBacklog ? BACKLOG_BATCH_SIZE : BATCH_SIZE);
       thread.worker.postMessage(packTasks(thread.tasks));
     }
   }

@@ -12,12 +12,12 @@ import { acceptsGzip, prefersHtml } from './requests/negotiation.ts';
  * `/ledger`, where relative links resolve one level too high. Only the browser knows that URL, so
  * this script adds the trailing slash.
  */
-const addSlash =
+const addSlashScript =
   'if(!location.pathname.endsWith("/"))location.replace(location.pathname+"/"+location.hash)';
-const addSlashHash = createHash('sha256').update(addSlash).digest('base64');
+const addSlashHash = createHash('sha256').update(addSlashScript).digest('base64');
 
 /** The Content Security Policy blocks other origins, inline code and framing. */
-const policy = [
+const contentSecurityPolicy = [
   "default-src 'none'",
   "script-src 'self'",
   "style-src 'self'",
@@ -27,8 +27,8 @@ const policy = [
   "form-action 'none'",
   "frame-ancestors 'none'",
 ].join('; ');
-/** The front page allows `addSlash` as its only inline script. */
-const frontPolicy = `${policy}; script-src-elem 'self' 'sha256-${addSlashHash}'`;
+/** The front page allows `addSlashScript` as its only inline script. */
+const frontPagePolicy = `${contentSecurityPolicy}; script-src-elem 'self' 'sha256-${addSlashHash}'`;
 
 const immutable = { 'Cache-Control': 'public, max-age=31536000, immutable' };
 /** The verifier is meant to be opened from disk. Its name stays the same across releases. */
@@ -60,12 +60,12 @@ async function pageResponse({ req }: Context): Promise<Response> {
   const isFront = req.path === '/';
   const text = page
     .replaceAll('ROOT/', root)
-    .replace('<!-- first -->', isFront ? `<script>${addSlash}</script>` : '');
+    .replace('<!-- first -->', isFront ? `<script>${addSlashScript}</script>` : '');
   const headers = {
     'Content-Type': 'text/html; charset=utf-8',
     'Cache-Control': 'no-cache',
     Vary: 'Accept, X-Forwarded-Prefix',
-    'Content-Security-Policy': isFront ? frontPolicy : policy,
+    'Content-Security-Policy': isFront ? frontPagePolicy : contentSecurityPolicy,
     'Referrer-Policy': 'no-referrer',
   };
   return respond(text, headers);

@@ -29,7 +29,7 @@ import {
 } from '@cairn/transport';
 import { Hono, type HonoRequest } from 'hono';
 import { HttpUsers } from './access/http-users.ts';
-import { type Identity, nobody, rejectionFor } from './access/identity.ts';
+import { type Identity, rejectedIdentity, rejectionFor } from './access/identity.ts';
 import { CALLER_GONE, RequestRecorder } from './access/request-recorder.ts';
 import { Channels, type LocalOrderer, type PinLookup, READ_TIMEOUT_MS } from './channels.ts';
 import { checkIgnoredInput, IGNORED_HEADER } from './compat/ignored-input.ts';
@@ -288,7 +288,7 @@ function addRoute(
     const channel = req.param('channel');
     const found = users.identify(authorization, env.caller.arrivedAtMs);
     const identity = found instanceof Promise ? await found : found;
-    const request = routeRequest(req, env, 'error' in identity ? nobody : identity);
+    const request = routeRequest(req, env, 'error' in identity ? rejectedIdentity : identity);
     const slot = recorder.began(env, route, request);
     const denial = denialOf(identity, channel);
     let response = denial ?? (await handleRoute(route, context, request, req.method));

@@ -22,7 +22,7 @@ import { z } from 'zod';
 /** The schemas that /openapi.json names. Code generators turn these names into types. */
 export const schemaNames = z.registry<{ id: string }>();
 
-export function named<Schema extends z.ZodType>(id: string, schema: Schema): Schema {
+export function registerSchema<Schema extends z.ZodType>(id: string, schema: Schema): Schema {
   schemaNames.add(schema, { id });
   return schema;
 }
@@ -37,11 +37,11 @@ export const reply = <Fields extends z.ZodRawShape>(fields: Fields) =>
 export const identity = { channel: z.string(), channelId: hash };
 
 /** Each type is converted only once, so that every use of a named schema becomes a reference. */
-const converted = new Map<ShapeType, z.ZodType>();
+const convertedSchemas = new Map<ShapeType, z.ZodType>();
 
 function schemaOf({ type, traits }: AnyShape): z.ZodType {
-  let schema = converted.get(type) ?? convertType(type);
-  converted.set(type, schema);
+  let schema = convertedSchemas.get(type) ?? convertType(type);
+  convertedSchemas.set(type, schema);
   if (traits.isNullable) schema = schema.nullable();
   if (traits.isOptional) schema = schema.optional();
   if (traits.byDefault !== undefined) schema = schema.default(traits.byDefault);
@@ -72,22 +72,25 @@ function convertType(type: ShapeType): z.ZodType {
 const objectSchemaOf = <T>(shape: Shape<T>) =>
   schemaOf(shape) as z.ZodObject<{ [Key in keyof T]-?: z.ZodType<T[Key]> }>;
 
-named('ErrorCode', schemaOf(errorCodeShape));
-named('BatchConflict', schemaOf(batchConflictShape));
-named('Member', schemaOf(infoMemberShape));
+registerSchema('ErrorCode', schemaOf(errorCodeShape));
+registerSchema('BatchConflict', schemaOf(batchConflictShape));
+registerSchema('Member', schemaOf(infoMemberShape));
 
-export const receiptSchema = named('Receipt', objectSchemaOf(receiptShape));
-export const rejectionSchema = named('Refusal', objectSchemaOf(rejectionShape));
-export const infoSchema = named('ChannelInfo', objectSchemaOf(infoReplyShape));
+export const receiptSchema = registerSchema('Receipt', objectSchemaOf(receiptShape));
+export const rejectionSchema = registerSchema('Refusal', objectSchemaOf(rejectionShape));
+export const infoSchema = registerSchema('ChannelInfo', objectSchemaOf(infoReplyShape));
 
 /** Lists the JSON types, so that the generated TypeScript type does not accept a `File`. */
 export const jsonPayloadSchema = z.looseObject({}).meta({
   additionalProperties: { type: ['string', 'number', 'boolean', 'object', 'array', 'null'] },
 });
 
-const outcomeSchema = named('Outcome', z.union([receiptSchema, rejectionSchema]));
+const outcomeSchema = registerSchema('Outcome', z.union([receiptSchema, rejectionSchema]));
 
-export const batchReplySchema = named('BatchReply', reply({ outcomes: z.array(outcomeSchema) }));
+export const batchReplySchema = registerSchema(
+  'BatchReply',
+  reply({ outcomes: z.array(outcomeSchema) }),
+);
 
 const headerFields = {
   ...identity,
@@ -107,7 +110,7 @@ const headerFields = {
   signature: hex,
 };
 
-const transactionSchema = named(
+const transactionSchema = registerSchema(
   'Transaction',
   z.strictObject({
     id: z.string(),
@@ -120,18 +123,18 @@ const transactionSchema = named(
   }),
 );
 
-const headerSchema = named('BlockHeader', z.strictObject(headerFields));
+const headerSchema = registerSchema('BlockHeader', z.strictObject(headerFields));
 
-const blockSchema = named(
+const blockSchema = registerSchema(
   'Block',
   headerSchema.extend({ transactions: z.array(transactionSchema) }),
 );
 
-export const blockReplySchema = named('BlockReply', reply({ block: blockSchema }));
+export const blockReplySchema = registerSchema('BlockReply', reply({ block: blockSchema }));
 
-export const eventSchema = named('BlockEvent', reply({ block: headerSchema }));
+export const eventSchema = registerSchema('BlockEvent', reply({ block: headerSchema }));
 
-export const pageSchema = named(
+export const pageSchema = registerSchema(
   'BlockPage',
   reply({
     blocks: z.array(blockSchema),
@@ -162,12 +165,12 @@ export const committedSchema = transactionSchema.extend({
   certified: z.boolean().describe('True if a majority of the voters has certified the block.'),
 });
 
-const streamedSchema = named(
+const streamedSchema = registerSchema(
   'StreamedTransaction',
   committedSchema.extend({ key: z.string().optional(), version: z.int().min(1).optional() }),
 );
 
-export const transactionEventSchema = named(
+export const transactionEventSchema = registerSchema(
   'TransactionEvent',
   reply({
     position: z.strictObject({ number: count, hash, channelId: hash }),
@@ -175,7 +178,7 @@ export const transactionEventSchema = named(
   }),
 );
 
-export const transactionReplySchema = named(
+export const transactionReplySchema = registerSchema(
   'TransactionReply',
   reply({
     // Present only if the request asks for the payload.
@@ -188,9 +191,12 @@ const leadership = { leader: z.string().nullable(), term: count };
 
 const listedSchema = z.strictObject({ ...identity, height: count, ...leadership });
 
-export const channelsSchema = named('ChannelList', reply({ channels: z.array(listedSchema) }));
+export const channelsSchema = registerSchema(
+  'ChannelList',
+  reply({ channels: z.array(listedSchema) }),
+);
 
-const memberStatusSchema = named(
+const memberStatusSchema = registerSchema(
   'MemberStatus',
   z.strictObject({
     name: z.string(),
@@ -205,7 +211,7 @@ const memberStatusSchema = named(
   }),
 );
 
-const ordererStatusSchema = named(
+const ordererStatusSchema = registerSchema(
   'OrdererStatus',
   z.strictObject({
     name: z.string(),
@@ -219,7 +225,7 @@ const ordererStatusSchema = named(
   }),
 );
 
-export const clusterSchema = named(
+export const clusterSchema = registerSchema(
   'ClusterStatus',
   z.strictObject({
     nats: z.string(),

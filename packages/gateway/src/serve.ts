@@ -7,7 +7,7 @@ import {
   type ServerOptions,
   startServer,
 } from '@cairn/http';
-import { warnOfEndings } from '@cairn/transport';
+import { warnOfExpiries } from '@cairn/transport';
 import { AccessLogFile } from './access/access-log-file.ts';
 import { RequestRecorder } from './access/request-recorder.ts';
 import { Gateway, type GatewayOptions, routes } from './gateway.ts';
@@ -60,7 +60,7 @@ export async function serveGateway(
   warnOfDefects();
   if (certificate !== undefined) {
     const ending = { what: 'The HTTPS certificate', remedy: `Renew ${tls?.certFile}.` };
-    warnOfEndings(
+    warnOfExpiries(
       () => [{ ...ending, expiresMs: certificate.expiresMs }],
       (sentence) => log.warn({ code: 'EXPIRES' }, sentence),
     );

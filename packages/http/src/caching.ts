@@ -22,7 +22,7 @@ export const revalidationHeaders = (tag: string): HeaderFields => ({
 });
 
 /** Returns a 304 response if the client already has this ETag, and null otherwise. */
-export function unchanged({ header }: RequestHeaders, tag: string): Response | null {
+export function notModifiedResponse({ header }: RequestHeaders, tag: string): Response | null {
   if (!hasTag(header('If-None-Match'), tag)) return null;
   return respond(null, revalidationHeaders(tag), 304);
 }

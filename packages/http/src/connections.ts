@@ -155,7 +155,7 @@ export class Connections {
       socket.destroy();
       return null;
     }
-    if (this.#isClosing || this.#options.isStopping?.()) endAfter(response);
+    if (this.#isClosing || this.#options.isStopping?.()) closeAfterResponse(response);
     if (!this.#requests.take(name)) return throttled();
     let reserved = 0;
     const end = (): void => {
@@ -204,7 +204,8 @@ export class Connections {
 
   async close(): Promise<void> {
     this.#isClosing = true;
-    for (const { requests } of this.#open.values()) [...requests.keys()].forEach(endAfter);
+    for (const { requests } of this.#open.values())
+      [...requests.keys()].forEach(closeAfterResponse);
     const server = this.#server;
     // Use the net.Server method, because http.Server.close() would also close idle connections.
     const closed = new Promise<void>((resolve) => {
@@ -229,7 +230,7 @@ export class Connections {
 const endpointsOf = ({ localAddress, remoteAddress, remotePort }: Socket): string =>
   `${localAddress} ${remoteAddress} ${remotePort}`;
 
-function endAfter(response: ServerResponse): void {
+function closeAfterResponse(response: ServerResponse): void {
   if (!response.headersSent) response.setHeader('Connection', 'close');
 }
 

@@ -62,7 +62,7 @@ function isCrossOrigin(request: RequestHead): boolean {
   }
   const { origin, host } = headers;
   if (typeof origin !== 'string') return false;
-  return !URL.canParse(origin) || new URL(origin).host !== comparable(host);
+  return !URL.canParse(origin) || new URL(origin).host !== normalizeHost(host);
 }
 
 /** Following a link replaces the linking page, so that page cannot read the response. */
@@ -73,7 +73,7 @@ function isFollowedLink({ method, headers }: RequestHead): boolean {
 /**
  * Normalizes a Host header as a URL does, which shortens IPv6 addresses. Returns null if invalid.
  */
-export function comparable(host: string | string[] | undefined): string | null {
+export function normalizeHost(host: string | string[] | undefined): string | null {
   const url = `http://${host}`;
   return URL.canParse(url) ? new URL(url).host : null;
 }

@@ -26,7 +26,7 @@ import { type ConnectionOptions, Connections, type EarlyRejection } from './conn
 import { forwardedPrefix, stripPrefix } from './forwarded.ts';
 import { type AllowedHosts, CACHED_HOSTS_MAX } from './hosts.ts';
 import { rejectWith, retryFields } from './replies.ts';
-import { comparable, isProbe, rejectionOf } from './request-guard.ts';
+import { isProbe, normalizeHost, rejectionOf } from './request-guard.ts';
 import { RequestTurns } from './request-turns.ts';
 import { BODY_TIMEOUT_MS, HEADERS_TIMEOUT_MS, IDLE_TIMEOUT_MS } from './settings.ts';
 
@@ -88,7 +88,7 @@ export async function startServer(
   // API requests.
   const turns = new RequestTurns(realClock);
   server.on('connection', () => turns.accepted());
-  server.on('request', guarded(app, hosts, connections, turns, onRejected));
+  server.on('request', createGuardedListener(app, hosts, connections, turns, onRejected));
   await listen(server, options);
   return {
     port: (server.address() as AddressInfo).port,
@@ -113,7 +113,7 @@ interface AdmittedRequest extends IncomingMessage {
   caller: Caller;
 }
 
-function guarded(
+function createGuardedListener(
   app: ServedApp,
   hosts: AllowedHosts,
   connections: Connections,
@@ -145,7 +145,7 @@ function guarded(
   });
   const canonicalHosts = new Map<string | undefined, string | undefined>();
   const canonicalHost = (host: string | undefined) =>
-    getOrCreate(canonicalHosts, host, () => comparable(host) ?? host, CACHED_HOSTS_MAX);
+    getOrCreate(canonicalHosts, host, () => normalizeHost(host) ?? host, CACHED_HOSTS_MAX);
   const reply = async (caller: Caller, request: IncomingMessage, response: ServerResponse) => {
     // The connection was closed while the request was queued.
     if (request.socket.destroyed) return;

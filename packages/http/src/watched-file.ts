@@ -40,7 +40,7 @@ export class WatchedFile<Content> {
     const wasMissing = this.isMissing;
     let text: string;
     try {
-      if (this.#wasLinked && !isLinked) throw new Error(replaced(this.path));
+      if (this.#wasLinked && !isLinked) throw new Error(describeReplacedMount(this.path));
       this.#wasLinked = isLinked;
       text = readStable(this.path);
     } catch (error) {
@@ -91,7 +91,7 @@ function stateOf(path: string) {
   }
 }
 
-const replaced = (path: string): string =>
+const describeReplacedMount = (path: string): string =>
   `${path} is mounted as a single file and was replaced on the host, so the new version is not visible here: restart, and mount a directory that contains the file, but no keys`;
 
 /** `cairn user` rewrites the file in place, so read until two consecutive reads match. */

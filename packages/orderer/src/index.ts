@@ -5,7 +5,7 @@
 
 export { damageIn } from './blocks/damage.ts';
 export type { BackupOutcome, Backups } from './endpoints/orderer-endpoints.ts';
-export { toCreate } from './joining/bootstrap.ts';
+export { channelToCreateOf } from './joining/bootstrap.ts';
 export { Orderer, type OrdererOptions } from './orderer.ts';
 export type * from './ports.ts';
 export * from './readiness.ts';

@@ -14,11 +14,11 @@ import {
   type KeyPair,
   orThrow,
 } from '@cairn/ledger';
-import { type ChannelStore, drawDirectory, Store } from '@cairn/store';
+import { type ChannelStore, deriveDirectoryId, Store } from '@cairn/store';
 import {
-  BEHIND_MAX,
   type DiskOutlook,
   type DrainReply,
+  NORMAL_LAG_MAX,
   SoftQuota,
   type Subjects,
   type Subscription,
@@ -26,8 +26,8 @@ import {
 } from '@cairn/transport';
 import { Archives } from './archive/archives.ts';
 import { BlockCache } from './archive/block-cache.ts';
-import { signaturesHere } from './blocks/author-signatures.ts';
-import { SignaturesOnce } from './blocks/signatures-once.ts';
+import { inlineSignatures } from './blocks/author-signatures.ts';
+import { CachedSignatures } from './blocks/cached-signatures.ts';
 import { Certifier } from './certify/certifier.ts';
 import { CatchUp } from './channel/catch-up.ts';
 import type { Channel } from './channel/channel.ts';
@@ -47,7 +47,7 @@ import { LeaderTransfers } from './hosting/leader-transfers.ts';
 import { Repairs } from './hosting/repairs.ts';
 import { Scrub } from './hosting/scrub.ts';
 import { Ticker } from './hosting/ticker.ts';
-import { ChannelBootstrap, toCreate } from './joining/bootstrap.ts';
+import { ChannelBootstrap, channelToCreateOf } from './joining/bootstrap.ts';
 import { Consent } from './joining/consent.ts';
 import type { OrdererRecord } from './peers/orderer-record.ts';
 import { Peers } from './peers/peers.ts';
@@ -136,7 +136,7 @@ export class Orderer {
     this.name = options.name;
     this.#options = options;
     this.store = Store.open(ports.disk, {
-      directory: options.newDirectory ?? (() => drawDirectory(ports.random.bytes(8))),
+      directory: options.newDirectory ?? (() => deriveDirectoryId(ports.random.bytes(8))),
       randomBytes: options.newIndexKey ?? ((length) => ports.random.bytes(length)),
       isSpaceLow: () => this.#record.diskReserve.isLow,
     });
@@ -263,7 +263,7 @@ export class Orderer {
     const { bus, clock } = ports;
     const pacer = new Pacer(clock);
     return {
-      signatures: new SignaturesOnce(ports.signatures ?? signaturesHere(crypto)),
+      signatures: new CachedSignatures(ports.signatures ?? inlineSignatures(crypto)),
       pacer,
       pruner: new Pruner(record, pacer, this.#options.archive),
       peers: new Peers(record),
@@ -338,7 +338,9 @@ export class Orderer {
    */
   get diskOutlook(): DiskOutlook {
     const { diskGrowth, diskReserve } = this.#record;
-    this.#isCatchingUp ??= this.channels.some((channel) => this.blocksBehind(channel) > BEHIND_MAX);
+    this.#isCatchingUp ??= this.channels.some(
+      (channel) => this.blocksBehind(channel) > NORMAL_LAG_MAX,
+    );
     const bytesPerDay = this.#isCatchingUp ? null : diskGrowth.bytesPerDay;
     return { roomBytes: diskReserve.roomBytes, bytesPerDay };
   }
@@ -393,7 +395,7 @@ export class Orderer {
     const { operators } = this.#options;
     for (const { message } of store.unreadable) logOf(null).error({}, message);
     store.repairChannelRecords((genesis) => {
-      const { name, channelId } = toCreate(orThrow(decodeGenesis(crypto, genesis)));
+      const { name, channelId } = channelToCreateOf(orThrow(decodeGenesis(crypto, genesis)));
       return { name, channelId };
     });
     for (const warning of checkPins(pins, this.#record)) logOf(null).warn({}, warning);
@@ -401,7 +403,7 @@ export class Orderer {
       this.consent.pin(name, orThrow(decodeGenesis(crypto, genesis)).block.hash);
     }
     peers.begin();
-    store.clearLeft();
+    store.resumeDeletions();
     for (const place of store.channels()) {
       this.#keepAlive.noteStep();
       this.#registry.open(place.channelId);

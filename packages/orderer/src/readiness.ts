@@ -11,7 +11,7 @@
  * A channel without the owner's consent is reported but ignored, so that no other organization can
  * make this orderer unready.
  */
-import { BEHIND_MAX } from '@cairn/transport';
+import { NORMAL_LAG_MAX } from '@cairn/transport';
 import type { Channel } from './channel/channel.ts';
 import { type ChannelProblem, isDataLost } from './state/problem.ts';
 
@@ -76,7 +76,7 @@ export type ChannelFacts = Readonly<ReturnType<typeof channelFacts>>;
 
 /** `blocksBehind` is the number of committed blocks that this orderer has yet to receive. */
 export function channelFacts(channel: Channel, blocksBehind: number) {
-  const { state, problem, log, membership, unreadMembers } = channel;
+  const { state, problem, log, membership, incompatibleMembers } = channel;
   // A learner starts no elections, so Raft never makes it forget a lost leader.
   const isLost = channel.leader.isMissingFor(0, channel.peers);
   const leaderName =
@@ -87,7 +87,7 @@ export function channelFacts(channel: Channel, blocksBehind: number) {
   const isMember = membership.isMember && !isOutdated;
   const lacksVote = membership.lacksVote && !isOutdated;
   const recovery = channel.repair.isRecovering ? channel.repair.problem : null;
-  const own = { state, problem, leaderName, hasBegun, unreadMembers, isMember, lacksVote };
+  const own = { state, problem, leaderName, hasBegun, incompatibleMembers, isMember, lacksVote };
   return { ...own, blocksBehind, isOutdated, ...(recovery && { recovery }) };
 }
 
@@ -165,9 +165,9 @@ function isReady(
 }
 
 function readinessIn(name: string, facts: ReadinessFacts): ChannelReadiness {
-  const { isOutdated = false, unreadMembers = [] } = facts.channel(name) ?? {};
+  const { isOutdated = false, incompatibleMembers = [] } = facts.channel(name) ?? {};
   const healthy = { problem: null, ...(isOutdated && { code: 'REMOVED' as const }) };
-  const unread = unreadMembers.map(({ message }) => message);
+  const unread = incompatibleMembers.map(({ message }) => message);
   const state = reasonOf(name, facts) ?? healthy;
   return { channel: name, ...state, ...(unread.length > 0 && { unread }) };
 }
@@ -228,11 +228,11 @@ function reasonIn(channel: ChannelFacts): Reason | null {
       channel.hasBegun || lacksVote
         ? 'This orderer sees no leader for the channel.'
         : 'The channel has not had a leader yet: it starts when a majority of its voters are up.';
-    const causes = channel.unreadMembers.map(({ message }) => message);
+    const causes = channel.incompatibleMembers.map(({ message }) => message);
     return { code: 'NO_LEADER', problem: [message, ...causes].join(' ') };
   }
   if (lacksVote) return { code: 'CATCHING_UP', problem: CANNOT_VOTE };
-  if (blocksBehind <= BEHIND_MAX)
+  if (blocksBehind <= NORMAL_LAG_MAX)
     return recovery === undefined ? null : { code: 'DATA_UNVERIFIED', problem: recovery.message };
   const message = `This orderer is ${blocksBehind} blocks behind the leader and catching up.`;
   return { code: 'CATCHING_UP', problem: message };

@@ -56,7 +56,7 @@ export interface Release {
 }
 
 /** An orderer whose frames this orderer cannot read. */
-export interface UnreadOrderer {
+export interface IncompatibleOrderer {
   readonly name: string;
   /** The version of its frames. */
   readonly version: number;
@@ -67,7 +67,7 @@ export interface UnreadOrderer {
 /** Answers a channel's questions about the releases that its other members run. */
 export interface OtherReleases {
   /** Returns those of the given orderers whose frames this orderer cannot read. */
-  unreadAmong(orderers: Iterable<{ readonly name: string }>): readonly UnreadOrderer[];
+  incompatibleAmong(orderers: Iterable<{ readonly name: string }>): readonly IncompatibleOrderer[];
   /**
    * Returns a message if some orderers must be upgraded before the settings `next` can apply, or
    * null if all members support those settings.
@@ -104,16 +104,16 @@ const version6: FrameVersion = {
   },
 };
 
-type OptionalIn<T> = {
+type OptionalKeysOf<T> = {
   [Field in keyof T & string]-?: object extends Pick<T, Field> ? Field : never;
 }[keyof T & string];
 
 type OptionalField =
-  | OptionalIn<ChannelSettings>
-  | `batch.${OptionalIn<BatchConfig>}`
-  | `members.${OptionalIn<Member>}`
-  | `policies.${OptionalIn<Policies>}`
-  | `raft.${OptionalIn<RaftConfig>}`;
+  | OptionalKeysOf<ChannelSettings>
+  | `batch.${OptionalKeysOf<BatchConfig>}`
+  | `members.${OptionalKeysOf<Member>}`
+  | `policies.${OptionalKeysOf<Policies>}`
+  | `raft.${OptionalKeysOf<RaftConfig>}`;
 
 /**
  * Every optional configuration field. An administrator can set a field once all members have

@@ -1,4 +1,4 @@
-import { BEHIND_MAX } from '@cairn/transport';
+import { NORMAL_LAG_MAX } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
 import { CatchUp } from '../src/channel/catch-up.ts';
 import { type ChannelFacts, Health, type ReadinessFacts, readinessOf } from '../src/readiness.ts';
@@ -12,7 +12,7 @@ const well: ChannelFacts = {
   blocksBehind: 0,
   hasBegun: true,
   isOutdated: false,
-  unreadMembers: [],
+  incompatibleMembers: [],
 };
 
 const recovery = { code: 'DATA_UNVERIFIED', message: 'Checking every record.' };
@@ -56,12 +56,12 @@ describe('readiness', () => {
 
   test('reports a member with an incompatible release, even if nothing else is wrong', () => {
     const message = 'orderer3 sends frames of version 7.';
-    const unreadMembers = [{ name: 'orderer3', version: 7, message }];
-    expect(readinessWith({}, { unreadMembers })).toEqual({
+    const incompatibleMembers = [{ name: 'orderer3', version: 7, message }];
+    expect(readinessWith({}, { incompatibleMembers })).toEqual({
       ready: true,
       channels: [{ channel: 'mychannel', problem: null, unread: [message] }],
     });
-    const { channels } = readinessWith({}, { unreadMembers, leaderName: null });
+    const { channels } = readinessWith({}, { incompatibleMembers, leaderName: null });
     expect(channels[0]).toMatchObject({ code: 'NO_LEADER' });
     expect(channels[0]?.problem).toContain(message);
   });
@@ -74,7 +74,7 @@ describe('readiness', () => {
     ['NOT_FOUNDED', { channel: unknown }, {}],
     ['CHANNEL_FAILED', {}, { state: 'failed' as const }],
     ['NO_LEADER', {}, { leaderName: null }],
-    ['CATCHING_UP', {}, { blocksBehind: BEHIND_MAX + 1 }],
+    ['CATCHING_UP', {}, { blocksBehind: NORMAL_LAG_MAX + 1 }],
     ['CATCHING_UP', {}, { lacksVote: true, isMember: false }],
     ['DATA_UNVERIFIED', {}, { recovery }],
   ])('fails with the reason %s', (code, changes, channel) => {
@@ -157,7 +157,7 @@ describe('readiness', () => {
   });
 
   test('is not lost while a few blocks are in flight', () => {
-    expect(readinessWith({}, { blocksBehind: BEHIND_MAX }).ready).toBe(true);
+    expect(readinessWith({}, { blocksBehind: NORMAL_LAG_MAX }).ready).toBe(true);
   });
 });
 

@@ -9,7 +9,7 @@
  */
 
 /** The largest allocation that raises the thresholds, minus the allocator's overhead. */
-const BYTES = 32 * 1024 * 1024 - 64 * 1024;
+const ALLOCATION_BYTES = 32 * 1024 * 1024 - 64 * 1024;
 
 let isKept = false;
 
@@ -21,5 +21,5 @@ export function keepFreedMemory(): void {
   if (isKept) return;
   isKept = true;
   // A bundler would remove `new ArrayBuffer` as an expression without side effects.
-  Buffer.allocUnsafeSlow(BYTES);
+  Buffer.allocUnsafeSlow(ALLOCATION_BYTES);
 }

@@ -53,7 +53,7 @@ export const networkFailure = (cause: Cause, detail = ''): NetworkFailure => ({
  * Returns the fixed description of a cause. It omits the error's details, because they could reveal
  * network addresses.
  */
-export const clauseOf = (cause: Cause): string => causes[cause];
+export const describeCause = (cause: Cause): string => causes[cause];
 
 const byCode: Readonly<Record<string, Cause>> = {
   ECONNREFUSED: 'notListening',
@@ -106,7 +106,7 @@ export function classifyStatus(status: number, location?: string | null): Networ
 export const errorCodeOfStatus = (status: number): 'NO_ANSWER' | 'BAD_REPLY' =>
   status >= 500 || status === 408 || status === 429 ? 'NO_ANSWER' : 'BAD_REPLY';
 
-const PAGE = /^\s*<(!doctype|!--|\?xml|html|head|body|meta|script|title)/i;
+const HTML_PAGE_PATTERN = /^\s*<(!doctype|!--|\?xml|html|head|body|meta|script|title)/i;
 const PAGE_PREFIX_BYTES = 256;
 
 /**
@@ -120,5 +120,5 @@ export function classifyBody(
 ): NetworkFailure | null {
   if (!/html/i.test(type ?? '')) return null;
   const prefix = new TextDecoder().decode(body.subarray(0, PAGE_PREFIX_BYTES));
-  return PAGE.test(prefix) ? networkFailure('webPage') : null;
+  return HTML_PAGE_PATTERN.test(prefix) ? networkFailure('webPage') : null;
 }

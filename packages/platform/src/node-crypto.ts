@@ -65,10 +65,10 @@ function createSigner(seed: Uint8Array): KeyPair {
   const spki = createPublicKey(key).export({ format: 'der', type: 'spki' });
   return {
     publicKey: Uint8Array.from(spki.subarray(SPKI_PREFIX.length)),
-    sign: (message) => plain(signEd25519(null, message, key)),
+    sign: (message) => toUint8Array(signEd25519(null, message, key)),
     agree: (other) => {
       const publicKey = publicKeyOf(AGREEMENT_SPKI_PREFIX, agreementKeyOf(other));
-      return plain(diffieHellman({ privateKey, publicKey }));
+      return toUint8Array(diffieHellman({ privateKey, publicKey }));
     },
   };
 }
@@ -108,6 +108,6 @@ function createVerifier(publicKey: Uint8Array): Verifier {
 }
 
 /** Returns a plain `Uint8Array` view, so that callers never depend on `Buffer`. */
-function plain(buffer: Buffer): Uint8Array {
+function toUint8Array(buffer: Buffer): Uint8Array {
   return new Uint8Array(buffer.buffer, buffer.byteOffset, buffer.length);
 }

@@ -22,7 +22,7 @@ export class TextError extends OperationalError {
 
 type Encoding = 'utf-8' | 'utf-16le' | 'utf-16be';
 
-type Marked = { readonly encoding: Encoding; readonly content: Buffer };
+type EncodedText = { readonly encoding: Encoding; readonly content: Buffer };
 
 const LINE_FEED = 0x0a;
 
@@ -34,7 +34,9 @@ export function decodeText(bytes: Uint8Array, source: string): string {
   const { encoding, content } = detectEncoding(bytes, source);
   if (encoding === 'utf-8') requireUtf8(content, source, 1);
   const text =
-    encoding === 'utf-8' ? content.toString() : wellFormed(fromUtf16(content, encoding), source, 1);
+    encoding === 'utf-8'
+      ? content.toString()
+      : requireWellFormed(fromUtf16(content, encoding), source, 1);
   const nul = text.indexOf('\0');
   if (nul < 0) return withoutCopyArtifacts(text.replace(/\r\n?/g, '\n'));
   if (bytes.every((byte) => byte === 0)) {
@@ -51,17 +53,17 @@ export const readInput = (path: string): Buffer =>
 export const readTextFile = (path: string): string => decodeText(readInput(path), path);
 
 const INVISIBLE = String.raw`[\s\u0000-\u001f\u00ad\u180e\u200b-\u200f\u202a-\u202e\u2060-\u2064\ufeff]`;
-const atEnds = new RegExp(`^${INVISIBLE}+|${INVISIBLE}+$`, 'g');
-const anywhere = new RegExp(INVISIBLE, 'g');
+const invisibleAtEnds = new RegExp(`^${INVISIBLE}+|${INVISIBLE}+$`, 'g');
+const invisibleAnywhere = new RegExp(INVISIBLE, 'g');
 
 /** Trims whitespace, including characters that `trim` keeps, such as a zero-width space. */
-export const trimmed = (text: string): string => text.replace(atEnds, '');
+export const trimmed = (text: string): string => text.replace(invisibleAtEnds, '');
 
 /**
  * Removes all whitespace and invisible characters from a key or hash that was copied from a web
  * page, an email or a table.
  */
-export const withoutSpaces = (text: string): string => text.replace(anywhere, '');
+export const withoutSpaces = (text: string): string => text.replace(invisibleAnywhere, '');
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -85,19 +87,19 @@ export async function* textParts(
 ): AsyncGenerator<Buffer, void, undefined> {
   let firstLine = 1;
   let rest: Buffer[] = [];
-  for await (const chunk of inUtf8(chunks, source)) {
+  for await (const chunk of convertToUtf8(chunks, source)) {
     const end = chunk.lastIndexOf(LINE_FEED) + 1;
     if (end === 0) {
       rest.push(chunk);
       continue;
     }
-    const lines = joined([...rest, chunk.subarray(0, end)]);
+    const lines = joinBuffers([...rest, chunk.subarray(0, end)]);
     rest = end === chunk.length ? [] : [chunk.subarray(end)];
     requireUtf8(lines, source, firstLine);
     yield withoutInnerMarks(lines, firstLine);
     firstLine += lineFeedsIn(lines);
   }
-  const last = joined(rest);
+  const last = joinBuffers(rest);
   requireUtf8(last, source, firstLine);
   if (firstLine === 1 && last.includes('\r')) yield Buffer.from(`${last}`.replaceAll('\r', '\n'));
   else if (last.length > 0) yield withoutInnerMarks(last, firstLine);
@@ -109,11 +111,14 @@ function withoutInnerMarks(lines: Buffer, firstLine: number): Buffer {
   return isFound ? Buffer.from(`${lines}`.replace(/^\ufeff/gm, '')) : lines;
 }
 
-const joined = (parts: readonly Buffer[]): Buffer =>
+const joinBuffers = (parts: readonly Buffer[]): Buffer =>
   parts.length === 1 ? parts[0]! : Buffer.concat(parts);
 
 /** Converts UTF-16 to UTF-8. Passes any other input through unchanged. */
-async function* inUtf8(chunks: AsyncIterable<Buffer>, source: string): AsyncGenerator<Buffer> {
+async function* convertToUtf8(
+  chunks: AsyncIterable<Buffer>,
+  source: string,
+): AsyncGenerator<Buffer> {
   let encoding: Encoding | null = null;
   let rest: Buffer = Buffer.alloc(0);
   let line = 1;
@@ -133,11 +138,11 @@ async function* inUtf8(chunks: AsyncIterable<Buffer>, source: string): AsyncGene
     const end = wholeUnits(content, encoding);
     rest = Buffer.from(content.subarray(end));
     const text = fromUtf16(content.subarray(0, end), encoding);
-    yield Buffer.from(wellFormed(text, source, line));
+    yield Buffer.from(requireWellFormed(text, source, line));
     line += text.split('\n').length - 1;
   }
   if (rest.length === 0) return;
-  if (encoding !== null) throw cutOff(source, line);
+  if (encoding !== null) throw incompleteCharacterError(source, line);
   const only = detectEncoding(rest, source);
   if (only.encoding === 'utf-8') yield only.content;
   else yield Buffer.from(fromUtf16(only.content, only.encoding));
@@ -158,20 +163,23 @@ function fromUtf16(bytes: Buffer, encoding: Encoding): string {
 }
 
 /** Throws on a lone surrogate, which is also how `fromUtf16` marks a truncated last character. */
-function wellFormed(text: string, source: string, firstLine: number): string {
+function requireWellFormed(text: string, source: string, firstLine: number): string {
   const lone = /[\ud800-\udbff](?![\udc00-\udfff])|(?<![\ud800-\udbff])[\udc00-\udfff]/.exec(text);
   if (lone === null) return text;
-  throw cutOff(source, firstLine + text.slice(0, lone.index).split('\n').length - 1);
+  throw incompleteCharacterError(
+    source,
+    firstLine + text.slice(0, lone.index).split('\n').length - 1,
+  );
 }
 
-const cutOff = (source: string, line: number): TextError =>
+const incompleteCharacterError = (source: string, line: number): TextError =>
   new TextError(`${source} is not valid UTF-16: line ${line} contains an incomplete character.`);
 
 const viewFrom = ({ buffer, byteOffset, length }: Uint8Array, start: number): Buffer =>
   Buffer.from(buffer, byteOffset + start, length - start);
 
 /** The signatures of unsupported file types, as Latin-1. */
-const foreignContents: readonly (readonly [begins: string, is: string])[] = [
+const unsupportedSignatures: readonly (readonly [begins: string, is: string])[] = [
   ['PK\x03\x04', 'a ZIP archive, or a document such as .xlsx'],
   ['\x1f\x8b', 'gzip data'],
   ['BZh91AY&SY', 'bzip2 data'],
@@ -187,9 +195,9 @@ const foreignContents: readonly (readonly [begins: string, is: string])[] = [
 ];
 
 /** `content` excludes the byte order mark. Throws for archives, documents and UTF-32. */
-function detectEncoding(bytes: Uint8Array, source: string): Marked {
+function detectEncoding(bytes: Uint8Array, source: string): EncodedText {
   const head = String.fromCharCode(...bytes.subarray(0, 10));
-  const foreign = foreignContents.find(([begins]) => head.startsWith(begins))?.[1];
+  const foreign = unsupportedSignatures.find(([begins]) => head.startsWith(begins))?.[1];
   if (foreign !== undefined) {
     throw new TextError(`${source} is not text but ${foreign}: save it as plain text in UTF-8.`);
   }
@@ -204,7 +212,7 @@ const SAMPLE_BYTES = 4096;
 /**
  * Control characters and unassigned code points do not occur in text, so they reveal a wrong guess.
  */
-const impossible = /(?![\t\n\f\r])[\p{Cc}\p{Cn}\p{Co}\p{Cs}]/u;
+const nonTextCharacter = /(?![\t\n\f\r])[\p{Cc}\p{Cn}\p{Co}\p{Cs}]/u;
 
 /**
  * Detects UTF-16 without a byte order mark. The encoding is unambiguous if the zero bytes of the
@@ -218,7 +226,7 @@ function unmarkedUtf16(bytes: Uint8Array): Encoding | null {
   for (const encoding of ['utf-16le', 'utf-16be'] as const) {
     const text = fromUtf16(sample.subarray(0, wholeUnits(sample, encoding)), encoding);
     const ascii = text.replace(/[^\0-\u007f]+/g, '').length;
-    const isPlausible = ascii > 1 && !impossible.test(text);
+    const isPlausible = ascii > 1 && !nonTextCharacter.test(text);
     if (isPlausible && (!isMaybeUtf8 || ascii > text.length / 2)) return encoding;
   }
   return null;

@@ -23,7 +23,7 @@ export function assert(condition: boolean, message: string): asserts condition {
 }
 
 /** Throws like `assert`. Hot paths use it so that the message is built only on failure. */
-export function violated(message: string): never {
+export function throwViolation(message: string): never {
   throw new RaftInvariantError(message);
 }
 
@@ -31,13 +31,14 @@ export function unreachable(value: never): never {
   throw new RaftInvariantError(`unexpected variant ${JSON.stringify(value)}`);
 }
 
-export const toIndex = (value: number): Index => natural(value, 'index') as Index;
-export const toTerm = (value: number): Term => natural(value, 'term') as Term;
-export const toMemberId = (value: number): MemberId => natural(value, 'member id') as MemberId;
+export const toIndex = (value: number): Index => requireNatural(value, 'index') as Index;
+export const toTerm = (value: number): Term => requireNatural(value, 'term') as Term;
+export const toMemberId = (value: number): MemberId =>
+  requireNatural(value, 'member id') as MemberId;
 
-function natural(value: number, what: string): number {
+function requireNatural(value: number, what: string): number {
   if (Number.isSafeInteger(value) && value >= 0) return value;
-  return violated(`${what} ${value} is not a safe integer >= 0`);
+  return throwViolation(`${what} ${value} is not a safe integer >= 0`);
 }
 
 export const NO_MEMBER = 0 as MemberId;

@@ -12,7 +12,7 @@
  * D3 Only a write with `truncateFrom` shortens the log on disk.
  */
 
-import { higherIndex, indexBefore, lowerIndex, violated } from './assert.ts';
+import { higherIndex, indexBefore, lowerIndex, throwViolation } from './assert.ts';
 import type { Index } from './types.ts';
 
 interface PendingWrite {
@@ -54,7 +54,7 @@ export class Durability {
 
   acknowledge(seq: number): void {
     if (seq > this.seq) {
-      violated(`write ${seq} is acknowledged but only ${this.seq} were issued`);
+      throwViolation(`write ${seq} is acknowledged but only ${this.seq} were issued`);
     }
     let done = 0;
     for (const write of this.#pending) {

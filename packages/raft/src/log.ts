@@ -19,8 +19,8 @@ import {
   lowerIndex,
   NO_INDEX,
   NO_TERM,
+  throwViolation,
   toIndex,
-  violated,
 } from './assert.ts';
 import { Durability } from './durability.ts';
 import { type EntryId, TermRuns } from './terms.ts';
@@ -41,13 +41,13 @@ export class RaftLog {
   readonly first: Index;
   #last: Index;
   #commit: Index;
-  #handed: Index;
+  #applying: Index;
   #applied: Index;
   #tail: Entry[] = [];
   /** Unapplied config entries, in log order. */
   #configs: Entry[] = [];
   /** Payload bytes of the entries in (applied, handed], in order. */
-  #handedSizes: number[] = [];
+  #applyingSizes: number[] = [];
 
   constructor(init: RaftInit, reader: EntryReader) {
     this.#reader = reader;
@@ -56,7 +56,7 @@ export class RaftLog {
     this.#last = toIndex(init.last);
     this.#commit = toIndex(init.hard.commit);
     this.#applied = toIndex(init.applied);
-    this.#handed = this.#applied;
+    this.#applying = this.#applied;
     this.disk = new Durability(this.#last);
     assert(this.first <= this.#last + 1, 'the last index is before the start of the log');
     assert(this.#commit <= this.#last, 'the stored commit index is beyond the log');
@@ -128,7 +128,8 @@ export class RaftLog {
   /** Appends entries, truncating any that conflict. Returns the first truncated index, or 0. */
   append(entries: readonly Entry[]): Index {
     const from = entries[0]?.index ?? indexAfter(this.#last);
-    if (from > this.#last + 1) violated(`entry ${from} would leave a gap after ${this.#last}`);
+    if (from > this.#last + 1)
+      throwViolation(`entry ${from} would leave a gap after ${this.#last}`);
     const cut = from <= this.#last ? from : NO_INDEX;
     if (cut !== 0) this.#cut(cut);
     for (const entry of entries) this.#push(entry);
@@ -137,7 +138,7 @@ export class RaftLog {
 
   #push(entry: Entry): void {
     if (entry.index !== this.#last + 1) {
-      violated(`entry ${entry.index} does not follow ${this.#last}`);
+      throwViolation(`entry ${entry.index} does not follow ${this.#last}`);
     }
     this.#terms.append(entry.index, entry.term);
     this.#tail.push(entry);
@@ -161,7 +162,8 @@ export class RaftLog {
   /** Advances the commit index. Returns false if it was already at or above `index`. */
   commitTo(index: Index): boolean {
     if (index <= this.#commit) return false;
-    if (index > this.#last) violated(`commit ${index} is beyond the last index ${this.#last}`);
+    if (index > this.#last)
+      throwViolation(`commit ${index} is beyond the last index ${this.#last}`);
     this.#commit = index;
     return true;
   }
@@ -217,40 +219,40 @@ export class RaftLog {
     return this.#tail.slice(begin, stop);
   }
 
-  get #handable(): Index {
+  get #applicable(): Index {
     return lowerIndex(this.#commit, this.disk.durable);
   }
 
-  canHandOut(bytesMax: number): boolean {
-    if (this.#handable <= this.#handed) return false;
-    return this.#handed === this.#applied || this.#handedBytes < bytesMax;
+  canTakeCommitted(bytesMax: number): boolean {
+    if (this.#applicable <= this.#applying) return false;
+    return this.#applying === this.#applied || this.#applyingBytes < bytesMax;
   }
 
-  get #handedBytes(): number {
-    return this.#handedSizes.reduce((sum, bytes) => sum + bytes, 0);
+  get #applyingBytes(): number {
+    return this.#applyingSizes.reduce((sum, bytes) => sum + bytes, 0);
   }
 
   /**
    * Returns the next committed, durable entries for the host to apply. The total size of the
    * entries that have been returned but not yet applied is limited to about `bytesMax`.
    */
-  handOut(bytesMax: number): readonly Entry[] {
-    if (!this.canHandOut(bytesMax)) return [];
-    const low = indexAfter(this.#handed);
+  takeCommitted(bytesMax: number): readonly Entry[] {
+    if (!this.canTakeCommitted(bytesMax)) return [];
+    const low = indexAfter(this.#applying);
     const entries =
-      this.#slice(low, indexAfter(this.#handable), bytesMax - this.#handedBytes) ?? [];
-    for (const entry of entries) this.#handedSizes.push(entry.data.byteLength);
-    this.#handed = indexAfter(this.#handed, entries.length);
+      this.#slice(low, indexAfter(this.#applicable), bytesMax - this.#applyingBytes) ?? [];
+    for (const entry of entries) this.#applyingSizes.push(entry.data.byteLength);
+    this.#applying = indexAfter(this.#applying, entries.length);
     this.#trim();
     return entries;
   }
 
   appliedTo(index: Index): void {
     if (index <= this.#applied) return;
-    if (index > this.#handed) {
-      violated(`applied ${index} but only ${this.#handed} was handed out`);
+    if (index > this.#applying) {
+      throwViolation(`applied ${index} but only ${this.#applying} was handed out`);
     }
-    this.#handedSizes.splice(0, index - this.#applied);
+    this.#applyingSizes.splice(0, index - this.#applied);
     this.#applied = index;
     while (this.#configs[0] !== undefined && this.#configs[0].index <= index) this.#configs.shift();
   }
@@ -279,7 +281,7 @@ export class RaftLog {
    */
   #trim(): void {
     const keepRecent = payloadBytes(this.#tail) <= tailBytesMax;
-    const upTo = keepRecent ? lowerIndex(this.disk.durable, this.#handed) : this.disk.durable;
+    const upTo = keepRecent ? lowerIndex(this.disk.durable, this.#applying) : this.disk.durable;
     const count = Math.min(this.#tail.length, upTo - this.#tailFirst + 1);
     if (count > 0) this.#tail.splice(0, count);
   }
@@ -294,10 +296,13 @@ export class RaftLog {
   }
 
   /** Asserts invariants L1 (above) and D1 (`durability.ts`) at the end of every processing pass. */
-  assertSound(): void {
+  assertInvariants(): void {
     assert(this.#commit <= this.#last, 'commit is beyond the log');
     assert(this.first - 1 <= this.#commit, 'the log begins beyond commit');
-    assert(this.#applied <= this.#handed && this.#handed <= this.#commit, 'applied beyond commit');
+    assert(
+      this.#applied <= this.#applying && this.#applying <= this.#commit,
+      'applied beyond commit',
+    );
     assert(this.disk.durable <= this.disk.issued, 'durable beyond issued');
     assert(this.disk.issued <= this.#last, 'issued beyond the log');
     assert(this.#tailFirst <= higherIndex(this.disk.durable, this.first) + 1, 'entries lost');

@@ -12,7 +12,7 @@
  * P3 In the probe state, at most one append with entries is in flight.
  */
 
-import { assert, higherIndex, indexAfter, lowerIndex, NO_INDEX, violated } from './assert.ts';
+import { assert, higherIndex, indexAfter, lowerIndex, NO_INDEX, throwViolation } from './assert.ts';
 import type { Ballot } from './quorum.ts';
 import type { Index, MemberId, ProgressStatus, RaftOptions } from './types.ts';
 
@@ -188,9 +188,9 @@ export class Progress {
     this.#appends = [];
   }
 
-  assertSound(): void {
+  assertInvariants(): void {
     if (this.match >= this.next) {
-      violated(`match ${this.match} >= next ${this.next} of ${this.id}`);
+      throwViolation(`match ${this.match} >= next ${this.next} of ${this.id}`);
     }
   }
 

@@ -28,7 +28,13 @@ import {
   startTransfer,
 } from './replication.ts';
 import { becomeFollower } from './roles.ts';
-import { beginHeartbeat, isIdle, isPromotable, NOT_DRAWN, type RaftState } from './state.ts';
+import {
+  beginHeartbeat,
+  isIdle,
+  isPromotable,
+  type RaftState,
+  TIMEOUT_NOT_DRAWN,
+} from './state.ts';
 import { stepMessage } from './step.ts';
 import { tickOnce } from './ticks.ts';
 import { find, isQuorumConfirmed, trackerOf } from './tracker.ts';
@@ -80,7 +86,7 @@ export class RaftCore {
       heartbeatElapsed: 0,
       idleHeartbeats: 0,
       heartbeatEvery: options.heartbeatTicks,
-      electionTimeout: NOT_DRAWN,
+      electionTimeout: TIMEOUT_NOT_DRAWN,
       endedTerm: NO_TERM,
       ownVoteSeq: 0,
       acknowledged: { index: NO_INDEX, term: NO_TERM },
@@ -106,7 +112,7 @@ export class RaftCore {
     const { electionTicks } = state.options;
     const { role, electionElapsed, heartbeatElapsed, heartbeatEvery, electionTimeout } = state;
     if (role !== 'leader') {
-      const untilElection = electionTimeout === NOT_DRAWN ? electionTicks : electionTimeout;
+      const untilElection = electionTimeout === TIMEOUT_NOT_DRAWN ? electionTicks : electionTimeout;
       return Math.max(0, untilElection - electionElapsed - 1);
     }
     const untilHeartbeat = heartbeatEvery - heartbeatElapsed;
@@ -278,7 +284,7 @@ export class RaftCore {
     state.electionElapsed = 0;
     state.heartbeatElapsed = 0;
     state.heartbeatEvery = heartbeatTicks;
-    state.electionTimeout = NOT_DRAWN;
+    state.electionTimeout = TIMEOUT_NOT_DRAWN;
   }
 
   /** Makes the next `take` persist the commit index even if nothing else needs to be written. */
@@ -288,7 +294,7 @@ export class RaftCore {
 
   hasEffects(): boolean {
     const { outbox, log, options } = this.#state;
-    return !isEmpty(outbox) || this.#mustWrite() || log.canHandOut(options.applyBytesMax);
+    return !isEmpty(outbox) || this.#mustWrite() || log.canTakeCommitted(options.applyBytesMax);
   }
 
   /** True if the only effects are messages. */
@@ -296,7 +302,7 @@ export class RaftCore {
     const { outbox, log, options } = this.#state;
     const { send, afterWrite, events } = outbox;
     if (send.length === 0 || afterWrite.length > 0 || events.length > 0) return false;
-    return !this.#mustWrite() && !log.canHandOut(options.applyBytesMax);
+    return !this.#mustWrite() && !log.canTakeCommitted(options.applyBytesMax);
   }
 
   /** A cheaper `take` for use when `hasOnlyMessages` is true. */
@@ -312,9 +318,9 @@ export class RaftCore {
   take(): Effects {
     if (!this.hasEffects()) return nothing;
     const { outbox, log, options } = this.#state;
-    this.#assertSound();
+    this.#assertInvariants();
     const write = this.#mustWrite() ? this.#issueWrite() : null;
-    const commit = log.handOut(options.applyBytesMax);
+    const commit = log.takeCommitted(options.applyBytesMax);
     const { send, afterWrite, events } = outbox;
     outbox.send = [];
     outbox.afterWrite = [];
@@ -341,11 +347,11 @@ export class RaftCore {
     return { seq, hard: moved ? hard : null, truncateFrom, entries };
   }
 
-  #assertSound(): void {
+  #assertInvariants(): void {
     const { log, tracker, role, leader, id } = this.#state;
-    log.assertSound();
+    log.assertInvariants();
     assert((role === 'leader') === (leader === id), 'leader and role disagree');
-    if (role === 'leader') for (const member of tracker.members) member.assertSound();
+    if (role === 'leader') for (const member of tracker.members) member.assertInvariants();
   }
 
   get id(): MemberId {

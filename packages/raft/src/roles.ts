@@ -11,7 +11,7 @@
 import { assert, indexAfter, NO_MEMBER } from './assert.ts';
 import { emit, trace } from './outbox.ts';
 import { appendOwn } from './replication.ts';
-import { NOT_DRAWN, nextTerm, type RaftState, setLeader } from './state.ts';
+import { nextTerm, type RaftState, setLeader, TIMEOUT_NOT_DRAWN } from './state.ts';
 import type { MemberId, Role, Term } from './types.ts';
 
 const noData = new Uint8Array(0);
@@ -81,7 +81,7 @@ function reset(state: RaftState, term: Term): void {
   state.heartbeatElapsed = 0;
   state.idleHeartbeats = 0;
   state.heartbeatEvery = state.options.heartbeatTicks;
-  state.electionTimeout = NOT_DRAWN;
+  state.electionTimeout = TIMEOUT_NOT_DRAWN;
   state.ownVoteSeq = 0;
   for (const member of state.tracker.members) member.reset(indexAfter(state.log.last));
 }

@@ -15,7 +15,7 @@ import { emit, type Outbox, trace } from './outbox.ts';
 import type { Tracker } from './tracker.ts';
 import type { Index, MemberId, RaftOptions, RaftPorts, Role, Term } from './types.ts';
 
-export const NOT_DRAWN = 0;
+export const TIMEOUT_NOT_DRAWN = 0;
 /** With heartbeats every 200 ms, a group is idle after five seconds without a new entry. */
 const IDLE_HEARTBEATS = 25;
 

@@ -11,7 +11,13 @@ import { forgetSilentLeader } from './follower.ts';
 import { trace } from './outbox.ts';
 import { abortTransfer, broadcastHeartbeat } from './replication.ts';
 import { becomeFollower } from './roles.ts';
-import { beginHeartbeat, isIdle, isPromotable, NOT_DRAWN, type RaftState } from './state.ts';
+import {
+  beginHeartbeat,
+  isIdle,
+  isPromotable,
+  type RaftState,
+  TIMEOUT_NOT_DRAWN,
+} from './state.ts';
 import { quorumActive } from './tracker.ts';
 
 export function tickOnce(state: RaftState): void {
@@ -23,7 +29,7 @@ export function tickOnce(state: RaftState): void {
 function tickElection(state: RaftState): void {
   if (state.electionElapsed < state.options.electionTicks) return;
   if (!isPromotable(state)) return forgetSilentLeader(state);
-  if (state.electionTimeout === NOT_DRAWN) drawElectionTimeout(state);
+  if (state.electionTimeout === TIMEOUT_NOT_DRAWN) drawElectionTimeout(state);
   if (state.electionElapsed < state.electionTimeout) return;
   state.electionElapsed = 0;
   startElection(state, false);

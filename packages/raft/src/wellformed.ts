@@ -3,7 +3,7 @@
  * bounds. There are three checks:
  * - `isWellFormed`: Is the message internally consistent? The core checks every message.
  * - `faultOf`: Could a correct member have sent it to this receiver? The host checks this first.
- * - `termsExplained`: Could elections have reached this term by now? This uses the host's clock.
+ * - `plausibleTermAt`: Could elections have reached this term by now? This uses the host's clock.
  *
  * A message that fails a check has no effect and gets no response.
  */
@@ -44,12 +44,12 @@ export type MessageFault = (typeof messageFaults)[number];
  * hold its next election a millisecond later. The result has a minimum, for receivers that do not
  * know the time yet. That minimum allows one election per second for 136 years.
  */
-export function termsExplained(timeMs: number): number {
-  return Math.min(Math.max(2 ** 32, timeMs), termsExplainedMax);
+export function plausibleTermAt(timeMs: number): number {
+  return Math.min(Math.max(2 ** 32, timeMs), plausibleTermMax);
 }
 
 /** This limit corresponds to the year 2248, which even a badly wrong clock will not show. */
-export const termsExplainedMax = 2 ** 43;
+export const plausibleTermMax = 2 ** 43;
 
 /** Returns null if a correct member could have sent this. `termMax` is the highest valid term. */
 export function faultOf(

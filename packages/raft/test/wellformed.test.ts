@@ -7,8 +7,8 @@ import {
   type Entry,
   faultOf,
   type Message,
+  plausibleTermAt,
   type Receiver,
-  termsExplained,
 } from '@cairn/raft';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -19,7 +19,7 @@ const now = 1_790_000_000_000;
 const leader: Receiver = { role: 'leader', term: term(5), lastIndex: index(20) };
 const follower: Receiver = { ...leader, role: 'follower' };
 const validate = (message: Message, receiver = follower) =>
-  faultOf(message, receiver, termsExplained(now));
+  faultOf(message, receiver, plausibleTermAt(now));
 
 const entry = (at: number, of: number, kind: Entry['kind'] = 'data'): Entry => ({
   index: index(at),
@@ -34,7 +34,7 @@ describe('a term is accepted', () => {
     const clocks = [0, now];
     for (const wallMs of clocks) {
       const requested = vote(2, everyFifthOfASecondForAYear, [1, 1], { force: true });
-      expect(faultOf(requested, follower, termsExplained(wallMs))).toBeNull();
+      expect(faultOf(requested, follower, plausibleTermAt(wallMs))).toBeNull();
     }
   });
 
@@ -48,8 +48,8 @@ describe('a term is accepted', () => {
   });
 
   test('if it is one above the current limit, once a millisecond has passed and raised that limit', () => {
-    const highest = termsExplained(now);
-    expect(faultOf(vote(2, highest + 1, [1, 1]), follower, termsExplained(now + 1))).toBeNull();
+    const highest = plausibleTermAt(now);
+    expect(faultOf(vote(2, highest + 1, [1, 1]), follower, plausibleTermAt(now + 1))).toBeNull();
   });
 });
 
@@ -133,12 +133,12 @@ test('no message moves the term above the bound, or prevents a later election', 
       const solo = new Solo({ terms: [1, 1, 1], commit: 3 });
       if (leads) solo.lead();
       for (const message of messages) {
-        if (faultOf(message, solo.core, termsExplained(now)) === null) solo.step(message);
+        if (faultOf(message, solo.core, plausibleTermAt(now)) === null) solo.step(message);
       }
       expect(solo.core.term).toBeLessThanOrEqual(now);
       // Every member with the same term accepts a candidate for the next term.
       const next = vote(3, solo.core.term + 1, [2 ** 20, solo.core.term], { force: true });
-      expect(faultOf(next, solo.core, termsExplained(now + 1))).toBeNull();
+      expect(faultOf(next, solo.core, plausibleTermAt(now + 1))).toBeNull();
       solo.step(next);
       expect(solo.core.status.vote).toBe(3);
     }),

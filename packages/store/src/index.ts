@@ -21,7 +21,7 @@ export { dataSetAsideMs, openDataDirectory } from './recovery/damaged-data.ts';
 export { LOST_RECORDS, type Restored, renumberData, restoreData } from './recovery/restore.ts';
 export type { UnverifiedMark } from './recovery/unverified.ts';
 export { type StoreFinding, verifyStore } from './recovery/verify.ts';
-export { type ChannelWrite, drawDirectory, Store } from './store.ts';
+export { type ChannelWrite, deriveDirectoryId, Store } from './store.ts';
 export type {
   ChannelPlace,
   ChannelToCreate,

@@ -6,7 +6,7 @@ import { equalBytes } from '@cairn/ledger';
 import { getOrCreate } from '@cairn/platform';
 import type { Disk } from './disk.ts';
 import { peerKey } from './format/keys.ts';
-import { FORMS, put, readIntact } from './format/records.ts';
+import { CODECS, put, readIntact } from './format/records.ts';
 import type { PeerStart } from './types.ts';
 
 /**
@@ -30,14 +30,14 @@ export class PeerStarts {
 
   /** Returns another orderer's latest start record for each of its recent data directories. */
   of(orderer: string): readonly PeerStart[] {
-    const read = () => readIntact(this.#disk, peerKey(orderer), FORMS.peerStarts) ?? [];
+    const read = () => readIntact(this.#disk, peerKey(orderer), CODECS.peerStarts) ?? [];
     return getOrCreate(this.#cache, orderer, read);
   }
 
   /** Stores another orderer's start record, and calls `done` once it is durable. */
   record(orderer: string, start: PeerStart, done: () => void): void {
     const starts = withStart(this.of(orderer), start);
-    this.#disk.commit([put(peerKey(orderer), FORMS.peerStarts, starts)], () => {
+    this.#disk.commit([put(peerKey(orderer), CODECS.peerStarts, starts)], () => {
       this.#cache.set(orderer, starts);
       done();
     });

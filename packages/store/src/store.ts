@@ -44,16 +44,16 @@ import {
   withdrawnRange,
 } from './format/keys.ts';
 import {
-  allIn,
   hasRecords,
   lastIntactNumber,
-  neededBlock,
+  readAllIn,
   readChannelState,
   readFork,
+  requireBlock,
 } from './format/reading.ts';
 import {
+  CODECS,
   FORMAT_VERSION,
-  FORMS,
   open,
   put,
   readIntact,
@@ -86,7 +86,7 @@ const KEEP_DAMAGED_COPY = 'a damaged copy must be kept until all of its blocks a
 
 export interface StoreOptions {
   /**
-   * Generates the number that identifies a new data directory (see `drawDirectory`). If null,
+   * Generates the number that identifies a new data directory (see `deriveDirectoryId`). If null,
    * opening a missing store throws `STORE_MISSING`.
    */
   readonly directory: (() => number) | null;
@@ -166,7 +166,9 @@ export class Store {
     for (const place of left) this.#addLeft(place);
     this.#unreadable = unreadable;
     this.#prepared = readAllPrepared(disk);
-    this.#withdrawnSlots = new Set(allIn(disk, withdrawnRange()).map(({ key }) => readU32(key, 1)));
+    this.#withdrawnSlots = new Set(
+      readAllIn(disk, withdrawnRange()).map(({ key }) => readU32(key, 1)),
+    );
   }
 
   /** Throws a `StoreError` if the store is unusable. A damaged channel is reported by `channel`. */
@@ -192,7 +194,7 @@ export class Store {
       const unknown = { slot, directory: this.#newDirectory(), name: '', channelId: UNKNOWN_ID };
       try {
         const isEmpty = !hasRecords(this.#disk, slotRange(slot));
-        const identity = isEmpty ? {} : identify(neededBlock(this.#disk, unknown, 0));
+        const identity = isEmpty ? {} : identify(requireBlock(this.#disk, unknown, 0));
         const place = { ...unknown, ...identity };
         const isLeft = isEmpty || this.#places.some(({ name }) => name === place.name);
         const isReplaced = isLeft && !isEmpty;
@@ -248,7 +250,7 @@ export class Store {
   setWithdrawn({ slot }: ChannelPlace, isWithdrawn: boolean, done: () => void): void {
     const key = withdrawnKey(slot);
     this.#maintenance.closeIndexOf(this.#channels[slot]);
-    this.#disk.commit([isWithdrawn ? put(key, FORMS.withdrawn, {}) : remove(key)], () => {
+    this.#disk.commit([isWithdrawn ? put(key, CODECS.withdrawn, {}) : remove(key)], () => {
       delete this.#channels[slot];
       if (isWithdrawn) this.#withdrawnSlots.add(slot);
       else this.#withdrawnSlots.delete(slot);
@@ -365,7 +367,7 @@ export class Store {
    * Resumes deletions that a restart interrupted: the records of channels that the orderer has
    * left, and the pruned blocks of any channel that is opened after this call.
    */
-  clearLeft(): void {
+  resumeDeletions(): void {
     this.#isClearing = true;
     for (const { slot, isReplaced } of this.#left) if (!isReplaced) this.#clear(slot);
   }
@@ -409,7 +411,7 @@ export class Store {
     this.#checkNew(channel);
     const { name } = channel;
     this.#preparing.add(name);
-    this.#disk.commit([put(preparedKey(name), FORMS.prepared, channel)], () => {
+    this.#disk.commit([put(preparedKey(name), CODECS.prepared, channel)], () => {
       this.#preparing.delete(name);
       this.#prepared.set(name, channel);
       done();
@@ -492,7 +494,7 @@ export class Store {
    * invariant, throws `RULE_BROKEN` before anything is written.
    */
   commit(turn: readonly ChannelWrite[], done: () => void): void {
-    const channels = turn.map(({ channel }) => this.#own(channel));
+    const channels = turn.map(({ channel }) => this.#requireOpen(channel));
     assert(new Set(channels).size === turn.length, 'a channel may be written only once per turn');
     const prepared = turn.map((update, at) => channels[at]!.prepare(update));
     prepared.forEach((update, at) => void channels[at]!.issue(update));
@@ -516,7 +518,7 @@ export class Store {
 
   /** Validates a write without applying it, and throws the error that `commit` would throw. */
   check(write: ChannelWrite): void {
-    this.#own(write.channel).prepare(write);
+    this.#requireOpen(write.channel).prepare(write);
   }
 
   /**
@@ -524,11 +526,11 @@ export class Store {
    * simply restarts.
    */
   growth(): GrowthRecord | null {
-    return readIntact(this.#disk, growthKey(), FORMS.growth);
+    return readIntact(this.#disk, growthKey(), CODECS.growth);
   }
 
   storeGrowth(record: GrowthRecord): void {
-    this.#disk.commit([put(growthKey(), FORMS.growth, record)], () => {});
+    this.#disk.commit([put(growthKey(), CODECS.growth, record)], () => {});
   }
 
   /** Returns null if the record is missing or damaged, in which case the scrub starts over. */
@@ -540,7 +542,7 @@ export class Store {
     this.#disk.commit([put(scrubKey(), scrubForm, { id: '', ...position, channel })], () => {});
   }
 
-  #own(channel: ChannelStore): StoredChannel {
+  #requireOpen(channel: ChannelStore): StoredChannel {
     const own = this.#channels[channel.slot];
     assert(own === channel, 'a write must be for an open channel of this store');
     return own;
@@ -585,9 +587,9 @@ export class Store {
 /** Skips damaged records. That is safe, because a prepared channel has neither votes nor a log. */
 function readAllPrepared(disk: Disk): Map<string, ChannelToCreate> {
   const prepared = new Map<string, ChannelToCreate>();
-  for (const { key, value } of allIn(disk, preparedRange())) {
+  for (const { key, value } of readAllIn(disk, preparedRange())) {
     const name = preparedNameOf(key);
-    const channel = open(key, value, FORMS.prepared);
+    const channel = open(key, value, CODECS.prepared);
     if (channel !== null) prepared.set(name, { name, ...channel });
   }
   return prepared;
@@ -608,20 +610,24 @@ function generateDirectory({ directory }: StoreOptions): number {
  * Derives the number that identifies a data directory from eight random bytes. The number is below
  * 2^53, so it is safe in JSON.
  */
-export function drawDirectory(random: Uint8Array): number {
+export function deriveDirectoryId(random: Uint8Array): number {
   return (readU32(random, 0) % 2 ** 21) * 2 ** 32 + readU32(random, 4) || 1;
 }
 
 const GENESIS_INDEX = 1 as Index;
 const GENESIS_TERM = 1 as Term;
-const GENESIS_HARD: HardState = { term: GENESIS_TERM, vote: 0 as MemberId, commit: GENESIS_INDEX };
+const GENESIS_HARD_STATE: HardState = {
+  term: GENESIS_TERM,
+  vote: 0 as MemberId,
+  commit: GENESIS_INDEX,
+};
 
 /**
  * Every member starts with the genesis block committed at index 1, term 1. The log begins after it.
  */
 function stateAfterGenesis(): ChannelState {
   return {
-    hard: GENESIS_HARD,
+    hard: GENESIS_HARD_STATE,
     terms: [{ first: GENESIS_INDEX, term: GENESIS_TERM }],
     first: (GENESIS_INDEX + 1) as Index,
     last: GENESIS_INDEX,
@@ -634,5 +640,5 @@ function stateAfterGenesis(): ChannelState {
 function genesisUpdate(genesis: Uint8Array): ChannelUpdate {
   const place = { index: GENESIS_INDEX, term: GENESIS_TERM };
   const entry = { ...place, kind: 'config', block: { number: 0, bytes: genesis } } as const;
-  return { hard: GENESIS_HARD, truncateFrom: 0 as Index, entries: [entry], index: null };
+  return { hard: GENESIS_HARD_STATE, truncateFrom: 0 as Index, entries: [entry], index: null };
 }

@@ -3,7 +3,7 @@
  * block. Log indexes use Raft's branded type.
  */
 
-import type { IdsInPlace } from '@cairn/ledger';
+import type { BufferedIds } from '@cairn/ledger';
 import type { EntryKind, HardState, Index, Term, TermRun } from '@cairn/raft';
 
 export interface StoredBlock {
@@ -60,7 +60,7 @@ export interface IndexSource {
   /**
    * The ids in block order, each 1 to 64 bytes of printable ASCII. A block's body fits this type.
    */
-  readonly ids: IdsInPlace;
+  readonly ids: BufferedIds;
   /** The 32-byte leaf hashes in block order. The index stores the first 16 bytes of each. */
   readonly leaves: Uint8Array;
 }
@@ -82,13 +82,13 @@ export interface IndexedTransaction {
 export type HourBytes = readonly [hour: number, bytes: number];
 
 /** The size of the blocks that have been pruned. */
-export interface LeftGrowth {
+export interface PrunedGrowth {
   readonly leftBytes: number;
   readonly leftHours: readonly HourBytes[];
 }
 
 /** The size of the committed blocks, tracked to estimate when the disk will be full. */
-export interface GrowthRecord extends Partial<LeftGrowth> {
+export interface GrowthRecord extends Partial<PrunedGrowth> {
   /** The size of the data files before the first block was counted. */
   readonly emptyBytes: number;
   readonly blockBytes: number;

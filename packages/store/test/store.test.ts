@@ -4,13 +4,13 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import {
   channelKey,
   numberedKey,
+  singletonKey,
   slotRange,
-  soleKey,
   storeKey,
   TABLES,
   tableRange,
 } from '../src/format/keys.ts';
-import { FORMS, put } from '../src/format/records.ts';
+import { CODECS, put } from '../src/format/records.ts';
 import {
   type ChannelStore,
   type ChannelUpdate,
@@ -103,7 +103,7 @@ describe('a store', () => {
     'of format %i is refused with %s, whatever follows the version number',
     (formatVersion, code) => {
       const record = { formatVersion, directory: DIRECTORY, channelCount: 0, starts: 0 };
-      const other = put(storeKey(), FORMS.store, record);
+      const other = put(storeKey(), CODECS.store, record);
       disk.damage(storeKey(), () => ('value' in other ? other.value : null));
       expect(() => Store.open(disk, options)).toThrow(rejected(code));
     },
@@ -148,7 +148,7 @@ describe('a store', () => {
     actions = [];
     disk = disk.afterCrash({ schedule: (action) => actions.push(action) });
     const again = Store.open(disk, { directory: () => DIRECTORY + 1 });
-    again.clearLeft();
+    again.resumeDeletions();
     while (actions.length > 0) settle();
     expect(records(0)).toBe(0);
     expect(records(other.slot)).toBeGreaterThan(0);
@@ -363,8 +363,8 @@ describe('damaged records', () => {
     'its number record': [() => numberedKey(0, TABLES.number, 2), (of) => of.indexOfBlock(2)],
     'its log record': [() => numberedKey(0, TABLES.log, 4), (of) => of.entryAt(4 as Index)],
     'the newest log record': [() => numberedKey(0, TABLES.log, 5), () => reopened()],
-    'the state': [() => soleKey(0, TABLES.state), () => reopened()],
-    'the term runs': [() => soleKey(0, TABLES.terms), () => reopened()],
+    'the state': [() => singletonKey(0, TABLES.state), () => reopened()],
+    'the term runs': [() => singletonKey(0, TABLES.terms), () => reopened()],
     'a config block record': [() => numberedKey(0, TABLES.configBlock, 2), () => reopened()],
     'the channel': [() => channelKey(0), () => reopened()],
     'the store': [() => storeKey(), () => reopened()],
@@ -397,7 +397,7 @@ describe('damaged records', () => {
 
   test('one damaged channel does not affect the others', () => {
     created(store, 'second', 2);
-    disk.damage(soleKey(0, TABLES.state), flipped);
+    disk.damage(singletonKey(0, TABLES.state), flipped);
     const again = Store.open(disk, options);
     expect(() => again.channel(channelId(1))).toThrow(rejected('RECORD_DAMAGED'));
     expect(again.channel(channelId(2)).block(0)).toEqual(bytes('second'));

@@ -88,13 +88,14 @@ function withFullStop(text: string): string {
 }
 
 /** Capitalizes a leading article, because ledger messages are sentence fragments. */
-const capitalised = (text: string): string => text.replace(/^an? /, (word) => `A${word.slice(1)}`);
+const capitalizeArticle = (text: string): string =>
+  text.replace(/^an? /, (word) => `A${word.slice(1)}`);
 
 export { systemReason };
 
 function sentenceOf({ refusal: { error } }: CairnError): string {
   const known = error.height === undefined ? '' : ` Its height is ${error.height}.`;
-  return `${withFullStop(capitalised(error.message))}${known}${adviceFor(error)}`;
+  return `${withFullStop(capitalizeArticle(error.message))}${known}${adviceFor(error)}`;
 }
 
 export function describeFailure(error: unknown): Failure {

@@ -64,7 +64,7 @@ export function listFileStems(folder: string, ending: string): string[] {
  * copy and `finishInPlaceWrite` completes the write.
  */
 export function writeInPlace(path: string, text: string): void {
-  const next = nextOf(path);
+  const next = pendingPathOf(path);
   // The file is missing, or another user created it in this user's directory.
   if (!isAccessible(path, constants.W_OK)) {
     writeFile(path, text);
@@ -101,7 +101,7 @@ export function writeShorterList(path: string, text: string, write: Writer): voi
 export const isAccessible = (path: string, mode: number): boolean =>
   accessErrorOf(path, mode) === null;
 
-const nextOf = (path: string): string => `${path}.next`;
+const pendingPathOf = (path: string): string => `${path}.next`;
 
 /** Returns whether the file is empty or zero-filled, as a power failure can leave it. */
 export const isBlankFile = (path: string): boolean =>
@@ -112,7 +112,7 @@ export const isBlankFile = (path: string): boolean =>
  * file is overwritten only after the copy is synced, so the file is still intact.
  */
 const hasPendingCopy = (path: string): boolean =>
-  existsSync(nextOf(path)) && !isBlankFile(nextOf(path));
+  existsSync(pendingPathOf(path)) && !isBlankFile(pendingPathOf(path));
 
 /** Completes a `writeInPlace` call whose process was killed. */
 export function finishInPlaceWrite(path: string): void {
@@ -120,14 +120,14 @@ export function finishInPlaceWrite(path: string): void {
     // Avoid `writeInPlace`, which would write the temporary copy again, because the disk may be
     // full.
     const write = isAccessible(path, constants.W_OK) ? overwriteFile : writeFile;
-    write(path, readFileOrFail(nextOf(path)));
+    write(path, readFileOrFail(pendingPathOf(path)));
   }
-  removeFile(nextOf(path));
+  removeFile(pendingPathOf(path));
 }
 
 /** Reads a file written by `writeInPlace`. Returns null if it does not exist. */
 export function readInPlaceFile(path: string): string | null {
-  if (hasPendingCopy(path)) return readTextOrFail(nextOf(path));
+  if (hasPendingCopy(path)) return readTextOrFail(pendingPathOf(path));
   return existsSync(path) ? readTextOrFail(path) : null;
 }
 

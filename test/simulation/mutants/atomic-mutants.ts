@@ -72,7 +72,7 @@ const bugs: readonly Omit<Mutant, 'bug' | 'profile'>[] = [
     name: 'atomic batch skips a version',
     does: 'a batch is admitted although an id that it requires does not exist',
     file: `${submissions}/atomic.ts`,
-    find: 'return pending ?? this.#unmet(request);',
+    find: 'return pending ?? this.#checkRequiredIds(request);',
     replace: 'return pending;',
     expects: ['I-29'],
   },

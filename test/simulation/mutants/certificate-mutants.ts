@@ -66,7 +66,7 @@ export const certificateMutants: readonly Mutant[] = [
     bug: 'certificates',
     does: 'after a restart, a voter signs before it has applied its stored log',
     file: 'packages/orderer/src/certify/signing-schedule.ts',
-    find: 'const isFoundApplied = log.tail.every((entry) => entry !== this.#found);',
+    find: 'const isFoundApplied = log.tail.every((entry) => entry !== this.#logEndAtStart);',
     replace: 'const isFoundApplied = true;',
     expects: ['scenario'],
     scenario: 'never a smaller tree',

@@ -28,7 +28,7 @@ export const diskMutants: readonly Mutant[] = [
     bug: 'B-16',
     does: 'a record is used despite a wrong checksum',
     file: 'packages/store/src/format/records.ts',
-    find: 'crc32(record, crc32(key)) === CHECKED;',
+    find: 'crc32(record, crc32(key)) === CRC32_RESIDUE;',
     replace: 'record.length >= 0;',
     expects: ['scenario', 'I-15', 'I-21'],
     profile: 'disks',
@@ -50,10 +50,10 @@ export const diskMutants: readonly Mutant[] = [
     bug: 'B-17',
     does: 'a damaged last entry is treated as the end of the log',
     file: 'packages/store/src/format/reading.ts',
-    find: 'const newest = neededLogRecord(disk, place, core.last);',
+    find: 'const newest = requireLogRecord(disk, place, core.last);',
     replace: `let newest = null;
       while (newest === null) {
-        try { newest = neededLogRecord(disk, place, core.last); } catch { core.last = (core.last - 1) as Index; }
+        try { newest = requireLogRecord(disk, place, core.last); } catch { core.last = (core.last - 1) as Index; }
       }
       core.newestNumber = newest.newestNumber;
       core.hard = { ...core.hard, commit: Math.min(core.hard.commit, core.last) as Index };

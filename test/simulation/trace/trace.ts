@@ -160,8 +160,8 @@ export class Trace implements Observer {
     this.#note(12, '', submission.attempt, submits, submission);
   }
 
-  replied(submission: Submission, answer: SubmissionReply): void {
-    this.#note(13, '', answer.status, describeReply, { submission, answer });
+  replied(submission: Submission, reply: SubmissionReply): void {
+    this.#note(13, '', reply.status, describeReply, { submission, reply });
   }
 
   served(block: ServedBlock): void {
@@ -223,10 +223,10 @@ function describeChange(change: {
 
 function describeReply({
   submission: { client, id },
-  answer: { status, code, place },
+  reply: { status, code, place },
 }: {
   readonly submission: Submission;
-  readonly answer: SubmissionReply;
+  readonly reply: SubmissionReply;
 }): string {
   const where = place === null ? '' : ` at ${place.block}/${place.index}`;
   return `${client} is told of ${id}: ${status}${where} ${code ?? ''}`;

@@ -10,7 +10,7 @@
 import { type Block, type Crypto, decodeGenesis, type KeyPair, orThrow } from '@cairn/ledger';
 import type { Orderer, OrdererOptions, Random, Release } from '@cairn/orderer';
 import type { MemberId } from '@cairn/raft';
-import { drawDirectory } from '@cairn/store';
+import { deriveDirectoryId } from '@cairn/store';
 import type { MemoryBroker, MemoryBus } from '@cairn/testing/memory';
 import type { ChannelView, LifeEvent, NodeName, Observer } from '../oracle/observer.ts';
 import type { Archives } from './archives.ts';
@@ -259,7 +259,7 @@ export class SimulatedNode {
    */
   #drawDirectory(): number {
     if (this.#directory === 0) return firstDirectoryOf(this.name);
-    return drawDirectory(this.#rng.bytes(8));
+    return deriveDirectoryId(this.#rng.bytes(8));
   }
 
   /**

@@ -26,8 +26,8 @@ import { z } from 'zod';
 import { defineCommand, type Result, type Session } from '../framework/command.ts';
 import { withConnection } from '../framework/connection.ts';
 import {
+  connectionOptionNames,
   connectionOptions,
-  connects,
   hostsOption,
   option,
   optionalChannelOption,
@@ -102,7 +102,7 @@ async function archive(
       const message = `Archived ${formatCount(blocks, 'block')}, but ${name} has no leader, so newer blocks may exist. Repeat this command once it has a leader.`;
       return { json, failure: unavailable('NO_LEADER', message) };
     }
-    if (blocks < height) return { json, failure: unsigned(blocks, height - 1) };
+    if (blocks < height) return { json, failure: uncertifiedError(blocks, height - 1) };
     const text = [`${tick} ${name}: ${formatCount(blocks, 'block')} in ${directory}`];
     if (repaired.length > 0)
       text.push(`  Repaired missing or damaged files: ${formatList(repaired, FILES_SHOWN_MAX)}`);
@@ -169,7 +169,7 @@ function repairFailure({ lost, unrepaired }: CopyResult): CommandError | null {
   return verificationFailed(`${sentence} ${retry ?? 'All other files are intact.'}`);
 }
 
-function unsigned(first: number, last: number): CommandError {
+function uncertifiedError(first: number, last: number): CommandError {
   const message = `A majority of the voters has not signed ${formatRange('block', first, last)} yet. All earlier blocks are archived. Run "cairn status" to see which voters have not signed.`;
   return unavailable('INCOMPLETE', message);
 }
@@ -196,8 +196,8 @@ export const archiveCommand = defineCommand({
   handlesInterrupt: true,
   schema,
   modes: {
-    '--channel --serve': ['hosts', 'check', 'state', ...connects],
-    '--channel': ['once', 'check', 'state', ...connects],
+    '--channel --serve': ['hosts', 'check', 'state', ...connectionOptionNames],
+    '--channel': ['once', 'check', 'state', ...connectionOptionNames],
     '--serve': ['hosts'],
   },
   run: async (input, session) => {

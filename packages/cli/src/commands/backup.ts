@@ -9,7 +9,7 @@ import {
   requireOrderer,
 } from '@cairn/cluster';
 import { realRandom } from '@cairn/platform';
-import { drawDirectory, LOST_RECORDS, restoreData, StoreError } from '@cairn/store';
+import { deriveDirectoryId, LOST_RECORDS, restoreData, StoreError } from '@cairn/store';
 import { rejected, usageError } from '@cairn/toolkit';
 import { z } from 'zod';
 import { defineCommand, shellWord } from '../framework/command.ts';
@@ -114,7 +114,7 @@ export const restoreCommand = defineCommand({
     const { backup: from, orderer, force } = input;
     const to = targetOf(input, clusterDir);
     const replacedName = force ? `replaced-${Date.now()}.mdb` : null;
-    const number = drawDirectory(realRandom.bytes(8));
+    const number = deriveDirectoryId(realRandom.bytes(8));
     const restoring = withProgress(terminal, 'restoring (percent)', 100, (progress) => {
       const onProgress = (fraction: number): void => progress(Math.floor(100 * fraction));
       return restoreData({

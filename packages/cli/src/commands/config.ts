@@ -9,8 +9,8 @@ import { type Command, type CommandSession, defineCommand } from '../framework/c
 import { targetOf } from '../framework/connection.ts';
 import {
   argument,
+  connectionOptionNames,
   connectionOptions,
-  connects,
   optionalOrdererArgument,
   optionalText,
   setting,
@@ -100,7 +100,7 @@ export const configCommand: Command = defineCommand({
   modes: {
     'print <orderer>': [],
     'print --config': [],
-    print: connects,
+    print: connectionOptionNames,
   },
   run: async (input, session) => {
     const json = valuesOf(input, session);

@@ -30,7 +30,7 @@ import {
   untilInterrupted,
   usageError,
 } from '@cairn/toolkit';
-import { CairnError, cairnError, certificatesExpireMs, warnOfEndings } from '@cairn/transport';
+import { CairnError, cairnError, certificatesExpireMs, warnOfExpiries } from '@cairn/transport';
 import { stringify } from 'yaml';
 import { z } from 'zod';
 import { defineCommand, type Result, type Session } from '../framework/command.ts';
@@ -310,7 +310,7 @@ async function serve(
     { what: 'The certificate in --tls-dir', expiresMs: expiresMs.tls, remedy },
     { what: 'The certificate in --msp-dir', expiresMs: expiresMs.signing, remedy },
   ];
-  warnOfEndings(
+  warnOfExpiries(
     () => endings,
     (sentence) => log.warn({ code: 'EXPIRES' }, sentence),
   );

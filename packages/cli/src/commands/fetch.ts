@@ -51,9 +51,9 @@ const schema = z.object({
 
 type Input = z.output<typeof schema>;
 
-type Wanted = { readonly block: z.output<typeof block> } | { readonly id: string };
+type FetchTarget = { readonly block: z.output<typeof block> } | { readonly id: string };
 
-function parseTarget({ block: given, id, orderer }: Input): Wanted {
+function parseTarget({ block: given, id, orderer }: Input): FetchTarget {
   const fault = (text: string) => usageError(`${text} See "cairn fetch --help".`);
   const name = block.safeParse(given);
   if (name.success) return { block: name.data };

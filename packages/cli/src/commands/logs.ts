@@ -18,7 +18,7 @@ import {
   wholeNumber,
 } from '../framework/options.ts';
 import { LogFile } from '../logs/log-file.ts';
-import { merged, prettyLine } from '../logs/log-line.ts';
+import { mergeLogs, prettyLine } from '../logs/log-line.ts';
 
 const schema = z.object({
   orderer: optionalOrdererArgument(
@@ -52,13 +52,13 @@ async function* readLines(input: Input, { clusterDir, signal, terminal }: Comman
     return;
   }
   const logs = pathsOf(input, clusterDir).map((path) => new LogFile(path));
-  const old = merged(logs.map((log) => log.last(input.lines)));
+  const old = mergeLogs(logs.map((log) => log.last(input.lines)));
   if (input.lines > 0) yield* old.slice(-input.lines);
   if (!input.follow) return;
   terminal.endWithReader(exitCodes.done);
   for (;;) {
     await sleep(POLL_INTERVAL_MS, undefined, { signal });
-    yield* merged(logs.map((log) => log.next()));
+    yield* mergeLogs(logs.map((log) => log.next()));
   }
 }
 

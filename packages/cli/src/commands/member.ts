@@ -176,7 +176,7 @@ async function run(input: Input, session: CommandSession): Promise<Result> {
 
 const LOCK_TIMEOUT_MS = 60_000;
 
-const changes = ['signWith', 'dryRun', 'force', 'detach'] as const;
+const changeOptionNames = ['signWith', 'dryRun', 'force', 'detach'] as const;
 
 export const memberCommand = defineCommand({
   name: 'member',
@@ -195,12 +195,12 @@ export const memberCommand = defineCommand({
   },
   schema,
   modes: {
-    'add --all': [...changes, 'learner'],
-    add: [...changes, 'channel', 'out', 'learner'],
-    'remove --all': changes,
-    remove: [...changes, 'channel', 'out'],
-    'replace --all': [...changes, 'by', 'learner'],
-    replace: [...changes, 'channel', 'out', 'by', 'learner'],
+    'add --all': [...changeOptionNames, 'learner'],
+    add: [...changeOptionNames, 'channel', 'out', 'learner'],
+    'remove --all': changeOptionNames,
+    remove: [...changeOptionNames, 'channel', 'out'],
+    'replace --all': [...changeOptionNames, 'by', 'learner'],
+    replace: [...changeOptionNames, 'channel', 'out', 'by', 'learner'],
     'transfer-leader': ['channel'],
     leave: ['channel', 'signWith', 'dryRun', 'force', 'yes'],
   },

@@ -176,7 +176,10 @@ function noteUnfinished({ clusterDir, terminal }: CommandSession): void {
   }
 }
 
-async function runHere({ config: path }: Input, { terminal, signal }: Session): Promise<number> {
+async function runInForeground(
+  { config: path }: Input,
+  { terminal, signal }: Session,
+): Promise<number> {
   if (path === undefined) throw usageError('--config is missing. See "cairn orderer --help".');
   let reopenLog = (): void => {};
   process.on('SIGHUP', () => reopenLog());
@@ -227,7 +230,7 @@ export const ordererCommand = defineCommand({
     '--config': [],
   },
   run: async (input, session) => {
-    if (input.action === undefined) return await runHere(input, session);
+    if (input.action === undefined) return await runInForeground(input, session);
     const act = { add, remove, 'rotate-key': rotate }[input.action];
     try {
       return await unlessInterrupted(session.signal, act(input, session));

@@ -21,8 +21,8 @@ import { confirm } from '../framework/confirm.ts';
 import { withConnection } from '../framework/connection.ts';
 import {
   argument,
+  connectionOptionNames,
   connectionOptions,
-  connects,
   list,
   option,
   optionalText,
@@ -158,7 +158,7 @@ export const organizationCommand = defineCommand({
     export: ['route', 'out'],
     add: ['target', 'fingerprint', 'yes'],
     list: [],
-    remove: ['target', 'yes', ...connects],
+    remove: ['target', 'yes', ...connectionOptionNames],
     'replace-key': ['yes'],
   },
   run: async (input, session) => {

@@ -37,12 +37,12 @@ export async function withDatabase<T>(
   work: (database: Database) => Promise<T>,
 ): Promise<T> {
   process.env.USER ??= osUserName();
-  const { checkSchemaName, Database: Opened, explained } = await import('@cairn/postgres');
+  const { checkSchemaName, Database: Opened, toPostgresError } = await import('@cairn/postgres');
   const database = new Opened(address, checkSchemaName(schema));
   try {
     return await work(database);
   } catch (error) {
-    throw explained(error);
+    throw toPostgresError(error);
   } finally {
     await database.close();
   }

@@ -97,7 +97,11 @@ function createReporter(input: Input, { terminal }: Session) {
 
 const SHUTDOWN_GRACE_MS = 3_000;
 
-async function keep(input: Input, session: CommandSession, database: Database): Promise<Result> {
+async function runConnector(
+  input: Input,
+  session: CommandSession,
+  database: Database,
+): Promise<Result> {
   const { runPostgres, startOperations } = await import('@cairn/postgres');
   const { signal, terminal } = session;
   // Queries get some time to finish, and the lease to be released, before they are cut off.
@@ -144,7 +148,7 @@ export const postgresCommand = defineCommand({
   run: async (input, session) => {
     try {
       const where = { address: input.database, schema: input.schema };
-      return await withDatabase(where, (database) => keep(input, session, database));
+      return await withDatabase(where, (database) => runConnector(input, session, database));
     } catch (error) {
       throw session.signal.aborted ? interrupted() : withStateFileName(error, input.state);
     }

@@ -17,9 +17,9 @@ import {
 } from '@cairn/cluster';
 import { exitCodes } from '@cairn/platform';
 import { formatCount, nameSchema, unlessInterrupted } from '@cairn/toolkit';
-import { cairnError, DISK_DAYS_WANTED } from '@cairn/transport';
+import { cairnError, DISK_WARNING_DAYS } from '@cairn/transport';
 import { z } from 'zod';
-import { CatchingUp, isCatchingUp } from '../catching-up.ts';
+import { CatchUpTracker, isCatchingUp } from '../catching-up.ts';
 import { unreportedArchiveFindings } from '../doctor/archives.ts';
 import { firstFullDisk } from '../doctor/cluster.ts';
 import { examineOrdererFiles } from '../doctor/orderer.ts';
@@ -75,7 +75,7 @@ function memberRow(member: MemberStatus): string[] {
   ];
 }
 
-function channelView(status: ChannelStatus, catchingUp: CatchingUp): string {
+function channelView(status: ChannelStatus, catchingUp: CatchUpTracker): string {
   const { channel, leader, term, height, certifiedHeight, archivedHeight } = status;
   const { up, voters, quorum, members } = status;
   const facts = [
@@ -105,7 +105,7 @@ function diskView({ orderers }: ClusterStatus): string[] {
   const first = firstFullDisk(orderers);
   if (first === null) return [];
   const { daysLeft, growth, sentence } = first;
-  if (daysLeft < DISK_DAYS_WANTED) return [warningLine(sentence)];
+  if (daysLeft < DISK_WARNING_DAYS) return [warningLine(sentence)];
   const span = daysLeft > 365 ? 'over a year' : formatCount(daysLeft, 'day');
   return [paint('dim', `Disk space will last ${span}${growth}.`)];
 }
@@ -125,7 +125,7 @@ function networkView({ nats, orderers }: ClusterStatus): string[] {
 }
 
 /** Forks are shown first, because a fork can invalidate receipts. */
-export function statusView(status: ClusterStatus, catchingUp = new CatchingUp()): string {
+export function statusView(status: ClusterStatus, catchingUp = new CatchUpTracker()): string {
   const { nats, orderers, channels } = status;
   const forks = channels
     .flatMap(({ problems }) => problems.filter(isFork))
@@ -201,7 +201,7 @@ async function watch(session: StatusSession): Promise<number> {
   const { terminal, signal } = session;
   const { json } = session.input;
   terminal.endWithReader(exitCodes.done);
-  const catchingUp = new CatchingUp();
+  const catchingUp = new CatchUpTracker();
   try {
     for (;;) {
       const status = await unlessInterrupted(signal, sample(session));
@@ -249,7 +249,7 @@ async function showOnce(session: StatusSession): Promise<Result> {
     address === undefined
       ? null
       : await withDatabase({ address, schema }, (database) => tablesState(database, client));
-  const catchingUp = new CatchingUp();
+  const catchingUp = new CatchUpTracker();
   // Take a second sample to measure the catch-up rate.
   if (!json && status.channels.some(({ members }) => members.some(isCatchingUp))) {
     catchingUp.add(status, performance.now());

@@ -7,7 +7,7 @@ import { z } from 'zod';
 import { defineCommand } from '../framework/command.ts';
 import { clusterOptions, natsDownloadOptions, toggle } from '../framework/options.ts';
 import { paint } from '../terminal/terminal.ts';
-import { heading, walk } from '../tour/tour.ts';
+import { heading, runTour } from '../tour/tour.ts';
 import { problemNotes, runUntilInterrupted } from './up.ts';
 
 export const tourCommand = defineCommand({
@@ -30,7 +30,7 @@ export const tourCommand = defineCommand({
     const running = await runningCluster(clusterDir);
     if (running?.missing.length === 0) {
       heading(session, `The cluster in ${clusterDir.directory} is already up and will stay up`);
-      await walk(session);
+      await runTour(session);
       return exitCodes.done;
     }
     heading(session, `Starting NATS and orderers in ${clusterDir.directory}`);
@@ -44,7 +44,7 @@ export const tourCommand = defineCommand({
       await up.releaseGuard();
     };
     try {
-      await unlessInterrupted(signal, walk(session));
+      await unlessInterrupted(signal, runTour(session));
     } catch (error) {
       await stopAll();
       throw error;

@@ -20,16 +20,16 @@ import { clusterOptions, natsDownloadOptions, setting } from '../framework/optio
 import { paint, warningLine } from '../terminal/terminal.ts';
 import { editNotes } from './init.ts';
 
-export const fact = (name: string, value: string): string =>
+export const formatFact = (name: string, value: string): string =>
   `${paint('dim', name.padEnd(11))} ${value}`;
 
 export function addressLines(clusterDir: ClusterDirectory, cluster: ClusterFile): string[] {
   const url = cluster.console === null ? null : consoleAddress(clusterDir, cluster.console);
   const orderers = cluster.orderers.map(({ name, http, operations }) =>
-    fact(name, `${http}   metrics ${operations}/metrics`),
+    formatFact(name, `${http}   metrics ${operations}/metrics`),
   );
-  const lines = [fact('NATS', cluster.nats), ...orderers];
-  return url === null ? lines : [fact('console', paint('bold', url)), ...lines];
+  const lines = [formatFact('NATS', cluster.nats), ...orderers];
+  return url === null ? lines : [formatFact('console', paint('bold', url)), ...lines];
 }
 
 export const problemNotes = (up: RunningCluster): string[] => [
@@ -115,7 +115,7 @@ export const upCommand = defineCommand({
     const progress = (step: string): void => terminal.note(`  ${step}`);
     const up = await bringUp(clusterDir, input, { foreground: !input.detach, signal, progress });
     const leaders = [...up.leaders].map(([channel, leader]) =>
-      fact(channel, `led by ${paint('bold', leader)}`),
+      formatFact(channel, `led by ${paint('bold', leader)}`),
     );
     const text = [...addressLines(clusterDir, up.cluster), ...leaders];
     show(terminal, { json: up.cluster, text }, input.json);

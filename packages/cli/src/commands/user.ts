@@ -73,7 +73,7 @@ const schema = z.object({
 const factLines = (facts: Readonly<Record<string, string>>): string[] =>
   Object.entries(facts).map(([name, value]) => `  ${name.padEnd(5)} ${value}`);
 
-const added = (name: string, isNew: boolean): string =>
+const describeAdded = (name: string, isNew: boolean): string =>
   `${tick} ${isNew ? `Added user ${name}` : `User ${name} already exists`}.`;
 
 const externalNatsNote = ({ natsUsers }: ClusterDirectory): string =>
@@ -90,7 +90,7 @@ async function addNatsUser(
   const place = cluster === null ? 'elsewhere' : isReloaded ? 'running' : 'stopped';
   const { seedFile: login, signingSeedFile: signs, signingKey: key } = user;
   const facts = factLines({ may: describeAccess(access), login, signs, key });
-  const text = [added(name, user.isNew), ...facts];
+  const text = [describeAdded(name, user.isNew), ...facts];
   if (place === 'elsewhere') {
     text.push('  Add this to authorization.users of the NATS server, and reload it:\n');
     text.push(userBlock(natsUserOf(user.prefix, user)));
@@ -127,7 +127,7 @@ async function addTokenUser(
   const path = access.channels === null ? '' : `/${access.channels[0]}`;
   const request = `curl -H "Authorization: Bearer $(cat ${user.tokenFile})" ${address}/v1/channels${path}`;
   const facts = factLines({ may: describeAccess(access), token: user.tokenFile, try: request });
-  const text = [added(name, user.isNew), ...facts];
+  const text = [describeAdded(name, user.isNew), ...facts];
   if (user.expiresAt !== undefined) text.push(`  The token ${describeExpiry(user)}.`);
   if (user.isFirst) text.push('  From now on, every request to the REST API needs a token.');
   if (cluster === null) {

@@ -9,8 +9,8 @@ import { z } from 'zod';
 import { defineCommand, type Result, type Session } from '../framework/command.ts';
 import { withConnection } from '../framework/connection.ts';
 import {
+  connectionOptionNames,
   connectionOptions,
-  connects,
   list,
   option,
   stateOption,
@@ -100,9 +100,9 @@ export const verifyCommand = defineCommand({
   },
   schema,
   modes: {
-    '--channel': ['genesis', 'state', ...connects],
+    '--channel': ['genesis', 'state', ...connectionOptionNames],
     '--data': ['genesis'],
-    '--receipt': ['genesis', ...connects],
+    '--receipt': ['genesis', ...connectionOptionNames],
     '--proof': ['genesis', 'state', 'signatures', 'witnesses', 'policy'],
     '--evidence': ['genesis', 'state'],
     '--archive': ['genesis', 'state'],

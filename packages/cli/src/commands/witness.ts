@@ -40,8 +40,8 @@ import { z } from 'zod';
 import { defineCommand, type Result, type Session } from '../framework/command.ts';
 import { withConnection } from '../framework/connection.ts';
 import {
+  connectionOptionNames,
   connectionOptions,
-  connects,
   httpAddress,
   list,
   option,
@@ -126,7 +126,7 @@ interface TrustAnchor {
 type GivenGenesis = ReturnType<typeof readGenesis>;
 type OpenLight = (genesis: GivenGenesis, anchor: TrustAnchor) => LightClient | Promise<LightClient>;
 
-function overHttp({ from = [], tokenFile, timeoutMs }: Input): OpenLight {
+function createHttpOpener({ from = [], tokenFile, timeoutMs }: Input): OpenLight {
   let token = tokenFile && withoutSpaces(readTextOrFail(tokenFile));
   const get = (url: string): Promise<Response> => {
     // Reread the token file, because a witness usually runs for longer than a token is valid. The
@@ -235,7 +235,7 @@ function readPolicies({ logKey: keyFile, policy: files, data }: Input, channelCo
 const witnessAddress = httpAddress.regex(/^\w+:\/\/[^/?#@]+(\/[^?#]*)?$/);
 
 /** A witnessed channel, and the problem that currently prevents signing, if any. */
-interface Watched {
+interface WatchedChannel {
   readonly genesis: GivenGenesis;
   readonly witnessed: WitnessedChannel;
   readonly collector: Collector | null;
@@ -249,7 +249,7 @@ async function witness(input: Input, session: Session, openLight: OpenLight): Pr
   const anchors = readTrustAnchors(input, all);
   const policies = readPolicies(input, all.length);
   const key = openWitnessKey(directory, input.name);
-  const watched: Watched[] = [];
+  const watched: WatchedChannel[] = [];
   for (const [at, genesis] of all.entries()) {
     const given = anchors.get(genesis.channelId);
     const outside = policies[at];
@@ -309,27 +309,30 @@ function openCollector(
 }
 
 /** With a policy, a checkpoint is served only after it has met the quorum. */
-const servedBy = ({ witnessed, collector }: Watched) =>
+const servedCheckpointOf = ({ witnessed, collector }: WatchedChannel) =>
   collector === null ? witnessed.published : collector.witnessed;
 
-function handleRequest(path: string, watched: readonly Watched[]): HttpResponse | null {
+function handleRequest(path: string, watched: readonly WatchedChannel[]): HttpResponse | null {
   if (path === '/healthz') {
     const isHealthy = watched.every(({ problem }) => problem === null);
     const channels = watched.map((each) => {
       const { genesis, collector, problem } = each;
       const { channel, channelId } = genesis;
-      const height = servedBy(each)?.size ?? 0;
+      const height = servedCheckpointOf(each)?.size ?? 0;
       return { channel, channelId, height, problem, ...collector?.health };
     });
     return [isHealthy ? 200 : 503, { channels }];
   }
-  const signed = watched.flatMap((each) => [servedBy(each), ...(each.collector?.previous ?? [])]);
+  const signed = watched.flatMap((each) => [
+    servedCheckpointOf(each),
+    ...(each.collector?.previous ?? []),
+  ]);
   const found = signed.find((each) => each !== null && path === checkpointPath(each.origin));
   return found ? [200, formatNote(found)] : null;
 }
 
 /** Polls and signs one channel, reporting each change of status once. */
-async function watch(watched: Watched, input: Input, session: Session, url: string) {
+async function watch(watched: WatchedChannel, input: Input, session: Session, url: string) {
   const { intervalMs, json } = input;
   const { terminal, signal } = session;
   const { channel } = watched.genesis;
@@ -342,7 +345,7 @@ async function watch(watched: Watched, input: Input, session: Session, url: stri
       if (json) terminal.print(JSON.stringify({ event: 'problem', channel, ...problem }));
       terminal.note(`cairn: ${problem.message}`);
     } else if (hasChanged) {
-      const { origin, size: height } = servedBy(watched)!;
+      const { origin, size: height } = servedCheckpointOf(watched)!;
       const address = `${url}${checkpointPath(origin)}`;
       const sentence = `${channel}: signed, with ${formatCount(height, 'block')}: ${address}`;
       const event = { event: 'signing', channel, height, url: address };
@@ -352,7 +355,7 @@ async function watch(watched: Watched, input: Input, session: Session, url: stri
   }
 }
 
-async function poll({ genesis, witnessed, collector }: Watched, input: Input) {
+async function poll({ genesis, witnessed, collector }: WatchedChannel, input: Input) {
   try {
     await witnessed.update();
     const problem = (await collector?.collect(witnessed.published!, witnessed.tree)) ?? null;
@@ -370,7 +373,7 @@ async function poll({ genesis, witnessed, collector }: Watched, input: Input) {
 }
 
 /** The options that only a running witness uses. */
-const serves = ['data', 'name', 'policy', 'host', 'port'] as const;
+const serverOptions = ['data', 'name', 'policy', 'host', 'port'] as const;
 
 export const witnessCommand = defineCommand({
   name: 'witness',
@@ -393,12 +396,12 @@ export const witnessCommand = defineCommand({
   schema,
   modes: {
     '--registration': [],
-    '--from': [...serves, 'tokenFile', 'timeoutMs'],
-    '': [...serves, ...connects],
+    '--from': [...serverOptions, 'tokenFile', 'timeoutMs'],
+    '': [...serverOptions, ...connectionOptionNames],
   },
   run: async (input, session) => {
     if (input.registration) return register(input);
-    if (input.from !== undefined) return await witness(input, session, overHttp(input));
+    if (input.from !== undefined) return await witness(input, session, createHttpOpener(input));
     return await withConnection(input, session, ({ client }) =>
       witness(input, session, ({ bytes: genesis, channel, channelId }, anchor) =>
         client.channel(channel, { genesis, channelId }).light(anchor),

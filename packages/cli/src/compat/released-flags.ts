@@ -3,17 +3,17 @@
  * accepted. These lists are frozen: any other unused or repeated option is an error.
  */
 
-const words = (text: string): readonly string[] => text.split(/\s+/);
+const splitWords = (text: string): readonly string[] => text.split(/\s+/);
 
 /** The options that say how to reach NATS. A wrapper script passes them to every command. */
-const CONNECTION = words(`server creds nkey context user inboxPrefix prefix timeoutMs
+const CONNECTION_OPTIONS = splitWords(`server creds nkey context user inboxPrefix prefix timeoutMs
   tlsCaFile tlsCertFile tlsKeyFile tlsHandshakeFirst`);
 
 /** A mode that does not prompt, refuse, wait or sign already does what these options ask. */
-const PERMISSIONS = words('yes force detach signWith');
+const PERMISSIONS = splitWords('yes force detach signWith');
 
 /** The keys are commands or their modes. */
-const IGNORED: Readonly<Record<string, readonly string[]>> = {
+const IGNORED_OPTIONS: Readonly<Record<string, readonly string[]>> = {
   'admin list': ['dryRun'],
   archive: ['hosts'],
   'channel config': ['dryRun'],
@@ -22,7 +22,7 @@ const IGNORED: Readonly<Record<string, readonly string[]>> = {
   'channel info --policy': ['dryRun'],
   'channel info --state': ['dryRun'],
   'channel list': ['dryRun', 'channel'],
-  fabric: words(`mspId mspDir tlsDir clientCa host port adminPort adminCa operationsPort hosts
+  fabric: splitWords(`mspId mspDir tlsDir clientCa host port adminPort adminCa operationsPort hosts
     blocksDir author logLevel`),
   postgres: ['operationsHost', 'hosts'],
   status: ['schema'],
@@ -33,17 +33,20 @@ const IGNORED: Readonly<Record<string, readonly string[]>> = {
 
 /** Returns whether a mode of a command accepts an option that it does not use. */
 export const isIgnoredSinceRelease = (command: string, mode: string, key: string): boolean =>
-  [CONNECTION, PERMISSIONS, IGNORED[command], IGNORED[`${command} ${mode}`]].some((keys) =>
-    keys?.includes(key),
-  );
+  [
+    CONNECTION_OPTIONS,
+    PERMISSIONS,
+    IGNORED_OPTIONS[command],
+    IGNORED_OPTIONS[`${command} ${mode}`],
+  ].some((keys) => keys?.includes(key));
 
 /**
  * Settings for which the last value wins, so that users can override a wrapper script. None of them
  * is a list, a condition, a filter or an input, whose first value would be lost.
  */
 export const OVERRIDABLE: readonly string[] = [
-  ...CONNECTION,
-  ...words(`dir channel config author schema logLevel out
+  ...CONNECTION_OPTIONS,
+  ...splitWords(`dir channel config author schema logLevel out
     orderers replicas channelsDir natsDownloadUrl natsDownloadSha256
     host port natsPort httpPort adminPort operationsHost operationsPort idleTimeoutMs intervalMs
     usersFile tokenFile name data to serve mspId mspDir tlsDir blocksDir fromCa fromName

@@ -24,7 +24,7 @@ export interface OrdererArchives {
  */
 const BLOCKS_WITHOUT_ARCHIVE_MAX = 1_000;
 
-const START = 'Start its web server, or fix "archive" in the configuration.';
+const START_SERVER_ADVICE = 'Start its web server, or fix "archive" in the configuration.';
 
 const remedies: Partial<Record<Cause, string>> = {
   notTrusted:
@@ -50,7 +50,7 @@ export async function probeArchives(settings: ArchiveSettings): Promise<OrdererA
     const why = named[at]!;
     if (typeof why === 'string') return [];
     const text = `The archive ${address} cannot be read: ${why.text}. ${name} cannot serve old blocks from it and will not prune any.`;
-    return finding('archive', name, 'warning', text, remedies[why.cause] ?? START);
+    return finding('archive', name, 'warning', text, remedies[why.cause] ?? START_SERVER_ADVICE);
   });
   const archiveIds = new Map(
     named.flatMap((id, at) => (typeof id === 'string' ? [[archive[at]!, id] as const] : [])),

@@ -12,7 +12,7 @@ import { formatBytes, formatCount } from '@cairn/toolkit';
 import {
   CLOCK_OFF_MS_MAX,
   clockIn,
-  DISK_DAYS_WANTED,
+  DISK_WARNING_DAYS,
   headerNames,
   medianClock,
   spanText,
@@ -20,7 +20,7 @@ import {
 import { checkOldBlocks, type OrdererArchives } from './archives.ts';
 import { type Finding, finding } from './finding.ts';
 
-const SKEW_MS_WANTED = 1_000;
+const SKEW_WARNING_MS = 1_000;
 
 export async function examineCluster(
   connection: Connection,
@@ -78,7 +78,7 @@ function explainNoChannels({ orderers }: ClusterStatus): Finding {
   return finding('cluster', 'orderers', 'problem', 'No orderer is responding.', remedy);
 }
 
-const severe: ReadonlySet<ProblemCode> = new Set<ProblemCode>([
+const severeCodes: ReadonlySet<ProblemCode> = new Set<ProblemCode>([
   'NO_ANSWER',
   'NO_LEADER',
   'NO_QUORUM',
@@ -98,7 +98,13 @@ export function checkChannel(status: ChannelStatus): Finding[] {
   // Clock skew is a property of machines, so it is checked once rather than per channel.
   const problems = status.problems.filter(({ code }) => code !== 'CLOCK_OFF');
   const found = problems.map(({ code, message }) =>
-    finding('channel', channel, severe.has(code) ? 'problem' : 'warning', message, remedies[code]),
+    finding(
+      'channel',
+      channel,
+      severeCodes.has(code) ? 'problem' : 'warning',
+      message,
+      remedies[code],
+    ),
   );
   if (found.length === 0) {
     const facts = `${up} of ${voters} voters up, ${quorum} needed, height ${height}`;
@@ -174,7 +180,7 @@ export function checkDisks(orderers: ClusterStatus['orderers']): Finding {
     return finding('disk', 'orderers', 'ok', text);
   }
   const { name, daysLeft, sentence } = first;
-  if (daysLeft >= DISK_DAYS_WANTED) return finding('disk', name, 'ok', sentence);
+  if (daysLeft >= DISK_WARNING_DAYS) return finding('disk', name, 'ok', sentence);
   const remedy = 'Prune old blocks (see docs/operations/archive.md), or enlarge the disk.';
   return finding('disk', name, 'warning', sentence, remedy);
 }
@@ -192,7 +198,7 @@ export function checkClocks(readings: readonly ClockReading[]): Finding {
   const apart = `The clock of ${worst.orderer} is ${spanText(apartMs)} ${side} that of ${middle.orderer}.`;
   const remedy = 'Run a time service (chrony, systemd-timesyncd) on all machines.';
   const inSync = `The clocks of ${readings.length} orderers agree within a second.`;
-  if (apartMs <= SKEW_MS_WANTED) return finding('clocks', 'orderers', 'ok', inSync);
+  if (apartMs <= SKEW_WARNING_MS) return finding('clocks', 'orderers', 'ok', inSync);
   if (apartMs <= CLOCK_OFF_MS_MAX) return finding('clocks', 'orderers', 'warning', apart, remedy);
   const text = `${apart} Block timestamps are the median of the clocks.`;
   return finding('clocks', 'orderers', 'problem', text, remedy);

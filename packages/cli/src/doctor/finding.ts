@@ -49,7 +49,7 @@ export interface CollapsedFinding extends Finding {
 }
 
 /** Groups up to this size are listed individually. */
-const ALIKE_MAX = 3;
+const SIMILAR_LISTED_MAX = 3;
 
 /**
  * Collapses similar findings, so that hundreds of channels with one problem do not hide the rest.
@@ -58,7 +58,7 @@ export function collapseSimilar(findings: readonly Finding[]): CollapsedFinding[
   const groups = new Map<string, Finding[]>();
   for (const each of findings) getOrCreate(groups, kindOf(each), () => []).push(each);
   return [...groups.values()].flatMap((alike): CollapsedFinding[] => {
-    if (alike.length <= ALIKE_MAX) return alike.map((each) => ({ ...each, others: [] }));
+    if (alike.length <= SIMILAR_LISTED_MAX) return alike.map((each) => ({ ...each, others: [] }));
     return [{ ...alike[0]!, others: alike.slice(1).map(({ subject }) => subject) }];
   });
 }

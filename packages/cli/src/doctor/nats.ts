@@ -16,12 +16,12 @@ import {
   connectNatsBus,
   credentialsExpireMs,
   dayOf,
-  type Ending,
-  EXPIRY_DAYS_WANTED,
+  EXPIRY_WARNING_DAYS,
+  type Expiry,
   inboxPrefixOf,
-  lookAtNats,
   type NatsTls,
-  natsPlaceOf,
+  parseHostAndPort,
+  probeNatsServer,
   subjectsOf,
   withoutSecrets,
 } from '@cairn/transport';
@@ -57,10 +57,10 @@ export async function examineNatsServer(
   greetings = new Map<string, Greeting>(),
 ): Promise<Finding[]> {
   const address = withoutSecrets(server);
-  const { host, port } = natsPlaceOf(address);
+  const { host, port } = parseHostAndPort(address);
   const fault = (message: string) => [finding('nats', address, 'problem', message, remedy)];
   try {
-    const { greeting: line, certificate } = await lookAtNats(address, tls);
+    const { greeting: line, certificate } = await probeNatsServer(address, tls);
     const text = line.startsWith('INFO ') ? line.slice('INFO '.length) : 'null';
     const greeting = greetingSchema.safeParse(JSON.parse(text)).data;
     if (greeting === undefined) return fault(`The server at ${host}:${port} is not a NATS server.`);
@@ -126,13 +126,13 @@ export function checkRoutes(greetings: ReadonlyMap<string, Greeting>): Finding[]
 
 const DAY_MS = 86_400_000;
 
-interface Expiring extends Ending {
+interface ExpiringCredential extends Expiry {
   readonly subject: string;
 }
 
 /** Returns no finding for a credential that never expires. */
 export function checkExpiry(
-  { subject, what, expiresMs, remedy }: Expiring,
+  { subject, what, expiresMs, remedy }: ExpiringCredential,
   nowMs: number,
   effect = 'no orderer or client can connect',
 ): Finding[] {
@@ -143,7 +143,7 @@ export function checkExpiry(
   const expired = `${what} expired on ${day}: ${effect} with it.`;
   if (days < 0) return [finding('expiry', subject, 'problem', expired, remedy)];
   const soon = `${text}. After that, ${effect} with it.`;
-  if (days < EXPIRY_DAYS_WANTED) return [finding('expiry', subject, 'warning', soon, remedy)];
+  if (days < EXPIRY_WARNING_DAYS) return [finding('expiry', subject, 'warning', soon, remedy)];
   return [finding('expiry', subject, 'ok', `${text}.`)];
 }
 
@@ -209,9 +209,9 @@ export function loginRemedy({ code, message }: CairnError, rejections: string): 
 }
 
 /** Placeholder names that no real orderer uses. */
-const NOBODY = 'nobody';
-const ANOTHER = 'somebody-else';
-const NOTHING = new Uint8Array(0);
+const PLACEHOLDER_NAME = 'nobody';
+const OTHER_PLACEHOLDER_NAME = 'somebody-else';
+const EMPTY_PAYLOAD = new Uint8Array(0);
 
 /**
  * Returns sample subjects that an orderer needs access to. The publish subjects have no
@@ -223,10 +223,10 @@ function probesOf({ prefix, name }: OrdererConfig, channels: readonly string[]) 
   const examples = channels.length === 0 ? ['mychannel'] : channels;
   return {
     publish: [
-      subjects.heartbeat({ to: NOBODY, from: name }),
+      subjects.heartbeat({ to: PLACEHOLDER_NAME, from: name }),
       ...examples.flatMap((channel) => [
-        subjects.raft({ channel, to: NOBODY, from: name }),
-        subjects.infoFrom(channel, NOBODY),
+        subjects.raft({ channel, to: PLACEHOLDER_NAME, from: name }),
+        subjects.infoFrom(channel, PLACEHOLDER_NAME),
       ]),
     ],
     subscribe: [
@@ -252,10 +252,13 @@ async function examinePermissions(
 ): Promise<Finding> {
   const { publish, subscribe } = probesOf(config, channels);
   for (const subject of subscribe) bus.subscribe(subject, () => {}).close();
-  for (const subject of publish) bus.publish(subject, NOTHING);
+  for (const subject of publish) bus.publish(subject, EMPTY_PAYLOAD);
   const hears = await roundTrip(bus);
   const denied = rejections.map((text) => text.replace(/^permissions violation: /, '')).join(', ');
-  bus.publish(subjectsOf(config.prefix).heartbeat({ to: NOBODY, from: ANOTHER }), NOTHING);
+  bus.publish(
+    subjectsOf(config.prefix).heartbeat({ to: PLACEHOLDER_NAME, from: OTHER_PLACEHOLDER_NAME }),
+    EMPTY_PAYLOAD,
+  );
   await roundTrip(bus);
   if (!hears) {
     const text = `It receives no messages on its own inbox (${inboxPrefixOf(config.name)}.>).`;
@@ -292,7 +295,7 @@ async function roundTrip(bus: Bus): Promise<boolean> {
       resolve(true);
     });
   });
-  bus.publish(inbox, NOTHING);
+  bus.publish(inbox, EMPTY_PAYLOAD);
   bus.flush();
   const isHeard = await Promise.race([heard, sleep(ROUND_TRIP_MS, false)]);
   await sleep(ERROR_DELAY_MS);

@@ -26,7 +26,7 @@ import {
   SettingsError,
   systemReason,
 } from '@cairn/toolkit';
-import { defaultSubjectPrefix, endingSoon } from '@cairn/transport';
+import { defaultSubjectPrefix, expiryWarnings } from '@cairn/transport';
 import { z } from 'zod';
 import { urlOf } from '../terminal/present.ts';
 import { type Diagnosis, type Finding, finding } from './finding.ts';
@@ -77,7 +77,7 @@ export function examineCertificate(name: string, tls: OrdererConfig['http']['tls
   try {
     const { expiresMs, defects } = new Certificate(tls);
     const what = `The HTTPS certificate ${tls.certFile}`;
-    const [warning] = endingSoon([{ what, expiresMs, remedy: '' }], Date.now());
+    const [warning] = expiryWarnings([{ what, expiresMs, remedy: '' }], Date.now());
     const found = defects.map(({ isBroken, reason }) =>
       finding('keys', name, isBroken ? 'problem' : 'warning', `${what} ${reason}.`, remedy),
     );
@@ -221,17 +221,17 @@ export async function examineData(
   }
 }
 
-const FREE_BYTES_NEEDED = 256 * 1024 ** 2;
-const FREE_BYTES_WANTED = 2 * 1024 ** 3;
+const FREE_BYTES_MIN = 256 * 1024 ** 2;
+const FREE_BYTES_RECOMMENDED = 2 * 1024 ** 3;
 
 export function checkFreeSpace(orderer: string, directory: string, freeBytes: number): Finding {
   const free = `${formatBytes(freeBytes)} are free at ${directory}`;
-  if (freeBytes < FREE_BYTES_NEEDED) {
+  if (freeBytes < FREE_BYTES_MIN) {
     const text = `Only ${free}. The orderer rejects transactions when free space falls below its reserve.`;
     const remedy = 'Free up space or enlarge the disk. The orderer resumes automatically.';
     return finding('disk', orderer, 'problem', text, remedy);
   }
-  if (freeBytes < FREE_BYTES_WANTED) {
+  if (freeBytes < FREE_BYTES_RECOMMENDED) {
     const remedy =
       'Free up space before it runs out, or prune old blocks (see docs/operations/archive.md).';
     return finding('disk', orderer, 'warning', `Only ${free}.`, remedy);

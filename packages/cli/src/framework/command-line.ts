@@ -11,7 +11,7 @@ import { columns } from '../terminal/present.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 import {
   type Command,
-  type Named,
+  type NameKind,
   type Option,
   type RawValues,
   readOptionText,
@@ -20,7 +20,7 @@ import {
 import { labelOf } from './modes.ts';
 import { quotedCommand, typedCommand, withTypedCommands } from './typed-commands.ts';
 
-export type Parsed =
+export type ParseResult =
   | {
       readonly kind: 'run';
       readonly command: Command;
@@ -37,12 +37,12 @@ export interface CommandLine {
   readonly version: string;
   readonly terminal: Terminal;
   /** Returns channel or orderer names from the local cluster, for completion. */
-  readonly names: (kind: Named, directory: string | undefined) => readonly string[];
+  readonly names: (kind: NameKind, directory: string | undefined) => readonly string[];
 }
 
 /** Throws a usage error (exit code 2) if the command line is invalid. */
-export function parseCommandLine(line: CommandLine, words: readonly string[]): Parsed {
-  const print = (text: string): Parsed => ({ kind: 'print', text });
+export function parseCommandLine(line: CommandLine, words: readonly string[]): ParseResult {
+  const print = (text: string): ParseResult => ({ kind: 'print', text });
   const [first, ...others] = words;
   if (first === '--get-yargs-completions') return print(completionsFor(line, others).join('\n'));
   if (first === 'completion' || (first === 'help' && others[0] === 'completion')) {
@@ -111,7 +111,7 @@ function rejectUnknownCommand({ commands }: CommandLine, [first = '-']: readonly
   throw usageError(`Unknown command ${first}. Run "cairn --help" to list the commands.`);
 }
 
-interface Word {
+interface Token {
   /** Undefined for an unknown flag or a surplus positional argument. */
   readonly option: Option | undefined;
   readonly name: string;
@@ -120,9 +120,9 @@ interface Word {
 }
 
 /** A prefix that stops the parser from treating a negative number as flags. */
-const NUMBER = '\u0000';
+const NUMBER_PATTERN = '\u0000';
 
-function tokenize({ options }: Command, args: readonly string[]): Word[] {
+function tokenize({ options }: Command, args: readonly string[]): Token[] {
   const flags = options.filter(({ positional }) => !positional);
   const places = options.filter(({ positional }) => positional);
   const config = flags.flatMap(({ flag, formerly, alias, kind }) => {
@@ -131,20 +131,20 @@ function tokenize({ options }: Command, args: readonly string[]): Word[] {
     return formerly === undefined ? [current] : [current, [formerly, { type }] as const];
   });
   const { tokens } = parseArgs({
-    args: args.map((word) => (/^-\d/.test(word) ? NUMBER + word : word)),
+    args: args.map((word) => (/^-\d/.test(word) ? NUMBER_PATTERN + word : word)),
     options: Object.fromEntries(config),
     strict: false,
     allowPositionals: true,
     tokens: true,
   });
-  const words: Word[] = [];
+  const words: Token[] = [];
   let isBehindSeparator = false;
   for (const token of tokens) {
     if (token.kind === 'option-terminator') {
       isBehindSeparator = true;
       continue;
     }
-    const value = token.value?.replace(NUMBER, '');
+    const value = token.value?.replace(NUMBER_PATTERN, '');
     if (token.kind === 'positional') {
       const before = words.at(-1);
       // `--json true` means the same as `--json=true`.
@@ -170,7 +170,7 @@ function tokenize({ options }: Command, args: readonly string[]): Word[] {
 }
 
 /** Returns the typed values by key. Throws if one of them would silently replace another. */
-function collectValues(command: Command, words: readonly Word[]): RawValues {
+function collectValues(command: Command, words: readonly Token[]): RawValues {
   const typed: Record<string, unknown> = {};
   const fault = (text: string) => usageError(`${text}. See "cairn ${command.name} --help".`);
   for (const { option, name, value } of words) {
@@ -192,7 +192,7 @@ function collectValues(command: Command, words: readonly Word[]): RawValues {
   return typed;
 }
 
-const general = [
+const globalOptionRows = [
   ['      --version', 'Print the version'],
   ['  -h, --help', 'Print help'],
 ];
@@ -242,7 +242,7 @@ function helpOf(line: CommandLine, { name, positionals, summary, options, exampl
     `${`cairn ${name} ${positionals}`.trimEnd()}\n\n${summary}\n`,
     ...(others.length === 0 ? [] : [table(line, 'Commands', others)]),
     ...(places.length === 0 ? [] : [table(line, 'Arguments', places)]),
-    table(line, 'Options', [...flags, ...general]),
+    table(line, 'Options', [...flags, ...globalOptionRows]),
     withTypedCommands(line.terminal, `Examples:\n${shown.join('\n')}`),
   ].join('\n');
 }

@@ -81,15 +81,15 @@ export interface OptionMeta {
   /**
    * Shell completions for the value: a word list or a kind of name. Defaults to the schema's enum.
    */
-  readonly words?: OfferedWords;
+  readonly words?: Completions;
   /** Offer the completions only when they follow this argument. */
   readonly after?: string;
 }
 
 /** The kinds of names that can be completed from the local cluster. */
-export type Named = 'channels' | 'orderers';
+export type NameKind = 'channels' | 'orderers';
 
-type OfferedWords = readonly string[] | Named;
+type Completions = readonly string[] | NameKind;
 
 export interface Option extends OptionMeta {
   /** The key in the schema. */
@@ -104,12 +104,12 @@ export interface Option extends OptionMeta {
    * or if the description already mentions the default.
    */
   readonly byDefault: string | undefined;
-  readonly words: OfferedWords;
+  readonly words: Completions;
 }
 
 export type RawValues = Readonly<Record<string, unknown>>;
 
-interface About {
+interface CommandInfo {
   /** One word, or two for a subcommand such as `orderer stop`. */
   readonly name: string;
   /** The command's name in releases up to 0.4, which is still accepted. */
@@ -124,7 +124,7 @@ interface About {
   readonly handlesInterrupt?: boolean;
 }
 
-export interface Command extends About {
+export interface Command extends CommandInfo {
   /** The positional arguments as shown in the usage line, such as `<block>` or `[payload]`. */
   readonly positionals: string;
   readonly options: readonly Option[];
@@ -135,7 +135,7 @@ export interface Command extends About {
   execute(values: RawValues, session: Session, typed?: readonly string[]): Promise<Result | number>;
 }
 
-export interface CommandDefinition<Schema extends z.ZodObject> extends About {
+export interface CommandDefinition<Schema extends z.ZodObject> extends CommandInfo {
   readonly schema: Schema;
   /** The options that each mode uses, see `modes.ts`. Omit this if the command has one mode. */
   readonly modes?: Modes<keyof z.output<Schema> & string>;

@@ -19,7 +19,7 @@ interface Option {
   readonly positional?: boolean;
 }
 
-interface Declared {
+interface DeclaredCommand {
   readonly name: string;
   readonly options: readonly Option[];
   readonly modes: Modes;
@@ -31,7 +31,7 @@ export const labelOf = ({ positional, key, flag }: Option): string =>
 export const isSet = (value: unknown): boolean => value !== undefined && value !== false;
 
 /** Returns the options that select a mode, each with the value that it must have, if any. */
-export function selectorsOf({ options }: Declared, mode: string) {
+export function selectorsOf({ options }: DeclaredCommand, mode: string) {
   const places = options.filter(({ positional }) => positional);
   return (mode.match(/\S+/g) ?? []).map((word, at) => {
     const named = options.find((option) => labelOf(option) === word);
@@ -39,7 +39,7 @@ export function selectorsOf({ options }: Declared, mode: string) {
   });
 }
 
-export const modeOf = (command: Declared, input: RawValues): string | undefined =>
+export const modeOf = (command: DeclaredCommand, input: RawValues): string | undefined =>
   Object.keys(command.modes).find((mode) =>
     selectorsOf(command, mode).every(({ key, value }) =>
       value === null ? isSet(input[key]) : input[key] === value,
@@ -47,7 +47,7 @@ export const modeOf = (command: Declared, input: RawValues): string | undefined 
   );
 
 /** Returns the modes that use an option. */
-export function modesUsing(command: Declared, key: string): string[] {
+export function modesUsing(command: DeclaredCommand, key: string): string[] {
   const all = Object.keys(command.modes);
   const using = all.filter(
     (mode) =>
@@ -62,7 +62,11 @@ export function modesUsing(command: Declared, key: string): string[] {
  * for it if scripts may rely on it being accepted. Environment variables are not checked, because
  * they are set for all commands. If no mode matches, the command reports what is missing.
  */
-export function checkMode(command: Declared, input: RawValues, typed: readonly string[]): string[] {
+export function checkMode(
+  command: DeclaredCommand,
+  input: RawValues,
+  typed: readonly string[],
+): string[] {
   const mode = modeOf(command, input);
   if (mode === undefined) return [];
   const name = `${command.name} ${mode}`.trim();

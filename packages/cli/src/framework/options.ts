@@ -152,7 +152,7 @@ export const connectionOptions = {
 };
 
 /** The options that a mode uses if it connects to NATS. */
-export const connects = Object.keys(connectionOptions).filter(
+export const connectionOptionNames = Object.keys(connectionOptions).filter(
   (key) => !(key in commonOptions),
 ) as (keyof typeof connectionOptions)[];
 

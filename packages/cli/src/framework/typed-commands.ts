@@ -26,7 +26,10 @@ function isOnPath({ PATH = '', npm_command }: Terminal['environment']): boolean 
 }
 
 /** Returns the text that replaces `cairn` in a command that the user runs in `directory`. */
-export function startOf(environment: Terminal['environment'], directory = process.cwd()): string {
+export function commandPrefixOf(
+  environment: Terminal['environment'],
+  directory = process.cwd(),
+): string {
   // Without a PATH, the CLI was not started from a user's shell.
   if (environment.PATH === undefined || isOnPath(environment)) return 'cairn';
   const near = relative(directory, cairnExecutable);
@@ -39,12 +42,12 @@ const needsNoCluster = (command: string): boolean =>
   (/^cairn verify .*--(proof|evidence|genesis|data)\b/.test(command) &&
     !/ (-c|--receipt) /.test(command));
 
-type Reader = Pick<Terminal, 'environment' | 'directory'>;
+type ShellContext = Pick<Terminal, 'environment' | 'directory'>;
 
 /** Returns one command line, `cairn ...`, in the form in which the user can run it. */
-export function typedCommand({ environment, directory }: Reader, command: string): string {
+export function typedCommand({ environment, directory }: ShellContext, command: string): string {
   if (!command.startsWith('cairn ')) return command;
-  const typed = `${startOf(environment)}${command.slice('cairn'.length)}`;
+  const typed = `${commandPrefixOf(environment)}${command.slice('cairn'.length)}`;
   // Without the user's --dir, the command would operate on another cluster.
   if (directory === undefined || / --dir\b/.test(command) || needsNoCluster(command)) return typed;
   const [invocation, ...redirection] = typed.split(' > ');
@@ -52,7 +55,7 @@ export function typedCommand({ environment, directory }: Reader, command: string
 }
 
 /** Returns `typedCommand` in quotation marks, for use within a sentence. */
-export const quotedCommand = (reader: Reader, command: string): string =>
+export const quotedCommand = (reader: ShellContext, command: string): string =>
   `"${typedCommand(reader, command)}"`;
 
 const QUOTED_COMMAND = /(?<=")cairn (?=-*[a-z])[^"\p{Cc}]+|(?<=`)cairn (?=-*[a-z])[^`\p{Cc}]+/gu;
@@ -62,5 +65,5 @@ const QUOTED_COMMAND = /(?<=")cairn (?=-*[a-z])[^"\p{Cc}]+|(?<=`)cairn (?=-*[a-z
  * packages and from orderers, which cannot know how the user starts the CLI. Do not use this on
  * results, which can contain user data: compose those with `quotedCommand`.
  */
-export const withTypedCommands = (reader: Reader, message: string): string =>
+export const withTypedCommands = (reader: ShellContext, message: string): string =>
   message.replace(QUOTED_COMMAND, (command) => typedCommand(reader, command));

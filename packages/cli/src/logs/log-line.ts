@@ -48,7 +48,7 @@ function textOf(value: unknown): string {
 }
 
 /** Merges logs by time. A line without a timestamp stays with the line before it. */
-export function merged(logs: readonly (readonly string[])[]): string[] {
+export function mergeLogs(logs: readonly (readonly string[])[]): string[] {
   const lines = logs.flatMap((log) => {
     let timeMs = 0;
     return log.map((line) => {

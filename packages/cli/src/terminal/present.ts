@@ -25,13 +25,13 @@ export function columns(rows: readonly (readonly string[])[], width?: number): s
   const lines = rows.map((row) => {
     const before = row.slice(0, -1).map(padded).join('');
     const indent = ' '.repeat(widthOf(before));
-    const last = width === undefined ? row.at(-1)! : wrapped(row.at(-1)!, width - indent.length);
+    const last = width === undefined ? row.at(-1)! : wrapText(row.at(-1)!, width - indent.length);
     return `${before}${last.replaceAll('\n', `\n${indent}`)}`.trimEnd();
   });
   return lines.join('\n');
 }
 
-const wrapped = (text: string, width: number): string =>
+const wrapText = (text: string, width: number): string =>
   text.replace(new RegExp(`(.{1,${width}})(?: |$)`, 'g'), '$1\n').trimEnd();
 
 /** Formats rows of a name and a value, with the names dimmed. */

@@ -56,24 +56,27 @@ const CLEAR = '\u001b[H\u001b[J';
  * marker consists of four-digit numbers, so that functions that measure text width still recognize
  * the code.
  */
-const MARK = Array.from({ length: 4 }, () => `${randomInt(1000, 10_000)};`).join('');
-const marked = new RegExp(`(\\u001b\\[)${MARK}(\\d+m)`, 'g');
+const COLOR_MARKER = Array.from({ length: 4 }, () => `${randomInt(1000, 10_000)};`).join('');
+const markedColorPattern = new RegExp(`(\\u001b\\[)${COLOR_MARKER}(\\d+m)`, 'g');
 
 /** Colors text. The terminal strips the color if the output does not support it. */
 export function paint(style: Style, text: string): string {
-  const codes = styleText(style, '|', { validateStream: false }).replaceAll('[', `[${MARK}`);
+  const codes = styleText(style, '|', { validateStream: false }).replaceAll(
+    '[',
+    `[${COLOR_MARKER}`,
+  );
   return codes.replace('|', () => text);
 }
 
 export const warningLine = (message: string): string => paint('yellow', `! ${message}`);
 
-export const withoutColor = (text: string): string => text.replace(marked, '');
+export const withoutColor = (text: string): string => text.replace(markedColorPattern, '');
 
 /** Matches control characters other than tab and line feed, and bidirectional text controls. */
 const UNSAFE = String.raw`[\u0000-\u0008\u000b-\u001f\u007f-\u009f\u200e\u200f\u2028-\u202e\u2066-\u2069]`;
-const unsafe = new RegExp(`(?!\\u001b\\[${MARK}\\d+m)${UNSAFE}`, 'g');
+const unsafePattern = new RegExp(`(?!\\u001b\\[${COLOR_MARKER}\\d+m)${UNSAFE}`, 'g');
 
-const escaped = (character: string): string =>
+const escapeCharacter = (character: string): string =>
   `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
 
 function wantsColor({ stdout, env }: Streams): boolean {
@@ -87,7 +90,8 @@ export function terminalOn(
 ): Terminal {
   const { stdout, stderr, env } = streams;
   const color = wantsColor(streams) ? '$1$2' : '';
-  const printable = (text: string): string => text.replace(unsafe, escaped).replace(marked, color);
+  const printable = (text: string): string =>
+    text.replace(unsafePattern, escapeCharacter).replace(markedColorPattern, color);
   const congested = new Set<Streams['stderr']>();
   const write = (stream: Streams['stderr'], chunk: string | Uint8Array): void => {
     if (!stream.write(chunk)) congested.add(stream);

@@ -16,7 +16,7 @@ import {
 import { formatCount } from '@cairn/toolkit';
 import { CairnError } from '@cairn/transport';
 import { statusOf, statusView } from '../commands/status.ts';
-import { addressLines, fact } from '../commands/up.ts';
+import { addressLines, formatFact } from '../commands/up.ts';
 import { type CommandSession, type Session, shellWord } from '../framework/command.ts';
 import { quotedCommand, typedCommand } from '../framework/typed-commands.ts';
 import { blockView } from '../terminal/present.ts';
@@ -38,7 +38,7 @@ const channelOf = ({ channels }: ClusterFile): string =>
   channels.includes('mychannel') ? 'mychannel' : (channels[0] ?? 'mychannel');
 
 /** Errors from a channel whose settings forbid the tour's writes. The tour continues anyway. */
-const CLOSED = ['NOT_SIGNED', 'NOT_A_WRITER', 'FROZEN'];
+const WRITE_DENIED_CODES = ['NOT_SIGNED', 'NOT_A_WRITER', 'FROZEN'];
 
 /** Orders the input and returns the newest block that contains a part of it. */
 async function orderInput(session: Session, channel: ChannelClient): Promise<BlockName> {
@@ -60,7 +60,7 @@ async function orderInput(session: Session, channel: ChannelClient): Promise<Blo
       bar.update(++done);
     }
   } catch (error) {
-    if (!(error instanceof CairnError && CLOSED.includes(error.code))) throw error;
+    if (!(error instanceof CairnError && WRITE_DENIED_CODES.includes(error.code))) throw error;
     bar.stop();
     terminal.print(`  ${paint('yellow', '!')} Nothing was ordered. ${error.message}`);
     return 'newest';
@@ -104,10 +104,10 @@ function showNext({ clusterDir, terminal }: CommandSession, channel: string, lea
 }
 
 /** Runs the whole tour on a running cluster. */
-export const walk = (session: CommandSession): Promise<void> =>
-  withClusterUser(session.clusterDir, clientName, (connection) => walkOn(connection, session));
+export const runTour = (session: CommandSession): Promise<void> =>
+  withClusterUser(session.clusterDir, clientName, (connection) => runTourOn(connection, session));
 
-async function walkOn(connection: Connection, session: CommandSession): Promise<void> {
+async function runTourOn(connection: Connection, session: CommandSession): Promise<void> {
   const { clusterDir, client } = connection;
   const cluster = requireClusterFile(clusterDir);
   const { terminal } = session;
@@ -127,7 +127,10 @@ async function walkOn(connection: Connection, session: CommandSession): Promise<
   const status = await statusOf(connection);
   terminal.print(indented(statusView(status)));
   heading(session, 'Addresses and files');
-  const addresses = [...addressLines(clusterDir, cluster), fact('logs', clusterDir.logsDirectory)];
+  const addresses = [
+    ...addressLines(clusterDir, cluster),
+    formatFact('logs', clusterDir.logsDirectory),
+  ];
   terminal.print(indented(addresses.join('\n')));
   heading(session, 'Try next, in another terminal');
   const leader = status.channels.find((each) => each.channel === channel)?.leader;

@@ -82,7 +82,7 @@ export function membersResult(
  * Reports each orderer on which the channel has stopped, even if its blocks are valid. A full disk
  * is not reported, because it says nothing about the blocks.
  */
-function stoppedOn(replies: readonly InfoAnswer[]): Finding[] {
+function findStoppedMembers(replies: readonly InfoAnswer[]): Finding[] {
   return replies.flatMap(({ orderer, info: { state, problem } }) =>
     state === 'stopped' && problem !== null && problem.code !== 'DISK_FULL'
       ? [{ member: orderer, number: null, message: `${problem.code}: ${problem.message}` }]
@@ -120,7 +120,7 @@ export async function verifyMembers(
   const audit = await withProgress(terminal, `verifying ${channel}`, height, (progress) =>
     auditMembers(unverified, members, progress, newest, { signal, note }),
   );
-  const findings = [...stoppedOn(answers), ...others, ...audit.findings];
+  const findings = [...findStoppedMembers(answers), ...others, ...audit.findings];
   // Reuse the light client from before the audit, so that it detects if the orderers switched to a
   // different history during the audit.
   const certificate = await certificateOf(light);

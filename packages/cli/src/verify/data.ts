@@ -38,7 +38,10 @@ export interface DataFinding extends Fault {
   readonly channel: string | null;
 }
 
-type Stored<Type extends StoreFinding['type']> = Extract<StoreFinding, { readonly type: Type }>;
+type StoreFindingOf<Type extends StoreFinding['type']> = Extract<
+  StoreFinding,
+  { readonly type: Type }
+>;
 
 /** The verification state of one channel. Nothing after the first bad block is checked. */
 class StoredChannelAuditor {
@@ -46,7 +49,7 @@ class StoredChannelAuditor {
   verified = 0;
   pruned = 0;
   readonly chain = new ChainAuditor(null);
-  readonly #channel: Stored<'channel'>['channel'];
+  readonly #channel: StoreFindingOf<'channel'>['channel'];
   readonly #frontier = new Frontier();
   readonly #tree: TreeStore;
   /** Each root is compared when it completes, so that memory does not grow with the chain. */
@@ -54,7 +57,7 @@ class StoredChannelAuditor {
   /** The config blocks that change the set of voters, by number. */
   readonly #voterChanges = new Map<number, { hash: Hash; before: readonly Node[] }>();
 
-  constructor(disk: Disk, { channel, view }: Stored<'channel'>) {
+  constructor(disk: Disk, { channel, view }: StoreFindingOf<'channel'>) {
     this.#channel = channel;
     // Only roots are read, and they do not depend on which blocks are committed or pruned.
     this.#tree = new TreeStore(disk, { ...channel, committed: 0, kept: 0 });
@@ -68,7 +71,7 @@ class StoredChannelAuditor {
   }
 
   /** Checks the next block. Returns null if it is valid or the chain is already broken. */
-  checkBlock({ bytes, hash }: Stored<'block'>, verifying: Crypto): string | null {
+  checkBlock({ bytes, hash }: StoreFindingOf<'block'>, verifying: Crypto): string | null {
     const fault = this.chain.append(verifying, bytes);
     if (!this.chain.isIntact) return fault;
     this.#recordNewest();
@@ -83,7 +86,7 @@ class StoredChannelAuditor {
    * Skips a pruned block. The next stored block must link to its hash. Config blocks are never
    * pruned, so the configuration stays known.
    */
-  skipPruned({ number, hash }: Stored<'elsewhere'>): void {
+  skipPruned({ number, hash }: StoreFindingOf<'elsewhere'>): void {
     if (this.chain.state === null || !this.chain.isIntact) return;
     this.chain.skipTo(number, hash);
     this.#recordNewest();
@@ -104,13 +107,13 @@ class StoredChannelAuditor {
     this.#voterChanges.set(number, { hash, before });
   }
 
-  checkRoot({ level, index }: Stored<'subtree'>): string | null {
+  checkRoot({ level, index }: StoreFindingOf<'subtree'>): string | null {
     if (!this.#wrongRoots.has(`${level}/${index}`)) return null;
     const width = TILE_WIDTH ** level;
     return `the stored root of blocks ${index * width} to ${(index + 1) * width - 1} is wrong`;
   }
 
-  checkHandover({ number, text }: Stored<'handover'>): string | null {
+  checkHandover({ number, text }: StoreFindingOf<'handover'>): string | null {
     if (number >= this.verified) return null;
     const change = this.#voterChanges.get(number);
     const fault =

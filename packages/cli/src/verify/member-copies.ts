@@ -29,7 +29,7 @@ export interface Row {
   readonly copies: readonly Copy[];
 }
 
-export interface Patience extends PollOptions {
+export interface RetryOptions extends PollOptions {
   readonly retryForMs?: number;
   /** Tells the user why the audit has paused or continued. */
   readonly note?: (message: string) => void;
@@ -68,12 +68,12 @@ export class CopyReader {
   /** The number of blocks to read, which is the height of the highest member at the start. */
   readonly height: number;
   readonly #channel: ChannelClient;
-  readonly #patience: Patience;
+  readonly #patience: RetryOptions;
   /** The members that are being retried, so that each outage is noted once. */
   readonly #awaited = new Set<string>();
   #members: readonly MemberHeight[];
 
-  constructor(channel: ChannelClient, members: readonly MemberHeight[], patience: Patience) {
+  constructor(channel: ChannelClient, members: readonly MemberHeight[], patience: RetryOptions) {
     this.height = Math.max(0, ...members.map(({ height }) => height));
     this.#channel = channel;
     this.#members = members;

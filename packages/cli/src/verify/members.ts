@@ -10,7 +10,7 @@ import type { ChannelClient, InfoReply } from '@cairn/client';
 import { type ChainState, toHex, verifyNext } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import type { Fault } from './faults.ts';
-import { CopyReader, type MemberHeight, type Patience, type Row } from './member-copies.ts';
+import { CopyReader, type MemberHeight, type RetryOptions, type Row } from './member-copies.ts';
 import { SignatureLookahead } from './signature-lookahead.ts';
 
 export interface Finding extends Fault {
@@ -113,7 +113,7 @@ export async function auditMembers(
   members: readonly MemberHeight[],
   progress: (verified: number, height: number) => void,
   certified: CertifiedBlock | null = null,
-  patience: Patience = {},
+  patience: RetryOptions = {},
 ): Promise<MembersAudit> {
   const reader = new CopyReader(channel, members, patience);
   const findings: Finding[] = [];

@@ -31,7 +31,7 @@ export interface ProofInput extends TrustInput {
 }
 
 /** The channel name comes from an untrusted proof, so it is echoed only if it is shell-safe. */
-function genesisMissing(proof: string, directory: string): CommandError {
+function genesisMissingError(proof: string, directory: string): CommandError {
   const [, channel = 'CHANNEL'] = /^cairn\/([\w.-]+)\/[0-9a-f]{64}$/m.exec(proof) ?? [];
   const { file, command } = genesisSourceOf(directory, channel);
   const source = command === null ? '' : `; create that file with "${command}"`;
@@ -41,7 +41,7 @@ function genesisMissing(proof: string, directory: string): CommandError {
 }
 
 /** Adds advice to a verification error if different input files could resolve it. */
-function explained(
+function withAdvice(
   error: unknown,
   path: string,
   proof: string,
@@ -88,7 +88,7 @@ export function verifyProofFile(path: string, input: ProofInput): Result {
   const { genesis, signatures, witnesses = [], policy } = input;
   requireKind(path, 'proof');
   const proof = readTextOrFail(path);
-  if (genesis === undefined) throw genesisMissing(proof, input.dir);
+  if (genesis === undefined) throw genesisMissingError(proof, input.dir);
   const state = stateIn(input.state);
   const options = { genesis: readGenesis(genesis).bytes, witnesses, crypto: nodeCrypto };
   const given = {
@@ -100,7 +100,7 @@ export function verifyProofFile(path: string, input: ProofInput): Result {
   try {
     found = verifyProof(proof, { ...options, ...given });
   } catch (error) {
-    throw explained(error, path, proof, input);
+    throw withAdvice(error, path, proof, input);
   }
   const { id, index, block, channel } = found;
   const payload = Buffer.from(found.payload).toString('base64');

@@ -18,7 +18,7 @@ import { checkEmbeddedProof, OTHER_HISTORY } from './proof.ts';
  * there is no such recovery, in which case block `number` was never discarded. A receipt for a
  * discarded block was valid when it was issued.
  */
-export async function recoveryBelow(
+export async function findRecoveryUpTo(
   reader: Pick<ChannelClient, 'block'>,
   number: number,
 ): Promise<number | null> {
@@ -75,7 +75,8 @@ export async function verifyReceipt(
   return await withConnection(input, session, async ({ client }) => {
     const reader = client.channel(channel, { channelId, ...(genesis && { genesis }) });
     const block = await blockOrNull(reader, number);
-    const recovery = block?.hash === receipt.blockHash ? null : await recoveryBelow(reader, number);
+    const recovery =
+      block?.hash === receipt.blockHash ? null : await findRecoveryUpTo(reader, number);
     if (recovery !== null) {
       const message = `Block ${number} of the receipt of ${id} is lost: after a recovery, ${channel} continued from block ${recovery} and discarded the blocks from that number on. The receipt may have been valid until then. To order the transaction again, submit it with the same id: if it is in another block, it is not ordered twice.`;
       return { json: { receipt, valid: false, recovery }, failure: verificationFailed(message) };

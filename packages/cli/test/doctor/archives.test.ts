@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { createServer as createSecureServer } from 'node:https';
-import { clauseOf } from '@cairn/platform';
+import { describeCause } from '@cairn/platform';
 import { makeAuthority } from '@cairn/test/support/authority';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { listenOnLoopback } from '@cairn/test/support/listen';
@@ -28,7 +28,9 @@ test.each([
       keep: undefined,
     };
     const [ofStatus, ...others] = await unreportedArchiveFindings([config], []);
-    expect(ofStatus?.message).toContain(`${config.archive[0]} cannot be read: ${clauseOf(cause)}`);
+    expect(ofStatus?.message).toContain(
+      `${config.archive[0]} cannot be read: ${describeCause(cause)}`,
+    );
     expect(others).toEqual([]);
     expect((await probeArchives(config)).findings).toEqual([ofStatus]);
   },

@@ -4,7 +4,11 @@ import { cairnExecutable } from '@cairn/cluster';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { expect, test } from 'vitest';
 import { shellWord } from '../../src/framework/command.ts';
-import { startOf, typedCommand, withTypedCommands } from '../../src/framework/typed-commands.ts';
+import {
+  commandPrefixOf,
+  typedCommand,
+  withTypedCommands,
+} from '../../src/framework/typed-commands.ts';
 
 function folderWith(link: string, target: string): string {
   const folder = realpathSync(temporaryFolder());
@@ -19,28 +23,30 @@ test('a suggested command invokes cairn in a way that works for this user', () =
   const elsewhere = realpathSync(temporaryFolder());
   const withCommand = folderWith('cairn', cairnExecutable);
   const withAnother = folderWith('cairn', process.execPath);
-  expect(startOf({ PATH: `/none:${withCommand}` }, elsewhere)).toBe('cairn');
-  expect(startOf({ PATH: withAnother }, elsewhere)).toBe(`node ${shellWord(cairnExecutable)}`);
+  expect(commandPrefixOf({ PATH: `/none:${withCommand}` }, elsewhere)).toBe('cairn');
+  expect(commandPrefixOf({ PATH: withAnother }, elsewhere)).toBe(
+    `node ${shellWord(cairnExecutable)}`,
+  );
 
   const project = folderWith('node_modules/@cairn/cli', cliPackage);
-  expect(startOf({ PATH: '/none' }, project)).toBe(`node ${shellWord(cairnExecutable)}`);
+  expect(commandPrefixOf({ PATH: '/none' }, project)).toBe(`node ${shellWord(cairnExecutable)}`);
 });
 
 test("entries that npm adds to PATH do not count as the user's PATH", () => {
   const elsewhere = realpathSync(temporaryFolder());
   const project = folderWith('node_modules/.bin/cairn', cairnExecutable);
   const PATH = join(project, 'node_modules', '.bin');
-  expect(startOf({ PATH, npm_command: 'exec' }, elsewhere)).toBe(
+  expect(commandPrefixOf({ PATH, npm_command: 'exec' }, elsewhere)).toBe(
     `node ${shellWord(cairnExecutable)}`,
   );
-  expect(startOf({ PATH }, elsewhere)).toBe('cairn');
+  expect(commandPrefixOf({ PATH }, elsewhere)).toBe('cairn');
 });
 
 test('only quoted commands are rewritten in a message', () => {
   const terminal = { environment: { PATH: '/none' } };
   const text = (start: string) =>
     `Run "${start} up" or \`${start} --help\`. cairn is down. line 3: cairn status\n  cairn/mychannel`;
-  const start = startOf(terminal.environment);
+  const start = commandPrefixOf(terminal.environment);
   expect(start).not.toBe('cairn');
   expect(withTypedCommands(terminal, text('cairn'))).toBe(text(start));
   expect(typedCommand(terminal, 'cairn status')).toBe(`${start} status`);

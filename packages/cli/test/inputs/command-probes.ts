@@ -9,7 +9,7 @@
 import { recordingTerminal } from '@cairn/test/support/session';
 import { parseCommandLine } from '../../src/framework/command-line.ts';
 import { labelOf, modesUsing, selectorsOf } from '../../src/framework/modes.ts';
-import { connects } from '../../src/framework/options.ts';
+import { connectionOptionNames } from '../../src/framework/options.ts';
 import { type Command, commands, type Option } from '../../src/index.ts';
 
 export type Evidence =
@@ -449,7 +449,7 @@ export function evidenceOf(
   const own = evidence[`${name} ${label}`];
   if (own !== undefined) return own;
   if (selectorsOf(command, mode).some(({ key }) => key === option.key)) return inBaseline;
-  const isShared = connects.some((key) => key === option.key) && option.key !== 'nkey';
+  const isShared = connectionOptionNames.some((key) => key === option.key) && option.key !== 'nkey';
   if (isShared && used.some(({ key }) => key === 'nkey')) {
     return (evidence[`config print ${label}`] ?? evidence[`status ${label}`]) && { via: '--nkey' };
   }

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { expect, test } from 'vitest';
 import { LogFile } from '../../src/logs/log-file.ts';
-import { merged, prettyLine } from '../../src/logs/log-line.ts';
+import { mergeLogs, prettyLine } from '../../src/logs/log-line.ts';
 import { withoutColor } from '../../src/terminal/terminal.ts';
 
 test('tail also reads the previous log file, and follow continues across a rotation', () => {
@@ -38,7 +38,7 @@ test('long lines and many lines are found across chunk boundaries', () => {
 
 test('logs are merged by time, and a line without a timestamp stays after the line that preceded it', () => {
   const at = (time: number, msg: string) => JSON.stringify({ level: 30, time, msg });
-  expect(merged([[at(1, 'a'), '  at stack', at(5, 'b')], [at(3, 'c')]])).toEqual([
+  expect(mergeLogs([[at(1, 'a'), '  at stack', at(5, 'b')], [at(3, 'c')]])).toEqual([
     ...[at(1, 'a'), '  at stack', at(3, 'c'), at(5, 'b')],
   ]);
 });

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { exitCodes } from '@cairn/platform';
-import { drawDirectory, renumberData } from '@cairn/store';
+import { deriveDirectoryId, renumberData } from '@cairn/store';
 import { recordingTerminal, run } from '@cairn/test/support/session';
 import { expect, test } from 'vitest';
 import { Deployment } from './deployment.ts';
@@ -174,7 +174,7 @@ test('a channel with one voter gets no advice to wait, or to rename directories'
   expect(text).not.toContain('Wait');
 
   it.host.kill('orderer1');
-  await renumberData(it.directory().data('orderer1'), drawDirectory(randomBytes(8)));
+  await renumberData(it.directory().data('orderer1'), deriveDirectoryId(randomBytes(8)));
   it.startOrderer('orderer1');
   it.wait(10_000);
   const advice = await it.must('recover --all --yes');

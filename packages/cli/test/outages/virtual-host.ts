@@ -209,7 +209,7 @@ export class VirtualHost {
   storeOf(name: string): store.Store {
     const disk = new MemoryDisk({ schedule: queueMicrotask }, this.disks.get(name));
     return store.Store.open(disk, {
-      directory: () => store.drawDirectory(this.world.random.bytes(8)),
+      directory: () => store.deriveDirectoryId(this.world.random.bytes(8)),
     });
   }
 }
@@ -242,7 +242,10 @@ function replaceEnvironment(): void {
   vi.spyOn(transport, 'connectNatsBus').mockImplementation(
     async () => current.connect() as transport.PooledBus,
   );
-  vi.spyOn(transport, 'lookAtNats').mockResolvedValue({ greeting: 'INFO {}', certificate: null });
+  vi.spyOn(transport, 'probeNatsServer').mockResolvedValue({
+    greeting: 'INFO {}',
+    certificate: null,
+  });
   vi.spyOn(store, 'renumberData').mockImplementation(async (directory) => {
     const data = current.storeOf(basename(directory));
     for (const { channelId } of data.channels()) {

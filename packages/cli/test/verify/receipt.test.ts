@@ -2,7 +2,7 @@
 import type { VerifiedBlock } from '@cairn/client';
 import { ModelChannel } from '@cairn/test/support/model-channel';
 import { expect, test } from 'vitest';
-import { recoveryBelow } from '../../src/verify/receipt.ts';
+import { findRecoveryUpTo } from '../../src/verify/receipt.ts';
 
 const readerOf = ({ blocks }: ModelChannel) => ({
   block: async (wanted: number | string) => {
@@ -14,13 +14,13 @@ const readerOf = ({ blocks }: ModelChannel) => ({
 test('a block that a recovery may have lost is distinguished from one that never existed', async () => {
   const channel = new ModelChannel();
   channel.grow(5);
-  expect(await recoveryBelow(readerOf(channel), 3)).toBeNull();
-  expect(await recoveryBelow(readerOf(channel), 1_000)).toBeNull();
+  expect(await findRecoveryUpTo(readerOf(channel), 3)).toBeNull();
+  expect(await findRecoveryUpTo(readerOf(channel), 1_000)).toBeNull();
   const recovery = channel.blocks.length;
   channel.recover(1);
   channel.grow(3);
   for (const lost of [recovery, recovery + 2, 1_000]) {
-    expect(await recoveryBelow(readerOf(channel), lost)).toBe(recovery);
+    expect(await findRecoveryUpTo(readerOf(channel), lost)).toBe(recovery);
   }
-  expect(await recoveryBelow(readerOf(channel), recovery - 1)).toBeNull();
+  expect(await findRecoveryUpTo(readerOf(channel), recovery - 1)).toBeNull();
 });

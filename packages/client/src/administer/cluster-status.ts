@@ -4,7 +4,6 @@
  * stopped. `cairn status --json` and `GET /v1/cluster` return the result. Unknown numbers are null.
  */
 import {
-  BEHIND_MAX,
   CLOCK_OFF_MS_MAX,
   type ConsentState,
   type DiskOutlook,
@@ -13,6 +12,7 @@ import {
   type InfoVoter,
   medianClock,
   type NetworkView,
+  NORMAL_LAG_MAX,
   type RaftState,
   spanText,
   withoutSecrets,
@@ -315,9 +315,9 @@ type Summary = Omit<ChannelStatus, 'problems'>;
  * Possible problems in display order. Each maps to a message if the problem is present, and
  * otherwise to false.
  */
-type Table = { readonly [Code in ProblemCode]?: string | false | undefined };
+type ProblemTable = { readonly [Code in ProblemCode]?: string | false | undefined };
 
-const found = (table: Table): Problem[] =>
+const problemsIn = (table: ProblemTable): Problem[] =>
   Object.entries(table).flatMap(([code, message]) =>
     message ? [{ code: code as ProblemCode, message }] : [],
   );
@@ -328,7 +328,7 @@ const withdrawnMessage = (name: string, channel: string): string =>
 /** Orderers without the channel prove nothing about the orderers that did not answer. */
 function noReplyProblems({ channel, without = [], consent, namesakes }: ChannelAnswers): Problem[] {
   const withdrawn = without.find((name) => consent?.get(name) === 'withdrawn');
-  return found({
+  return problemsIn({
     NO_CONSENT: withdrawn && withdrawnMessage(withdrawn, channel),
     NOT_FOUNDED:
       namesakes === undefined &&
@@ -342,7 +342,7 @@ function noReplyProblems({ channel, without = [], consent, namesakes }: ChannelA
 }
 
 const namesakeProblems = ({ channel, answers, namesakes = [] }: ChannelAnswers): Problem[] =>
-  found({
+  problemsIn({
     CHANNEL_ID_DIFFERS:
       namesakes.length > 0
         ? `Another ledger named ${channel} runs on ${namesakes.join(', ')}. Requests that reach it fail with CHANNEL_MISMATCH, or use the wrong ledger if they carry no channel id.`
@@ -363,19 +363,19 @@ function problemsOf(
     ...majorityProblems(summary, voters),
     ...summary.members.flatMap((member) => problemsOfMember(member, summary, voters)),
     ...summary.members.flatMap(({ name, leaving }) =>
-      found({
+      problemsIn({
         MEMBER_LEAVING:
           leaving &&
           `${name} was removed, but still votes and can lead until the new voters have joined and caught up.`,
       }),
     ),
-    ...apartProblems(voters, answers),
+    ...nonParticipantProblems(voters, answers),
     ...routeProblems(answers),
     ...certificationProblems(summary, answers),
     ...answers.flatMap(({ orderer, info: { staying } }) =>
-      found({ OLD_BLOCKS_STAY: staying && `${orderer} cannot prune old blocks: ${staying}` }),
+      problemsIn({ OLD_BLOCKS_STAY: staying && `${orderer} cannot prune old blocks: ${staying}` }),
     ),
-    ...found({
+    ...problemsIn({
       CHANNEL_REMOVED:
         answers.some(({ info }) => info.removed) &&
         `${channel} was removed and does not accept transactions: repeat "cairn channel remove -c ${channel}" to delete its blocks.`,
@@ -399,7 +399,7 @@ function problemsOfOrderer({ orderer, info }: InfoAnswer): Problem[] {
   const hasStopped = info.state === 'stopped';
   const effect = hasStopped ? '. The orderer does not participate until then' : '';
   const stopped = `${orderer} has stopped ${info.channel} (${code}): ${message}`;
-  return found({
+  return problemsIn({
     CHANNEL_FORKED:
       code === 'CHANNEL_FORKED' && `${info.channel} has forked on ${orderer}: ${message}`,
     DISK_FULL:
@@ -434,7 +434,7 @@ function majorityProblems(summary: Summary, all: readonly Voter[]): Problem[] {
     const remedy = `If their data directories are just not mounted, mount them and restart these orderers. Otherwise, run "cairn recover -c ${channel}" to continue with the data on the remaining orderers.`;
     return [{ code: 'MAJORITY_LOST', message: `${what} ${remedy}` }];
   }
-  return found({
+  return problemsIn({
     NO_LEADER:
       leader === null &&
       `${channel} has no leader now: nothing is ordered until one is elected. ${up < quorum ? 'Acknowledged transactions are safe if the voters that do not answer still have their data.' : 'Acknowledged transactions are safe.'}`,
@@ -455,7 +455,7 @@ function problemsOfMember(
     leader === null
       ? 'mount or restore its data directory. A channel with a leader would send it the blocks.'
       : 'it receives them from the other members.';
-  return found({
+  return problemsIn({
     MEMBER_DOWN:
       state === 'down' && `${name} does not answer: it is down, or disconnected from NATS.`,
     NO_CONSENT:
@@ -469,13 +469,16 @@ function problemsOfMember(
       `${name} has no vote yet: it gets one when it has received all blocks. Do not stop another orderer until then.`,
     MEMBER_LAGS:
       lag !== null &&
-      lag > BEHIND_MAX &&
+      lag > NORMAL_LAG_MAX &&
       `${name} is ${lag} blocks behind: it cannot replace a failed member until it has caught up.`,
   }).slice(0, 1);
 }
 
 /** Reports orderers that are running but not participating, possibly due to a release mismatch. */
-function apartProblems(voters: readonly Voter[], answers: readonly InfoAnswer[]): Problem[] {
+function nonParticipantProblems(
+  voters: readonly Voter[],
+  answers: readonly InfoAnswer[],
+): Problem[] {
   const unread = answers.flatMap(({ orderer, info }) =>
     (info.unread ?? []).map(({ name, message }) => ({ names: [orderer, name], message })),
   );
@@ -483,7 +486,7 @@ function apartProblems(voters: readonly Voter[], answers: readonly InfoAnswer[])
   return [
     ...unread.map(({ message }) => ({ code: 'RELEASES_APART' as const, message })),
     ...voters.flatMap(({ name, part }) =>
-      found({
+      problemsIn({
         MEMBER_APART:
           part === 'apart' &&
           !isExplained(name) &&
@@ -494,7 +497,7 @@ function apartProblems(voters: readonly Voter[], answers: readonly InfoAnswer[])
 }
 
 /** Members exchange a message every second or two. */
-const HEARD_SECONDS_MAX = 2;
+const HEALTHY_SILENCE_SECONDS_MAX = 2;
 const SILENT_SECONDS_MIN = 6;
 
 /**
@@ -506,14 +509,16 @@ function routeProblems(answers: readonly InfoAnswer[]): Problem[] {
   const isSilent = (peer: string, at: string) =>
     (views.get(at)?.get(peer) ?? 0) >= SILENT_SECONDS_MIN;
   const isHeard = (peer: string) =>
-    [...views.values()].some((view) => (view?.get(peer) ?? Infinity) <= HEARD_SECONDS_MAX);
+    [...views.values()].some(
+      (view) => (view?.get(peer) ?? Infinity) <= HEALTHY_SILENCE_SECONDS_MAX,
+    );
   const caveat = (peer: string) =>
     views.has(peer)
       ? ''
       : ` ${peer} only appears to be down, because this report was made through a server that cannot reach it. Use another server to see its state and the leader.`;
   return [...views].flatMap(([name, view]) =>
     [...(view?.keys() ?? [])].flatMap((peer) =>
-      found({
+      problemsIn({
         ROUTE_DOWN:
           isSilent(peer, name) &&
           (views.get(peer)?.has(name) ? name < peer && isSilent(name, peer) : isHeard(peer)) &&
@@ -533,7 +538,7 @@ function certificationProblems(
 ): Problem[] {
   const info = answers.find(({ orderer }) => orderer === leader)?.info;
   return [
-    ...found({ NOT_CERTIFIED: info?.uncertified?.message }),
+    ...problemsIn({ NOT_CERTIFIED: info?.uncertified?.message }),
     ...(info?.unproved ?? []).map(({ block, voters }): Problem => {
       const needed = Math.floor(voters.length / 2) + 1;
       const what = `Block ${block} changed the voters of ${channel}, and no member can prove the change. Verifying a proof therefore requires a trusted state; the genesis block is not enough.`;
@@ -552,14 +557,14 @@ function timeProblems({ channel, answers, ownClockMs }: ChannelAnswers): Problem
   const wrong = answers.flatMap(({ orderer, clockMs = rightMs }) => {
     const offMs = clockMs - rightMs;
     const side = offMs > 0 ? 'ahead' : 'behind';
-    return found({
+    return problemsIn({
       CLOCK_OFF:
         Math.abs(offMs) > CLOCK_OFF_MS_MAX &&
         `The clock of ${orderer} is ${spanText(offMs)} ${side}.`,
     });
   });
   return [
-    ...found({
+    ...problemsIn({
       TIME_AHEAD:
         aheadMs > CLOCK_OFF_MS_MAX &&
         `The timestamps of ${channel} are ${spanText(aheadMs)} ahead: its blocks repeat the newest timestamp until the real time has passed it. Ordering continues.`,

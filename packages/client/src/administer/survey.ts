@@ -59,7 +59,7 @@ const DUPLICATE_NAME_REQUESTS = 10;
 const ROUNDS_MAX = 4;
 /** Enough to hide a long round trip, and few enough that queueing is not taken for silence. */
 const CHANNELS_IN_FLIGHT = 64;
-const NOTHING = new Uint8Array(0);
+const EMPTY_PAYLOAD = new Uint8Array(0);
 
 /** One orderer's reply, `overdue` after a timeout, or null if it is absent. */
 type InfoResult = Omit<InfoAnswer, 'orderer'> | 'NOT_FOUNDED' | ConsentState | 'overdue' | null;
@@ -81,7 +81,7 @@ export async function surveyCluster(
   // With a known channel, the known orderers are asked by name anyway.
   const found = await discover(ports, known.channels.length === 0 ? known.orderers : []);
   const places = found.filter(({ channel }) => channel !== undefined);
-  const twice = runningTwice(found);
+  const twice = findDuplicateNames(found);
   const permitted = await queryPermitted(ports, channelsOf(found, known.channels), (channel) =>
     surveyChannel(ports, channel, [...known.orderers, ...orderersOf(found, channel)], twice),
   );
@@ -228,7 +228,7 @@ const orderersOf = (found: readonly DiscoveredService[], channel?: string): stri
  * Finds orderer names that several processes use. Each process advertises exactly one service
  * without a channel, so counting those services counts the processes.
  */
-function runningTwice(found: readonly DiscoveredService[]): readonly string[] {
+function findDuplicateNames(found: readonly DiscoveredService[]): readonly string[] {
   const processes = orderersOf(found);
   return [...new Set(processes.filter((name, at) => processes.indexOf(name) !== at))].sort();
 }
@@ -248,7 +248,7 @@ async function requestInfo(
   subject: string,
   headers?: HeaderRecord,
 ): Promise<InfoResult> {
-  const outcome = await requestOnce(subject, NOTHING, ports, headers);
+  const outcome = await requestOnce(subject, EMPTY_PAYLOAD, ports, headers);
   if (outcome.kind === 'timeout') return 'overdue';
   if (outcome.kind !== 'reply') return null;
   const { message } = outcome;

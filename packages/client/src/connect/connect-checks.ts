@@ -1,5 +1,5 @@
 /** Validates the options of `connect`. Error messages never include secrets. */
-import { type Check, type Checks, duration, having, text } from '../checks.ts';
+import { type Check, type Checks, createMethodCheck, duration, text } from '../checks.ts';
 import type { ConnectOptions } from '../options.ts';
 import { loginInText } from './login.ts';
 
@@ -56,7 +56,7 @@ export const connectChecks: Checks<ConnectOptions> = {
   inboxPrefix: text,
   prefix: text,
   name: text,
-  crypto: having('sha256', 'an implementation of Crypto'),
+  crypto: createMethodCheck('sha256', 'an implementation of Crypto'),
   tls: tlsFiles,
   connectTimeoutMs: duration,
 };

@@ -37,7 +37,7 @@ export class Connection {
   }
 
   /** The error message while disconnected. It includes the cause, such as a revoked login. */
-  get whyNot(): string {
+  get disconnectReason(): string {
     const cause = this.#bus.problem ?? 'Check the server.';
     return `There is no connection to NATS. ${cause} The client reconnects automatically.`;
   }

@@ -94,8 +94,8 @@ export function findTarget(
 
   const address =
     find('servers', options.servers?.toString()) ??
-    found(context?.servers() ?? null, contextFrom) ??
-    found(local?.nats ?? null, `the local cluster in ${folder}`);
+    resolvedSettingOf(context?.servers() ?? null, contextFrom) ??
+    resolvedSettingOf(local?.nats ?? null, `the local cluster in ${folder}`);
   if (address === null && options.directory === undefined) requireNoFolder(environment);
   const servers = (address?.text ?? SERVER_DEFAULT).split(',').map(copiedAddress);
   const wrong = servers.find((server) => !isServerAddress(server));
@@ -145,7 +145,7 @@ interface ResolvedSetting {
   readonly from: string | null;
 }
 
-const found = (text: string | null, from: string): ResolvedSetting | null =>
+const resolvedSettingOf = (text: string | null, from: string): ResolvedSetting | null =>
   text === null ? null : { text, from };
 
 /** Throws if CAIRN_DIR is set, because the default address would reach a different cluster. */
@@ -156,14 +156,17 @@ function requireNoFolder(environment: Environment): void {
   throw cairnError('NO_NATS', { message });
 }
 
-type Find = (option: keyof typeof targetVariables, given?: string) => ResolvedSetting | null;
+type SettingFinder = (
+  option: keyof typeof targetVariables,
+  given?: string,
+) => ResolvedSetting | null;
 
 /**
  * The CLI copies environment variables into options, so an option that equals its variable is
  * attributed to the variable.
  */
 const finderIn =
-  (environment: Environment): Find =>
+  (environment: Environment): SettingFinder =>
   (option, given) => {
     const name = targetVariables[option].find(
       (each) => variableIn(environment, each) !== undefined,
@@ -179,7 +182,11 @@ function loginOf(context: NatsContext | null, from: string): Login | null {
   return login && { ...login, from };
 }
 
-function loginIn(given: Credentials | undefined, find: Find, names: OptionNames): Login | null {
+function loginIn(
+  given: Credentials | undefined,
+  find: SettingFinder,
+  names: OptionNames,
+): Login | null {
   if (typeof given === 'object') {
     const text = 'nkeySeed' in given ? given.nkeySeed : given.credsFile;
     return loginAsText(loginInText(text) ?? { kind: 'none' });
@@ -209,7 +216,7 @@ function loginInClusterDirectory(
   throw invalid(`There is no user "${user}" in ${folder}. Add it with "cairn user add ${user}".`);
 }
 
-const tlsIn = (find: Find): NatsTls | undefined =>
+const tlsIn = (find: SettingFinder): NatsTls | undefined =>
   tlsWith({
     caFile: find('caFile')?.text,
     certFile: find('certFile')?.text,

@@ -1,7 +1,14 @@
 /** Checks the arguments of `update`, and converts a decision to the items of an atomic batch. */
 import { asBytes } from '@cairn/ledger';
 import { BATCH_TRANSACTIONS_MAX, cairnError, type Receipt } from '@cairn/transport';
-import { checkOptions, kindOf, malformed, must, readChecks, writeChecks } from '../checks.ts';
+import {
+  checkOptions,
+  createCheck,
+  kindOf,
+  malformed,
+  readChecks,
+  writeChecks,
+} from '../checks.ts';
 import type { SubmitOptions } from '../options.ts';
 import { type CheckedItem, checkItem } from '../submit/atomic.ts';
 import { checkKeyName } from './versions.ts';
@@ -34,7 +41,7 @@ export interface UpdateReceipt extends Receipt {
   readonly payload: Uint8Array;
 }
 
-const list = must(Array.isArray, 'an array');
+const list = createCheck(Array.isArray, 'an array');
 const updateChecks = { id: () => null, keys: list, author: writeChecks.author, ...readChecks };
 const decisionChecks = { payload: () => null, append: list };
 

@@ -13,8 +13,8 @@ import {
   type Checks,
   checkOptions,
   checkRange,
+  createCheck,
   malformed,
-  must,
   readChecks,
   time,
   writeChecks,
@@ -24,7 +24,7 @@ import { type CommittedTransaction, createLookup } from '../read/lookup.ts';
 import type { ChannelReader } from '../read/reader.ts';
 import { Deadline } from '../request/deadline.ts';
 import type { RequestPorts } from '../request/retry.ts';
-import { endingOnReturn } from '../request/signals.ts';
+import { abortOnReturn } from '../request/signals.ts';
 import type { ChannelWriter } from '../submit/writer.ts';
 import { type KeyEntry, KeyHistory, readNewest } from './key-history.ts';
 import { checkKeyName, eventIdIn, isOutage, requireEventId, versionCheck } from './versions.ts';
@@ -54,7 +54,7 @@ export interface HistoryOptions extends ReadOptions {
 
 const appendChecks: Checks<AppendOptions> = { after: versionCheck, ...writeChecks };
 
-const positive = must((value) => isCount(value) && value > 0, 'a positive whole number');
+const positive = createCheck((value) => isCount(value) && value > 0, 'a positive whole number');
 
 const historyChecks: Checks<HistoryOptions> = {
   after: versionCheck,
@@ -155,7 +155,7 @@ export class ChannelKey {
     const [since, until] = [blockTimeOf(options.since), blockTimeOf(options.until)];
     const query = { key: this.name, after, before, since, until, reverse, limit };
     const { reader } = this.#openLedger();
-    return endingOnReturn(options.signal, (signal) =>
+    return abortOnReturn(options.signal, (signal) =>
       new KeyHistory(reader, Deadline.perStep(this.#ports, { timeoutMs, signal })).read(query),
     );
   }

@@ -34,7 +34,7 @@ import type { RequestPorts } from '../request/retry.ts';
 import { untilDoneOrAborted } from '../request/signals.ts';
 import { type CheckedItem, checkFrameSize, frameBytesOf } from '../submit/atomic.ts';
 import { frameLimits } from '../submit/request.ts';
-import { timed } from '../submit/timed-receipt.ts';
+import { withBlockTime } from '../submit/timed-receipt.ts';
 import type { ChannelWriter } from '../submit/writer.ts';
 import { decideItems } from './decision.ts';
 import { remainingMsOf, type UpdateCall } from './update-call.ts';
@@ -59,7 +59,7 @@ export interface UpdateQueue {
   readonly reads: UpdateReads;
 }
 
-interface Decided {
+interface DecidedCall {
   readonly call: UpdateCall;
   readonly items: readonly CheckedItem[];
 }
@@ -114,12 +114,12 @@ export class UpdateBatch {
   }
 
   /** Decides the oldest calls that fit in one request. Each sees the decisions before it. */
-  async #decide(): Promise<Decided[]> {
+  async #decide(): Promise<DecidedCall[]> {
     const { pin, ports, writer } = this.#queue.ledger;
     const limits = frameLimits(ports.bus.payloadBytesMax);
     const committed = newestVersionsOf(this.#calls);
     const newest = new Map(committed);
-    const decided: Decided[] = [];
+    const decided: DecidedCall[] = [];
     let [count, bytes] = [0, 0];
     for (const call of this.#calls) {
       if (decided.length >= this.#queue.callsMax) break;
@@ -144,7 +144,7 @@ export class UpdateBatch {
     return decided;
   }
 
-  async #commit(decided: readonly Decided[]): Promise<void> {
+  async #commit(decided: readonly DecidedCall[]): Promise<void> {
     const all = decided.flatMap(({ items }) => items);
     const queue = this.#queue;
     const { ports, writer } = queue.ledger;
@@ -164,7 +164,7 @@ export class UpdateBatch {
     queue.reads.invalidate(this.#calls, written);
   }
 
-  async #recover(decided: readonly Decided[], error: unknown): Promise<void> {
+  async #recover(decided: readonly DecidedCall[], error: unknown): Promise<void> {
     const owners = decided.flatMap(({ call, items }) => items.map(() => call));
     const rejected = error instanceof CairnError ? error.refusal.error : undefined;
     const culprit = owners[rejected?.item ?? -1];
@@ -183,7 +183,7 @@ export class UpdateBatch {
     }
   }
 
-  async #resolveConflicts(decided: readonly Decided[], error: CairnError): Promise<void> {
+  async #resolveConflicts(decided: readonly DecidedCall[], error: CairnError): Promise<void> {
     const taken = new Set(error.conflicts.map(({ id }) => id));
     const repeated = decided.map(({ call }) => call).filter(({ id }) => taken.has(id));
     this.#settleFromLedger(repeated, cairnError('NO_ANSWER', {}, error));
@@ -224,7 +224,7 @@ export class UpdateBatch {
         const { id, block, index, blockHash, timestampMs, payload } = found;
         const ledger = { channel: pin.channel, channelId: pin.channelId! };
         const place = { id, block, index, blockHash, timestampMs };
-        const receipt = timed({ status: 200, ...ledger, ...place, duplicate: true });
+        const receipt = withBlockTime({ status: 200, ...ledger, ...place, duplicate: true });
         call.resolve(Object.assign(receipt, { payload }));
       }, call.reject);
     }

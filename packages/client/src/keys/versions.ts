@@ -1,11 +1,11 @@
 /** The rules for key names, versions and events, which appends and atomic batches share. */
 import { asBytes, isReservedId, KEY_PATTERN, utf8, VERSION_MAX } from '@cairn/ledger';
 import { CairnError, cairnError, isCount } from '@cairn/transport';
-import { kindOf, malformed, must } from '../checks.ts';
+import { createCheck, kindOf, malformed } from '../checks.ts';
 import { jsonOf } from '../payload.ts';
 import { checkSubmission } from '../submit/transactions.ts';
 
-export const versionCheck = must(
+export const versionCheck = createCheck(
   (value) => isCount(value) && value < VERSION_MAX,
   `a version: a whole number from 0 to ${VERSION_MAX - 1}`,
 );

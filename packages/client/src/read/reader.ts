@@ -40,7 +40,7 @@ import { READ_WAIT_MS } from '../limits.ts';
 import type { BlockOptions } from '../options.ts';
 import { type ChannelPin, pinHeaders } from '../pin.ts';
 import { Deadline } from '../request/deadline.ts';
-import { HINT, probe } from '../request/discovery.ts';
+import { probe, STALE_READ_HEADERS } from '../request/discovery.ts';
 import { notServed } from '../request/presence.ts';
 import { type ReadKind, ReadRoute } from '../request/read-route.ts';
 import { ReadWindow } from '../request/read-window.ts';
@@ -72,10 +72,10 @@ import { asBuffer, createVerifiedBlock, type VerifiedBlock } from './verified-bl
  * A partitioned orderer reports no leader even if the channel has one. The channel is assumed to
  * have no leader only after this many such replies.
  */
-const LEADERLESS_MAX = 2;
+const NO_LEADER_REPLIES_MAX = 2;
 
 /** The time that an orderer gets to reply, beyond any wait that the request allows. */
-const REPLY_MS = 1_000;
+const REPLY_TIMEOUT_MS = 1_000;
 
 /** With these prefixes, `fetch` on a named orderer gives the answer of the shared subject. */
 const DETOUR_PREFIXES: Partial<Record<ReadKind, Uint8Array>> = {
@@ -108,13 +108,13 @@ export interface ReaderOptions {
 
 type Source = Pick<ChannelRequest<unknown>, 'subject' | 'unserved' | 'isNamed'>;
 
-const NOTHING = new Uint8Array(0);
+const EMPTY_PAYLOAD = new Uint8Array(0);
 
 /**
  * An orderer can reply that it does not have a block that is known to exist. After this many such
  * replies, the reader checks whether `cairn recover` discarded the block.
  */
-const BEHIND_MAX = 3;
+const LAGGING_REPLIES_MAX = 3;
 
 export class ChannelReader {
   readonly verifier: ChannelVerifier;
@@ -203,10 +203,10 @@ export class ChannelReader {
       if (isDetour && !isFromLeader(info)) throw cairnError('NOT_LEADER');
       if (info.leader !== null) return presentInfo(info, pin, receiptHeight);
       // Without a leader the height may be stale. The caller can tell from `leader` being null.
-      if (leaderless.push(info) === LEADERLESS_MAX) return info;
+      if (leaderless.push(info) === NO_LEADER_REPLIES_MAX) return info;
       throw cairnError('NO_LEADER', { channel: pin.channel });
     });
-    const request = { payload: NOTHING, read, detour: this.#detour('info'), onRetry };
+    const request = { payload: EMPTY_PAYLOAD, read, detour: this.#detour('info'), onRetry };
     try {
       return await this.#request(this.#source('info', orderer), request, deadline);
     } catch (error) {
@@ -233,7 +233,7 @@ export class ChannelReader {
       const why = `The newest block of ${channel} is unknown because no leader is reachable. Retry, or read blocks by number: at least ${info.height} exist.`;
       throw cairnError('NO_LEADER', { channel, message: why });
     });
-    const request = { payload: NOTHING, read, detour: this.#detour('info') };
+    const request = { payload: EMPTY_PAYLOAD, read, detour: this.#detour('info') };
     return this.#request(this.#source('info'), request, deadline);
   }
 
@@ -273,7 +273,7 @@ export class ChannelReader {
         return read(message, isDetour);
       } catch (error) {
         // If `followRecovery` finds a fork, the next call that verifies a block reports the fork.
-        if (hasCode(error, 'NO_ANSWER') && ++behind === BEHIND_MAX) {
+        if (hasCode(error, 'NO_ANSWER') && ++behind === LAGGING_REPLIES_MAX) {
           this.certified.followRecovery().catch(() => {});
         }
         throw error;
@@ -319,7 +319,7 @@ export class ChannelReader {
       return asBuffer(payload);
     };
     // For a proof, the orderer waits twice: for the block, and then for its certification.
-    const resendMs = isKnown === true || waitMs === 0 ? undefined : 2 * (waitMs + REPLY_MS);
+    const resendMs = isKnown === true || waitMs === 0 ? undefined : 2 * (waitMs + REPLY_TIMEOUT_MS);
     const detour = this.#detour(options.detour ?? null);
     const retries = { resendMs, retryForMs, finalCode, isKnown, detour };
     const request = { payload: utf8(text), headers, read, ...retries };
@@ -349,7 +349,7 @@ export class ChannelReader {
   async leaderTimeMs(deadline: Deadline): Promise<number | null> {
     const { leader } = await this.#confirmedInfo(deadline);
     const read = (message: BusMessage) => Number(message.header(headerNames.timeMs));
-    const request = { payload: NOTHING, headers: HINT, read, retryForMs: 0 };
+    const request = { payload: EMPTY_PAYLOAD, headers: STALE_READ_HEADERS, read, retryForMs: 0 };
     const timeMs = await this.#request(this.#source('info', leader!), request, deadline).catch(
       () => null,
     );
@@ -417,7 +417,7 @@ export class ChannelReader {
     };
     const isPresent = typeof name === 'number' && (isKnown || this.certified.height.covers(name));
     // The reply may take longer if the orderer has to wait for a future block.
-    const resendMs = typeof name === 'number' && !isPresent ? waitMs + REPLY_MS : undefined;
+    const resendMs = typeof name === 'number' && !isPresent ? waitMs + REPLY_TIMEOUT_MS : undefined;
     const detour = this.#detour(resendMs === undefined ? kindOfFetch(name) : null);
     const request = { payload: utf8(String(name)), headers, read, isKnown, resendMs, detour };
     return this.#request(source, request, deadline);
@@ -449,7 +449,7 @@ export class ChannelReader {
   ): Promise<T> {
     const { pin } = this.#options;
     if (source.isNamed === true) {
-      const resendMs = request.resendMs ?? READ_WAIT_MS + REPLY_MS;
+      const resendMs = request.resendMs ?? READ_WAIT_MS + REPLY_TIMEOUT_MS;
       return requestWithRetries(
         this.#ports,
         { pin, ...source, ...request, resendMs, detour: undefined },
@@ -480,7 +480,7 @@ export class ChannelReader {
       if (infoReplyShape.accepts(info)) this.#noteLeader(info);
     };
     budget.after(channel, 0, () => {
-      probe(bus, subjects.info(channel), 2 * REPLY_MS, onOutcome, HINT);
+      probe(bus, subjects.info(channel), 2 * REPLY_TIMEOUT_MS, onOutcome, STALE_READ_HEADERS);
       sent();
     });
   }

@@ -49,10 +49,10 @@ const DENIAL_CHECK_MS = 500;
 const DENIAL_WAIT_MS = 2_000;
 /** Every orderer replies on this subject, regardless of its channels. */
 export const PING = `$SRV.PING.${serviceName}`;
-const NOTHING = new Uint8Array(0);
+const EMPTY_PAYLOAD = new Uint8Array(0);
 
 /** Makes an orderer answer `info` from its own state, without a quorum check. */
-export const HINT: HeaderRecord = { [headerNames.waitMs]: '0' };
+export const STALE_READ_HEADERS: HeaderRecord = { [headerNames.waitMs]: '0' };
 
 /** Sends an empty request immediately. */
 export function probe(
@@ -62,7 +62,7 @@ export function probe(
   done: (outcome: RequestOutcome) => void,
   headers: HeaderRecord = {},
 ): Cancellable {
-  const request = bus.request(subject, NOTHING, { timeoutMs, headers }, done);
+  const request = bus.request(subject, EMPTY_PAYLOAD, { timeoutMs, headers }, done);
   bus.flush();
   return request;
 }
@@ -150,7 +150,7 @@ function collectReplies(
     finishUnlessHeard(Math.max(quietMs, missing.size > 0 ? EXPECTED_QUIET_MS : 0));
   });
   finishUnlessHeard(FIRST_REPLY_MS);
-  bus.publish(PING, NOTHING, { reply: inbox });
+  bus.publish(PING, EMPTY_PAYLOAD, { reply: inbox });
   bus.flush();
 }
 

@@ -10,7 +10,7 @@
 import type { Cancellable } from '@cairn/platform/clock';
 import { type Rejection, type RequestOutcome, rejection, type Subjects } from '@cairn/transport';
 import type { ChannelPin } from '../pin.ts';
-import { type DiscoveryPorts, HINT, joinDiscovery, probe } from './discovery.ts';
+import { type DiscoveryPorts, joinDiscovery, probe, STALE_READ_HEADERS } from './discovery.ts';
 
 /** Only "no responders" is evidence, and NATS reports that within one round trip. */
 const PROBE_TIMEOUT_MS = 1_000;
@@ -34,7 +34,7 @@ export function createPresenceCheck(ports: DiscoveryPorts, subjects: Subjects, p
   };
   return (done: AbsenceCallback): void => {
     if (waiting.push(done) > 1) return;
-    probe(ports.bus, subjects.info(pin.channel), PROBE_TIMEOUT_MS, probed, HINT);
+    probe(ports.bus, subjects.info(pin.channel), PROBE_TIMEOUT_MS, probed, STALE_READ_HEADERS);
   };
 }
 

@@ -24,7 +24,7 @@ import {
   CairnError,
   type ErrorCode,
   type HeaderRecord,
-  isAbout,
+  matchesRequest,
   type Rejection,
   type RequestOutcome,
   rejection,
@@ -411,7 +411,7 @@ function classifyReply<T>(
   if (found !== null) {
     const { channel, channelId } = pin;
     const expected = { channel, channelId, ...(id !== undefined && { id }) };
-    if (isAbout(found, expected) && found.error.code !== 'BAD_REPLY') return { why: found };
+    if (matchesRequest(found, expected) && found.error.code !== 'BAD_REPLY') return { why: found };
     return { why: explainUnexpectedReply(pin, found), isUnexpected: true };
   }
   try {
@@ -425,14 +425,14 @@ function classifyReply<T>(
 function explainUnexpectedReply(pin: ChannelPin, found: Rejection): Rejection {
   const { channel, channelId, error } = found;
   if (error.code === 'BAD_REPLY') return found;
-  const isOtherLedger = channelId !== undefined && !isAbout({ channelId }, pin);
+  const isOtherLedger = channelId !== undefined && !matchesRequest({ channelId }, pin);
   return isOtherLedger && channel === pin.channel
     ? pin.mismatch(channelId).refusal
     : rejection('BAD_REPLY', { channel: pin.channel });
 }
 
-export const notConnected = ({ whyNot }: Connection): Rejection =>
-  rejection('DISCONNECTED', { message: whyNot });
+export const notConnected = ({ disconnectReason }: Connection): Rejection =>
+  rejection('DISCONNECTED', { message: disconnectReason });
 
 const flushing = new WeakSet<Bus>();
 

@@ -21,8 +21,8 @@ import { infoIn } from './replies.ts';
 const FIRST_DELAY_MS = 2_000;
 const DELAY_MS_MAX = 30_000;
 /** The wait for a reply grows with each fruitless search, because the leader may be far away. */
-const REPLY_MS = 1_000;
-const REPLY_MS_MAX = 2_000;
+const REPLY_TIMEOUT_MS = 1_000;
+const REPLY_TIMEOUT_MS_MAX = 2_000;
 /** Only the channels with the latest failures are considered. */
 const CHANNELS_MAX = 32;
 /** A load balancer may send the connection back to the server that it has just left. */
@@ -37,13 +37,13 @@ interface SearchPorts {
   readonly closed: AbortSignal;
 }
 
-interface Watched {
+interface WatchedChannel {
   readonly pin: ChannelPin;
   readonly members: Set<string>;
 }
 
 /** The leaders and members that respond through one server. */
-interface Reach {
+interface Reachability {
   leaders: number;
   members: number;
   /** Set if a channel has silent members, and no leader among the others. */
@@ -52,7 +52,7 @@ interface Reach {
 
 export class ServerSearch {
   readonly #ports: SearchPorts;
-  readonly #channels = new Map<string, Watched>();
+  readonly #channels = new Map<string, WatchedChannel>();
   /** The channels that have had failures since the last search. */
   readonly #failing = new Set<string>();
   /** Set from when a search is scheduled until it ends. */
@@ -117,13 +117,17 @@ export class ServerSearch {
     return true;
   }
 
-  async #survey(bus: Bus, channels: readonly Watched[]): Promise<Reach> {
+  async #survey(bus: Bus, channels: readonly WatchedChannel[]): Promise<Reachability> {
     const reach = { leaders: 0, members: 0, isIncomplete: false };
     await Promise.all(channels.map((channel) => this.#surveyChannel(bus, channel, reach)));
     return reach;
   }
 
-  async #surveyChannel(bus: Bus, { pin, members }: Watched, reach: Reach): Promise<void> {
+  async #surveyChannel(
+    bus: Bus,
+    { pin, members }: WatchedChannel,
+    reach: Reachability,
+  ): Promise<void> {
     const { subjects } = this.#ports;
     const queried = new Set<string>();
     let [responding, hasLeader] = [0, false];
@@ -131,7 +135,7 @@ export class ServerSearch {
       if (name !== null) queried.add(name);
       const subject =
         name === null ? subjects.info(pin.channel) : subjects.infoFrom(pin.channel, name);
-      const timeoutMs = Math.min(REPLY_MS * (this.#searches + 1), REPLY_MS_MAX);
+      const timeoutMs = Math.min(REPLY_TIMEOUT_MS * (this.#searches + 1), REPLY_TIMEOUT_MS_MAX);
       const info = await requestInfo(bus, subject, pin, timeoutMs);
       // A login that may not ask has no evidence, so it stays.
       if (info === 'denied') hasLeader = true;

@@ -41,7 +41,7 @@ export function whenClosed(closed: AbortSignal, callback: () => void): Cancellab
   };
 }
 
-const collected = new FinalizationRegistry<Cancellable>((listener) => listener.cancel());
+const listenerFinalizer = new FinalizationRegistry<Cancellable>((listener) => listener.cancel());
 
 /**
  * Like `whenClosed`, but does not keep `target` alive. An object with work in progress is reachable
@@ -58,7 +58,7 @@ export function closeWhileReachable<T extends object>(
     const reachable = reference.deref();
     if (reachable !== undefined) close(reachable);
   });
-  collected.register(target, listener);
+  listenerFinalizer.register(target, listener);
 }
 
 const listenersOf = (closed: AbortSignal): Set<CloseListener> =>
@@ -95,7 +95,7 @@ export function eitherSignal(...signals: readonly (AbortSignal | undefined)[]): 
  * call, which never settles on a quiet channel. `open` receives one signal for all causes: `return`
  * and `until` end the iteration normally, whereas `signal` and `closed` throw their reason.
  */
-export function endingOnReturn<T>(
+export function abortOnReturn<T>(
   signal: AbortSignal | undefined,
   open: (either: AbortSignal) => AsyncIterable<T>,
   { until, closed }: Partial<Record<'until' | 'closed', AbortSignal | undefined>> = {},

@@ -23,7 +23,7 @@ import { type Check, type StreamRange, streamBlocks } from './stream.ts';
 type Extent = Awaited<ReturnType<ChannelReader['extent']>>;
 
 /** The monotonic time and the known height when an iteration began. */
-interface Beginning {
+interface IterationStart {
   readonly atMs: number;
   readonly height: number;
 }
@@ -96,7 +96,7 @@ export class ChannelStreams {
   }
 
   /** Returns the number of the first block, so that the stream can resume after an interruption. */
-  async #resolveStart(range: StreamRange, known: Extent, began: Beginning): Promise<number> {
+  async #resolveStart(range: StreamRange, known: Extent, began: IterationStart): Promise<number> {
     const { from, signal } = range;
     if (from === 'oldest') return 0;
     if (from === 'newest') return (await this.#confirmHeight(range, known)) - 1;
@@ -113,7 +113,7 @@ export class ChannelStreams {
    * have a newer term, or a later time on the leader's clock. The client's clock measures only the
    * wait. In case of doubt, the stream starts early.
    */
-  async #resolveNext(range: StreamRange, known: Extent, began: Beginning): Promise<number> {
+  async #resolveNext(range: StreamRange, known: Extent, began: IterationStart): Promise<number> {
     if (known.isConfirmed && !known.wasRetried) return known.height;
     const height = await this.#confirmHeight(range, known);
     const earliest = known.isConfirmed ? Math.max(1, began.height, known.kept) : known.height;

@@ -26,7 +26,7 @@ import {
 } from '@cairn/transport';
 import { type ChannelPin, pinHeaders } from '../pin.ts';
 import { BATCH_BLOCKS_MAX, splitBatch } from '../read/block-batch.ts';
-import { HINT, probe } from '../request/discovery.ts';
+import { probe, STALE_READ_HEADERS } from '../request/discovery.ts';
 import { notConnected, type RequestPorts } from '../request/retry.ts';
 import { type ProbedStream, SenderProbes } from './sender-probes.ts';
 
@@ -81,7 +81,7 @@ export interface Consumer {
   readonly wake: (() => void) | null;
 }
 
-const NOTHING = new Uint8Array(0);
+const EMPTY_PAYLOAD = new Uint8Array(0);
 const TOO_SLOW: StreamEnd = { kind: 'end', why: null };
 
 export class Delivery {
@@ -161,7 +161,7 @@ export class Delivery {
       const why = outcome.kind === 'reply' ? rejectionIn(outcome.message) : null;
       if (why?.error.code === 'NOT_ALLOWED') this.close(why);
     };
-    probe(ports.bus, subjects.info(pin.channel), SILENCE_MS, probed, HINT);
+    probe(ports.bus, subjects.info(pin.channel), SILENCE_MS, probed, STALE_READ_HEADERS);
   }
 
   /** Ends the stream after the messages that have already arrived. */
@@ -218,7 +218,7 @@ export class Delivery {
     if (this.#end === null) this.#listen(SILENCE_MS);
     while (this.#unacknowledged.length > 0 && this.#unacknowledged[0]!.next <= this.#demanded) {
       const { reply } = this.#unacknowledged.shift()!.message;
-      if (reply !== null) bus.publish(reply, NOTHING);
+      if (reply !== null) bus.publish(reply, EMPTY_PAYLOAD);
     }
     bus.flush();
   }

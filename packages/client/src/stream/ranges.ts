@@ -13,7 +13,7 @@ import {
 import type { BlocksOptions, FollowOptions, SearchOptions, Time } from '../options.ts';
 import type { VerifiedBlock } from '../read/verified-block.ts';
 import { Deadline } from '../request/deadline.ts';
-import { endingOnReturn } from '../request/signals.ts';
+import { abortOnReturn } from '../request/signals.ts';
 import type { ChannelStreams } from './channel-streams.ts';
 import type { StreamRange } from './stream.ts';
 import { findFirstSince, streamTimeRange, type TimeRange } from './time-range.ts';
@@ -89,7 +89,7 @@ export function withSignals<T>(
   { signal, until }: Pick<BlocksOptions, 'signal' | 'until'>,
   open: (signal: AbortSignal) => AsyncIterable<T>,
 ): AsyncGenerator<T, void, undefined> {
-  return endingOnReturn(signal, open, { closed, until: isSignal(until) ? until : undefined });
+  return abortOnReturn(signal, open, { closed, until: isSignal(until) ? until : undefined });
 }
 
 export const openBlocks = (streams: ChannelStreams, range: Selection, signal: AbortSignal) =>

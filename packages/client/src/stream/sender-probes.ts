@@ -5,7 +5,7 @@
  */
 import { getOrCreate } from '@cairn/platform';
 import type { Bus, RequestOutcome } from '@cairn/transport';
-import { type DiscoveryPorts, HINT, isDenied, probe } from '../request/discovery.ts';
+import { type DiscoveryPorts, isDenied, probe, STALE_READ_HEADERS } from '../request/discovery.ts';
 
 const PROBE_SPACING_MS = 200;
 const PROBE_TIMEOUT_MS = 2_000;
@@ -49,6 +49,6 @@ export class SenderProbes {
       // Credentials that an early release generated do not permit probes.
       else if (isDenied(outcome)) this.streams.delete(stream);
     };
-    probe(this.#ports.bus, stream.subject, PROBE_TIMEOUT_MS, probed, HINT);
+    probe(this.#ports.bus, stream.subject, PROBE_TIMEOUT_MS, probed, STALE_READ_HEADERS);
   }
 }

@@ -104,7 +104,10 @@ async function waitForConnection(
     if (bus.isLoginRejected === true && !isReported) {
       isReported = true;
       progress.connected = false;
-      onConnectionChange?.(false, cairnError('NOT_AUTHENTICATED', { message: connection.whyNot }));
+      onConnectionChange?.(
+        false,
+        cairnError('NOT_AUTHENTICATED', { message: connection.disconnectReason }),
+      );
     }
     let timer: Cancellable | undefined;
     let waiting: Cancellable | undefined;

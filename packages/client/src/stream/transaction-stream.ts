@@ -7,7 +7,7 @@
  */
 import { KEY_PATTERN, parseVersionId } from '@cairn/ledger';
 import type { Clock } from '@cairn/platform/clock';
-import { type Checks, checkOptions, followChecks, must } from '../checks.ts';
+import { type Checks, checkOptions, createCheck, followChecks } from '../checks.ts';
 import type { FollowOptions, Place } from '../options.ts';
 import { type CommittedTransaction, committedAt, jsonOfCommitted } from '../read/lookup.ts';
 import type { ChannelReader } from '../read/reader.ts';
@@ -54,7 +54,7 @@ const { kind: _, ...startChecks } = followChecks;
 
 const checks: Checks<FollowTransactionsOptions> = {
   ...startChecks,
-  keyPrefix: must(
+  keyPrefix: createCheck(
     (value) => typeof value === 'string' && (value === '' || KEY_PATTERN.test(value)),
     'the beginning of a key, such as account-, without wildcards or a version',
   ),

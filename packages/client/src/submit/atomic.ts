@@ -18,7 +18,7 @@ import { checkKeyName, requireEventId, versionCheck } from '../keys/versions.ts'
 import type { AtomicOptions } from '../options.ts';
 import { bodyBytesOf } from './pending.ts';
 import type { FrameLimits } from './request.ts';
-import { timed } from './timed-receipt.ts';
+import { withBlockTime } from './timed-receipt.ts';
 import { isTransaction, transactionOf } from './transactions.ts';
 
 interface ItemContent {
@@ -60,8 +60,14 @@ const { authorship, ...callChecks } = writeChecks;
 export const atomicChecks: Checks<AtomicOptions> = callChecks;
 
 // The remaining fields are checked with the transaction, because they have specific error codes.
-const later = () => null;
-const itemChecks = { id: later, key: later, after: versionCheck, payload: later, authorship };
+const checkedLater = () => null;
+const itemChecks = {
+  id: checkedLater,
+  key: checkedLater,
+  after: versionCheck,
+  payload: checkedLater,
+  authorship,
+};
 
 /** Throws the error of the first invalid item. `isSigned` is true if the call has an author. */
 export function checkItems(
@@ -154,7 +160,7 @@ export function receiptsOf(first: Receipt, items: readonly CheckedItem[]): Atomi
   const { timestampMs } = first;
   return items.map(({ transaction: { id }, version }, at) => {
     const dated = timestampMs !== undefined && { timestampMs };
-    const receipt = timed({ ...first, id, index: first.index + at, ...dated });
+    const receipt = withBlockTime({ ...first, id, index: first.index + at, ...dated });
     return version === undefined ? receipt : Object.assign(receipt, { version });
   });
 }

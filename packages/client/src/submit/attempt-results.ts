@@ -13,10 +13,10 @@ import { utf8Decode } from '@cairn/ledger';
 import {
   type BusMessage,
   headerNames,
-  isAbout,
   isCount,
   isReceipt,
   isRejection,
+  matchesRequest,
   parseJson,
   type RangesReply,
   type Receipt,
@@ -139,7 +139,7 @@ function resultFor(pin: ChannelPin, id: string, value: unknown): AttemptResult {
   const { channel } = pin;
   if (isReceipt(value)) {
     // Check this before the channel id, because the first accepted answer pins the channel id.
-    if (!isAbout(value, { channel, channelId: null, id })) {
+    if (!matchesRequest(value, { channel, channelId: null, id })) {
       const found = `${value.id} of ${value.channel}`;
       return invalidReply(channel, `received a receipt for ${found} instead of ${id}`);
     }
@@ -149,7 +149,7 @@ function resultFor(pin: ChannelPin, id: string, value: unknown): AttemptResult {
   }
   if (!isRejection(value))
     return invalidReply(channel, 'a line is neither a receipt nor a rejection');
-  if (!isAbout(value, { channel, channelId: null, id })) {
+  if (!matchesRequest(value, { channel, channelId: null, id })) {
     return invalidReply(channel, `received a rejection that is not for ${id}`);
   }
   const result = checkRejectionChannel(pin, value);
@@ -163,7 +163,7 @@ function resultForAll(pin: ChannelPin, value: unknown): AttemptResult {
   const { channel } = pin;
   if (!isRejection(value))
     return invalidReply(channel, 'received a service error without a rejection');
-  if (!isAbout(value, { channel, channelId: null })) {
+  if (!matchesRequest(value, { channel, channelId: null })) {
     return invalidReply(channel, `received a rejection for ${value.channel}`);
   }
   const result = checkRejectionChannel(pin, value);

@@ -11,9 +11,9 @@
  */
 import type { RequestPorts } from '../request/retry.ts';
 import {
-  type Begin,
   type HasRoom,
   OrderedSubmissions,
+  type StartSubmission,
   type Submissions,
   type Submitted,
 } from './submit-many.ts';
@@ -26,7 +26,12 @@ export class AwaitableSubmissions extends OrderedSubmissions implements PromiseL
   #all: Promise<SubmittedList> | null = null;
 
   /** `input` iterates over `list`. */
-  constructor(list: readonly Submission[], input: Submissions, begin: Begin, hasRoom: HasRoom) {
+  constructor(
+    list: readonly Submission[],
+    input: Submissions,
+    begin: StartSubmission,
+    hasRoom: HasRoom,
+  ) {
     super(input, begin, hasRoom);
     this.#list = list;
   }

@@ -281,7 +281,7 @@ export class FrameSender {
 
   #parkUntilConnected(frame: Frame, open: readonly Pending[]): void {
     const channel = this.#channel;
-    const message = this.#ports.connection.whyNot;
+    const message = this.#ports.connection.disconnectReason;
     for (const pending of open) {
       pending.lastRejection = rejection('DISCONNECTED', { channel, id: pending.id, message });
       pending.isRejectionOfId = false;
@@ -306,7 +306,7 @@ export class FrameSender {
         this.#ports.connection.noteFailure(this.#needs.pin, 'NO_ANSWER');
         const pause = this.#plan(frame, outcome);
         this.#checkPresence((result) => {
-          this.#conclude(frame, open, this.#absenceFor(open, result), pause);
+          this.#conclude(frame, open, this.#resultsIfUnserved(open, result), pause);
         });
         break;
       }
@@ -331,7 +331,7 @@ export class FrameSender {
    * so an id that the application chose has an unknown outcome: an earlier submission with that id
    * may be on their disks.
    */
-  #absenceFor(open: readonly Pending[], result: Rejection): AttemptResults {
+  #resultsIfUnserved(open: readonly Pending[], result: Rejection): AttemptResults {
     if (result.error.code !== 'CHANNEL_NOT_FOUND') {
       return forAll(open, { kind: 'obstacle', rejection: result });
     }

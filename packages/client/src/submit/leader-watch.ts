@@ -18,7 +18,7 @@ import { getOrCreate } from '@cairn/platform';
 import type { Cancellable } from '@cairn/platform/clock';
 import { type BusMessage, headerNames, type RequestOutcome, type Subjects } from '@cairn/transport';
 import type { ChannelPin } from '../pin.ts';
-import { HINT } from '../request/discovery.ts';
+import { STALE_READ_HEADERS } from '../request/discovery.ts';
 import { infoIn } from '../request/replies.ts';
 import type { RequestPorts } from '../request/retry.ts';
 
@@ -209,7 +209,7 @@ export class LeaderWatch {
         : connection.afterSilence(QUERY_SILENCE_MS + roundTripMs, () =>
             this.#endQuery(query, null),
           );
-    const options = { timeoutMs: REQUEST_TIMEOUT_MS, headers: HINT };
+    const options = { timeoutMs: REQUEST_TIMEOUT_MS, headers: STALE_READ_HEADERS };
     bus.request(this.#subject, new Uint8Array(0), options, (outcome) => {
       if (outcome.kind === 'timeout' || query.hasReply) return;
       query.hasReply = true;

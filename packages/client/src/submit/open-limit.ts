@@ -32,12 +32,12 @@ const TRIAL_OUTCOMES = 3;
  */
 const EARLIER_OUTCOMES = 1;
 /** The number of latency samples between two searches for the best limit. */
-const REST_OUTCOMES = 100;
+const SAMPLES_BETWEEN_SEARCHES = 100;
 /**
  * The second search for the best limit starts sooner, because a new process speeds up as it warms
  * up.
  */
-const FIRST_REST_OUTCOMES = 16;
+const SAMPLES_AFTER_FIRST_SEARCH = 16;
 /** A latency this many times the minimum indicates queuing. */
 const QUEUING_RATIO = 1.4;
 /** Allows a short queue, so that the orderers always have work. */
@@ -52,7 +52,7 @@ export class OpenLimit {
   /** The lowest latency seen during the current search for the best limit. */
   #roundTripMs = Number.POSITIVE_INFINITY;
   #isResting = false;
-  #restOutcomes = FIRST_REST_OUTCOMES;
+  #restOutcomes = SAMPLES_AFTER_FIRST_SEARCH;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -70,26 +70,26 @@ export class OpenLimit {
    * Samples one submission at a time. Rejections and duplicates are ignored, because they do not
    * wait for replication.
    */
-  measuring(settled: () => void): (outcome: Outcome) => void {
+  sampleLatency(settled: () => void): (outcome: Outcome) => void {
     if (this.#isMeasuring) return settled;
     this.#isMeasuring = true;
     const startMs = this.#clock.monotonicMs();
     return (outcome) => {
       this.#isMeasuring = false;
       const isNew = isReceipt(outcome) && !outcome.duplicate;
-      if (isNew) this.#took(this.#clock.monotonicMs() - startMs);
+      if (isNew) this.#recordLatency(this.#clock.monotonicMs() - startMs);
       settled();
     };
   }
 
-  #took(durationMs: number): void {
+  #recordLatency(durationMs: number): void {
     this.#outcomes++;
     if (this.#outcomes <= 0) return;
     // A coarse clock can report a latency of 0, which would make the ratios undefined.
     this.#quickestMs = Math.min(Math.max(1, durationMs), this.#quickestMs);
     if (this.#outcomes < (this.#isResting ? this.#restOutcomes : TRIAL_OUTCOMES)) return;
     if (this.#isResting) {
-      this.#restOutcomes = REST_OUTCOMES;
+      this.#restOutcomes = SAMPLES_BETWEEN_SEARCHES;
       this.#roundTripMs = Number.POSITIVE_INFINITY;
       this.#set(OPEN_TRANSACTIONS_MIN, false);
     } else this.#endTrial(this.#quickestMs);

@@ -31,7 +31,7 @@ import {
   rejection,
   unknownBecauseOf,
 } from '@cairn/transport';
-import { timed } from './timed-receipt.ts';
+import { withBlockTime } from './timed-receipt.ts';
 
 /** A receipt or a rejection. With `OUTCOME_UNKNOWN`, the transaction may still be in a block. */
 export type Outcome = Receipt | Rejection;
@@ -138,7 +138,7 @@ export function outcomeFor(pending: Pending, outcome: Outcome, channelId: string
   // first attempt was sent, an earlier submission ordered the id.
   const isHere = outcome.channelId === channelId;
   const isEarlier = pending.mayBeOrdered && isHere && outcome.block < pending.heightThen;
-  return timed(isEarlier && !outcome.duplicate ? { ...outcome, duplicate: true } : outcome);
+  return withBlockTime(isEarlier && !outcome.duplicate ? { ...outcome, duplicate: true } : outcome);
 }
 
 /**

@@ -23,7 +23,7 @@ const PAUSE_MS = 5_000;
  * How long a receipt's block may remain uncertified, counted from the first checkpoint that does
  * not include the block.
  */
-const REACHED_WITHIN_MS = 30_000;
+const CERTIFICATION_TIMEOUT_MS = 30_000;
 
 interface Sample {
   readonly receipt: Receipt;
@@ -57,7 +57,7 @@ export class ReceiptAudit {
   }
 
   /** Wraps `done` to observe its outcome, unless another submission is already being observed. */
-  listening(done: (outcome: Outcome) => void): (outcome: Outcome) => void {
+  observe(done: (outcome: Outcome) => void): (outcome: Outcome) => void {
     if (this.#isListening) return done;
     this.#isListening = true;
     return (outcome) => {
@@ -110,7 +110,7 @@ export class ReceiptAudit {
     }
     const { signedAtMs } = this.#blocks.height.head!;
     const sinceMs = missedAtMs ?? signedAtMs;
-    if (signedAtMs - sinceMs < REACHED_WITHIN_MS)
+    if (signedAtMs - sinceMs < CERTIFICATION_TIMEOUT_MS)
       return { receipt, recoveries, missedAtMs: sinceMs };
     const { channel, id, block } = receipt;
     const message = `The receipt for ${id} in block ${block} of ${channel} is false: since then, its voters have certified ${height} blocks.`;

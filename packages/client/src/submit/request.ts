@@ -43,17 +43,20 @@ export function frameLimits(payloadBytesMax: number): FrameLimits {
   };
 }
 
-type Sized = Pick<Pending, 'transaction' | 'bodyBytes'>;
+type SizedTransaction = Pick<Pending, 'transaction' | 'bodyBytes'>;
 
 /**
  * Returns the number of leading positions in a frame at which a leader keeps this transaction in
  * order. It admits each part of a frame separately, as soon as the part's signatures are verified.
  */
-export const orderedPositionsMax = ({ transaction }: Sized): number =>
+export const orderedPositionsMax = ({ transaction }: SizedTransaction): number =>
   transaction.signature === undefined ? BATCH_TRANSACTIONS_MAX : VERIFY_BATCH_SIZE;
 
 /** Returns the oldest members that one frame can keep in order, and always at least one. */
-export function prefixThatFits<T extends Sized>(members: readonly T[], limits: FrameLimits): T[] {
+export function prefixThatFits<T extends SizedTransaction>(
+  members: readonly T[],
+  limits: FrameLimits,
+): T[] {
   let [bytes, countMax] = [0, limits.transactionsMax];
   const end = members.findIndex((member, at) => {
     bytes += member.bodyBytes;
@@ -63,7 +66,7 @@ export function prefixThatFits<T extends Sized>(members: readonly T[], limits: F
   return members.slice(0, end < 0 ? members.length : end);
 }
 
-export function bytesOf(members: readonly Sized[]): number {
+export function bytesOf(members: readonly SizedTransaction[]): number {
   return members.reduce((total, { bodyBytes }) => total + bodyBytes, 0);
 }
 
@@ -105,11 +108,11 @@ export function requestLimits(
 }
 
 /** The target channel. The leader rejects the request if its channel has a different id. */
-type Requested = Pick<ChannelPin, 'channel' | 'channelId'>;
+type TargetChannel = Pick<ChannelPin, 'channel' | 'channelId'>;
 
 /** Builds the request for `orderer`, or for the current leader if `orderer` is null. */
 export function requestOf(
-  { subjects, pin }: { readonly subjects: Subjects; readonly pin: Requested },
+  { subjects, pin }: { readonly subjects: Subjects; readonly pin: TargetChannel },
   members: readonly Pending[],
   { bodyBytesMax, timeoutMs, sentWithinMs }: RequestLimits,
   orderer: string | null,

@@ -22,7 +22,7 @@ import {
   pendingOf,
 } from './pending.ts';
 import { bytesOf, orderedPositionsMax, prefixThatFits } from './request.ts';
-import type { Begun } from './submit-many.ts';
+import type { StartedSubmission } from './submit-many.ts';
 import type { Submitter } from './submitter.ts';
 
 /**
@@ -46,7 +46,7 @@ export interface SequenceOptions {
   readonly stopped: () => void;
 }
 
-interface Entry extends Begun {
+interface Entry extends StartedSubmission {
   readonly transaction: Transaction;
   readonly done: (outcome: Outcome) => void;
   readonly hasNewId: boolean;
@@ -70,7 +70,7 @@ export class Sequence {
     this.#options = options;
   }
 
-  add(transaction: Transaction, hasNewId: boolean, done: Entry['done']): Begun {
+  add(transaction: Transaction, hasNewId: boolean, done: Entry['done']): StartedSubmission {
     const bodyBytes = bodyBytesOf(transaction);
     const entry = { id: transaction.id, bodyBytes, outcome: null, transaction, hasNewId, done };
     this.#entries.push(entry);

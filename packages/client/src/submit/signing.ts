@@ -60,7 +60,7 @@ export function signerOf(given: Author, crypto: Crypto): Signer {
  * Signs a transaction for the channel whose id is `channelId`, in hex. Throws `MALFORMED_REQUEST` if
  * `sign` returns no signature.
  */
-export function signed(
+export function signSubmission(
   crypto: Crypto,
   author: Signer,
   channelId: string,

@@ -23,16 +23,16 @@ export interface Submitted {
 /** The input of `submitMany`. It is read with backpressure, so it can be of any size. */
 export type Submissions = Iterable<Submission> | AsyncIterable<Submission>;
 
-export type Begun = Pick<Pending, 'outcome' | 'bodyBytes'> & { readonly id: string };
+export type StartedSubmission = Pick<Pending, 'outcome' | 'bodyBytes'> & { readonly id: string };
 
 /** Starts a submission. Calls `settled` when the outcome arrives, unless it is already known. */
-export type Begin = (submission: Submission, settled: () => void) => Begun;
+export type StartSubmission = (submission: Submission, settled: () => void) => StartedSubmission;
 
 /** Whether another submission may start, given the number and size of the open ones. */
 export type HasRoom = (open: number, openBytes: number) => boolean;
 
 /** Consumed outcomes are removed from the list in batches of this size. */
-const TAKEN_MAX = 4_000;
+const CONSUMED_ITEMS_MAX = 4_000;
 
 type Step = IteratorResult<Submitted, unknown>;
 
@@ -62,15 +62,15 @@ export function readAfter(ready: Promise<unknown>, submissions: Submissions): Su
 }
 
 export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
-  readonly #begin: Begin;
-  readonly #roomFor: HasRoom;
+  readonly #begin: StartSubmission;
+  readonly #hasCapacity: HasRoom;
   readonly #input: Iterator<Submission> | AsyncIterator<Submission>;
   readonly #settled = () => this.#serve();
   /** Submissions in input order. An item becomes null once its outcome is consumed. */
-  #begun: (Begun | null)[] = [];
+  #started: (StartedSubmission | null)[] = [];
   #head = 0;
   #openBytes = 0;
-  readonly #takers: ((step: Promise<Step>) => void)[] = [];
+  readonly #waitingReaders: ((step: Promise<Step>) => void)[] = [];
   /** Whether a call of the input's `next` is running or its promise is pending. */
   #reading = false;
   #ended = false;
@@ -82,9 +82,9 @@ export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
   onStop: () => void = () => {};
 
   /** `hasRoom` is called before each submission is read. */
-  constructor(submissions: Submissions, begin: Begin, hasRoom: HasRoom) {
+  constructor(submissions: Submissions, begin: StartSubmission, hasRoom: HasRoom) {
     this.#begin = begin;
-    this.#roomFor = hasRoom;
+    this.#hasCapacity = hasRoom;
     this.#input = iteratorOf(submissions);
   }
 
@@ -102,8 +102,8 @@ export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
   next(): Promise<Step> {
     this.#markBegun();
     const step =
-      (this.#takers.length === 0 ? this.#step() : null) ??
-      new Promise<Step>((resolve) => this.#takers.push(resolve));
+      (this.#waitingReaders.length === 0 ? this.#step() : null) ??
+      new Promise<Step>((resolve) => this.#waitingReaders.push(resolve));
     this.#read();
     return step;
   }
@@ -157,7 +157,7 @@ export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
     }
     try {
       const begun = this.#begin(result.value, this.#settled);
-      this.#begun.push(begun);
+      this.#started.push(begun);
       this.#openBytes += begun.bodyBytes;
     } catch (error) {
       this.#fail(error);
@@ -172,9 +172,9 @@ export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
   }
 
   #hasRoom(): boolean {
-    const open = this.#begun.length - this.#head;
+    const open = this.#started.length - this.#head;
     if (this.#ended || this.#openBytes >= OPEN_BYTES_MAX) return false;
-    return this.#roomFor(open, this.#openBytes);
+    return this.#hasCapacity(open, this.#openBytes);
   }
 
   /**
@@ -183,10 +183,10 @@ export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
    */
   #serve(): void {
     let served = false;
-    while (this.#takers.length > 0) {
+    while (this.#waitingReaders.length > 0) {
       const step = this.#step();
       if (step === null) break;
-      this.#takers.shift()!(step);
+      this.#waitingReaders.shift()!(step);
       served = true;
     }
     if (served) queueMicrotask(() => this.#read());
@@ -194,18 +194,18 @@ export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
 
   /** Returns the oldest submission's outcome or the end of iteration, or null if it must wait. */
   #step(): Promise<Step> | null {
-    const head = this.#begun[this.#head];
+    const head = this.#started[this.#head];
     if (head == null) return this.#ended ? this.#end() : null;
     if (head.outcome === null) return null;
     this.#forget(head);
     return Promise.resolve({ done: false, value: { id: head.id, outcome: head.outcome } });
   }
 
-  #forget(head: Begun): void {
+  #forget(head: StartedSubmission): void {
     this.#openBytes -= head.bodyBytes;
-    this.#begun[this.#head++] = null;
-    if (this.#head < TAKEN_MAX) return;
-    this.#begun = this.#begun.slice(this.#head);
+    this.#started[this.#head++] = null;
+    if (this.#head < CONSUMED_ITEMS_MAX) return;
+    this.#started = this.#started.slice(this.#head);
     this.#head = 0;
   }
 
@@ -219,7 +219,7 @@ export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
   #stop(): void {
     this.#markBegun();
     this.#failure = null;
-    this.#begun = [];
+    this.#started = [];
     this.#head = 0;
     this.endInput();
     this.onStop();

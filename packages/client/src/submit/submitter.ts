@@ -12,7 +12,6 @@ import type { RequestPorts } from '../request/retry.ts';
 import { closeWhileReachable } from '../request/signals.ts';
 import { DeadlineWatch } from './deadlines.ts';
 import { FrameSender } from './frame-sender.ts';
-import type { UnresolvedIds } from './open-ids.ts';
 import {
   isUnlimited,
   lastKnownOutcome,
@@ -25,6 +24,7 @@ import {
 } from './pending.ts';
 import type { FrameLimits } from './request.ts';
 import { SharedFlush } from './shared-flush.ts';
+import type { UnresolvedIds } from './unresolved-ids.ts';
 import { WaitingQueue } from './waiting-queue.ts';
 
 /** The limit on queued bytes, beyond which submissions are rejected with 503 `OVERLOADED`. */

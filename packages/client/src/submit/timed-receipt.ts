@@ -10,13 +10,13 @@
 import type { Receipt } from '@cairn/transport';
 
 /** Converts a receipt received from an orderer. Older orderers do not send a timestamp. */
-export function timed(receipt: Receipt): Receipt {
+export function withBlockTime(receipt: Receipt): Receipt {
   const { status, channel, channelId, id, block, index, blockHash, duplicate } = receipt;
   const { timestampMs } = receipt;
   if (timestampMs === undefined) return receipt;
   // Copy only known fields, so that the keys stay the same if a newer orderer adds more.
   const plain = { status, channel, channelId, id, block, index, blockHash, duplicate };
-  Object.defineProperty(plain, 'timestampMs', hidden(timestampMs));
+  Object.defineProperty(plain, 'timestampMs', hiddenProperty(timestampMs));
   return Object.defineProperty(plain, 'toJSON', TO_JSON);
 }
 
@@ -24,12 +24,12 @@ export function timed(receipt: Receipt): Receipt {
  * Describes a non-enumerable property. It is writable because an existing application may assign to
  * a field with the same name, and that must not throw.
  */
-const hidden = (value: unknown): PropertyDescriptor => ({
+const hiddenProperty = (value: unknown): PropertyDescriptor => ({
   value,
   writable: true,
   configurable: true,
 });
 
-const TO_JSON = hidden(function toJSON(this: Receipt): object {
+const TO_JSON = hiddenProperty(function toJSON(this: Receipt): object {
   return Object.assign({}, this, { timestampMs: this.timestampMs });
 });

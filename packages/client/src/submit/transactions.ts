@@ -156,7 +156,7 @@ const COUNTER_MAX = 0xfff;
 export class TransactionIds {
   readonly #clock: Clock;
   readonly #random: Random;
-  #drawn: Uint8Array = new Uint8Array(0);
+  #randomBytes: Uint8Array = new Uint8Array(0);
   #offset = 0;
   /** The timestamp of the last id. It never decreases, even if the clock goes backward. */
   #timeMs = 0;
@@ -168,19 +168,19 @@ export class TransactionIds {
   }
 
   next(): TxId {
-    if (this.#offset === this.#drawn.length) {
-      this.#drawn = this.#random.bytes(RANDOM_BYTES * IDS_PER_BATCH);
+    if (this.#offset === this.#randomBytes.length) {
+      this.#randomBytes = this.#random.bytes(RANDOM_BYTES * IDS_PER_BATCH);
       this.#offset = 0;
     }
     const start = this.#offset;
     this.#offset += RANDOM_BYTES;
     this.#count(Math.floor(this.#clock.wallMs()), start);
-    return txIdUuidV7(this.#timeMs, this.#drawn, start);
+    return txIdUuidV7(this.#timeMs, this.#randomBytes, start);
   }
 
   /** Advances the timestamp and counter, and writes the counter over the first 12 random bits. */
   #count(nowMs: number, start: number): void {
-    const drawn = this.#drawn;
+    const drawn = this.#randomBytes;
     if (nowMs > this.#timeMs) {
       this.#timeMs = nowMs;
       // Start each millisecond at a random value in the lower half of the range, so that the
@@ -200,7 +200,7 @@ export class TransactionIds {
 /**
  * Matches hashed ids. Input that looks like a hashed id is hashed too, so that ids never collide.
  */
-const HASHED = /^sha256-[\w-]{43}$/;
+const HASHED_ID_PATTERN = /^sha256-[\w-]{43}$/;
 
 /**
  * Derives a transaction id from any string, such as an invoice number with spaces, a path or a URL.
@@ -211,6 +211,6 @@ const HASHED = /^sha256-[\w-]{43}$/;
  * await payments.submit('pay 5', { id: transactionIdOf('Invoice 17 / Müller') });
  */
 export function transactionIdOf(text: string): string {
-  const isId = !(checkClientTxId(text) instanceof LedgerError) && !HASHED.test(text);
+  const isId = !(checkClientTxId(text) instanceof LedgerError) && !HASHED_ID_PATTERN.test(text);
   return isId ? text : `sha256-${createHash('sha256').update(text).digest('base64url')}`;
 }

@@ -19,7 +19,12 @@
  * A submission is "in doubt" if one of its earlier attempts may be in a block. `pending.ts` decides
  * the outcome of a submission whose deadline has passed.
  */
-import { isLastingCode, type LastingCode, type Receipt, type Rejection } from '@cairn/transport';
+import {
+  isPermanentCode,
+  type PermanentCode,
+  type Receipt,
+  type Rejection,
+} from '@cairn/transport';
 
 export type AttemptResult =
   | { readonly kind: 'receipt'; readonly receipt: Receipt }
@@ -50,7 +55,8 @@ export function verdictOf(result: AttemptResult, isAmbiguous: boolean): Verdict 
   if (rejection.error.retryable) {
     return { kind: 'again', rejection, isAmbiguous, isOfId: kind === 'rejection' };
   }
-  return isAmbiguous && !(isLastingCode(rejection.error.code) && isConclusive[rejection.error.code])
+  return isAmbiguous &&
+    !(isPermanentCode(rejection.error.code) && isConclusive[rejection.error.code])
     ? { kind: 'unknown', rejection }
     : { kind: 'settled', outcome: rejection };
 }
@@ -67,7 +73,7 @@ export function resultOfRejection(rejection: Rejection): AttemptResult {
  * Whether a rejection proves that earlier attempts are not in a block either. Most do not, because
  * a leader with different settings or a different release may have accepted the transaction.
  */
-const isConclusive: Readonly<Record<LastingCode, boolean>> = {
+const isConclusive: Readonly<Record<PermanentCode, boolean>> = {
   ID_CONFLICT: true,
   /**
    * One of the batch's ids was committed outside this batch, so no attempt can commit the whole

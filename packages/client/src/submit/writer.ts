@@ -38,7 +38,6 @@ import {
   receiptsOf,
 } from './atomic.ts';
 import { AwaitableSubmissions, warnIfUnread } from './awaited.ts';
-import type { UnresolvedIds } from './open-ids.ts';
 import { OpenLimit } from './open-limit.ts';
 import {
   bodyBytesOf,
@@ -52,12 +51,12 @@ import { withProof, withProofs } from './proof-of-receipt.ts';
 import type { ReceiptAudit } from './receipt-audit.ts';
 import { frameLimits } from './request.ts';
 import { Sequence } from './sequence.ts';
-import { signed, signerOf } from './signing.ts';
+import { signerOf, signSubmission } from './signing.ts';
 import {
-  type Begun,
   type HasRoom,
   OrderedSubmissions,
   readAfter,
+  type StartedSubmission,
   type Submissions,
   type Submitted,
 } from './submit-many.ts';
@@ -68,6 +67,7 @@ import {
   type TransactionIds,
   transactionOf,
 } from './transactions.ts';
+import type { UnresolvedIds } from './unresolved-ids.ts';
 
 export interface WriterOptions extends ReaderOptions {
   /** Signs submissions that do not specify an author. If null, they are not signed. */
@@ -223,16 +223,16 @@ export class ChannelWriter {
             stopped: () => isList(submissions) || submitted.endInput(),
           })
         : null;
-    const begin = (submission: Submission, settled: () => void): Begun => {
+    const begin = (submission: Submission, settled: () => void): StartedSubmission => {
       const plain = transactionOf(channel, submission, freshId, author !== null);
       if (!isTransaction(plain)) return { id: plain.id ?? '', bodyBytes: 0, outcome: plain };
       const isReady = author === null || plain.signature !== undefined;
-      const transaction = isReady ? plain : signed(crypto, author, channelId!, plain);
+      const transaction = isReady ? plain : signSubmission(crypto, author, channelId!, plain);
       const hasNewId = submission.id === undefined;
       if (sequence !== null) {
-        return sequence.add(transaction, hasNewId, this.#audit.listening(settled));
+        return sequence.add(transaction, hasNewId, this.#audit.observe(settled));
       }
-      const done = this.#audit.listening(limit.measuring(settled));
+      const done = this.#audit.observe(limit.sampleLatency(settled));
       const deadlineMs = clock.monotonicMs() + timeoutMs;
       const pending = pendingOf(transaction, deadlineMs, done, { headers, hasNewId });
       this.#submitter.add(pending);
@@ -259,7 +259,7 @@ export class ChannelWriter {
   async #sign(transaction: Transaction, author: Signer, deadline: Deadline) {
     const { pin, crypto } = this.#options;
     const channelId = pin.channelId ?? (await this.#reader.info(deadline)).channelId;
-    return signed(crypto, author, channelId, transaction);
+    return signSubmission(crypto, author, channelId, transaction);
   }
 
   #authorOf({ author, authorship }: SubmitOptions): Signer | null {

@@ -72,7 +72,7 @@ export interface TransactionPlace {
 
 const NO_WAIT: TreeReadOptions = { waitMs: 0, finalCode: 'NOT_CERTIFIED' };
 /** If a recovery replaced the tree, no orderer has its tiles, and longer retries only delay. */
-const BRIEFLY: TreeReadOptions = { ...NO_WAIT, retryForMs: 1_500 };
+const BRIEF_RETRY: TreeReadOptions = { ...NO_WAIT, retryForMs: 1_500 };
 
 const RECOVERY_WAIT_MS = 4_000;
 const RECOVERY_POLL_MS = 500;
@@ -208,7 +208,7 @@ export class CertifiedBlocks {
     return this.#genesis;
   }
 
-  #fetch(request: string, deadline = this.#shared, options = BRIEFLY): Promise<Uint8Array> {
+  #fetch(request: string, deadline = this.#shared, options = BRIEF_RETRY): Promise<Uint8Array> {
     // A majority has signed this tree, so an orderer that is missing one of the tree's tiles is
     // lagging.
     const isKnown = request.startsWith('tile');
@@ -218,7 +218,7 @@ export class CertifiedBlocks {
   /** A tile never changes, so concurrent reads share their first request for it. */
   readonly #fetchSharedTile = (path: string): Promise<Uint8Array> =>
     getOrCreate(this.#tileFetches, path, () => {
-      const fetching = this.#fetch(path, this.#shared, { ...BRIEFLY, detour: 'tile' });
+      const fetching = this.#fetch(path, this.#shared, { ...BRIEF_RETRY, detour: 'tile' });
       return fetching.finally(() => this.#tileFetches.delete(path));
     });
 

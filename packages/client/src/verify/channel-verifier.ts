@@ -90,7 +90,7 @@ export class ChannelVerifier {
     };
     const fetchHistory: FetchHistory = async (number, from) => {
       const blocks = await options.fetchHistory(number, from);
-      await Promise.all(checkTogether(blocks, (block) => this.#isCertifiedInTurn(block)));
+      await Promise.all(checkConcurrently(blocks, (block) => this.#checkWithinWindow(block)));
       return blocks;
     };
     this.signatures = new BlockVerifier({ ...options, fetch }, fetchHistory);
@@ -136,7 +136,7 @@ export class ChannelVerifier {
     const isSameBlock = ({ head }: T, at: number): boolean =>
       at > 0 && equalBytes(excerpts[at - 1]!.head.hash, head.hash);
     const heads = excerpts.map(({ head }) => head);
-    const checks = checkTogether(heads, (head) => this.#isCertified(head, deadline));
+    const checks = checkConcurrently(heads, (head) => this.#isCertified(head, deadline));
     const certified = await Promise.all(checks);
     for (const [at, excerpt] of excerpts.entries()) {
       await signatures.verifyExcerpt(excerpt, certified[at]! || isSameBlock(excerpt, at));
@@ -190,7 +190,7 @@ export class ChannelVerifier {
   }
 
   /** The timeout of the check starts only when the window admits it. */
-  async #isCertifiedInTurn(block: WalkedBlock): Promise<boolean> {
+  async #checkWithinWindow(block: WalkedBlock): Promise<boolean> {
     const { clock } = this.#options;
     const slot = { send: null, isInFlight: false };
     await new Promise<void>((resolve) => this.#historyWindow.enter(slot, resolve));
@@ -221,7 +221,7 @@ export class ChannelVerifier {
  * because each tile takes a round trip. A check waits for the one before it in its tile, or for the
  * first, so that it can reuse tiles. A certified block vouches for the previous hash in its header.
  */
-function checkTogether(
+function checkConcurrently(
   blocks: readonly WalkedBlock[],
   isCertified: (block: WalkedBlock) => Promise<boolean>,
 ): Promise<boolean>[] {

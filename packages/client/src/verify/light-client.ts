@@ -243,7 +243,7 @@ export class LightClient {
   }
 
   async #follow(maxAgeMs: number): Promise<CertifiedHead> {
-    const known = this.#known();
+    const known = this.#latestCheckpoint();
     const { checkpoint, consistency } = await this.#tree.update(known.size);
     if (checkpoint.size < known.size) return await this.#rejectSmaller(checkpoint, known);
     const certified = await this.#certify(checkpoint);
@@ -278,7 +278,7 @@ export class LightClient {
    * Returns the latest verified checkpoint. Before the first update, it covers only the genesis
    * block.
    */
-  #known(): SignedCheckpoint {
+  #latestCheckpoint(): SignedCheckpoint {
     const { checkpoint, trust } = this.#state;
     if (checkpoint !== null) return checkpoint;
     const root = blockLeaf(this.#crypto, this.#genesis.channelId);

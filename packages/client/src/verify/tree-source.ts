@@ -56,7 +56,7 @@ export type LightFetch = (request: string) => Promise<Uint8Array | null>;
 /**
  * The root of a prefix of the tree, and the consistency proof from that prefix to the whole tree.
  */
-export interface Beginning {
+export interface TreePrefix {
   readonly root: Uint8Array;
   readonly proof: readonly Hash[];
 }
@@ -159,7 +159,10 @@ export class TreeSource {
    * Returns the prefix of `oldSize` blocks, or null if the tiles do not lead to the checkpoint's
    * root.
    */
-  async beginning(oldSize: number, { size, root: newRoot }: Checkpoint): Promise<Beginning | null> {
+  async beginning(
+    oldSize: number,
+    { size, root: newRoot }: Checkpoint,
+  ): Promise<TreePrefix | null> {
     const { crypto } = this;
     const found = await this.compute(size, (read) => ({
       root: treeRoot(crypto, read, oldSize),

@@ -144,7 +144,7 @@ export class BlockVerifier {
     isHashVerified: boolean,
   ): Promise<void> {
     return this.#retryAfterRecovery(head, async () => {
-      const state = await this.#inForceAt(head);
+      const state = await this.#governingStateOf(head);
       if (!isHashVerified) this.#checkSignatureOnce(state, head);
       const isSigned = () => authorsOf(this.#options.crypto).isSigned(transaction, state.channelId);
       const broken = brokenWriteRule(state.config.config, bytes, 0, bytes.length, isSigned);
@@ -175,7 +175,7 @@ export class BlockVerifier {
   }
 
   /** Returns the chain state after the config block that governs a data block. */
-  #inForceAt({ header: { number, configNumber } }: BlockHead): Promise<ChainState> {
+  #governingStateOf({ header: { number, configNumber } }: BlockHead): Promise<ChainState> {
     if (configNumber < number) return this.#configuration(configNumber);
     throw this.#failed(number, `its configuration, ${configNumber}, is not before it`);
   }
@@ -184,7 +184,7 @@ export class BlockVerifier {
     const { header } = block;
     if (header.number === 0) return this.#begin(block);
     if (header.kind === 'config') return this.#configuration(header.number, block);
-    const inForce = await this.#inForceAt(block);
+    const inForce = await this.#governingStateOf(block);
     // The previous block is not available, so take its hash from this block's header.
     const { number, previousHash: hash } = header;
     const before = { ...inForce, number: parseBlockNumber(number - 1), hash };
@@ -255,7 +255,7 @@ export class BlockVerifier {
   }
 
   /** Returns the number of the earliest recovery that is not known yet, or null. */
-  #firstNewOf(recoveries: ReadonlyMap<number, Hash>): number | null {
+  #firstUnknownRecovery(recoveries: ReadonlyMap<number, Hash>): number | null {
     const numbers = [...recoveries].flatMap(([number, hash]) => {
       const known = this.#recoveries.get(number);
       return known !== undefined && equalBytes(known, hash) ? [] : [number];
@@ -265,7 +265,7 @@ export class BlockVerifier {
 
   /** Drops the chain states that a new recovery has invalidated, however it was found. */
   #cache(states: readonly ChainState[], recoveries: ReadonlyMap<number, Hash>): void {
-    const since = this.#firstNewOf(recoveries);
+    const since = this.#firstUnknownRecovery(recoveries);
     if (since !== null) {
       this.#generation++;
       for (const known of [this.#states, this.#recoveries]) {
@@ -308,7 +308,7 @@ export class BlockVerifier {
     const given = kind === 'config' && 'body' in block ? block : undefined;
     const start = given ? number : configNumber;
     const way = await this.#walkFrom(start, given, new Map()).catch(() => null);
-    if (way === null || this.#firstNewOf(way.recoveries) === null) return;
+    if (way === null || this.#firstUnknownRecovery(way.recoveries) === null) return;
     this.#cache(way.states, way.recoveries);
   }
 

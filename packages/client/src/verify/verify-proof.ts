@@ -111,20 +111,24 @@ export function verifyProof(proof: string, options: VerifyProofOptions): Verifie
   requireInput(Array.isArray(witnesses), 'witnesses must be an array of keys');
   const isText = policy === undefined || typeof policy === 'string';
   requireInput(isText, 'policy must be the text of a policy file');
-  return verified('The proof is not valid', () =>
+  return verifyOrThrow('The proof is not valid', () =>
     checkProof(proof, {
       crypto,
       genesis,
       signatures,
       policy,
       witnesses: witnesses.map((each: Witness | string) => Object(each).vkey ?? String(each)),
-      transaction: transaction && given(transaction),
+      transaction: transaction && toLedgerTransaction(transaction),
       state: state == null ? undefined : parseState(crypto, first, state),
     }),
   );
 }
 
-function given({ id, payload, ...authorship }: NonNullable<VerifyProofOptions['transaction']>) {
+function toLedgerTransaction({
+  id,
+  payload,
+  ...authorship
+}: NonNullable<VerifyProofOptions['transaction']>) {
   const bytes = typeof payload === 'string' ? utf8(payload) : payload;
   return { id: parseTxId(id), payload: bytes, ...authorship };
 }
@@ -162,7 +166,7 @@ export function verifyEvidence(
   requireInput(typeof evidence === 'string', 'evidence must be a string');
   requireInput(genesis !== undefined || state === undefined, 'state requires genesis');
   const first = genesis === undefined ? null : trustIn(crypto, genesis);
-  return verified('The evidence is not valid', () => {
+  return verifyOrThrow('The evidence is not valid', () => {
     const later = state == null ? null : parseState(crypto, first!, state).trust;
     const known = [first, later].filter((trust) => trust !== null);
     const found = judgeEvidence(crypto, evidence, first && namesIn(known));
@@ -190,14 +194,14 @@ function namesIn(trusts: readonly Trust[]): ReadonlyMap<string, string> {
 export function trustIn(crypto: Crypto, genesis: Uint8Array): Trust {
   const bytes = asBytes(genesis);
   requireInput(bytes !== null, 'genesis must be the bytes of block 0 (a Uint8Array)');
-  return verified('The given block 0 is not valid', () => trustGenesis(crypto, bytes!));
+  return verifyOrThrow('The given block 0 is not valid', () => trustGenesis(crypto, bytes!));
 }
 
 function requireInput(holds: boolean, rule: string): void {
   if (!holds) throw cairnError('MALFORMED_REQUEST', { message: `Invalid argument: ${rule}.` });
 }
 
-function verified<T>(what: string, check: () => T | LedgerError): T {
+function verifyOrThrow<T>(what: string, check: () => T | LedgerError): T {
   try {
     return orThrow(check());
   } catch (error) {

@@ -75,14 +75,14 @@ test('followTransactions starts and resumes at the oldest kept block without the
   world.ordererBus.subscribe(subjects.info(CHANNEL), ({ reply }) => {
     world.ordererBus.publish(reply!, utf8(JSON.stringify({ ...infoReply(ledger), kept: 3 })));
   });
-  const { asked } = serveFetch(world, ledger);
+  const { requested } = serveFetch(world, ledger);
   serveDeliver(world, ledger);
   const position = { number: 2, hash: toHex(ledger.blocks[2]!.hash) };
   for (const from of [3, position]) {
     const first = world.client.channel(CHANNEL).followTransactions({ from }).next();
     expect(await settled(world, first)).toMatchObject({ value: { position } });
   }
-  expect(asked).not.toContain('2');
+  expect(requested).not.toContain('2');
 });
 
 test('a rejected login is reported once, and the stream resumes if it is restored', async () => {

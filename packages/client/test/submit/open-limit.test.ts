@@ -31,14 +31,14 @@ class Load {
   run(count: number, { distanceMs, transactionsPerMs }: Orderers): number {
     let sum = 0;
     for (let i = 0; i < count; i++) {
-      const settled = this.limit.measuring(() => {});
+      const settled = this.limit.sampleLatency(() => {});
       // Every fifth outcome is late, as after a garbage collection pause.
       const pauseMs = i % 5 === 0 ? 100 : 0;
       this.#nowMs += Math.max(distanceMs, this.#open / transactionsPerMs) + pauseMs;
       this.#open = this.limit.max;
       settled(receiptOf('a'));
       // This refusal arrives immediately, so it says nothing about latency.
-      this.limit.measuring(() => {})(rejectionOf('TRANSACTION_TOO_LARGE'));
+      this.limit.sampleLatency(() => {})(rejectionOf('TRANSACTION_TOO_LARGE'));
       sum += this.limit.max;
     }
     return sum / count;
@@ -63,7 +63,7 @@ test('the in-flight limit tracks the bandwidth-delay product, and drops if a new
 test('zero latency still gives a valid in-flight limit', () => {
   const load = new Load();
   for (let i = 0; i < 500; i++) {
-    load.limit.measuring(() => {})(receiptOf('a'));
+    load.limit.sampleLatency(() => {})(receiptOf('a'));
     expect(load.limit.max).toBeGreaterThanOrEqual(OPEN_TRANSACTIONS_MIN);
   }
 });
@@ -93,6 +93,6 @@ test('the in-flight limit never exceeds its maximum', () => {
 test('the latency of only one submission is measured at a time', () => {
   const { limit } = new Load();
   const settled = () => {};
-  expect(limit.measuring(settled)).not.toBe(settled);
-  expect(limit.measuring(settled)).toBe(settled);
+  expect(limit.sampleLatency(settled)).not.toBe(settled);
+  expect(limit.sampleLatency(settled)).toBe(settled);
 });

@@ -176,8 +176,8 @@ export function serveFetch(
   { ordererBus }: Stage,
   channel: SampleChannel,
   tamper: (bytes: Uint8Array, wanted: string) => Uint8Array = (bytes) => bytes,
-): { readonly asked: string[] } {
-  const asked: string[] = [];
+): { readonly requested: string[] } {
+  const requested: string[] = [];
   ordererBus.subscribe(subjectsOf().fetch(CHANNEL), (message) => {
     const wanted = utf8Decode(message.payload) ?? '';
     // Reply like a release without checkpoints.
@@ -186,7 +186,7 @@ export function serveFetch(
       publishRejection(ordererBus, message.reply!, { ...rejectionOf('BAD_NUMBER'), channelId });
       return;
     }
-    asked.push(wanted);
+    requested.push(wanted);
     const block = blockNamed(channel, wanted);
     if (block === undefined) {
       publishRejection(ordererBus, message.reply!, rejectionOf('BLOCK_NOT_FOUND'));
@@ -196,7 +196,7 @@ export function serveFetch(
       headers: { [headerNames.contentType]: 'application/octet-stream' },
     });
   });
-  return { asked };
+  return { requested };
 }
 
 function blockNamed({ blocks }: SampleChannel, wanted: string) {

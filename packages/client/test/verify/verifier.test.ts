@@ -22,7 +22,7 @@ describe('a fetched block', () => {
   test('is verified from the channel id alone, across all configurations', async () => {
     const world = stage();
     const channel = threeConfigs();
-    const { asked } = serveFetch(world, channel);
+    const { requested } = serveFetch(world, channel);
     const client = world.client.channel(CHANNEL, { channelId: channel.channelId });
     const block = await settled(world, client.block(4));
     expect(block).toMatchObject({
@@ -31,7 +31,7 @@ describe('a fetched block', () => {
       proposerId: 3,
       configNumber: 3,
     });
-    expect(asked).toEqual(['4', '3', '2', '1', '0']);
+    expect(requested).toEqual(['4', '3', '2', '1', '0']);
   });
 
   test('has readable fields, canonical bytes and transactions', async () => {
@@ -49,22 +49,22 @@ describe('a fetched block', () => {
   test('needs no further fetch once the configuration is known', async () => {
     const world = stage();
     const channel = threeConfigs();
-    const { asked } = serveFetch(world, channel);
+    const { requested } = serveFetch(world, channel);
     const client = world.client.channel(CHANNEL);
     await settled(world, client.block(4));
-    asked.length = 0;
+    requested.length = 0;
     await settled(world, client.block(4));
     await settled(world, client.block(1));
-    expect(asked).toEqual(['4', '1']);
+    expect(requested).toEqual(['4', '1']);
   });
 
   test('is verified against a supplied block 0, which is then not fetched', async () => {
     const world = stage();
     const channel = threeConfigs();
-    const { asked } = serveFetch(world, channel);
+    const { requested } = serveFetch(world, channel);
     const genesis = channel.blocks[0]!.bytes;
     await settled(world, world.client.channel(CHANNEL, { genesis }).block(1));
-    expect(asked).toEqual(['1']);
+    expect(requested).toEqual(['1']);
   });
 
   test('can be selected as "newest", "oldest" or "config"', async () => {
@@ -160,10 +160,10 @@ describe('a fetched block', () => {
     const world = stage();
     const channel = sampleChannel();
     channel.addData(['forged'], signerOf(66));
-    const { asked } = serveFetch(world, channel);
+    const { requested } = serveFetch(world, channel);
     const client = world.client.channel(CHANNEL, { verify: false });
     expect(await settled(world, client.block(1))).toMatchObject({ number: 1, proposer: null });
-    expect(asked).toEqual(['1']);
+    expect(requested).toEqual(['1']);
   });
 
   test('that does not exist causes an error that names the channel', async () => {

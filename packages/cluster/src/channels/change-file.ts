@@ -81,7 +81,7 @@ export function readRecoveryFile(path: string): RecoveryFile | null {
   const text = readTextOrFail(path);
   if (!Object.hasOwn(parseYaml(path, text, invalidFile) ?? {}, 'recovery')) return null;
   const file = parseYamlFile(path, text, recoverySchema, invalidFile);
-  return { ...file, approvals: valid(path, readApprovals(file.approvals)) };
+  return { ...file, approvals: requireValid(path, readApprovals(file.approvals)) };
 }
 
 /** `ownKey` is the editing administrator's key, which the header shows for use in a policy. */
@@ -114,11 +114,16 @@ export function parseChange(path: string, text: string): ChangeFile {
     schema,
     invalidFile,
   );
-  const settings = valid(path, readSettings(config));
-  return { channelId, settledBy, settings, approvals: valid(path, readApprovals(approvals)) };
+  const settings = requireValid(path, readSettings(config));
+  return {
+    channelId,
+    settledBy,
+    settings,
+    approvals: requireValid(path, readApprovals(approvals)),
+  };
 }
 
-function valid<T>(path: string, read: T | LedgerError): T {
+function requireValid<T>(path: string, read: T | LedgerError): T {
   if (!(read instanceof LedgerError)) return read;
   throw invalidFile(`${path} cannot be used: ${read.message}.`);
 }

@@ -14,7 +14,7 @@ const PINGS_PER_TIMEOUT_MIN = 4;
 /** A busy orderer can be slow to report its service id. */
 const DISCOVERY_TIMEOUT_MS = 10_000;
 const ALL_SERVICES = '$SRV.PING.cairn';
-const NOTHING = new Uint8Array(0);
+const EMPTY_PAYLOAD = new Uint8Array(0);
 
 /** The connection's timeout limits how long the orderer can go without responding to pings. */
 export async function requestLong(
@@ -50,7 +50,7 @@ async function findServiceId(orderer: string, { bus }: Connection): Promise<stri
     const isOrderer = metadata?.orderer === orderer && metadata.channel === undefined;
     if (isOrderer && typeof id === 'string') found.push(id);
   });
-  bus.publish(ALL_SERVICES, NOTHING, { reply: inbox });
+  bus.publish(ALL_SERVICES, EMPTY_PAYLOAD, { reply: inbox });
   bus.flush();
   const id = await until(DISCOVERY_TIMEOUT_MS, async () => found[0] ?? null, { everyMs: 10 });
   subscription.close();
@@ -66,7 +66,7 @@ export function untilSilent(
   return new Promise((resolve) => {
     const silence = setTimeout(resolve, timeoutMs);
     const ping = (): void => {
-      bus.request(`${ALL_SERVICES}.${process}`, NOTHING, { timeoutMs }, ({ kind }) => {
+      bus.request(`${ALL_SERVICES}.${process}`, EMPTY_PAYLOAD, { timeoutMs }, ({ kind }) => {
         if (kind === 'reply' && !signal.aborted) silence.refresh();
       });
       bus.flush();

@@ -24,7 +24,7 @@ export interface ChangePlan {
 }
 
 /** The facts that a plan needs besides the channel's state. */
-export interface Surroundings {
+export interface PlanContext {
   readonly sites: ReadonlyMap<string, string | undefined>;
   /** The orderers of the directory's organization, or null if the cluster has a single owner. */
   readonly ownOrderers: readonly string[] | null;
@@ -33,7 +33,7 @@ export interface Surroundings {
 export function planChange(
   before: ConfirmedState,
   settings: ChannelSettings,
-  { sites, ownOrderers }: Surroundings,
+  { sites, ownOrderers }: PlanContext,
 ): ChangePlan {
   const { channel, config, silent } = before;
   const affected = affectedBy(config, settings);

@@ -25,11 +25,11 @@ import { type ChangeInput, failureAfterCommit, sendChange } from './change.ts';
 import { isForeignOrderer } from './members.ts';
 import { participantsOf } from './plan.ts';
 import {
+  assessCopies,
   type Copy,
   type Deletion,
   deleteCopies,
   type Holder,
-  judgeCopies,
   readOwnCopy,
   unverifiedError,
 } from './stale-copies.ts';
@@ -68,7 +68,7 @@ export async function planRemoval(channel: string, connection: Connection): Prom
   const channelId = chooseLedger(channel, replies, connection);
   // Leftovers of an earlier ledger with this name go too. Any other namesake is left alone.
   const ids = [channelId, removedId(clusterDir, channel)];
-  const copies = await judgeCopies(
+  const copies = await assessCopies(
     replies.filter((each) => ids.includes(each.channelId)),
     connection,
   );

@@ -84,7 +84,7 @@ async function isRemovalCorroborated(
 }
 
 /** `state` describes the holder's ledger. `isRemoved` means that its removal was verified before. */
-function judgeCopy(holder: Holder, state: ChannelState, isRemoved: boolean): Copy {
+function assessCopy(holder: Holder, state: ChannelState, isRemoved: boolean): Copy {
   if (state.kind !== 'unknown' && state.config.removed)
     return { ...holder, standing: 'channelRemoved', state };
   if (state.kind === 'confirmed') {
@@ -95,7 +95,7 @@ function judgeCopy(holder: Holder, state: ChannelState, isRemoved: boolean): Cop
 }
 
 /** Judges the copies in these replies. Waits for a leader only if nothing proves a removal. */
-export async function judgeCopies(
+export async function assessCopies(
   replies: readonly JoinReply[],
   connection: Connection,
   waitMs = connection.patient.timeoutMs,
@@ -108,7 +108,7 @@ export async function judgeCopies(
       const isRemoved = await isRemovalCorroborated(state, connection);
       return holders
         .filter((each) => each.channelId === channelId)
-        .map((each) => judgeCopy(each, state, isRemoved));
+        .map((each) => assessCopy(each, state, isRemoved));
     };
     const copies = await judge(0);
     return waitMs > 0 && copies[0]!.standing === 'unverified' ? await judge(waitMs) : copies;
@@ -122,7 +122,7 @@ export async function findChannelCopies(
   connection: Connection,
   names: readonly string[],
 ) {
-  const copies = await judgeCopies(await queryOrderers(names, channel, connection), connection, 0);
+  const copies = await assessCopies(await queryOrderers(names, channel, connection), connection, 0);
   return {
     stale: copies.filter(
       ({ standing }) => standing === 'channelRemoved' || standing === 'memberRemoved',
@@ -155,7 +155,7 @@ export async function planLeave(
   }
   let copies: Copy[] = [];
   const isSettled = async () => {
-    copies = await judgeCopies(replies, context);
+    copies = await assessCopies(replies, context);
     return copies.some(isLeaving) ? null : true;
   };
   await until(patient.timeoutMs, isSettled, { signal: observer.signal });

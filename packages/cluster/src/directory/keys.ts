@@ -46,10 +46,10 @@ export function publicKeyOfSeed(seed: string): string {
 export function signingKeyOf(clusterDir: ClusterDirectory, name: string): string | null {
   if (existsSync(clusterDir.signingSeed(name))) return publicKeyOf(clusterDir.signingSeed(name));
   const known = clusterDir.signingKey(name);
-  return existsSync(known) ? readKeyFile(known, RESTORE) : null;
+  return existsSync(known) ? readKeyFile(known, RESTORE_ADVICE) : null;
 }
 
-const RESTORE = 'Restore it from a backup.';
+const RESTORE_ADVICE = 'Restore it from a backup.';
 
 /** Reads a public key, token or password. An empty value would match a request without one. */
 export function readKeyFile(path: string, remedy: string): string {
@@ -131,7 +131,7 @@ export function generateSpareAdministrator(clusterDir: ClusterDirectory): string
 export function administratorsOf(clusterDir: ClusterDirectory): AdminPolicy | undefined {
   const own = clusterDir.signingSeed(administratorName);
   const { administrators: listed, spareAdministrator: spare } = clusterDir;
-  const spareKeys = existsSync(spare) ? [readKeyFile(spare, RESTORE)] : [];
+  const spareKeys = existsSync(spare) ? [readKeyFile(spare, RESTORE_ADVICE)] : [];
   const policyOf = (keys: string[]) => ({ keys: keys.sort(), required: 1 });
   // An organization has no spare key, which would count as a second party.
   const hasPolicy = spareKeys.length > 0 || organizationOf(clusterDir) !== null;
@@ -143,7 +143,7 @@ export function administratorsOf(clusterDir: ClusterDirectory): AdminPolicy | un
   // a spare key. Without the seed, an empty list means that the file is damaged.
   if (existsSync(own) || !existsSync(listed)) return undefined;
   throw clusterMismatch(
-    `${listed} is empty. ${RESTORE} To create channels without administrators, delete it.`,
+    `${listed} is empty. ${RESTORE_ADVICE} To create channels without administrators, delete it.`,
   );
 }
 

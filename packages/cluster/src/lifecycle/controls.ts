@@ -25,7 +25,7 @@ export class ClusterControls implements LocalControls {
   #polledAtMs = 0;
   #sent = 0;
   /** The number of transactions that are due but not yet sent. May be fractional. */
-  #due = 0;
+  #dueCount = 0;
 
   constructor(clusterDir: ClusterDirectory, client: Client) {
     this.key = readControlsKey(clusterDir);
@@ -61,8 +61,8 @@ export class ClusterControls implements LocalControls {
 
   #send({ channel, perSecond }: Load): void {
     if (performance.now() - this.#polledAtMs > UNWATCHED_MS) return this.setLoad(null);
-    this.#due += (perSecond * LOAD_EVERY_MS) / 1000;
-    for (; this.#due >= 1; this.#due--) {
+    this.#dueCount += (perSecond * LOAD_EVERY_MS) / 1000;
+    for (; this.#dueCount >= 1; this.#dueCount--) {
       const payload = JSON.stringify({ from: 'alice', to: 'bob', amount: ++this.#sent });
       const options = { timeoutMs: SUBMIT_TIMEOUT_MS };
       // Ignore failures: there are no receipts without a leader, and the console is meant to show

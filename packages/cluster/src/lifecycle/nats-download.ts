@@ -6,7 +6,7 @@
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { gunzipSync } from 'node:zlib';
-import { classifyError, classifyStatus, clauseOf } from '@cairn/platform';
+import { classifyError, classifyStatus, describeCause } from '@cairn/platform';
 import { FileError, removeFile, writeFile } from '@cairn/platform/files';
 import { platformName } from '@cairn/platform/system';
 import { CommandError, unavailable } from '@cairn/toolkit';
@@ -19,16 +19,17 @@ export interface NatsDownload {
 
 const VERSION = 'v2.15.3';
 
-const pinned: Readonly<Record<string, { readonly name: string; readonly sha256: string }>> = {
-  'linux-x64': {
-    name: 'linux-amd64',
-    sha256: '32e18c1e78d7ef4f86e483070eef3abb2647c3d4d67e29668077c7ad81da0797',
-  },
-  'linux-arm64': {
-    name: 'linux-arm64',
-    sha256: '4a2088b3ec7103bf79d6484f55e80ab5d10204811d9ae6f7a33e8544d98dd45d',
-  },
-};
+const pinnedArchives: Readonly<Record<string, { readonly name: string; readonly sha256: string }>> =
+  {
+    'linux-x64': {
+      name: 'linux-amd64',
+      sha256: '32e18c1e78d7ef4f86e483070eef3abb2647c3d4d67e29668077c7ad81da0797',
+    },
+    'linux-arm64': {
+      name: 'linux-arm64',
+      sha256: '4a2088b3ec7103bf79d6484f55e80ab5d10204811d9ae6f7a33e8544d98dd45d',
+    },
+  };
 
 interface Archive {
   readonly url: string;
@@ -40,7 +41,7 @@ export function archiveFor(
   { url, sha256 }: NatsDownload,
   platform = platformName(),
 ): Archive | null {
-  const release = pinned[platform];
+  const release = pinnedArchives[platform];
   const expected = sha256 ?? release?.sha256;
   const address =
     url ??
@@ -68,7 +69,7 @@ async function receive(url: string, progress: (step: string) => void): Promise<B
     const response = await fetch(url, { signal: silence.signal });
     if (!response.ok || response.body === null) {
       const { cause } = classifyStatus(response.status);
-      throw new Error(`the server returned ${response.status}: ${clauseOf(cause)}`);
+      throw new Error(`the server returned ${response.status}: ${describeCause(cause)}`);
     }
     const total = Number(response.headers.get('content-length') ?? 0);
     const of = total > 0 ? ` of ${megabytes(total)}` : '';

@@ -11,7 +11,7 @@ import { archiveFor, downloadNatsServer, type NatsDownload } from './nats-downlo
 /** Debian installs nats-server outside the PATH of normal users. */
 const usualDirectories = ['/usr/sbin', '/usr/local/sbin', '/usr/local/bin', '/opt/homebrew/bin'];
 
-const HOW_TO_GET_IT =
+const INSTALL_ADVICE =
   'Install nats-server ("apt install nats-server", "brew install nats-server" or https://github.com/nats-io/nats-server/releases), or set NATS_SERVER_BIN to its path.';
 
 const isProgram = (path: string): boolean =>
@@ -106,11 +106,11 @@ export async function ensureNatsServer(
   if (found !== null) return found;
   const archive = archiveFor(download);
   if (archive === null) {
-    const message = `nats-server is not installed on this machine. ${HOW_TO_GET_IT}`;
+    const message = `nats-server is not installed on this machine. ${INSTALL_ADVICE}`;
     throw unavailable('NATS_SERVER_MISSING', message);
   }
   await downloadNatsServer(clusterDir.natsProgram, archive, note).catch((error: Error) => {
-    throw unavailable('NATS_SERVER_MISSING', `${error.message} ${HOW_TO_GET_IT}`);
+    throw unavailable('NATS_SERVER_MISSING', `${error.message} ${INSTALL_ADVICE}`);
   });
   return clusterDir.natsProgram;
 }

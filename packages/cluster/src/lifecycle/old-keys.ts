@@ -31,7 +31,7 @@ export async function destroyOldKey(
 ): Promise<string | null> {
   const { clusterDir } = connection;
   const requests = states.map((state) => {
-    if (state.kind === 'confirmed') return unprovedIn(state, key, connection);
+    if (state.kind === 'confirmed') return findUnprovedChanges(state, key, connection);
     const isUnrelated = isForeignOutage(state, clusterDir) && isOutside(name, state, clusterDir);
     if (isUnrelated || isRemovedLedger(state, clusterDir)) return [];
     return [`possible changes of ${state.channel}, which has no leader`];
@@ -49,7 +49,7 @@ export async function destroyOldKey(
 }
 
 /** Lists the unproved membership changes that this key can certify, according to the leader. */
-async function unprovedIn(state: ConfirmedState, key: string, connection: Connection) {
+async function findUnprovedChanges(state: ConfirmedState, key: string, connection: Connection) {
   const {
     channel: name,
     config,

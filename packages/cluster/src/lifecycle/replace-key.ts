@@ -9,7 +9,7 @@ import type { OrdererConfig } from '@cairn/daemon/config';
 import { asHash, configOf, decodeBlock, orThrow } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { linkFile, movePath, removeFile } from '@cairn/platform/files';
-import { drawDirectory, renumberData } from '@cairn/store';
+import { deriveDirectoryId, renumberData } from '@cairn/store';
 import { readTextOrFail, rejected, writeSecret } from '@cairn/toolkit';
 import { generateSeed, publicKeyOf } from '../directory/keys.ts';
 import { readStore } from '../directory/stored-data.ts';
@@ -25,7 +25,7 @@ export interface SeedFiles {
 export async function replaceSeed(directory: string, { seed, next, old }: SeedFiles) {
   // Reject a damaged seed before anything changes.
   publicKeyOf(next);
-  await renumberData(directory, drawDirectory(randomBytes(8)));
+  await renumberData(directory, deriveDirectoryId(randomBytes(8)));
   // Give the new seed the same owner as the current seed, which release 0.6 did not do when it
   // generated the new seed.
   if (statSync(next).uid !== statSync(seed).uid) writeSecret(next, readTextOrFail(next), seed);

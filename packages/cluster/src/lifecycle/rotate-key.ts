@@ -44,7 +44,7 @@ import { sendChange, waitForMembership } from '../channels/change.ts';
 import { announceTo } from '../channels/members.ts';
 import { participantsOf } from '../channels/plan.ts';
 import { requireChannelsOfOrderer } from '../channels/roles.ts';
-import { deleteCopies, judgeCopies } from '../channels/stale-copies.ts';
+import { assessCopies, deleteCopies } from '../channels/stale-copies.ts';
 import {
   CHANNELS_IN_FLIGHT,
   type ConfirmedState,
@@ -117,7 +117,7 @@ export async function rotateKey(context: RotationContext) {
   if ((await keyNow()) === oldKey) await leaveAll(context, oldKey, channels);
   if (isHere) await restartWithNextKey(context, oldKey);
   for (const { channel } of ended) {
-    const copies = await judgeCopies(await queryOrderers([name], channel, context), context, 0);
+    const copies = await assessCopies(await queryOrderers([name], channel, context), context, 0);
     await deleteCopies(
       copies.filter((copy) => copy.standing === 'channelRemoved'),
       input,

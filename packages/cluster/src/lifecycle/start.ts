@@ -5,7 +5,7 @@ import { type ChannelAnswers, channelStatus } from '@cairn/client';
 import { canFormQuorum, remedies } from '@cairn/client/internal';
 import { type Environment, readInput } from '@cairn/platform';
 import { CommandError, unavailable } from '@cairn/toolkit';
-import { lookAtNats } from '@cairn/transport';
+import { probeNatsServer } from '@cairn/transport';
 import { withClusterUser } from '../connection.ts';
 import { requireClusterFile, requireOrderer } from '../directory/cluster-file.ts';
 import { readKeyFile } from '../directory/keys.ts';
@@ -105,7 +105,7 @@ async function launchAndWait(
 }
 
 const isNatsResponding = (clusterDir: ClusterDirectory): Promise<boolean> =>
-  lookAtNats(requireClusterFile(clusterDir).nats).then(
+  probeNatsServer(requireClusterFile(clusterDir).nats).then(
     ({ greeting }) => greeting.startsWith('INFO '),
     () => false,
   );

@@ -8,7 +8,7 @@ import {
   surveyChannel,
 } from '@cairn/client';
 import { awaitsConsent, hasReported, hasVote, isNeeded } from '@cairn/client/internal';
-import { BEHIND_MAX } from '@cairn/transport';
+import { NORMAL_LAG_MAX } from '@cairn/transport';
 import { forEachConcurrently } from '../channels/administration.ts';
 import { followRecreated } from '../channels/recreated.ts';
 import { type Connection, withClusterUser } from '../connection.ts';
@@ -139,7 +139,7 @@ export function catchUpProgress(channels: readonly ChannelAnswers[], orderer: st
     // For an unresponsive member, `height` is only the last value that the leader saw.
     const here = hasReported(member) ? (member.height ?? 0) : 0;
     const vote = role === 'voter' && !votes ? ', no vote yet' : '';
-    const isWell = vote === '' && lag !== null && lag <= BEHIND_MAX;
+    const isWell = vote === '' && lag !== null && lag <= NORMAL_LAG_MAX;
     const lacking = isWell ? [] : [`${channel}: ${here} of ${height} blocks${vote}`];
     return [{ held: here + (votes ? 1 : 0), lacking }];
   });

@@ -195,13 +195,13 @@ export async function removeUser(clusterDir: ClusterDirectory, name: string) {
   const faults: Faults = { damage: [], failures: [] };
   const { damage, failures } = faults;
   const remove = () => {
-    const http = tolerate(damage, () => readHttpUsers(clusterDir));
-    const access = tolerate(damage, () => readHttpAccess(clusterDir));
+    const http = collectErrorOf(damage, () => readHttpUsers(clusterDir));
+    const access = collectErrorOf(damage, () => readHttpAccess(clusterDir));
     const tokens = [...(http?.users ?? []), ...(access?.users ?? [])];
     const isOther = (user: { readonly name: string }) => user.name !== name;
     if (tokens.every(isOther)) return removeNatsUser(clusterDir, name, faults);
-    tolerate(failures, () => removeFile(clusterDir.token(name)));
-    const save = saveDespite(failures);
+    collectErrorOf(failures, () => removeFile(clusterDir.token(name)));
+    const save = createTolerantSave(failures);
     if (access?.users.every(isOther) === false) {
       writeHttpAccess(clusterDir, { ...access, users: access.users.filter(isOther) }, save);
     }
@@ -214,7 +214,7 @@ export async function removeUser(clusterDir: ClusterDirectory, name: string) {
     const isLast = !tokens.some(isOther) && access?.issuers.length === 0;
     return { kind: 'http' as const, isLast, seed: undefined, signingKey: undefined };
   };
-  const finishWrite = (path: string) => tolerate(failures, () => finishInPlaceWrite(path));
+  const finishWrite = (path: string) => collectErrorOf(failures, () => finishInPlaceWrite(path));
   const { seed, ...removed } = await withFileLock(clusterDir, remove, finishWrite);
   const warnings = damage.map((error) => describeFailure(error).message);
   const isCutOff = removed.kind === 'http' || natsServerOf(clusterDir) !== null;
@@ -238,13 +238,13 @@ interface Faults {
  * Returns a `Save` that collects errors in `failures` instead of throwing them. It rewrites a list
  * even if the list is unchanged, because an earlier attempt may have failed to sync it.
  */
-const saveDespite =
+const createTolerantSave =
   (failures: unknown[]): Save =>
   (path, text, write) =>
-    tolerate(failures, () => writeShorterList(path, text, write));
+    collectErrorOf(failures, () => writeShorterList(path, text, write));
 
 /** Returns undefined if `work` fails, and adds its error to `errors`. */
-function tolerate<Result>(errors: unknown[], work: () => Result): Result | undefined {
+function collectErrorOf<Result>(errors: unknown[], work: () => Result): Result | undefined {
   try {
     return work();
   } catch (error) {
@@ -255,21 +255,21 @@ function tolerate<Result>(errors: unknown[], work: () => Result): Result | undef
 
 function removeNatsUser(clusterDir: ClusterDirectory, name: string, { damage, failures }: Faults) {
   requireOwnDirectory(clusterDir);
-  const save = saveDespite(failures);
-  const users = tolerate(damage, () => readUsers(clusterDir)) ?? [];
+  const save = createTolerantSave(failures);
+  const users = collectErrorOf(damage, () => readUsers(clusterDir)) ?? [];
   const others = users.filter((user) => user.name !== name);
   const isListed = others.length < users.length;
-  const cluster = tolerate(damage, () => readClusterFile(clusterDir));
+  const cluster = collectErrorOf(damage, () => readClusterFile(clusterDir));
   const regenerate = (): boolean => {
     const prefix = prefixInEffect(clusterDir, cluster!);
     writeNatsConfiguration(clusterDir, cluster!, prefix, others, save);
     return failures.length === 0;
   };
   const isBuiltIn =
-    tolerate(damage, () => isBuiltInLogin(clusterDir, name)) ||
+    collectErrorOf(damage, () => isBuiltInLogin(clusterDir, name)) ||
     existsSync(clusterDir.ordererFile(name));
   const isRevoked =
-    (isListed && cluster && tolerate(damage, regenerate)) ||
+    (isListed && cluster && collectErrorOf(damage, regenerate)) ||
     (!isBuiltIn && deleteNatsEntry(clusterDir, name, save));
   if (!isListed && !isRevoked) {
     // An earlier attempt may have removed the user, but failed to sync the change.
@@ -286,13 +286,13 @@ function removeNatsUser(clusterDir: ClusterDirectory, name: string, { damage, fa
   }
   signalNatsReload(clusterDir);
   const readIfPresent = (path: string, read: (path: string) => string) =>
-    existsSync(path) ? tolerate(damage, () => read(path)) : undefined;
+    existsSync(path) ? collectErrorOf(damage, () => read(path)) : undefined;
   const [seedFile, signingSeed] = [clusterDir.loginSeed(name), clusterDir.signingSeed(name)];
   const seed = readIfPresent(seedFile, readSeedFile);
   const signingKey = readIfPresent(signingSeed, publicKeyOf);
   const kept = clusterDir.removedSigningSeed(signingKey ?? `${name}-${Date.now()}`);
-  if (existsSync(signingSeed)) tolerate(failures, () => movePath(signingSeed, kept));
-  tolerate(failures, () => removeFile(seedFile));
+  if (existsSync(signingSeed)) collectErrorOf(failures, () => movePath(signingSeed, kept));
+  collectErrorOf(failures, () => removeFile(seedFile));
   if (isListed) writeUsers(clusterDir, others, save);
   // The seed is used to test the login, which needs the server's address from the cluster file.
   return { kind: 'nats' as const, isLast: false, seed: cluster ? seed : undefined, signingKey };

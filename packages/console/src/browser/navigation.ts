@@ -12,7 +12,7 @@ let notify: (isFresh: boolean) => void = () => {};
 
 const currentPath = (): string => location.pathname + location.search;
 
-export function go(href: string, method: 'pushState' | 'replaceState' = 'pushState'): void {
+export function navigate(href: string, method: 'pushState' | 'replaceState' = 'pushState'): void {
   history[method](null, '', href);
   scrollTo(0, 0);
   notify(false);
@@ -42,7 +42,7 @@ export function useAddress(): { readonly path: string; readonly starts: number }
     const href = hrefOf(event);
     if (href === null) return;
     event.preventDefault();
-    go(href);
+    navigate(href);
   });
   useListener('popstate', () => {
     // Opening the URL from `cairn up` in an existing console tab changes only the fragment.

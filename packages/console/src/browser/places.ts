@@ -74,7 +74,7 @@ export function placeOf(address: string): Place {
   const query = new URLSearchParams(search);
   if (path === root) return { page: 'home' };
   if (!path.startsWith(root)) return { page: 'nowhere' };
-  const parts = path.slice(root.length).replace(/\/$/, '').split('/').map(decoded);
+  const parts = path.slice(root.length).replace(/\/$/, '').split('/').map(decodePathPart);
   const [first, channel, kind, name, ...rest] = parts;
   if (first !== 'channels' || rest.length > 0) return { page: 'nowhere' };
   if (channel === undefined || channel === '') return { page: 'channels' };
@@ -118,7 +118,7 @@ function timeStartOf(query: URLSearchParams): TimeStart | null {
   return atMs === null ? { kind: 'invalid-time' } : { kind: 'time', atMs };
 }
 
-function decoded(part: string): string {
+function decodePathPart(part: string): string {
   try {
     return decodeURIComponent(part);
   } catch {

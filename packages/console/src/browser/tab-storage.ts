@@ -14,15 +14,15 @@ function inStorage<T>(use: (storage: Storage) => T): T | null {
   }
 }
 
-export const kept = (name: string): string | null =>
+export const readStored = (name: string): string | null =>
   values.get(name) ?? inStorage((storage) => storage.getItem(name));
 
-export function keep(name: string, value: string): void {
+export function writeStored(name: string, value: string): void {
   values.set(name, value);
   inStorage((storage) => storage.setItem(name, value));
 }
 
-export function forget(name: string): void {
+export function removeStored(name: string): void {
   values.delete(name);
   inStorage((storage) => storage.removeItem(name));
 }

@@ -1,6 +1,6 @@
 /** The date field that opens a list at a point in time. */
 import { URL_TIME_RULE } from '@cairn/ledger';
-import { go } from '../browser/navigation.ts';
+import { navigate } from '../browser/navigation.ts';
 import { localIsoText } from '../text/text.ts';
 
 export const INVALID_TIME = `The time in this link must be ${URL_TIME_RULE}. Enter a date and time above.`;
@@ -8,7 +8,7 @@ export const INVALID_TIME = `The time in this link must be ${URL_TIME_RULE}. Ent
 /** Returns a submit handler that opens the URL for the value of the form's input. */
 export const openInput = (hrefOf: (value: string) => string) => (event: Event) => {
   event.preventDefault();
-  go(hrefOf((event.currentTarget as HTMLFormElement).querySelector('input')!.value.trim()));
+  navigate(hrefOf((event.currentTarget as HTMLFormElement).querySelector('input')!.value.trim()));
 };
 
 /** `href` is the list's URL without a query, and `atMs` is the time that the list shows. */

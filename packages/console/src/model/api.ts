@@ -3,7 +3,7 @@ import { type ClusterStatus, KEY_PATTERN } from '@cairn/client';
 import { type BlockJson, isReservedId } from '@cairn/ledger';
 import type { InfoReply, TransactionReply } from '@cairn/transport';
 import { root } from '../browser/places.ts';
-import { forget, keep, kept } from '../browser/tab-storage.ts';
+import { readStored, removeStored, writeStored } from '../browser/tab-storage.ts';
 import { byName } from '../text/text.ts';
 
 /** An error from the gateway. The code is `SLOW` or `UNREACHABLE` if it did not respond. */
@@ -24,13 +24,13 @@ export const unreachable = (): ApiError =>
  * The gateway is reported as slow until it has been silent for this long, and as unreachable after
  * that.
  */
-const PATIENCE_MS = 30_000;
+const UNREACHABLE_AFTER_MS = 30_000;
 /** When the oldest request since the gateway's latest response was sent. */
 let waitingSinceMs: number | null = null;
 
 /** A timeout does not distinguish a busy gateway from a dead connection. */
 export const timedOut = (): ApiError =>
-  waitingSinceMs !== null && performance.now() - waitingSinceMs > PATIENCE_MS
+  waitingSinceMs !== null && performance.now() - waitingSinceMs > UNREACHABLE_AFTER_MS
     ? unreachable()
     : new ApiError('SLOW', 'Waiting for the gateway …');
 
@@ -57,11 +57,11 @@ export type ProcessAction = 'start' | 'stop' | 'kill' | 'pause' | 'resume';
 const TOKEN = 'cairn-token';
 
 /** Stores a token from `cairn user add --http` or from an identity provider. */
-export const setToken = (token: string): void => keep(TOKEN, token);
+export const setToken = (token: string): void => writeStored(TOKEN, token);
 
-export const forgetToken = (): void => forget(TOKEN);
+export const forgetToken = (): void => removeStored(TOKEN);
 
-export const hasToken = (): boolean => kept(TOKEN) !== null;
+export const hasToken = (): boolean => readStored(TOKEN) !== null;
 
 /**
  * Longer than the gateway's own read timeout. A connection can die silently, for example when a
@@ -76,7 +76,7 @@ let readTimeoutMs = READ_TIMEOUT_MS;
 
 /** Sends a request and returns the response, whatever its status. */
 export async function request(path: string, init: RequestInit = {}): Promise<Response> {
-  const token = kept(TOKEN);
+  const token = readStored(TOKEN);
   const headers = new Headers(init.headers);
   if (token !== null) headers.set('Authorization', `Bearer ${token}`);
   const late = new AbortController();
@@ -206,36 +206,39 @@ const CONTROLS = 'cairn-controls';
 export function storeControlsKey(): void {
   const key = location.hash.slice(1);
   if (key === '') return;
-  keep(CONTROLS, key);
+  writeStored(CONTROLS, key);
   history.replaceState(null, '', location.pathname + location.search);
 }
 
 const requestLocal = (path: string, method = 'POST'): Promise<LocalCluster> =>
-  json(`${root}v1/local${path}`, { method, headers: { 'Cairn-Controls': kept(CONTROLS) ?? '' } });
+  json(`${root}v1/local${path}`, {
+    method,
+    headers: { 'Cairn-Controls': readStored(CONTROLS) ?? '' },
+  });
 
 /** Returns null if this page is not allowed to control a local cluster. */
 export async function localCluster(): Promise<LocalCluster | null> {
-  if (kept(CONTROLS) === null) return null;
+  if (readStored(CONTROLS) === null) return null;
   try {
     return await requestLocal('', 'GET');
   } catch (error) {
     // The key is invalid or belongs to another cluster.
     const transient = ['SLOW', 'UNREACHABLE', 'AUTH_UNAVAILABLE', 'ISSUER_UNAVAILABLE'];
     const isRejected = error instanceof ApiError && !transient.includes(error.code);
-    if (isRejected) forget(CONTROLS);
+    if (isRejected) removeStored(CONTROLS);
     return null;
   }
 }
 
-let acting: Promise<unknown> = Promise.resolve();
+let lastAction: Promise<unknown> = Promise.resolve();
 
 /**
  * Runs actions sequentially. A graceful stop takes seconds, so concurrent actions could use up all
  * of the browser's connections.
  */
 export function actOnOrderer(orderer: string, action: ProcessAction): Promise<LocalCluster> {
-  const acted = acting.then(() => requestLocal(`/orderers/${orderer}/${action}`));
-  acting = acted.catch(() => {});
+  const acted = lastAction.then(() => requestLocal(`/orderers/${orderer}/${action}`));
+  lastAction = acted.catch(() => {});
   return acted;
 }
 

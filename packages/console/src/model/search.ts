@@ -19,7 +19,7 @@ export interface Match {
  * Finds a transaction by id, a key by name, and a block by number or hash. A search by hash covers
  * only the latest 2,000 blocks.
  */
-export async function findMatches(info: Searched, text: string): Promise<readonly Match[]> {
+export async function findMatches(info: SearchedChannel, text: string): Promise<readonly Match[]> {
   const { channel, height } = info;
   const number = /^(\d+|\d{1,3}(,\d{3})+)$/.test(text) ? Number(text.replaceAll(',', '')) : height;
   const [place, version, hashed] = await Promise.all([
@@ -63,9 +63,9 @@ export async function findElsewhere(
   return null;
 }
 
-type Searched = Pick<ChannelInfo, 'channel' | 'channelId' | 'height'>;
+type SearchedChannel = Pick<ChannelInfo, 'channel' | 'channelId' | 'height'>;
 
-async function findBlock(info: Searched, hash: string): Promise<number | null> {
+async function findBlock(info: SearchedChannel, hash: string): Promise<number | null> {
   const { channel, channelId, height } = info;
   // Block 0 is not in the stream, and its hash is the channel id.
   if (channelId.startsWith(hash)) return 0;

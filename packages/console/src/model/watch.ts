@@ -63,7 +63,7 @@ const FETCH_AGAIN_AFTER_MS = 1_000;
  */
 const SILENT_MS = 2_000;
 /** Election steps are delayed this long, because steps from other orderers may be in transit. */
-const GATHER_MS = 800;
+const STEP_DELAY_MS = 800;
 const SCENE_MS = 900;
 const CERTIFIED_POLL_MS = 2_000;
 /** Larger than the number of vote events in one response. */
@@ -89,7 +89,7 @@ export class ChannelWatch {
   fill: BlockFill | null = null;
   certified: Certified = { height: null, fault: null, evidence: null };
   scene: Scene | null = null;
-  happenings: readonly RecentEvent[] = [];
+  recentEvents: readonly RecentEvent[] = [];
   /** False until the first response arrives. */
   hasResponded = false;
   /**
@@ -384,7 +384,7 @@ export class ChannelWatch {
     const nowMs = performance.now();
     if (nowMs - this.#respondedAtMs > SILENT_MS) this.outage ??= timedOut();
     if (nowMs >= this.#sceneUntilMs) {
-      const scene = this.#replay.next(this.#nowMs - GATHER_MS);
+      const scene = this.#replay.next(this.#nowMs - STEP_DELAY_MS);
       const hasText = scene !== null && scene.text !== '';
       this.scene = scene;
       for (const [name, role] of scene?.roles ?? []) this.#replayedRoles.set(name, role);
@@ -394,8 +394,8 @@ export class ChannelWatch {
       }
       if (hasText) {
         this.#sceneUntilMs = nowMs + SCENE_MS;
-        const happening = { atMs: scene.atMs, text: scene.text };
-        this.happenings = [happening, ...this.happenings].slice(0, RECENT_EVENTS_MAX);
+        const recentEvent = { atMs: scene.atMs, text: scene.text };
+        this.recentEvents = [recentEvent, ...this.recentEvents].slice(0, RECENT_EVENTS_MAX);
       }
     }
     this.#changed();

@@ -299,13 +299,13 @@ function RecentEvents({ watch }: WatchProps) {
     <section class="happenings">
       <h2>Recent events</h2>
       <ol aria-live="polite" aria-relevant="additions">
-        {watch.happenings.length === 0 && (
+        {watch.recentEvents.length === 0 && (
           <li class="quiet">
             No election since this page was opened.{' '}
             <a href={settingsHref(watch.info.channel)}>Earlier leaders</a>
           </li>
         )}
-        {watch.happenings.map(({ atMs, text }) => (
+        {watch.recentEvents.map(({ atMs, text }) => (
           <li key={`${atMs}-${text}`}>
             <Time atMs={atMs} /> {text}
           </li>

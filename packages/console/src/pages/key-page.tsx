@@ -11,7 +11,11 @@ import type { ChannelWatch, WatchProps } from '../model/watch.ts';
 import { countText, timeText } from '../text/text.ts';
 
 /** Returns the first version on the page, 0 if there is none, or null for the newest. */
-async function findTop(watch: ChannelWatch, key: string, start: KeyStart): Promise<number | null> {
+async function findFirstShownVersion(
+  watch: ChannelWatch,
+  key: string,
+  start: KeyStart,
+): Promise<number | null> {
   if (start.kind !== 'time') return start.kind === 'version' ? start.version : 0;
   // Times are displayed in whole seconds, so include the entire second.
   const until = new Date(start.atMs + 1_000).toISOString();
@@ -21,7 +25,8 @@ async function findTop(watch: ChannelWatch, key: string, start: KeyStart): Promi
 
 async function loadHistory(watch: ChannelWatch, key: string, start: KeyStart) {
   const newest = await newestVersion(watch.info, key);
-  const top = newest === 0 ? 0 : Math.min((await findTop(watch, key, start)) ?? newest, newest);
+  const top =
+    newest === 0 ? 0 : Math.min((await findFirstShownVersion(watch, key, start)) ?? newest, newest);
   const after = Math.max(0, top - PAGE_ROWS);
   const entries = [];
   // The gateway returns fewer entries than requested if their payloads are large.

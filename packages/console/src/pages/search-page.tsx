@@ -1,7 +1,7 @@
 /** Lists all matches of a query, or opens the match directly if there is only one. */
 
 import { useLayoutEffect } from 'preact/hooks';
-import { go } from '../browser/navigation.ts';
+import { navigate } from '../browser/navigation.ts';
 import { useLoaded, WhenLoaded } from '../components/loading.tsx';
 import type { ChannelSummary } from '../model/api.ts';
 import { findElsewhere, findMatches } from '../model/search.ts';
@@ -18,7 +18,7 @@ export function SearchPage(props: SearchProps) {
     findMatches({ ...watch.info, height: watch.height }, query),
   );
   const only = loaded.state === 'loaded' && loaded.value.length === 1 ? loaded.value[0] : undefined;
-  useLayoutEffect(() => only && go(only.href, 'replaceState'), [only]);
+  useLayoutEffect(() => only && navigate(only.href, 'replaceState'), [only]);
   return (
     <article class="page">
       <h1>

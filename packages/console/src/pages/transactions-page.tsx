@@ -3,7 +3,7 @@
  * position or a time. Pausing therefore only navigates to the URL of the rows on display.
  */
 
-import { go } from '../browser/navigation.ts';
+import { navigate } from '../browser/navigation.ts';
 import { channelHref, keyHref, type ListStart, listHref } from '../browser/places.ts';
 import { useLoaded, WhenLoaded } from '../components/loading.tsx';
 import { INVALID_TIME, openInput, TimeJump } from '../components/time-jump.tsx';
@@ -47,7 +47,7 @@ export function TransactionsPage({ watch, start }: WatchProps & { readonly start
   const { rows, canGrow }: Page = loaded.state === 'loaded' ? loaded.value : { rows: [] };
   const [first, last] = [rows[0], rows.at(-1)];
   const toggle = () =>
-    go(isLive && first ? listHref(channel, 'from', first) : channelHref(channel));
+    navigate(isLive && first ? listHref(channel, 'from', first) : channelHref(channel));
   const hasNewer = (row: Row) =>
     !isLive && (row.block < watch.height - 1 || row.index < rowCountOf(row.checked) - 1);
   const before = ({ block, index }: Row) =>

@@ -13,7 +13,7 @@ import {
   parseOrdererName,
 } from '@cairn/ledger';
 import type { Readiness } from '@cairn/orderer';
-import { toCreate } from '@cairn/orderer';
+import { channelToCreateOf } from '@cairn/orderer';
 import { nodeCrypto } from '@cairn/platform';
 import { openLmdbDisk, Store } from '@cairn/store';
 import { fatal } from '@cairn/test/support/fatal';
@@ -161,7 +161,9 @@ async function foundChannels({ name, directory, channels }: OrdererConfig): Prom
   const store = Store.open(disk, { directory: () => directoryOf(name) });
   for (const { genesis: path } of channels) {
     const genesis = orThrow(decodeGenesis(nodeCrypto, new Uint8Array(readFileSync(path))));
-    await new Promise<void>((done) => store.createChannel(toCreate(genesis), () => done()));
+    await new Promise<void>((done) =>
+      store.createChannel(channelToCreateOf(genesis), () => done()),
+    );
   }
   await disk.close();
 }

@@ -13,7 +13,7 @@ export interface Identity {
 }
 
 /** Stands in for a caller whose token was rejected. */
-export const nobody: Identity = {
+export const rejectedIdentity: Identity = {
   principal: null,
   access: { maySubmit: false, channels: [] },
   expiresAtMs: null,

@@ -2,7 +2,7 @@
 import { type CairnError, cairnError } from '@cairn/transport';
 import { z } from 'zod';
 import type { RouteRequest } from '../route.ts';
-import { named } from '../schemas.ts';
+import { registerSchema } from '../schemas.ts';
 import { findRepeatedField, type RepeatedField } from './repeated-field.ts';
 
 export const COUNT_MAX = 2_000;
@@ -64,7 +64,7 @@ export const withOnePayload = <Schema extends z.ZodType<PayloadFields>>(schema: 
 
 export const batchSchemaOf = <Item extends z.ZodType>(name: string, item: Item) => {
   const transactions = z.array(item, expected('array')).min(1, 'is empty');
-  return named(name, z.strictObject({ transactions }, expected('object')));
+  return registerSchema(name, z.strictObject({ transactions }, expected('object')));
 };
 
 export const payloadOf = ({ text, payload }: PayloadFields): string | Uint8Array =>

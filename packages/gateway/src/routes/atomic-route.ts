@@ -17,7 +17,7 @@ import {
 } from '../requests/batch-body.ts';
 import { badHeader, channelParameters, malformed } from '../requests/parameters.ts';
 import type { Route, RouteContext, RouteRequest } from '../route.ts';
-import { named, receiptSchema, reply } from '../schemas.ts';
+import { receiptSchema, registerSchema, reply } from '../schemas.ts';
 import {
   idempotencyKeyOf,
   optionsOf,
@@ -45,7 +45,7 @@ const itemFields = {
   signature: optionalText("The author's signature of this transaction, in hexadecimal."),
 };
 
-const itemSchema = named(
+const itemSchema = registerSchema(
   'AtomicItem',
   withOnePayload(z.strictObject(itemFields, expected('object'))).refine(
     // The library checks this too, but its message shows its own item format.
@@ -56,12 +56,12 @@ const itemSchema = named(
 
 const atomicBatchSchema = batchSchemaOf('AtomicBatch', itemSchema);
 
-const atomicReceiptSchema = named(
+const atomicReceiptSchema = registerSchema(
   'AtomicReceipt',
   receiptSchema.extend({ version: z.int().min(1).optional() }),
 );
 
-export const atomicReplySchema = named(
+export const atomicReplySchema = registerSchema(
   'AtomicReply',
   reply({ receipts: z.array(atomicReceiptSchema) }),
 );

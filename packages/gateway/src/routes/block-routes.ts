@@ -2,7 +2,7 @@
 
 import { setImmediate } from 'node:timers/promises';
 import type { BlockName, ChannelClient } from '@cairn/client';
-import { jsonText, respond, revalidationHeaders, unchanged } from '@cairn/http';
+import { jsonText, notModifiedResponse, respond, revalidationHeaders } from '@cairn/http';
 import { BLOCK_BYTES_MAX } from '@cairn/ledger';
 import { CairnError, contentTypes } from '@cairn/transport';
 import { parseAccept } from 'hono/utils/accept';
@@ -123,7 +123,7 @@ async function getBlock({ channels }: RouteContext, request: RouteRequest): Prom
   const block = await (isInAddress ? found.catch(mismatchAsNotFound) : found);
   const isBytes = prefersBytes(request.header('Accept'));
   const tag = isBytes ? `"${block.hash}"` : `"${block.hash}.json"`;
-  const known = unchanged(request, tag);
+  const known = notModifiedResponse(request, tag);
   if (known !== null) return known;
   const fields = revalidationHeaders(tag);
   return isBytes

@@ -21,7 +21,7 @@ import {
   timeParameters,
 } from '../requests/parameters.ts';
 import type { Route, RouteContext, RouteRequest } from '../route.ts';
-import { committedSchema, identity, named, receiptSchema, reply } from '../schemas.ts';
+import { committedSchema, identity, receiptSchema, registerSchema, reply } from '../schemas.ts';
 import {
   idempotencyKeyOf,
   optionsOf,
@@ -45,18 +45,18 @@ const keyParameter = parameter(
 const afterSchema = z.int().min(0);
 const version = z.int().min(1);
 
-const keyEventSchema = named(
+const keyEventSchema = registerSchema(
   'KeyEvent',
   z.looseObject({
     eventId: z.string().min(1).describe("Distinguishes a retry from another writer's event."),
   }),
 );
 
-export const keyReceiptSchema = named('KeyReceipt', receiptSchema.extend({ version }));
+export const keyReceiptSchema = registerSchema('KeyReceipt', receiptSchema.extend({ version }));
 
-const entrySchema = named('KeyEntry', committedSchema.extend({ version }));
+const entrySchema = registerSchema('KeyEntry', committedSchema.extend({ version }));
 
-export const historySchema = named(
+export const historySchema = registerSchema(
   'KeyHistory',
   reply({
     ...identity,

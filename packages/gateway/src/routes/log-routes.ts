@@ -1,6 +1,6 @@
 /** Serves a channel as a transparency log (C2SP `tlog-tiles`). Clients verify every response. */
 
-import { isPersonal, respond, revalidationHeaders, unchanged } from '@cairn/http';
+import { isPersonal, notModifiedResponse, respond, revalidationHeaders } from '@cairn/http';
 import { toHex } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { cairnError, contentTypes } from '@cairn/transport';
@@ -96,7 +96,7 @@ export const logRoutes: readonly Route[] = [
       const bytes = await readLog(context, request, `tile/${request.path('tile')}`);
       const tag = `"${toHex(nodeCrypto.sha256(bytes))}"`;
       const fields = { 'Content-Type': contentTypes.bytes, ...revalidationHeaders(tag) };
-      return unchanged(request, tag) ?? respond(bytes, fields);
+      return notModifiedResponse(request, tag) ?? respond(bytes, fields);
     },
   },
 ];

@@ -40,7 +40,7 @@ const streamParameters = [...channelParameters, lastEventIdHeader, lastEventIdQu
 const RECENT_BLOCKS_MAX = 50;
 const RECENT_TIMEOUT_MS = 2_000;
 
-const once = parameter(
+const onceParameter = parameter(
   'query',
   'once',
   `Return immediately instead of streaming. The response contains up to ${RECENT_BLOCKS_MAX} of the latest blocks after Last-Event-ID, the latest state of each orderer with its age in \`ageMs\`, and the elections of the last few seconds. Polling this way avoids tying up one of the six connections that a browser allows per host.`,
@@ -67,7 +67,7 @@ export const streamRoutes: readonly Route[] = [
     operationId: 'watchChannel',
     summary:
       'Stream new blocks, elections and the progress of the next block as Server-Sent Events.',
-    parameters: [...streamParameters, once],
+    parameters: [...streamParameters, onceParameter],
     isList: true,
     returns:
       'The `block` and `ended` events of `/events`, plus three events per orderer: `role` (role, term, leader and height), `vote` (election steps) and `fill` (transactions waiting for the next block). Without a leader, a new stream starts after the newest block of one orderer.',

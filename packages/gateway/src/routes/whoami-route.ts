@@ -3,7 +3,7 @@ import { json } from '@cairn/http';
 import { contentTypes, readableChannels } from '@cairn/transport';
 import { z } from 'zod';
 import type { Route } from '../route.ts';
-import { named, reply } from '../schemas.ts';
+import { registerSchema, reply } from '../schemas.ts';
 
 const text = (description: string) => z.string().nullable().describe(description);
 const channels = (verb: string) =>
@@ -12,7 +12,7 @@ const channels = (verb: string) =>
     .nullable()
     .describe(`The channels that the caller may ${verb}, or null for all channels.`);
 
-const whoamiSchema = named(
+const whoamiSchema = registerSchema(
   'Whoami',
   reply({
     user: text('The name of the user, for a token from `cairn user add --http`.'),

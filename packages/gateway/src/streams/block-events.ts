@@ -8,7 +8,7 @@ import { eventText } from './event-stream.ts';
 
 type EncodedHeader = LoggedBlock & PendingEvent;
 
-const endings: readonly ErrorCode[] = ['CHANNEL_MISMATCH', 'CHANNEL_REMOVED'];
+const finalCodes: readonly ErrorCode[] = ['CHANNEL_MISMATCH', 'CHANNEL_REMOVED'];
 
 const logs = new WeakMap<ChannelClient, BlockLog<EncodedHeader>>();
 
@@ -34,7 +34,7 @@ export const blockFormat = (channel: ChannelClient): EventFormat<EncodedHeader> 
   select: (header) => header,
   progress: () => '',
   ended: (error, { number }) =>
-    error instanceof CairnError && endings.includes(error.code)
+    error instanceof CairnError && finalCodes.includes(error.code)
       ? eventText('ended', error.refusal, `${number}@${channel.channelId}`)
       : null,
 });

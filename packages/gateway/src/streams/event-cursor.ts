@@ -16,7 +16,7 @@ const READER_TURN_MS = 2_000;
 /** A reader gives up its memory if its client has read nothing for this long. */
 const READER_STALLED_MS = 1_000;
 /** A reader that receives nothing for this long lets others go first, since its channel may be down. */
-const READER_PATIENCE_MS = 5_000;
+const READER_IDLE_MS = 5_000;
 /** A catch-up gets one turn for this many small blocks. Any other read is a replay. */
 const CATCH_UP_BLOCKS_MAX = 128;
 
@@ -63,7 +63,7 @@ export class EventCursor<Block extends LoggedBlock> implements AsyncIterableIter
   #reader: Reader<Block> | null = null;
   /** Reset when the stream reaches the log. */
   #hasHadTurn = false;
-  #patienceMs = READER_PATIENCE_MS;
+  #patienceMs = READER_IDLE_MS;
   #position: Position;
   #isReported = false;
   #progressDueAtMs = 0;

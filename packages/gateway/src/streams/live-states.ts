@@ -9,7 +9,7 @@ import {
   raftStates,
   type Subjects,
   type Subscription,
-  WATCHED_MS,
+  WATCH_LEASE_MS,
 } from '@cairn/transport';
 import { z } from 'zod';
 import { eventText } from './event-stream.ts';
@@ -68,7 +68,7 @@ interface StateReport {
   readonly heardAtMs: number;
 }
 
-interface Watched {
+interface WatchedChannel {
   readonly viewers: Set<Viewer>;
   readonly subscription: Subscription;
   /** Ordered from oldest to newest. */
@@ -82,7 +82,7 @@ export class LiveStates {
   readonly #bus: Bus;
   readonly #subjects: Subjects;
   readonly #clock: Clock;
-  readonly #watched = new Map<string, Watched>();
+  readonly #watched = new Map<string, WatchedChannel>();
 
   constructor(bus: Bus, subjects: Subjects, clock: Clock) {
     this.#bus = bus;
@@ -161,7 +161,7 @@ export class LiveStates {
     };
   }
 
-  #isWanted({ viewers, polledAtMs }: Watched): boolean {
+  #isWanted({ viewers, polledAtMs }: WatchedChannel): boolean {
     return viewers.size > 0 || this.#clock.monotonicMs() - polledAtMs < RETENTION_MS;
   }
 
@@ -172,7 +172,7 @@ export class LiveStates {
     this.#watched.delete(channel);
   }
 
-  #watch(channel: string): Watched {
+  #watch(channel: string): WatchedChannel {
     const viewers = new Set<Viewer>();
     const subscription = this.#bus.subscribe(this.#subjects.state(channel, '*'), (message) => {
       const report = parseStateReport(message, this.#clock.monotonicMs());
@@ -182,11 +182,16 @@ export class LiveStates {
       const events = eventsOf(report);
       for (const viewer of viewers) viewer(events);
     });
-    const watched: Watched = { viewers, subscription, recent: [], polledAtMs: -RETENTION_MS };
+    const watched: WatchedChannel = {
+      viewers,
+      subscription,
+      recent: [],
+      polledAtMs: -RETENTION_MS,
+    };
     const subscribe = (): void => {
       this.#bus.publish(this.#subjects.watch(channel), new Uint8Array(0));
       this.#bus.flush();
-      watched.renewal = this.#clock.after(WATCHED_MS / 3, () => {
+      watched.renewal = this.#clock.after(WATCH_LEASE_MS / 3, () => {
         if (this.#isWanted(watched)) subscribe();
         else this.#end(channel);
       });

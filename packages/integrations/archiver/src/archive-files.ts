@@ -23,7 +23,7 @@ import { serveStatic } from '@hono/node-server/serve-static';
 import { Hono } from 'hono';
 
 /** Matches archive files only, which excludes temporary and unrelated files in the directory. */
-const ARCHIVED =
+const ARCHIVE_PATH_PATTERN =
   /^\/(place|[0-9a-f]{64}\/(checkpoint|(handover|blocks|tile)(\/[0-9a-z]+)+(\.p\/\d+)?))$/;
 
 /** Matches the files that C2SP defines as text. All others are binary. */
@@ -52,7 +52,7 @@ export function archiveFiles(directory: string): Hono<ServerEnvironment> {
   const files = serveStatic<ServerEnvironment>({ root: directory });
   app.get('*', async (context, next) => {
     const { path } = context.req;
-    if (!ARCHIVED.test(path)) return await next();
+    if (!ARCHIVE_PATH_PATTERN.test(path)) return await next();
     const found = (await isReadPermitted(directory, path))
       ? await files(context, async () => {})
       : null;

@@ -38,7 +38,7 @@ const isInOrder = (bytes: Buffer): boolean => bytes[0] === PAYLOAD_TAG;
  * Re-encodes an envelope in Go's field order, which is the only order that peers accept. Some
  * libraries write the signature first. Throws `MalformedMessage`.
  */
-export const inOrder = (bytes: Buffer): Buffer =>
+export const withGoFieldOrder = (bytes: Buffer): Buffer =>
   isInOrder(bytes) ? bytes : envelope.write(envelope.read(bytes));
 
 /** Decodes an envelope and its headers. Throws `MalformedMessage`. */

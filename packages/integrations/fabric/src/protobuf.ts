@@ -46,7 +46,7 @@ type ItemCodec<T> = Pick<Codec<T>, 'read'> & { write(item: NoInfer<T>): Buffer }
  * size.
  */
 const DEPTH_MAX = 100;
-const LARGEST = (1n << 64n) - 1n;
+const UINT64_MAX = (1n << 64n) - 1n;
 const empty = Buffer.alloc(0);
 const absent: readonly Raw[] = [];
 
@@ -66,7 +66,7 @@ class Reader {
    * Reads a tag or a length. Values above 2^53 are rounded, but no valid tag or length is that
    * large.
    */
-  small(): number {
+  tagOrLength(): number {
     const first = this.#bytes[this.#at]!;
     if (first < 0x80) {
       this.#at++;
@@ -80,7 +80,7 @@ class Reader {
   }
 
   number(): bigint {
-    if (this.#bytes[this.#at]! < 0x80) return BigInt(this.small());
+    if (this.#bytes[this.#at]! < 0x80) return BigInt(this.tagOrLength());
     let value = 0n;
     for (let shift = 0n; shift < 70n; shift += 7n) {
       const byte = this.#bytes[this.#at++];
@@ -88,14 +88,14 @@ class Reader {
         throw new MalformedMessage('The message is truncated inside a varint.');
       value |= BigInt(byte & 0x7f) << shift;
       if (byte >= 0x80) continue;
-      if (byte === 0 || value > LARGEST) break;
+      if (byte === 0 || value > UINT64_MAX) break;
       return value;
     }
     throw new MalformedMessage('A varint is too large or not minimally encoded.');
   }
 
   bytes(): Buffer {
-    const length = this.small();
+    const length = this.tagOrLength();
     const end = this.#at + length;
     if (end > this.#bytes.length)
       throw new MalformedMessage('The message is truncated inside a field.');
@@ -138,7 +138,7 @@ export function message<T extends object>(
       const reader = new Reader(bytes);
       const found: Raw[][] = [];
       while (!reader.isAtEnd) {
-        const tag = reader.small();
+        const tag = reader.tagOrLength();
         const known = byTag.get(tag);
         if (known === undefined) {
           const number = Math.floor(tag / 8);

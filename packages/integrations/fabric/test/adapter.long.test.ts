@@ -20,7 +20,7 @@ import { credentials } from '@grpc/grpc-js';
 import { common, orderer } from '@hyperledger/fabric-protos';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { BlockStore } from '../src/adapter/block-store.ts';
-import { framed, messagesIn } from '../src/adapter/grpc.ts';
+import { frameMessage, messagesIn } from '../src/adapter/grpc.ts';
 import { Metrics } from '../src/adapter/metrics.ts';
 import { applyUpdate } from '../src/configuration/update.ts';
 import { batchSize, type ConfigGroup, consensusType, values } from '../src/configuration/values.ts';
@@ -370,7 +370,7 @@ describe('an adapter', () => {
     const session = connectHttp2(`https://localhost:${port}`, { ca: tlsRoot.pem });
     const path = '/orderer.AtomicBroadcast/Deliver';
     const stream = session.request({ ':method': 'POST', ':path': path });
-    stream.end(framed(Buffer.concat(swapped)));
+    stream.end(frameMessage(Buffer.concat(swapped)));
     const replied: number[] = [];
     for await (const response of messagesIn(stream, 2 ** 20)) {
       replied.push(deliverResponse.read(response).status);

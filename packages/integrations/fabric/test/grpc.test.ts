@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { afterEach, expect, test } from 'vitest';
-import { createGrpcServer, framed, messagesIn } from '../src/adapter/grpc.ts';
+import { createGrpcServer, frameMessage, messagesIn } from '../src/adapter/grpc.ts';
 import { certify } from './support/certificates.ts';
 import { pemOf } from './support/network.ts';
 
@@ -65,7 +65,7 @@ class Peer {
 }
 
 async function query(stream: ClientHttp2Stream, text: string): Promise<string> {
-  stream.write(framed(Buffer.from(text)));
+  stream.write(frameMessage(Buffer.from(text)));
   const responses = messagesIn(stream.iterator({ destroyOnReturn: false }), 100);
   const { value, done } = await responses.next();
   if (done === true) throw new Error(`No answer to ${text}.`);

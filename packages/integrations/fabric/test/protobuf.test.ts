@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { configGroup } from '../src/configuration/values.ts';
-import { inOrder } from '../src/envelopes.ts';
+import { withGoFieldOrder } from '../src/envelopes.ts';
 import { channelHeader } from '../src/messages.ts';
 import { group } from './support/network.ts';
 
@@ -38,5 +38,5 @@ test('deeply nested groups cause an error message, not a stack overflow', () => 
 });
 
 test('an envelope with its signature first is reordered as Go would write it', () => {
-  expect(inOrder(hex('12 01 02 0a 01 01'))).toEqual(hex('0a 01 01 12 01 02'));
+  expect(withGoFieldOrder(hex('12 01 02 0a 01 01'))).toEqual(hex('0a 01 01 12 01 02'));
 });

@@ -17,7 +17,7 @@ const cellPattern = (separator: Separator): RegExp =>
 const cellIn = { '\t': cellPattern('\t'), ';': cellPattern(';'), ',': cellPattern(',') };
 
 /** Returns the most common cell count under this separator, and how many rows have that count. */
-function fitOf(separator: Separator, rows: readonly string[]) {
+function scoreSeparator(separator: Separator, rows: readonly string[]) {
   const times = new Map<number, number>();
   for (const row of rows) {
     const cells = row.split(separator).length;
@@ -34,7 +34,7 @@ const hasOtherCommas = (rows: readonly string[]): boolean =>
 /** Detects the cell separator. Returns null if the rows do not form a table. */
 export function separatorIn(rows: readonly string[]): Separator | null {
   const bare = rows.filter((row) => row.trim() !== '').map((row) => row.replace(QUOTED, '""'));
-  const fits = SEPARATORS.map((separator) => fitOf(separator, bare));
+  const fits = SEPARATORS.map((separator) => scoreSeparator(separator, bare));
   const most = Math.max(1, ...fits.map(({ count }) => count));
   const [first, second] = fits.filter(({ count }) => count === most);
   if (first?.separator !== ';' || second === undefined) return first?.separator ?? null;
@@ -113,12 +113,17 @@ export const withDayFirst = (record: Uint8Array): Buffer =>
   Buffer.from(Buffer.from(record).toString('utf8').replace(SLASHED_DATE, '$1.$2.$3'));
 
 /** Matches full-width letters, digits and punctuation, as produced by East Asian input methods. */
-const WIDE = /[\uff01-\uff5e]/g;
-const narrow = (sign: string): string => String.fromCharCode(sign.charCodeAt(0) - 0xfee0);
+const FULL_WIDTH = /[\uff01-\uff5e]/g;
+const toHalfWidth = (sign: string): string => String.fromCharCode(sign.charCodeAt(0) - 0xfee0);
 
 /** Removes differences that a reader cannot see. */
 const normalizeVisible = (text: string): string =>
-  text.normalize('NFC').replace(INVISIBLE, '').replace(WIDE, narrow).replace(/\s+/g, ' ').trim();
+  text
+    .normalize('NFC')
+    .replace(INVISIBLE, '')
+    .replace(FULL_WIDTH, toHalfWidth)
+    .replace(/\s+/g, ' ')
+    .trim();
 
 /** Normalizes a cell. Booleans are lowercased because Excel writes TRUE for true. */
 function normalizeCell(text: string): string {

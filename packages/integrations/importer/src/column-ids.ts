@@ -76,7 +76,7 @@ function readerFor(column: string, { name, reader }: LineInput): Reader {
 }
 
 /** Matches the rounded form in which Excel saves a number with more than 11 digits. */
-const ROUNDED = /^\d(?:[.,]\d+)?E\+\d+$/;
+const EXCEL_ROUNDED_NUMBER = /^\d(?:[.,]\d+)?E\+\d+$/;
 
 /**
  * Returns the digits of an integer, even if written as 1001.0 or 1,001. Returns null for other
@@ -118,7 +118,8 @@ export class ColumnIds {
       }
       const id = ids.#idFor(text);
       const other = lineOf.get(id);
-      if (ROUNDED.test(text)) faults.push(`line ${record.number} has the rounded number "${text}"`);
+      if (EXCEL_ROUNDED_NUMBER.test(text))
+        faults.push(`line ${record.number} has the rounded number "${text}"`);
       else if (other === undefined) lineOf.set(id, record.number);
       else faults.push(`lines ${other} and ${record.number} both have "${text}"`);
       const value = Number(digitsOf(text) ?? Number.NaN);

@@ -29,7 +29,7 @@ function hasYears(cells: readonly string[]): boolean {
   return years.length > 1 && years.every((year, at) => at === 0 || year - years[at - 1]! === 1);
 }
 
-const MOSTLY = 0.7;
+const VALUE_SHARE_MIN = 0.7;
 
 /** Counts the columns that mostly contain values. */
 export function valueColumnsIn(rows: readonly (readonly string[])[]): number {
@@ -37,7 +37,7 @@ export function valueColumnsIn(rows: readonly (readonly string[])[]): number {
   return Array.from({ length: width }).filter((_, column) => {
     const cells = rows.map((row) => row[column] ?? '').filter((cell) => !isMissing(cell));
     const values = cells.filter(isValue).length;
-    return values > 0 && values >= MOSTLY * cells.length;
+    return values > 0 && values >= VALUE_SHARE_MIN * cells.length;
   }).length;
 }
 

@@ -127,7 +127,7 @@ export async function openLines(path: string, options: LineOptions): Promise<Lin
     return { name, idPrefix: prefix, isVerbatim, notes: [], records, reader, ...unknown };
   }
   const { size } = stat;
-  const start = path === '-' ? await unreadFrom(stream(), size) : 0;
+  const start = path === '-' ? await findInputOffset(stream(), size) : 0;
   const texts = () => textOf(chunksOf(fd, start, size), name);
   const records = () => recordsIn(texts(), texts);
   let lineCount = 0;
@@ -173,7 +173,7 @@ async function* chunksOf(fd: number, start: number, end: number): AsyncGenerator
  * Returns the current offset of standard input. The shell may have consumed part of the file, so
  * the offset is computed from the length of the rest.
  */
-async function unreadFrom(unread: ReadStream, size: number): Promise<number> {
+async function findInputOffset(unread: ReadStream, size: number): Promise<number> {
   for await (const _ of unread);
   if (fstatSync(STANDARD_INPUT).size === size) return size - unread.bytesRead;
   throw unreadable(

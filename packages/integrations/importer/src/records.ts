@@ -72,7 +72,7 @@ const FENCE = /^\s*```\w*\s*$/;
 const DATA_FENCE = /^\s*```(?:csv|tsv|jsonl?|ndjson)\s*$/i;
 
 /** Removes a code fence that surrounds the records. */
-async function* unfenced(lines: AsyncIterable<Line>, fence: RegExp): Rows {
+async function* stripCodeFence(lines: AsyncIterable<Line>, fence: RegExp): Rows {
   let isFenced: boolean | null = null;
   const held: Line[] = [];
   for await (const line of lines) {
@@ -172,7 +172,7 @@ export class RecordReader {
   async *records(texts: Texts): Rows {
     const { records } = this.#format;
     const readRows = records === undefined ? checkedLines : lineReaders[records];
-    const rows = readRows(this.#linesOf(this.#inspected(texts)), this.#source.name);
+    const rows = readRows(this.#linesOf(this.#inspectRecords(texts)), this.#source.name);
     let left: number | null = null;
     let shape: TableShape | null = null;
     for await (const row of rows) {
@@ -230,10 +230,10 @@ export class RecordReader {
     const { records } = this.#format;
     if (records === 'lines') return linesOf(texts);
     const isData = records !== undefined || this.#source.isTable;
-    return unfenced(linesOf(texts), isData ? FENCE : DATA_FENCE);
+    return stripCodeFence(linesOf(texts), isData ? FENCE : DATA_FENCE);
   }
 
-  async *#inspected(texts: Texts): AsyncGenerator<Buffer, void, undefined> {
+  async *#inspectRecords(texts: Texts): AsyncGenerator<Buffer, void, undefined> {
     let isFirst = true;
     this.headerRows = this.#format.headerRows ?? 0;
     for await (const text of texts) {

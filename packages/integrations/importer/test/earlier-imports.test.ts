@@ -26,7 +26,7 @@ const numbersOf = (file: string): number[] =>
 
 class Ledger {
   readonly ids = new Set<string>();
-  asked = 0;
+  requested = 0;
 
   imported(release: string, file: string, has: (line: number) => boolean = () => true): void {
     const prefix = releases[release]!(file);
@@ -34,7 +34,7 @@ class Ledger {
   }
 
   async transaction(id: string) {
-    this.asked++;
+    this.requested++;
     return { state: this.ids.has(id) ? 'committed' : 'unknown' } as TransactionReply;
   }
 }
@@ -97,12 +97,12 @@ test('checking a file that no earlier release imported takes about one id lookup
   const ledger = new Ledger();
   const file = Array.from({ length: 3_000 }, (_, at) => `pay ${at}\n`).join('');
   expect(await newLinesOf(ledger, file)).toHaveLength(3_000);
-  expect(ledger.asked).toBeLessThan(3_100);
+  expect(ledger.requested).toBeLessThan(3_100);
   // Once this release has ordered the file, a few lookups are enough, even if it has grown.
   const idOf = contentIds();
   for (const [at, line] of file.trim().split('\n').entries())
     ledger.ids.add(idOf({ number: at + 1, bytes: Buffer.from(line) }));
-  ledger.asked = 0;
+  ledger.requested = 0;
   expect(await newLinesOf(ledger, `${file}pay once more\n`)).toEqual([3_001]);
-  expect(ledger.asked).toBe(20);
+  expect(ledger.requested).toBe(20);
 });

@@ -229,7 +229,7 @@ describe('importing any two files in turn', () => {
 
   test('orders each record of the second file, counting reformatted records as the same, or reports an error', async () => {
     const folder = temporaryFolder();
-    const seen = { asked: 0, rejected: 0, skipped: 0, complete: 0 };
+    const seen = { requested: 0, rejected: 0, skipped: 0, complete: 0 };
     const property = fc.asyncProperty(scenario, async ({ styles, files, idPrefix, killAfter }) => {
       const ledger = new Ledger(folder);
       // The oracle knows the values from which each line was generated, so it does not depend on
@@ -248,7 +248,7 @@ describe('importing any two files in turn', () => {
         .catch((error: Error) => {
           expect(error).toMatchObject({ exitCode: 2, message: expect.stringMatching(REQUESTS) });
           expect(ledger.payloads).toEqual(first!.lines);
-          seen.asked++;
+          seen.requested++;
           return null;
         });
       result ??= await ledger.import(second!.bytes, { ...options, similar: 'submit' });

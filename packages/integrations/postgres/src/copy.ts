@@ -10,7 +10,7 @@ import { certifyCopy } from '@cairn/client/internal';
 import { formatList } from '@cairn/toolkit';
 import { BlockQueue } from './block-queue.ts';
 import { arrayOf, type Database, type Queries, queryOne } from './database.ts';
-import { explained, isTransient, LeaseLost, PostgresError, UNAVAILABLE } from './errors.ts';
+import { isTransient, LeaseLost, PostgresError, toPostgresError, UNAVAILABLE } from './errors.ts';
 import { describeAdditions } from './interference.ts';
 import type { Lease } from './lease.ts';
 import { runTogether } from './run-together.ts';
@@ -201,7 +201,7 @@ async function insertRows(queries: Queries, blocks: readonly VerifiedBlock[]): P
 }
 
 async function explainRejection(database: Database, block: VerifiedBlock, error: unknown) {
-  const { code, message } = explained(error) as PostgresError;
+  const { code, message } = toPostgresError(error) as PostgresError;
   const ids = block.transactions.map(({ id }) => id);
   const remedy = /^transactions_(pkey|id_key)$/.test(Object(error).constraint)
     ? ' Delete the rows that "cairn verify --postgres" reports as unexpected. Applications must insert into outbox, never into transactions.'

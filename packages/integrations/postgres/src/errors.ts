@@ -80,7 +80,7 @@ function unreachable({ cause, text }: NetworkFailure, where = ''): PostgresError
 }
 
 /** Converts a database error to a `PostgresError`. Other errors are returned unchanged. */
-export function explained(error: unknown): unknown {
+export function toPostgresError(error: unknown): unknown {
   if (error instanceof OperationalError) return error;
   const { severity, message, hint, where } = Object(error) as Record<string, unknown>;
   if (severity !== undefined) {
@@ -98,6 +98,6 @@ export function explained(error: unknown): unknown {
 export function connectionError(error: unknown, server: string): PostgresError {
   const { severity } = Object(error) as Record<string, unknown>;
   if (error instanceof OperationalError || severity !== undefined)
-    return explained(error) as PostgresError;
+    return toPostgresError(error) as PostgresError;
   return unreachable(connectionFailureOf(error) ?? classifyError(error), ` at ${server}`);
 }

@@ -3,7 +3,7 @@
  * rows.
  */
 export { Database } from './database.ts';
-export { explained, PostgresError } from './errors.ts';
+export { PostgresError, toPostgresError } from './errors.ts';
 export { postgresMetrics, startOperations } from './operations.ts';
 export { type RunOptions, runPostgres } from './run.ts';
 export { checkSchemaName } from './schema.ts';

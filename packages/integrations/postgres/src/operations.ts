@@ -11,7 +11,7 @@ import type { OperationsAddress, RunningServer } from '@cairn/http';
 import { describeFailure, pause } from '@cairn/toolkit';
 import type { Gauge } from 'prom-client';
 import type { Database } from './database.ts';
-import { explained } from './errors.ts';
+import { toPostgresError } from './errors.ts';
 import { blocksBehind, type TablesStatus, tablesStatus } from './status.ts';
 
 export interface OperationsOptions extends OperationsAddress {
@@ -73,7 +73,7 @@ async function read({ database, client }: OperationsOptions): Promise<Reading> {
     const behind = await blocksBehind(status, client);
     return { status, behind, problem: status.problem };
   } catch (error) {
-    return { status, behind: null, problem: describeFailure(explained(error)).message };
+    return { status, behind: null, problem: describeFailure(toPostgresError(error)).message };
   }
 }
 

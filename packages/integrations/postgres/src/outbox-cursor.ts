@@ -24,10 +24,10 @@ export interface Horizon {
   readonly oldest: number;
 }
 
-const EVERYTHING = { low: Number.MIN_SAFE_INTEGER, high: Number.MAX_SAFE_INTEGER };
+const FULL_RANGE = { low: Number.MIN_SAFE_INTEGER, high: Number.MAX_SAFE_INTEGER };
 
 export class OutboxCursor {
-  #ranges: readonly Range[] = [EVERYTHING];
+  #ranges: readonly Range[] = [FULL_RANGE];
   /** Every transaction whose position is at most this value has ended. */
   #settled = 0;
   /**
@@ -43,7 +43,7 @@ export class OutboxCursor {
 
   /** Makes the next polls read all rows again. */
   sweep(): void {
-    this.#ranges = [EVERYTHING];
+    this.#ranges = [FULL_RANGE];
   }
 
   observe(now: Horizon): void {

@@ -9,7 +9,7 @@ import { CairnError, type ChannelClient, type Place } from '@cairn/client';
 import { pause } from '@cairn/toolkit';
 import { bytesMaxOf, type CopyOptions, copyBlocks, newestPlace } from './copy.ts';
 import type { Database } from './database.ts';
-import { explained, isTransient, LeaseLost, PostgresError } from './errors.ts';
+import { isTransient, LeaseLost, PostgresError, toPostgresError } from './errors.ts';
 import { requireNoInterference } from './interference.ts';
 import { Lease } from './lease.ts';
 import { Outbox } from './outbox.ts';
@@ -57,7 +57,7 @@ export async function runPostgres(options: RunOptions): Promise<void> {
     while (!signal.aborted) {
       try {
         const isCurrent = await openSchema(database, ledger);
-        if (isCurrent && (await lease.take())) await work(options, lease, report);
+        if (isCurrent && (await lease.take())) await runWithLease(options, lease, report);
         else {
           onWork(null);
           report('outbox', null);
@@ -82,7 +82,7 @@ async function handleFailure(options: RunOptions, lease: Lease, report: Report, 
     (await findLostBlocks(channel, database).catch((failure: unknown) =>
       explainUnfinishedCheck(caught, failure),
     ));
-  const error = (lost || explained(caught)) as Error;
+  const error = (lost || toPostgresError(caught)) as Error;
   const isTemporary = isRetryable(error);
   if (isTemporary) report('database', error);
   else lease.problem = error.message;
@@ -101,7 +101,7 @@ function explainUnfinishedCheck(original: CairnError, failure: unknown): CairnEr
   return new CairnError({ ...rejection, error: { ...rejection.error, message } });
 }
 
-async function work(options: RunOptions, lease: Lease, report: Report): Promise<void> {
+async function runWithLease(options: RunOptions, lease: Lease, report: Report): Promise<void> {
   const { channel, database, signal, onWork } = options;
   const startMs = performance.now();
   let height = 0;

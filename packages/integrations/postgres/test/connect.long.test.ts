@@ -10,7 +10,7 @@ import {
 } from '@cairn/test/support/postgres-server';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { arrayOf } from '../src/database.ts';
-import { Database, explained, type PostgresError } from '../src/index.ts';
+import { Database, type PostgresError, toPostgresError } from '../src/index.ts';
 
 const usesTls = `SELECT CASE WHEN ssl THEN 'TLS' ELSE 'plaintext' END AS transport FROM pg_stat_ssl WHERE pid = pg_backend_pid()`;
 
@@ -94,8 +94,8 @@ describe.skipIf(findPostgres() === null)('a connection string', () => {
     const ours = await database.query(usesTls).then(
       ([row]) => String(row?.transport),
       (error) => {
-        expect(explained(error)).toHaveProperty('exitCode');
-        return (explained(error) as PostgresError).message;
+        expect(toPostgresError(error)).toHaveProperty('exitCode');
+        return (toPostgresError(error) as PostgresError).message;
       },
     );
     await database.close();

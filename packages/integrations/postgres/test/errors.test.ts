@@ -7,7 +7,7 @@ import { makeGuardedDirectory } from '@cairn/test/support/guarded-directory';
 import { listenDuringTest } from '@cairn/test/support/listen';
 import { expect, onTestFinished, test } from 'vitest';
 import { Database } from '../src/database.ts';
-import { explained, isTransient } from '../src/errors.ts';
+import { isTransient, toPostgresError } from '../src/errors.ts';
 import { checkSchemaName } from '../src/schema.ts';
 
 /** Replies to the first message of the PostgreSQL protocol, which requests TLS. */
@@ -47,7 +47,7 @@ test.each([
 ])('the error states the cause for a server %s', async (_, response, cause) => {
   const error = await errorAt(await serverThat(response));
   expect(isTransient(error)).toBe(true);
-  expect(explained(error)).toMatchObject({
+  expect(toPostgresError(error)).toMatchObject({
     code: 'DATABASE_UNREACHABLE',
     exitCode: 4,
     message: expect.stringMatching(cause),
@@ -63,14 +63,14 @@ test('the error states the cause if a server with two addresses is down', async 
   });
   const error = await errorAt(free);
   expect(isTransient(error)).toBe(true);
-  expect(explained(error)).toMatchObject({
+  expect(toPostgresError(error)).toMatchObject({
     message: expect.stringContaining('no process listens'),
   });
 });
 
 test('a very long connect_timeout does not expire immediately', async () => {
   const port = await serverThat((socket) => void setTimeout(() => socket.write('N'), 50));
-  expect(explained(await errorAt(port, '&connect_timeout=99999999'))).toMatchObject({
+  expect(toPostgresError(await errorAt(port, '&connect_timeout=99999999'))).toMatchObject({
     message: expect.stringContaining('does not speak TLS'),
   });
 });
@@ -82,5 +82,5 @@ test('the error for a schema name states the rule that the name breaks', () => {
 
 test('a bug in this program is not reported as a database error', () => {
   const error = new TypeError('undefined is not a function');
-  expect([isTransient(error), explained(error)]).toEqual([false, error]);
+  expect([isTransient(error), toPostgresError(error)]).toEqual([false, error]);
 });

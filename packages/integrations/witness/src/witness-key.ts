@@ -32,7 +32,7 @@ export interface WitnessKey {
  * The name prefix reserved for voters and logs. Proof verification checks every signature line with
  * this prefix.
  */
-export const VOTERS = 'cairn/';
+export const RESERVED_NAME_PREFIX = 'cairn/';
 
 export function openWitnessKey(directory: string, requested: string | undefined): WitnessKey {
   const seedFile = join(directory, 'witness.nk');
@@ -75,8 +75,8 @@ const vkeyOf = (name: string, { publicKey }: Pick<Signer, 'publicKey'>): string 
 function requireName(name: string): void {
   const vkey = vkeyOf(name, { publicKey: new Uint8Array(SEED_BYTES) });
   const isUsable = !(parseNoteKey(nodeCrypto, vkey) instanceof LedgerError);
-  if (isUsable && !name.startsWith(VOTERS)) return;
+  if (isUsable && !name.startsWith(RESERVED_NAME_PREFIX)) return;
   throw usageError(
-    `--name ${JSON.stringify(name)} is not a valid witness name. Use an address such as witness.example/ledger. It must not contain spaces or "+", or start with "${VOTERS}".`,
+    `--name ${JSON.stringify(name)} is not a valid witness name. Use an address such as witness.example/ledger. It must not contain spaces or "+", or start with "${RESERVED_NAME_PREFIX}".`,
   );
 }

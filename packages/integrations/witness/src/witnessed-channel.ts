@@ -47,7 +47,7 @@ import {
 } from '@cairn/toolkit';
 import { cairnError } from '@cairn/transport';
 import { z } from 'zod';
-import { VOTERS, type WitnessKey } from './witness-key.ts';
+import { RESERVED_NAME_PREFIX, type WitnessKey } from './witness-key.ts';
 
 export interface WitnessedChannelOptions {
   readonly channel: string;
@@ -65,7 +65,7 @@ export interface WitnessedChannelOptions {
   readonly openLight: (state: string | null) => LightClient | Promise<LightClient>;
 }
 
-interface Signed {
+interface CosignedCheckpoint {
   readonly checkpoint: SignedCheckpoint;
   readonly own: Cosignature;
 }
@@ -85,7 +85,7 @@ export class WitnessedChannel {
   /** True if the key has signed another origin of this channel. */
   readonly #isRecovered: boolean;
   /** Null until a checkpoint has been signed with this key. */
-  #signed: Signed | null = null;
+  #signed: CosignedCheckpoint | null = null;
   /** The last verified checkpoint, kept so that each checkpoint is signed only once. */
   #source = '';
   /**
@@ -145,7 +145,9 @@ export class WitnessedChannel {
   get published(): SignedCheckpoint | null {
     const { signed } = this;
     if (signed === null || !this.#isRecovered) return signed;
-    const signatures = signed.signatures.filter(({ name }) => name.startsWith(VOTERS));
+    const signatures = signed.signatures.filter(({ name }) =>
+      name.startsWith(RESERVED_NAME_PREFIX),
+    );
     return { ...signed, signatures };
   }
 

@@ -15,7 +15,7 @@ import { retryOnCode } from '@cairn/toolkit';
 import { CairnError, cairnError, type ErrorCode } from '@cairn/transport';
 import { boundedGet } from './http-log.ts';
 import { checkpointPath } from './server.ts';
-import { VOTERS } from './witness-key.ts';
+import { RESERVED_NAME_PREFIX } from './witness-key.ts';
 
 export interface WitnessedProofOptions {
   /** The base URL of the witness. */
@@ -82,7 +82,7 @@ async function readCheckpoint(address: string, timeoutMs: number): Promise<strin
   // Covering the block is not enough, because any server can relay the voters' checkpoint.
   const parsed = parseCheckpoint(body.toString());
   const signatures = parsed instanceof LedgerError ? [] : parsed.signatures;
-  if (signatures.some(({ name }) => !name.startsWith(VOTERS))) return body.toString();
+  if (signatures.some(({ name }) => !name.startsWith(RESERVED_NAME_PREFIX))) return body.toString();
   const message = `The checkpoint at ${address} contains no signature of a witness. Pass the address of a "cairn witness" to --witness.`;
   throw cairnError('BAD_REPLY', { message });
 }

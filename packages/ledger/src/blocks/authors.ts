@@ -24,7 +24,7 @@ export class AuthorVerifier {
   /** Maps each key to its verifier, or to an error if the key is invalid. */
   readonly #verifiers = new Map<string, Verifier | LedgerError>();
   /** Caches the orderers' verifiers by encoded key, because every block needs one. */
-  readonly ofOrderers = new Map<string, Verifier>();
+  readonly ordererVerifiers = new Map<string, Verifier>();
 
   constructor(crypto: Crypto) {
     this.#crypto = crypto;
@@ -50,19 +50,19 @@ export class AuthorVerifier {
     const made = attempt(() => this.#crypto.createVerifier(publicKey));
     if (this.#verifiers.size >= VERIFIERS_MAX) {
       this.#verifiers.clear();
-      this.ofOrderers.clear();
+      this.ordererVerifiers.clear();
     }
     this.#verifiers.set(key, made);
     return made;
   }
 }
 
-const known = new WeakMap<Crypto, AuthorVerifier>();
+const verifiersByCrypto = new WeakMap<Crypto, AuthorVerifier>();
 
 /** Returns the `AuthorVerifier` that is shared by all users of the same `Crypto`. */
 export function authorsOf(crypto: Crypto): AuthorVerifier {
-  const found = known.get(crypto) ?? new AuthorVerifier(crypto);
-  known.set(crypto, found);
+  const found = verifiersByCrypto.get(crypto) ?? new AuthorVerifier(crypto);
+  verifiersByCrypto.set(crypto, found);
   return found;
 }
 
@@ -70,7 +70,7 @@ export function authorsOf(crypto: Crypto): AuthorVerifier {
 export function verifierOf(crypto: Crypto, key: string): Verifier {
   const authors = authorsOf(crypto);
   const verifier =
-    authors.ofOrderers.get(key) ?? orThrow(authors.verifierOf(orThrow(decodeKey(key))));
-  authors.ofOrderers.set(key, verifier);
+    authors.ordererVerifiers.get(key) ?? orThrow(authors.verifierOf(orThrow(decodeKey(key))));
+  authors.ordererVerifiers.set(key, verifier);
   return verifier;
 }

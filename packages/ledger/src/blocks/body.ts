@@ -22,7 +22,7 @@ import {
 const RESERVED_START = utf8(CONFIG_ID_PREFIX);
 
 /** Offsets into the scanned buffer. The leaf slice of transaction i is [starts[i] - 1, ends[i]). */
-export interface BodyIndex extends IdsInPlace {
+export interface BodyIndex extends BufferedIds {
   readonly starts: Uint32Array;
   readonly ends: Uint32Array;
   ids?: readonly TxId[] | undefined;
@@ -133,7 +133,7 @@ function truncated(): LedgerError {
 }
 
 /** Ids stored in a buffer. Id i is the `idLengths[i]` nonzero bytes at `idStarts[i]`. */
-export interface IdsInPlace {
+export interface BufferedIds {
   readonly bytes: Uint8Array;
   readonly count: number;
   readonly idStarts: Uint32Array;
@@ -144,7 +144,7 @@ export interface IdsInPlace {
  * Detects duplicates while sorting. Every sorting algorithm must compare each pair of ids that end
  * up adjacent, so the comparator sees every duplicate.
  */
-export function areIdsDistinct(ids: IdsInPlace): boolean {
+export function areIdsDistinct(ids: BufferedIds): boolean {
   if (areIdsAscending(ids)) return true;
   const positions = new Uint32Array(ids.count);
   for (let position = 0; position < ids.count; position++) positions[position] = position;
@@ -157,11 +157,11 @@ export function areIdsDistinct(ids: IdsInPlace): boolean {
   return isDistinct;
 }
 
-function areIdsAscending(ids: IdsInPlace): boolean {
+function areIdsAscending(ids: BufferedIds): boolean {
   for (let i = 1; i < ids.count; i++) if (compareAt(ids, i - 1, i) >= 0) return false;
   return true;
 }
 
-function compareAt({ bytes, idStarts, idLengths }: IdsInPlace, i: number, j: number): number {
+function compareAt({ bytes, idStarts, idLengths }: BufferedIds, i: number, j: number): number {
   return compareSlices(bytes, idStarts[i]!, idLengths[i]!, bytes, idStarts[j]!, idLengths[j]!);
 }

@@ -41,12 +41,13 @@ export function merkleRoot(crypto: Crypto, leaves: Uint8Array, count: number): H
   buffer[0] = NODE_PREFIX;
   buffer.set(leaves, NODE_INPUT_BYTES);
   const input = buffer.subarray(0, NODE_INPUT_BYTES);
-  for (let width = count; width > 1; width = (width + 1) >>> 1) halve(crypto, buffer, input, width);
+  for (let width = count; width > 1; width = (width + 1) >>> 1)
+    hashLevel(crypto, buffer, input, width);
   return asHash(buffer.slice(NODE_INPUT_BYTES, NODE_INPUT_BYTES + HASH_BYTES));
 }
 
 /** Node i is computed from nodes 2i and 2i + 1, so no node is overwritten before it is read. */
-function halve(crypto: Crypto, buffer: Uint8Array, input: Uint8Array, width: number): void {
+function hashLevel(crypto: Crypto, buffer: Uint8Array, input: Uint8Array, width: number): void {
   const pairs = width >>> 1;
   for (let i = 0; i < pairs; i++) {
     const left = NODE_INPUT_BYTES + i * PAIR_BYTES;
@@ -121,7 +122,7 @@ export function merkleLevels(crypto: Crypto, leaves: Uint8Array): Uint8Array[] {
   const input = buffer.subarray(0, NODE_INPUT_BYTES);
   const levels = [leaves];
   for (let width = leaves.length / HASH_BYTES; width > 1; ) {
-    halve(crypto, buffer, input, width);
+    hashLevel(crypto, buffer, input, width);
     width = (width + 1) >>> 1;
     levels.push(buffer.slice(NODE_INPUT_BYTES, NODE_INPUT_BYTES + width * HASH_BYTES));
   }
@@ -152,7 +153,10 @@ export function verifyInclusion(crypto: Crypto, claim: InclusionClaim): boolean 
   if (!isSize(index) || !isSize(treeSize) || index >= treeSize) return false;
   if (![leaf, root, ...proof].every(isHash)) return false;
   const ranges = inclusionRanges(index, treeSize);
-  return ranges.length === proof.length && equalBytes(climb(crypto, leaf, ranges, proof)[1], root);
+  return (
+    ranges.length === proof.length &&
+    equalBytes(hashUpToRoots(crypto, leaf, ranges, proof)[1], root)
+  );
 }
 
 /**
@@ -162,14 +166,14 @@ export function verifyInclusion(crypto: Crypto, claim: InclusionClaim): boolean 
  */
 export function rootEndingWith(crypto: Crypto, claim: Omit<InclusionClaim, 'root'>): Uint8Array {
   const { leaf, index, treeSize, proof } = claim;
-  return climb(crypto, leaf, inclusionRanges(index, treeSize), proof)[0];
+  return hashUpToRoots(crypto, leaf, inclusionRanges(index, treeSize), proof)[0];
 }
 
 /**
  * Hashes a subtree's root with its siblings, up to the top of the tree. Returns two roots: the root
  * of the smaller tree that ends with this subtree, and the root of the entire tree.
  */
-function climb(
+function hashUpToRoots(
   crypto: Crypto,
   from: Uint8Array,
   siblingRanges: readonly SiblingRange[],
@@ -228,7 +232,9 @@ function rootsIn(
   const [from, ...siblings] = path ?? [];
   const isComplete =
     siblings.length === siblingRanges.length && [newRoot, ...(path ?? [])].every(isHash);
-  return from !== undefined && isComplete ? climb(crypto, from, siblingRanges, siblings) : null;
+  return from !== undefined && isComplete
+    ? hashUpToRoots(crypto, from, siblingRanges, siblings)
+    : null;
 }
 
 function largestPowerOfTwoBelow(count: number): number {

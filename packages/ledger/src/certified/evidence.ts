@@ -130,12 +130,12 @@ export const judgeEvidence = (
 ): Contradiction | LedgerError => attempt(() => findContradiction(crypto, text, names));
 
 function findContradiction(crypto: Crypto, text: string, names: KeyNames | null): Contradiction {
-  mustHold(text.length <= CHARACTERS_MAX, `it has over ${CHARACTERS_MAX} characters`);
+  requireEvidence(text.length <= CHARACTERS_MAX, `it has over ${CHARACTERS_MAX} characters`);
   const [head = '', ...notes] = normalizeNoteText(text.trim()).split('\n\n');
   const [first, kind, ...rest] = head.trimEnd().split('\n');
-  mustHold(first === FIRST_LINE, `it does not begin with the line ${FIRST_LINE}`);
+  requireEvidence(first === FIRST_LINE, `it does not begin with the line ${FIRST_LINE}`);
   const keyLines = rest.filter((line) => line.startsWith('key '));
-  mustHold(keyLines.length <= KEYS_MAX, `it names over ${KEYS_MAX} keys`);
+  requireEvidence(keyLines.length <= KEYS_MAX, `it names over ${KEYS_MAX} keys`);
   const cosigners = keyLines
     .map((line) => orThrow(parseNoteKey(crypto, line.slice('key '.length))))
     .filter(({ publicKey }) => names === null || names.has(encodeKey(publicKey)))
@@ -145,11 +145,11 @@ function findContradiction(crypto: Crypto, text: string, names: KeyNames | null)
       return { name, verifier: crypto.createVerifier(publicKey), signatory };
     });
   const hasKnownKey = keyLines.length === 0 || cosigners.length > 0;
-  mustHold(hasKnownKey, 'none of its keys is a known key of the channel');
+  requireEvidence(hasKnownKey, 'none of its keys is a known key of the channel');
   const lines = rest.slice(keyLines.length);
   const isFork = kind === 'fork' && notes.length === 4;
   const isComplete = isFork || (kind === 'blocks' && notes.length === 0);
-  mustHold(isComplete, 'it contains neither two checkpoints nor two blocks');
+  requireEvidence(isComplete, 'it contains neither two checkpoints nor two blocks');
   if (isFork) return judgeFork(crypto, cosigners, lines, notes);
   return judgeBlocks(crypto, cosigners[0], lines);
 }
@@ -169,17 +169,17 @@ function judgeFork(
   const second = orThrow(parseCheckpoint(`${parts[2]}\n\n${parts[3]}`));
   const [oldRoot, ...proof] = hashesIn([rootLine.replace(/^root /, ''), ...hashes]) ?? [];
   if (oldRoot === undefined) throw badEvidence('its hashes are damaged');
-  mustHold(first.origin === second.origin, 'the checkpoints have different origins');
-  mustHold(!equalBytes(oldRoot, first.root), 'the checkpoints agree');
+  requireEvidence(first.origin === second.origin, 'the checkpoints have different origins');
+  requireEvidence(!equalBytes(oldRoot, first.root), 'the checkpoints agree');
   const sizes = { oldSize: first.size, newSize: second.size };
   const leads = verifyConsistency(crypto, { ...sizes, proof, oldRoot, newRoot: second.root });
-  mustHold(leads, 'the other root does not lead to the second checkpoint');
+  requireEvidence(leads, 'the other root does not lead to the second checkpoint');
   const signatoryOf = ({ publicKey }: Cosignature): Signatory =>
     cosigners.find(({ verifier }) => equalBytes(verifier.publicKey, publicKey))!.signatory;
   const before = orThrow(cosignaturesOf(crypto, first, cosigners)).map(signatoryOf);
   const after = orThrow(cosignaturesOf(crypto, second, cosigners)).map(signatoryOf);
   const areSigned = before.length > 0 && after.length > 0;
-  mustHold(areSigned, 'one of the checkpoints is not signed by any of the listed keys');
+  requireEvidence(areSigned, 'one of the checkpoints is not signed by any of the listed keys');
   const liars = before.filter((each) => after.includes(each));
   const others = [...before, ...after].filter((each) => !liars.includes(each));
   return { kind: 'fork', of: first.origin, height: first.size, liars, others };
@@ -199,10 +199,10 @@ function judgeBlocks(
     left.header.number === right.header.number &&
     left.header.term === right.header.term &&
     equalBytes(left.header.channelId, right.header.channelId);
-  mustHold(isSamePosition, 'the blocks have different numbers, terms or channels');
-  mustHold(!equalBytes(left.hash, right.hash), 'both blocks are the same');
+  requireEvidence(isSamePosition, 'the blocks have different numbers, terms or channels');
+  requireEvidence(!equalBytes(left.hash, right.hash), 'both blocks are the same');
   const areSigned = [left, right].every((head) => verifySignature(head, cosigner.verifier));
-  mustHold(areSigned, 'the blocks are not both signed with the named key');
+  requireEvidence(areSigned, 'the blocks are not both signed with the named key');
   const { channelId, number } = left.header;
   const liars = [cosigner.signatory];
   return { kind: 'blocks', of: toHex(channelId), height: number + 1, liars, others: [] };
@@ -214,6 +214,6 @@ function headIn(crypto: Crypto, line: string): BlockHead | null {
   return head instanceof LedgerError ? null : head;
 }
 
-function mustHold(holds: boolean, otherwise: string): void {
+function requireEvidence(holds: boolean, otherwise: string): void {
   if (!holds) throw badEvidence(otherwise);
 }

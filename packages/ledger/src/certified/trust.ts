@@ -126,7 +126,11 @@ export function isInTree(crypto: Crypto, proof: ParsedProof, blockHash: Hash): b
 }
 
 /** Like `successorsOf`, but takes the text of a proof file and parses it first. */
-export function handOver(crypto: Crypto, trust: Trust, text: string): Trust | LedgerError | null {
+export function applyHandover(
+  crypto: Crypto,
+  trust: Trust,
+  text: string,
+): Trust | LedgerError | null {
   const proof = parseProof(crypto, text);
   return proof instanceof LedgerError ? proof : successorsOf(crypto, trust, proof);
 }
@@ -311,7 +315,7 @@ const isSameTree = (known: Checkpoint | null, { origin, size, root }: Checkpoint
  * Runs a `Walk` to completion, answering its requests from the handovers in a proof file, which are
  * sorted oldest first.
  */
-export function walkThrough(handovers: readonly string[], walk: Walk): Certified | LedgerError {
+export function runWalk(handovers: readonly string[], walk: Walk): Certified | LedgerError {
   const texts = handovers.values();
   let step = walk.next();
   while (step.done !== true) step = walk.next(texts.next().value ?? null);

@@ -46,14 +46,14 @@ import {
   type Certified,
   isInTree,
   type Root,
+  runWalk,
   type Trust,
   trustGenesis,
   walkHandovers,
-  walkThrough,
 } from './trust.ts';
 
 const invalidProof = errorsOf('FALSE_PROOF');
-const altered = (why: string): LedgerError => alteredProof('FALSE_PROOF', why);
+const alteredError = (why: string): LedgerError => alteredProof('FALSE_PROOF', why);
 
 export interface ProofOptions {
   readonly crypto: Crypto;
@@ -183,9 +183,9 @@ function placeOf(
     proof: path,
     root: header.transactionsRoot,
   });
-  if (!isInBlock) throw altered(`the transaction is not in block ${header.number}`);
+  if (!isInBlock) throw alteredError(`the transaction is not in block ${header.number}`);
   if (header.number !== proof.number) {
-    throw altered(
+    throw alteredError(
       `it specifies block ${proof.number}, but contains the header of block ${header.number}`,
     );
   }
@@ -199,7 +199,7 @@ function placeOf(
     );
   }
   if (!isInTree(crypto, proof, hash)) {
-    throw altered(`the checkpoint covers a different block ${header.number}`);
+    throw alteredError(`the checkpoint covers a different block ${header.number}`);
   }
   const { number: block, timestampMs } = header;
   return { block, index: position, blockHash: toHex(hash), timestampMs };
@@ -213,7 +213,7 @@ function certify(
   { id }: Transaction,
 ): Certified {
   const from = (root: Root) =>
-    walkThrough(handovers, walkHandovers(crypto, root, checkpoint, signatures));
+    runWalk(handovers, walkHandovers(crypto, root, checkpoint, signatures));
   const first: Root = { trust: genesis, checkpoint: null };
   const certified = from(state ?? first);
   if (!(certified instanceof LedgerError)) return certified;

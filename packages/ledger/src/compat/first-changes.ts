@@ -5,7 +5,7 @@
  * previous voters in `outgoing`. The second cleared `outgoing`.
  */
 import { type ChannelConfig, type Node, sameSettings } from '../config/config.ts';
-import { isWanted, votersOf } from '../config/membership.ts';
+import { shouldKeepNode, votersOf } from '../config/membership.ts';
 import { errorsOf, type LedgerError } from '../errors.ts';
 
 const invalidChange = errorsOf('CONFIG_CHANGE');
@@ -59,6 +59,6 @@ export function checkFirstSuccession(
 }
 
 function membersText(config: ChannelConfig): string {
-  const nodes = config.nodes.filter((node) => isWanted(config, node));
+  const nodes = config.nodes.filter((node) => shouldKeepNode(config, node));
   return JSON.stringify([config.nextNodeId, nodes.map(({ id, key, votes }) => [id, key, votes])]);
 }

@@ -21,13 +21,13 @@ import { checkPublicKey } from '../crypto.ts';
 import { equalBytes, fromHex, utf8, utf8Decode } from '../encoding/bytes.ts';
 import { canonicalJson, type JsonValue } from '../encoding/canonical-json.ts';
 import {
-  checked,
   integer,
   list,
   object,
   oneOf,
   optional,
   type Read,
+  withCheck,
   wrongField,
 } from '../encoding/fields.ts';
 import { decodeKey } from '../encoding/nkey.ts';
@@ -165,12 +165,12 @@ export function encodeConfig(
   approvals: readonly Approval[] = [],
   recovered?: true,
 ): Uint8Array {
-  const bytes = utf8(canonical({ approvals, config, ...(recovered && { recovered }) }));
+  const bytes = utf8(toCanonicalJson({ approvals, config, ...(recovered && { recovered }) }));
   orThrow(parseConfig(bytes));
   return bytes;
 }
 
-const canonical = (value: object): string => canonicalJson(value as unknown as JsonValue);
+const toCanonicalJson = (value: object): string => canonicalJson(value as unknown as JsonValue);
 
 export function settingsOf(config: ChannelSettings): ChannelSettings {
   const isSetting = ([name, value]: [string, unknown]): boolean =>
@@ -179,13 +179,14 @@ export function settingsOf(config: ChannelSettings): ChannelSettings {
 }
 
 /** Returns the canonical JSON of valid settings, for comparing and signing. */
-export const settingsText = (config: ChannelSettings): string => canonical(settingsOf(config));
+export const settingsText = (config: ChannelSettings): string =>
+  toCanonicalJson(settingsOf(config));
 
 export const sameSettings = (left: ChannelSettings, right: ChannelSettings): boolean =>
   settingsText(left) === settingsText(right);
 
 export const sameConfig = (left: ChannelConfig, right: ChannelConfig): boolean =>
-  canonical(left) === canonical(right);
+  toCanonicalJson(left) === toCanonicalJson(right);
 
 export function parseConfig(bytes: Uint8Array): ConfigDocument | LedgerError {
   if (bytes.length > CONFIG_BYTES_MAX) {
@@ -201,7 +202,7 @@ export function parseConfig(bytes: Uint8Array): ConfigDocument | LedgerError {
   const read = isFirst ? readFirstDocument : readDocument;
   const document = attempt((): ConfigDocument => read(value, 'document'));
   if (document instanceof LedgerError) return document;
-  if (equalBytes(utf8(canonical(isFirst ? value : document)), bytes)) return document;
+  if (equalBytes(utf8(toCanonicalJson(isFirst ? value : document)), bytes)) return document;
   const message = 'a configuration must be canonical JSON (RFC 8785)';
   return new LedgerError('CONFIG_NOT_CANONICAL', message);
 }
@@ -240,7 +241,7 @@ function sortKeyOf(item: unknown): string {
 
 type NameRule = (text: string) => boolean;
 
-const name =
+const nameReader =
   <T extends string>(isAllowed: NameRule): Read<T> =>
   (value, what) => {
     if (typeof value === 'string' && isAllowed(value)) return value as T;
@@ -287,25 +288,29 @@ function checkWriters({ keys }: WriterPolicy): void {
 
 const settingsFields = (isAllowed: NameRule) => ({
   version: integer(2, 2) as Read<2>,
-  channel: name<ChannelName>(isAllowed),
+  channel: nameReader<ChannelName>(isAllowed),
   createdMs: integer(0, TIMESTAMP_MS_MAX),
   frozen: oneOf(true, false),
   removed: optional(oneOf<true>(true)),
   members: list(
-    object<Member>({ name: name(isAllowed), key: publicKey, role: oneOf('voter', 'learner') }),
+    object<Member>({
+      name: nameReader(isAllowed),
+      key: publicKey,
+      role: oneOf('voter', 'learner'),
+    }),
     'member',
   ),
   batch: readBatch,
   raft: readRaft,
   policies: object<Policies>({
-    admins: optional(checked(adminsIn, checkAdmins)),
+    admins: optional(withCheck(adminsIn, checkAdmins)),
     // Check only the encoding, because validating hundreds of curve points would block an orderer
     // for a second. An invalid key never verifies a signature; see `AuthorVerifier`.
-    writers: optional(checked(object<WriterPolicy>({ keys: list(encodedKey) }), checkWriters)),
+    writers: optional(withCheck(object<WriterPolicy>({ keys: list(encodedKey) }), checkWriters)),
     fabricAdapters: optional(
       object<FabricAdapterPolicy>({
         rule: integer(2, U32_MAX),
-        release: name((text) => /^\d{1,4}\.\d{1,4}\.\d{1,4}$/.test(text)),
+        release: nameReader((text) => /^\d{1,4}\.\d{1,4}\.\d{1,4}$/.test(text)),
       }),
     ),
   }),
@@ -322,14 +327,14 @@ function checkSettings({ members, batch }: ChannelSettings): void {
 /** The fields that administrators sign. */
 const settingReaders = settingsFields(isName) satisfies Record<keyof ChannelSettings, unknown>;
 
-const settingsIn = checked(object<ChannelSettings>(settingReaders), checkSettings);
+const settingsIn = withCheck(object<ChannelSettings>(settingReaders), checkSettings);
 
 const nodeId = integer(1, U32_MAX);
 
 function configWith(isAllowed: NameRule): Read<ChannelConfig> {
   const node = object<Node>({
     id: nodeId,
-    name: name(isAllowed),
+    name: nameReader(isAllowed),
     key: publicKey,
     directory: positive,
     votes: oneOf(true, false),
@@ -340,7 +345,7 @@ function configWith(isAllowed: NameRule): Read<ChannelConfig> {
     nextNodeId: integer(2, U32_MAX),
     outgoing: list(nodeId),
   });
-  return checked(checked<ChannelConfig>(config, checkSettings), checkNodes);
+  return withCheck(withCheck<ChannelConfig>(config, checkSettings), checkNodes);
 }
 
 const SIGNATURE_PATTERN = new RegExp(`^[0-9a-f]{${2 * SIGNATURE_BYTES}}$`);
@@ -351,7 +356,7 @@ const signature: Read<string> = (value) => {
 };
 
 const approvalIn = object<Approval>({ key: publicKey, signature });
-const approvalsIn = checked(list(approvalIn, 'approval'), (approvals) => {
+const approvalsIn = withCheck(list(approvalIn, 'approval'), (approvals) => {
   const keys = approvals.map(({ key }) => key);
   const twice = findDuplicate(keys);
   if (twice !== undefined) throw wrongField(`${twice} has approved the change twice`);

@@ -75,7 +75,7 @@ export function nodeOf({ nodes }: ChannelConfig, name: string): Node | undefined
  * Returns whether a node should stay in the channel. A node must leave if its member was removed,
  * or if a newer node of the same member replaces it.
  */
-export function isWanted(config: ChannelConfig, node: Node): boolean {
+export function shouldKeepNode(config: ChannelConfig, node: Node): boolean {
   const isMember = config.members.some(({ name }) => name === node.name);
   return isMember && nodeOf(config, node.name) === node;
 }
@@ -84,7 +84,9 @@ export function isWanted(config: ChannelConfig, node: Node): boolean {
 export function raftConfOf(config: ChannelConfig) {
   const outgoing = [...config.outgoing];
   const others = config.nodes.filter((node) => !node.votes);
-  const staying = others.filter((node) => outgoing.includes(node.id) && isWanted(config, node));
+  const staying = others.filter(
+    (node) => outgoing.includes(node.id) && shouldKeepNode(config, node),
+  );
   return {
     voters: idsOf(votersOf(config)),
     outgoing,
@@ -102,7 +104,7 @@ type SettingsChange = Partial<
 
 /** Applies a change of settings. Throws `CONFIG_CHANGE` or a `parseConfig` error. */
 export function changeSettings(config: ChannelConfig, change: SettingsChange): ChannelConfig {
-  return checked(config, { ...config, ...change });
+  return requireValidSuccessor(config, { ...config, ...change });
 }
 
 /** Adds a non-voting node for a member, with the next id. Throws like `changeSettings`. */
@@ -115,7 +117,11 @@ export function addNode(
   const node: Node = { id: config.nextNodeId, name, key: member.key, directory, votes: false };
   // If this member already has a non-voting node, the new node replaces it immediately.
   const kept = config.nodes.filter((each) => each.votes || each.name !== name);
-  return checked(config, { ...config, nodes: [...kept, node], nextNodeId: node.id + 1 });
+  return requireValidSuccessor(config, {
+    ...config,
+    nodes: [...kept, node],
+    nextNodeId: node.id + 1,
+  });
 }
 
 /**
@@ -127,7 +133,7 @@ export function nextNodes(
   isReady: (node: Node) => boolean,
 ): ChannelConfig | null {
   if (config.outgoing.length > 0) return leaveJointConfig(config);
-  const nodes = config.nodes.filter((node) => node.votes || isWanted(config, node));
+  const nodes = config.nodes.filter((node) => node.votes || shouldKeepNode(config, node));
   if (nodes.length < config.nodes.length) return { ...config, nodes };
   const voters = nextVoters(config, isReady);
   const before = votersOf(config);
@@ -179,7 +185,7 @@ export function checkRecovery(previous: ChannelConfig, next: ChannelConfig): Led
 
 /** Completes a membership change by clearing `outgoing` and dropping the nodes that have left. */
 function leaveJointConfig(config: ChannelConfig): ChannelConfig {
-  const nodes = config.nodes.filter((node) => node.votes || isWanted(config, node));
+  const nodes = config.nodes.filter((node) => node.votes || shouldKeepNode(config, node));
   return { ...config, nodes, outgoing: [] };
 }
 
@@ -200,7 +206,7 @@ function nextVoters(config: ChannelConfig, isReady: (node: Node) => boolean): No
 const voterNamesOf = ({ members }: ChannelSettings): OrdererName[] =>
   members.filter(({ role }) => role === 'voter').map(({ name }) => name);
 
-function checked(previous: ChannelConfig, next: ChannelConfig): ChannelConfig {
+function requireValidSuccessor(previous: ChannelConfig, next: ChannelConfig): ChannelConfig {
   encodeConfig(next);
   orThrow(checkSuccession(previous, next));
   return next;
@@ -251,13 +257,13 @@ function checkIds(previous: ChannelConfig, next: ChannelConfig): LedgerError | n
     if (!added.includes(node)) {
       return invalidChange(`node id ${node.id} was used before; ids are never reused`);
     }
-    if (node.votes || !isWanted(next, node)) {
+    if (node.votes || !shouldKeepNode(next, node)) {
       const rule = 'it must belong to a member and start without a vote';
       return invalidChange(`node ${node.id} is new, so ${rule}`);
     }
   }
   const dropped = previous.nodes.filter(({ id }) => !next.nodes.some((node) => node.id === id));
-  if (dropped.every((node) => !node.votes && !isWanted(next, node))) return null;
+  if (dropped.every((node) => !node.votes && !shouldKeepNode(next, node))) return null;
   return invalidChange('a node can be dropped only if it has neither a vote nor a member');
 }
 

@@ -2,7 +2,7 @@
  * The numeric settings of a channel. The strict reader, the defaults, the schema of channel
  * definitions and `cairn channel config set` are all derived from one table.
  */
-import { checked, integer, object, optional, type Read, wrongField } from '../encoding/fields.ts';
+import { integer, object, optional, type Read, withCheck, wrongField } from '../encoding/fields.ts';
 import { BLOCK_BYTES_MAX, TRANSACTION_BYTES_MIN, TRANSACTIONS_MAX } from '../limits.ts';
 
 export interface BatchConfig {
@@ -124,7 +124,7 @@ export const defaultBatch = defaultsOf<BatchConfig>(numericSettings.batch);
 export const defaultRaft = defaultsOf<RaftConfig>(numericSettings.raft);
 
 export const readBatch = readerOf<BatchConfig>(numericSettings.batch);
-export const readRaft = checked(readerOf<RaftConfig>(numericSettings.raft), checkRaft);
+export const readRaft = withCheck(readerOf<RaftConfig>(numericSettings.raft), checkRaft);
 
 function checkRaft({ tickMs, electionTicks, heartbeatTicks }: RaftConfig): void {
   if (electionTicks <= heartbeatTicks) {

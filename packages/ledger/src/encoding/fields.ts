@@ -51,7 +51,7 @@ export function object<T extends object>(fields: Readers<T>): Read<T> {
 }
 
 /** Reads a value, and then checks it as a whole. */
-export const checked =
+export const withCheck =
   <T>(read: Read<T>, check: (value: T) => void): Read<T> =>
   (value, what) => {
     const found = read(value, what);

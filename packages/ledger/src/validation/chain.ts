@@ -15,8 +15,8 @@ import { type BlockNumber, type Hash, parseBlockNumber } from '../names.ts';
 import {
   type BlockExpectations,
   type BlockFault,
-  brokenOrder,
   type ChainState,
+  findOrderFault,
   type VerifierOf,
   verifyBlock,
 } from './verify.ts';
@@ -193,7 +193,7 @@ function stepOverHeader(state: ChainState, { header, hash }: WalkedBlock): Chain
   if (!equalBytes(channelId, state.channelId)) {
     return failure(number, 'CHANNEL_ID', 'the block belongs to another channel');
   }
-  const broken = brokenOrder(header, state);
+  const broken = findOrderFault(header, state);
   if (broken !== null) return failure(number, broken.reason, broken.message);
   return { ok: true, state: { ...state, number, hash, timestampMs, term } };
 }

@@ -124,7 +124,7 @@ export function verifyProposer(head: BlockHead, verifierOf: VerifierOf): BlockVa
 export function verifyBlockRules(block: Block, expectations: BlockExpectations): BlockValidity {
   return (
     checkLink(block, expectations) ??
-    brokenOrder(block.header, expectations.state, expectations.entryTerm) ??
+    findOrderFault(block.header, expectations.state, expectations.entryTerm) ??
     checkLimits(block, expectations.state.config.config) ??
     checkContent(block, expectations) ??
     OK
@@ -147,7 +147,7 @@ function checkLink({ header }: BlockHead, { state }: BlockExpectations): Fault |
   return fault('CONFIG_NUMBER', `configNumber ${header.configNumber}, not ${configNumber}`);
 }
 
-export function brokenOrder(
+export function findOrderFault(
   { term, timestampMs }: BlockHeader,
   before: ChainState,
   entryTerm = term,

@@ -95,10 +95,10 @@ export function brokenWriteRule(
 }
 
 /** Caches each policy's decoded keys, indexed by their first four bytes. */
-const decoded = new WeakMap<WriterPolicy, ReadonlyMap<number, readonly Uint8Array[]>>();
+const decodedKeysByPolicy = new WeakMap<WriterPolicy, ReadonlyMap<number, readonly Uint8Array[]>>();
 
 export function mayWrite(writers: WriterPolicy, author: Uint8Array): boolean {
-  const known = decoded.get(writers) ?? decodeKeys(writers);
+  const known = decodedKeysByPolicy.get(writers) ?? decodeKeys(writers);
   return known.get(readU32(author, 0))?.some((key) => equalBytes(key, author)) ?? false;
 }
 
@@ -109,7 +109,7 @@ function decodeKeys(writers: WriterPolicy): ReadonlyMap<number, readonly Uint8Ar
     const start = readU32(key, 0);
     keys.set(start, [...(keys.get(start) ?? []), key]);
   }
-  decoded.set(writers, keys);
+  decodedKeysByPolicy.set(writers, keys);
   return keys;
 }
 

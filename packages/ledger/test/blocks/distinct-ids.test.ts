@@ -1,9 +1,9 @@
-import { areIdsDistinct, type IdsInPlace, txIdUuidV7 } from '@cairn/ledger';
+import { areIdsDistinct, type BufferedIds, txIdUuidV7 } from '@cairn/ledger';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 
 /** Places the ids in a buffer out of order, with other bytes between them. */
-function placed(ids: readonly string[]): IdsInPlace {
+function placed(ids: readonly string[]): BufferedIds {
   const idStarts = new Uint32Array(ids.length);
   let text = '~';
   for (const [at, id] of [...ids.entries()].toReversed()) {

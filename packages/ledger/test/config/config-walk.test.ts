@@ -44,7 +44,7 @@ const kinds = ['data', 'config', 'config', 'data', 'data', 'config', 'data'] as 
 
 /** `known` holds the chain states after earlier, verified blocks. */
 function walkTo(blocks: readonly Block[], number: number, known: readonly ChainState[] = []) {
-  const asked: number[] = [];
+  const requested: number[] = [];
   const options = {
     crypto,
     begin: (block: Block) => orThrow(startChain(crypto, block)),
@@ -53,29 +53,29 @@ function walkTo(blocks: readonly Block[], number: number, known: readonly ChainS
   const walk = walkConfigs(options, parseBlockNumber(number));
   let step = walk.next();
   while (step.done !== true) {
-    asked.push(step.value);
+    requested.push(step.value);
     const block = blocks[step.value]!;
     const { header, hash } = block;
     step = walk.next(header.kind === 'config' ? block : { header, hash });
   }
-  return { found: step.value, asked };
+  return { found: step.value, requested };
 }
 
 describe('a walk over configurations', () => {
   test('fetches each config block and its preceding header once', () => {
     const { blocks } = chainOf(kinds);
-    const { found, asked } = walkTo(blocks, 6);
+    const { found, requested } = walkTo(blocks, 6);
     const states = [0, 2, 3, 6].map((number) => ({ number, hash: blocks[number]!.hash }));
     expect(found).toMatchObject({ ok: true, states });
     expect(found).toMatchObject({ states: { 3: { config: { config: changed(15) } } } });
-    expect(asked).toEqual([6, 5, 3, 2, 1, 0]);
+    expect(requested).toEqual([6, 5, 3, 2, 1, 0]);
   });
 
   test('starts from a block that the caller has already verified', () => {
     const { blocks } = chainOf(kinds);
-    const { found, asked } = walkTo(blocks, 6, [chainOf(kinds.slice(0, 3)).state]);
+    const { found, requested } = walkTo(blocks, 6, [chainOf(kinds.slice(0, 3)).state]);
     expect(found).toMatchObject({ ok: true, states: [{ number: 3 }, { number: 6 }] });
-    expect(asked).toEqual([6, 5]);
+    expect(requested).toEqual([6, 5]);
   });
 
   const otherHash = crypto.sha256(Uint8Array.of(1)) as Hash;

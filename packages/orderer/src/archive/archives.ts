@@ -32,7 +32,7 @@ const FILES_MAX = 64;
 const TRANSFER_MS = 200;
 /** Any longer delay is attributed to the size of the response. */
 const ROUND_TRIP_MS_MAX = 500;
-const BYTES_MIN = 64 * 1024;
+const REQUEST_BYTES_MIN = 64 * 1024;
 
 export interface WantedBlocks {
   /** The channel id in hex. */
@@ -52,32 +52,35 @@ export const archivedFileOf = (channelId: string, number: number): string =>
 export const newNonce = (random: Random): string => toHex(random.bytes(16));
 
 /** Returns whether the archive responded but does not have the requested data intact. */
-export const isLack = ({ cause }: NetworkFailure): boolean =>
+export const isMissingOrDamaged = ({ cause }: NetworkFailure): boolean =>
   cause === 'missing' || cause === 'damaged';
 
 /**
  * Returns whether the failure means that the archive responded, but the bytes might have come from
  * a cache rather than from the archive itself.
  */
-export const isUnproved = ({ cause }: NetworkFailure): boolean =>
+export const isPossiblyCached = ({ cause }: NetworkFailure): boolean =>
   cause === 'cached' || cause === 'unasked';
 
 /**
  * Returns whether an error concerns only one file, so that other files at the address may be
  * readable.
  */
-export const isOfFile = (each: NetworkFailure): boolean =>
-  isLack(each) || isUnproved(each) || each.cause === 'notAllowed' || each.cause === 'webPage';
+export const isFileFailure = (each: NetworkFailure): boolean =>
+  isMissingOrDamaged(each) ||
+  isPossiblyCached(each) ||
+  each.cause === 'notAllowed' ||
+  each.cause === 'webPage';
 
 /** The blocks starting at the requested one, or the error from each archive. */
 export type ArchiveResult =
   | { readonly blocks: readonly Uint8Array[] }
   | { readonly blocks: null; readonly failures: readonly NetworkFailure[] };
 
-type TakeBlocks = (blocks: readonly Uint8Array[] | NetworkFailure) => void;
+type BlocksCallback = (blocks: readonly Uint8Array[] | NetworkFailure) => void;
 
 /** Called when an archive responded but did not return a block. */
-type Missed = (address: string, wanted: WantedBlocks) => void;
+type MissCallback = (address: string, wanted: WantedBlocks) => void;
 
 type ArchivedFile = Omit<ArchiveRead, 'from' | 'to'>;
 
@@ -91,7 +94,7 @@ export interface Backoff {
 
 export class Archives {
   readonly #ports: ArchivePorts;
-  readonly #missed: Missed;
+  readonly #missed: MissCallback;
   /** The most recently successful address comes first. */
   #addresses: readonly string[];
   readonly #backoffs = new Map<string, Backoff>();
@@ -100,7 +103,7 @@ export class Archives {
   readonly #roundTripsMs = new Map<string, number>();
   #bytesMax = ARCHIVE_READ_BYTES_MAX;
 
-  constructor(ports: ArchivePorts, settings: ArchiveSettings | undefined, missed: Missed) {
+  constructor(ports: ArchivePorts, settings: ArchiveSettings | undefined, missed: MissCallback) {
     this.#ports = ports;
     this.#missed = missed;
     this.#addresses = settings?.addresses ?? [];
@@ -132,21 +135,21 @@ export class Archives {
         this.#addresses = [address, ...this.#addresses.filter((each) => each !== address)];
         return done({ blocks: found });
       }
-      if (isLack(found) && !isUncached) {
+      if (isMissingOrDamaged(found) && !isUncached) {
         const nonce = newNonce(this.#ports.random);
         return this.#readVerified({ address, path, nonce }, wanted, (again) =>
           // Some servers return "not found" for any URL with a query string.
-          take('cause' in again && isLack(again) ? found : again, true),
+          take('cause' in again && isMissingOrDamaged(again) ? found : again, true),
         );
       }
-      if (isOfFile(found)) this.#missed(address, wanted);
+      if (isFileFailure(found)) this.#missed(address, wanted);
       this.#readFrom(others, wanted, [...failures, found], done);
     };
     this.#readVerified({ address, path, nonce: null }, wanted, (found) => take(found, false));
   }
 
   /** Reads blocks, and returns them only if the first one passes verification. */
-  #readVerified(file: ArchivedFile, wanted: WantedBlocks, take: TakeBlocks): void {
+  #readVerified(file: ArchivedFile, wanted: WantedBlocks, take: BlocksCallback): void {
     this.#readFile(file, wanted, (found) => {
       const isVerified = !('cause' in found) && found[0] !== undefined && wanted.isFirst(found[0]);
       if (isVerified) return take(found);
@@ -159,7 +162,7 @@ export class Archives {
   /**
    * Reads blocks from a file. The file's first blocks are fetched together with its length table.
    */
-  #readFile(file: ArchivedFile, { number, bytesMax }: WantedBlocks, take: TakeBlocks): void {
+  #readFile(file: ArchivedFile, { number, bytesMax }: WantedBlocks, take: BlocksCallback): void {
     const position = number % TILE_WIDTH;
     /** Reads as many blocks as fit in `bytesMax`, and always at least the first. */
     const readBlocks = (all: readonly ByteRange[]): void => {
@@ -192,7 +195,7 @@ export class Archives {
       const nowMs = clock.monotonicMs();
       if (!('cause' in response)) {
         this.#adjustRequestSize(read.address, response.length, nowMs - requestedAtMs);
-      } else if (!isOfFile(response)) {
+      } else if (!isFileFailure(response)) {
         this.#backoffs.set(read.address, { untilMs: nowMs + BACKOFF_MS, why: response });
       }
       take(response);
@@ -204,11 +207,11 @@ export class Archives {
     const roundTripMs = Math.min(tookMs, this.#roundTripsMs.get(address) ?? ROUND_TRIP_MS_MAX);
     this.#roundTripsMs.set(address, roundTripMs);
     // A response ends at a block boundary, so it rarely fills even the smallest request.
-    if (bytes < BYTES_MIN / 2) return;
+    if (bytes < REQUEST_BYTES_MIN / 2) return;
     const targetMs = roundTripMs + TRANSFER_MS;
     const isSlow = tookMs > targetMs;
     const fitting = isSlow ? Math.floor((bytes * targetMs) / tookMs) : this.#bytesMax * 2;
-    this.#bytesMax = Math.min(ARCHIVE_READ_BYTES_MAX, Math.max(BYTES_MIN, fitting));
+    this.#bytesMax = Math.min(ARCHIVE_READ_BYTES_MAX, Math.max(REQUEST_BYTES_MIN, fitting));
   }
 }
 

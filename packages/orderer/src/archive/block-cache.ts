@@ -17,7 +17,7 @@ const IDLE_AFTER_MS = 1_000;
 /**
  * How long unused blocks stay cached, so that a reader that timed out finds them when it retries.
  */
-const KEPT_MS = 10_000;
+const RETENTION_MS = 10_000;
 /** Maximum time that a reader waits for memory. */
 const WAIT_MS = 2_000;
 const TICK_MS = 100;
@@ -62,7 +62,7 @@ export class BlockCache {
   }
 
   /** Whether any reader is waiting for memory. */
-  get isAwaited(): boolean {
+  get hasWaiters(): boolean {
     return this.#lanes.size > 0;
   }
 
@@ -78,8 +78,8 @@ export class BlockCache {
   /** Reserves memory for a request. Returns false if not enough is available. */
   take(bytes: number): boolean {
     const idleBeforeMs = this.#clock.monotonicMs() - IDLE_AFTER_MS;
-    this.#makeRoom(bytes, ({ isSpare }) => isSpare);
-    this.#makeRoom(bytes, ({ readAtMs }) => readAtMs <= idleBeforeMs);
+    this.#evict(bytes, ({ isSpare }) => isSpare);
+    this.#evict(bytes, ({ readAtMs }) => readAtMs <= idleBeforeMs);
     if (this.#takenBytes + bytes > BLOCK_CACHE_BYTES) return false;
     this.#takenBytes += bytes;
     this.#requests += 1;
@@ -90,7 +90,7 @@ export class BlockCache {
    * Calls `begin` with true once memory is reserved, or with false if none becomes available in
    * time.
    */
-  takeSoon(user: string, bytes: number, begin: (isReserved: boolean) => void): void {
+  takeWhenFree(user: string, bytes: number, begin: (isReserved: boolean) => void): void {
     if (this.#lanes.size === 0 && this.take(bytes)) return begin(true);
     const lane = this.#lanes.of(user);
     if (lane.length === WAITING_MAX) return begin(false);
@@ -117,7 +117,7 @@ export class BlockCache {
   }
 
   /** Evicts the entries that match, oldest first, until `bytes` fit. */
-  #makeRoom(bytes: number, isEvictable: (entry: CacheEntry) => boolean): void {
+  #evict(bytes: number, isEvictable: (entry: CacheEntry) => boolean): void {
     for (const entry of this.#entries) {
       if (this.#takenBytes + bytes <= BLOCK_CACHE_BYTES) return;
       if (isEvictable(entry)) this.leave(entry);
@@ -147,7 +147,7 @@ export class BlockCache {
   #tick(): void {
     const nowMs = this.#clock.monotonicMs();
     for (const entry of this.#entries) {
-      if (nowMs - entry.readAtMs >= KEPT_MS) this.leave(entry);
+      if (nowMs - entry.readAtMs >= RETENTION_MS) this.leave(entry);
     }
     this.#serve();
     for (const [user, lane] of [...this.#lanes]) {

@@ -16,15 +16,15 @@ import type { ChannelStore } from '@cairn/store';
 import { UNNAMED_USER } from '@cairn/transport';
 import { type FetchCallback, tryEachMember } from '../fetch-result.ts';
 import { ARCHIVE_READ_BYTES_MAX, type Clock } from '../ports.ts';
-import { Archives, isLack } from './archives.ts';
+import { Archives, isMissingOrDamaged } from './archives.ts';
 import type { BlockCache, CacheEntry } from './block-cache.ts';
 
 /** Size of a fetch that does not continue a sequential read. */
-const FIRST_BYTES = 64 * 1024;
+const INITIAL_FETCH_BYTES = 64 * 1024;
 /** Each sequential fetch is this many times larger than the previous one. */
 const READ_AHEAD_FACTOR = 4;
 /** Maximum number of positions tracked for detecting sequential reads. */
-const ENDS_MAX = 1_000;
+const SEQUENTIAL_READERS_MAX = 1_000;
 
 export interface BlockFetcherOptions {
   readonly store: Pick<ChannelStore, 'channelId' | 'isPruned' | 'kept'>;
@@ -73,12 +73,12 @@ const UNKNOWN: FetchFailure = { isLost: false, failure: null };
 export class BlockFetcher {
   readonly #options: BlockFetcherOptions;
   readonly #channelId: string;
-  readonly #pieces = new Set<Piece>();
+  readonly #ranges = new Set<FetchedRange>();
   readonly #requests = new Map<number, Request>();
   /**
    * Maps the block that a sequential reader would request next to the size of its previous fetch.
    */
-  readonly #ends = new Map<number, number>();
+  readonly #sequentialReads = new Map<number, number>();
 
   constructor(options: BlockFetcherOptions) {
     this.#options = options;
@@ -102,8 +102,8 @@ export class BlockFetcher {
     return this.#find(number, (bytes) => verify(bytes));
   }
 
-  #find<Result>(number: number, verify: (bytes: Uint8Array, piece: Piece) => Result | null) {
-    for (const piece of this.#pieces) {
+  #find<Result>(number: number, verify: (bytes: Uint8Array, piece: FetchedRange) => Result | null) {
+    for (const piece of this.#ranges) {
       const bytes = piece.blocks[number - piece.first];
       if (bytes === undefined) continue;
       const result = verify(bytes, piece);
@@ -113,7 +113,7 @@ export class BlockFetcher {
       }
       piece.readAtMs = this.#options.clock.monotonicMs();
       piece.unread.delete(number);
-      if (piece.isHalfRead() && !piece.hasPrefetched) this.#readAhead(piece);
+      if (piece.needsReadAhead() && !piece.hasPrefetched) this.#readAhead(piece);
       return result;
     }
     return null;
@@ -132,9 +132,9 @@ export class BlockFetcher {
     const inTime = this.#withTimeout(waitMs, done, () => ({ ...request.why, isLost: false }));
     request.waiting.push({ triesMembers, done: inTime });
     if (known !== undefined) return;
-    const bytesMax = this.#bytesFrom(number);
+    const bytesMax = this.#fetchBytesAt(number);
     this.#requests.set(number, request);
-    this.#options.cache.takeSoon(user, Archives.memoryBytesFor(bytesMax), (isReserved) => {
+    this.#options.cache.takeWhenFree(user, Archives.memoryBytesFor(bytesMax), (isReserved) => {
       if (isReserved) this.#readArchives(request, bytesMax);
       else this.#end(request, false);
     });
@@ -154,30 +154,31 @@ export class BlockFetcher {
     return end;
   }
 
-  #bytesFrom(number: number): number {
-    const before = this.#ends.get(number);
-    if (before === undefined) return FIRST_BYTES;
+  #fetchBytesAt(number: number): number {
+    const before = this.#sequentialReads.get(number);
+    if (before === undefined) return INITIAL_FETCH_BYTES;
     const most = Math.min(this.#options.cache.shareBytes, ARCHIVE_READ_BYTES_MAX);
-    return Math.max(FIRST_BYTES, Math.min(before * READ_AHEAD_FACTOR, most));
+    return Math.max(INITIAL_FETCH_BYTES, Math.min(before * READ_AHEAD_FACTOR, most));
   }
 
   /**
-   * Prefetches the blocks that follow a fetched range (`Piece`), if the cache has room right now.
+   * Prefetches the blocks that follow a fetched range (`FetchedRange`), if the cache has room right
+   * now.
    */
-  #readAhead(piece: Piece): void {
+  #readAhead(piece: FetchedRange): void {
     const { store, cache } = this.#options;
-    const number = this.#nextAfter(piece);
+    const number = this.#firstPrunedAfter(piece);
     if (number >= store.kept || this.#requests.has(number) || this.#has(number)) return;
-    const bytesMax = this.#bytesFrom(number);
-    if (cache.isAwaited || !cache.take(Archives.memoryBytesFor(bytesMax))) return;
+    const bytesMax = this.#fetchBytesAt(number);
+    if (cache.hasWaiters || !cache.take(Archives.memoryBytesFor(bytesMax))) return;
     piece.hasPrefetched = true;
     const request = { number, waiting: [], hasTriedArchives: false, why: UNKNOWN };
     this.#requests.set(number, request);
     this.#readArchives(request, bytesMax);
   }
 
-  /** Returns the first pruned block that follows a fetched range (`Piece`). */
-  #nextAfter({ first, blocks }: Piece): number {
+  /** Returns the first pruned block that follows a fetched range (`FetchedRange`). */
+  #firstPrunedAfter({ first, blocks }: FetchedRange): number {
     const { store } = this.#options;
     let number = first + blocks.length;
     while (number < store.kept && !store.isPruned(number)) number += 1;
@@ -185,7 +186,7 @@ export class BlockFetcher {
   }
 
   #has(number: number): boolean {
-    for (const piece of this.#pieces) if (piece.blocks[number - piece.first]) return true;
+    for (const piece of this.#ranges) if (piece.blocks[number - piece.first]) return true;
     return false;
   }
 
@@ -223,7 +224,9 @@ export class BlockFetcher {
         const { bytes } = result;
         const isVerified = bytes !== null && isBlock(number, bytes);
         // Copy the bytes, because the message may be a view of a larger buffer.
-        const piece = isVerified ? this.#keep(number, [Uint8Array.from(bytes)], FIRST_BYTES) : null;
+        const piece = isVerified
+          ? this.#keep(number, [Uint8Array.from(bytes)], INITIAL_FETCH_BYTES)
+          : null;
         cache.release(bytesMax, piece);
         if (isVerified) return this.#end(request, true);
         const isLost = result.kind === 'rejected' && result.cause === 'ARCHIVE_DAMAGED';
@@ -233,14 +236,14 @@ export class BlockFetcher {
     );
   }
 
-  #keep(number: number, blocks: readonly Uint8Array[], bytesMax: number): Piece {
+  #keep(number: number, blocks: readonly Uint8Array[], bytesMax: number): FetchedRange {
     const { store, clock } = this.#options;
     // Blocks that are still on this disk are read from the disk instead.
     const numbers = blocks.map((_, at) => number + at);
     const unread = new Set(numbers.filter((each) => store.isPruned(each)));
     const count = unread.size;
-    const isSequential = bytesMax > FIRST_BYTES;
-    const piece: Piece = {
+    const isSequential = bytesMax > INITIAL_FETCH_BYTES;
+    const piece: FetchedRange = {
       first: number,
       blocks,
       unread,
@@ -252,13 +255,13 @@ export class BlockFetcher {
       get isSpare() {
         return isSequential ? unread.size === 0 : unread.size < count;
       },
-      isHalfRead: () => unread.size * 2 <= count && (isSequential || count - unread.size > 1),
-      leave: () => this.#pieces.delete(piece),
+      needsReadAhead: () => unread.size * 2 <= count && (isSequential || count - unread.size > 1),
+      leave: () => this.#ranges.delete(piece),
     };
-    this.#pieces.add(piece);
-    if (this.#ends.size >= ENDS_MAX) this.#ends.clear();
-    this.#ends.delete(number);
-    this.#ends.set(this.#nextAfter(piece), bytesMax);
+    this.#ranges.add(piece);
+    if (this.#sequentialReads.size >= SEQUENTIAL_READERS_MAX) this.#sequentialReads.clear();
+    this.#sequentialReads.delete(number);
+    this.#sequentialReads.set(this.#firstPrunedAfter(piece), bytesMax);
     return piece;
   }
 
@@ -270,7 +273,7 @@ export class BlockFetcher {
 
 /** Prefers a transient error to "not found", because another archive may still have the file. */
 function summarizeFailures(failures: readonly NetworkFailure[]): FetchFailure {
-  const transient = failures.find((each) => !isLack(each));
+  const transient = failures.find((each) => !isMissingOrDamaged(each));
   return { isLost: transient === undefined, failure: transient ?? failures[0] ?? null };
 }
 
@@ -278,13 +281,13 @@ function summarizeFailures(failures: readonly NetworkFailure[]): FetchFailure {
  * Consecutive blocks from one fetch. The first is already verified, and the others are verified
  * when read.
  */
-interface Piece extends CacheEntry {
+interface FetchedRange extends CacheEntry {
   readonly first: number;
   readonly blocks: readonly Uint8Array[];
   readonly verified: Set<number>;
   readonly unread: Set<number>;
   /** Whether the reader is reading sequentially and will soon need the following blocks. */
-  isHalfRead(): boolean;
+  needsReadAhead(): boolean;
   readAtMs: number;
   /** Whether the following blocks have been prefetched. */
   hasPrefetched: boolean;

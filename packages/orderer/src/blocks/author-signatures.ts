@@ -37,7 +37,7 @@ export class AuthorSignatures {
   }
 
   /** Returns the signed message of the transaction at [start, end), or null if it has no author. */
-  signedAt(bytes: Uint8Array, start: number, end: number): SignedMessage | null {
+  signedMessageAt(bytes: Uint8Array, start: number, end: number): SignedMessage | null {
     const { author, signature, ...content } = readTransaction(bytes, start, end);
     if (author === undefined || signature === undefined) return null;
     const message = transactionSigningBytes(this.#crypto, this.#channelId, author, content);
@@ -67,6 +67,6 @@ export class AuthorSignatures {
 }
 
 /** Verifies synchronously on the calling thread. Simulations use this to stay deterministic. */
-export const signaturesHere = (crypto: Crypto): Signatures => ({
+export const inlineSignatures = (crypto: Crypto): Signatures => ({
   verify: (signed, done) => done(signed.map((each) => authorsOf(crypto).verify(each))),
 });

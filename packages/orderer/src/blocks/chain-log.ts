@@ -110,7 +110,7 @@ export type LogView = Pick<ChainLog, 'base' | 'newest' | 'blocksInTail' | 'hasBe
 /** The log index of the genesis block, which exists before any election. */
 const GENESIS_INDEX = 1;
 
-const NOTHING_FRESH: AppendVerdict = { kind: 'pass', fresh: [] };
+const NO_NEW_ENTRIES: AppendVerdict = { kind: 'pass', fresh: [] };
 
 /** Returns true if the proposer's signature on the block was already verified with this key. */
 type IsSignedBy = (block: Uint8Array, publicKey: Uint8Array) => boolean;
@@ -204,7 +204,7 @@ export class ChainLog {
   senderOf(sender: FrameSender): MemberId | null {
     const { newest, applied } = this.#known;
     if (sender.node >= newest.config.nextNodeId) return sender.node as MemberId;
-    const known = nodeSending(sender, newest) ?? nodeSending(sender, applied);
+    const known = senderNodeIn(sender, newest) ?? senderNodeIn(sender, applied);
     return known === undefined ? null : (known.id as MemberId);
   }
 
@@ -251,18 +251,18 @@ export class ChainLog {
    * missing from this log or has a different term here.
    */
   checkAppend(message: AppendMessage, raft: RaftLogView): AppendVerdict {
-    if (message.term < raft.term) return NOTHING_FRESH;
-    const contradicted = this.#contradictedIn(message, raft);
+    if (message.term < raft.term) return NO_NEW_ENTRIES;
+    const contradicted = this.#findContradiction(message, raft);
     if (contradicted !== null) return conflictAt(contradicted, message);
-    if (message.entries.length === 0) return NOTHING_FRESH;
-    if (raft.termAt(message.prevIndex) !== message.prevTerm) return NOTHING_FRESH;
+    if (message.entries.length === 0) return NO_NEW_ENTRIES;
+    if (raft.termAt(message.prevIndex) !== message.prevTerm) return NO_NEW_ENTRIES;
     const first = message.entries.findIndex(({ index, term }) => raft.termAt(index) !== term);
-    if (first < 0) return NOTHING_FRESH;
-    return this.#judgeFresh(message, first);
+    if (first < 0) return NO_NEW_ENTRIES;
+    return this.#checkNewEntries(message, first);
   }
 
   /** Returns the first committed index at which the append shows a different entry, or null. */
-  #contradictedIn(message: AppendMessage, raft: RaftLogView): Index | null {
+  #findContradiction(message: AppendMessage, raft: RaftLogView): Index | null {
     const { prevIndex, prevTerm, entries } = message;
     if (prevIndex > raft.commit) return null;
     if (hasOtherTerm(raft, prevIndex, prevTerm)) return prevIndex;
@@ -284,14 +284,14 @@ export class ChainLog {
     return !(head instanceof LedgerError) && equalBytes(head.hash, this.#base.state.hash);
   }
 
-  #judgeFresh(message: AppendMessage, first: number): AppendVerdict {
+  #checkNewEntries(message: AppendMessage, first: number): AppendVerdict {
     const entries = message.entries.slice(first);
     const before = this.pointAt((entries[0]!.index - 1) as Index);
     if (before === undefined) return { kind: 'drop', reason: 'conflictBelowCommit' };
     const fresh: LogEntry[] = [];
     let previous: LogPoint = before;
     for (const entry of entries) {
-      const judged = this.#judgeEntry(entry, previous);
+      const judged = this.#checkEntry(entry, previous);
       if ('reason' in judged) {
         const isFork = judged.reason === 'PREVIOUS_HASH' && previous === this.#base;
         return isFork ? conflictAt(previous.index, message) : judged;
@@ -302,7 +302,7 @@ export class ChainLog {
     return { kind: 'pass', fresh };
   }
 
-  #judgeEntry(entry: Entry, previous: LogPoint): LogEntry | Rejection {
+  #checkEntry(entry: Entry, previous: LogPoint): LogEntry | Rejection {
     if (entry.kind === 'noop') {
       if (entry.data.length > 0) return { kind: 'drop', reason: 'MALFORMED' };
       return this.entryAfter(previous, entry, null);
@@ -357,7 +357,7 @@ function conflictAt(index: Index, { entries }: AppendMessage): AppendVerdict {
   return { kind: 'conflict', conflict: { index, block: entry?.data ?? null } };
 }
 
-const nodeSending = ({ name, directory }: FrameSender, { config }: ConfigAt) =>
+const senderNodeIn = ({ name, directory }: FrameSender, { config }: ConfigAt) =>
   config.nodes.find((each) => each.directory === directory && each.name === name);
 
 const NO_BYTES = new Uint8Array(0);
@@ -389,7 +389,7 @@ export function logReader({ log, store, fetcher, unreadable, missing }: LogSourc
   return {
     entries(low, high, bytesMax) {
       if (low > log.base.index) {
-        return fittingEntries(low, high, bytesMax, (at) => {
+        return entriesWithinLimit(low, high, bytesMax, (at) => {
           const { index, term, kind, block } = log.entryAt(at)!;
           return { index, term, kind, data: block?.bytes ?? NO_BYTES };
         });
@@ -399,7 +399,7 @@ export function logReader({ log, store, fetcher, unreadable, missing }: LogSourc
         return store.entries(low, upTo, bytesMax).map(entryOf);
       } catch {
         // Read the entries individually, stopping at the first that is unavailable.
-        const entries = fittingEntries(low, upTo, bytesMax, storedAt);
+        const entries = entriesWithinLimit(low, upTo, bytesMax, storedAt);
         return entries.length === 0 ? null : entries;
       }
     },
@@ -414,7 +414,7 @@ function entryOf({ index, term, kind, block }: StoredEntry): Entry {
  * Returns the entries in [low, high), stopping at one that is missing or would exceed `bytesMax`.
  * The size limit does not apply to the first entry.
  */
-function fittingEntries(
+function entriesWithinLimit(
   low: Index,
   high: Index,
   bytesMax: number,

@@ -70,7 +70,7 @@ export class ChannelBlocks {
     try {
       return this.headOf(number).hash;
     } catch (error) {
-      const hash = damageIn(error) === null ? null : this.hashNamedAfter(number);
+      const hash = damageIn(error) === null ? null : this.recordedHashOf(number);
       if (hash === null) throw error;
       return hash;
     }
@@ -111,7 +111,7 @@ export class ChannelBlocks {
    * Returns a block's hash as recorded in the next block, or in the Merkle tree if the next block
    * is pruned. Returns null for the latest block, or if the hash is unknown.
    */
-  hashNamedAfter(number: number): Hash | null {
+  recordedHashOf(number: number): Hash | null {
     const next = number + 1;
     if (next > this.#chain.log.base.state.number) return null;
     if (this.#chain.store.isPruned(next)) return this.#hashInTree(number);
@@ -163,7 +163,7 @@ export class ChannelBlocks {
    * Returns the height of a member whose log matches this orderer's log up to index `match`.
    * Returns 0 if the local record of that entry is damaged.
    */
-  heightHeldBy(match: number): number {
+  heightAtMatch(match: number): number {
     const { log, damage } = this.#chain;
     return unlessDamaged(() => this.heightAt(toIndex(match), log.base), damage) ?? 0;
   }

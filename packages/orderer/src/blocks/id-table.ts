@@ -19,8 +19,8 @@ export const NO_PLACE = -1;
  * Exceeds every position in a block or a request, so that its number and a position pack into one
  * place.
  */
-export const POSITIONS = 8192;
-assert(TRANSACTIONS_MAX <= POSITIONS, 'every position must fit into a packed place');
+export const POSITION_LIMIT = 8192;
+assert(TRANSACTIONS_MAX <= POSITION_LIMIT, 'every position must fit into a packed place');
 
 /** The exclusive upper bound for a seed, which is a non-negative integer. */
 export const SEEDS = 0x1_0000_0000;

@@ -10,7 +10,7 @@ import { type NumberRange, NumberRanges } from './number-ranges.ts';
 
 /** A record is logged only while fewer than this many are damaged, so a gap cannot flood the log. */
 const LOGGED_MAX = 10;
-const OTHERS_MAX = 100;
+const OTHER_RECORDS_MAX = 100;
 const LISTED_MAX = 10;
 
 export const describeBlocks = (range: NumberRange): string => describe('block', 'blocks', range);
@@ -52,7 +52,7 @@ export class KnownDamage {
   }
 
   #addOther(name: string): boolean {
-    if (this.#others.has(name) || this.#others.size >= OTHERS_MAX) return false;
+    if (this.#others.has(name) || this.#others.size >= OTHER_RECORDS_MAX) return false;
     this.#others.add(name);
     return true;
   }

@@ -33,7 +33,7 @@ export class ProvedBlocks {
     const { number, transactionCount } = block.header;
     // The bytes can be a view that keeps a larger message or archive file in memory.
     const bytes = block.bytes.buffer.byteLength + transactionCount * BYTES_PER_TRANSACTION;
-    const isWanted = block.bytes.length >= BLOCK_BYTES_MIN && !this.#cache.isAwaited;
+    const isWanted = block.bytes.length >= BLOCK_BYTES_MIN && !this.#cache.hasWaiters;
     if (!isWanted || !this.#cache.take(bytes)) return block;
     const leave = () => void this.#entries.delete(number);
     const entry = { block, bytes, readAtMs: this.#clock.monotonicMs(), isSpare: true, leave };

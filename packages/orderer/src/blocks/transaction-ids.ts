@@ -7,7 +7,7 @@
  * and no id of a truncated block.
  */
 import type { BlockHeader, BlockNumber, BodyIndex } from '@cairn/ledger';
-import { IdTable, NO_PLACE, POSITIONS } from './id-table.ts';
+import { IdTable, NO_PLACE, POSITION_LIMIT } from './id-table.ts';
 
 export interface TransactionPlace {
   readonly block: BlockNumber;
@@ -32,8 +32,8 @@ export class TransactionIds {
   /** `seed` is the secret hash seed. See `IdTable`. */
   constructor(seed: number) {
     this.#places = new IdTable(seed, (place) => {
-      const index = place % POSITIONS;
-      const { bytes, idStarts, idLengths } = this.#bodies.get((place - index) / POSITIONS)!;
+      const index = place % POSITION_LIMIT;
+      const { bytes, idStarts, idLengths } = this.#bodies.get((place - index) / POSITION_LIMIT)!;
       return bytes.subarray(idStarts[index], idStarts[index]! + idLengths[index]!);
     });
   }
@@ -54,13 +54,13 @@ export class TransactionIds {
     if (this.#unread.length > 0) this.#readAll();
     const place = this.#places.find(bytes, start, length);
     if (place === NO_PLACE) return undefined;
-    const index = place % POSITIONS;
-    return { block: ((place - index) / POSITIONS) as BlockNumber, index };
+    const index = place % POSITION_LIMIT;
+    return { block: ((place - index) / POSITION_LIMIT) as BlockNumber, index };
   }
 
   #readAll(): void {
     for (const { header, body } of this.#unread) {
-      const base = header.number * POSITIONS;
+      const base = header.number * POSITION_LIMIT;
       this.#bodies.set(header.number, body);
       for (let at = 0; at < body.count; at++) {
         this.#places.set(body.bytes, body.idStarts[at]!, body.idLengths[at]!, base + at);
@@ -71,7 +71,7 @@ export class TransactionIds {
 
   #forget({ header, body }: BlockOfIds): void {
     if (this.#bodies.get(header.number) !== body) return;
-    const base = header.number * POSITIONS;
+    const base = header.number * POSITION_LIMIT;
     for (let at = 0; at < body.count; at++) {
       this.#places.delete(body.bytes, body.idStarts[at]!, body.idLengths[at]!, base + at);
     }

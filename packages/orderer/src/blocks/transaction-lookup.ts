@@ -16,7 +16,7 @@ import type { ChainRecord, ChannelBlocks } from './channel-blocks.ts';
 import { unlessDamaged } from './damage.ts';
 import { type LeafMark, leafMarkIn } from './leaf-mark.ts';
 
-const HEADS_KEPT = 256;
+const CACHED_HEADS_MAX = 256;
 
 /** Where a committed transaction is in the chain. */
 export interface TransactionLocation {
@@ -117,7 +117,7 @@ export class TransactionLookup {
       const head = unlessDamaged(() => this.#blocks.headOf(number));
       return { blockHash, timestampMs: head?.header.timestampMs ?? 0 };
     };
-    return getOrCreate(this.#heads, number, read, HEADS_KEPT);
+    return getOrCreate(this.#heads, number, read, CACHED_HEADS_MAX);
   }
 }
 

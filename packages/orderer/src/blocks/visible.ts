@@ -16,19 +16,19 @@ import type { ChannelBlocks } from './channel-blocks.ts';
  * A read of a future block waits only if that block is fewer than this many blocks beyond the
  * current height.
  */
-export const NEAR_BLOCKS = 64;
+export const WAITABLE_BLOCKS = 64;
 /**
  * The minimum time that a read waits for a block that is in the log but not visible yet. A client
  * with a receipt might request the block before this orderer learns that it is committed.
  */
-const COMMIT_MS = 100;
+const COMMIT_WAIT_MS = 100;
 /**
  * The limit on waiting reads per channel, shared equally among users. Each uses less than 5 KiB.
  */
 export const WAITING_READS_MAX = 4_000;
 
 /** Receives true once the awaited block is available, or false if the wait ends first. */
-export type WaitEnded = (isAvailable: boolean) => void;
+export type WaitCallback = (isAvailable: boolean) => void;
 
 /** Why a user is not allowed to wait, or null if the wait was accepted. */
 export type WaitRejection = 'OVERLOADED' | 'THROTTLED' | null;
@@ -43,16 +43,16 @@ interface WaitingReader {
   readonly user: string;
   readonly number: number;
   readonly deadlineAtMs: number;
-  readonly done: WaitEnded;
+  readonly done: WaitCallback;
 }
 
-export class Reads {
+export class WaitingReads {
   #waiting: WaitingReader[] = [];
   readonly #shares = new SoftQuota(WAITING_READS_MAX);
   readonly #followers = new Set<() => void>();
   readonly #context: WaitingContext;
   #height: number;
-  #isOver = false;
+  #isClosed = false;
 
   constructor(context: WaitingContext, height = 0) {
     this.#context = context;
@@ -72,7 +72,7 @@ export class Reads {
    * Returns true if a reader is waiting for a block below `height`. The commit index should then be
    * written to disk, which makes the block visible.
    */
-  isWantedBelow(height: number): boolean {
+  hasWaiterBelow(height: number): boolean {
     return (
       (this.#followers.size > 0 && height > this.#height) ||
       this.#waiting.some((reader) => reader.number < height)
@@ -86,11 +86,11 @@ export class Reads {
   whenHeightExceeds(
     number: number,
     waitMs: number,
-    done: WaitEnded,
+    done: WaitCallback,
     user = UNNAMED_USER,
   ): WaitRejection {
     const isBelow = number < this.#height;
-    if (isBelow || waitMs === 0 || this.#isOver) {
+    if (isBelow || waitMs === 0 || this.#isClosed) {
       done(isBelow);
       return null;
     }
@@ -122,7 +122,7 @@ export class Reads {
 
   /** Releases all waiting readers. Later reads do not wait. */
   endAll(): void {
-    this.#isOver = true;
+    this.#isClosed = true;
     this.#release(() => true, false);
   }
 
@@ -146,7 +146,7 @@ interface ReadChannel extends WaitingContext {
  * A channel's visible blocks. A stopped channel still serves them, but readers do not wait for
  * more.
  */
-export class VisibleBlocks extends Reads {
+export class VisibleBlocks extends WaitingReads {
   readonly #channel: ReadChannel;
 
   constructor(channel: ReadChannel) {
@@ -155,10 +155,10 @@ export class VisibleBlocks extends Reads {
   }
 
   /** Waits up to `waitMs` for the block to become visible. See `whenHeightExceeds`. */
-  whenVisible(number: number, waitMs: number, done: WaitEnded, user?: string): WaitRejection {
+  whenVisible(number: number, waitMs: number, done: WaitCallback, user?: string): WaitRejection {
     const { height, newest } = this.#channel.log;
-    const isNear = number >= 0 && number < height + NEAR_BLOCKS;
-    const leastMs = number <= newest.state.number ? COMMIT_MS : 0;
+    const isNear = number >= 0 && number < height + WAITABLE_BLOCKS;
+    const leastMs = number <= newest.state.number ? COMMIT_WAIT_MS : 0;
     return this.whenHeightExceeds(number, isNear ? Math.max(waitMs, leastMs) : leastMs, done, user);
   }
 

@@ -28,12 +28,16 @@ import {
 } from '@cairn/ledger';
 import type { MemberId } from '@cairn/raft';
 import type { InfoDelay } from '@cairn/transport';
-import { Reads, type WaitEnded, type WaitRejection } from '../blocks/visible.ts';
+import { type WaitCallback, WaitingReads, type WaitRejection } from '../blocks/visible.ts';
 import type { Head } from '../frames/index.ts';
 import { sleep, type Task } from '../resources/task.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
 import { ChannelTree } from './channel-tree.ts';
-import { CheckpointSignatures, type Collected, type SignedHead } from './checkpoint-signatures.ts';
+import {
+  CheckpointSignatures,
+  type CollectedCheckpoint,
+  type SignedHead,
+} from './checkpoint-signatures.ts';
 import { Contradictions, type ForkSuspicions } from './contradictions.ts';
 import { Handovers } from './handovers.ts';
 import { SigningSchedule } from './signing-schedule.ts';
@@ -47,7 +51,7 @@ export type Proof =
  * Shorter delays are not reported. Signatures take tens of milliseconds, or longer if many channels
  * are busy.
  */
-const DELAY_SHOWN_MS = 5_000;
+const REPORTED_DELAY_MS_MIN = 5_000;
 const SIGNED_WITHIN_S = 120;
 const HANDOVER_AWAITED =
   'This orderer is still fetching the proofs of past membership changes from the other members. Retry.';
@@ -64,13 +68,13 @@ export class Certification {
   #heldSinceMs: number | null = null;
   readonly #openedAtMs: number;
   /** Readers waiting for a block to be certified. */
-  readonly #waiting: Reads;
+  readonly #waiting: WaitingReads;
 
   constructor(channel: ChannelRecord, forks: ForkSuspicions) {
     this.#channel = channel;
     const { crypto, store, log, blocks, clock } = channel;
     this.#openedAtMs = clock.monotonicMs();
-    this.#waiting = new Reads(channel);
+    this.#waiting = new WaitingReads(channel);
     const hashOf = (number: number): Hash => blocks.hashOf(number);
     this.tree = new ChannelTree({ crypto, stored: store.tree, hashOf }, log.height);
     this.#cosignatures = new CheckpointSignatures(channel, (from, head, own) =>
@@ -234,7 +238,7 @@ export class Certification {
    * Describes a certification delay of at least `shownMs`, and lists the voters whose signatures
    * are missing. Returns null if certification is keeping up.
    */
-  delay(shownMs = DELAY_SHOWN_MS): InfoDelay | null {
+  delay(shownMs = REPORTED_DELAY_MS_MIN): InfoDelay | null {
     const { log, orderer, clock, peers, visible } = this.#channel;
     const { ordererName } = orderer;
     const { isComplete } = this.tree;
@@ -271,10 +275,10 @@ export class Certification {
    */
   get newest(): SignedCheckpoint | null {
     const collected = this.#newest;
-    return collected && this.#cosignatures.signedOf(collected);
+    return collected && this.#cosignatures.signedCheckpointOf(collected);
   }
 
-  get #newest(): Collected | null {
+  get #newest(): CollectedCheckpoint | null {
     return this.#cosignatures.certified(this.#channel.visible.height);
   }
 
@@ -307,10 +311,10 @@ export class Certification {
       this.#distrust();
       return { code: 'NOT_CERTIFIED' };
     }
-    const checkpoint = this.#cosignatures.signedOf(collected);
+    const checkpoint = this.#cosignatures.signedCheckpointOf(collected);
     const source = { crypto, read: this.tree.read, checkpoint };
     if (position !== null) {
-      const handovers = this.handovers.leadingTo(checkpoint, collected.found);
+      const handovers = this.handovers.chainTo(checkpoint, collected.found);
       if (handovers === null) return { code: 'NOT_CERTIFIED', message: HANDOVER_AWAITED };
       return { text: proveTransaction(source, block, position, handovers) };
     }
@@ -337,7 +341,7 @@ export class Certification {
    * Waits up to `waitMs` for a block to be certified. Returns an error code if the user is not
    * allowed to wait.
    */
-  whenCertified(number: number, waitMs: number, done: WaitEnded, user?: string): WaitRejection {
+  whenCertified(number: number, waitMs: number, done: WaitCallback, user?: string): WaitRejection {
     this.#waiting.advance(this.height);
     return this.#waiting.whenHeightExceeds(number, waitMs, done, user);
   }
@@ -347,7 +351,7 @@ export class Certification {
    * index should be written to disk promptly.
    */
   get isWanted(): boolean {
-    return this.#waiting.waiting > 0 || !this.handovers.isMade;
+    return this.#waiting.waiting > 0 || !this.handovers.isStored;
   }
 
   /** Wakes waiting readers after more blocks have become visible or a signature has arrived. */

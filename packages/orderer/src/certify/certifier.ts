@@ -103,7 +103,7 @@ export class Certifier<Channel extends CertifiedChannel> {
     for (const channel of channels) {
       const { handovers } = channel.certification;
       const number = handovers.missing.find(
-        (each) => handovers.mayKeep(each) && !this.#postponed.has(`${channel.name}/${each}`),
+        (each) => handovers.mayStore(each) && !this.#postponed.has(`${channel.name}/${each}`),
       );
       if (number !== undefined) return this.#requestMissing(channel, number);
     }

@@ -41,7 +41,7 @@ interface ReceivedSignature extends Cosignature {
 }
 
 /** A checkpoint and the signatures received for it. */
-export interface Collected {
+export interface CollectedCheckpoint {
   readonly checkpoint: Checkpoint;
   readonly config: ChainState['config'];
   readonly cosigners: readonly Cosigner[];
@@ -56,40 +56,40 @@ export interface Collected {
 }
 
 /** Called when a voter has signed a different root for the same tree size. */
-type Contradicted = (from: string, theirs: SignedHead, own: Collected) => void;
+type ContradictionCallback = (from: string, theirs: SignedHead, own: CollectedCheckpoint) => void;
 
-type IsEnough = (found: readonly Cosignature[]) => boolean;
+type QuorumTest = (found: readonly Cosignature[]) => boolean;
 
 /** Number of checkpoints retained, which covers a few seconds. */
-const KEPT_MAX = 64;
+const CHECKPOINTS_MAX = 64;
 /** Maximum number of heads buffered for a voter that is ahead of this orderer. */
-const EARLY_MAX = 32;
+const EARLY_HEADS_MAX = 32;
 
 export class CheckpointSignatures {
   readonly #channel: ChannelFields;
-  readonly #contradicted: Contradicted;
+  readonly #contradicted: ContradictionCallback;
   /** Oldest first. */
-  #collected: Collected[] = [];
+  #collected: CollectedCheckpoint[] = [];
   readonly #early = new Map<string, SignedHead[]>();
   /** The latest checkpoint known to be certified and visible. */
-  #certified: Collected | null = null;
+  #certified: CollectedCheckpoint | null = null;
   /** The `sinceMs` of the first uncertified checkpoint that was evicted. */
   #droppedSinceMs: number | null = null;
 
-  constructor(channel: ChannelFields, contradicted: Contradicted) {
+  constructor(channel: ChannelFields, contradicted: ContradictionCallback) {
     this.#channel = channel;
     this.#contradicted = contradicted;
   }
 
-  get newest(): Collected | null {
+  get newest(): CollectedCheckpoint | null {
     return this.#collected.at(-1) ?? null;
   }
 
-  begin(checkpoint: Checkpoint, { config }: ChainState, sinceMs: number): Collected {
+  begin(checkpoint: Checkpoint, { config }: ChainState, sinceMs: number): CollectedCheckpoint {
     const cosigners = cosignersAmong(this.#channel.crypto, proposersOf(config.config));
     const collected = { checkpoint, config, cosigners, found: [], sinceMs, signed: null };
     this.#collected.push(collected);
-    if (this.#collected.length > KEPT_MAX) this.#dropOldest();
+    if (this.#collected.length > CHECKPOINTS_MAX) this.#dropOldest();
     for (const [from, heads] of this.#early) {
       const later = heads.filter(({ size }) => size > checkpoint.size);
       if (later.length === 0) this.#early.delete(from);
@@ -114,22 +114,22 @@ export class CheckpointSignatures {
     this.#droppedSinceMs = null;
   }
 
-  isCosigner({ cosigners }: Collected): boolean {
+  isCosigner({ cosigners }: CollectedCheckpoint): boolean {
     const { publicKey } = this.#channel.host.signer;
     return cosigners.some(({ verifier }) => equalBytes(verifier.publicKey, publicKey));
   }
 
   /** Adds or renews this orderer's own signature. */
-  cosign(collected: Collected, timeS: number): SignedHead {
+  cosign(collected: CollectedCheckpoint, timeS: number): SignedHead {
     const { host, orderer } = this.#channel;
     const { size, root } = collected.checkpoint;
     const name = cosignerName(orderer.ordererName);
     const own = cosign(host.signer, name, collected.checkpoint, timeS);
-    keep(collected, { isVerified: true, ...own });
+    storeCosignature(collected, { isVerified: true, ...own });
     return { size, root, time: timeS, signature: own.signature };
   }
 
-  ownOf({ checkpoint, found }: Collected): SignedHead | null {
+  ownHeadOf({ checkpoint, found }: CollectedCheckpoint): SignedHead | null {
     const { publicKey } = this.#channel.host.signer;
     const own = found.find((each) => equalBytes(each.publicKey, publicKey));
     if (own === undefined) return null;
@@ -139,14 +139,14 @@ export class CheckpointSignatures {
 
   receive(from: string, head: SignedHead): void {
     if (head.size > (this.newest?.checkpoint.size ?? -1)) {
-      this.#early.set(from, [...(this.#early.get(from) ?? []), head].slice(-EARLY_MAX));
+      this.#early.set(from, [...(this.#early.get(from) ?? []), head].slice(-EARLY_HEADS_MAX));
       return;
     }
     const own = this.#collected.findLast(({ checkpoint }) => checkpoint.size === head.size);
     if (own !== undefined) this.#compare(from, head, own);
   }
 
-  #compare(from: string, head: SignedHead, own: Collected): void {
+  #compare(from: string, head: SignedHead, own: CollectedCheckpoint): void {
     const name = cosignerName(from);
     const { time: timeS, signature } = head;
     const keys = own.cosigners.filter((each) => each.name === name);
@@ -162,21 +162,21 @@ export class CheckpointSignatures {
       : keys[0];
     if (cosigner === undefined) return;
     const { publicKey } = cosigner.verifier;
-    if (isSame) keep(own, { name, publicKey, timeS, signature, isVerified });
+    if (isSame) storeCosignature(own, { name, publicKey, timeS, signature, isVerified });
     else this.#contradicted(from, head, own);
   }
 
   /** Returns whether a majority's signatures have arrived, without verifying them. */
-  hasMajority({ config, found }: Collected): boolean {
+  hasMajority({ config, found }: CollectedCheckpoint): boolean {
     return isCertified(config.config, found);
   }
 
   /** Returns the latest checkpoint of at most `sizeMax` blocks that a majority has cosigned. */
-  certified(sizeMax: number): Collected | null {
+  certified(sizeMax: number): CollectedCheckpoint | null {
     const known = this.#certified?.checkpoint.size ?? 0;
     const newer = this.#collected.findLast((collected) => {
       const { checkpoint, config } = collected;
-      const isEnough: IsEnough = (found) => isCertified(config.config, found);
+      const isEnough: QuorumTest = (found) => isCertified(config.config, found);
       const isSought = checkpoint.size > known && checkpoint.size <= sizeMax;
       return isSought && this.#hasEnoughValid(collected, isEnough);
     });
@@ -193,7 +193,8 @@ export class CheckpointSignatures {
    */
   lateSinceMs(sizeMax: number): number | null {
     const certified = this.certified(sizeMax)?.checkpoint.size ?? 0;
-    const isLate = ({ checkpoint: { size } }: Collected) => size > certified && size <= sizeMax;
+    const isLate = ({ checkpoint: { size } }: CollectedCheckpoint) =>
+      size > certified && size <= sizeMax;
     return this.#droppedSinceMs ?? this.#collected.find(isLate)?.sinceMs ?? null;
   }
 
@@ -212,21 +213,21 @@ export class CheckpointSignatures {
    * Returns the latest checkpoint that covers the block and has enough signatures, or null if there
    * is none.
    */
-  signedBy(block: number, isEnough: IsEnough): Collected | null {
-    const isSigned = (collected: Collected): boolean =>
+  signedBy(block: number, isEnough: QuorumTest): CollectedCheckpoint | null {
+    const isSigned = (collected: CollectedCheckpoint): boolean =>
       collected.checkpoint.size > block && this.#hasEnoughValid(collected, isEnough);
     return this.#collected.findLast(isSigned) ?? null;
   }
 
   /** Returns whether enough signatures are valid. They are verified only if enough have arrived. */
-  #hasEnoughValid(collected: Collected, isEnough: IsEnough): boolean {
+  #hasEnoughValid(collected: CollectedCheckpoint, isEnough: QuorumTest): boolean {
     if (!isEnough(collected.found)) return false;
     this.#verify(collected);
     return isEnough(collected.found);
   }
 
   /** Drops invalid signatures. Their voters will be asked again. */
-  #verify({ checkpoint, cosigners, found }: Collected): void {
+  #verify({ checkpoint, cosigners, found }: CollectedCheckpoint): void {
     for (const each of [...found]) {
       if (each.isVerified) continue;
       const { verifier } = cosigners.find(({ name }) => name === each.name)!;
@@ -236,7 +237,7 @@ export class CheckpointSignatures {
   }
 
   /** Returns the checkpoint with all cosignatures, plus the C2SP log signature of this orderer. */
-  signedOf(collected: Collected): SignedCheckpoint {
+  signedCheckpointOf(collected: CollectedCheckpoint): SignedCheckpoint {
     if (collected.signed !== null) return collected.signed;
     const { crypto, host } = this.#channel;
     this.#verify(collected);
@@ -249,7 +250,7 @@ export class CheckpointSignatures {
 }
 
 /** Stores a cosignature, keeping only the latest one from each voter. */
-function keep(collected: Collected, cosignature: ReceivedSignature): void {
+function storeCosignature(collected: CollectedCheckpoint, cosignature: ReceivedSignature): void {
   const { found } = collected;
   const at = found.findIndex(({ name }) => name === cosignature.name);
   if (at >= 0 && found[at]!.timeS >= cosignature.timeS) return;

@@ -37,7 +37,11 @@ import type { Conflict } from '../blocks/chain-log.ts';
 import type { FetchCallback, FetchResult } from '../fetch-result.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
 import type { ChannelTree } from './channel-tree.ts';
-import type { CheckpointSignatures, Collected, SignedHead } from './checkpoint-signatures.ts';
+import type {
+  CheckpointSignatures,
+  CollectedCheckpoint,
+  SignedHead,
+} from './checkpoint-signatures.ts';
 
 type ChannelFields = Pick<
   ChannelRecord,
@@ -48,7 +52,7 @@ interface Contradiction {
   readonly from: string;
   /** A valid signature over a different root, for a tree size that this orderer has signed. */
   readonly head: SignedHead;
-  readonly own: Collected;
+  readonly own: CollectedCheckpoint;
 }
 
 /** Sends a `fetch` request to another orderer. */
@@ -88,7 +92,7 @@ export class Contradictions {
     this.#needs = needs;
   }
 
-  suspect(from: string, head: SignedHead, own: Collected): void {
+  suspect(from: string, head: SignedHead, own: CollectedCheckpoint): void {
     if (this.#current !== null || this.#needs.channel.clock.monotonicMs() < this.#nextAtMs) return;
     this.#current = { from, head, own };
     this.#attempts = 0;
@@ -123,8 +127,14 @@ export class Contradictions {
     const { own, head } = this.#current!;
     const update = parseUpdate(bytes === null ? '' : (utf8Decode(bytes) ?? ''));
     const { cosigners } = own;
-    const fork = { cosigners, first: cosignatures.signedOf(own), otherRoot: head.root as Hash };
-    const texts = [formatFork(crypto, { ...fork, second: this.#headAlone(), consistency: [] })];
+    const fork = {
+      cosigners,
+      first: cosignatures.signedCheckpointOf(own),
+      otherRoot: head.root as Hash,
+    };
+    const texts = [
+      formatFork(crypto, { ...fork, second: this.#noteOfPeerHead(), consistency: [] }),
+    ];
     if (!(update instanceof LedgerError)) {
       const { checkpoint: second, consistency } = update;
       texts.unshift(formatFork(crypto, { ...fork, second, consistency }));
@@ -140,7 +150,7 @@ export class Contradictions {
     host.keepContradiction(evidence);
   }
 
-  #headAlone(): SignedNote {
+  #noteOfPeerHead(): SignedNote {
     const { own, head, from } = this.#current!;
     const name = cosignerName(from);
     const { time: timeS, signature } = head;

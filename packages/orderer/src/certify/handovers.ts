@@ -22,13 +22,14 @@
  *   ----- | ------------------------------------------- | ----------------------------------------
  *   held  | no majority is signing                      | the leader does not start the change
  *         | (`Certification.mayPropose`)                |
- *   open  | the block with the new voters is `applied`  | the outgoing voters sign it (`#make`)
- *   made  | the handover is on this disk (`isMade`)     | the leader polls new voters (`confirm`)
+ *   open  | the block with the new voters is `applied`  | the outgoing voters sign it (`#create`)
+ *   made  | the handover is on this disk (`isStored`)   | the leader polls new voters (`confirm`)
  *   kept  | a majority of new voters has it (`mayEnd`)  | the leader proposes the final block
  *   ended | the block without `outgoing` is `applied`   | members that lack it fetch it (`missing`)
  *   lost  | no member has it or can create it (`lost`)  | readers skip it (`from`)
  */
 import {
+  applyHandover,
   type ChannelConfig,
   type ConfigAt,
   type Cosignature,
@@ -38,7 +39,6 @@ import {
   cosignersAmong,
   equalBytes,
   type Hash,
-  handOver,
   hasMajority,
   LedgerError,
   leavingVoters,
@@ -64,7 +64,7 @@ type ChannelFields = Pick<
   'crypto' | 'store' | 'log' | 'configs' | 'clock' | 'blocks' | 'orderer' | 'host' | 'recoveries'
 >;
 
-type Signed = Pick<Cosignature, 'publicKey'>;
+type SignerKey = Pick<Cosignature, 'publicKey'>;
 
 export interface MembershipChange {
   /** The number of the config block that lists the new voters. */
@@ -81,9 +81,9 @@ export interface MembershipChange {
  * membership change completes, because its outgoing voters can still sign the handover if they
  * become voters again.
  */
-const LOOK_AGAIN_MS = 1_000;
+const RETRY_INTERVAL_MS = 1_000;
 /** After this delay, the handover for the current change is requested from other members. */
-const LATE_MS = 1_000;
+const REQUEST_AFTER_MS = 1_000;
 /** How long a forced change still waits for signatures that may be on their way. */
 const FORCED_WAIT_MS = 2_000;
 const NO_NUMBERS: readonly number[] = [];
@@ -104,7 +104,7 @@ export class Handovers {
   /** The channel's membership changes, oldest first. */
   readonly #changes: MembershipChange[] = [];
   readonly #stored: Set<number>;
-  #lookAgainAtMs = 0;
+  #retryAtMs = 0;
   /**
    * The hash of the block whose settings an administrator has forced. Membership changes that
    * follow from those settings are allowed to proceed without handovers.
@@ -146,7 +146,7 @@ export class Handovers {
     const sinceMs = this.#channel.clock.monotonicMs();
     const change = { number, before, after: votersOf(config), sinceMs };
     if (before.length > 0) this.#changes.push(change);
-    this.#lookAgainAtMs = 0;
+    this.#retryAtMs = 0;
     if (isRecovery) this.#recoveredBy = number;
     // Search for lost handovers again, because voters that have rejoined might have created one in
     // the meantime.
@@ -188,7 +188,7 @@ export class Handovers {
 
   /** When the current change started waiting for signatures, or null if it is not waiting. */
   get awaitedSinceMs(): number | null {
-    return this.isMade ? null : this.#current!.sinceMs;
+    return this.isStored ? null : this.#current!.sinceMs;
   }
 
   /**
@@ -206,7 +206,7 @@ export class Handovers {
   }
 
   isDue(nowMs: number): boolean {
-    return this.#current !== null || (nowMs >= this.#lookAgainAtMs && this.#due.length > 0);
+    return this.#current !== null || (nowMs >= this.#retryAtMs && this.#due.length > 0);
   }
 
   /**
@@ -240,7 +240,7 @@ export class Handovers {
   }
 
   /** Whether this orderer has stored the current change's handover, or no change is in progress. */
-  get isMade(): boolean {
+  get isStored(): boolean {
     return this.#current === null || this.#stored.has(this.#current.number);
   }
 
@@ -257,23 +257,23 @@ export class Handovers {
   /** Called every 100 ms while `isDue`. */
   tick(nowMs: number): void {
     this.collect();
-    if (nowMs < this.#lookAgainAtMs) return;
-    this.#lookAgainAtMs = nowMs + LOOK_AGAIN_MS;
-    for (const change of this.#due) this.#make(change);
+    if (nowMs < this.#retryAtMs) return;
+    this.#retryAtMs = nowMs + RETRY_INTERVAL_MS;
+    for (const change of this.#due) this.#create(change);
   }
 
   /** Called when another signature arrives. */
   collect(): void {
-    if (this.#current !== null) this.#make(this.#current);
+    if (this.#current !== null) this.#create(this.#current);
   }
 
   /** Stores a handover if a majority of the outgoing voters has signed. */
-  #make({ number, before }: MembershipChange): void {
+  #create({ number, before }: MembershipChange): void {
     const { crypto, blocks } = this.#channel;
-    if (this.#isWriting || this.#stored.has(number) || !this.mayKeep(number)) return;
+    if (this.#isWriting || this.#stored.has(number) || !this.mayStore(number)) return;
     const collected = this.#cosignatures.signedBy(number, (found) => hasMajority(before, found));
     if (collected === null) return;
-    const checkpoint = this.#cosignatures.signedOf(collected);
+    const checkpoint = this.#cosignatures.signedCheckpointOf(collected);
     const source = { crypto, read: this.#read, checkpoint };
     this.#keep(number, utf8(proveConfig(source, blocks.blockOf(number))));
   }
@@ -283,7 +283,7 @@ export class Handovers {
    * stored safely. A block is applied before its commit index reaches the disk. The gap is normally
    * one tick, but is longer if the disk stalls.
    */
-  mayKeep(number: number): boolean {
+  mayStore(number: number): boolean {
     return number <= this.#channel.store.tree.committed;
   }
 
@@ -318,7 +318,7 @@ export class Handovers {
    * voters whose majority signed the checkpoint. Returns null while one of them is still being
    * fetched from another member.
    */
-  leadingTo(checkpoint: SignedCheckpoint, signed: readonly Signed[]): readonly string[] | null {
+  chainTo(checkpoint: SignedCheckpoint, signed: readonly SignerKey[]): readonly string[] | null {
     const texts: string[] = [];
     const { crypto, blocks } = this.#channel;
     this.#genesis ??= orThrow(trustGenesis(crypto, blocks.blockOf(0).bytes));
@@ -343,7 +343,7 @@ export class Handovers {
       if (number <= before.number) break;
       const text = this.#textOf(number);
       if (text === null) continue;
-      const trust = orNull(handOver(this.#channel.crypto, before, text));
+      const trust = orNull(applyHandover(this.#channel.crypto, before, text));
       if (trust?.origin === origin) return { text, trust };
     }
     return null;
@@ -354,7 +354,8 @@ export class Handovers {
     // This runs twice a second per channel, and most channels have never changed their voters.
     if (this.#changes.length === 0) return NO_NUMBERS;
     const { number: current, sinceMs = 0 } = this.#current ?? {};
-    const early = this.#channel.clock.monotonicMs() - sinceMs < LATE_MS ? current : undefined;
+    const early =
+      this.#channel.clock.monotonicMs() - sinceMs < REQUEST_AFTER_MS ? current : undefined;
     return this.#changes.flatMap(({ number }) =>
       number === early || this.#stored.has(number) || this.#lost.has(number) ? [] : number,
     );

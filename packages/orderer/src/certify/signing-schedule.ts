@@ -25,7 +25,11 @@ import type { LogPoint } from '../blocks/chain-log.ts';
 import type { SigningPace } from '../resources/signing-pace.ts';
 import { type ChannelRecord, ownNodeIn } from '../state/channel-record.ts';
 import type { ChannelTree } from './channel-tree.ts';
-import type { CheckpointSignatures, Collected, SignedHead } from './checkpoint-signatures.ts';
+import type {
+  CheckpointSignatures,
+  CollectedCheckpoint,
+  SignedHead,
+} from './checkpoint-signatures.ts';
 
 type ChannelFields = Pick<
   ChannelRecord,
@@ -49,7 +53,7 @@ const SIGNED_MULTIPLE = 256;
  * up. A healthy follower lags by one and a half round trips plus the disk writes, and must stay
  * well below this limit, or a busy channel would not be certified.
  */
-const BEHIND_MS = 3_000;
+const LAG_MS_MAX = 3_000;
 const RENEW_MS = 60_000;
 /** A signed tree head with time 0 is a request for the receiver's own tree head. */
 const HEAD_REQUEST = { size: 0, root: new Uint8Array(32), time: 0, signature: new Uint8Array(64) };
@@ -78,7 +82,7 @@ export class SigningSchedule {
   #expeditedUntilMs = 0;
   #expediteOthersAtMs = 0;
   /** The end of the log as found on disk at startup. */
-  readonly #found: LogPoint;
+  readonly #logEndAtStart: LogPoint;
   #hasBegun = false;
   #signedAtMs = 0;
   /** When `tick` next has work to do. */
@@ -91,7 +95,7 @@ export class SigningSchedule {
     this.#channel = channel;
     this.#needs = needs;
     this.#history = channel.recoveries.at(-1)?.hash ?? channel.channelId;
-    this.#found = channel.log.newest;
+    this.#logEndAtStart = channel.log.newest;
   }
 
   recovered(history: Hash): void {
@@ -146,7 +150,7 @@ export class SigningSchedule {
 
   #isBehind(timestampMs: number): boolean {
     const timeMs = this.#channel.time.nowMs;
-    return timeMs === null || timeMs - timestampMs > BEHIND_MS;
+    return timeMs === null || timeMs - timestampMs > LAG_MS_MAX;
   }
 
   #signSoon(): void {
@@ -201,7 +205,7 @@ export class SigningSchedule {
     return true;
   }
 
-  #cosign(collected: Collected): void {
+  #cosign(collected: CollectedCheckpoint): void {
     const { clock, time } = this.#channel;
     const { cosignatures, send } = this.#needs;
     const timeMs = time.nowMs;
@@ -220,7 +224,7 @@ export class SigningSchedule {
     if (this.#hasBegun) return true;
     const { raft, log, orderer } = this.#channel;
     const { leader, term } = raft.standing;
-    const isFoundApplied = log.tail.every((entry) => entry !== this.#found);
+    const isFoundApplied = log.tail.every((entry) => entry !== this.#logEndAtStart);
     const isNamed = ownNodeIn(log.config, orderer) !== null;
     this.#hasBegun = leader !== 0 && log.base.term === term && isFoundApplied && isNamed;
     return this.#hasBegun;
@@ -237,7 +241,7 @@ export class SigningSchedule {
       this.#sign();
       return;
     }
-    const isMissing = cosignatures.isCosigner(newest) && cosignatures.ownOf(newest) === null;
+    const isMissing = cosignatures.isCosigner(newest) && cosignatures.ownHeadOf(newest) === null;
     if (isMissing || nowMs - this.#signedAtMs >= RENEW_MS) this.#cosign(newest);
     const hasMajority = cosignatures.hasMajority(newest);
     if (!hasMajority && nowMs >= this.#requestAtMs) {
@@ -252,7 +256,7 @@ export class SigningSchedule {
   /** This orderer's latest signed head, for members that request it, or null if there is none. */
   get newest(): SignedHead | null {
     const { newest } = this.#needs.cosignatures;
-    return newest && this.#needs.cosignatures.ownOf(newest);
+    return newest && this.#needs.cosignatures.ownHeadOf(newest);
   }
 
   end(): void {

@@ -3,7 +3,7 @@
  * because a line for each block of a long history would flood the log.
  */
 import type { Index } from '@cairn/raft';
-import { BEHIND_MAX } from '@cairn/transport';
+import { NORMAL_LAG_MAX } from '@cairn/transport';
 import type { Logger } from '../telemetry.ts';
 
 const PROGRESS_INTERVAL_MS = 10_000;
@@ -27,7 +27,7 @@ export class BlockLogger {
 
   /** `commit` is the highest index that is known to be committed, even if it is not stored yet. */
   applied(number: number, index: Index, commit: number, nowMs: number): void {
-    if (commit - index > BEHIND_MAX) {
+    if (commit - index > NORMAL_LAG_MAX) {
       this.#catchUp ??= { startedMs: nowMs, targetIndex: commit, nextLineMs: nowMs };
       this.#catchUp.targetIndex = commit;
     }

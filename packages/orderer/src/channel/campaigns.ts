@@ -11,7 +11,7 @@ type ChannelFields = Pick<
 >;
 
 /** A drained orderer campaigns only after this many election timeouts without a leader. */
-const OTHERS_FIRST_ELECTIONS = 4;
+const DRAINED_DELAY_ELECTIONS = 4;
 /** After the leader's process exits, each voter campaigns at a random time within this window. */
 const EARLY_CAMPAIGN_MS = 100;
 /**
@@ -116,7 +116,7 @@ export class Campaigns {
     const { clock, raft, peers } = this.#channel;
     const nowMs = clock.monotonicMs();
     if (raft.leader !== NO_MEMBER && peers.isActive(raft.leader)) this.#heardLeaderAtMs = nowMs;
-    const yieldForMs = OTHERS_FIRST_ELECTIONS * peers.electionTimeoutMs;
+    const yieldForMs = DRAINED_DELAY_ELECTIONS * peers.electionTimeoutMs;
     this.#isYielding = isDrained && nowMs - this.#heardLeaderAtMs <= yieldForMs;
     this.updateHoldBack();
   }

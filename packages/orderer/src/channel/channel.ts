@@ -55,7 +55,7 @@ import { Certification } from '../certify/certification.ts';
 import { assert } from '../errors.ts';
 import type { CommitNotice, Heartbeat } from '../frames/index.ts';
 import type { Clock } from '../ports.ts';
-import type { UnreadOrderer } from '../release.ts';
+import type { IncompatibleOrderer } from '../release.ts';
 import { ChannelRepair } from '../repair/channel-repair.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
 import type { LeaderStatus } from '../state/leader-status.ts';
@@ -90,7 +90,7 @@ import { UnverifiedAppends } from './unverified-appends.ts';
  * The pseudo-user under which other members get their fair share of reads of pruned blocks. The
  * leading space keeps it distinct from every real user name.
  */
-const MEMBERS = ' members';
+const MEMBERS_USER = ' members';
 
 export class Channel {
   /**
@@ -218,7 +218,8 @@ export class Channel {
   }
 
   /**
-   * This orderer's Raft id, or `UNNAMED` until an applied configuration lists its data directory.
+   * This orderer's Raft id, or `UNLISTED_NODE_ID` until an applied configuration lists its data
+   * directory.
    */
   get nodeId(): MemberId {
     return this.#raft.id;
@@ -398,7 +399,7 @@ export class Channel {
       this.#hasFetchedPrunedBlocks ||= isFound;
       if (isFound) this.#host.markDirty();
     };
-    this.fetcher.fetch(number, done, { user: MEMBERS });
+    this.fetcher.fetch(number, done, { user: MEMBERS_USER });
   }
 
   /** Called when all writes up to `seq` are on disk. */
@@ -464,8 +465,8 @@ export class Channel {
     return this.#raft.isLeader ? null : 'NOT_LEADER';
   }
 
-  get unreadMembers(): readonly UnreadOrderer[] {
-    return this.#link.versions.unreadAmong(this.config.members);
+  get incompatibleMembers(): readonly IncompatibleOrderer[] {
+    return this.#link.versions.incompatibleAmong(this.config.members);
   }
 
   get #stoppedCode(): StoppedCode {
@@ -524,7 +525,7 @@ export class Channel {
    */
   get #isCommitWanted(): boolean {
     if (!this.#replica.isCommitBehind) return false;
-    return this.certification.isWanted || this.visible.isWantedBelow(this.height);
+    return this.certification.isWanted || this.visible.hasWaiterBelow(this.height);
   }
 
   /** Whether Raft is the only component that needs ticks. */
@@ -552,8 +553,8 @@ export class Channel {
   }
 
   /**
-   * Applies entries. Raft's `handOut` returns only entries that are committed and on the local
-   * disk.
+   * Applies entries. Raft's `takeCommitted` returns only entries that are committed and on the
+   * local disk.
    */
   #apply(entries: readonly Entry[]): void {
     const { backlog } = this.#record;

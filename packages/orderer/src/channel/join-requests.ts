@@ -52,7 +52,7 @@ export class JoiningNodes {
     this.#channel = channel;
   }
 
-  get isAny(): boolean {
+  get hasRequests(): boolean {
     return this.#byName.size > 0;
   }
 

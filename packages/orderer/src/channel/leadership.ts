@@ -86,12 +86,12 @@ export class Leadership {
     const { diskReserve, spread } = this.#channel.host;
     const peerId = this.#channel.link.peerIdOf(id);
     const { leads, isDrained } = spread.at(peerId);
-    if (diskReserve.isLowAt(peerId)) return { burden: burdens.diskFull, leads };
-    return { burden: isDrained ? burdens.drained : burdens.none, leads };
+    if (diskReserve.isLowAt(peerId)) return { burden: successorPenalties.diskFull, leads };
+    return { burden: isDrained ? successorPenalties.drained : successorPenalties.none, leads };
   };
 
   #transferAndCount(member: MemberId): void {
-    this.#channel.host.spread.gave(this.#channel.link.peerIdOf(member));
+    this.#channel.host.spread.recordTransfer(this.#channel.link.peerIdOf(member));
     this.transferTo(member);
   }
 
@@ -117,7 +117,7 @@ export class Leadership {
     const able = status.progress.filter(({ id, match }) => {
       const { burden, leads } = this.#successor(id);
       const hasCaughtUp = match + CAUGHT_UP_ENTRIES >= last && peers.isActive(id);
-      return burden === burdens.none && leads <= leadsMax && hasCaughtUp;
+      return burden === successorPenalties.none && leads <= leadsMax && hasCaughtUp;
     });
     const progress = able.map(({ id }) => ({ id, match: last, active: true }));
     return bestSuccessor({ id: status.id, conf, progress }, this.#successor);
@@ -168,7 +168,7 @@ interface Succession {
 }
 
 /** Penalties that make a voter less suitable as the next leader. Higher is worse. */
-export const burdens = { none: 0, drained: 1, diskFull: 2 } as const;
+export const successorPenalties = { none: 0, drained: 1, diskFull: 2 } as const;
 
 export interface Successor {
   readonly burden: number;

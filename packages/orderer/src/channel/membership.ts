@@ -33,7 +33,7 @@ type ChannelFields = Pick<
 >;
 
 /** Placeholder id for a node that no configuration lists. It is greater than every real id. */
-export const UNNAMED = toMemberId(0xffff_ffff);
+export const UNLISTED_NODE_ID = toMemberId(0xffff_ffff);
 
 /**
  * How long after startup this orderer waits to hear that it was removed. By then, any member that
@@ -66,8 +66,8 @@ export class Membership {
   /** Logs a message from Raft, which may have formatted it with this node's placeholder id. */
   logTrace({ level, text }: Extract<RaftEvent, { readonly type: 'trace' }>): void {
     const { id, term } = this.#channel.raft;
-    const self = id === UNNAMED ? 'this new node' : `${id}`;
-    this.#channel.host.logger[level]({ term }, text.replaceAll(`${UNNAMED}`, self));
+    const self = id === UNLISTED_NODE_ID ? 'this new node' : `${id}`;
+    this.#channel.host.logger[level]({ term }, text.replaceAll(`${UNLISTED_NODE_ID}`, self));
   }
 
   // This orderer.
@@ -254,7 +254,7 @@ export class Membership {
   }
 
   /** Returns whether only a configuration that is not in the local log could list this node id. */
-  isFuture(node: number): boolean {
+  isFutureNode(node: number): boolean {
     return node >= this.#newest.nextNodeId;
   }
 
@@ -266,7 +266,7 @@ export class Membership {
   senderOf(sender: FrameSender): MemberId | null {
     const { log, raft, nodes, peers } = this.#channel;
     const id = log.senderOf(sender);
-    if (id === null || !this.isFuture(id)) return id;
+    if (id === null || !this.isFutureNode(id)) return id;
     const { leader } = raft;
     if (id !== leader && leader !== NO_MEMBER && peers.isActive(leader)) return null;
     nodes.noteUnconfirmed(id, sender.name);
@@ -277,7 +277,7 @@ export class Membership {
    * Returns whether a multicast frame is addressed to this node. Also accepts the node id from a
    * config block that is not applied yet.
    */
-  isNamedBy(frame: { names(node: number): boolean }): boolean {
+  isRecipientOf(frame: { names(node: number): boolean }): boolean {
     const { orderer, raft } = this.#channel;
     const id = ownNodeIn(this.#newest, orderer);
     return frame.names(raft.id) || (id !== null && frame.names(id));
@@ -297,7 +297,7 @@ export const keyIn = ({ members, nodes }: ChannelConfig, name: string): string |
  */
 export function ownNodeOf(own: Identity, committed: readonly ConfigAt[]) {
   const named = committed.findLastIndex(({ config }) => ownNodeIn(config, own) !== null);
-  if (named < 0) return { id: UNNAMED, removedBy: null };
+  if (named < 0) return { id: UNLISTED_NODE_ID, removedBy: null };
   const { config } = committed[named]!;
   const { name, key } = config.nodes.find(({ directory }) => directory === own.directory)!;
   if (name !== own.ordererName || key !== own.publicKey) {
@@ -313,7 +313,7 @@ export function ownNodeOf(own: Identity, committed: readonly ConfigAt[]) {
  * Returns the key that a configuration lists for this orderer if it differs from the orderer's own
  * key, and null otherwise.
  */
-export function otherKeyIn(config: ChannelConfig, { ordererName, publicKey }: Identity) {
+export function mismatchedKeyIn(config: ChannelConfig, { ordererName, publicKey }: Identity) {
   const member = config.members.find(({ name }) => name === ordererName);
   return member === undefined || member.key === publicKey ? null : member.key;
 }

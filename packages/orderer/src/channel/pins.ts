@@ -8,7 +8,7 @@ import { type Crypto, decodeGenesis, equalBytes, LedgerError } from '@cairn/ledg
 import type { Store } from '@cairn/store';
 import { StartError } from '../errors.ts';
 import type { Identity } from '../state/channel-record.ts';
-import { otherKeyIn } from './membership.ts';
+import { mismatchedKeyIn } from './membership.ts';
 
 export interface Pin {
   readonly name: string;
@@ -49,7 +49,7 @@ function whyMissing(pin: Pin, { store, crypto, identity }: PinContext): string |
   const held = store.channels().find((place) => place.name === name);
   if (held === undefined) {
     const missing = `The configuration names channel ${name}, but this data directory does not contain it. A configuration never creates a channel.`;
-    const key = otherKeyIn(config, identity);
+    const key = mismatchedKeyIn(config, identity);
     if (key === null) return missing;
     // This is only a warning: if the key was rotated after block 0, this orderer will receive the
     // channel from the other members.

@@ -63,7 +63,7 @@ export const LINGER_MS = 10;
 /** A request with a shorter timeout does not linger, because it could miss its deadline. */
 export const LINGER_TIMEOUT_MS_MIN = 1_000;
 
-type Accepted = Extract<ProposeResult, { ok: true }>;
+type AcceptedProposal = Extract<ProposeResult, { ok: true }>;
 
 export class Proposer {
   readonly #channel: ChannelFields;
@@ -72,7 +72,7 @@ export class Proposer {
   /** No data block is cut while this timer runs. */
   #linger: Cancellable | null = null;
   /** The latest configuration known to need no further membership change. */
-  #complete: ConfigAt | null = null;
+  #settledConfig: ConfigAt | null = null;
 
   constructor(channel: ChannelFields, needs: ProposerNeeds) {
     this.#channel = channel;
@@ -82,8 +82,9 @@ export class Proposer {
   /** Whether there may be anything to propose besides queued transactions. Read on every tick. */
   get isPending(): boolean {
     const { config } = this.#channel.log.newest.state;
-    if (config === this.#complete) return this.#needs.joining.isAny;
-    if (!this.#isFenced && nextNodes(config.config, () => true) === null) this.#complete = config;
+    if (config === this.#settledConfig) return this.#needs.joining.hasRequests;
+    if (!this.#isFenced && nextNodes(config.config, () => true) === null)
+      this.#settledConfig = config;
     return true;
   }
 
@@ -116,7 +117,7 @@ export class Proposer {
     const { log } = this.#channel;
     const { joining, certification } = this.#needs;
     const { config } = log;
-    if (log.configAt === this.#complete && !joining.isAny) return false;
+    if (log.configAt === this.#settledConfig && !joining.hasRequests) return false;
     const request = config.outgoing.length > 0 ? null : joining.next();
     if (request !== null) {
       return this.proposeConfig(request.config, [request.approval]);
@@ -179,11 +180,11 @@ export class Proposer {
     const { batch } = log.config;
     const cutInMs = decideBatch(situation, batch, host.limits.pipeline);
     if (cutInMs > 0 && Number.isFinite(cutInMs)) this.#wakeIn(cutInMs);
-    if (cutInMs !== 0 || !this.#hasTime()) return false;
+    if (cutInMs !== 0 || !this.#hasTimestamp()) return false;
     return !canPostpone(situation, batch, PAUSE_MS_MAX) || host.batchPause.admit(host);
   }
 
-  #hasTime(): boolean {
+  #hasTimestamp(): boolean {
     if (this.#channel.time.blockTimestampMs !== null) return true;
     this.#wakeIn(CLOCK_POLL_MS);
     return false;
@@ -237,7 +238,7 @@ export class Proposer {
       rejection === null,
       `a proposed configuration must be a valid successor: ${rejection?.message}`,
     );
-    if (!this.#hasTime()) return false;
+    if (!this.#hasTimestamp()) return false;
     const block = this.#buildBlock((number) => configBlockPart(number, config, approvals));
     if (this.#propose(block) === null) return false;
     counters.proposalsConfig += 1;
@@ -257,7 +258,7 @@ export class Proposer {
    * Returns null, with no side effects, if Raft rejects the proposal, for example because a
    * configuration change is pending.
    */
-  #propose(block: Block): Accepted | null {
+  #propose(block: Block): AcceptedProposal | null {
     const { host, raft, log, counters } = this.#channel;
     const { kind, number } = block.header;
     const inFlight = log.blocksInTail;

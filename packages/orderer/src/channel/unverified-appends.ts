@@ -146,7 +146,7 @@ export class UnverifiedAppends {
 
   #signedByAuthors({ body: { bytes, starts, ends, count } }: Block): readonly SignedMessage[] {
     return Array.from({ length: count }, (_, at) =>
-      this.#channel.authors.signedAt(bytes, starts[at]!, ends[at]!),
+      this.#channel.authors.signedMessageAt(bytes, starts[at]!, ends[at]!),
     ).filter((signed) => signed !== null);
   }
 

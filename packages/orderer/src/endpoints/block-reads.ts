@@ -16,12 +16,12 @@
  * reader. An orderer with damaged blocks stays in the NATS queue group. Otherwise, the group would
  * be empty whenever each member had some damaged block.
  */
-import { clauseOf } from '@cairn/platform';
+import { describeCause } from '@cairn/platform';
 import type { ServiceRequest } from '@cairn/transport';
 import type { FetchFailure } from '../archive/block-fetcher.ts';
 import { damageIn, prunedBlockIn } from '../blocks/damage.ts';
 import type { ChannelServices, PendingRead, Reader } from './context.ts';
-import { respondRejection, TOO_MANY } from './replies.ts';
+import { respondRejection, TOO_MANY_WAITING_MESSAGE } from './replies.ts';
 
 /**
  * How long a read waits for a remote block: slightly less than the request timeout of the client
@@ -29,9 +29,10 @@ import { respondRejection, TOO_MANY } from './replies.ts';
  */
 export const PRUNED_BLOCK_WAIT_MS = 1_800;
 
-const NOT_HERE =
+const UNCONFIRMED_MESSAGE =
   'This orderer does not have the block, and no leader is reachable to confirm whether it exists. Retry the request.';
-const BEHIND = 'This orderer is still catching up with the leader. Retry to reach another orderer.';
+const LAGGING_MESSAGE =
+  'This orderer is still catching up with the leader. Retry to reach another orderer.';
 
 /** Calls `respondOrFetch` once the block is visible on this orderer. */
 export function respondWhenVisible(
@@ -53,7 +54,7 @@ export function respondWhenVisible(
   const rejection = channel.visible.whenVisible(number, waitMs, done, user);
   hasWaited = true;
   if (rejection !== null)
-    respondRejection(request, channel.identity, rejection, { message: TOO_MANY });
+    respondRejection(request, channel.identity, rejection, { message: TOO_MANY_WAITING_MESSAGE });
 }
 
 /**
@@ -71,9 +72,9 @@ function rejectMissing(pending: PendingRead, number: number): void {
   if (!isShared) return missingAt(channel.height);
   queryLeader(request, user, (leaderState) => {
     if (leaderState === null)
-      respondRejection(request, identity, 'NO_LEADER', { message: NOT_HERE });
+      respondRejection(request, identity, 'NO_LEADER', { message: UNCONFIRMED_MESSAGE });
     else if (number >= leaderState.height) missingAt(leaderState.height);
-    else respondRejection(request, identity, 'NO_ANSWER', { message: BEHIND });
+    else respondRejection(request, identity, 'NO_ANSWER', { message: LAGGING_MESSAGE });
   });
 }
 
@@ -162,7 +163,7 @@ export function fetchMissing(
  */
 function describeArchiveFailure(orderer: string, number: number, why?: FetchFailure): ReadFailure {
   if (!why?.failure) return { code: 'ARCHIVE_UNREACHABLE' };
-  const clause = clauseOf(why.failure.cause);
+  const clause = describeCause(why.failure.cause);
   if (!why.isLost) {
     const message = `Block ${number} is in an archive that ${orderer} cannot read now: ${clause}. Newer blocks and submissions are not affected.`;
     return { code: 'ARCHIVE_UNREACHABLE', message };

@@ -39,9 +39,10 @@ import { handleTransaction } from './transaction.ts';
 export const CONFIGURE_BYTES_MAX = 2 * CONFIG_BYTES_MAX;
 
 /** The reason given to open streams and waiting fetches. */
-const NO_MEMBER = 'This orderer is no longer a member of the channel. Its members serve it.';
+const NOT_A_MEMBER_MESSAGE =
+  'This orderer is no longer a member of the channel. Its members serve it.';
 
-const HAS_STOPPED = 'The channel has stopped on this orderer. Other members serve it.';
+const STOPPED_MESSAGE = 'The channel has stopped on this orderer. Other members serve it.';
 
 const CHANNEL_ID = /^[0-9a-f]{64}$/;
 
@@ -126,8 +127,8 @@ export class ChannelEndpoints {
    * groups that all members share.
    */
   get #reasonToRedirect(): string | null {
-    if (this.#hasLeft) return HAS_STOPPED;
-    return this.#isShared ? null : NO_MEMBER;
+    if (this.#hasLeft) return STOPPED_MESSAGE;
+    return this.#isShared ? null : NOT_A_MEMBER_MESSAGE;
   }
 
   // The endpoints.

@@ -50,15 +50,15 @@ export const UNACKNOWLEDGED_BYTES_MAX = 4 * 1024 * 1024;
 const PACED_BYTES_MIN = 256 * 1024;
 const PACED_WINDOW_MS = 2_000;
 export const HEARTBEAT_MS = 2_000;
-export const GIVE_UP_MS = 30_000;
+export const ACKNOWLEDGEMENT_TIMEOUT_MS = 30_000;
 /** Longer than an election, so that an ordinary leader change ends no stream. */
 export const LEADERLESS_MS = 3_000;
 
-const place = z.union([z.enum(['oldest', 'newest', 'next']), z.int().min(0)]);
+const positionSchema = z.union([z.enum(['oldest', 'newest', 'next']), z.int().min(0)]);
 
 const schema = z.strictObject({
-  start: place,
-  stop: place.optional(),
+  start: positionSchema,
+  stop: positionSchema.optional(),
   content: z.enum(['block', 'header', 'bytes']).default('block'),
 });
 
@@ -92,10 +92,10 @@ export function rangeOf(
 }
 
 /** Returns true if the request refers to the latest block, which only the leader knows. */
-const isAboutNewest = ({ start, stop }: DeliverRequest): boolean =>
+const refersToNewest = ({ start, stop }: DeliverRequest): boolean =>
   [start, stop].some((each) => each === 'newest' || each === 'next');
 
-function numberOf(value: z.output<typeof place>, height: number): number {
+function numberOf(value: z.output<typeof positionSchema>, height: number): number {
   if (typeof value === 'number') return value;
   return { oldest: 0, newest: height - 1, next: height }[value];
 }
@@ -147,7 +147,7 @@ export class DeliverEndpoint {
     if (reply === null) return;
     const isPaced = request.header(headerNames.paced) === 'true';
     const reader = { user, reply, isPaced, blocksMax: parsed.content === 'bytes' ? blocksMax : 1 };
-    if (!isAboutNewest(parsed)) return this.#begin(request, reader, parsed, channel.height);
+    if (!refersToNewest(parsed)) return this.#begin(request, reader, parsed, channel.height);
     queryLeader(request, user, (leaderState) => {
       if (leaderState === null) this.#reject(request, 'NO_LEADER', NEWEST_UNKNOWN);
       else this.#begin(request, reader, parsed, leaderState.height);
@@ -401,7 +401,7 @@ class DeliverStream {
   #beat(): void {
     if (this.endIfBehind()) return;
     const nowMs = this.#context.clock.monotonicMs();
-    if (nowMs - this.#lastAckAtMs >= GIVE_UP_MS) return this.#close();
+    if (nowMs - this.#lastAckAtMs >= ACKNOWLEDGEMENT_TIMEOUT_MS) return this.#close();
     if (nowMs - this.#lastSentAtMs >= HEARTBEAT_MS / 2 && this.#mayContinue()) {
       this.#publish(NO_BYTES, { [headerNames.status]: '100' });
     }

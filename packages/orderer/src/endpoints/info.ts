@@ -77,7 +77,7 @@ export const stateOf = (role: Role): RaftState =>
   role === 'preCandidate' ? 'pre-candidate' : role;
 
 export function channelInfo(channel: Channel): InfoReply {
-  const { status, unreadMembers, certification } = channel;
+  const { status, incompatibleMembers, certification } = channel;
   const uncertified = certification.delay();
   const unproved = certification.handovers.lost.map(({ number, before }) => ({
     block: number,
@@ -109,12 +109,12 @@ export function channelInfo(channel: Channel): InfoReply {
     members: members.map(({ id, name, role }): InfoMember => {
       const match = status.progress.find((each) => each.id === id)?.match ?? 0;
       const active = (id !== 0 && id === status.leader) || channel.peers.takesPart(id as MemberId);
-      const height = id === channel.nodeId ? channel.height : channel.blocks.heightHeldBy(match);
+      const height = id === channel.nodeId ? channel.height : channel.blocks.heightAtMatch(match);
       return { id, name, role, active, height };
     }),
     voters: votersOf(channel.config).map(({ id, name }) => ({ id, name })),
     node: channel.membership.idInFrames,
     problem: channel.problem ?? channel.repair.problem ?? (channel.isOutOfSpace ? DISK_FULL : null),
-    ...(unreadMembers.length > 0 && { unread: unreadMembers }),
+    ...(incompatibleMembers.length > 0 && { unread: incompatibleMembers }),
   };
 }

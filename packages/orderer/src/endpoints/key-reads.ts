@@ -25,7 +25,8 @@ const PAGE_MS_MAX = 250;
 
 const NO_LEADER =
   'No leader is available to confirm which version of the key is the newest. Retry the request.';
-const BEHIND = 'This orderer is still catching up with the leader. Retry to reach another orderer.';
+const LAGGING_MESSAGE =
+  'This orderer is still catching up with the leader. Retry to reach another orderer.';
 
 export function handleKeyRead(pending: PendingRead, query: KeyQuery): void {
   // Orderers never send key requests, so other members may always be asked for a block.
@@ -53,7 +54,7 @@ export function handleKeyRead(pending: PendingRead, query: KeyQuery): void {
         respondPage(reader, query, keys.locate(query), height);
       };
       whenCaughtUp(reader, leaderState.height, () => {
-        if (channel.height < leaderState.height) giveUp('NO_ANSWER', BEHIND);
+        if (channel.height < leaderState.height) giveUp('NO_ANSWER', LAGGING_MESSAGE);
         else retryAfterFetch(readConfirmed);
       });
     });

@@ -24,7 +24,7 @@ import {
 import type { Channel } from '../channel/channel.ts';
 import { respondOrFetch } from './block-reads.ts';
 import type { ChannelServices, LeaderState, LeaderStateCallback } from './context.ts';
-import { respondRejection, TOO_MANY } from './replies.ts';
+import { respondRejection, TOO_MANY_WAITING_MESSAGE } from './replies.ts';
 
 /**
  * How many election timeouts to wait for a leader that still sends heartbeats. Its answer takes two
@@ -59,7 +59,9 @@ export class LinearizableReads {
     const { channel, slices } = this.#context;
     if (!this.#shares.take(user)) {
       const code = this.#shares.rejectionFor(user);
-      return respondRejection(request, channel.identity, code, { message: TOO_MANY });
+      return respondRejection(request, channel.identity, code, {
+        message: TOO_MANY_WAITING_MESSAGE,
+      });
     }
     request.release();
     const callback: LeaderStateCallback = (leaderState) => {

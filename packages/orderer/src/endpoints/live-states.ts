@@ -13,7 +13,7 @@ import {
   type LiveState,
   type LiveStep,
   type Subscription,
-  WATCHED_MS,
+  WATCH_LEASE_MS,
 } from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
@@ -21,7 +21,7 @@ import { stateOf } from './info.ts';
 
 type OrdererFields = Pick<OrdererRecord, 'ordererName' | 'ports' | 'subjects' | 'channel'>;
 
-interface Watched {
+interface WatchedChannel {
   untilMs: number;
   publishedAtMs: number;
   /**
@@ -40,7 +40,7 @@ const STEPS_MAX = 200;
 
 export class LiveStates {
   readonly #orderer: OrdererFields;
-  readonly #watched = new Map<string, Watched>();
+  readonly #watched = new Map<string, WatchedChannel>();
   readonly #subscription: Subscription;
 
   constructor(orderer: OrdererFields) {
@@ -57,8 +57,8 @@ export class LiveStates {
   #watch(subject: string): void {
     const name = subject.split('.')[1]!;
     if (this.#orderer.channel(name) === undefined) return;
-    const untilMs = this.#orderer.ports.clock.monotonicMs() + WATCHED_MS;
-    const fresh = (): Watched => ({ untilMs, publishedAtMs: 0, published: '', steps: [] });
+    const untilMs = this.#orderer.ports.clock.monotonicMs() + WATCH_LEASE_MS;
+    const fresh = (): WatchedChannel => ({ untilMs, publishedAtMs: 0, published: '', steps: [] });
     getOrCreate(this.#watched, name, fresh).untilMs = untilMs;
   }
 
@@ -82,14 +82,14 @@ export class LiveStates {
     if (this.#watched.size > 0) this.#orderer.ports.bus.flush();
   }
 
-  #publishIfChanged(channel: Channel, watched: Watched, nowMs: number): void {
+  #publishIfChanged(channel: Channel, watched: WatchedChannel, nowMs: number): void {
     const { ports, subjects, ordererName } = this.#orderer;
     const state = {
       role: stateOf(channel.standing.role),
       term: channel.term,
       leader: channel.leaderName,
       height: channel.height,
-      fill: channel.isLeader ? fillOf(channel, nowMs) : null,
+      fill: channel.isLeader ? blockFillOf(channel, nowMs) : null,
     };
     const published = JSON.stringify(state);
     const isNew = published !== watched.published || watched.steps.length > 0;
@@ -103,7 +103,7 @@ export class LiveStates {
   }
 }
 
-function fillOf({ submissions, config }: Channel, nowMs: number): BlockFill {
+function blockFillOf({ submissions, config }: Channel, nowMs: number): BlockFill {
   const { queue } = submissions;
   const { maxTransactions, preferredBytes, timeoutMs } = config.batch;
   return {

@@ -20,7 +20,7 @@ export function respondRejection(
   request.respondError(body.status, body.error.message, utf8(JSON.stringify(body)), headers);
 }
 
-export const TOO_MANY =
+export const TOO_MANY_WAITING_MESSAGE =
   'Too many requests are waiting for new blocks. Retry, or follow the channel.';
 
 /** Responds with JSON, or with 413 if it is too large for NATS. */

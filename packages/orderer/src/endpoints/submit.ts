@@ -36,7 +36,7 @@ export function readSubmit(context: ChannelServices, request: ServiceRequest): A
   const { channel, traces } = context;
   const traceReply = traces.follow(channel, request);
   const timeoutMs = timeoutMsOf(request);
-  const encoded = timeoutMs === null ? badTimeout : encodeBare(channel, request);
+  const encoded = timeoutMs === null ? badTimeout : encodeRawPayload(channel, request);
   if (!(encoded instanceof Uint8Array)) {
     // Echo the id as sent, so that the client can match the reply to its request.
     const id = request.header(headerNames.transactionId) || undefined;
@@ -83,7 +83,7 @@ const badTimeout: RequestProblem = {
   message: `${headerNames.timeoutMs} must be a whole number of milliseconds`,
 };
 
-function encodeBare(channel: Channel, request: ServiceRequest): Uint8Array | RequestProblem {
+function encodeRawPayload(channel: Channel, request: ServiceRequest): Uint8Array | RequestProblem {
   const authorship = authorshipOf(request);
   if (authorship !== null && 'code' in authorship) return authorship;
   const idText = request.header(headerNames.transactionId) ?? '';

@@ -13,7 +13,7 @@ import type { Channel } from '../channel/channel.ts';
 import { sentenceOf } from '../submissions/reply-writer.ts';
 import { respondOrFetch } from './block-reads.ts';
 import { type EndpointContext, type PendingRead, senderOf } from './context.ts';
-import { respondJson, respondRejection, TOO_MANY } from './replies.ts';
+import { respondJson, respondRejection, TOO_MANY_WAITING_MESSAGE } from './replies.ts';
 
 /**
  * This wait plus the query to the leader must be shorter than the client library's per-attempt
@@ -39,7 +39,7 @@ export function handleTransaction(
   queryLeader(request, user, (leaderState) => {
     if (leaderState === null) return reject('NO_LEADER', NO_LEADER);
     whenCaughtUp({ context, request, user }, leaderState.logHeight, () => {
-      if (channel.height < leaderState.height) reject('NO_ANSWER', BEHIND);
+      if (channel.height < leaderState.height) reject('NO_ANSWER', LAGGING_MESSAGE);
       else respondJson(request, channel.identity, transactionReply(channel, id));
     });
   });
@@ -55,12 +55,12 @@ export function whenCaughtUp(read: WaitingRead, height: number, done: () => void
   const later = () => slices.resume(user, () => respondOrFetch(context, request, null, done));
   const rejection = channel.visible.whenVisible(height - 1, WAIT_MS, later, user);
   if (rejection !== null)
-    respondRejection(request, channel.identity, rejection, { message: TOO_MANY });
+    respondRejection(request, channel.identity, rejection, { message: TOO_MANY_WAITING_MESSAGE });
 }
 
 const NO_LEADER =
   'This orderer does not have the transaction, and no leader is available to confirm that it is up to date. Try again.';
-const BEHIND =
+const LAGGING_MESSAGE =
   'This orderer does not have the transaction, but it is behind the leader. Try another orderer.';
 
 function transactionReply(channel: Channel, id: string): TransactionReply {

@@ -15,7 +15,7 @@ import { contentTypes, headerNames, type ServiceRequest } from '@cairn/transport
 import type { Channel } from '../channel/channel.ts';
 import { respondOrFetch, respondWhenVisible } from './block-reads.ts';
 import type { PendingRead } from './context.ts';
-import { respondRejection, TOO_MANY } from './replies.ts';
+import { respondRejection, TOO_MANY_WAITING_MESSAGE } from './replies.ts';
 
 export type TreeRead =
   | { readonly kind: 'checkpoint' }
@@ -117,7 +117,8 @@ function respondWhenCertified(pending: PendingRead, read: ProofRead): void {
   channel.certification.expedite(read.block);
   respondWhenVisible(pending, read.block, () => {
     const code = channel.certification.whenCertified(read.block, waitMs, done, user);
-    if (code !== null) respondRejection(request, channel.identity, code, { message: TOO_MANY });
+    if (code !== null)
+      respondRejection(request, channel.identity, code, { message: TOO_MANY_WAITING_MESSAGE });
   });
 }
 

@@ -43,7 +43,7 @@ const kinds = { heartbeat: 1, heartbeatResponse: 2 } as const;
 const beatsMax = 0xffff;
 const leadsMax = 0xffff;
 /** Initial buffer size, enough for about thirty channels. */
-const firstBytes = 2048;
+const initialBufferBytes = 2048;
 const nothing: readonly Uint8Array[] = [];
 
 export interface StartMark {
@@ -119,7 +119,7 @@ export class HeartbeatFrameWriter {
     const roomBytes = payloadBytesMax - firstHeartbeatAt - bytes;
     let beats = this.#frames.at(-1);
     if (beats === undefined || beats.count === beatsMax || beats.writer.length > roomBytes) {
-      beats = { count: 0, writer: new ByteWriter(firstBytes) };
+      beats = { count: 0, writer: new ByteWriter(initialBufferBytes) };
       this.#frames.push(beats);
     }
     beats.count += 1;

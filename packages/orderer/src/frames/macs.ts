@@ -203,14 +203,14 @@ function digestInto(crypto: Crypto, pieces: Pieces): boolean {
 }
 
 /** A scratch buffer, reused for each append. */
-const covered = new ByteWriter();
+const scratchWriter = new ByteWriter();
 
 /**
  * Returns an append with its block bodies removed but their lengths kept, or null if it is too
  * short for its entries. The result is valid until the next call.
  */
 function withoutBodies(pieces: Pieces): Uint8Array | null {
-  covered.length = 0;
+  scratchWriter.length = 0;
   let [piece, offset, newestU32] = [0, 0, 0];
   /**
    * Advances by `count` bytes, crossing pieces as needed. Returns false if too few bytes remain.
@@ -220,7 +220,7 @@ function withoutBodies(pieces: Pieces): Uint8Array | null {
       const bytes = pieces[piece];
       if (bytes === undefined) return false;
       const end = offset + Math.min(left, bytes.length - offset);
-      if (isCovered) covered.put(bytes.subarray(offset, end));
+      if (isCovered) scratchWriter.put(bytes.subarray(offset, end));
       if (isCovered && end >= 4) newestU32 = readU32(bytes, end - 4);
       left -= end - offset;
       offset = end;
@@ -238,5 +238,5 @@ function withoutBodies(pieces: Pieces): Uint8Array | null {
     if (!pass(headBytes, true) || !pass(length - headBytes, false)) return null;
   }
   pass(Number.POSITIVE_INFINITY, true);
-  return covered.finish();
+  return scratchWriter.finish();
 }

@@ -9,7 +9,7 @@ import type { ServiceRequest } from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
 import { UnopenedChannels } from '../endpoints/unopened-channels.ts';
 import { StartError } from '../errors.ts';
-import { toCreate } from '../joining/bootstrap.ts';
+import { channelToCreateOf } from '../joining/bootstrap.ts';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
 import type { Clock } from '../ports.ts';
 import { problemOf } from '../state/problem.ts';
@@ -57,7 +57,7 @@ export class ChannelRegistry {
 
   /** Stores a new channel and opens it. */
   create(genesis: Genesis, done: () => void): void {
-    this.#orderer.store.createChannel(toCreate(genesis), (store) => {
+    this.#orderer.store.createChannel(channelToCreateOf(genesis), (store) => {
       this.#start(store);
       done();
     });

@@ -24,7 +24,7 @@ const TICK_MS = 100;
 const PAUSE_MS = 2_000;
 /** One second, which is longer than a move to another NATS server takes. */
 const UNREACHABLE_TICKS = 10;
-const LED_MS_MIN = 5_000;
+const TENURE_MS_MIN = 5_000;
 /**
  * The minimum imbalance. If a difference of one triggered a transfer, the other orderer would hand
  * the channel back.
@@ -126,11 +126,11 @@ export class LeaderTransfers {
     const { ports, spread } = this.#orderer;
     const leadsMax = spread.leads - IMBALANCE_MIN;
     const nowMs = ports.clock.monotonicMs();
-    if (nowMs < this.#nextRebalanceAtMs || !spread.isAnyBelow(leadsMax)) return;
+    if (nowMs < this.#nextRebalanceAtMs || !spread.hasPeerLeadingAtMost(leadsMax)) return;
     this.#nextRebalanceAtMs = nowMs + PAUSE_MS + ports.random.below(PAUSE_MS);
     const ledMs = ({ leader }: Channel): number => leader.knownForMs ?? 0;
     this.#ledChannels()
-      .filter((channel) => ledMs(channel) >= LED_MS_MIN)
+      .filter((channel) => ledMs(channel) >= TENURE_MS_MIN)
       .sort((left, right) => ledMs(right) - ledMs(left))
       .some((channel) =>
         this.#attempt(channel, (leadership) => leadership.transferToCaughtUp(leadsMax)),

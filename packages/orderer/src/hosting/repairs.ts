@@ -7,7 +7,7 @@ import type { ChannelRepair } from '../repair/channel-repair.ts';
 type Repair = Pick<ChannelRepair, 'isDue' | 'settle' | 'step'>;
 
 /** Looking at a thousand channels is not free, so it is done once a second. */
-const LOOK_TICKS = 10;
+const SCAN_INTERVAL_TICKS = 10;
 
 export class Repairs {
   readonly #channels: () => readonly { readonly repair: Repair }[];
@@ -20,7 +20,7 @@ export class Repairs {
   }
 
   tick(): void {
-    if (++this.#ticks % LOOK_TICKS !== 0) return;
+    if (++this.#ticks % SCAN_INTERVAL_TICKS !== 0) return;
     const open = this.#channels().map(({ repair }) => repair);
     for (const repair of open) repair.settle();
     const [active] = this.#queue;

@@ -26,19 +26,19 @@ const PHASES = 10;
 const CHANNELS_PER_PHASE = 250;
 
 /** Interval of the orderer-wide tasks. */
-const TIME_MS = 100;
+const TASK_INTERVAL_MS = 100;
 
 /** Node.js truncates fractions of a millisecond, so a timer may fire this much too early. */
-const EARLY_MS = 1;
+const TIMER_TOLERANCE_MS = 1;
 /** An idle orderer wakes at least this often to run the orderer-wide tasks. */
-const SLEEP_MS = 400;
+const IDLE_SLEEP_MS_MAX = 400;
 /**
  * Ticks that are due within this window are handled in one wake-up. The window is wide enough to
  * cover all the phases of a 100 ms tick.
  */
-const SOON_MS = 100;
+const COALESCE_WINDOW_MS = 100;
 
-interface Beat {
+interface PeriodicTask {
   readonly everyMs: number;
   /** Advances in whole steps from the origin, so that steps neither drift nor repeat. */
   dueAtMs: number;
@@ -51,7 +51,7 @@ interface Beat {
   readonly work: (lateMs: number, steps: number, nextAtMs: number) => void;
 }
 
-interface Armed {
+interface ArmedTimer {
   readonly atMs: number;
   readonly isSleep: boolean;
   readonly timer: Cancellable;
@@ -79,18 +79,18 @@ export class Ticker {
   readonly #needs: TickerNeeds;
   readonly #originMs: number;
   readonly #buckets = new Map<string, Bucket>();
-  #beats: Beat[] = [];
+  #beats: PeriodicTask[] = [];
   /** The pending timer, or null between a timer firing and its callbacks running. */
-  #armed: Armed | null = null;
+  #armed: ArmedTimer | null = null;
   #added = 0;
 
   constructor(needs: TickerNeeds) {
     this.#needs = needs;
     this.#originMs = needs.clock.monotonicMs();
     this.#begin({
-      everyMs: TIME_MS,
-      dueAtMs: this.#originMs + TIME_MS,
-      quietSteps: () => SLEEP_MS / TIME_MS - 1,
+      everyMs: TASK_INTERVAL_MS,
+      dueAtMs: this.#originMs + TASK_INTERVAL_MS,
+      quietSteps: () => IDLE_SLEEP_MS_MAX / TASK_INTERVAL_MS - 1,
       work: (lateMs, steps) => needs.onTime(lateMs, steps),
     });
   }
@@ -105,7 +105,7 @@ export class Ticker {
     this.#wake();
     if (known !== undefined) return;
     this.#buckets.set(key, bucket);
-    const beat: Beat = {
+    const beat: PeriodicTask = {
       everyMs: tickMs,
       dueAtMs: this.#originMs + (phase * tickMs) / PHASES,
       quietSteps: () => quietTicksOf(bucket),
@@ -139,7 +139,7 @@ export class Ticker {
    * Adds a periodic task at the front of the list, so that channel ticks run before the
    * orderer-wide tasks.
    */
-  #begin(beat: Beat): void {
+  #begin(beat: PeriodicTask): void {
     this.#beats.unshift(beat);
     if (this.#armed === null || beat.dueAtMs < this.#armed.atMs) this.#arm();
   }
@@ -150,7 +150,7 @@ export class Ticker {
     if (this.#beats.length === 0) return;
     const { clock, isIdle } = this.#needs;
     const firstMs = Math.min(...this.#beats.map(({ dueAtMs }) => dueAtMs));
-    const atMs = isIdle() ? Math.min(...this.#beats.map(neededAtMs)) : firstMs;
+    const atMs = isIdle() ? Math.min(...this.#beats.map(nextWakeAtMs)) : firstMs;
     const delayMs = Math.max(0, atMs - clock.monotonicMs());
     const timer = clock.after(delayMs, () => this.#beat(atMs));
     this.#armed = { atMs, isSleep: atMs > firstMs, timer };
@@ -170,12 +170,12 @@ export class Ticker {
     // A cancelled timer may already have been queued to fire.
     if (this.#armed?.atMs !== atMs) return;
     const nowMs = this.#needs.clock.monotonicMs();
-    const untilMs = this.#armed.isSleep ? atMs + SOON_MS : Number.NEGATIVE_INFINITY;
+    const untilMs = this.#armed.isSleep ? atMs + COALESCE_WINDOW_MS : Number.NEGATIVE_INFINITY;
     const callbacks = this.#beats.flatMap((beat) => {
       const { dueAtMs, everyMs, work } = beat;
-      const neededMs = neededAtMs(beat);
+      const neededMs = nextWakeAtMs(beat);
       const isNeeded = neededMs < untilMs;
-      if (!isNeeded && dueAtMs > nowMs + EARLY_MS) return [];
+      if (!isNeeded && dueAtMs > nowMs + TIMER_TOLERANCE_MS) return [];
       const lastMs = isNeeded ? neededMs : atMs;
       const slept = Math.floor(Math.max(0, lastMs - dueAtMs) / everyMs);
       const steppedMs = dueAtMs + slept * everyMs;
@@ -206,11 +206,11 @@ function quietTicksOf({ channels }: Bucket): number {
 }
 
 /** Returns the time of the next step that an idle orderer cannot sleep through. */
-const neededAtMs = ({ dueAtMs, everyMs, quietSteps }: Beat): number =>
+const nextWakeAtMs = ({ dueAtMs, everyMs, quietSteps }: PeriodicTask): number =>
   dueAtMs + quietSteps() * everyMs;
 
 /** Advances a periodic task to its first step after `nowMs`. */
-function skipTo(beat: Beat, nowMs: number): void {
+function skipTo(beat: PeriodicTask, nowMs: number): void {
   const { dueAtMs, everyMs } = beat;
   if (dueAtMs > nowMs) return;
   beat.dueAtMs += (Math.floor((nowMs - dueAtMs) / everyMs) + 1) * everyMs;

@@ -35,7 +35,7 @@ import {
 import type { ChannelPlace, ChannelStore, ChannelToCreate, ChannelUpdate } from '@cairn/store';
 import type { ErrorCode, JoinReply } from '@cairn/transport';
 import { damageIn, unlessDamaged } from '../blocks/damage.ts';
-import { otherKeyIn } from '../channel/membership.ts';
+import { mismatchedKeyIn } from '../channel/membership.ts';
 import { orNull } from '../errors.ts';
 import type { FetchResult } from '../fetch-result.ts';
 import { type Identity, ownNodeIn } from '../state/channel-record.ts';
@@ -142,7 +142,7 @@ export class ChannelBootstrap {
     if (genesis instanceof LedgerError) {
       return done({ code: 'MALFORMED_REQUEST', message: sentenceOf(genesis.message) });
     }
-    const stranger = whyNotNamed(identity, genesis);
+    const stranger = whyNotInGenesis(identity, genesis);
     if (stranger !== null) return done({ code: 'NOT_ALLOWED', message: stranger });
     const { channel: name, createdMs } = genesis.config;
     if (dataLostMs !== null && createdMs <= dataLostMs) {
@@ -154,9 +154,10 @@ export class ChannelBootstrap {
       const [unreadable] = store.unreadable;
       if (standing.channelId === toHex(genesis.block.hash)) end(standing);
       else if (unreadable !== undefined) end({ code: 'DATA_DAMAGED', message: unreadable.message });
-      else if (store.hasLeft(genesis.block.hash)) end(hasLeft(standing));
-      else if (standing.state === 'active' || standing.channelId !== instead) end(exists(standing));
-      else store.prepareChannel(toCreate(genesis), () => end(this.#statusOf(name)));
+      else if (store.hasLeft(genesis.block.hash)) end(leftChannelRejection(standing));
+      else if (standing.state === 'active' || standing.channelId !== instead)
+        end(channelExistsRejection(standing));
+      else store.prepareChannel(channelToCreateOf(genesis), () => end(this.#statusOf(name)));
     });
   }
 
@@ -225,7 +226,7 @@ export class ChannelBootstrap {
       if (problemOf(name) === 'DATA_OLDER_THAN_ACKNOWLEDGED') {
         return this.renumber(name, channelId, null, () => finish());
       }
-      this.#needs.fetch(leader, name, `${EARLY_BLOCK}`, (reply) => {
+      this.#needs.fetch(leader, name, `${PRUNING_PROBE_BLOCK}`, (reply) => {
         if (!this.#canServeAllBlocks(reply)) return finish();
         stop(name, () =>
           store.replaceChannel(channelId, () => {
@@ -238,14 +239,14 @@ export class ChannelBootstrap {
   }
 
   /**
-   * Given a member's reply to a request for `EARLY_BLOCK`, returns whether that member can serve
-   * every block. It can if it returned the block, or if the channel is too short to have the block
-   * (BLOCK_NOT_FOUND). Other errors prove nothing.
+   * Given a member's reply to a request for `PRUNING_PROBE_BLOCK`, returns whether that member can
+   * serve every block. It can if it returned the block, or if the channel is too short to have the
+   * block (BLOCK_NOT_FOUND). Other errors prove nothing.
    */
   #canServeAllBlocks(reply: FetchResult): boolean {
     if (reply.kind === 'rejected') return reply.code === 'BLOCK_NOT_FOUND';
     const block = reply.bytes && orNull(decodeBlock(this.#needs.crypto, reply.bytes));
-    return block?.header.number === EARLY_BLOCK;
+    return block?.header.number === PRUNING_PROBE_BLOCK;
   }
 
   /**
@@ -282,7 +283,10 @@ export class ChannelBootstrap {
    * Starts a prepared channel when a Raft message arrives from one of its members. The sender has
    * started the channel, which proves that all members were prepared.
    */
-  heardOf(from: Pick<Member, 'key'> & { readonly name: string }, channelId: Uint8Array): void {
+  startIfPrepared(
+    from: Pick<Member, 'key'> & { readonly name: string },
+    channelId: Uint8Array,
+  ): void {
     for (const prepared of this.#needs.store.prepared().values()) {
       if (!equalBytes(prepared.channelId, channelId)) continue;
       const { members } = this.#genesisOf(prepared).config;
@@ -299,7 +303,8 @@ export class ChannelBootstrap {
    */
   expect(channel: string, channelId: string, done: (outcome: StepOutcome) => void): void {
     const { store, consent, open } = this.#needs;
-    const withdrawn = () => consent.withdrawn.find((place) => isLedger(place, channel, channelId));
+    const withdrawn = () =>
+      consent.withdrawn.find((place) => isSameLedger(place, channel, channelId));
     // An invitation that is being verified needs the announcement before its step ends.
     if (withdrawn() === undefined) consent.announce(channel, channelId);
     this.step(channel, done, (end) => {
@@ -405,7 +410,7 @@ export class ChannelBootstrap {
  * This block is in the first batch to be pruned, so it serves as a test for pruning. A channel that
  * is too short to contain it has pruned nothing.
  */
-const EARLY_BLOCK = 128;
+const PRUNING_PROBE_BLOCK = 128;
 
 const WITHDRAWN =
   'This orderer has withdrawn from the channel, so it is not known whether the other members still need its data. To delete the data anyway, run "cairn member leave" with --force.';
@@ -413,11 +418,11 @@ const WITHDRAWN =
 const UNOPENED =
   'The channel cannot be opened on this orderer, so it is not known whether the other members still need its data. Keep its data directory, and read CairnDataDamaged in docs/operations/alerts.md.';
 
-export function toCreate({ block, config }: Genesis): ChannelToCreate {
+export function channelToCreateOf({ block, config }: Genesis): ChannelToCreate {
   return { name: config.channel, channelId: block.hash, genesis: block.bytes };
 }
 
-const isLedger = (place: ChannelPlace, name: string, channelId: string): boolean =>
+const isSameLedger = (place: ChannelPlace, name: string, channelId: string): boolean =>
   place.name === name && toHex(place.channelId) === channelId;
 
 const identityOf = (channelId: Uint8Array, genesis: Uint8Array | null) => ({
@@ -429,10 +434,10 @@ const identityOf = (channelId: Uint8Array, genesis: Uint8Array | null) => ({
  * Returns why this orderer may not bootstrap the channel, or null if the genesis block lists its
  * name, key and data directory.
  */
-function whyNotNamed(own: Identity, { config }: Genesis): string | null {
+function whyNotInGenesis(own: Identity, { config }: Genesis): string | null {
   const { ordererName, publicKey } = own;
   const { channel, members } = config;
-  const otherKey = otherKeyIn(config, own);
+  const otherKey = mismatchedKeyIn(config, own);
   if (otherKey !== null) {
     return `Channel ${channel} contains ${ordererName} with the key ${otherKey}, but its signing seed belongs to ${publicKey}: give the orderer its own seed.`;
   }
@@ -447,12 +452,12 @@ export function noDataMessage(orderer: string, channel: string): string {
   return `${orderer} holds no data of channel ${channel}: a member receives an existing channel from its leader, and "cairn channel create" creates a new one.`;
 }
 
-function hasLeft({ orderer, channel }: JoinReply): StepRejection {
+function leftChannelRejection({ orderer, channel }: JoinReply): StepRejection {
   const message = `${orderer} has left channel ${channel} and deleted its blocks. Create a new channel with a new genesis block.`;
   return { code: 'CHANNEL_REMOVED', message };
 }
 
-function exists({ orderer, channel, state, channelId }: JoinReply): StepRejection {
+function channelExistsRejection({ orderer, channel, state, channelId }: JoinReply): StepRejection {
   const other = `a channel named ${channel} with a different block 0 (${channelId})`;
   const message =
     state === 'active'

@@ -21,7 +21,7 @@ import { isDataLost } from '../state/problem.ts';
 import type { JoiningOrderer, NoticeSender } from './joining-orderer.ts';
 
 /** Interval between invitations, in 100 ms ticks. */
-const EVERY_TICKS = 10;
+const INVITATION_INTERVAL_TICKS = 10;
 /**
  * The number of consecutive invitations required before this orderer replaces its data and rejoins.
  * Sending this many takes longer than a leader can last without a quorum, so a deposed leader
@@ -50,7 +50,7 @@ export class Invitations {
   tick(): void {
     this.#replied.clear();
     this.#ticks += 1;
-    if (this.#ticks % EVERY_TICKS !== 0) return;
+    if (this.#ticks % INVITATION_INTERVAL_TICKS !== 0) return;
     for (const channel of this.#orderer.channels()) {
       if (channel.isLeader) this.#inviteTo(channel);
       else if (channel.membership.awaitsInvitation) this.#queryAll(channel);
@@ -100,7 +100,7 @@ export class Invitations {
    * an older node.
    */
   received(channel: Channel, from: string, replaced: number): void {
-    this.receivedForData(channel.name, from);
+    this.receivedForUnopened(channel.name, from);
     const own = channel.membership.nodeNamed(this.#orderer.ordererName);
     const isThisNode = channel.membership.isNamed && own === replaced;
     if (isThisNode || this.#replied.has(channel)) return;
@@ -112,7 +112,7 @@ export class Invitations {
   }
 
   /** Replaces unusable data after enough consecutive invitations from the same leader. */
-  receivedForData(channel: string, from: string): void {
+  receivedForUnopened(channel: string, from: string): void {
     const { ports, problemOf, bootstrap } = this.#orderer;
     if (!isDataLost(problemOf(channel))) return;
     const atMs = ports.clock.monotonicMs();

@@ -27,14 +27,16 @@ const NODES_MAX = 64;
 const REMEDY =
   'This orderer neither votes nor acknowledges until it rejoins as a new node, which happens automatically if a majority of the members is up';
 
-type Remembered = { -readonly [Key in keyof SealedAcknowledgement]: SealedAcknowledgement[Key] };
+type LatestAcknowledgement = {
+  -readonly [Key in keyof SealedAcknowledgement]: SealedAcknowledgement[Key];
+};
 
 export class LostData {
   readonly #orderer: JoiningOrderer;
   readonly #seal: AcknowledgementSeal;
   readonly #outbound: NoticeSender;
   /** The latest acknowledgement from each member, kept for the lifetime of this process. */
-  readonly #newest = new WeakMap<Channel, Map<MemberId, Remembered>>();
+  readonly #newest = new WeakMap<Channel, Map<MemberId, LatestAcknowledgement>>();
 
   constructor(orderer: JoiningOrderer, seal: AcknowledgementSeal, outbound: NoticeSender) {
     this.#orderer = orderer;
@@ -50,8 +52,12 @@ export class LostData {
     { from, term, index }: AcceptedAppend,
     { directory, seal }: Pick<SealedAcknowledgement, 'directory' | 'seal'>,
   ): void {
-    const members = getOrCreate(this.#newest, channel, () => new Map<MemberId, Remembered>());
-    const none = (): Remembered => {
+    const members = getOrCreate(
+      this.#newest,
+      channel,
+      () => new Map<MemberId, LatestAcknowledgement>(),
+    );
+    const none = (): LatestAcknowledgement => {
       return { directory, member: from, term: 0, index: 0, seal: new Uint8Array(sealBytes) };
     };
     const newest = getOrCreate(members, from, none, NODES_MAX);
@@ -67,7 +73,7 @@ export class LostData {
    */
   checkMessage(channel: Channel, message: Message): void {
     const newest = this.#newest.get(channel)?.get(message.from);
-    if (newest === undefined || !hasForgotten(newest, message)) return;
+    if (newest === undefined || !appearsToHaveLostData(newest, message)) return;
     const name = channel.nodes.nameOf(message.from);
     if (name !== null) this.#outbound.notify(channel, name, { ...newest, kind: 'acknowledged' });
   }
@@ -114,7 +120,7 @@ export class LostData {
  * merely delayed causes a harmless false positive, because the member compares the acknowledgement
  * that is sent back with its own log.
  */
-function hasForgotten(newest: SealedAcknowledgement, message: Message): boolean {
+function appearsToHaveLostData(newest: SealedAcknowledgement, message: Message): boolean {
   if (message.type === 'appendResponse' && message.reject) {
     return message.term === newest.term && message.index <= newest.index;
   }

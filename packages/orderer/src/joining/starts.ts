@@ -61,8 +61,8 @@ const RAISE_TICKS = 3_000;
  * The amount by which the start count is raised. It is large enough that a stale copy cannot reach
  * the original's count by being restarted a few times.
  */
-const RAISE = 1_000;
-const NUMBERS = 2 ** 32;
+const START_COUNT_STEP = 1_000;
+const NONCE_LIMIT = 2 ** 32;
 /** No channel has this id. */
 const NO_CHANNEL = new Uint8Array(32);
 
@@ -84,12 +84,12 @@ export class Starts<Peer extends StartingPeer> {
    * Peers whose start record was stored in this tick. Each peer gets one write per tick, so that a
    * flood of start records cannot cause a flood of writes.
    */
-  readonly #noted = new Set<Peer>();
+  readonly #storedThisTick = new Set<Peer>();
 
   constructor({ store, ports }: { store: Store; ports: Ports }, needs: StartsNeeds<Peer>) {
     this.#store = store;
     this.#needs = needs;
-    this.#nonce = 1 + ports.random.below(NUMBERS - 1);
+    this.#nonce = 1 + ports.random.below(NONCE_LIMIT - 1);
   }
 
   /**
@@ -111,10 +111,10 @@ export class Starts<Peer extends StartingPeer> {
 
   tick(): void {
     this.#ticks += 1;
-    this.#noted.clear();
+    this.#storedThisTick.clear();
     this.#clearOutdatedIfRejoined();
     const sinceFirst = this.#ticks - FIRST_RAISE_TICKS;
-    if (sinceFirst >= 0 && sinceFirst % RAISE_TICKS === 0) this.#raise(RAISE, () => {});
+    if (sinceFirst >= 0 && sinceFirst % RAISE_TICKS === 0) this.#raise(START_COUNT_STEP, () => {});
   }
 
   /**
@@ -131,7 +131,7 @@ export class Starts<Peer extends StartingPeer> {
 
   /** Call this after taking a backup, so that the backup is recognized as older. */
   raise(done: () => void): void {
-    this.#raise(RAISE, done);
+    this.#raise(START_COUNT_STEP, done);
   }
 
   /**
@@ -180,8 +180,8 @@ export class Starts<Peer extends StartingPeer> {
     const newest = this.#newestOf(from, start.directory);
     from.directory = start.directory;
     const isNewer = newest === undefined || start.starts > newest.starts;
-    if (!isNewer || this.#noted.has(from)) return;
-    this.#noted.add(from);
+    if (!isNewer || this.#storedThisTick.has(from)) return;
+    this.#storedThisTick.add(from);
     this.#store.peerStarts.record(from.name, start, () => {
       // If the peer has restarted, confirm its start record immediately. If it has only raised its
       // count, the confirmation can wait for the next frame.

@@ -8,7 +8,7 @@ import { createHistogram, type RecordableHistogram } from 'node:perf_hooks';
 import { collectDefaultMetrics, Gauge, type Registry } from 'prom-client';
 
 /** Keyed by the statistic as it appears in the metric name. */
-const VALUES: Readonly<Record<string, (lags: RecordableHistogram) => number>> = {
+const STATISTICS: Readonly<Record<string, (lags: RecordableHistogram) => number>> = {
   min: (lags) => lags.min,
   max: (lags) => lags.max,
   mean: (lags) => lags.mean,
@@ -25,7 +25,7 @@ const SAMPLE_EVERY_MS = 100;
 export class EventLoopLag {
   #lags = createHistogram();
 
-  late(lateMs: number): void {
+  recordLag(lateMs: number): void {
     this.#lags.record(Math.max(1, Math.round(lateMs * 1e6)));
   }
 
@@ -33,7 +33,7 @@ export class EventLoopLag {
   startTimer(): void {
     let lastMs = performance.now();
     setInterval(() => {
-      this.late(performance.now() - lastMs - SAMPLE_EVERY_MS);
+      this.recordLag(performance.now() - lastMs - SAMPLE_EVERY_MS);
       lastMs = performance.now();
     }, SAMPLE_EVERY_MS).unref();
   }
@@ -45,7 +45,7 @@ export class EventLoopLag {
   register(registry: Registry): void {
     collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: NEVER_MS });
     let shown = createHistogram();
-    for (const [kind, read] of Object.entries(VALUES)) {
+    for (const [kind, read] of Object.entries(STATISTICS)) {
       const name = `nodejs_eventloop_lag_${kind}_seconds`;
       const help = `Delay of tasks on the event loop since the last scrape: ${kind}.`;
       registry.removeSingleMetric(name);

@@ -1,5 +1,6 @@
 /** The orderer's Prometheus metrics. They have their own entry point because they load prom-client. */
+
+export { createHostReadings, expiriesOf } from './host-readings.ts';
 export { Metrics } from './metrics.ts';
 export { SharedPage } from './shared-page.ts';
-export { endingsOf, surroundingsOf } from './surroundings.ts';
 export { metricNames, metricTable, metricType } from './table.ts';

@@ -13,8 +13,8 @@ import { assert } from '../errors.ts';
 import type { Orderer } from '../orderer.ts';
 import type { ChannelObserver, ReasonCounts, StoreObserver } from '../telemetry.ts';
 import { EventLoopLag } from './event-loop-lag.ts';
+import type { HostReadings } from './host-readings.ts';
 import type { HttpReadings } from './http-table.ts';
-import type { Surroundings } from './surroundings.ts';
 import {
   type HistogramName,
   type MetricName,
@@ -77,7 +77,7 @@ export class Metrics {
     for (const series of this.#histograms.values()) series.delete(channel);
   }
 
-  watch(orderer: Orderer, bus: Bus, surroundings: Surroundings): void {
+  watch(orderer: Orderer, bus: Bus, surroundings: HostReadings): void {
     const channelsNow = () =>
       orderer.channels.map((channel) => ({
         channel,

@@ -21,8 +21,8 @@ import type { Orderer } from '../orderer.ts';
 import type { TrafficCount } from '../peers/traffic.ts';
 import type { ChannelPruner } from '../pruning/channel-pruner.ts';
 import { countReason, linkDropReasons, type ReasonCounts, verifyReasons } from '../telemetry.ts';
+import type { HostReadings } from './host-readings.ts';
 import { httpMetricTable } from './http-table.ts';
-import type { Surroundings } from './surroundings.ts';
 import type { Sample } from './weighted-histogram.ts';
 
 interface ChannelSnapshot {
@@ -37,7 +37,7 @@ interface ChannelSnapshot {
 export interface Source {
   readonly orderer: Orderer;
   readonly bus: Pick<Bus, 'connected'>;
-  readonly surroundings: Surroundings;
+  readonly surroundings: HostReadings;
   readonly busDropped: ReasonCounts<DropReason>;
   readonly channels: readonly ChannelSnapshot[];
 }
@@ -68,7 +68,7 @@ const reading = (labels: readonly string[], help: string, read: Reading['read'])
   read,
 });
 
-const once = (help: string, read: (source: Source) => number): Reading =>
+const perOrderer = (help: string, read: (source: Source) => number): Reading =>
   reading([], help, (source) => [{ labels: {}, value: read(source) }]);
 
 const ofChannel = (channel: string, value: number): Sample => ({ labels: { channel }, value });
@@ -89,7 +89,7 @@ const perHeldChannel = (
     ...source.orderer.unopened.map((name) => ofChannel(name, unopened)),
   ]);
 
-const perChannelAnd = (
+const perChannelAndLabel = (
   label: string,
   help: string,
   read: (snapshot: ChannelSnapshot) => Iterable<readonly [string, number]>,
@@ -175,21 +175,22 @@ export const metricTable = {
     'Highest Raft index applied.',
     ({ status }) => status.applied,
   ),
-  cairn_raft_follower_lag_blocks: perChannelAnd(
+  cairn_raft_follower_lag_blocks: perChannelAndLabel(
     'peer',
     'Number of committed blocks that the peer has not acknowledged as persisted. Reported only by the leader. Absent for a peer that has been down since before the election.',
     followerLags,
   ),
-  cairn_raft_unread_peer_version: perChannelAnd(
+  cairn_raft_unread_peer_version: perChannelAndLabel(
     'peer',
     'Frame version of a member whose frames this orderer cannot read because their releases are too far apart. Absent for compatible members.',
-    ({ channel }) => channel.unreadMembers.map(({ name, version }) => [name, version] as const),
+    ({ channel }) =>
+      channel.incompatibleMembers.map(({ name, version }) => [name, version] as const),
   ),
   cairn_raft_blocks_in_flight: perChannel(
     'Blocks in the log beyond the commit index.',
     ({ channel }) => channel.log.blocksInTail,
   ),
-  cairn_raft_proposals_total: perChannelAnd(
+  cairn_raft_proposals_total: perChannelAndLabel(
     'kind',
     'Blocks proposed as leader, by kind (data, config).',
     ({ channel: { counters } }) => [
@@ -197,7 +198,7 @@ export const metricTable = {
       ['config', counters.proposalsConfig],
     ],
   ),
-  cairn_raft_proposals_failed_total: perChannelAnd(
+  cairn_raft_proposals_failed_total: perChannelAndLabel(
     'reason',
     'Proposals that Raft rejected. Their transactions are requeued for the next attempt.',
     ({ channel }) => withZeros(channel.counters.proposalsFailed, proposalRejections),
@@ -230,7 +231,7 @@ export const metricTable = {
     'Time from the first transaction of a block until the block is cut.',
     shortSecondsBuckets,
   ),
-  cairn_ledger_verify_failures_total: perChannelAnd(
+  cairn_ledger_verify_failures_total: perChannelAndLabel(
     'reason',
     'Blocks from other orderers that failed verification, by reason.',
     ({ channel }) => withZeros(channel.counters.verifyFailures, verifyReasons),
@@ -263,7 +264,7 @@ export const metricTable = {
     'Time from arrival to commit of each transaction ordered by this orderer as the leader.',
     secondsBuckets,
   ),
-  cairn_submit_refused_total: perChannelAnd(
+  cairn_submit_refused_total: perChannelAndLabel(
     'code',
     'Transactions rejected by this orderer, by error code.',
     ({ channel }) => withZeros(channel.counters.rejected, submissionCodes),
@@ -281,24 +282,24 @@ export const metricTable = {
     help: 'Duration of one disk transaction for all channels, including the sync.',
     buckets: shortSecondsBuckets,
   },
-  cairn_store_disk_bytes: once('Size of the data files.', ({ orderer }) => orderer.diskBytes),
-  cairn_store_disk_free_bytes: once(
+  cairn_store_disk_bytes: perOrderer('Size of the data files.', ({ orderer }) => orderer.diskBytes),
+  cairn_store_disk_free_bytes: perOrderer(
     'Free bytes available to this process on the file system of the data files.',
     ({ surroundings }) => surroundings.diskFreeBytes(),
   ),
-  cairn_store_disk_room_bytes: once(
+  cairn_store_disk_room_bytes: perOrderer(
     'Free bytes above limits.diskReserveBytes. At 0, the orderer transfers leadership of its channels.',
     ({ orderer }) => orderer.diskOutlook.roomBytes,
   ),
-  cairn_store_file_limit_bytes: once(
+  cairn_store_file_limit_bytes: perOrderer(
     'Size that the data file cannot exceed on any disk: the smaller of its memory map and the largest file that the file system supports.',
     ({ surroundings }) => surroundings.fileLimitBytes ?? Number.POSITIVE_INFINITY,
   ),
-  cairn_store_daily_growth_bytes: once(
+  cairn_store_daily_growth_bytes: perOrderer(
     'Data growth in bytes per day, averaged over the last seven days, or NaN if unknown.',
     ({ orderer }) => orderer.diskOutlook.bytesPerDay ?? Number.NaN,
   ),
-  cairn_store_disk_left_days: once(
+  cairn_store_disk_left_days: perOrderer(
     'Days until free space falls to limits.diskReserveBytes at the growth rate of the last seven days, or NaN if unknown.',
     ({ orderer }) => diskDaysLeft(orderer.diskOutlook) ?? Number.NaN,
   ),
@@ -312,7 +313,7 @@ export const metricTable = {
     ({ channel }) => Number(channel.damage.isChecking),
     1,
   ),
-  cairn_store_scrub_age_seconds: once(
+  cairn_store_scrub_age_seconds: perOrderer(
     'Time since the scrub last completed a pass over all stored records, or since the orderer started.',
     ({ orderer }) => orderer.scrubAgeMs / 1000,
   ),
@@ -352,12 +353,12 @@ export const metricTable = {
     'Number of blocks that all archives of this orderer had at the last check.',
     ({ archivedHeight = 0 }) => archivedHeight,
   ),
-  cairn_archive_staying_seconds: perChannelAnd(
+  cairn_archive_staying_seconds: perChannelAndLabel(
     'cause',
     'How long pruning has been blocked because an archive is unreadable or lacks blocks older than `keep`, or because local blocks are damaged, or 0 if it is not blocked. The cause label gives the reason and is empty at 0.',
-    ({ pruner }) => (pruner ? [[pruner.stayingClause, pruner.stayingMs / 1000] as const] : []),
+    ({ pruner }) => (pruner ? [[pruner.blockedLabel, pruner.blockedMs / 1000] as const] : []),
   ),
-  cairn_archive_faulty: perChannelAnd(
+  cairn_archive_faulty: perChannelAndLabel(
     'file',
     'Always 1. The file label identifies an archive file that is missing a block. Pruning is suspended until the file is repaired.',
     ({ pruner }) => (pruner?.faultyFiles ?? []).map((file) => [file, 1] as const),
@@ -375,7 +376,7 @@ export const metricTable = {
     'Messages dropped or rejected, by reason.',
     dropped,
   ),
-  cairn_transport_connected: once('1 while connected to NATS.', ({ bus, orderer }) =>
+  cairn_transport_connected: perOrderer('1 while connected to NATS.', ({ bus, orderer }) =>
     bus.connected && orderer.connected ? 1 : 0,
   ),
   cairn_transport_server_info: reading(
@@ -386,7 +387,7 @@ export const metricTable = {
         server === null ? [] : { labels: { connection, server: server.name }, value: 1 },
       ),
   ),
-  cairn_transport_on_fallback_server: once(
+  cairn_transport_on_fallback_server: perOrderer(
     '1 while this orderer is connected to a NATS server other than its preferred one.',
     ({ orderer: { natsServers }, surroundings: { preferredServer } }) =>
       Number(Object.values(natsServers).some((used) => used && used.address !== preferredServer)),
@@ -403,7 +404,7 @@ export const metricTable = {
     ({ orderer }) =>
       Array.from(orderer.peerSilence(), ([peer, value]) => ({ labels: { peer }, value })),
   ),
-  cairn_transport_credentials_expire_timestamp_seconds: once(
+  cairn_transport_credentials_expire_timestamp_seconds: perOrderer(
     'Unix time when the NATS credentials of this orderer expire; +Inf for credentials without expiry, such as nkeys.',
     ({ surroundings }) => surroundings.credentialsExpireSeconds,
   ),
@@ -421,11 +422,11 @@ export const metricTable = {
     ({ channel }) => states[channel.state],
     states.failed,
   ),
-  cairn_channel_awaiting_consent: once(
+  cairn_channel_awaiting_consent: perOrderer(
     'Number of channels whose leaders are inviting this orderer, but that its owner has not joined.',
     ({ orderer }) => orderer.consent.awaited.length,
   ),
-  cairn_channel_info: perChannelAnd(
+  cairn_channel_info: perChannelAndLabel(
     'ledger',
     'Always 1. The ledger label holds the first 16 digits of the channel id, which distinguishes channels with the same name in different clusters.',
     ({ channel }) => [[channel.identity.channelId.slice(0, 16), 1]],
@@ -487,7 +488,7 @@ function activeNodes(each: ChannelSnapshot): number {
   const { channel } = each;
   if (channel.isLeader) return channel.peers.activeVoters;
   const isSearching = leaderId(each) === 0 && clusterSize(each) > 0 && channel.state !== 'failed';
-  return isSearching ? channel.peers.votersInReach : 0;
+  return isSearching ? channel.peers.reachableVoters : 0;
 }
 
 /**
@@ -503,7 +504,7 @@ function followerLags({ channel, status }: ChannelSnapshot): ReadonlyMap<string,
     const peer = channel.nodes.nameOf(id) ?? String(id);
     lags.delete(peer);
     if (id === channel.nodeId || match === 0) continue;
-    lags.set(peer, Math.max(0, channel.height - channel.blocks.heightHeldBy(match)));
+    lags.set(peer, Math.max(0, channel.height - channel.blocks.heightAtMatch(match)));
   }
   return lags;
 }

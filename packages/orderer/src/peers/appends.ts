@@ -32,7 +32,7 @@ export class Appends {
   /**
    * Members that have been sent entries but have not been told that those entries are committed.
    */
-  readonly #unaware = new WeakMap<Channel, Set<MemberId>>();
+  readonly #awaitingCommit = new WeakMap<Channel, Set<MemberId>>();
   #committedAtMs = Number.NEGATIVE_INFINITY;
   /** Whether the latest entries, of any channel, followed a commit within `COMMIT_DELAY_MS`. */
   #isBackToBack = false;
@@ -52,7 +52,7 @@ export class Appends {
     for (const { channel: about, members } of this.#commitOnly) {
       if (about === channel && members.includes(to)) members.splice(members.indexOf(to), 1);
     }
-    const unaware = getOrCreate(this.#unaware, channel, () => new Set<MemberId>());
+    const unaware = getOrCreate(this.#awaitingCommit, channel, () => new Set<MemberId>());
     const nowMs = this.#clock.monotonicMs();
     const isCommitOnly = entries.length === 0 && unaware.delete(to);
     if (isCommitOnly) this.#committedAtMs = nowMs;

@@ -14,7 +14,7 @@ import type { PeerTable } from './peer-table.ts';
 
 type OrdererFields = Pick<OrdererRecord, 'turns' | 'channels' | 'ports'>;
 
-const EVERY_TICKS = 10;
+const EXCHANGE_INTERVAL_TICKS = 10;
 const OFFER_EVERY_TICKS = 100;
 
 export class ClockExchange {
@@ -52,7 +52,7 @@ export class ClockExchange {
 
   tick(): void {
     this.#ticks += 1;
-    if (this.#ticks % EVERY_TICKS !== 0) return;
+    if (this.#ticks % EXCHANGE_INTERVAL_TICKS !== 0) return;
     const reached = this.#heartbeats.takeReached();
     this.#requested.clear();
     for (const peer of this.#peersIn(this.#orderer.channels())) {

@@ -93,7 +93,7 @@ export interface InboundNeeds {
   readonly starts: Pick<Starts<Peer>, 'received'>;
   readonly probes: Pick<Probes, 'suspectLeader'>;
   readonly lostData: Pick<LostData, 'acknowledged' | 'checkMessage' | 'receiveProof'>;
-  readonly invitations: Pick<Invitations, 'received' | 'receivedForData' | 'notifyIfRemoved'>;
+  readonly invitations: Pick<Invitations, 'received' | 'receivedForUnopened' | 'notifyIfRemoved'>;
   readonly newerConfigs: Pick<NewerConfigs, 'unauthenticated'>;
 }
 
@@ -177,7 +177,7 @@ export class Inbound {
     if (isForSeveral && checked === 'badCode' && channel !== undefined) {
       // A multicast frame has no MAC for members that it is not addressed to.
       const frame = openFrame(payload);
-      if (typeof frame !== 'string' && !channel.membership.isNamedBy(frame)) return null;
+      if (typeof frame !== 'string' && !channel.membership.isRecipientOf(frame)) return null;
     }
     if (checked === 'badCode' || checked === 'notMember')
       this.#needs.newerConfigs.unauthenticated(from);
@@ -204,18 +204,20 @@ export class Inbound {
       outbound.heartbeats.sendChallenge(peer, version);
       return 'unproven';
     }
-    const frame = opened(authenticated.frame, version);
+    const frame = decodeFrame(authenticated.frame, version);
     if (typeof frame === 'string') return frame;
     const first = arrival === 'accepted' ? null : arrival;
     return { frame, bytes: authenticated.frame, version, peer, first };
   }
 
   /** Decodes a frame without authenticating it. The result may be used only as a hint. */
-  #unchecked(from: string, payload: Uint8Array): Frame | LinkDropReason {
+  #decodeUnauthenticated(from: string, payload: Uint8Array): Frame | LinkDropReason {
     const version = this.#needs.versions.versionOf(from, payload);
     if (version === null) return 'unknownVersion';
     const authenticated = readMacs(payload);
-    return typeof authenticated === 'string' ? authenticated : opened(authenticated.frame, version);
+    return typeof authenticated === 'string'
+      ? authenticated
+      : decodeFrame(authenticated.frame, version);
   }
 
   #receive({ subject, payload }: BusMessage): Rejection {
@@ -241,7 +243,7 @@ export class Inbound {
     if (!frame.isOfChannel(channel.channelId)) return 'otherChannel';
     const { node, directory, kind } = frame;
     // An acknowledgement carries the receiver's own seal, so it is proof no matter who returns it.
-    const isClaim = isMemberNotice(kind) ? kind !== 'acknowledged' : membership.isFuture(node);
+    const isClaim = isMemberNotice(kind) ? kind !== 'acknowledged' : membership.isFutureNode(node);
     if (isClaim && this.#isFormerMember(channel, checked.peer)) return 'notMember';
     if (isMemberNotice(kind)) return this.#receiveMemberNotice(channel, address.from, frame);
     const from = membership.senderOf({ name: address.from, node, directory });
@@ -286,9 +288,9 @@ export class Inbound {
       if (checked === null || typeof checked === 'string') return checked;
       const { peer, frame } = checked;
       if (frame.kind === 'invitation') this.#receiveInvitation(address, peer, frame);
-      else bootstrap.heardOf(peer, frame.channelId);
+      else bootstrap.startIfPrepared(peer, frame.channelId);
     } else if (to === this.#orderer.ordererName && from !== to) {
-      const frame = this.#unchecked(from, payload);
+      const frame = this.#decodeUnauthenticated(from, payload);
       if (typeof frame === 'string') return frame;
       if (frame.kind === 'invitation') {
         const checked = this.#check(from, payload, peers);
@@ -315,7 +317,7 @@ export class Inbound {
       const isCredible = peer !== null || table.named(from).length === 0;
       bootstrap.invited(from, channel, channelId, isCredible);
     } else if (peer !== null && equalBytes(held.channelId, channelId)) {
-      if (table.isLearned(channel, peer)) invitations.receivedForData(channel, from);
+      if (table.isLearned(channel, peer)) invitations.receivedForUnopened(channel, from);
       else newerConfigs.unauthenticated(from);
     }
   }
@@ -434,14 +436,14 @@ export class Inbound {
     const { channelId, node, term, probe } = heartbeat;
     const channel = this.#channelOf(channelId);
     if (channel === undefined) {
-      this.#orderer.bootstrap.heardOf(sender, channelId);
+      this.#orderer.bootstrap.startIfPrepared(sender, channelId);
       return 'unknownChannel';
     }
     // The frame was authenticated with one key, but this channel might list a different key for the
     // sender's name.
     if (this.#needs.table.of(channel, sender.name) !== sender) return 'badCode';
     const { membership } = channel;
-    if (membership.isFuture(node) && this.#isFormerMember(channel, sender)) return 'notMember';
+    if (membership.isFutureNode(node) && this.#isFormerMember(channel, sender)) return 'notMember';
     const from = membership.senderOf({ name: sender.name, node, directory });
     if (from === null) return 'notMember';
     // This fast path matters because a thousand idle channels send nothing but heartbeats.
@@ -463,7 +465,7 @@ export class Inbound {
   }
 }
 
-function opened(bytes: Uint8Array, version: FrameVersion): Frame | FrameFault {
+function decodeFrame(bytes: Uint8Array, version: FrameVersion): Frame | FrameFault {
   const read = version.read(bytes);
   return typeof read === 'string' ? read : openFrame(read);
 }

@@ -6,17 +6,17 @@
  * down.
  *
  * Invariant: a single frame never moves the estimate far, because the frame may have been delayed
- * in a queue. A real clock change is adopted after `JUMP_HOLDS_MS`.
+ * in a queue. A real clock change is adopted after `JUMP_CONFIRMATION_MS`.
  */
 import type { Clock } from '../ports.ts';
 
 /** Two clock readings agree if they differ by at most this much. */
-const NEAR_MS = 1_000;
+const TOLERANCE_MS = 1_000;
 /**
  * How long a jump of the peer's clock must persist before it is accepted. This is longer than it
  * takes to drain the frames that queue up while this process is paused.
  */
-const JUMP_HOLDS_MS = 2_000;
+const JUMP_CONFIRMATION_MS = 2_000;
 
 export class PeerClock {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
@@ -50,11 +50,12 @@ export class PeerClock {
       this.#jump = { offsetMs, sinceMs: nowMs };
     } else {
       jump.offsetMs = Math.max(jump.offsetMs, offsetMs);
-      if (nowMs - jump.sinceMs < JUMP_HOLDS_MS) return;
+      if (nowMs - jump.sinceMs < JUMP_CONFIRMATION_MS) return;
       this.#offsetMs = jump.offsetMs;
       this.#jump = null;
     }
   }
 }
 
-const isNear = (oneMs: number, otherMs: number): boolean => Math.abs(oneMs - otherMs) <= NEAR_MS;
+const isNear = (oneMs: number, otherMs: number): boolean =>
+  Math.abs(oneMs - otherMs) <= TOLERANCE_MS;

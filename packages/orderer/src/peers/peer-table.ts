@@ -26,19 +26,19 @@ type PeerTableNeeds = Pick<
  * A configuration learned from another orderer. It includes the channel id, because the channel's
  * name might later be reused by a channel with different keys.
  */
-interface Learned {
+interface LearnedConfig {
   readonly channelId: Uint8Array;
   readonly config: ConfigAt;
 }
 
-interface OfChannel {
+interface ChannelPeers {
   readonly configs: object;
-  readonly learned: Learned | undefined;
+  readonly learned: LearnedConfig | undefined;
   readonly byName: Map<string, Peer>;
 }
 
 /** Lifetime of the cached peer lists, in 100 ms ticks. */
-const LISTED_TICKS = 10;
+const LIST_CACHE_TICKS = 10;
 /**
  * This limit exceeds the number of orderers in a cluster. It bounds memory if clients publish under
  * many names.
@@ -48,11 +48,11 @@ export const ORDERERS_MAX = 1_000;
 export class PeerTable {
   readonly #orderer: PeerTableNeeds;
   readonly #byId = new Map<string, Peer>();
-  readonly #byChannel = new WeakMap<Channel, OfChannel>();
+  readonly #byChannel = new WeakMap<Channel, ChannelPeers>();
   /** The peers with each name, across all channels. */
   readonly #byName = new Map<string, readonly Peer[]>();
   /** Verified configurations that are newer than those on disk, by channel name. */
-  readonly #learned = new Map<string, Learned>();
+  readonly #learned = new Map<string, LearnedConfig>();
   #ticks = 0;
 
   constructor(orderer: PeerTableNeeds) {
@@ -156,7 +156,7 @@ export class PeerTable {
 
   tick(): void {
     this.#ticks += 1;
-    if (this.#ticks % LISTED_TICKS === 0) this.#byName.clear();
+    if (this.#ticks % LIST_CACHE_TICKS === 0) this.#byName.clear();
   }
 
   #peerWith(name: string, key: string): Peer {

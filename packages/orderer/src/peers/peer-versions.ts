@@ -12,7 +12,7 @@
  */
 import type { ChannelSettings, Member } from '@cairn/ledger';
 import type { Payload } from '@cairn/transport';
-import type { FrameVersion, OtherReleases, Release, UnreadOrderer } from '../release.ts';
+import type { FrameVersion, IncompatibleOrderer, OtherReleases, Release } from '../release.ts';
 import { type Peer, peerIdOf } from './peer.ts';
 import { ORDERERS_MAX } from './peer-table.ts';
 
@@ -23,7 +23,7 @@ interface Advertised {
   readonly configFields: readonly string[];
 }
 
-interface Unread {
+interface IncompatiblePeer {
   /** The oldest frame version that the peer sends. The peer also advertises its newest version. */
   version: number;
   /** The tick of the first unreadable frame since the last readable one. */
@@ -32,7 +32,7 @@ interface Unread {
 }
 
 /** In 100 ms ticks. Every orderer sends a heartbeat frame at least once a second. */
-const UNREAD_TICKS = 30;
+const INCOMPATIBLE_EXPIRY_TICKS = 30;
 const FORGOTTEN_TICKS = 100;
 
 export class PeerVersions implements OtherReleases {
@@ -44,7 +44,7 @@ export class PeerVersions implements OtherReleases {
   readonly #configFields: readonly string[];
   /** Keyed by `Peer.id`. */
   readonly #advertised = new Map<string, Advertised>();
-  readonly #unread = new Map<string, Unread>();
+  readonly #incompatible = new Map<string, IncompatiblePeer>();
   #ticks = 0;
 
   constructor(release: Release, ordererName: string) {
@@ -75,23 +75,23 @@ export class PeerVersions implements OtherReleases {
     const number = bytes[0];
     if (number === this.newest.number) return this.newest;
     if (number === this.#common.number) return this.#common;
-    if (number !== undefined) this.#noteUnread(from, number);
+    if (number !== undefined) this.#noteIncompatible(from, number);
     return null;
   }
 
-  #noteUnread(from: string, version: number): void {
-    const before = this.#unread.get(from);
+  #noteIncompatible(from: string, version: number): void {
+    const before = this.#incompatible.get(from);
     if (before !== undefined) {
       before.atTick = this.#ticks;
       before.version = Math.min(before.version, version);
-    } else if (this.#unread.size < ORDERERS_MAX) {
-      this.#unread.set(from, { version, sinceTick: this.#ticks, atTick: this.#ticks });
+    } else if (this.#incompatible.size < ORDERERS_MAX) {
+      this.#incompatible.set(from, { version, sinceTick: this.#ticks, atTick: this.#ticks });
     }
   }
 
   /** Records an accepted heartbeat frame. `bytes` excludes the MACs. */
   heard({ id, name }: Peer, version: FrameVersion, bytes: Uint8Array, nonce: number): void {
-    if (this.#unread.size > 0) this.#unread.delete(name);
+    if (this.#incompatible.size > 0) this.#incompatible.delete(name);
     const before = this.#advertised.get(id);
     // Update the record only if the peer has restarted or advertises a newer version. Frames in the
     // older version might still be in flight, and must not downgrade the record.
@@ -123,18 +123,19 @@ export class PeerVersions implements OtherReleases {
 
   tick(): void {
     this.#ticks += 1;
-    if (this.#unread.size === 0) return;
-    for (const [name, { atTick }] of this.#unread) {
-      if (this.#ticks - atTick > FORGOTTEN_TICKS) this.#unread.delete(name);
+    if (this.#incompatible.size === 0) return;
+    for (const [name, { atTick }] of this.#incompatible) {
+      if (this.#ticks - atTick > FORGOTTEN_TICKS) this.#incompatible.delete(name);
     }
   }
 
   /** Returns those of the given orderers whose frames this orderer cannot read. */
-  unreadAmong(orderers: Iterable<{ readonly name: string }>): readonly UnreadOrderer[] {
-    if (this.#unread.size === 0) return [];
+  incompatibleAmong(orderers: Iterable<{ readonly name: string }>): readonly IncompatibleOrderer[] {
+    if (this.#incompatible.size === 0) return [];
     return Array.from(orderers).flatMap(({ name }) => {
-      const unread = this.#unread.get(name);
-      if (unread === undefined || this.#ticks - unread.sinceTick < UNREAD_TICKS) return [];
+      const unread = this.#incompatible.get(name);
+      if (unread === undefined || this.#ticks - unread.sinceTick < INCOMPATIBLE_EXPIRY_TICKS)
+        return [];
       const { version } = unread;
       const known = this.#release.frames.map(({ number }) => number).join(' and ');
       const older = version > this.newest.number ? this.#ordererName : name;

@@ -25,7 +25,7 @@ const NO_RESPONDERS_REQUIRED = 2;
 const REPROBE_MS = 30;
 /** An idle orderer probes on every fourth tick, until a probe gets "no responders". */
 const IDLE_TICKS = 4;
-const LEADERS_TICKS = 10;
+const LEADER_REFRESH_TICKS = 10;
 /**
  * "No responders" arrives immediately, so if a probe is still pending after this time, the orderer
  * is running.
@@ -69,7 +69,7 @@ export class Probes {
   tick(): void {
     const { ports, turns } = this.#orderer;
     this.#ticks += 1;
-    if (this.#ticks % LEADERS_TICKS === 0) this.#leaders = null;
+    if (this.#ticks % LEADER_REFRESH_TICKS === 0) this.#leaders = null;
     this.#hasProbedOnSuspicion = false;
     while (this.#open[0] !== undefined && this.#open[0].untilTick <= this.#ticks) {
       this.#open.shift()!.request.cancel();

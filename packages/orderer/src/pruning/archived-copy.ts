@@ -25,18 +25,18 @@ export class ArchivedCopy {
   /** Whether the archive accepts a query string. If it does not, caches cannot be bypassed. */
   acceptsNonce = true;
   /** The earliest time at which a failed read is retried. */
-  restsUntilMs = Number.NEGATIVE_INFINITY;
+  retryAtMs = Number.NEGATIVE_INFINITY;
   /**
    * A block that a reader could not find in the archive. It is checked the next time that the
    * archive is polled.
    */
   missed: number | null = null;
   /** Whether the archive's checkpoint belongs to a different history. */
-  isOther = false;
+  hasDiverged = false;
   /** When the checkpoint and one block are next read. */
   visitAtMs = Number.NEGATIVE_INFINITY;
   /** When the checkpoint was last read. */
-  lookedAtMs = Number.NEGATIVE_INFINITY;
+  checkedAtMs = Number.NEGATIVE_INFINITY;
   readonly #durableAfterMs: number;
   #seen: { readonly height: number; readonly atMs: number } | null = null;
 
@@ -50,9 +50,9 @@ export class ArchivedCopy {
   }
 
   /** Records the height from a checkpoint that was just read. */
-  saw(height: number, nowMs: number): void {
+  recordHeight(height: number, nowMs: number): void {
     this.height = height;
-    this.lookedAtMs = nowMs;
+    this.checkedAtMs = nowMs;
     this.durable = Math.min(this.durable, height);
     if (this.#seen !== null && nowMs - this.#seen.atMs < this.#durableAfterMs) {
       this.#seen = { ...this.#seen, height: Math.min(this.#seen.height, height) };

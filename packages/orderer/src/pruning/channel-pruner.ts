@@ -22,9 +22,15 @@ import {
   TILE_WIDTH,
   utf8Decode,
 } from '@cairn/ledger';
-import { clauseOf, type NetworkFailure, networkFailure } from '@cairn/platform';
+import { describeCause, type NetworkFailure, networkFailure } from '@cairn/platform';
 import { type ChannelStore, damagedRecord } from '@cairn/store';
-import { archivedFileOf, isLack, isOfFile, isUnproved, newNonce } from '../archive/archives.ts';
+import {
+  archivedFileOf,
+  isFileFailure,
+  isMissingOrDamaged,
+  isPossiblyCached,
+  newNonce,
+} from '../archive/archives.ts';
 import { unlessDamaged } from '../blocks/damage.ts';
 import type { Channel } from '../channel/channel.ts';
 import { orNull } from '../errors.ts';
@@ -47,7 +53,7 @@ export interface ChannelPrunerNeeds extends ReadBackNeeds {
   readonly settings: PruningSettings;
   readonly logger: Logger;
   /** Returns why the archive was recently unreachable, or null if it was reachable. */
-  whyAway(address: string): NetworkFailure | null;
+  whyUnreachable(address: string): NetworkFailure | null;
   /** Returns when the archive last responded, for any channel. */
   heardAtMs(address: string): number;
   onUnreachable(address: string, why: NetworkFailure): void;
@@ -75,7 +81,7 @@ export class ChannelPruner {
   readonly #store: ChannelStore;
   readonly #copies: readonly ArchivedCopy[];
   /** The timestamp of the last block in the next batch to prune. */
-  #newestOfNext: { readonly kept: number; readonly timestampMs: number } | null = null;
+  #nextBatchEnd: { readonly kept: number; readonly timestampMs: number } | null = null;
   #nextPruneAtMs = Number.NEGATIVE_INFINITY;
   #nextLogAtMs = Number.NEGATIVE_INFINITY;
   #blocked: (PruneBlocker & { readonly sinceMs: number }) | null = null;
@@ -100,10 +106,10 @@ export class ChannelPruner {
    * Number of blocks that all archives cover, or undefined until every archive has been checked.
    */
   get archivedHeight(): number | undefined {
-    const isSeen = this.#copies.every(({ lookedAtMs }) => Number.isFinite(lookedAtMs));
+    const isSeen = this.#copies.every(({ checkedAtMs }) => Number.isFinite(checkedAtMs));
     // After a recovery from quorum loss, an archive can have more blocks than the channel.
     const blocks = this.#store.tree.committed + 1;
-    const heights = this.#copies.map(({ height }) => Math.min(height, completeIn(blocks)));
+    const heights = this.#copies.map(({ height }) => Math.min(height, roundDownToFiles(blocks)));
     return isSeen ? Math.min(...heights) : undefined;
   }
 
@@ -113,28 +119,28 @@ export class ChannelPruner {
   }
 
   /** The metric label for that reason, or the empty string if pruning is not blocked. */
-  get stayingClause(): string {
+  get blockedLabel(): string {
     return this.#blocked?.clause ?? '';
   }
 
   /** How long pruning has been blocked, or 0 if it is not blocked. */
-  get stayingMs(): number {
+  get blockedMs(): number {
     return this.#blocked === null ? 0 : this.#needs.clock.monotonicMs() - this.#blocked.sinceMs;
   }
 
   /** The archive files that are known to be missing or damaged. */
   get faultyFiles(): readonly string[] {
     return this.#copies.flatMap(({ address, missing }) =>
-      missing?.why && isLack(missing.why) ? this.#fileOf(address, missing.block) : [],
+      missing?.why && isMissingOrDamaged(missing.why) ? this.#fileOf(address, missing.block) : [],
     );
   }
 
   /** Returns the next task to run, or null if nothing is due. */
   next(): Task | null {
-    const { clock, whyAway } = this.#needs;
+    const { clock, whyUnreachable } = this.#needs;
     const nowMs = clock.monotonicMs();
     const due = this.#copies.find(
-      (copy) => this.#isDue(copy, nowMs) && whyAway(copy.address) === null,
+      (copy) => this.#isDue(copy, nowMs) && whyUnreachable(copy.address) === null,
     );
     if (due !== undefined) return this.#visit(due);
     const blocker = this.#findBlocker();
@@ -144,13 +150,13 @@ export class ChannelPruner {
   }
 
   #isDue(copy: ArchivedCopy, nowMs: number): boolean {
-    const { address, height, isOther, lookedAtMs, restsUntilMs, visitAtMs } = copy;
-    if (restsUntilMs > nowMs) return false;
+    const { address, height, hasDiverged, checkedAtMs, retryAtMs, visitAtMs } = copy;
+    if (retryAtMs > nowMs) return false;
     if (visitAtMs <= nowMs) return true;
-    if (lookedAtMs + TRY_AGAIN_MS > nowMs) return false;
+    if (checkedAtMs + TRY_AGAIN_MS > nowMs) return false;
     const canHaveMore = this.#channel.certification.height >= height + TILE_WIDTH;
     const isSilent = this.#needs.heardAtMs(address) + TRY_AGAIN_MS <= nowMs;
-    return canHaveMore || isSilent || isOther;
+    return canHaveMore || isSilent || hasDiverged;
   }
 
   /** Called when the archive responded to a reader but did not have the block. */
@@ -160,7 +166,7 @@ export class ChannelPruner {
     const copy = this.#copies.find((each) => each.address === address);
     if (copy === undefined || copy.missed !== null) return;
     const { missing } = copy;
-    if (missing !== null && !(missing.why && isUnproved(missing.why))) return;
+    if (missing !== null && !(missing.why && isPossiblyCached(missing.why))) return;
     copy.missed = block;
     copy.visitAtMs = Number.NEGATIVE_INFINITY;
   }
@@ -168,11 +174,11 @@ export class ChannelPruner {
   #canPrune(): boolean {
     const to = this.#store.kept + TILE_WIDTH;
     const isDurable = this.#copies.every(({ durable }) => durable >= to);
-    return isDurable && this.#isNextOld() && this.#findBlocker() === null;
+    return isDurable && this.#isNextBatchPrunable() && this.#findBlocker() === null;
   }
 
   /** Returns whether the next 256 blocks are older than `keepMs`, certified and indexed. */
-  #isNextOld(): boolean {
+  #isNextBatchPrunable(): boolean {
     const { keepMs } = this.#needs.settings;
     const { problem, certification, blocks, time, damage } = this.#channel;
     const { kept, tree } = this.#store;
@@ -181,12 +187,12 @@ export class ChannelPruner {
     if (problem !== null || damage.affectsChain) return false;
     if (certification.height < to || !certification.tree.isStored) return false;
     if (this.#store.load().indexMark < to - 1) return false;
-    if (this.#newestOfNext?.kept !== kept) {
+    if (this.#nextBatchEnd?.kept !== kept) {
       const { timestampMs } = blocks.blockOf(to - 1).header;
-      this.#newestOfNext = { kept, timestampMs };
+      this.#nextBatchEnd = { kept, timestampMs };
     }
     const { nowMs } = time;
-    return nowMs !== null && this.#newestOfNext.timestampMs + keepMs <= nowMs;
+    return nowMs !== null && this.#nextBatchEnd.timestampMs + keepMs <= nowMs;
   }
 
   #findBlocker(): PruneBlocker | null {
@@ -196,24 +202,24 @@ export class ChannelPruner {
       return { message, clause: 'the orderer has damaged data' };
     }
     const isKnown = ({ missing }: ArchivedCopy): boolean =>
-      !!missing?.why && !isUnproved(missing.why);
+      !!missing?.why && !isPossiblyCached(missing.why);
     const faulty = this.#copies.find(isKnown);
     if (faulty !== undefined) return this.#blockerOf(faulty);
     for (const { address, unreadable } of this.#copies) {
-      const why = unreadable ?? this.#needs.whyAway(address);
+      const why = unreadable ?? this.#needs.whyUnreachable(address);
       if (why === null) continue;
       const what = unreadable === null ? address : this.#fileOf(address, null);
-      return { message: `${what} cannot be read: ${why.text}.`, clause: clauseOf(why.cause) };
+      return { message: `${what} cannot be read: ${why.text}.`, clause: describeCause(why.cause) };
     }
     const lacking = this.#copies.find(({ missing }) => missing?.why === null);
     if (lacking !== undefined) return this.#blockerOf(lacking);
-    const other = this.#copies.find(({ isOther }) => isOther);
+    const other = this.#copies.find(({ hasDiverged }) => hasDiverged);
     if (other !== undefined) {
       const clause = 'it has blocks that the channel does not have';
       const message = `${other.address} has blocks that ${name} does not have, as after "cairn recover".`;
       return { message, clause };
     }
-    if (!this.#isNextOld()) return null;
+    if (!this.#isNextBatchPrunable()) return null;
     const unproved = this.#copies.find(({ missing }) => missing !== null);
     if (unproved !== undefined) return this.#blockerOf(unproved);
     const lagging = this.#copies.find(({ height }) => height < this.#store.kept + TILE_WIDTH);
@@ -225,7 +231,7 @@ export class ChannelPruner {
   }
 
   #blockerOf({ address, missing }: ArchivedCopy): PruneBlocker {
-    const clause = clauseOf(missing!.why?.cause ?? 'missing');
+    const clause = describeCause(missing!.why?.cause ?? 'missing');
     return { message: this.#describeFailure(address, missing!), clause };
   }
 
@@ -239,8 +245,8 @@ export class ChannelPruner {
   #describeFailure(address: string, { block, why, isLost }: MissingBlock): string {
     const file = this.#fileOf(address, block);
     if (why === null) return `${file} was missing block ${block} before the last restart.`;
-    if (isUnproved(why)) return `${file} could not be confirmed to exist: ${why.text}.`;
-    if (!isLack(why)) return `${file} cannot be read: ${why.text}.`;
+    if (isPossiblyCached(why)) return `${file} could not be confirmed to exist: ${why.text}.`;
+    if (!isMissingOrDamaged(why)) return `${file} cannot be read: ${why.text}.`;
     const lack = `${file} is missing block ${block}, because ${why.text}`;
     return isLost
       ? `${lack}. The block is not in another archive or on any member's disk, so the file can only be restored from a copy, such as a backup of the archive.`
@@ -255,13 +261,13 @@ export class ChannelPruner {
     const { clock, random, settings } = this.#needs;
     const response = yield* this.#readCheckpoint(copy);
     if ('cause' in response && response.cause !== 'missing')
-      return this.#noteUnread(copy, response);
+      return this.#recordUnreadable(copy, response);
     copy.unreadable = null;
     const nowMs = clock.monotonicMs();
     const checkpoint =
       'cause' in response ? null : orNull(parseCheckpoint(utf8Decode(response) ?? ''));
-    copy.saw(checkpoint === null ? 0 : completeIn(checkpoint.size), nowMs);
-    copy.isOther = checkpoint !== null && this.#hasDiverged(checkpoint);
+    copy.recordHeight(checkpoint === null ? 0 : roundDownToFiles(checkpoint.size), nowMs);
+    copy.hasDiverged = checkpoint !== null && this.#hasDiverged(checkpoint);
     if (nowMs < copy.visitAtMs) return;
     copy.visitAtMs = nowMs + (settings.durableAfterMs ?? HOUR_MS);
     const { kept } = this.#store;
@@ -281,9 +287,9 @@ export class ChannelPruner {
     const response = yield* readArchive(archive, { ...range, nonce: newNonce(random) });
     const isFound = !('cause' in response);
     if (isFound) copy.acceptsNonce = true;
-    if (isFound || !(isUnproved(response) || response.cause === 'missing')) return response;
+    if (isFound || !(isPossiblyCached(response) || response.cause === 'missing')) return response;
     const stored = yield* readArchive(archive, { ...range, nonce: null });
-    copy.acceptsNonce = 'cause' in stored || isUnproved(response);
+    copy.acceptsNonce = 'cause' in stored || isPossiblyCached(response);
     return stored;
   }
 
@@ -305,7 +311,7 @@ export class ChannelPruner {
     const found = yield* readBack(this.#needs, { address, channelId, from, to, nonce, isBlock });
     const isProved = acceptsNonce || found.bytes === undefined;
     const outcome = isProved ? found : { failure: networkFailure('unasked') };
-    this.#note(copy, outcome, from);
+    this.#recordOutcome(copy, outcome, from);
     return outcome.bytes ?? null;
   }
 
@@ -323,11 +329,11 @@ export class ChannelPruner {
   }
 
   /** Records the outcome of a read that started at block `from`. */
-  #note(copy: ArchivedCopy, { lacks, failure }: ReadOutcome, from: number): void {
+  #recordOutcome(copy: ArchivedCopy, { lacks, failure }: ReadOutcome, from: number): void {
     const { address, missing } = copy;
     if (failure !== undefined) {
       this.#visitSoon(copy);
-      if (isOfFile(failure)) this.#recordFailure(copy, lacks ?? from, failure);
+      if (isFileFailure(failure)) this.#recordFailure(copy, lacks ?? from, failure);
       else this.#needs.onUnreachable(address, failure);
       return;
     }
@@ -335,14 +341,14 @@ export class ChannelPruner {
     copy.missing = null;
     const text = `${this.#fileOf(address, missing.block)} has block ${missing.block} again`;
     this.#needs.logger.info({}, text);
-    if (this.#copies.every((each) => each.missing === null)) this.#remember(null);
+    if (this.#copies.every((each) => each.missing === null)) this.#persistMissing(null);
   }
 
   #recordFailure(copy: ArchivedCopy, block: number, why: NetworkFailure): void {
     const { missing: before } = copy;
     const isKnown = before?.block === block && before.why?.cause === why.cause;
     copy.missing = { block, why, isLost: isKnown && before.isLost };
-    if (!isUnproved(why)) this.#remember(block);
+    if (!isPossiblyCached(why)) this.#persistMissing(block);
     const report = (isLost: boolean): void => {
       if (copy.missing?.block !== block) return;
       copy.missing = { block, why, isLost };
@@ -351,14 +357,14 @@ export class ChannelPruner {
       this.#needs.logger.error({ file: this.#fileOf(copy.address, block) }, text);
     };
     const isHere = !this.#store.isPruned(block);
-    if (isHere || !isLack(why)) report(false);
+    if (isHere || !isMissingOrDamaged(why)) report(false);
     else this.#channel.fetcher.fetch(block, (_, found) => report(found?.isLost === true));
   }
 
   /** Records that the archive's checkpoint could not be read. */
-  #noteUnread(copy: ArchivedCopy, why: NetworkFailure): void {
+  #recordUnreadable(copy: ArchivedCopy, why: NetworkFailure): void {
     this.#visitSoon(copy);
-    if (!isOfFile(why)) return this.#needs.onUnreachable(copy.address, why);
+    if (!isFileFailure(why)) return this.#needs.onUnreachable(copy.address, why);
     const before = copy.unreadable;
     copy.unreadable = why;
     if (before?.text === why.text) return;
@@ -370,14 +376,14 @@ export class ChannelPruner {
   #visitSoon(copy: ArchivedCopy): void {
     const soonMs = this.#needs.clock.monotonicMs() + TRY_AGAIN_MS;
     copy.visitAtMs = Math.min(copy.visitAtMs, soonMs);
-    copy.restsUntilMs = soonMs;
+    copy.retryAtMs = soonMs;
   }
 
   /**
    * Persists the number of a block that is missing from an archive, so that the number survives a
    * restart. Unpruned blocks are skipped, because they are always read back before pruning.
    */
-  #remember(block: number | null): void {
+  #persistMissing(block: number | null): void {
     const isOld = block === null || block < this.#store.kept;
     if (isOld && block !== this.#store.missingInArchive)
       this.#store.markMissingInArchive(block, () => {});
@@ -396,7 +402,7 @@ export class ChannelPruner {
     }
     // Check again, because reading the blocks back takes time.
     if (!this.#canPrune() || !this.#isTreeIntact()) return;
-    const sinceMs = this.#newestOfNext!.timestampMs + settings.keepMs;
+    const sinceMs = this.#nextBatchEnd!.timestampMs + settings.keepMs;
     this.#nextPruneAtMs = Number.NEGATIVE_INFINITY;
     yield (resume) => this.#store.cut(resume);
     left(sinceMs, bytes);
@@ -429,4 +435,4 @@ export class ChannelPruner {
 }
 
 /** Rounds a block count down to the number of blocks in complete archive files. */
-const completeIn = (blocks: number): number => blocks - (blocks % TILE_WIDTH);
+const roundDownToFiles = (blocks: number): number => blocks - (blocks % TILE_WIDTH);

@@ -6,7 +6,7 @@
  */
 
 import type { ChannelStore } from '@cairn/store';
-import { type Backoff, isOfFile, type WantedBlocks } from '../archive/archives.ts';
+import { type Backoff, isFileFailure, type WantedBlocks } from '../archive/archives.ts';
 import type { Channel } from '../channel/channel.ts';
 import type { PruningInfo } from '../endpoints/context.ts';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
@@ -17,7 +17,7 @@ import { ChannelPruner, type ChannelPrunerNeeds, type PruningSettings } from './
 
 type OrdererFields = Pick<OrdererRecord, 'diskGrowth' | 'ports' | 'turns' | 'logOf'>;
 
-const LOOK_EVERY_MS = 1_000;
+const SCAN_INTERVAL_MS = 1_000;
 const BACKOFF_MS = 60_000;
 
 export class Pruner {
@@ -29,7 +29,7 @@ export class Pruner {
   readonly #heardAtMs = new Map<string, number>();
   /** The channel whose task is running. */
   #busy: Channel | null = null;
-  #lookedAtMs = Number.NEGATIVE_INFINITY;
+  #scannedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(
     orderer: OrdererFields,
@@ -80,8 +80,8 @@ export class Pruner {
 
   tick(): void {
     const nowMs = this.#orderer.ports.clock.monotonicMs();
-    if (this.#busy !== null || nowMs - this.#lookedAtMs < LOOK_EVERY_MS) return;
-    this.#lookedAtMs = nowMs;
+    if (this.#busy !== null || nowMs - this.#scannedAtMs < SCAN_INTERVAL_MS) return;
+    this.#scannedAtMs = nowMs;
     this.#begin();
   }
 
@@ -117,7 +117,7 @@ export class Pruner {
       archive: {
         read: (request, done) =>
           archive.read(request, (response) => {
-            if (!('cause' in response) || isOfFile(response)) {
+            if (!('cause' in response) || isFileFailure(response)) {
               this.#heardAtMs.set(request.address, clock.monotonicMs());
               this.#backoffs.delete(request.address);
             }
@@ -125,7 +125,7 @@ export class Pruner {
           }),
       },
       clock,
-      whyAway: (address) => {
+      whyUnreachable: (address) => {
         const backoff = this.#backoffs.get(address);
         return backoff !== undefined && clock.monotonicMs() < backoff.untilMs ? backoff.why : null;
       },

@@ -14,7 +14,7 @@ import {
   TILE_WIDTH,
 } from '@cairn/ledger';
 import { type NetworkFailure, networkFailure } from '@cairn/platform';
-import { archivedFileOf, isOfFile } from '../archive/archives.ts';
+import { archivedFileOf, isFileFailure } from '../archive/archives.ts';
 import type { Archive, ArchiveRead, ArchiveResponse, Clock } from '../ports.ts';
 import { resultOf, sleep, type Task } from '../resources/task.ts';
 
@@ -82,7 +82,7 @@ export function* readBack(
       if (!('cause' in response))
         return response.length >= end - start ? response : damagedAt(number);
       if (response.cause === 'missing') return { lacks: number, failure: response };
-      if (isOfFile(response) || tries === TRIES) return { failure: response };
+      if (isFileFailure(response) || tries === TRIES) return { failure: response };
       yield sleep(clock, TRY_AGAIN_MS);
     }
   }

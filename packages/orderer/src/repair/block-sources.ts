@@ -7,7 +7,7 @@ import {
   LedgerError,
   toHex,
 } from '@cairn/ledger';
-import { type ArchiveResult, isOfFile } from '../archive/archives.ts';
+import { type ArchiveResult, isFileFailure } from '../archive/archives.ts';
 import type { FetchResult } from '../fetch-result.ts';
 import { resultOf, type Task } from '../resources/task.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
@@ -136,7 +136,7 @@ function archiveSource({ host, crypto, blocks, channelId }: ChannelFields): Bloc
       for (const [at, bytes] of found.blocks?.entries() ?? []) copies.set(number + at, bytes);
       if (found.blocks !== null || found.failures.some(({ cause }) => cause === 'damaged'))
         continue;
-      return found.failures.some(isOfFile) ? copies : null;
+      return found.failures.some(isFileFailure) ? copies : null;
     }
     return copies;
   }

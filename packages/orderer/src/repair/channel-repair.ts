@@ -67,7 +67,8 @@ export class ChannelRepair {
       summary !== null && `Damaged on this disk: ${summary}`,
       state === 'checking' &&
         `Checking every record: ${this.#checkedBlocks} of ${store.committed + 1} blocks done`,
-      state === 'waiting' && `Waiting for ${host.diskReserve.isLow ? 'free disk space' : SOURCE}`,
+      state === 'waiting' &&
+        `Waiting for ${host.diskReserve.isLow ? 'free disk space' : AWAITED_SOURCE_TEXT}`,
       this.#indexRebuild.progress,
     ].filter(Boolean);
     const code = summary === null ? 'DATA_UNVERIFIED' : 'DATA_DAMAGED';
@@ -145,7 +146,7 @@ export class ChannelRepair {
   /** Removes the mark if the data is healthy. */
   settle(): void {
     if (this.#mark === null || this.state !== 'healthy') return;
-    if (this.#hasChecked) this.#channel.host.logger.info({}, VERIFIED);
+    if (this.#hasChecked) this.#channel.host.logger.info({}, VERIFIED_MESSAGE);
     this.#hasChecked = false;
     this.#initialMark = null;
     this.#setMark(null);
@@ -204,5 +205,6 @@ const isSameMark = (one: UnverifiedMark | null, other: UnverifiedMark | null): b
   one?.id === other?.id &&
   one?.lastBlock === other?.lastBlock;
 
-const SOURCE = 'a member or an archive to supply the blocks';
-const VERIFIED = 'Every record of the channel has been checked, and none is missing or damaged';
+const AWAITED_SOURCE_TEXT = 'a member or an archive to supply the blocks';
+const VERIFIED_MESSAGE =
+  'Every record of the channel has been checked, and none is missing or damaged';

@@ -137,7 +137,7 @@ export class RepairPass {
   #hashOf(number: number): Hash | null {
     const { log, damage, blocks, store } = this.#channel;
     if (number === log.base.state.number) return log.base.state.hash;
-    const hash = unlessDamaged(() => blocks.hashNamedAfter(number), damage);
+    const hash = unlessDamaged(() => blocks.recordedHashOf(number), damage);
     if (hash !== null) return hash;
     const [stored] = store.tree.hashes(number, number + 1);
     const fetched = this.#tile.hashes[number - this.#tile.index * TILE_WIDTH];

@@ -22,7 +22,7 @@ const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 const HOURS_MAX = 7 * 24;
 /** A shorter observation period is not enough to extrapolate to a day. */
-const KNOWN_AFTER_MS = HOUR_MS;
+const OBSERVATION_MS_MIN = HOUR_MS;
 const STORE_EVERY_MS = 600_000;
 
 export class DiskGrowth {
@@ -75,7 +75,7 @@ export class DiskGrowth {
     const nowMs = this.#needs.clock.wallMs();
     const oldestHour = Math.floor(nowMs / HOUR_MS) - HOURS_MAX + 1;
     const elapsedMs = nowMs - Math.max(this.#sinceMs, oldestHour * HOUR_MS);
-    if (elapsedMs < KNOWN_AFTER_MS) return null;
+    if (elapsedMs < OBSERVATION_MS_MIN) return null;
     const addedBytes = countedSince(this.#hours, oldestHour) * this.#overhead;
     const prunedBytes = countedSince(this.#prunedHours, oldestHour);
     return Math.round((Math.max(0, addedBytes - prunedBytes) * DAY_MS) / elapsedMs);

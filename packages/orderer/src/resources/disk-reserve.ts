@@ -46,7 +46,7 @@ export class DiskReserve {
   readonly #needs: DiskReserveNeeds;
   /** The names of other orderers that are below their reserve. */
   readonly #lowPeers = new Set<string>();
-  #lookedAtMs = Number.NEGATIVE_INFINITY;
+  #polledAtMs = Number.NEGATIVE_INFINITY;
   #roomBytes = 0;
   #state: DiskState = 'free';
   /** The free pages that LMDB left unused while it last grew the file. */
@@ -59,18 +59,18 @@ export class DiskReserve {
   }
 
   get isLow(): boolean {
-    return this.#look() !== 'free';
+    return this.#pollState() !== 'free';
   }
 
   /** The free space in excess of the reserve. */
   get roomBytes(): number {
-    this.#look();
+    this.#pollState();
     return this.#roomBytes;
   }
 
   /** Whether half of the reserve is used up, in which case nothing more may be written. */
   get isSpent(): boolean {
-    return this.#look() === 'spent';
+    return this.#pollState() === 'spent';
   }
 
   heard(orderer: string, isLow: boolean): void {
@@ -89,11 +89,11 @@ export class DiskReserve {
     return this.#lowPeers.size > 0 || this.isLow;
   }
 
-  #look(): DiskState {
+  #pollState(): DiskState {
     const before = this.#state;
     const nowMs = this.#needs.clock.monotonicMs();
-    if (nowMs - this.#lookedAtMs < POLL_INTERVAL_MS) return before;
-    this.#lookedAtMs = nowMs;
+    if (nowMs - this.#polledAtMs < POLL_INTERVAL_MS) return before;
+    this.#polledAtMs = nowMs;
     const { reserveBytes } = this.#needs;
     const onDisk = this.#needs.freeBytes();
     const isShort = isBelow(onDisk, reserveBytes * ON_DISK_SHARE, before === 'spent');

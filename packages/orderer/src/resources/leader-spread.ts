@@ -53,13 +53,13 @@ export class LeaderSpread {
    * Adds one to the number of channels that another orderer leads, after a transfer to that
    * orderer. Its next report replaces this estimate.
    */
-  gave(orderer: string): void {
+  recordTransfer(orderer: string): void {
     const { leads, isDrained } = this.at(orderer);
     this.#others.set(orderer, { leads: leads + 1, isDrained });
   }
 
   /** Returns whether any orderer that is not drained leads at most `leadsMax` channels. */
-  isAnyBelow(leadsMax: number): boolean {
+  hasPeerLeadingAtMost(leadsMax: number): boolean {
     for (const { leads, isDrained } of this.#others.values()) {
       if (leads <= leadsMax && !isDrained) return true;
     }

@@ -72,7 +72,7 @@ export class PeerActivity {
     return tickMs * electionTicks;
   }
 
-  #isWithin(atMs: number | undefined, timeouts: number): boolean {
+  #isRecent(atMs: number | undefined, timeouts: number): boolean {
     const { clock } = this.#channel;
     return atMs !== undefined && clock.monotonicMs() - atMs <= timeouts * this.electionTimeoutMs;
   }
@@ -83,7 +83,7 @@ export class PeerActivity {
    */
   isActive(member: MemberId, timeouts = 1): boolean {
     if (member === this.#channel.raft.id) return true;
-    return this.#isWithin(this.#activeAtMs[this.#members.indexOf(member)], timeouts);
+    return this.#isRecent(this.#activeAtMs[this.#members.indexOf(member)], timeouts);
   }
 
   /**
@@ -97,7 +97,7 @@ export class PeerActivity {
     const { progress, commit } = raft.status;
     const match = progress.find(({ id }) => id === member)?.match ?? 0;
     const acknowledgedAtMs = this.#acknowledgedAtMs[this.#members.indexOf(member)];
-    return match >= commit || this.#isWithin(acknowledgedAtMs, ACK_TIMEOUT_ELECTIONS);
+    return match >= commit || this.#isRecent(acknowledgedAtMs, ACK_TIMEOUT_ELECTIONS);
   }
 
   /** Number of participating voters in the applied configuration, including this orderer. */
@@ -109,7 +109,7 @@ export class PeerActivity {
    * Number of reachable voters. This uses a longer activity window because, without a leader,
    * members exchange only vote messages, which can be two election timeouts apart.
    */
-  get votersInReach(): number {
+  get reachableVoters(): number {
     return this.#channel.raft.status.conf.voters.filter((id) => this.isActive(id, 3)).length;
   }
 }

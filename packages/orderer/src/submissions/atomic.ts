@@ -5,11 +5,11 @@
  *   situation                                         | answer                | function
  *   ------------------------------------------------- | --------------------- | --------------
  *   an item is malformed, or an id appears twice      | 400                   | #malformed
- *   an id cannot be looked up                         | DATA_DAMAGED          | #judgeIds
- *   all items are committed as this batch             | the original receipts | #judgeIds
- *   any id is committed                               | 409 BATCH_CONFLICT    | #judgeIds
- *   any id is queued or in the log's tail             | ID_PENDING            | #judgeIds
- *   an id that an item requires does not exist        | 409 VERSION_CONFLICT  | #unmet
+ *   an id cannot be looked up                         | DATA_DAMAGED          | #checkIds
+ *   all items are committed as this batch             | the original receipts | #checkIds
+ *   any id is committed                               | 409 BATCH_CONFLICT    | #checkIds
+ *   any id is queued or in the log's tail             | ID_PENDING            | #checkIds
+ *   an id that an item requires does not exist        | 409 VERSION_CONFLICT  | #checkRequiredIds
  *   an older batch has reserved one of its keys       | ID_PENDING            | #takeTurn
  *   an item breaks a rule, or no block fits the batch | rejected              | brokenBatchRule
  *
@@ -58,7 +58,7 @@ export class AtomicBatches {
    */
   settleUnlessNew(request: SubmitRequest): boolean {
     const malformed = this.#malformed(request);
-    const rejection = malformed ?? this.#takeTurn(request, this.#judgeIds(request));
+    const rejection = malformed ?? this.#takeTurn(request, this.#checkIds(request));
     // The first item of a malformed batch may have no valid id.
     const first = malformed === null ? request.refTo(0) : { request, position: 0 };
     if (rejection !== null) this.#outcomes.reject(first, rejection.code, rejection.details);
@@ -69,11 +69,11 @@ export class AtomicBatches {
     const ids = new Set<string>();
     for (let item = 0; item < request.count; item++) {
       const fault = faultIn(request, item);
-      if (fault !== null) return ofItem(item, fault);
+      if (fault !== null) return withItemIndex(item, fault);
       const id = request.idOf(item);
       if (ids.has(id)) {
         const message = `The id ${id} appears twice. Give each item its own id.`;
-        return ofItem(item, { code: 'MALFORMED_BATCH', details: { message } });
+        return withItemIndex(item, { code: 'MALFORMED_BATCH', details: { message } });
       }
       ids.add(id);
     }
@@ -85,7 +85,7 @@ export class AtomicBatches {
    * if the batch is new, or if it repeats a committed batch and has been answered with the original
    * receipts.
    */
-  #judgeIds(request: SubmitRequest): TransactionRejection | null {
+  #checkIds(request: SubmitRequest): TransactionRejection | null {
     const { crypto, counters } = this.#channel;
     const conflicts: BatchConflict[] = [];
     let pending: TransactionRejection | null = null;
@@ -104,7 +104,7 @@ export class AtomicBatches {
       } else pending ??= idPending(id);
     }
     const [first] = conflicts;
-    if (first === undefined) return pending ?? this.#unmet(request);
+    if (first === undefined) return pending ?? this.#checkRequiredIds(request);
     const isRetry =
       conflicts.length === request.count &&
       conflicts.every(
@@ -151,14 +151,14 @@ export class AtomicBatches {
   }
 
   /** A required id must be committed, or belong to an earlier item of the same batch. */
-  #unmet(request: SubmitRequest): TransactionRejection | null {
+  #checkRequiredIds(request: SubmitRequest): TransactionRejection | null {
     const earlier = new Set<string>();
     for (const [item, required] of request.requiredIds!.entries()) {
       if (required !== null && !earlier.has(required)) {
         const found = this.#find(utf8(required), 0, required.length);
         if (found === null) {
           const message = `${request.idOf(item)} must follow ${required}, which does not exist. Read the newest version of the key, and use that as "after".`;
-          return ofItem(item, { code: 'VERSION_CONFLICT', details: { message } });
+          return withItemIndex(item, { code: 'VERSION_CONFLICT', details: { message } });
         }
         if (found.kind === 'unreadable') return { code: 'DATA_DAMAGED' };
         // Report the required id as pending rather than missing. The previous leader might have
@@ -179,7 +179,7 @@ export function brokenBatchRule(
 ): TransactionRejection | null {
   for (let item = 0; item < request.count; item++) {
     const broken = brokenRuleIn(request, item, rules, authors);
-    if (broken !== null) return broken.isClosed ? broken : ofItem(item, broken);
+    if (broken !== null) return broken.isClosed ? broken : withItemIndex(item, broken);
   }
   const { count, totalBytes } = request;
   const { maxTransactions } = rules.batch;
@@ -189,7 +189,10 @@ export function brokenBatchRule(
   return { code: 'BATCH_EXCEEDS_BLOCK', details: { message } };
 }
 
-function ofItem(item: number, { code, details }: TransactionRejection): TransactionRejection {
+function withItemIndex(
+  item: number,
+  { code, details }: TransactionRejection,
+): TransactionRejection {
   const { meaning, whatToDo } = errorRow(code);
   const message = withItemPrefix(item, details?.message ?? `${meaning} ${whatToDo}`);
   return { code, details: { message, item } };

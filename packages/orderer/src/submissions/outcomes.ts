@@ -27,11 +27,11 @@ import { equalBytes } from '@cairn/ledger';
 import {
   type BatchConflict,
   errorRow,
+  type Finality,
+  messageWithoutGuarantee,
   type RejectionDetails,
   type SubmissionCode,
-  type TrueOfId,
   trueOfId,
-  whatHappened,
 } from '@cairn/transport';
 import type { LeafMark } from '../blocks/leaf-mark.ts';
 import type { TransactionLocation } from '../blocks/transaction-lookup.ts';
@@ -42,7 +42,7 @@ import type { SubmitRequest, TransactionRef, Waiter } from './request.ts';
 
 type ChannelFields = Pick<ChannelRecord, 'leader' | 'quorumChecks' | 'counters'>;
 
-function finalityOf({ request, id }: TransactionRef, code: SubmissionCode): TrueOfId {
+function finalityOf({ request, id }: TransactionRef, code: SubmissionCode): Finality {
   return id === undefined || request.hasNewId ? 'always' : trueOfId(code);
 }
 
@@ -114,7 +114,7 @@ export class Outcomes {
 
   #endUnknown(transaction: TransactionRef, code: SubmissionCode, details: RejectionReason): void {
     const { message, retryAfterMs } = details;
-    const why = whatHappened({ code, message: message ?? errorRow(code).meaning });
+    const why = messageWithoutGuarantee({ code, message: message ?? errorRow(code).meaning });
     this.#end(transaction, 'OUTCOME_UNKNOWN', {
       message: `${why} An earlier request with this id may still be ordered. Retry with the same id.`,
       leader: code === 'NOT_LEADER' ? this.#channel.leader.name : undefined,

@@ -13,7 +13,7 @@
  * and an atomic batch is always one run.
  */
 import { Lanes } from '@cairn/transport';
-import { IdTable, NO_PLACE, POSITIONS } from '../blocks/id-table.ts';
+import { IdTable, NO_PLACE, POSITION_LIMIT } from '../blocks/id-table.ts';
 import { assert } from '../errors.ts';
 import type { QueueLimits } from '../state/orderer-services.ts';
 import { type BlockCapacity, countToCut } from './batcher.ts';
@@ -23,7 +23,7 @@ import type { SubmitRequest, SubmittedFrame, TransactionRef } from './request.ts
  * How much one user may add to a block before the next user's turn. It is always at least one
  * transaction or one atomic batch.
  */
-const TURN: BlockCapacity = { maxTransactions: 50, preferredBytes: 64 * 1024 };
+const TURN_CAPACITY: BlockCapacity = { maxTransactions: 50, preferredBytes: 64 * 1024 };
 
 /** Consecutive transactions of one request, at positions [from, to). */
 export interface Run {
@@ -51,8 +51,8 @@ export class SubmissionQueue {
   constructor(limits: QueueLimits, seed: number) {
     this.limits = limits;
     this.#places = new IdTable(seed, (place) => {
-      const position = place % POSITIONS;
-      const request = this.#requests.get((place - position) / POSITIONS)!;
+      const position = place % POSITION_LIMIT;
+      const request = this.#requests.get((place - position) / POSITION_LIMIT)!;
       const start = request.idStartOf(position);
       return request.bytes.subarray(start, start + request.idLengthOf(position));
     });
@@ -78,8 +78,8 @@ export class SubmissionQueue {
   find(bytes: Uint8Array, start: number, length: number): TransactionRef | null {
     const place = this.#places.find(bytes, start, length);
     if (place === NO_PLACE) return null;
-    const position = place % POSITIONS;
-    return { request: this.#requests.get((place - position) / POSITIONS)!, position };
+    const position = place % POSITION_LIMIT;
+    return { request: this.#requests.get((place - position) / POSITION_LIMIT)!, position };
   }
 
   /** Returns true if the queue has room, or if `user` would stay within an equal share. */
@@ -123,7 +123,7 @@ export class SubmissionQueue {
       this.#requests.set(request.number, request);
     }
     request.queued += 1;
-    const place = request.number * POSITIONS + position;
+    const place = request.number * POSITION_LIMIT + position;
     const length = request.idLengthOf(position);
     this.#places.set(request.bytes, request.idStartOf(position), length, place);
     this.#bytes += request.sizeOf(position);
@@ -134,7 +134,7 @@ export class SubmissionQueue {
     assert(isWhole(run), 'an atomic batch must leave the queue as a whole');
     const { request, from, to } = run;
     for (let position = from; position < to; position++) {
-      const place = request.number * POSITIONS + position;
+      const place = request.number * POSITION_LIMIT + position;
       const length = request.idLengthOf(position);
       this.#places.delete(request.bytes, request.idStartOf(position), length, place);
       this.#bytes -= request.sizeOf(position);
@@ -168,8 +168,8 @@ export class SubmissionQueue {
   /** A single user may fill the block. Multiple users take turns. */
   #takeTurn(lane: UserLane, capacity: BlockCapacity): Run[] {
     const turn = {
-      maxTransactions: Math.min(capacity.maxTransactions, TURN.maxTransactions),
-      preferredBytes: Math.min(capacity.preferredBytes, TURN.preferredBytes),
+      maxTransactions: Math.min(capacity.maxTransactions, TURN_CAPACITY.maxTransactions),
+      preferredBytes: Math.min(capacity.preferredBytes, TURN_CAPACITY.preferredBytes),
     };
     return lane.take(countToCut(lane.sizes(), this.#lanes.size === 1 ? capacity : turn));
   }

@@ -84,7 +84,7 @@ export function rangesOf({ channel, channelId }: ChannelIdentity, parts: readonl
   for (let from = 0; from < parts.length; ) {
     const first = parts[from]!;
     let { count } = first;
-    for (from++; from < parts.length && continues(first, count, parts[from]!); from++) {
+    for (from++; from < parts.length && extendsRange(first, count, parts[from]!); from++) {
       count += parts[from]!.count;
     }
     ranges.push(rangeOf(first, count));
@@ -96,7 +96,7 @@ export function rangesOf({ channel, channelId }: ChannelIdentity, parts: readonl
  * Returns whether `next` extends the range of `count` transactions that starts with the first
  * argument.
  */
-function continues({ verdict: before, idAt }: Part, count: number, next: Part): boolean {
+function extendsRange({ verdict: before, idAt }: Part, count: number, next: Part): boolean {
   const { verdict } = next;
   if ('rejected' in verdict) {
     const isNamed = (idAt(0) === undefined) === (next.idAt(0) === undefined);

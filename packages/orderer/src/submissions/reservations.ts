@@ -15,7 +15,7 @@ import type { Reservation } from '@cairn/transport';
 
 export const RESERVED_KEYS_MAX = 10_000;
 
-interface Reserved extends Reservation {
+interface HeldReservation extends Reservation {
   readonly untilMs: number;
 }
 
@@ -23,7 +23,7 @@ const keysOf = (ids: readonly string[]): string[] =>
   ids.flatMap((id) => parseVersionId(id)?.key ?? []);
 
 export class KeyReservations {
-  readonly #byKey = new Map<string, Reserved>();
+  readonly #byKey = new Map<string, HeldReservation>();
   #lastExpiryMs = 0;
 
   /** Lets the usual batch skip decoding its ids. */

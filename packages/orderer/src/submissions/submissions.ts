@@ -72,7 +72,7 @@ const UNREADABLE = { kind: 'unreadable' } as const;
  * The number of waiting duplicates allowed per queue slot. It leaves room for several retries by
  * each client.
  */
-const WAITERS_FOR_EACH_QUEUED = 4;
+const WAITERS_PER_QUEUE_SLOT = 4;
 const tooManySigned = {
   message: 'More signed transactions are waiting than the orderers can verify in time.',
   retryAfterMs: 1_000,
@@ -102,9 +102,9 @@ export class Submissions {
     const { crypto, host, idSeed } = channel;
     const { transactionsMax } = host.limits.queue;
     this.queue = new SubmissionQueue(host.limits.queue, idSeed);
-    const unconfirmedMax = (1 + WAITERS_FOR_EACH_QUEUED) * transactionsMax;
+    const unconfirmedMax = (1 + WAITERS_PER_QUEUE_SLOT) * transactionsMax;
     this.outcomes = new Outcomes(channel, unconfirmedMax);
-    this.#waiters = new Waiters(WAITERS_FOR_EACH_QUEUED * transactionsMax, {
+    this.#waiters = new Waiters(WAITERS_PER_QUEUE_SLOT * transactionsMax, {
       crypto,
       outcomes: this.outcomes,
       find: (id) => this.#find(id, 0, id.length),
@@ -187,13 +187,13 @@ export class Submissions {
 
   #enqueueBatch(request: SubmitRequest, rules: WriteRules): void {
     const rejection =
-      brokenBatchRule(request, rules, this.#channel.authors) ?? this.#noRoom(request);
+      brokenBatchRule(request, rules, this.#channel.authors) ?? this.#checkCapacity(request);
     if (rejection !== null)
       this.outcomes.reject(request.refTo(0), rejection.code, rejection.details);
     else for (let item = 0; item < request.count; item++) this.queue.push(request, item);
   }
 
-  #noRoom({ user, totalBytes, count }: SubmitRequest): TransactionRejection | null {
+  #checkCapacity({ user, totalBytes, count }: SubmitRequest): TransactionRejection | null {
     if (this.#quorum.isOutOfSpace) return { code: 'DISK_FULL' as const };
     const hasRoom = this.queue.hasRoomFor(user, totalBytes, count);
     return hasRoom ? null : { code: this.queue.rejectionFor(user) };

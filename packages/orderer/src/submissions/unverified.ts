@@ -119,7 +119,8 @@ export class UnverifiedRequests {
     // An earlier attempt by the same client may have been ordered while this request waited.
     const positions = this.#positionsToVerify(request);
     const signed = positions.map(
-      (at) => authors.signedAt(request.bytes, request.transactionStartOf(at), request.endOf(at))!,
+      (at) =>
+        authors.signedMessageAt(request.bytes, request.transactionStartOf(at), request.endOf(at))!,
     );
     this.#transactionsVerifying += signed.length;
     authors.verify(signed, (isValid) => {

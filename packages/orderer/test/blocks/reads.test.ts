@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
-import { Reads, VisibleBlocks } from '../../src/blocks/visible.ts';
+import { VisibleBlocks, WaitingReads } from '../../src/blocks/visible.ts';
 
 const context = { clock: { monotonicMs: () => 0 }, host: { markDirty: () => {} } };
 
-function waiting(reads: Reads, number: number, waitMs = 100): (boolean | null)[] {
+function waiting(reads: WaitingReads, number: number, waitMs = 100): (boolean | null)[] {
   const outcome: (boolean | null)[] = [];
   reads.whenHeightExceeds(number, waitMs, (visible) => outcome.push(visible));
   return outcome;
@@ -11,7 +11,7 @@ function waiting(reads: Reads, number: number, waitMs = 100): (boolean | null)[]
 
 describe('waiting reads', () => {
   test('are released exactly once, when the channel reaches their height', () => {
-    const reads = new Reads(context, 5);
+    const reads = new WaitingReads(context, 5);
     const [fifth, sixth] = [waiting(reads, 5), waiting(reads, 6)];
     reads.advance(6);
     reads.advance(6);
@@ -23,7 +23,7 @@ describe('waiting reads', () => {
   });
 
   test('end at their timeout, or when the channel stops', () => {
-    const reads = new Reads(context, 5);
+    const reads = new WaitingReads(context, 5);
     const [soon, later] = [waiting(reads, 5, 100), waiting(reads, 5, 200)];
     reads.sweep(99);
     expect(soon).toEqual([]);
@@ -34,35 +34,35 @@ describe('waiting reads', () => {
   });
 
   test('never see the height decrease', () => {
-    const reads = new Reads(context, 5);
+    const reads = new WaitingReads(context, 5);
     reads.advance(3);
     expect(reads.height).toBe(5);
   });
 
   test('request a disk write when a reader waits for a block that is already committed', () => {
-    const reads = new Reads(context, 5);
-    expect(reads.isWantedBelow(9)).toBe(false);
+    const reads = new WaitingReads(context, 5);
+    expect(reads.hasWaiterBelow(9)).toBe(false);
     waiting(reads, 7);
-    expect([reads.isWantedBelow(7), reads.isWantedBelow(8)]).toEqual([false, true]);
-    const stop = new Reads(context, 5).follow(() => {});
+    expect([reads.hasWaiterBelow(7), reads.hasWaiterBelow(8)]).toEqual([false, true]);
+    const stop = new WaitingReads(context, 5).follow(() => {});
     stop();
   });
 
   test('notify a subscriber of each new height until it unsubscribes, which it can do from its callback', () => {
-    const reads = new Reads(context);
+    const reads = new WaitingReads(context);
     const heard: number[] = [];
     const stop = reads.follow(() => {
       heard.push(reads.height);
       if (heard.length === 2) stop();
     });
-    expect(reads.isWantedBelow(1)).toBe(true);
+    expect(reads.hasWaiterBelow(1)).toBe(true);
     for (const height of [1, 1, 2, 3]) reads.advance(height);
     expect(heard).toEqual([1, 2]);
-    expect(reads.isWantedBelow(9)).toBe(false);
+    expect(reads.hasWaiterBelow(9)).toBe(false);
   });
 
   test('are not affected by a reader that starts a new read from its callback', () => {
-    const reads = new Reads(context);
+    const reads = new WaitingReads(context);
     const other: boolean[] = [];
     reads.whenHeightExceeds(0, 100, () => reads.whenHeightExceeds(5, 100, () => {}));
     reads.whenHeightExceeds(0, 100, (visible) => other.push(visible));

@@ -24,7 +24,7 @@ function channelWith(
 ) {
   const config = { members: nodes, nodes };
   const nothingDue = { isDue: () => false, contradictions: { isDue: () => false } };
-  const all = { mayKeep: () => true, ...handovers };
+  const all = { mayStore: () => true, ...handovers };
   const certification = { ...nothingDue, tree: { isStored: true }, handovers: all };
   return { name, isLeader, config, certification } as unknown as {
     readonly name: string;

@@ -4,7 +4,7 @@ import { nodeCrypto } from '@cairn/platform';
 import type { Entry, Index, MemberId, Term } from '@cairn/raft';
 import { ModelChannel, signerOf } from '@cairn/test/support/model-channel';
 import { expect, test } from 'vitest';
-import { AuthorSignatures, signaturesHere } from '../../src/blocks/author-signatures.ts';
+import { AuthorSignatures, inlineSignatures } from '../../src/blocks/author-signatures.ts';
 import { type AppendMessage, type AppendVerdict, ChainLog } from '../../src/blocks/chain-log.ts';
 import { UnverifiedAppends } from '../../src/channel/unverified-appends.ts';
 import type { ChannelRecord } from '../../src/state/channel-record.ts';
@@ -28,7 +28,7 @@ function follower() {
   const state = orThrow(startChain(crypto, orThrow(decodeBlock(crypto, channel.genesis))));
   const authors = new AuthorSignatures(crypto, state.channelId, (signed, done) => {
     counts.offloaded += signed.length;
-    signaturesHere(nodeCrypto).verify(signed, done);
+    inlineSignatures(nodeCrypto).verify(signed, done);
   });
   const first = 1 as Index;
   const base = { index: first, term, state };

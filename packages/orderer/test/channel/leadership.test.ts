@@ -5,7 +5,7 @@ import type { Index, MemberId, Message, Term } from '@cairn/raft';
 import { encodeHeartbeatFrames } from '@cairn/test/support/heartbeat-frames';
 import { describe, expect, test } from 'vitest';
 import type { Channel } from '../../src/channel/channel.ts';
-import { bestSuccessor, burdens } from '../../src/channel/leadership.ts';
+import { bestSuccessor, successorPenalties } from '../../src/channel/leadership.ts';
 import { MemoryCluster, subjects } from '../support/memory-cluster.ts';
 
 const me = 1 as MemberId;
@@ -81,7 +81,12 @@ describe('the best successor', () => {
     const progress = [heard(me, 9), ...others];
     const conf = { voters: voters as MemberId[] };
     return bestSuccessor({ id: me, conf, progress }, (id) => ({
-      burden: id === full ? burdens.diskFull : id === drained ? burdens.drained : burdens.none,
+      burden:
+        id === full
+          ? successorPenalties.diskFull
+          : id === drained
+            ? successorPenalties.drained
+            : successorPenalties.none,
       leads: id === busy ? 1 : 0,
     }));
   }

@@ -21,10 +21,10 @@ const policies = { writers: { keys: [encodeKey(writer.publicKey)] } };
 
 function follower() {
   const verified: number[] = [];
-  const answers: (() => void)[] = [];
+  const replies: (() => void)[] = [];
   const authors = new AuthorSignatures(nodeCrypto, ZERO_HASH, (signed, done) => {
     verified.push(signed.length);
-    answers.push(() => done(signed.map(() => true)));
+    replies.push(() => done(signed.map(() => true)));
   });
   const raft = {
     term: 1 as Term,
@@ -60,8 +60,8 @@ function follower() {
     };
     if (!appends.isHeld(message, step)) step(message);
   };
-  const answer = () => answers.shift()!();
-  return { receive, answer, answers, verified, stepped };
+  const reply = () => replies.shift()!();
+  return { receive, reply, replies, verified, stepped };
 }
 
 function entryAt(index: number): Entry {
@@ -72,37 +72,37 @@ function entryAt(index: number): Entry {
 }
 
 test('copies of a pending append are not verified', () => {
-  const { receive, answer, answers, verified, stepped } = follower();
+  const { receive, reply, replies, verified, stepped } = follower();
   receive(2, 4);
   for (let copy = 0; copy < 100; copy++) receive(2, 4);
   receive(5, 5);
   expect(verified).toEqual([3, 1]);
-  answer();
-  answer();
-  expect(answers).toEqual([]);
+  reply();
+  reply();
+  expect(replies).toEqual([]);
   expect(stepped).toEqual(['took 1+3, commit 1', 'took 4+1, commit 1']);
 });
 
 test('appends that carry only a commit index take no queue slot, and the newest one is processed after the queue', () => {
-  const { receive, answer, stepped } = follower();
+  const { receive, reply, stepped } = follower();
   for (let index = 2; index <= 61; index++) {
     receive(index, index);
     receive(index + 1, index, index);
     receive(index + 1, index, index + 1);
   }
-  for (let index = 2; index <= 61; index++) answer();
+  for (let index = 2; index <= 61; index++) reply();
   expect(stepped).toHaveLength(61);
   expect(stepped.at(-2)).toBe('took 60+1, commit 1');
   expect(stepped.at(-1)).toBe('took 61+0, commit 62');
 });
 
 test('after a lost append, nothing is verified until that append is resent', () => {
-  const { receive, answer, verified, stepped } = follower();
+  const { receive, reply, verified, stepped } = follower();
   receive(2, 2);
   receive(4, 4);
   receive(5, 5);
   expect(verified).toEqual([1]);
-  answer();
+  reply();
   expect(stepped).toEqual(['took 1+1, commit 1', 'refused 4+1, commit 1']);
   receive(6, 6);
   expect(stepped.at(-1)).toBe('refused 5+1, commit 1');

@@ -388,15 +388,15 @@ test('a full block is hashed once for all reads and proofs of its keys, until it
   onTestFinished(() => hashing.mockRestore());
   const read = (request: string) => {
     hashing.mockClear();
-    const answer = cluster.request(fetch, request);
-    cluster.world.runUntil(() => answer.done, 1_000);
-    expect(answer.status).toBe(200);
-    return { answer, hashes: hashing.mock.calls.length };
+    const reply = cluster.request(fetch, request);
+    cluster.world.runUntil(() => reply.done, 1_000);
+    expect(reply.status).toBe(200);
+    return { reply, hashes: hashing.mock.calls.length };
   };
   const first = read('key account-7 reverse limit=1');
   expect(first.hashes).toBeGreaterThan(keys.length);
   const again = read('key account-7 reverse limit=1');
-  expect(again.answer.json.entries).toEqual(first.answer.json.entries);
+  expect(again.reply.json.entries).toEqual(first.reply.json.entries);
   const others = [read('key account-300 reverse limit=1'), read(`proof ${receipt!.block} 150`)];
   for (const { hashes } of [again, ...others]) expect(hashes).toBeLessThan(keys.length / 10);
   expect(await newest('account-299')).toMatchObject({ version: 1, index: 298 });

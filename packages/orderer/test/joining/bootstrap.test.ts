@@ -18,17 +18,17 @@ function unfounded(seed: number) {
     cluster.call(subjects.admin(name, 'join'), JSON.stringify(step)).json;
   const prepare = { step: 'prepare', genesis: toBase64(genesis.bytes), instead: null };
   const begin = { step: 'begin', channel: 'mychannel', channelId: toHex(genesis.hash) };
-  return { cluster, join, prepare, begin, call: { step: 'ask', channel: 'mychannel' } };
+  return { cluster, join, prepare, begin, query: { step: 'ask', channel: 'mychannel' } };
 }
 
 const NAMES = ['orderer1', 'orderer2', 'orderer3'];
 
 describe('creating a channel', () => {
   test('takes two idempotent steps on every member', () => {
-    const { cluster, join, prepare, begin, call } = unfounded(81);
+    const { cluster, join, prepare, begin, query } = unfounded(81);
     const { channelId, genesis } = { ...begin, ...prepare };
     for (const name of NAMES) {
-      expect(join(name, call)).toMatchObject({ orderer: name, state: 'none', channelId: null });
+      expect(join(name, query)).toMatchObject({ orderer: name, state: 'none', channelId: null });
       for (const _ of [1, 2]) {
         expect(join(name, prepare)).toMatchObject({ state: 'prepared', channelId, genesis });
       }

@@ -126,12 +126,12 @@ describe('a scrape', () => {
       parsePrometheus(await metrics.text()).find(
         ({ name }) => name === `nodejs_eventloop_lag_${kind}_seconds`,
       )?.value;
-    for (let tick = 0; tick < 98; tick++) metrics.eventLoopLag.late(1);
-    for (let tick = 0; tick < 2; tick++) metrics.eventLoopLag.late(400);
+    for (let tick = 0; tick < 98; tick++) metrics.eventLoopLag.recordLag(1);
+    for (let tick = 0; tick < 2; tick++) metrics.eventLoopLag.recordLag(400);
     expect(await lag('p99')).toBeCloseTo(0.4, 2);
-    metrics.eventLoopLag.late(2);
+    metrics.eventLoopLag.recordLag(2);
     expect(await lag('p99')).toBeCloseTo(0.002, 4);
-    metrics.eventLoopLag.late(3);
+    metrics.eventLoopLag.recordLag(3);
     expect(await lag('max')).toBeCloseTo(0.003, 4);
   });
 

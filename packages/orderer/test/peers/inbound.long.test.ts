@@ -144,7 +144,7 @@ function astray() {
       endSoon: vi.fn(),
     },
     bootstrap: {
-      heardOf: () => heard.push('unknown channel'),
+      startIfPrepared: () => heard.push('unknown channel'),
     } as Partial<ChannelBootstrap> as ChannelBootstrap,
   } as unknown as OrdererRecord;
   const starts = { received: vi.fn(), marksFor: vi.fn(), mayPromise: () => true };
@@ -164,7 +164,7 @@ function astray() {
     },
     invitations: {
       received: () => heard.push('invitation'),
-      receivedForData: vi.fn(),
+      receivedForUnopened: vi.fn(),
       notifyIfRemoved: vi.fn(),
     },
     newerConfigs: { unauthenticated: vi.fn() },

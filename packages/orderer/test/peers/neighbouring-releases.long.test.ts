@@ -55,7 +55,8 @@ function running(release: Release | null = null) {
     cluster.awaitLeader();
     cluster.awaitHeight(cluster.channelOf(cluster.leader()!.name).height);
   };
-  const unreadBy = (name: string) => cluster.channelOf(name).unreadMembers.map((each) => each.name);
+  const unreadBy = (name: string) =>
+    cluster.channelOf(name).incompatibleMembers.map((each) => each.name);
   return { cluster, receipts, versionsIn, submit, exchange, unreadBy };
 }
 
@@ -103,9 +104,9 @@ test('an orderer whose frames cannot be read is reported with its version', () =
   cluster.world.runFor(10_000);
   expect(unreadBy('orderer1')).toEqual(['orderer3']);
   expect(cluster.call(subjects.infoFrom('mychannel', 'orderer1'), '').json.unread).toEqual(
-    cluster.channelOf('orderer1').unreadMembers,
+    cluster.channelOf('orderer1').incompatibleMembers,
   );
-  const [unread] = cluster.channelOf('orderer1').unreadMembers;
+  const [unread] = cluster.channelOf('orderer1').incompatibleMembers;
   expect(unread!.message).toContain('version 7, and orderer1 reads only version 6');
   exchange('orderer3', nextRelease);
   cluster.world.runFor(1_000);

@@ -22,10 +22,10 @@ const writers = { keys: [encodeKey(writer.publicKey)] };
 /** Uses fake verification threads that respond only when the test allows it. */
 function waiting(transactionsMax = 100_000) {
   const verified: number[] = [];
-  const answers: (() => void)[] = [];
+  const replies: (() => void)[] = [];
   const authors = new AuthorSignatures(nodeCrypto, ZERO_HASH, (signed, done) => {
     verified.push(signed.length);
-    answers.push(() => done(signed.map(() => true)));
+    replies.push(() => done(signed.map(() => true)));
   });
   const known = new Set<string>();
   const admitted: SubmitRequest[] = [];
@@ -52,7 +52,7 @@ function waiting(transactionsMax = 100_000) {
   /** Adds enough transactions that no more verifications can start. */
   const fill = () =>
     add('one', 0, ...Array.from({ length: 256 }, (_, number) => `first-${number}`));
-  return { add, fill, known, verified, answers, admitted, unverified };
+  return { add, fill, known, verified, replies, admitted, unverified };
 }
 
 const idsOf = (requests: readonly SubmitRequest[]) => requests.map((request) => request.idOf(0));
@@ -67,24 +67,24 @@ test('a known id needs no signature check, and gets its existing outcome', () =>
 });
 
 test('a transaction that an earlier attempt has queued in the meantime is not verified again', () => {
-  const { add, fill, known, verified, answers } = waiting();
+  const { add, fill, known, verified, replies } = waiting();
   fill();
   add('one', 0, 'a', 'b');
   known.add('a');
-  answers[0]!();
+  replies[0]!();
   expect(verified).toEqual([256, 1]);
 });
 
 test('expired requests are rejected unverified, while running verifications continue', () => {
-  const { add, fill, verified, answers, admitted, unverified } = waiting();
+  const { add, fill, verified, replies, admitted, unverified } = waiting();
   fill();
   add('one', 0, 'late');
   add('two', 500, 'early');
   expect(unverified.takeLate(1_000)).toEqual([]);
   expect(unverified.takeLate(1_001)).toMatchObject([[{ user: 'one' }, 'THROTTLED']]);
   expect([unverified.has('late'), unverified.has('early')]).toEqual([false, true]);
-  answers[0]!();
-  answers[1]!();
+  replies[0]!();
+  replies[1]!();
   expect(verified).toEqual([256, 1]);
   expect(idsOf(admitted)).toEqual(['first-0', 'early']);
 });
@@ -100,11 +100,11 @@ test('a user is rejected immediately if its backlog is too long, and others are 
 });
 
 test('the transactions of different users are verified round-robin', () => {
-  const { add, fill, answers, admitted } = waiting();
+  const { add, fill, replies, admitted } = waiting();
   fill();
   for (const id of ['a', 'b', 'c']) add('one', 0, id);
   add('two', 0, 'd');
-  for (let at = 0; at < 5; at++) answers[at]!();
+  for (let at = 0; at < 5; at++) replies[at]!();
   expect(idsOf(admitted)).toEqual(['first-0', 'a', 'd', 'b', 'c']);
 });
 
@@ -117,11 +117,11 @@ test('one user can fill the verification queue, but a second user still gets an 
 });
 
 test('a request that has already ended is not admitted', () => {
-  const { add, answers, admitted, unverified } = waiting();
+  const { add, replies, admitted, unverified } = waiting();
   add('one', 0, 'a');
   expect(unverified.takeAll()).toHaveLength(1);
   expect(unverified.has('a')).toBe(false);
-  for (const respond of answers) respond();
+  for (const respond of replies) respond();
   expect(admitted).toEqual([]);
 });
 

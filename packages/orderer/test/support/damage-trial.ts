@@ -218,13 +218,13 @@ function expectNoFalseReply({ hashes, receipts }: Scenario, cluster: MemoryClust
   const blocks = numbers.map((number) => fetch(`${number}`));
   const submissions = [...receipts].map(([id, block]) => {
     const subject = subjects.submitTo(CHANNEL, VICTIM);
-    return { block, answer: cluster.request(subject, payloadOf(id), { 'Nats-Msg-Id': id }) };
+    return { block, reply: cluster.request(subject, payloadOf(id), { 'Nats-Msg-Id': id }) };
   });
-  const replies = [...blocks, ...submissions.map(({ answer }) => answer)];
+  const replies = [...blocks, ...submissions.map(({ reply }) => reply)];
   cluster.world.runUntil(() => replies.every(({ done }) => done), 30_000);
-  for (const { block, answer } of submissions) {
-    expect(answer.status).not.toBe(409);
-    if (answer.status === 200) expect(answer.json).toMatchObject({ block, duplicate: true });
+  for (const { block, reply } of submissions) {
+    expect(reply.status).not.toBe(409);
+    if (reply.status === 200) expect(reply.json).toMatchObject({ block, duplicate: true });
   }
   blocks.forEach(({ status, json }, at) => {
     expect(json?.error?.code).not.toBe('BLOCK_NOT_FOUND');

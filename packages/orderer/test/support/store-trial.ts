@@ -197,7 +197,7 @@ class Member {
     this.#store.repairChannelRecords((genesis) => {
       return { name: CHANNEL, channelId: orThrow(decodeBlock(crypto, genesis)).hash };
     });
-    this.#store.clearLeft();
+    this.#store.resumeDeletions();
     if (this.#store.channels().length > 0 && this.channel === null) {
       await written((done) => {
         const isRebuilt = this.#store.rebuildState(channelId, crypto, done);

@@ -13,7 +13,7 @@ import {
 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import type { Index, Term } from '@cairn/raft';
-import { AuthorSignatures, signaturesHere } from '../../src/blocks/author-signatures.ts';
+import { AuthorSignatures, inlineSignatures } from '../../src/blocks/author-signatures.ts';
 import { leafMarkIn } from '../../src/blocks/leaf-mark.ts';
 import { type LookupResult, locationIn } from '../../src/blocks/transaction-lookup.ts';
 import type { ChannelRecord } from '../../src/state/channel-record.ts';
@@ -75,7 +75,7 @@ export class SubmissionFixture {
       crypto: nodeCrypto,
       counters: newChannelCounters(),
       idSeed: 7,
-      authors: new AuthorSignatures(nodeCrypto, ZERO_HASH, signaturesHere(nodeCrypto).verify),
+      authors: new AuthorSignatures(nodeCrypto, ZERO_HASH, inlineSignatures(nodeCrypto).verify),
       leader: { name: 'orderer2' },
       transactions: {
         findAt: (bytes: Uint8Array, start: number, length: number) =>

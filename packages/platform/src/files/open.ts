@@ -119,7 +119,7 @@ function openWithFlags(path: string, flags: number, mode: number): number {
 }
 
 /** A container with a read-only root file system can usually still write to /dev/shm. */
-function makeStandIn(directory: string): string {
+function createStandInDirectory(directory: string): string {
   let cause: unknown;
   for (const parent of [tmpdir(), '/dev/shm']) {
     try {
@@ -160,7 +160,7 @@ export function openSafeFiles(directory: string, { names, mode }: NamedFiles) {
   if (!isRoot()) return unchanged;
   const paths = names.map((name) => resolveLinks(join(directory, name)));
   if (!needsPinning(resolveLinks(directory))) return unchanged;
-  const standIn = makeStandIn(directory);
+  const standIn = createStandInDirectory(directory);
   const descriptors: number[] = [];
   const close = (): void => {
     for (const descriptor of descriptors) closeSync(descriptor);

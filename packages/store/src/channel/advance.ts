@@ -27,13 +27,14 @@ export function advance(
 ): ChannelState {
   const hard = update.hard ?? before.hard;
   checkHardState(before.hard, hard);
-  let state = update.truncateFrom === 0 ? before : truncated(before, update.truncateFrom, numberAt);
+  let state =
+    update.truncateFrom === 0 ? before : applyTruncation(before, update.truncateFrom, numberAt);
   for (const { term, kind, block } of update.entries) {
     assert(term <= hard.term, "an entry's term is not beyond the current term");
     const isWhole = (kind === 'noop') === (block === null);
     assert(isWhole, 'every entry except a no-op must have a block');
   }
-  state = appended(state, hard, update);
+  state = applyAppend(state, hard, update);
   assert(hard.commit <= state.last, 'the commit index is within the log');
   if (update.index !== null) {
     const committed = newestCommitted(state, update.entries, numberAt);
@@ -50,7 +51,7 @@ function checkHardState(before: HardState, after: HardState): void {
   assert(after.commit >= before.commit, 'the commit index never decreases');
 }
 
-function truncated(state: ChannelState, from: Index, numberAt: NumberAt): ChannelState {
+function applyTruncation(state: ChannelState, from: Index, numberAt: NumberAt): ChannelState {
   assert(from > state.hard.commit, 'nothing at or below the commit index is truncated');
   assert(from >= state.first && from <= state.last + 1, 'a truncation begins within the log');
   return {
@@ -62,7 +63,11 @@ function truncated(state: ChannelState, from: Index, numberAt: NumberAt): Channe
   };
 }
 
-function appended(state: ChannelState, hard: HardState, { entries }: ChannelUpdate): ChannelState {
+function applyAppend(
+  state: ChannelState,
+  hard: HardState,
+  { entries }: ChannelUpdate,
+): ChannelState {
   let { last, newestNumber, terms, configBlocks } = state;
   for (const { index, term, kind, block } of entries) {
     const newestTerm = terms.at(-1)!.term;

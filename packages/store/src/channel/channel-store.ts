@@ -20,12 +20,17 @@ import { HASH_BYTES, utf8 } from '@cairn/ledger';
 import type { Index } from '@cairn/raft';
 import { type Disk, type DiskOperation, remove } from '../disk.ts';
 import { assert, blockPruned, damagedRecord, StoreError } from '../errors.ts';
-import { numberedKey, soleKey, TABLES } from '../format/keys.ts';
-import { neededBlock, neededLogRecord, neededNumber, readFork } from '../format/reading.ts';
+import { numberedKey, singletonKey, TABLES } from '../format/keys.ts';
 import {
+  readFork,
+  requireBlock,
+  requireLogRecord,
+  requireNumberRecord,
+} from '../format/reading.ts';
+import {
+  CODECS,
   FORMAT_VERSION_CUT,
   FORMAT_VERSION_RUNS,
-  FORMS,
   type KeptRecord,
   type LogRecord,
   open as openRecord,
@@ -58,10 +63,15 @@ import type {
 import { advance } from './advance.ts';
 import { configBlockFrom, entryFrom, indexOfNumber, numberOfIndex } from './log-places.ts';
 import { operationsFor, putState, putsForBlock, removedFrom } from './operations.ts';
-import { CUT_BLOCKS, nextCutAfter, operationsForRoots, TreeStore } from './stored-tree.ts';
+import {
+  nextPruneBoundary,
+  operationsForRoots,
+  PRUNE_BATCH_BLOCKS,
+  TreeStore,
+} from './stored-tree.ts';
 
 /** The number of blocks deleted per transaction. Deleting 256 would delay other writes by 10 ms. */
-const REMOVED_TOGETHER = 16;
+const DELETE_BATCH_BLOCKS = 16;
 
 /** Ports for read-only access to the channel of a stopped orderer. */
 export const NO_WRITES: ChannelPorts = {
@@ -139,16 +149,16 @@ export class StoredChannel implements ChannelPlace {
     this.#durable = durable;
     this.#ports = ports;
     this.tree = new TreeStore(disk, this);
-    const record = readIntact(disk, soleKey(place.slot, TABLES.kept), FORMS.kept);
+    const record = readIntact(disk, singletonKey(place.slot, TABLES.kept), CODECS.kept);
     const { end } = this.tree.old;
     // If the pruning record is damaged, derive the first unpruned block from the stored hashes of
     // pruned blocks. Any pruned records that were still awaiting deletion then stay on disk.
     this.#issuedKept = record ?? { kept: end, removed: end };
-    this.#keep(this.#issuedKept.kept);
+    this.#setKept(this.#issuedKept.kept);
     this.index = new IdIndex(disk, this, durable.legacyIndex, ports);
   }
 
-  #keep(kept: number): void {
+  #setKept(kept: number): void {
     this.kept = kept;
     this.firstEntry = indexOfNumber(this.#durable.terms, kept);
   }
@@ -175,9 +185,9 @@ export class StoredChannel implements ChannelPlace {
         if (entries.length > 0) break;
         throw blockPruned(this, number);
       }
-      if (number !== null) bytes += neededNumber(this.#disk, this, number).length;
+      if (number !== null) bytes += requireNumberRecord(this.#disk, this, number).length;
       if (entries.length > 0 && bytes > bytesMax) break;
-      const block = number === null ? null : neededBlock(this.#disk, this, number);
+      const block = number === null ? null : requireBlock(this.#disk, this, number);
       entries.push({ index, term, kind, number, block });
     }
     return entries;
@@ -196,7 +206,7 @@ export class StoredChannel implements ChannelPlace {
   block(number: number): Uint8Array | null {
     if (!this.#isReadable(number)) return null;
     if (this.isPruned(number)) throw blockPruned(this, number);
-    return neededBlock(this.#disk, this, number);
+    return requireBlock(this.#disk, this, number);
   }
 
   /** Returns a block's record without checking it. The caller must verify it against the chain. */
@@ -218,12 +228,12 @@ export class StoredChannel implements ChannelPlace {
    * first.
    */
   cut(done: () => void): void {
-    const next = this.kept + CUT_BLOCKS;
-    const root = this.tree.root(1, this.kept / CUT_BLOCKS);
+    const next = this.kept + PRUNE_BATCH_BLOCKS;
+    const root = this.tree.root(1, this.kept / PRUNE_BATCH_BLOCKS);
     const fork = this.forkedAt();
     const isIdle = this.#issuedKept.kept === this.kept;
     assert(isIdle, 'a prune must be durable before the next one begins');
-    const isOld = next + CUT_BLOCKS <= this.committed + 1;
+    const isOld = next + PRUNE_BATCH_BLOCKS <= this.committed + 1;
     assert(isOld, 'the latest 256 committed blocks must not be pruned');
     const isIndexed = next <= this.index.manifest.mark + 1;
     assert(isIndexed, 'blocks may be pruned only after their ids are indexed');
@@ -231,7 +241,7 @@ export class StoredChannel implements ChannelPlace {
     assert(fork === null || next <= fork, 'the blocks of a fork must be kept as evidence');
     const hashes = this.tree.hashes(this.kept, next).map((hash, at) => {
       const number = this.kept + at;
-      if (hash === null) neededNumber(this.#disk, this, number);
+      if (hash === null) requireNumberRecord(this.#disk, this, number);
       assert(hash !== null, 'blocks may be pruned only after all their hashes are stored');
       return { number, hash };
     });
@@ -243,7 +253,7 @@ export class StoredChannel implements ChannelPlace {
     const more = [...old.operations, ...this.#ports.requireFormat(format)];
     this.#writeKept({ ...this.#issuedKept, kept: next }, more, () => {
       old.written();
-      this.#keep(next);
+      this.#setKept(next);
       this.deletePruned();
       done();
     });
@@ -254,7 +264,7 @@ export class StoredChannel implements ChannelPlace {
     const { removed: from } = this.#issuedKept;
     if (this.#isRemoving || from === this.kept || !this.#ports.isCurrent(this)) return;
     this.#isRemoving = true;
-    const removed = from + REMOVED_TOGETHER;
+    const removed = from + DELETE_BATCH_BLOCKS;
     this.#writeKept({ ...this.#issuedKept, removed }, this.#removals(from, removed), () => {
       this.#isRemoving = false;
       this.deletePruned();
@@ -278,14 +288,14 @@ export class StoredChannel implements ChannelPlace {
 
   #writeKept(record: KeptRecord, more: readonly DiskOperation[], done: () => void): void {
     this.#issuedKept = record;
-    const operation = put(soleKey(this.slot, TABLES.kept), FORMS.kept, record);
+    const operation = put(singletonKey(this.slot, TABLES.kept), CODECS.kept, record);
     this.#disk.commit([...more, operation], done);
   }
 
   indexOfBlock(number: number): Index | null {
     if (!this.#isReadable(number)) return null;
     if (number < this.kept) return indexOfNumber(this.#durable.terms, number);
-    return neededNumber(this.#disk, this, number).index;
+    return requireNumberRecord(this.#disk, this, number).index;
   }
 
   /**
@@ -299,7 +309,7 @@ export class StoredChannel implements ChannelPlace {
 
   #entryAt(index: Index): LogRecord {
     if (index < this.firstEntry) return entryFrom(this.#durable, index);
-    return neededLogRecord(this.#disk, this, index);
+    return requireLogRecord(this.#disk, this, index);
   }
 
   /** Finds a transaction by its id, in the blocks up to `load().indexMark`. */
@@ -333,15 +343,15 @@ export class StoredChannel implements ChannelPlace {
    * archives, which clears or rewrites the record.
    */
   get missingInArchive(): number | null {
-    const key = soleKey(this.slot, TABLES.missingInArchive);
+    const key = singletonKey(this.slot, TABLES.missingInArchive);
     const record = this.#disk.get(key);
-    return record === undefined ? null : (openRecord(key, record, FORMS.missingInArchive) ?? 0);
+    return record === undefined ? null : (openRecord(key, record, CODECS.missingInArchive) ?? 0);
   }
 
   markMissingInArchive(number: number | null, done: () => void): void {
-    const key = soleKey(this.slot, TABLES.missingInArchive);
+    const key = singletonKey(this.slot, TABLES.missingInArchive);
     this.#disk.commit(
-      [number === null ? remove(key) : put(key, FORMS.missingInArchive, number)],
+      [number === null ? remove(key) : put(key, CODECS.missingInArchive, number)],
       done,
     );
   }
@@ -366,7 +376,7 @@ export class StoredChannel implements ChannelPlace {
 
   /** Durably records that this orderer's copy of the channel forks at this block number. */
   markForked(number: number, done: () => void): void {
-    this.#disk.commit([put(numberedKey(this.slot, TABLES.fork, 0), FORMS.fork, number)], done);
+    this.#disk.commit([put(numberedKey(this.slot, TABLES.fork, 0), CODECS.fork, number)], done);
   }
 
   /**
@@ -395,7 +405,7 @@ export class StoredChannel implements ChannelPlace {
       assert(index <= this.#durable.hard.commit, 'only a committed entry is repaired');
       if (index < this.firstEntry) return [];
       const key = numberedKey(this.slot, TABLES.log, index);
-      return put(key, FORMS.log, entryFrom(this.#durable, index));
+      return put(key, CODECS.log, entryFrom(this.#durable, index));
     });
     if (puts.length === 0) done();
     else this.#disk.commit(puts, done);
@@ -419,7 +429,7 @@ export class StoredChannel implements ChannelPlace {
       });
     }
     let number = resumeIn(blocks, from);
-    for (; number < this.kept; number = nextCutAfter(number)) yield* this.#scrubPruned(number);
+    for (; number < this.kept; number = nextPruneBoundary(number)) yield* this.#scrubPruned(number);
     for (; number <= committed; number += 1) yield this.#scrubBlock(number);
     for (const sweep = this.tree.sweep(); ; ) {
       const step = stepOf({ part: blocks, number: committed }, () => sweep.next().value ?? 0);
@@ -432,7 +442,7 @@ export class StoredChannel implements ChannelPlace {
   *#scrubPruned(first: number): Generator<ScrubStep, void> {
     let hashes: (Uint8Array | null)[] = [];
     yield stepOf({ part: SCRUB_PARTS.blocks, number: first }, () => {
-      hashes = this.tree.hashes(first, nextCutAfter(first));
+      hashes = this.tree.hashes(first, nextPruneBoundary(first));
       return hashes.length * HASH_BYTES;
     });
     for (let at = 0; at < hashes.length; at += 1) {
@@ -448,7 +458,7 @@ export class StoredChannel implements ChannelPlace {
   checkBlock(number: number): number {
     const [hash] = number < this.kept ? this.tree.hashes(number, number + 1) : [];
     if (hash === null) throw damagedRecord(this, 'block', number, 'missing');
-    return this.isPruned(number) ? 0 : neededBlock(this.#disk, this, number).length;
+    return this.isPruned(number) ? 0 : requireBlock(this.#disk, this, number).length;
   }
 
   /** The number of the latest committed block on disk. */

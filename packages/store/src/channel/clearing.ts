@@ -3,15 +3,15 @@
  */
 import { readU64, writeU64 } from '@cairn/ledger';
 import { type Disk, type DiskOperation, remove } from '../disk.ts';
-import { REST_AT, slotRange, TABLES } from '../format/keys.ts';
+import { KEY_SUFFIX_OFFSET, slotRange, TABLES } from '../format/keys.ts';
 
-const NUMBERS = 256;
+const BATCH_NUMBERS = 256;
 /**
  * Deleting a large value reads it from disk and delays other writes, so batches are limited by
  * size.
  */
 const BATCH_BYTES = 4 * 1024 * 1024;
-const RECORDS = 64;
+const BATCH_RECORDS = 64;
 
 /** Returns the next batch of deletions, which is empty once the channel has no records left. */
 export function removalsIn(disk: Disk, slot: number): DiskOperation[] {
@@ -19,23 +19,23 @@ export function removalsIn(disk: Disk, slot: number): DiskOperation[] {
   const [first] = disk.range({ from: start, to, limit: 1 });
   if (first === undefined) return [];
   const { key: from, value } = first;
-  const count = Math.min(NUMBERS, Math.ceil(BATCH_BYTES / Math.max(1, value.length)));
-  const table = from[REST_AT - 1]!;
+  const count = Math.min(BATCH_NUMBERS, Math.ceil(BATCH_BYTES / Math.max(1, value.length)));
+  const table = from[KEY_SUFFIX_OFFSET - 1]!;
   // A damaged key can have any length and number.
   const isNumbered =
     table !== TABLES.legacyIndex &&
-    from.length === REST_AT + 8 &&
-    Number.isSafeInteger(readU64(from, REST_AT) + count);
+    from.length === KEY_SUFFIX_OFFSET + 8 &&
+    Number.isSafeInteger(readU64(from, KEY_SUFFIX_OFFSET) + count);
   // Compute the keys of numbered records instead of listing them, because a range scan would also
   // read the blocks.
   const keys = isNumbered
-    ? Array.from({ length: count }, (_, at) => keyBehind(from, at))
-    : disk.range({ from, to, limit: Math.min(count, RECORDS) }).map(({ key }) => key);
+    ? Array.from({ length: count }, (_, at) => advanceKey(from, at))
+    : disk.range({ from, to, limit: Math.min(count, BATCH_RECORDS) }).map(({ key }) => key);
   return keys.map(remove);
 }
 
-function keyBehind(first: Uint8Array, by: number): Uint8Array {
+function advanceKey(first: Uint8Array, by: number): Uint8Array {
   const key = Uint8Array.from(first);
-  writeU64(key, REST_AT, readU64(first, REST_AT) + by);
+  writeU64(key, KEY_SUFFIX_OFFSET, readU64(first, KEY_SUFFIX_OFFSET) + by);
   return key;
 }

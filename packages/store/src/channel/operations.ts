@@ -8,8 +8,8 @@
 
 import type { Index } from '@cairn/raft';
 import { type DiskOperation, remove } from '../disk.ts';
-import { numberedKey, soleKey, TABLES } from '../format/keys.ts';
-import { blockChecksum, FORMS, put } from '../format/records.ts';
+import { numberedKey, singletonKey, TABLES } from '../format/keys.ts';
+import { blockChecksum, CODECS, put } from '../format/records.ts';
 import type { ChannelState, ChannelUpdate, StoredBlock } from '../types.ts';
 
 /**
@@ -28,13 +28,13 @@ export function operationsFor(
   for (const { index, term, kind, block } of update.entries) {
     newestNumber = block?.number ?? newestNumber;
     const key = numberedKey(slot, TABLES.log, index);
-    operations.push(put(key, FORMS.log, { term, kind, newestNumber }));
+    operations.push(put(key, CODECS.log, { term, kind, newestNumber }));
     if (block === null) continue;
     operations.push(...putsForBlock(slot, block, index));
     if (kind === 'config') operations.push(putConfigBlock(slot, block.number, index));
   }
   if (after.terms !== before?.terms) {
-    operations.push(put(soleKey(slot, TABLES.terms), FORMS.terms, after.terms));
+    operations.push(put(singletonKey(slot, TABLES.terms), CODECS.terms, after.terms));
   }
   operations.push(putState(slot, after));
   return operations;
@@ -44,7 +44,7 @@ export function putState(slot: number, state: ChannelState): DiskOperation {
   const { hard, first, last, newestNumber, legacyIndex } = state;
   const [termCount, configCount] = [state.terms.length, state.configBlocks.length];
   const record = { hard, first, last, newestNumber, legacyIndex, termCount, configCount };
-  return put(soleKey(slot, TABLES.state), FORMS.state, record);
+  return put(singletonKey(slot, TABLES.state), CODECS.state, record);
 }
 
 /** Returns the first log index that the update removes, or `last + 1` if it removes none. */
@@ -77,7 +77,7 @@ function removalsFor(
 }
 
 export const putConfigBlock = (slot: number, number: number, index: Index): DiskOperation =>
-  put(numberedKey(slot, TABLES.configBlock, number), FORMS.configBlock, index);
+  put(numberedKey(slot, TABLES.configBlock, number), CODECS.configBlock, index);
 
 export function putsForBlock(slot: number, block: StoredBlock, index: Index): DiskOperation[] {
   const { number, bytes, hash } = block;
@@ -85,7 +85,7 @@ export function putsForBlock(slot: number, block: StoredBlock, index: Index): Di
   const checksum = blockChecksum(blockKey, bytes);
   const record = { index, length: bytes.length, checksum, hash: hash ?? null };
   return [
-    put(numberedKey(slot, TABLES.number, number), FORMS.number, record),
+    put(numberedKey(slot, TABLES.number, number), CODECS.number, record),
     { type: 'put', key: blockKey, value: bytes },
   ];
 }

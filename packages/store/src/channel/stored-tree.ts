@@ -9,15 +9,15 @@ import { type Disk, type DiskOperation, remove } from '../disk.ts';
 import { assert } from '../errors.ts';
 import {
   blocksUpTo,
+  KEY_SUFFIX_OFFSET,
   numberedKey,
-  REST_AT,
   SUBTREE_WIDTH,
   subtreeKey,
   TABLES,
   tableRange,
 } from '../format/keys.ts';
-import { allIn, lastIntactKey, recordsIn } from '../format/reading.ts';
-import { FORMS, hashesBetween, hasValidChecksum, put, readIntact } from '../format/records.ts';
+import { lastIntactKey, readAllIn, recordsIn } from '../format/reading.ts';
+import { CODECS, hashesBetween, hasValidChecksum, put, readIntact } from '../format/records.ts';
 import type { ChannelPlace, HashAt, SubtreeRoot, TreePart } from '../types.ts';
 
 export interface TreeChannel extends ChannelPlace {
@@ -34,12 +34,12 @@ export class TreeStore {
   readonly #disk: Disk;
   readonly #channel: TreeChannel;
   /** The hashes of the blocks below `kept`. */
-  readonly old: OldHashes;
+  readonly old: PrunedHashes;
 
   constructor(disk: Disk, channel: TreeChannel) {
     this.#disk = disk;
     this.#channel = channel;
-    this.old = new OldHashes(disk, channel.slot);
+    this.old = new PrunedHashes(disk, channel.slot);
   }
 
   get committed(): number {
@@ -69,7 +69,7 @@ export class TreeStore {
   #hashOf(number: number): Uint8Array | null {
     if (number === 0) return this.#channel.channelId;
     const key = numberedKey(this.#channel.slot, TABLES.number, number);
-    return readIntact(this.#disk, key, FORMS.number)?.hash ?? null;
+    return readIntact(this.#disk, key, CODECS.number)?.hash ?? null;
   }
 
   /** Returns whether the hashes of two blocks are in the same record of pruned hashes. */
@@ -79,7 +79,7 @@ export class TreeStore {
 
   /** Returns the root of `256 ** level` blocks, or null if its record is missing or damaged. */
   root(level: number, index: number): Uint8Array | null {
-    return readIntact(this.#disk, subtreeKey(this.#channel.slot, level, index), FORMS.subtree);
+    return readIntact(this.#disk, subtreeKey(this.#channel.slot, level, index), CODECS.subtree);
   }
 
   /** Writes missing or incorrect tree records for committed blocks. */
@@ -92,9 +92,9 @@ export class TreeStore {
       assert(each.number <= committed, 'hashes may be stored only for committed blocks');
       if (isOld(each)) return [];
       const key = numberedKey(slot, TABLES.number, each.number);
-      const record = readIntact(this.#disk, key, FORMS.number);
+      const record = readIntact(this.#disk, key, CODECS.number);
       // A damaged record is rewritten when its block is repaired.
-      return record === null ? [] : [put(key, FORMS.number, { ...record, hash: each.hash })];
+      return record === null ? [] : [put(key, CODECS.number, { ...record, hash: each.hash })];
     });
     const operations = [...old.operations, ...numbers];
     this.#disk.commit([...operations, ...operationsForRoots(slot, roots, committed)], () => {
@@ -118,20 +118,20 @@ export class TreeStore {
 
   handovers(): readonly number[] {
     const range = tableRange(this.#channel.slot, TABLES.handover);
-    return allIn(this.#disk, range)
+    return readAllIn(this.#disk, range)
       .filter(({ key, value }) => hasValidChecksum(key, value))
-      .map(({ key }) => readU64(key, REST_AT));
+      .map(({ key }) => readU64(key, KEY_SUFFIX_OFFSET));
   }
 
   handover(block: number): Uint8Array | null {
     const key = numberedKey(this.#channel.slot, TABLES.handover, block);
-    return readIntact(this.#disk, key, FORMS.handover);
+    return readIntact(this.#disk, key, CODECS.handover);
   }
 
   keepHandover(block: number, text: Uint8Array, done: () => void): void {
     assert(block <= this.committed, 'a handover must belong to a committed block');
     const key = numberedKey(this.#channel.slot, TABLES.handover, block);
-    this.#disk.commit([put(key, FORMS.handover, text)], done);
+    this.#disk.commit([put(key, CODECS.handover, text)], done);
   }
 }
 
@@ -144,7 +144,7 @@ export function operationsForRoots(
   return roots.map(({ level, index, root }) => {
     const end = (index + 1) * SUBTREE_WIDTH ** level;
     assert(end <= committed + 1, 'a stored subtree may cover only committed blocks');
-    return put(subtreeKey(slot, level, index), FORMS.subtree, root);
+    return put(subtreeKey(slot, level, index), CODECS.subtree, root);
   });
 }
 
@@ -154,9 +154,10 @@ export function operationsForRoots(
  * With its checksum and LMDB's page header, a record of 255 hashes fills two pages. One more hash
  * would need a third page, so the first hash has a small record of its own.
  */
-export const CUT_BLOCKS = 256;
+export const PRUNE_BATCH_BLOCKS = 256;
 /** Returns the first block of the next group of blocks that are pruned together. */
-export const nextCutAfter = (number: number): number => number - (number % CUT_BLOCKS) + CUT_BLOCKS;
+export const nextPruneBoundary = (number: number): number =>
+  number - (number % PRUNE_BATCH_BLOCKS) + PRUNE_BATCH_BLOCKS;
 /** The placeholder for a hash that was lost with a damaged record. */
 const NONE = new Uint8Array(HASH_BYTES);
 
@@ -168,13 +169,13 @@ interface Part {
 }
 
 function partOf(number: number): Part {
-  const cut = Math.floor(number / CUT_BLOCKS);
-  const first = cut * CUT_BLOCKS;
+  const cut = Math.floor(number / PRUNE_BATCH_BLOCKS);
+  const first = cut * PRUNE_BATCH_BLOCKS;
   if (number === first) return { record: 2 * cut, first, end: first + 1 };
-  return { record: 2 * cut + 1, first: first + 1, end: first + CUT_BLOCKS };
+  return { record: 2 * cut + 1, first: first + 1, end: first + PRUNE_BATCH_BLOCKS };
 }
 
-class OldHashes {
+class PrunedHashes {
   readonly #disk: Disk;
   readonly #slot: number;
   /**
@@ -191,7 +192,9 @@ class OldHashes {
   /** The first block whose hash is not in this table. */
   get end(): number {
     const last = lastIntactKey(this.#disk, this.#slot, TABLES.hashes);
-    return last === null ? 0 : (Math.floor(readU64(last, REST_AT) / 2) + 1) * CUT_BLOCKS;
+    return last === null
+      ? 0
+      : (Math.floor(readU64(last, KEY_SUFFIX_OFFSET) / 2) + 1) * PRUNE_BATCH_BLOCKS;
   }
 
   /**
@@ -225,7 +228,7 @@ class OldHashes {
     for (const [record, hashes] of changed) this.#writing.set(record, hashes);
     return {
       operations: [...changed].map(([record, hashes]) =>
-        put(numberedKey(this.#slot, TABLES.hashes, record), FORMS.hashes, hashes),
+        put(numberedKey(this.#slot, TABLES.hashes, record), CODECS.hashes, hashes),
       ),
       written: () => {
         for (const [record, hashes] of changed) {

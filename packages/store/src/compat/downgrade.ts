@@ -18,7 +18,7 @@ import { NO_WRITES, StoredChannel } from '../channel/channel-store.ts';
 import { putState } from '../channel/operations.ts';
 import { type Disk, type DiskOperation, remove } from '../disk.ts';
 import { StoreError } from '../errors.ts';
-import { neededStoreRecord, putStore, readCatalog } from '../format/catalog.ts';
+import { putStore, readCatalog, requireStoreRecord } from '../format/catalog.ts';
 import { legacyIndexKey, TABLES } from '../format/keys.ts';
 import { readChannelState } from '../format/reading.ts';
 import { FORMAT_VERSION, FORMAT_VERSION_CUT, FORMAT_VERSION_RUNS } from '../format/records.ts';
@@ -107,7 +107,7 @@ export function* downgradeSteps(
   spill = memorySpill(),
 ): Generator<DowngradeStep, void> {
   if (isFirstFormat(disk)) return;
-  const store = neededStoreRecord(disk);
+  const store = requireStoreRecord(disk);
   const { places, unreadable } = readCatalog(disk, store);
   if (unreadable[0] !== undefined) throw unreadable[0];
   const channels = places.map((place) => {

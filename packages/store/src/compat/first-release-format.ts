@@ -18,13 +18,20 @@
 import { HASH_BYTES } from '@cairn/ledger';
 import { type Disk, type DiskOperation, remove } from '../disk.ts';
 import { assert, StoreError } from '../errors.ts';
-import { channelKey, formerKey, soleKey, storeKey, TABLES, tableRange } from '../format/keys.ts';
-import { allIn } from '../format/reading.ts';
+import {
+  channelKey,
+  formerKey,
+  singletonKey,
+  storeKey,
+  TABLES,
+  tableRange,
+} from '../format/keys.ts';
+import { readAllIn } from '../format/reading.ts';
 import {
   bytes,
+  CODECS,
+  type Codec,
   FORMAT_VERSION,
-  FORMS,
-  type Form,
   fields,
   put,
   readIntact,
@@ -71,23 +78,23 @@ export interface DirectoryNumbers {
 export function migrationOf(disk: Disk, { known, fresh }: DirectoryNumbers): DiskOperation[] {
   const { channelCount } = readIntact(disk, storeKey(), firstStore)!;
   const operations: DiskOperation[] = [];
-  const replace = <T>(key: Uint8Array, form: Form<T>, value: T): void => {
+  const replace = <T>(key: Uint8Array, form: Codec<T>, value: T): void => {
     const former = { type: 'put', key: formerKey(key), value: disk.get(key)! } as const;
     operations.push(former, put(key, form, value));
   };
   const store = { formatVersion: FORMAT_VERSION, directory: known, channelCount, starts: 0 };
-  replace(storeKey(), FORMS.store, store);
+  replace(storeKey(), CODECS.store, store);
   for (let slot = 0; slot < channelCount; slot += 1) {
-    const stateKey = soleKey(slot, TABLES.state);
+    const stateKey = singletonKey(slot, TABLES.state);
     const state = stateAt(disk, stateKey);
-    if (state !== null) replace(stateKey, FORMS.state, state);
+    if (state !== null) replace(stateKey, CODECS.state, state);
     const key = channelKey(slot);
     const channel = readIntact(disk, key, firstChannel);
     if (channel !== null) {
       const directory = state?.last === GENESIS_INDEX ? fresh : known;
-      replace(key, FORMS.channel, { ...channel, directory, isLeft: false });
+      replace(key, CODECS.channel, { ...channel, directory, isLeft: false });
     }
-    for (const { key, value } of allIn(disk, tableRange(slot, MEMBER_DIRECTORIES))) {
+    for (const { key, value } of readAllIn(disk, tableRange(slot, MEMBER_DIRECTORIES))) {
       operations.push({ type: 'put', key: formerKey(key), value }, remove(key));
     }
   }

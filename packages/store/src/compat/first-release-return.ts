@@ -15,12 +15,12 @@ import {
   formerKey,
   formerRange,
   numberedKey,
-  soleKey,
+  singletonKey,
   storeKey,
   TABLES,
   tableRange,
 } from '../format/keys.ts';
-import { allIn, readChannelState, removalsOf } from '../format/reading.ts';
+import { readAllIn, readChannelState, removalsOf } from '../format/reading.ts';
 import { FORMAT_VERSION, FORMAT_VERSION_RUNS, hasValidChecksum, put } from '../format/records.ts';
 import { changeData } from '../lmdb/lmdb-disk.ts';
 import type { ChannelPlace } from '../types.ts';
@@ -37,7 +37,7 @@ export const returnToFirstRelease = (directory: string): Promise<void> =>
 
 function rollbackOperations(disk: Disk): DiskOperation[] {
   const store = readStoreRecord(disk);
-  const savedRecords = allIn(disk, formerRange());
+  const savedRecords = readAllIn(disk, formerRange());
   if (store === null || savedRecords.length === 0) {
     throw rollbackError('it was not written by that release');
   }
@@ -78,7 +78,7 @@ function channelRollbackOperations(disk: Disk, place: ChannelPlace): DiskOperati
   const first = { ...state, termCount, configCount, ...snapshot };
   const tables = [TABLES.fork, TABLES.subtree, TABLES.handover];
   const removals = tables.flatMap((table) => removalsOf(disk, tableRange(place.slot, table)));
-  return [put(soleKey(place.slot, TABLES.state), firstState, first), ...removals];
+  return [put(singletonKey(place.slot, TABLES.state), firstState, first), ...removals];
 }
 
 const rollbackError = (why: string): StoreError =>

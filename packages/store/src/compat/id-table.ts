@@ -10,7 +10,7 @@
  */
 import { readAscii } from '@cairn/ledger';
 import type { Disk } from '../disk.ts';
-import { legacyIndexKey, REST_AT, TABLES, tableRange } from '../format/keys.ts';
+import { KEY_SUFFIX_OFFSET, legacyIndexKey, TABLES, tableRange } from '../format/keys.ts';
 import { CHECKSUM_BYTES, hasValidChecksum } from '../format/records.ts';
 import { damagedIndex, idOfRecord } from '../id-index/pages.ts';
 import type { ChannelPlace } from '../types.ts';
@@ -29,7 +29,7 @@ function pagesFrom(disk: Disk, channel: ChannelPlace, id: string, limit: number)
     if (!hasValidChecksum(key, value)) throw damagedIndex(channel, 'checksum');
     return {
       lower: idOfRecord(value, 0),
-      greatest: readAscii(key, REST_AT, key.length - REST_AT),
+      greatest: readAscii(key, KEY_SUFFIX_OFFSET, key.length - KEY_SUFFIX_OFFSET),
       records: value.subarray(1 + value[0]! + 2, -CHECKSUM_BYTES),
     };
   });

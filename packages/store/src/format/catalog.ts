@@ -5,11 +5,11 @@ import type { Disk, DiskOperation } from '../disk.ts';
 import { DAMAGE_REMEDY, StoreError, storeMissing } from '../errors.ts';
 import type { ChannelPlace } from '../types.ts';
 import { channelKey, slotRange, storeKey } from './keys.ts';
-import { allIn, hasRecords } from './reading.ts';
+import { hasRecords, readAllIn } from './reading.ts';
 import {
+  CODECS,
   FORMAT_VERSION,
   FORMAT_VERSION_RUNS,
-  FORMS,
   open,
   put,
   readIntact,
@@ -17,10 +17,10 @@ import {
   u32,
 } from './records.ts';
 
-export const putStore = (record: StoreRecord) => put(storeKey(), FORMS.store, record);
+export const putStore = (record: StoreRecord) => put(storeKey(), CODECS.store, record);
 
 export const putChannel = (place: ChannelPlace, isLeft: boolean): DiskOperation =>
-  put(channelKey(place.slot), FORMS.channel, { ...place, isLeft });
+  put(channelKey(place.slot), CODECS.channel, { ...place, isLeft });
 
 /**
  * Returns the writes that give the store a new identity (directory number), so that its earlier
@@ -28,7 +28,7 @@ export const putChannel = (place: ChannelPlace, isLeft: boolean): DiskOperation 
  */
 export function renumberedStore(disk: Disk, directory: number): readonly DiskOperation[] {
   if (isFirstFormat(disk)) return migrationOf(disk, { known: directory, fresh: directory });
-  const record = neededStoreRecord(disk);
+  const record = requireStoreRecord(disk);
   const { places } = readCatalog(disk, record);
   const channels = places.map((place) => putChannel({ ...place, directory }, false));
   return [putStore({ ...record, directory, starts: 0 }), ...channels];
@@ -40,7 +40,7 @@ export function renumberedStore(disk: Disk, directory: number): readonly DiskOpe
  */
 export function rebuiltStoreRecord(disk: Disk): DiskOperation[] {
   if (disk.get(storeKey()) !== undefined) return [];
-  const channels = allIn(disk, { from: channelKey(0), to: channelKey(0xffff_ffff) });
+  const channels = readAllIn(disk, { from: channelKey(0), to: channelKey(0xffff_ffff) });
   // In format 1, the length of the name follows the id. In later formats, that byte is 0.
   if (channels.length === 0 || channels.some(({ value }) => value[HASH_BYTES] !== 0)) return [];
   let channelCount = readU32(channels.at(-1)!.key, 1) + 1;
@@ -75,10 +75,10 @@ export function readStoreRecord(disk: Disk): StoreRecord | null {
         'Nothing was changed: run the version that wrote it.',
     );
   }
-  return open(key, bytes, FORMS.store);
+  return open(key, bytes, CODECS.store);
 }
 
-export function neededStoreRecord(disk: Disk): StoreRecord {
+export function requireStoreRecord(disk: Disk): StoreRecord {
   const record = readStoreRecord(disk);
   if (record === null) throw storeMissing();
   return record;
@@ -93,7 +93,7 @@ export interface Catalog {
 export function readCatalog(disk: Disk, { channelCount }: StoreRecord): Catalog {
   const found: Catalog = { places: [], left: [], unreadable: [] };
   for (let slot = 0; slot < channelCount; slot += 1) {
-    const record = readIntact(disk, channelKey(slot), FORMS.channel);
+    const record = readIntact(disk, channelKey(slot), CODECS.channel);
     if (record === null) {
       found.unreadable.push(damagedStore(`the record of channel number ${slot} is damaged`, slot));
       continue;

@@ -82,32 +82,39 @@ export const formerRange = () => startingWith(Uint8Array.of(FORMER));
 export const preparedRange = () => startingWith(Uint8Array.of(PREPARED));
 export const withdrawnRange = () => startingWith(Uint8Array.of(WITHDRAWN));
 export const tableRange = (slot: number, table: number) =>
-  startingWith(keyIn(slot, table, REST_AT));
+  startingWith(keyIn(slot, table, KEY_SUFFIX_OFFSET));
 
 /** Blocks and pre-migration copies are the only records that do not end with their own checksum. */
 export const hasOwnChecksum = (key: Uint8Array): boolean =>
-  key[0] !== FORMER && !(key[0] === RECORDS && key[REST_AT - 1] === TABLES.block);
+  key[0] !== FORMER && !(key[0] === RECORDS && key[KEY_SUFFIX_OFFSET - 1] === TABLES.block);
 
 export const preparedNameOf = (key: Uint8Array): string =>
   Buffer.from(key.subarray(1)).toString('latin1');
 
 /** Tables that hold a single record per channel. */
-type SoleName = 'missingInArchive' | 'indexManifest' | 'kept' | 'state' | 'terms' | 'unverified';
-type SoleTable = (typeof TABLES)[SoleName];
+type SingletonName =
+  | 'missingInArchive'
+  | 'indexManifest'
+  | 'kept'
+  | 'state'
+  | 'terms'
+  | 'unverified';
+type SingletonTable = (typeof TABLES)[SingletonName];
 
-export const soleKey = (slot: number, table: SoleTable): Uint8Array => keyIn(slot, table, REST_AT);
+export const singletonKey = (slot: number, table: SingletonTable): Uint8Array =>
+  keyIn(slot, table, KEY_SUFFIX_OFFSET);
 
 /** The offset of the number or id that follows the table in the key of a channel's record. */
-export const REST_AT = 6;
+export const KEY_SUFFIX_OFFSET = 6;
 
 /** Returns the key of a numbered record, such as a log entry (by index) or a block (by number). */
 export function numberedKey(
   slot: number,
-  table: Exclude<Table, SoleTable | (typeof TABLES)['legacyIndex']>,
+  table: Exclude<Table, SingletonTable | (typeof TABLES)['legacyIndex']>,
   number: number,
 ): Uint8Array {
-  const key = keyIn(slot, table, REST_AT + 8);
-  writeU64(key, REST_AT, number);
+  const key = keyIn(slot, table, KEY_SUFFIX_OFFSET + 8);
+  writeU64(key, KEY_SUFFIX_OFFSET, number);
   return key;
 }
 
@@ -128,24 +135,24 @@ export function subtreeKey(slot: number, level: number, index: number): Uint8Arr
 }
 
 export function subtreeOf(key: Uint8Array): { readonly level: number; readonly index: number } {
-  const number = readU64(key, REST_AT);
+  const number = readU64(key, KEY_SUFFIX_OFFSET);
   const level = (number % SUBTREE_LEVELS) + 1;
   const end = Math.floor(number / SUBTREE_LEVELS);
   return { level, index: end / SUBTREE_WIDTH ** (level - 1) - 1 };
 }
 
 export const blocksUpTo = (key: Uint8Array): number =>
-  Math.floor(readU64(key, REST_AT) / SUBTREE_LEVELS) * SUBTREE_WIDTH;
+  Math.floor(readU64(key, KEY_SUFFIX_OFFSET) / SUBTREE_LEVELS) * SUBTREE_WIDTH;
 
 export function legacyIndexKey(slot: number, id: string): Uint8Array {
-  const key = keyIn(slot, TABLES.legacyIndex, REST_AT + id.length);
-  key.write(id, REST_AT, 'latin1');
+  const key = keyIn(slot, TABLES.legacyIndex, KEY_SUFFIX_OFFSET + id.length);
+  key.write(id, KEY_SUFFIX_OFFSET, 'latin1');
   return key;
 }
 
 export const slotRange = (slot: number): { from: Uint8Array; to: Uint8Array } => ({
-  from: keyIn(slot, 0, REST_AT),
-  to: keyIn(slot, 0xff, REST_AT),
+  from: keyIn(slot, 0, KEY_SUFFIX_OFFSET),
+  to: keyIn(slot, 0xff, KEY_SUFFIX_OFFSET),
 });
 
 function keyIn(slot: number, table: number, length: number): Buffer {

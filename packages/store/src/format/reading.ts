@@ -1,6 +1,6 @@
 /**
- * Reads and verifies records. The `needed` functions read records that must exist, and report a
- * missing record as damage.
+ * Reads and verifies records. The `requireRecord` functions read records that must exist, and
+ * report a missing record as damage.
  */
 
 import { readU64 } from '@cairn/ledger';
@@ -8,11 +8,18 @@ import type { Index } from '@cairn/raft';
 import { type Disk, type DiskOperation, type DiskRange, type DiskRecord, remove } from '../disk.ts';
 import { damagedRecord } from '../errors.ts';
 import type { ChannelPlace, ChannelState, ConfigBlockPlace } from '../types.ts';
-import { numberedKey, REST_AT, soleKey, TABLES, type Table, tableRange } from './keys.ts';
+import {
+  KEY_SUFFIX_OFFSET,
+  numberedKey,
+  singletonKey,
+  TABLES,
+  type Table,
+  tableRange,
+} from './keys.ts';
 import {
   blockChecksum,
-  FORMS,
-  type Form,
+  CODECS,
+  type Codec,
   hasValidChecksum,
   type LogRecord,
   type NumberRecord,
@@ -20,11 +27,11 @@ import {
   readIntact,
 } from './records.ts';
 
-function needed<T>(
+function requireRecord<T>(
   disk: Disk,
   place: ChannelPlace,
   key: Uint8Array,
-  form: Form<T>,
+  form: Codec<T>,
   record: string,
   number: number | null = null,
 ): T {
@@ -34,16 +41,23 @@ function needed<T>(
   throw damagedRecord(place, record, number, bytes === undefined ? 'missing' : 'checksum');
 }
 
-export const neededLogRecord = (disk: Disk, place: ChannelPlace, index: Index): LogRecord =>
-  needed(disk, place, numberedKey(place.slot, TABLES.log, index), FORMS.log, 'entry', index);
+export const requireLogRecord = (disk: Disk, place: ChannelPlace, index: Index): LogRecord =>
+  requireRecord(
+    disk,
+    place,
+    numberedKey(place.slot, TABLES.log, index),
+    CODECS.log,
+    'entry',
+    index,
+  );
 
-export function neededNumber(disk: Disk, place: ChannelPlace, number: number): NumberRecord {
+export function requireNumberRecord(disk: Disk, place: ChannelPlace, number: number): NumberRecord {
   const key = numberedKey(place.slot, TABLES.number, number);
-  return needed(disk, place, key, FORMS.number, 'block', number);
+  return requireRecord(disk, place, key, CODECS.number, 'block', number);
 }
 
-export function neededBlock(disk: Disk, place: ChannelPlace, number: number): Uint8Array {
-  const record = neededNumber(disk, place, number);
+export function requireBlock(disk: Disk, place: ChannelPlace, number: number): Uint8Array {
+  const record = requireNumberRecord(disk, place, number);
   const key = numberedKey(place.slot, TABLES.block, number);
   const bytes = disk.get(key);
   if (bytes === undefined) throw damagedRecord(place, 'block', number, 'missing');
@@ -56,9 +70,9 @@ export function neededBlock(disk: Disk, place: ChannelPlace, number: number): Ui
 /** Reads the state needed at startup. This takes only a few records, however long the log is. */
 export function readChannelState(disk: Disk, place: ChannelPlace): ChannelState {
   const { slot } = place;
-  const state = needed(disk, place, soleKey(slot, TABLES.state), FORMS.state, 'state');
+  const state = requireRecord(disk, place, singletonKey(slot, TABLES.state), CODECS.state, 'state');
   const { termCount, configCount, ...core } = state;
-  const terms = needed(disk, place, soleKey(slot, TABLES.terms), FORMS.terms, 'terms');
+  const terms = requireRecord(disk, place, singletonKey(slot, TABLES.terms), CODECS.terms, 'terms');
   const configBlocks = readConfigBlocks(disk, place);
   if (terms.length !== termCount) throw damagedRecord(place, 'terms', null, 'contradiction');
   if (configBlocks.length !== configCount) {
@@ -66,10 +80,10 @@ export function readChannelState(disk: Disk, place: ChannelPlace): ChannelState 
   }
   // If an entry exists beyond the last index in the state record, that record is outdated, and the
   // vote in it might be outdated too.
-  if (readIntact(disk, numberedKey(slot, TABLES.log, core.last + 1), FORMS.log) !== null) {
+  if (readIntact(disk, numberedKey(slot, TABLES.log, core.last + 1), CODECS.log) !== null) {
     throw damagedRecord(place, 'state', null, 'contradiction');
   }
-  const newest = neededLogRecord(disk, place, core.last);
+  const newest = requireLogRecord(disk, place, core.last);
   if (newest.term !== terms.at(-1)?.term || newest.newestNumber !== core.newestNumber) {
     throw damagedRecord(place, 'entry', core.last, 'contradiction');
   }
@@ -77,23 +91,23 @@ export function readChannelState(disk: Disk, place: ChannelPlace): ChannelState 
 }
 
 function readConfigBlocks(disk: Disk, place: ChannelPlace): ConfigBlockPlace[] {
-  return allIn(disk, tableRange(place.slot, TABLES.configBlock)).map(({ key, value }) => {
-    const index = open(key, value, FORMS.configBlock);
+  return readAllIn(disk, tableRange(place.slot, TABLES.configBlock)).map(({ key, value }) => {
+    const index = open(key, value, CODECS.configBlock);
     if (index === null) throw damagedRecord(place, 'list of config blocks', null, 'checksum');
-    return { number: readU64(key, REST_AT), index };
+    return { number: readU64(key, KEY_SUFFIX_OFFSET), index };
   });
 }
 
 type KeyRange = Pick<DiskRange, 'from' | 'to'>;
 
-export const allIn = (disk: Disk, range: KeyRange): DiskRecord[] =>
+export const readAllIn = (disk: Disk, range: KeyRange): DiskRecord[] =>
   disk.range({ ...range, limit: Number.MAX_SAFE_INTEGER });
 
 export const hasRecords = (disk: Disk, range: KeyRange): boolean =>
   disk.range({ ...range, limit: 1 }).length > 0;
 
 export const removalsOf = (disk: Disk, range: KeyRange): DiskOperation[] =>
-  allIn(disk, range).map(({ key }) => remove(key));
+  readAllIn(disk, range).map(({ key }) => remove(key));
 
 /** Returns the last key in a table whose record passes its checksum, which also covers the key. */
 export function lastIntactKey(disk: Disk, slot: number, table: Table): Uint8Array | null {
@@ -107,7 +121,7 @@ export function lastIntactKey(disk: Disk, slot: number, table: Table): Uint8Arra
 /** Returns the number of a table's last intact record, or -1 if there is none. */
 export function lastIntactNumber(disk: Disk, slot: number, table: Table): number {
   const key = lastIntactKey(disk, slot, table);
-  return key === null ? -1 : readU64(key, REST_AT);
+  return key === null ? -1 : readU64(key, KEY_SUFFIX_OFFSET);
 }
 
 /** Iterates over a table, reading `chunk` records at a time. The table may change between reads. */
@@ -128,4 +142,4 @@ export function* recordsIn(
 
 /** Returns the block number at which a channel forked, or null if no intact record exists. */
 export const readFork = (disk: Disk, slot: number): number | null =>
-  readIntact(disk, numberedKey(slot, TABLES.fork, 0), FORMS.fork);
+  readIntact(disk, numberedKey(slot, TABLES.fork, 0), CODECS.fork);

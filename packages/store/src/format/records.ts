@@ -6,7 +6,7 @@
  * length are kept in a separate *number record*, keyed by block number. Bytes are decoded only
  * after they have been verified.
  *
- * A `Form` is a codec: it defines how one type of value is written and read.
+ * A `Codec` is a codec: it defines how one type of value is written and read.
  */
 
 import { crc32 } from 'node:zlib';
@@ -20,9 +20,9 @@ import type {
   ChannelToCreate,
   GrowthRecord,
   HourBytes,
-  LeftGrowth,
   LegacyIndex,
   PeerStart,
+  PrunedGrowth,
 } from '../types.ts';
 
 /** The format of a new store. */
@@ -36,9 +36,9 @@ export const FORMAT_VERSION_CUT = 4;
 export const FORMAT_VERSION_RUNS = 5;
 
 /** The CRC-32 residue: the checksum of any data followed by its own checksum is this constant. */
-export const CHECKED = 0x2144df1c;
+export const CRC32_RESIDUE = 0x2144df1c;
 
-const HIGH = 0x1_0000_0000;
+const TWO_POW_32 = 0x1_0000_0000;
 /**
  * Reads the output of `ByteWriter` after its checksum has been verified. It reads byte by byte,
  * because accessing a small array's `buffer` makes the engine relocate the array, which costs more
@@ -67,7 +67,7 @@ export class RecordReader {
   }
 
   u64(): number {
-    const value = this.u32() * HIGH + this.u32();
+    const value = this.u32() * TWO_POW_32 + this.u32();
     assert(Number.isSafeInteger(value), 'a stored integer is a safe integer');
     return value;
   }
@@ -94,15 +94,15 @@ export class RecordReader {
 export const LEAF_BYTES = 16;
 export const CHECKSUM_BYTES = 4;
 
-export interface Form<T> {
+export interface Codec<T> {
   write(record: ByteWriter, value: T): void;
   read(payload: RecordReader): T;
 }
 
-type Decoder<T> = Pick<Form<T>, 'read'>;
+type Decoder<T> = Pick<Codec<T>, 'read'>;
 
 export const hasValidChecksum = (key: Uint8Array, record: Uint8Array): boolean =>
-  crc32(record, crc32(key)) === CHECKED;
+  crc32(record, crc32(key)) === CRC32_RESIDUE;
 
 /** Decodes a record. Returns null if the record is missing or does not match its checksum. */
 export function open<T>(
@@ -119,11 +119,11 @@ export function open<T>(
 export const readIntact = <T>(disk: Disk, key: Uint8Array, form: Decoder<T>): T | null =>
   open(key, disk.get(key), form);
 
-export function put<T>(key: Uint8Array, form: Form<T>, value: T): DiskOperation {
+export function put<T>(key: Uint8Array, form: Codec<T>, value: T): DiskOperation {
   const record = new ByteWriter();
   form.write(record, value);
   const checksum = crc32(record.finish(), crc32(key));
-  // The checksum must be little-endian for the whole record's checksum to equal `CHECKED`.
+  // The checksum must be little-endian for the whole record's checksum to equal `CRC32_RESIDUE`.
   for (let shift = 0; shift < 32; shift += 8) record.u8((checksum >>> shift) & 0xff);
   return { type: 'put', key, value: record.finish() };
 }
@@ -132,44 +132,44 @@ export function put<T>(key: Uint8Array, form: Form<T>, value: T): DiskOperation 
 export const blockChecksum = (key: Uint8Array, bytes: Uint8Array): number =>
   crc32(bytes, crc32(key));
 
-export const u32: Form<number> = {
+export const u32: Codec<number> = {
   write: (record, value) => void record.u32(value),
   read: (payload) => payload.u32(),
 };
 
-export const u64 = <T extends number>(): Form<T> => ({
+export const u64 = <T extends number>(): Codec<T> => ({
   write: (record, value) => void record.u64(value),
   read: (payload) => payload.u64() as T,
 });
 
-export const bytes = (length: number): Form<Uint8Array> => ({
+export const bytes = (length: number): Codec<Uint8Array> => ({
   write: (record, value) => void record.put(value),
   read: (payload) => payload.bytes(length),
 });
 
 /** Up to 255 ASCII characters. */
-export const text: Form<string> = {
+export const text: Codec<string> = {
   write: (record, value) => void record.u8(value.length).ascii(value),
   read: (payload) => payload.text(payload.u8()),
 };
 
 /** A block number, or -1 for none. */
-export const blockMark: Form<number> = {
+export const blockMark: Codec<number> = {
   write: (record, mark) => void record.u64(mark + 1),
   read: (payload) => payload.u64() - 1,
 };
 
-export const optionalId: Form<string | null> = {
+export const optionalId: Codec<string | null> = {
   write: (record, id) => text.write(record, id ?? ''),
   read: (payload) => text.read(payload) || null,
 };
 
-const sized: Form<Uint8Array> = {
+const lengthPrefixed: Codec<Uint8Array> = {
   write: (record, value) => void record.u32(value.length).put(value),
   read: (payload) => payload.bytes(payload.u32()),
 };
 
-export const list = <Item>(item: Form<Item>): Form<readonly Item[]> => ({
+export const list = <Item>(item: Codec<Item>): Codec<readonly Item[]> => ({
   write(record, items) {
     record.u32(items.length);
     for (const each of items) item.write(record, each);
@@ -177,15 +177,15 @@ export const list = <Item>(item: Form<Item>): Form<readonly Item[]> => ({
   read: (payload) => Array.from({ length: payload.u32() }, () => item.read(payload)),
 });
 
-export const nullable = <T>(form: Form<T>): Form<T | null> => ({
+export const nullable = <T>(form: Codec<T>): Codec<T | null> => ({
   write: (record, value) => list(form).write(record, value === null ? [] : [value]),
   read: (payload) => list(form).read(payload)[0] ?? null,
 });
 
-type FieldForms<T> = { readonly [Name in keyof T]-?: Form<T[Name]> };
+type FieldCodecs<T> = { readonly [Name in keyof T]-?: Codec<T[Name]> };
 
 /** Encodes the fields of an object in sequence. */
-export function fields<T extends object>(forms: FieldForms<T>): Form<T> {
+export function fields<T extends object>(forms: FieldCodecs<T>): Codec<T> {
   const names = Object.keys(forms) as (keyof T)[];
   return {
     write(record, value) {
@@ -206,7 +206,7 @@ const peerStartList = list(
 );
 
 /** The keys are stored after the list, where older releases ignore them. */
-const peerStarts: Form<readonly PeerStart[]> = {
+const peerStarts: Codec<readonly PeerStart[]> = {
   write(record, starts) {
     peerStartList.write(record, starts);
     if (starts.every(({ key }) => key === null)) return;
@@ -234,12 +234,12 @@ interface ChannelRecord extends Omit<ChannelPlace, 'slot'> {
  * Marks a channel that the orderer has left. This byte precedes the name, at the position where the
  * name's length would otherwise be.
  */
-const LEFT = 0;
+const LEFT_CHANNEL_MARKER = 0;
 
-const channel: Form<ChannelRecord> = {
+const channel: Codec<ChannelRecord> = {
   write(record, { channelId, directory, name, isLeft, isReplaced }) {
     record.put(channelId).u64(directory);
-    if (isLeft) record.u8(LEFT);
+    if (isLeft) record.u8(LEFT_CHANNEL_MARKER);
     text.write(record, name);
     // Releases up to 0.7 ignore this trailing byte.
     if (isReplaced) record.u8(1);
@@ -247,7 +247,7 @@ const channel: Form<ChannelRecord> = {
   read(payload) {
     const [channelId, directory] = [payload.bytes(HASH_BYTES), payload.u64()];
     const length = payload.u8();
-    const isLeft = length === LEFT;
+    const isLeft = length === LEFT_CHANNEL_MARKER;
     const name = payload.text(isLeft ? payload.u8() : length);
     const isReplaced = payload.remaining > CHECKSUM_BYTES;
     return { channelId, directory, name, isLeft, ...(isReplaced && { isReplaced }) };
@@ -286,16 +286,16 @@ const hourBytes = list<HourBytes>({
   read: (payload) => [payload.u32(), payload.u64()],
 });
 
-const { write: writeGrowth, read: readGrowth } = fields<Omit<GrowthRecord, keyof LeftGrowth>>({
+const { write: writeGrowth, read: readGrowth } = fields<Omit<GrowthRecord, keyof PrunedGrowth>>({
   emptyBytes: u64(),
   blockBytes: u64(),
   sinceMs: u64(),
   hours: hourBytes,
 });
-const leftGrowth = fields<LeftGrowth>({ leftBytes: u64(), leftHours: hourBytes });
+const leftGrowth = fields<PrunedGrowth>({ leftBytes: u64(), leftHours: hourBytes });
 
 /** The pruning statistics come last, where releases without pruning ignore them. */
-const growth: Form<GrowthRecord> = {
+const growth: Codec<GrowthRecord> = {
   write(record, value) {
     writeGrowth(record, value);
     const { leftBytes = 0, leftHours = [] } = value;
@@ -308,7 +308,7 @@ const growth: Form<GrowthRecord> = {
   },
 };
 
-export const FORMS = {
+export const CODECS = {
   store: fields({
     /** Decoded separately first, because the layout of the other fields depends on it. */
     formatVersion: u32,
@@ -318,7 +318,10 @@ export const FORMS = {
   }),
   peerStarts,
   channel,
-  prepared: fields<Omit<ChannelToCreate, 'name'>>({ channelId: bytes(HASH_BYTES), genesis: sized }),
+  prepared: fields<Omit<ChannelToCreate, 'name'>>({
+    channelId: bytes(HASH_BYTES),
+    genesis: lengthPrefixed,
+  }),
   state: fields<StateRecord>({ ...stateStart, ...stateRest }),
   terms: list(fields<TermRun>({ first: u64(), term: u64() })),
   log: fields({
@@ -326,7 +329,7 @@ export const FORMS = {
     kind: {
       write: (record, kind) => void record.u8(KINDS.indexOf(kind)),
       read: (payload) => KINDS[payload.u8()]!,
-    } satisfies Form<EntryKind>,
+    } satisfies Codec<EntryKind>,
     /** The number of this entry's block or, for a no-op, of the preceding block. */
     newestNumber: u64(),
   }),
@@ -341,7 +344,7 @@ export const FORMS = {
       write: (record, hash) => void record.put(hash ?? new Uint8Array(0)),
       read: (payload) =>
         payload.remaining === HASH_BYTES + CHECKSUM_BYTES ? payload.bytes(HASH_BYTES) : null,
-    } satisfies Form<Uint8Array | null>,
+    } satisfies Codec<Uint8Array | null>,
   }),
   configBlock: u64<Index>(),
   /**
@@ -360,11 +363,11 @@ export const FORMS = {
   /** The block number at which the channel forked. */
   fork: u64(),
   subtree: bytes(HASH_BYTES),
-  handover: sized,
+  handover: lengthPrefixed,
   growth,
 } as const;
 
-/** Decodes only the items [from, to) of a record in the form `FORMS.hashes`. */
+/** Decodes only the items [from, to) of a record in the form `CODECS.hashes`. */
 export const hashesBetween = (from: number, to: number): Decoder<Uint8Array[]> => ({
   read(payload) {
     assert(to <= payload.u32(), 'a stored record must contain all of its hashes');
@@ -375,8 +378,8 @@ export const hashesBetween = (from: number, to: number): Decoder<Uint8Array[]> =
   },
 });
 
-type Value<Table extends keyof typeof FORMS> =
-  (typeof FORMS)[Table] extends Form<infer T> ? Readonly<T> : never;
+type Value<Table extends keyof typeof CODECS> =
+  (typeof CODECS)[Table] extends Codec<infer T> ? Readonly<T> : never;
 
 export type StoreRecord = Value<'store'>;
 export type LogRecord = Value<'log'>;

@@ -10,11 +10,17 @@
  */
 import { readU64 } from '@cairn/ledger';
 import type { Disk, DiskOperation } from '../disk.ts';
-import { numberedKey, REST_AT, soleKey, TABLES, tableRange } from '../format/keys.ts';
+import {
+  KEY_SUFFIX_OFFSET,
+  numberedKey,
+  singletonKey,
+  TABLES,
+  tableRange,
+} from '../format/keys.ts';
 import {
   blockMark,
   bytes,
-  FORMS,
+  CODECS,
   fields,
   hasValidChecksum,
   list,
@@ -155,7 +161,7 @@ const rebuildingForm = fields<Manifest>({
   ),
 });
 
-export const manifestKey = (slot: number): Uint8Array => soleKey(slot, TABLES.indexManifest);
+export const manifestKey = (slot: number): Uint8Array => singletonKey(slot, TABLES.indexManifest);
 
 const rebuildingKey = (slot: number): Uint8Array => Uint8Array.of(...manifestKey(slot), 1);
 
@@ -198,7 +204,7 @@ export function readManifest(
   const found =
     stored === null
       ? open(rebuildingKey(slot), record, rebuildingForm)
-      : reconciled({ ...stored, rebuild: null }, legacy);
+      : reconcileManifest({ ...stored, rebuild: null }, legacy);
   if (found !== null && found.mark + 1 >= kept) return found;
   const nextPage = endOf(disk, slot, TABLES.indexPage);
   const nextSegment = endOf(disk, slot, TABLES.indexEntries);
@@ -210,7 +216,7 @@ export function readManifest(
   // Pages and runs are only ever written together with a manifest.
   const isNew = record === undefined && nextPage === null && nextSegment === null;
   const isUsable = isNew && legacy.mark + 1 >= kept && isBacklogShort(disk, channel, legacy.mark);
-  if (isUsable) return manifestOver(legacy, start);
+  if (isUsable) return manifestFromLegacy(legacy, start);
   return startRebuild({ ...start, mark: committed }, null);
 }
 
@@ -219,10 +225,10 @@ export interface IndexedChannel extends ChannelPlace {
   readonly committed: number;
 }
 
-function reconciled(stored: Manifest, legacy: LegacyIndex): Manifest {
+function reconcileManifest(stored: Manifest, legacy: LegacyIndex): Manifest {
   if (stored.mark > legacy.mark) return stored;
   if (stored.mark === legacy.mark) return { ...stored, rollbackBytes: 0 };
-  return { ...manifestOver(legacy, stored), garbage: allRecordsOf(stored) };
+  return { ...manifestFromLegacy(legacy, stored), garbage: allRecordsOf(stored) };
 }
 
 /**
@@ -233,7 +239,7 @@ function isBacklogShort(disk: Disk, { slot, committed }: IndexedChannel, mark: n
   let bytes = 0;
   for (let number = mark + 1; number <= committed && bytes <= BACKLOG_BYTES_MAX; number += 1) {
     const key = numberedKey(slot, TABLES.number, number);
-    bytes += (readIntact(disk, key, FORMS.number)?.length ?? 0) + DECODED_BLOCK_BYTES;
+    bytes += (readIntact(disk, key, CODECS.number)?.length ?? 0) + DECODED_BLOCK_BYTES;
   }
   return bytes <= BACKLOG_BYTES_MAX;
 }
@@ -243,7 +249,7 @@ function endOf(disk: Disk, slot: number, table: number): number | null {
   const records = disk.range({ ...tableRange(slot, table), reverse: true, limit: 16 });
   if (records.length === 0) return null;
   const last = records.find(({ key, value }) => hasValidChecksum(key, value));
-  return last === undefined ? 1 : readU64(last.key, REST_AT) + 1;
+  return last === undefined ? 1 : readU64(last.key, KEY_SUFFIX_OFFSET) + 1;
 }
 
 type ManifestStart = Pick<Manifest, 'hashKey' | 'nextPage' | 'nextSegment'>;
@@ -255,10 +261,10 @@ export function startRebuild(
 ): Manifest {
   const { mark, nextSegment } = start;
   const rebuild = { nextBlock: 0, lastBlock: mark, firstSegment: nextSegment, previous };
-  return { ...manifestOver(NO_LEGACY_INDEX, start), mark, rebuild };
+  return { ...manifestFromLegacy(NO_LEGACY_INDEX, start), mark, rebuild };
 }
 
-function manifestOver(legacy: LegacyIndex, start: ManifestStart): Manifest {
+function manifestFromLegacy(legacy: LegacyIndex, start: ManifestStart): Manifest {
   const { hashKey, nextPage, nextSegment } = start;
   return {
     ...legacy,

@@ -38,7 +38,7 @@ const BRANCH = 0x01;
 const LEAF = 0x02;
 const OVERFLOW = 0x04;
 /** The flag of a node whose value is stored in overflow pages. */
-export const BIG = 0x01;
+export const BIG_DATA_FLAG = 0x01;
 const OVERFLOW_REFERENCE_BYTES = 24;
 const FIRST_PAGE = 2;
 /** Every level at least doubles the number of pages. LMDB's cursors have the same limit. */
@@ -107,7 +107,7 @@ export const readLeaves = (file: FileHandle, meta: Meta, options: LeafOptions): 
 
 class PageDamage extends Error {}
 
-function passes(checks: () => void): boolean {
+function passesChecks(checks: () => void): boolean {
   try {
     checks();
     return true;
@@ -207,7 +207,8 @@ class PageChecker {
   /** `depth` comes from the meta page, and decides only if a page's own type is damaged. */
   async #salvageLevel(tree: Tree, given: PageReference[], depth: number): Promise<void> {
     if (depth < -DEPTH_MAX) return;
-    const isFree = ({ number }: PageReference) => passes(() => this.#markReferenced(number, 1));
+    const isFree = ({ number }: PageReference) =>
+      passesChecks(() => this.#markReferenced(number, 1));
     const disputed = new Set(given.filter((reference) => !isFree(reference)));
     if (disputed.size > 0) this.#isCurrent = false;
     const pages = given.filter(({ number }) => number <= this.#meta.lastPage).sort(byNumber);
@@ -219,7 +220,7 @@ class PageChecker {
         const page = Buffer.from(read);
         const flags = u16(page, 18);
         const type = flags === BRANCH || (flags !== LEAF && depth > 1) ? BRANCH : LEAF;
-        const isValid = passes(() => this.#checkPage(tree, page, reference, type, []));
+        const isValid = passesChecks(() => this.#checkPage(tree, page, reference, type, []));
         this.#checkedPages += 1;
         // Either this reference or the other one is wrong, so the page must fit this position.
         if (disputed.has(reference) && !isValid) return;
@@ -317,8 +318,8 @@ class PageChecker {
     const { page, end: start } = key;
     const flags = u16(page, node + 4);
     const valueBytes = u32(page, node);
-    check(flags === 0 || flags === BIG, number, 'has a record of an unknown type');
-    const end = start + (flags === BIG ? OVERFLOW_REFERENCE_BYTES : valueBytes);
+    check(flags === 0 || flags === BIG_DATA_FLAG, number, 'has a record of an unknown type');
+    const end = start + (flags === BIG_DATA_FLAG ? OVERFLOW_REFERENCE_BYTES : valueBytes);
     check(end <= page.length, number, 'has a record that extends past its end');
     if (flags === 0) {
       if (tree.meta.isFreeList) this.#checkFreeList(page.subarray(start, end), number);
@@ -466,7 +467,7 @@ function nodesOf(page: Buffer): number[] {
 export function liveNodesOf(leaf: Buffer): number[] {
   const nodes = nodesOf(leaf).sort((a, b) => a - b);
   const isContiguous = nodes.every((node, at) => {
-    const isBig = u16(leaf, node + 4) === BIG;
+    const isBig = u16(leaf, node + 4) === BIG_DATA_FLAG;
     const end = keyOf(leaf, node).end + (isBig ? OVERFLOW_REFERENCE_BYTES : u32(leaf, node));
     return end + (end % 2) === (nodes[at + 1] ?? leaf.length);
   });

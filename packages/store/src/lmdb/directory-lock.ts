@@ -47,7 +47,7 @@ export async function lockDirectory(directory: string, readOnly = false): Promis
     return { release };
   } catch (error) {
     await release();
-    if (readOnly && isForbidden(error)) return unlocked(directory);
+    if (readOnly && isForbidden(error)) return createNoopLock(directory);
     // LMDB's errors have a numeric code and no path. It reports a short write as an I/O error.
     if (typeof Object(error).code !== 'number') throw error;
     const message = `Cannot lock ${directory}: ${(error as Error).message}. Check whether the disk is full.`;
@@ -64,7 +64,7 @@ const isForbidden = (error: unknown): boolean =>
  * writing to the directory, which would invalidate everything read from it, so `release` rejects if
  * the data file has changed.
  */
-function unlocked(directory: string): FolderLock {
+function createNoopLock(directory: string): FolderLock {
   const path = join(directory, DATA_FILE);
   const version = (): string => {
     const { ino, size, mtimeNs } = statSync(path, { bigint: true });

@@ -14,15 +14,15 @@
  * and still lose remainders.
  */
 import type { DiskOperation } from '../disk.ts';
-import { REST_AT, TABLES } from '../format/keys.ts';
+import { KEY_SUFFIX_OFFSET, TABLES } from '../format/keys.ts';
 
 /**
  * In entries. The retain limit is lower than the load limit so that the list always has room. If it
  * were full of gaps that are too small to use, LMDB would never load newly freed pages.
  */
-export const NARROW = { maxFreeSpaceToLoad: 500, maxFreeSpaceToRetain: 250 };
-export const WIDE = { maxFreeSpaceToLoad: 8_000, maxFreeSpaceToRetain: 7_500 };
-export type FreeListLimits = typeof NARROW;
+export const SMALL_LIMITS = { maxFreeSpaceToLoad: 500, maxFreeSpaceToRetain: 250 };
+export const LARGE_LIMITS = { maxFreeSpaceToLoad: 8_000, maxFreeSpaceToRetain: 7_500 };
+export type FreeListLimits = typeof SMALL_LIMITS;
 
 const ENTRY_BYTES = 8;
 /** The shortest list of a period counts, because new entries take more room until they are merged. */
@@ -33,7 +33,7 @@ const PAUSE_TRANSACTIONS = 16_384;
 const SMALL_TRANSACTIONS = 4;
 
 export class FreeListPolicy {
-  limits = NARROW;
+  limits = SMALL_LIMITS;
   readonly #pageBytes: number;
   readonly #listPages: () => number;
   #transactions = 0;
@@ -49,18 +49,19 @@ export class FreeListPolicy {
   /** Small values fit any gap, so a series of them should not pay for a long list. */
   get shouldUnload(): boolean {
     const sinceNeeded = this.#transactions - Math.max(this.#largeAt, this.#deletedAt);
-    return this.limits === WIDE && sinceNeeded === SMALL_TRANSACTIONS;
+    return this.limits === LARGE_LIMITS && sinceNeeded === SMALL_TRANSACTIONS;
   }
 
   /** Updates `limits` for the transaction that is about to run. */
   observe(operations: readonly DiskOperation[]): void {
     const now = ++this.#transactions;
     for (const operation of operations) {
-      if (operation.key[REST_AT - 1] !== TABLES.block) continue;
+      if (operation.key[KEY_SUFFIX_OFFSET - 1] !== TABLES.block) continue;
       if (operation.type === 'remove') this.#deletedAt = now;
       else if (operation.value.length > this.#pageBytes) this.#largeAt = now;
     }
-    if (now - Math.min(this.#deletedAt, this.#largeAt) > PAUSE_TRANSACTIONS) this.limits = NARROW;
+    if (now - Math.min(this.#deletedAt, this.#largeAt) > PAUSE_TRANSACTIONS)
+      this.limits = SMALL_LIMITS;
     else if (now % SAMPLE_TRANSACTIONS === 0) this.#sample(now % PERIOD_TRANSACTIONS === 0);
   }
 
@@ -68,8 +69,8 @@ export class FreeListPolicy {
     this.#listPagesMin = Math.min(this.#listPagesMin, this.#listPages());
     if (!endsPeriod) return;
     const entries = (this.#listPagesMin * this.#pageBytes) / ENTRY_BYTES;
-    if (entries > WIDE.maxFreeSpaceToRetain) this.limits = NARROW;
-    else if (this.#listPagesMin > 1) this.limits = WIDE;
+    if (entries > LARGE_LIMITS.maxFreeSpaceToRetain) this.limits = SMALL_LIMITS;
+    else if (this.#listPagesMin > 1) this.limits = LARGE_LIMITS;
     this.#listPagesMin = Number.POSITIVE_INFINITY;
   }
 }

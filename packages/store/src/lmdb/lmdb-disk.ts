@@ -45,7 +45,7 @@ import { copyInChildProcess } from './copy-process.ts';
 import { prepareDirectory } from './data-directory.ts';
 import type { ByteProgress } from './data-pages.ts';
 import { lockDirectory } from './directory-lock.ts';
-import { FreeListPolicy, NARROW } from './free-list-policy.ts';
+import { FreeListPolicy, SMALL_LIMITS } from './free-list-policy.ts';
 import {
   DATA_FILE,
   freeListPagesOf,
@@ -169,7 +169,7 @@ class LmdbDisk implements FileDisk {
   readonly #open: OpenLmdb;
   #database: LmdbDatabase;
   readonly #freeList: FreeListPolicy;
-  #limits = NARROW;
+  #limits = SMALL_LIMITS;
   /** The copies whose child process is running. */
   readonly #copies = new Map<AbortController, Promise<void>>();
   readonly #lock: FolderLock;
@@ -241,9 +241,9 @@ class LmdbDisk implements FileDisk {
     try {
       const bytes = Math.min(freeBytesAt(this.#options.directory), this.#bytesBelowLimit());
       if (fstatSync(this.#file).nlink > 0) return bytes;
-      this.#fail(removed(this.#options.directory));
+      this.#fail(directoryRemovedError(this.#options.directory));
     } catch (error) {
-      this.#fail(removed(this.#options.directory, error));
+      this.#fail(directoryRemovedError(this.#options.directory, error));
     }
     return 0;
   }
@@ -418,7 +418,8 @@ class LmdbDisk implements FileDisk {
   #checkSameFile(): void {
     const { directory } = this.#options;
     const [named, opened] = [statSync(join(directory, DATA_FILE)), fstatSync(this.#file)];
-    if (named.ino !== opened.ino || named.dev !== opened.dev) throw removed(directory);
+    if (named.ino !== opened.ino || named.dev !== opened.dev)
+      throw directoryRemovedError(directory);
   }
 
   #committed(group: readonly PendingCommit[]): void {
@@ -459,7 +460,7 @@ class LmdbDisk implements FileDisk {
   }
 }
 
-function removed(path: string, cause?: unknown): StoreError {
+function directoryRemovedError(path: string, cause?: unknown): StoreError {
   const message = `The data directory ${path} is gone: the directory or its data file was deleted or unmounted while the orderer was running. Mount it again. If it is lost, start the orderer with an empty directory to replicate the blocks from the other members, or restore a backup if it is the only voter.`;
   return new StoreError('DATA_FILE_UNUSABLE', message, { path }, cause);
 }

@@ -36,7 +36,7 @@ export async function loadLmdb(): Promise<typeof import('lmdb')> {
 
 export type LmdbDatabase = NativeEnvironment & Database<Uint8Array, Uint8Array>;
 
-const REQUIRED = {
+const REQUIRED_OPTIONS = {
   encoding: 'binary',
   keyEncoding: 'binary',
   overlappingSync: false,
@@ -52,10 +52,10 @@ const REQUIRED = {
 } as const;
 
 /** Submits all puts as one batch, so that the writer thread never waits for the event loop. */
-const BATCHING = { eventTurnBatching: false, batchStartThreshold: 2 ** 31 } as const;
+const BATCHING_OPTIONS = { eventTurnBatching: false, batchStartThreshold: 2 ** 31 } as const;
 
 export function lmdbOptions(mapBytes: number, readOnly: boolean) {
-  return { ...REQUIRED, ...BATCHING, mapSize: mapBytes, readOnly, noSubdir: false };
+  return { ...REQUIRED_OPTIONS, ...BATCHING_OPTIONS, mapSize: mapBytes, readOnly, noSubdir: false };
 }
 
 export type OpenLmdb = (limits: FreeListLimits) => LmdbDatabase;

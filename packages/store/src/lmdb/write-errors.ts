@@ -31,7 +31,7 @@ export function writeStalledError(stallMs: number): StoreError {
   );
 }
 
-const TICKS = 10;
+const TIMEOUT_TICKS = 10;
 
 /**
  * Calls `onStall` if a commit takes longer than `allowedMs`. Returns a function that cancels the
@@ -43,12 +43,12 @@ const TICKS = 10;
  * timeout.
  */
 export function startWriteTimeout(allowedMs: number, onStall: () => void): () => void {
-  let remaining = TICKS;
+  let remaining = TIMEOUT_TICKS;
   let timer: NodeJS.Timeout;
   const tick = (): void => {
     if (remaining === 0) return onStall();
     remaining -= 1;
-    timer = setTimeout(tick, allowedMs / TICKS);
+    timer = setTimeout(tick, allowedMs / TIMEOUT_TICKS);
   };
   tick();
   return () => clearTimeout(timer);

@@ -8,8 +8,8 @@
 import { equalBytes, readU64 } from '@cairn/ledger';
 import type { ChannelStore } from '../channel/channel-store.ts';
 import type { Disk, DiskOperation } from '../disk.ts';
-import { numberedKey, REST_AT, TABLES, tableRange } from '../format/keys.ts';
-import { FORMS, readIntact } from '../format/records.ts';
+import { KEY_SUFFIX_OFFSET, numberedKey, TABLES, tableRange } from '../format/keys.ts';
+import { CODECS, readIntact } from '../format/records.ts';
 
 /**
  * Durably saves a block that is `abandoned` (proven to be outside the channel's history), or
@@ -58,7 +58,7 @@ export class ReplacedCopy {
     for (let bytes = 0; record && bytes < BATCH_BYTES && removals.length < BATCH_BLOCKS; ) {
       const { key, value } = record;
       // A damaged key can have any length.
-      const number = key.length === REST_AT + 8 ? readU64(key, REST_AT) : 0;
+      const number = key.length === KEY_SUFFIX_OFFSET + 8 ? readU64(key, KEY_SUFFIX_OFFSET) : 0;
       if (number > copy.committed && !this.#hasDiverged) {
         this.#awaited = number;
         break;
@@ -77,7 +77,7 @@ export class ReplacedCopy {
   #isIn(copy: ChannelStore, number: number, bytes: Uint8Array): boolean {
     if (!copy.isPruned(number) && equalBytes(copy.block(number)!, bytes)) return true;
     const key = numberedKey(this.#slot, TABLES.number, number);
-    const own = readIntact(this.#disk, key, FORMS.number)?.hash;
+    const own = readIntact(this.#disk, key, CODECS.number)?.hash;
     const [other] = copy.tree.hashes(number, number + 1);
     if (!own || !other) return false;
     this.#hasDiverged = !equalBytes(own, other);

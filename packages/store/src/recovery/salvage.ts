@@ -27,8 +27,8 @@ import {
 } from '../disk.ts';
 import { isDamage } from '../errors.ts';
 import { currentFormatView, readStoreRecord, rebuiltStoreRecord } from '../format/catalog.ts';
-import { hasOwnChecksum, REST_AT, TABLES } from '../format/keys.ts';
-import { blockChecksum, FORMS, hasValidChecksum, readIntact } from '../format/records.ts';
+import { hasOwnChecksum, KEY_SUFFIX_OFFSET, TABLES } from '../format/keys.ts';
+import { blockChecksum, CODECS, hasValidChecksum, readIntact } from '../format/records.ts';
 import {
   damagedFile,
   type Meta,
@@ -39,7 +39,7 @@ import {
   u64,
   usableMetas,
 } from '../lmdb/data-file.ts';
-import { BIG, keyOf, type Leaf, liveNodesOf, readLeaves } from '../lmdb/data-pages.ts';
+import { BIG_DATA_FLAG, keyOf, type Leaf, liveNodesOf, readLeaves } from '../lmdb/data-pages.ts';
 import { type LmdbDiskOptions, withLmdbDisk } from '../lmdb/lmdb-disk.ts';
 import { allUnverified } from './unverified.ts';
 
@@ -139,8 +139,12 @@ async function copyRecords(path: string, file: FileHandle, disk: Disk, read: Rea
   // Of two blocks with the same key, keep the one that matches the stored checksum.
   for (const { page, node } of rivals) {
     const { key, value } = (await readIntactRecord(file, page, node))!;
-    const numberKey = Uint8Array.from(key).fill(TABLES.number, REST_AT - 1, REST_AT);
-    const expected = readIntact(disk, numberKey, FORMS.number);
+    const numberKey = Uint8Array.from(key).fill(
+      TABLES.number,
+      KEY_SUFFIX_OFFSET - 1,
+      KEY_SUFFIX_OFFSET,
+    );
+    const expected = readIntact(disk, numberKey, CODECS.number);
     if (expected?.checksum === blockChecksum(key, value)) await put({ key, value });
   }
   await flush();
@@ -161,7 +165,7 @@ async function readIntactRecord(
   const valueBytes = u32(leaf, node);
   if (key.length === 0 || key.length > KEY_BYTES_MAX || valueBytes > VALUE_BYTES_MAX) return null;
   let value = leaf.subarray(end, end + valueBytes);
-  if ((u16(leaf, node + 4) & BIG) !== 0 && end + 8 <= leaf.length) {
+  if ((u16(leaf, node + 4) & BIG_DATA_FLAG) !== 0 && end + 8 <= leaf.length) {
     const position = u64(leaf, end) * leaf.length + PAGE_HEADER_BYTES;
     if (!Number.isSafeInteger(position + valueBytes)) return null;
     value = Buffer.alloc(valueBytes);

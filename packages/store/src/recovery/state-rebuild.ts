@@ -28,17 +28,17 @@ import { entryFrom, indexOfNumber, numberOfIndex } from '../channel/log-places.t
 import { putConfigBlock, putState, putsForBlock } from '../channel/operations.ts';
 import type { Disk, DiskOperation } from '../disk.ts';
 import { damagedRecord, StoreError } from '../errors.ts';
-import { numberedKey, soleKey, TABLES, tableRange } from '../format/keys.ts';
+import { numberedKey, singletonKey, TABLES, tableRange } from '../format/keys.ts';
 import {
   hasRecords,
   lastIntactNumber,
-  neededBlock,
-  neededLogRecord,
-  neededNumber,
   readChannelState,
   removalsOf,
+  requireBlock,
+  requireLogRecord,
+  requireNumberRecord,
 } from '../format/reading.ts';
-import { FORMS, put, readIntact } from '../format/records.ts';
+import { CODECS, put, readIntact } from '../format/records.ts';
 import { SCRUB_START } from '../format/scrub-position.ts';
 import { manifestKey, NO_LEGACY_INDEX } from '../id-index/manifest.ts';
 import type { ChannelPlace, ChannelState } from '../types.ts';
@@ -55,16 +55,16 @@ export function rebuiltState(disk: Disk, place: ChannelPlace, crypto: Crypto) {
 /** Reads the derivable records that a channel needs to start. */
 function checkState(disk: Disk, place: ChannelPlace): void {
   const { hard, last, newestNumber } = readChannelState(disk, place);
-  for (let index = hard.commit; index < last; index++) neededLogRecord(disk, place, index);
-  neededNumber(disk, place, newestNumber);
+  for (let index = hard.commit; index < last; index++) requireLogRecord(disk, place, index);
+  requireNumberRecord(disk, place, newestNumber);
 }
 
 function derive(disk: Disk, place: ChannelPlace, crypto: Crypto): DiskOperation[] {
   const { slot } = place;
-  const termsKey = soleKey(slot, TABLES.terms);
-  const old = readIntact(disk, soleKey(slot, TABLES.state), FORMS.state);
+  const termsKey = singletonKey(slot, TABLES.terms);
+  const old = readIntact(disk, singletonKey(slot, TABLES.state), CODECS.state);
   const logged = lastIntactNumber(disk, slot, TABLES.log) as Index;
-  const terms = readIntact(disk, termsKey, FORMS.terms) ?? termsInLog(disk, place, logged);
+  const terms = readIntact(disk, termsKey, CODECS.terms) ?? termsInLog(disk, place, logged);
   const blocks = storedBlocks(disk, place, crypto);
   const newestNumber = blocks.lastFrom(Math.max(0, numberOfIndex(terms, logged)));
   const last = Math.max(indexOfNumber(terms, newestNumber), terms.at(-1)!.first) as Index;
@@ -89,12 +89,12 @@ function derive(disk: Disk, place: ChannelPlace, crypto: Crypto): DiskOperation[
     ...blocks.lostChecksums(configNumbers, newestNumber, terms),
     ...removalsOf(disk, tableRange(slot, TABLES.configBlock)),
     ...configBlocks.map(({ number, index }) => putConfigBlock(slot, number, index)),
-    put(termsKey, FORMS.terms, terms),
+    put(termsKey, CODECS.terms, terms),
     putState(slot, stateAt(commit)),
     unverifiedFrom(slot, SCRUB_START),
   ];
   for (let index = commit; index <= last; index++) {
-    operations.push(put(numberedKey(slot, TABLES.log, index), FORMS.log, entryFrom(log, index)));
+    operations.push(put(numberedKey(slot, TABLES.log, index), CODECS.log, entryFrom(log, index)));
   }
   // Only the state records the extent of the legacy id table. Without it, lookups would miss ids,
   // so an invalid manifest forces a rebuild of the index.
@@ -108,7 +108,7 @@ function derive(disk: Disk, place: ChannelPlace, crypto: Crypto): DiskOperation[
 function termsInLog(disk: Disk, place: ChannelPlace, last: Index): TermRun[] {
   const terms: TermRun[] = [];
   for (let first = 1 as Index; first <= Math.max(1, last); first++) {
-    const { term } = neededLogRecord(disk, place, first);
+    const { term } = requireLogRecord(disk, place, first);
     if (term !== terms.at(-1)?.term) terms.push({ first, term });
   }
   return terms;
@@ -132,7 +132,7 @@ function storedBlocks(disk: Disk, place: ChannelPlace, crypto: Crypto) {
 
   function at(number: number): Block {
     const bytes = number > checked ? unchecked(number) : undefined;
-    return orThrow(decodeBlock(crypto, bytes ?? neededBlock(disk, place, number)));
+    return orThrow(decodeBlock(crypto, bytes ?? requireBlock(disk, place, number)));
   }
 
   /** Follows the headers backward. A config block and its predecessor are never pruned. */

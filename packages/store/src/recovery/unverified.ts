@@ -6,7 +6,7 @@
 
 import { type Disk, type DiskOperation, remove } from '../disk.ts';
 import { currentFormatView, readStoreRecord } from '../format/catalog.ts';
-import { slotRange, soleKey, TABLES } from '../format/keys.ts';
+import { singletonKey, slotRange, TABLES } from '../format/keys.ts';
 import { hasRecords } from '../format/reading.ts';
 import { fields, open, put, text, u32, u64 } from '../format/records.ts';
 import { SCRUB_PARTS, SCRUB_START, type ScrubPosition } from '../format/scrub-position.ts';
@@ -24,7 +24,7 @@ const form = fields({ part: u32, number: u64(), id: text });
 
 /** Returns null if the channel is not marked. A damaged mark restarts the check. */
 export function readUnverified(disk: Disk, slot: number): UnverifiedMark | null {
-  const key = soleKey(slot, TABLES.unverified);
+  const key = singletonKey(slot, TABLES.unverified);
   const record = disk.get(key);
   if (record === undefined) return null;
   const position = open(key, record, form) ?? SCRUB_START;
@@ -34,7 +34,7 @@ export function readUnverified(disk: Disk, slot: number): UnverifiedMark | null 
 
 /** Returns the write that marks a channel, or removes its mark if `mark` is null. */
 export function unverifiedFrom(slot: number, mark: UnverifiedMark | null): DiskOperation {
-  const key = soleKey(slot, TABLES.unverified);
+  const key = singletonKey(slot, TABLES.unverified);
   return mark === null ? remove(key) : put(key, form, { id: `${mark.lastBlock ?? ''}`, ...mark });
 }
 

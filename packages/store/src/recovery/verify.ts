@@ -7,14 +7,14 @@ import { readU64 } from '@cairn/ledger';
 import type { Index } from '@cairn/raft';
 import { NO_WRITES, StoredChannel } from '../channel/channel-store.ts';
 import { entryFrom } from '../channel/log-places.ts';
-import { CUT_BLOCKS } from '../channel/stored-tree.ts';
+import { PRUNE_BATCH_BLOCKS } from '../channel/stored-tree.ts';
 import { FIRST_FORMAT } from '../compat/first-release-format.ts';
 import type { Disk, DiskRecord } from '../disk.ts';
 import { damagedRecord, StoreError } from '../errors.ts';
-import { currentFormatView, neededStoreRecord, readCatalog } from '../format/catalog.ts';
-import { REST_AT, SUBTREE_WIDTH, subtreeOf, TABLES } from '../format/keys.ts';
-import { neededLogRecord, readChannelState, recordsIn } from '../format/reading.ts';
-import { FORMS, open } from '../format/records.ts';
+import { currentFormatView, readCatalog, requireStoreRecord } from '../format/catalog.ts';
+import { KEY_SUFFIX_OFFSET, SUBTREE_WIDTH, subtreeOf, TABLES } from '../format/keys.ts';
+import { readChannelState, recordsIn, requireLogRecord } from '../format/reading.ts';
+import { CODECS, open } from '../format/records.ts';
 import { verifyIndex } from '../id-index/verify.ts';
 import type { ChannelPlace, ChannelState, ChannelView, SubtreeRoot } from '../types.ts';
 
@@ -48,7 +48,7 @@ export function* verifyStore(
   { skipsIndexes = false } = {},
 ): Generator<StoreFinding, void> {
   const disk = currentFormatView(given);
-  const store = neededStoreRecord(disk);
+  const store = requireStoreRecord(disk);
   const { directory } = store;
   const formatVersion = disk === given ? store.formatVersion : FIRST_FORMAT;
   yield { type: 'store', formatVersion, directory };
@@ -72,32 +72,32 @@ function* verifyChannel(
   }
   const { state, stored } = opened;
   yield { type: 'channel', channel, view: stored.load() };
-  for (let first = 0; first < stored.kept; first += CUT_BLOCKS) {
-    const hashes = attempt(() => stored.tree.hashes(first, first + CUT_BLOCKS));
-    for (let number = first; number < first + CUT_BLOCKS; number += 1) {
+  for (let first = 0; first < stored.kept; first += PRUNE_BATCH_BLOCKS) {
+    const hashes = attempt(() => stored.tree.hashes(first, first + PRUNE_BATCH_BLOCKS));
+    for (let number = first; number < first + PRUNE_BATCH_BLOCKS; number += 1) {
       const hash = hashes instanceof StoreError ? null : hashes[number - first];
       if (hash && stored.isPruned(number)) yield { type: 'elsewhere', channel, number, hash };
-      else yield found(() => verifiedBlock(stored, channel, number));
+      else yield runCheck(() => verifiedBlock(stored, channel, number));
     }
   }
   for (let number = stored.kept; number <= state.newestNumber; number += 1) {
-    yield found(() => verifiedBlock(stored, channel, number));
+    yield runCheck(() => verifiedBlock(stored, channel, number));
   }
-  yield found(() => {
+  yield runCheck(() => {
     verifyLog(disk, channel, state, stored.firstEntry);
     return { type: 'log', channel, records: state.last - state.first + 1 };
   });
   const countIds = () => verifyIndex(disk, channel, state.legacyIndex, stored.index.manifest);
-  if (!skipsIndex) yield found(() => ({ type: 'index', channel, records: countIds() }));
+  if (!skipsIndex) yield runCheck(() => ({ type: 'index', channel, records: countIds() }));
   for (const record of recordsIn(disk, channel, TABLES.subtree)) {
-    yield found(() => readIntactSubtree(channel, record));
+    yield runCheck(() => readIntactSubtree(channel, record));
   }
   for (const record of recordsIn(disk, channel, TABLES.handover)) {
-    yield found(() => readIntactHandover(channel, record));
+    yield runCheck(() => readIntactHandover(channel, record));
   }
 }
 
-function found(check: () => StoreFinding): StoreFinding {
+function runCheck(check: () => StoreFinding): StoreFinding {
   const result = attempt(check);
   return result instanceof StoreError ? { type: 'damage', error: result } : result;
 }
@@ -133,7 +133,7 @@ function verifyLog(disk: Disk, channel: ChannelPlace, state: ChannelState, start
   const from = Math.max(start, state.first) as Index;
   let before = entryFrom(state, (from - 1) as Index);
   for (let index = from; index <= state.last; index = (index + 1) as Index) {
-    const entry = neededLogRecord(disk, channel, index);
+    const entry = requireLogRecord(disk, channel, index);
     const step = entry.kind === 'noop' ? 0 : 1;
     const follows = entry.term >= before.term && entry.newestNumber === before.newestNumber + step;
     if (!follows) throw damagedRecord(channel, 'entry', index, 'contradiction');
@@ -144,23 +144,23 @@ function verifyLog(disk: Disk, channel: ChannelPlace, state: ChannelState, start
 function readIntactSubtree(channel: ChannelPlace, { key, value }: DiskRecord): StoreFinding {
   const { level, index } = subtreeOf(key);
   const width = SUBTREE_WIDTH ** level;
-  const root = open(key, value, FORMS.subtree);
+  const root = open(key, value, CODECS.subtree);
   const what = `root of blocks ${index * width} to ${(index + 1) * width - 1}`;
-  if (root === null) throw replaceable(channel, what);
+  if (root === null) throw recoverableDamageError(channel, what);
   return { type: 'subtree', channel, level, index, root };
 }
 
 function readIntactHandover(channel: ChannelPlace, { key, value }: DiskRecord): StoreFinding {
-  const number = readU64(key, REST_AT);
-  const text = open(key, value, FORMS.handover);
-  if (text === null) throw replaceable(channel, `handover of block ${number}`);
+  const number = readU64(key, KEY_SUFFIX_OFFSET);
+  const text = open(key, value, CODECS.handover);
+  if (text === null) throw recoverableDamageError(channel, `handover of block ${number}`);
   return { type: 'handover', channel, number, text };
 }
 
 /**
  * Returns the error for a damaged record that can be derived from the blocks or fetched from peers.
  */
-const replaceable = ({ name }: ChannelPlace, record: string): StoreError =>
+const recoverableDamageError = ({ name }: ChannelPlace, record: string): StoreError =>
   new StoreError(
     'RECORD_DAMAGED',
     `Stored data of channel ${name} is damaged: the ${record} does not match its checksum. ` +

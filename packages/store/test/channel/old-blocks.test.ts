@@ -4,9 +4,9 @@ import type { Index, Term } from '@cairn/raft';
 import { MemoryDisk } from '@cairn/test/support/memory';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
 import {
+  KEY_SUFFIX_OFFSET,
   numberedKey,
-  REST_AT,
-  soleKey,
+  singletonKey,
   storeKey,
   TABLES,
   tableRange,
@@ -64,7 +64,7 @@ function openStore(): void {
   store = Store.open(disk, { directory: () => 5 });
   const [place] = store.channels();
   if (place !== undefined) {
-    store.clearLeft();
+    store.resumeDeletions();
     channel = store.channel(place.channelId);
     return;
   }
@@ -258,7 +258,7 @@ describe('in the pruned range', () => {
   ])('%s reads the hashes once, and again only for each retained block', (_, check) => {
     const get = vi.spyOn(disk, 'get');
     check();
-    const reads = get.mock.calls.filter(([key]) => key[REST_AT - 1] === TABLES.hashes);
+    const reads = get.mock.calls.filter(([key]) => key[KEY_SUFFIX_OFFSET - 1] === TABLES.hashes);
     expect(reads).toHaveLength(2 + STAY.length);
   });
 
@@ -272,7 +272,7 @@ describe('in the pruned range', () => {
   });
 
   test('damage to the record of the first retained block (`kept`) has no effect', () => {
-    disk.damage(soleKey(channel.slot, TABLES.kept), (value) => value.subarray(1));
+    disk.damage(singletonKey(channel.slot, TABLES.kept), (value) => value.subarray(1));
     restart();
     expect([channel.kept, withBytes(256)]).toEqual([256, STAY]);
     expect(damaged()).toEqual([]);
@@ -293,7 +293,7 @@ test('the number of a block that is marked as suspect survives a restart, until 
   channel.markMissingInArchive(7, () => {});
   restart();
   expect(channel.missingInArchive).toBe(7);
-  disk.damage(soleKey(channel.slot, TABLES.missingInArchive), (value) => value.subarray(1));
+  disk.damage(singletonKey(channel.slot, TABLES.missingInArchive), (value) => value.subarray(1));
   expect(channel.missingInArchive).toBe(0);
   channel.markMissingInArchive(null, () => {});
   expect(channel.missingInArchive).toBeNull();
@@ -314,7 +314,7 @@ describe('during pruning', () => {
     expect(() => channel.block(7)).toThrow(elsewhere);
     settle();
     const isBlock = (each: DiskOperation): boolean =>
-      each.type === 'remove' && each.key[REST_AT - 1] === TABLES.block;
+      each.type === 'remove' && each.key[KEY_SUFFIX_OFFSET - 1] === TABLES.block;
     const removed = written.map((each) => each.filter(isBlock).length);
     expect(removed[0]).toBe(0);
     expect(removed).toHaveLength(1 + 256 / 16);

@@ -8,7 +8,7 @@ import { expect, test } from 'vitest';
 import { putState } from '../../src/channel/operations.ts';
 import { numberedKey, TABLES } from '../../src/format/keys.ts';
 import { readChannelState } from '../../src/format/reading.ts';
-import { FORMS, put } from '../../src/format/records.ts';
+import { CODECS, put } from '../../src/format/records.ts';
 import { manifestKey, putManifest } from '../../src/id-index/manifest.ts';
 import { INDEX_TABLES, Ledger } from '../support/index-ledger.ts';
 
@@ -65,7 +65,7 @@ test('a long chain is not loaded into memory even if every record of its index i
   ledger.open();
   expect(ledger.channel.load().indexMark, 'a short chain is indexed as usual').toBe(-1);
   const large = { index: 2 as Index, length: 2 ** 29, checksum: 0, hash: null };
-  ledger.disk.commit([put(numberedKey(0, TABLES.number, 1), FORMS.number, large)], () => {});
+  ledger.disk.commit([put(numberedKey(0, TABLES.number, 1), CODECS.number, large)], () => {});
   ledger.settle();
   ledger.open();
   expect(ledger.channel.load().indexMark).toBe(3);

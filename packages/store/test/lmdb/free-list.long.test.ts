@@ -11,7 +11,7 @@ import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
 import type { DiskRecord } from '../../src/disk.ts';
 import { numberedKey, TABLES } from '../../src/format/keys.ts';
 import { type DiskOperation, openLmdbDisk } from '../../src/index.ts';
-import { FreeListPolicy, NARROW, WIDE } from '../../src/lmdb/free-list-policy.ts';
+import { FreeListPolicy, LARGE_LIMITS, SMALL_LIMITS } from '../../src/lmdb/free-list-policy.ts';
 
 const BLOCKS = 8_000;
 const BATCH = 250;
@@ -75,7 +75,9 @@ test('backups that overlap a change of the limits are complete snapshots', async
   const observe = vi.spyOn(FreeListPolicy.prototype, 'observe');
   observe.mockImplementation(function (this: FreeListPolicy) {
     this.limits = {
-      ...(this.limits.maxFreeSpaceToLoad === NARROW.maxFreeSpaceToLoad ? WIDE : NARROW),
+      ...(this.limits.maxFreeSpaceToLoad === SMALL_LIMITS.maxFreeSpaceToLoad
+        ? LARGE_LIMITS
+        : SMALL_LIMITS),
     };
   });
   onTestFinished(() => observe.mockRestore());

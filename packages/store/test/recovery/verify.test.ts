@@ -1,8 +1,14 @@
 import type { Index } from '@cairn/raft';
 import { MemoryDisk } from '@cairn/test/support/memory';
 import { beforeEach, describe, expect, test } from 'vitest';
-import { numberedKey, soleKey, subtreeKey, TABLES, tableRange } from '../../src/format/keys.ts';
-import { FORMS, put } from '../../src/format/records.ts';
+import {
+  numberedKey,
+  singletonKey,
+  subtreeKey,
+  TABLES,
+  tableRange,
+} from '../../src/format/keys.ts';
+import { CODECS, put } from '../../src/format/records.ts';
 import { type StoreFinding, verifyStore } from '../../src/index.ts';
 import { blockBytes, nextWrite, openStore } from '../support/fixture.ts';
 
@@ -65,8 +71,8 @@ describe('verifying a store', () => {
     const subtrees = [subtreeKey(0, 1, 0), subtreeKey(0, 1, 1), subtreeKey(0, 2, 0)];
     const handovers = [5, 9].map((number) => numberedKey(0, TABLES.handover, number));
     const records = [
-      ...subtrees.map((key) => put(key, FORMS.subtree, root)),
-      ...handovers.map((key) => put(key, FORMS.handover, text)),
+      ...subtrees.map((key) => put(key, CODECS.subtree, root)),
+      ...handovers.map((key) => put(key, CODECS.handover, text)),
     ];
     await new Promise<void>((done) => disk.commit(records, done));
     expect(damage()).toEqual([]);
@@ -87,7 +93,7 @@ describe('verifying a store', () => {
   });
 
   test('reports a channel that cannot be read at all', () => {
-    disk.damage(soleKey(0, TABLES.state), () => null);
+    disk.damage(singletonKey(0, TABLES.state), () => null);
     expect(damage()).toEqual([expect.stringMatching(/state is missing/)]);
   });
 

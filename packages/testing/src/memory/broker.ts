@@ -93,7 +93,8 @@ export class MemoryBroker {
   private route(from: MemoryConnection, message: OutgoingMessage): void {
     const receivers = this.receiversOf(message.subject);
     for (const receiver of receivers) this.deliver(from.name, receiver, message);
-    if (receivers.length === 0 && message.reply !== null) this.sayNoResponders(from, message.reply);
+    if (receivers.length === 0 && message.reply !== null)
+      this.sendNoResponders(from, message.reply);
   }
 
   private receiversOf(subject: string): readonly Interest[] {
@@ -105,12 +106,12 @@ export class MemoryBroker {
       if (each.queue !== null) getOrCreate(groups, each.queue, () => []).push(each);
     }
     const chosen = [...groups].flatMap(
-      ([queue, group]) => group[this.chooseOf(`${queue} ${subject}`, group)] ?? [],
+      ([queue, group]) => group[this.chooseMember(`${queue} ${subject}`, group)] ?? [],
     );
     return [...interests.filter(({ queue }) => queue === null), ...chosen];
   }
 
-  private chooseOf(group: string, members: readonly Interest[]): number {
+  private chooseMember(group: string, members: readonly Interest[]): number {
     if (this.options.choose !== undefined) return this.options.choose(members.length, members);
     const turn = this.turns.get(group) ?? 0;
     this.turns.set(group, turn + 1);
@@ -118,7 +119,7 @@ export class MemoryBroker {
   }
 
   /** Like NATS, sends an empty message with status 503 to the requesting connection only. */
-  private sayNoResponders(requester: MemoryConnection, reply: string): void {
+  private sendNoResponders(requester: MemoryConnection, reply: string): void {
     const response: OutgoingMessage = {
       subject: reply,
       payload: new Uint8Array(0),

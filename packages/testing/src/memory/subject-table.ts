@@ -29,7 +29,7 @@ interface Row<T> {
   readonly value: T;
 }
 
-const foundMax = 1_000;
+const cachedSubjectsMax = 1_000;
 
 export class SubjectTable<T> {
   /**
@@ -65,9 +65,13 @@ export class SubjectTable<T> {
     if (under?.length === 1 && !this.exact.has(subject) && this.patterns.size === 0) {
       return [under[0]!.value];
     }
-    const rows = [...(this.exact.get(subject) ?? []), ...(under ?? []), ...this.searched(subject)];
+    const rows = [
+      ...(this.exact.get(subject) ?? []),
+      ...(under ?? []),
+      ...this.searchPatterns(subject),
+    ];
     const values = rows.sort((a, b) => a.order - b.order).map((row) => row.value);
-    if (this.found.size >= foundMax) this.found.clear();
+    if (this.found.size >= cachedSubjectsMax) this.found.clear();
     this.found.set(subject, values);
     return values;
   }
@@ -78,7 +82,7 @@ export class SubjectTable<T> {
     return end < 0 || subject.endsWith('.>') ? undefined : this.under.get(subject.slice(0, end));
   }
 
-  private *searched(subject: string): Generator<Row<T>, void, undefined> {
+  private *searchPatterns(subject: string): Generator<Row<T>, void, undefined> {
     if (this.patterns.size === 0) return;
     const tokens = subject.split('.');
     for (const first of [tokens[0]!, '*', '>']) {

@@ -5,7 +5,7 @@ import { CERTIFICATE_CODES, classifyError } from '@cairn/platform';
 import { errorRow } from '../protocol/error-table.ts';
 import { type CairnError, cairnError } from '../protocol/rejections.ts';
 import type { NatsCredentials } from './credentials.ts';
-import { whatHasExpired } from './expiry.ts';
+import { describeExpired } from './expiry.ts';
 import type { NatsTls } from './tls-settings.ts';
 
 export interface NatsConnectOptions {
@@ -83,7 +83,7 @@ export function connectError(
   cause: unknown,
 ): CairnError {
   const credentials = credentialsOf(options);
-  const expired = whatHasExpired({ ...options, credentials }, Date.now());
+  const expired = describeExpired({ ...options, credentials }, Date.now());
   const why = expired === null ? '' : ` ${expired}`;
   const where = options.servers.map(withoutSecrets).join(', ');
   const loginFailure = (what: string) =>
@@ -136,17 +136,17 @@ export function dialFailureOf(error: Error & { code?: string; reason?: string })
  * Matches the scheme and user info of a URL. The match extends to the last "@", because a password
  * can contain "@" too.
  */
-const beforeHost = /^([a-z][a-z0-9+.-]*:\/\/)?(.*)@/i;
+const userInfoPattern = /^([a-z][a-z0-9+.-]*:\/\/)?(.*)@/i;
 
 export function withoutSecrets(server: string): string {
-  return server.replace(beforeHost, '$1');
+  return server.replace(userInfoPattern, '$1');
 }
 
 /** Returns the explicit credentials, or else those in the first server URL that has any. */
 export function credentialsOf(options: NatsConnectOptions): NatsCredentials {
   if (options.credentials.kind !== 'none') return options.credentials;
   for (const server of options.servers) {
-    const userInfo = beforeHost.exec(server)?.[2] ?? '';
+    const userInfo = userInfoPattern.exec(server)?.[2] ?? '';
     if (userInfo === '') continue;
     // Unlike decodeURIComponent, `percentDecode` tolerates a literal "%". The parts after the user
     // name are joined again, because a password can contain ":".

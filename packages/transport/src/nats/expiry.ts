@@ -10,7 +10,7 @@ import { endGracefully, hostOf } from './tls.ts';
 import type { NatsTls } from './tls-settings.ts';
 
 /** Warnings start this many days before expiry. */
-export const EXPIRY_DAYS_WANTED = 14;
+export const EXPIRY_WARNING_DAYS = 14;
 
 const NEVER = Number.POSITIVE_INFINITY;
 const PROBE_TIMEOUT_MS = 2_000;
@@ -45,7 +45,7 @@ export function certificatesExpireMs(pem: string): number {
   return Math.min(NEVER, ...parts.map((part) => Date.parse(new X509Certificate(part).validTo)));
 }
 
-export interface Ending {
+export interface Expiry {
   /** The item that expires, worded as the start of a sentence. */
   readonly what: string;
   readonly expiresMs: number;
@@ -56,10 +56,10 @@ export interface Ending {
 const DAY_MS = 86_400_000;
 const CHECK_INTERVAL_MS = 3_600_000;
 
-/** Returns a warning for each item that has expired or expires within `EXPIRY_DAYS_WANTED`. */
-export function endingSoon(endings: readonly Ending[], nowMs: number): readonly string[] {
+/** Returns a warning for each item that has expired or expires within `EXPIRY_WARNING_DAYS`. */
+export function expiryWarnings(endings: readonly Expiry[], nowMs: number): readonly string[] {
   return endings
-    .filter(({ expiresMs }) => expiresMs - nowMs < EXPIRY_DAYS_WANTED * DAY_MS)
+    .filter(({ expiresMs }) => expiresMs - nowMs < EXPIRY_WARNING_DAYS * DAY_MS)
     .map(({ what, expiresMs, remedy }) => {
       const isOver = expiresMs <= nowMs;
       const when = isOver ? 'expired on' : 'can be used for new connections until';
@@ -68,14 +68,14 @@ export function endingSoon(endings: readonly Ending[], nowMs: number): readonly 
 }
 
 /** Emits each warning immediately, and then once a day for as long as the process runs. */
-export function warnOfEndings(
-  look: () => readonly Ending[],
+export function warnOfExpiries(
+  look: () => readonly Expiry[],
   warn: (sentence: string) => void,
 ): void {
   const said = new Map<string, string>();
   const check = (): void => {
     const today = dayOf(Date.now());
-    for (const sentence of endingSoon(look(), Date.now())) {
+    for (const sentence of expiryWarnings(look(), Date.now())) {
       if (said.get(sentence) !== today) warn(sentence);
       said.set(sentence, today);
     }
@@ -89,7 +89,7 @@ export interface ServedCertificate {
   readonly expiresMs: number;
 }
 
-export interface NatsLook {
+export interface NatsProbeResult {
   /** The first line that the server sends. A NATS server sends `INFO` and a JSON object. */
   readonly greeting: string;
   /** The certificate in the server's chain that expires first, or null without TLS. */
@@ -97,7 +97,7 @@ export interface NatsLook {
 }
 
 /** Fetches a NATS server's greeting and certificate, unverified. Rejects with a system error. */
-export const lookAtNats = (server: string, tls: NatsTls = {}): Promise<NatsLook> =>
+export const probeNatsServer = (server: string, tls: NatsTls = {}): Promise<NatsProbeResult> =>
   withSocket(server, async (socket, host) => {
     if (tls.handshakeFirst === true) {
       const secure = await secureSocket(socket, host, tls);
@@ -123,7 +123,7 @@ async function withSocket<T>(
   server: string,
   use: (socket: Socket, host: string) => Promise<T>,
 ): Promise<T> {
-  const { host, port } = natsPlaceOf(server);
+  const { host, port } = parseHostAndPort(server);
   // The timeout starts after the lookup, which can take longer.
   await lookUp(host);
   const signal = AbortSignal.timeout(PROBE_TIMEOUT_MS);
@@ -138,7 +138,7 @@ async function withSocket<T>(
   }
 }
 
-export function natsPlaceOf(server: string): { readonly host: string; readonly port: number } {
+export function parseHostAndPort(server: string): { readonly host: string; readonly port: number } {
   const port = /:(\d+)\/?\s*$/.exec(server.replace(/^.*@/, ''))?.[1];
   return { host: hostOf(server), port: Number(port ?? DEFAULT_PORT) };
 }
@@ -180,7 +180,7 @@ async function certificateOn(socket: TLSSocket): Promise<ServedCertificate | nul
   return found.toSorted((left, right) => left.expiresMs - right.expiresMs)[0] ?? null;
 }
 
-export function whatHasExpired(
+export function describeExpired(
   { credentials, tls }: { readonly credentials: NatsCredentials; readonly tls?: NatsTls },
   nowMs: number,
 ): string | null {

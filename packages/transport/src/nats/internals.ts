@@ -18,7 +18,7 @@ import type { Deferred } from 'nats/lib/nats-base-client/util.js';
 import type { NodeTransport } from 'nats/lib/src/node_transport.js';
 
 /** Members that the library declares as private, or types only as a generic transport. */
-interface Hidden {
+interface PrivateMembers {
   /** The socket is undefined between connections, briefly even while `connected` is true. */
   readonly transport: Omit<NodeTransport, 'socket'> & { readonly socket?: NodeTransport['socket'] };
   flushPending(): void;
@@ -26,13 +26,13 @@ interface Hidden {
   prepare(this: NatsProtocol): Deferred<void>;
 }
 
-export type NatsProtocol = Omit<ProtocolHandler, keyof Hidden> & Hidden;
+export type NatsProtocol = Omit<ProtocolHandler, keyof PrivateMembers> & PrivateMembers;
 
 export const protocolOf = (connection: object): NatsProtocol =>
   (connection as { readonly protocol: NatsProtocol }).protocol;
 
 /** Smaller buffers are concatenated, because writing them separately costs more than copying. */
-const largeBytes = 32 * 1024;
+const separateWriteBytesMin = 32 * 1024;
 /** The largest `max_payload`. It caps preallocation, whatever size a message announces. */
 const messageBytesMax = 64 * 1024 * 1024;
 const readingMsMax = 10;
@@ -116,7 +116,7 @@ function packSmallBuffers(buffers: readonly Uint8Array[]): readonly Uint8Array[]
   const pieces: Uint8Array[] = [];
   let small: Uint8Array[] = [];
   for (const buffer of buffers) {
-    if (buffer.length < largeBytes) {
+    if (buffer.length < separateWriteBytesMin) {
       small.push(buffer);
       continue;
     }

@@ -404,7 +404,7 @@ class NatsBus implements PooledBus, ServerPool, BusCore {
       ...options,
       // The library also reports a permission error as a status event, so it is handled there.
       callback: (error, message) => {
-        if (error === null) this.gate.receive(receivedOf(message as MsgImpl), handle);
+        if (error === null) this.gate.receive(toReceivedMessage(message as MsgImpl), handle);
       },
     });
     const drain = (): void => {
@@ -491,7 +491,7 @@ class NatsBus implements PooledBus, ServerPool, BusCore {
 }
 
 /** Bypasses the library's header parser, whose time is quadratic in the number of headers. */
-function receivedOf(native: MsgImpl): ReceivedMessage {
+function toReceivedMessage(native: MsgImpl): ReceivedMessage {
   const { subject, data: payload, reply, _msg, _rdata } = native;
   const headerBlock = _msg.hdr > 0 ? _rdata.subarray(0, _msg.hdr) : null;
   return new ReceivedMessage({ subject, payload, reply: reply || null }, headerBlock);

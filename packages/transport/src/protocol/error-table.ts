@@ -11,7 +11,7 @@
  * request used the same id. A leader that a quorum has confirmed knows every transaction that can
  * still commit; see the orderer's `outcomes.ts`.
  */
-export type TrueOfId = 'always' | 'confirmed leader' | 'never';
+export type Finality = 'always' | 'confirmed leader' | 'never';
 
 interface Row {
   /**
@@ -26,7 +26,7 @@ interface Row {
    * not, clients get `OUTCOME_UNKNOWN` instead. Present only for codes that can reject a
    * transaction, whose metric series are initialized to 0.
    */
-  readonly trueOfId?: TrueOfId;
+  readonly trueOfId?: Finality;
   /** Describes what happened. Used as the error message unless there is a more specific one. */
   readonly meaning: string;
   readonly whatToDo: string;
@@ -520,10 +520,10 @@ type CodeWith<Fields> = {
 }[ErrorCode];
 
 /** The codes that can reject a transaction. */
-export type SubmissionCode = CodeWith<{ readonly trueOfId: TrueOfId }>;
+export type SubmissionCode = CodeWith<{ readonly trueOfId: Finality }>;
 
 /** The submission codes that are permanent: resubmitting the transaction gives the same error. */
-export type LastingCode = Exclude<SubmissionCode, CodeWith<{ readonly retryAfterMs: number }>>;
+export type PermanentCode = Exclude<SubmissionCode, CodeWith<{ readonly retryAfterMs: number }>>;
 
 export const errorCodes = Object.keys(errorTable) as readonly ErrorCode[];
 
@@ -535,10 +535,10 @@ export function isErrorCode(text: string): text is ErrorCode {
   return Object.hasOwn(errorTable, text);
 }
 
-export const trueOfId = (code: SubmissionCode): TrueOfId => errorTable[code].trueOfId;
+export const trueOfId = (code: SubmissionCode): Finality => errorTable[code].trueOfId;
 
 /** Returns false for unknown codes, which may come from a newer release. */
-export const isLastingCode = (code: string): code is LastingCode =>
+export const isPermanentCode = (code: string): code is PermanentCode =>
   isErrorCode(code) && 'trueOfId' in errorTable[code] && !('retryAfterMs' in errorTable[code]);
 
 export function errorRow(code: ErrorCode): ErrorRow {

@@ -22,7 +22,7 @@ export const consentStateIn = (reply: BusMessage): ConsentState | undefined =>
   consentStates.find((state) => state === reply.header(headerNames.consent));
 
 /** A warning is raised if a disk will be full in fewer days than this. */
-export const DISK_DAYS_WANTED = 14;
+export const DISK_WARNING_DAYS = 14;
 
 /** An orderer's disk usage forecast. */
 export interface DiskOutlook {

@@ -35,6 +35,6 @@ export interface LiveState {
 }
 
 /** How long orderers keep publishing after each message from a viewer. */
-export const WATCHED_MS = 10_000;
+export const WATCH_LEASE_MS = 10_000;
 /** While a channel is watched, each of its orderers publishes at least this often. */
 export const LIVE_STATE_EVERY_MS = 500;

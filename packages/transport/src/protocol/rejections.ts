@@ -34,11 +34,13 @@ export function rejection(code: ErrorCode, details: RejectionDetails = {}): Reje
   return { status: row.status, ...definedFields({ channel, channelId, id }), error };
 }
 
-type Given<T> = { readonly [Name in keyof T]?: Exclude<T[Name], undefined> };
+type DefinedFields<T> = { readonly [Name in keyof T]?: Exclude<T[Name], undefined> };
 
 /** Drops undefined fields, so that the result is equal to its JSON round trip. */
-const definedFields = <T extends object>(fields: T): Given<T> =>
-  Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as Given<T>;
+const definedFields = <T extends object>(fields: T): DefinedFields<T> =>
+  Object.fromEntries(
+    Object.entries(fields).filter(([, value]) => value !== undefined),
+  ) as DefinedFields<T>;
 
 /** Causes that retrying the same request cannot fix. */
 const permanentCauses = new Set<ErrorCode | undefined>(['CLIENT_CLOSED', 'CHANNEL_NOT_FOUND']);
@@ -48,13 +50,16 @@ export function unknownBecauseOf({ error }: Rejection, channel: string, id: stri
   const cause = error.cause ?? error.code;
   const submit = permanentCauses.has(cause) ? 'once this is fixed, submit' : 'submit';
   const message =
-    `${whatHappened(error)} An earlier submission of ${id} may still be in a block: ` +
+    `${messageWithoutGuarantee(error)} An earlier submission of ${id} may still be in a block: ` +
     `${submit} it again under the same id, which is always safe.`;
   return rejection('OUTCOME_UNKNOWN', { channel, id, cause, leader: error.leader, message });
 }
 
 /** Returns a rejection's message without its guarantee that the transaction is in no block. */
-export function whatHappened({ code, message }: Pick<RejectionError, 'code' | 'message'>): string {
+export function messageWithoutGuarantee({
+  code,
+  message,
+}: Pick<RejectionError, 'code' | 'message'>): string {
   if (code === 'DEADLINE_PASSED') return 'The timeout expired.';
   return code === 'CLIENT_CLOSED' ? 'The client was closed.' : message;
 }

@@ -363,7 +363,7 @@ export const infoReplyShape = object<InfoReply>({
  * A member that lags by more than this is considered to be catching up. Normal replication lags
  * less.
  */
-export const BEHIND_MAX = 64;
+export const NORMAL_LAG_MAX = 64;
 
 /** The reply to `backup-progress`. Both sizes are 0 unless a backup is running. */
 export interface BackupProgressReply {

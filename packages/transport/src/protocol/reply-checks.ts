@@ -16,10 +16,13 @@ export interface RequestTarget {
   readonly id?: string;
 }
 
-type Named = { readonly [field in keyof RequestTarget]?: unknown };
+type TargetFields = { readonly [field in keyof RequestTarget]?: unknown };
 
 /** Returns false if the reply is for another channel or transaction. Missing fields match. */
-export function isAbout({ channel, channelId, id }: Named, target: RequestTarget): boolean {
+export function matchesRequest(
+  { channel, channelId, id }: TargetFields,
+  target: RequestTarget,
+): boolean {
   return (
     (channel === undefined || channel === target.channel) &&
     (channelId === undefined || target.channelId === null || channelId === target.channelId) &&

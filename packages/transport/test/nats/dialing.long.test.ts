@@ -13,7 +13,7 @@ import { startRelay } from '@cairn/test/support/relay';
 import { until } from '@cairn/test/support/until';
 import { connect as connectBare } from 'nats';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { type Bus, connectNatsBus, lookAtNats, type NatsBusOptions } from '../../src/index.ts';
+import { type Bus, connectNatsBus, type NatsBusOptions, probeNatsServer } from '../../src/index.ts';
 import { bytesOf, settled } from '../bus/bus-conformance.ts';
 
 async function connect(servers: string[], options: Partial<NatsBusOptions> = {}): Promise<Bus> {
@@ -62,7 +62,7 @@ test('a name lookup is allowed to take longer than a connection attempt', async 
   onTestFinished(() => void vi.restoreAllMocks());
   const [bus, look] = await Promise.all([
     connect([`nats://slow.test:${port}`]),
-    lookAtNats(`nats://also-slow.test:${port}`),
+    probeNatsServer(`nats://also-slow.test:${port}`),
   ]);
   expect(bus.connected).toBe(true);
   expect(look.greeting).toMatch(/^INFO /);
@@ -100,7 +100,7 @@ test('a probe completes its TLS handshake, so that the server logs no error', as
   const tls = JSON.stringify({ cert_file: certFile, key_file: keyFile, timeout: 30 });
   const server = await startServer(`debug: true\ntls: ${tls}`);
   const probes = 5;
-  for (let probe = 0; probe < probes; probe++) await lookAtNats(server.url);
+  for (let probe = 0; probe < probes; probe++) await probeNatsServer(server.url);
   const closed = () => server.log().match(/connection closed/gi)?.length;
   await until('the server has closed the connections', () => closed() === probes);
   expect(server.log()).not.toContain('[ERR]');

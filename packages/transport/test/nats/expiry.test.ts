@@ -20,10 +20,10 @@ import {
   certificateFileExpiresMs,
   connectNatsBus,
   credentialsExpireMs,
-  lookAtNats,
-  warnOfEndings,
+  probeNatsServer,
+  warnOfExpiries,
 } from '../../src/index.ts';
-import { whatHasExpired } from '../../src/nats/expiry.ts';
+import { describeExpired } from '../../src/nats/expiry.ts';
 import { eventually } from '../bus/bus-conformance.ts';
 import { authorityOfExpired, expiredCertificate, expiredKey } from './expired.ts';
 import { selfSignedCertificate, selfSignedKey } from './self-signed.ts';
@@ -57,7 +57,7 @@ test.skipIf(process.platform !== 'linux')(
   () => {
     const path = fileOf('mounted.pem', expiredCertificate);
     const expired = (certFile: string) =>
-      whatHasExpired({ credentials, tls: { certFile } }, EXPIRED_MS);
+      describeExpired({ credentials, tls: { certFile } }, EXPIRED_MS);
     expect(expired(path)).toMatch(/expired on 2025-01-01: renew it\.$/);
     // An open file always refers to the old content, like a bind-mounted file.
     const file = openSync(path, 'r');
@@ -82,7 +82,7 @@ test('an expiry within two weeks is reported once a day, and a later one is not 
     { what: 'The certificate', expiresMs: EXPIRED_MS, remedy },
     { what: 'The login', expiresMs: Number.POSITIVE_INFINITY, remedy },
   ];
-  warnOfEndings(
+  warnOfExpiries(
     () => endings,
     (sentence) => said.push(sentence),
   );
@@ -108,11 +108,11 @@ test("a server's certificate can be read without logging in, and a server withou
   });
   const bare = await startNatsServer();
   try {
-    expect((await lookAtNats(server.url)).certificate).toEqual({
+    expect((await probeNatsServer(server.url)).certificate).toEqual({
       name: 'expired',
       expiresMs: EXPIRED_MS,
     });
-    expect(await lookAtNats(bare.url)).toEqual({
+    expect(await probeNatsServer(bare.url)).toEqual({
       greeting: expect.stringMatching(/^INFO \{/),
       certificate: null,
     });
@@ -189,7 +189,7 @@ test('a server that offers TLS but stalls or aborts the handshake can be probed 
       socket.once('data', () => act(socket));
     });
     const port = await listenOnLoopback(server);
-    expect((await lookAtNats(`127.0.0.1:${port}`)).certificate).toBeNull();
+    expect((await probeNatsServer(`127.0.0.1:${port}`)).certificate).toBeNull();
     server.close();
   }
   // An unhandled error would stop the process at this point.

@@ -18,7 +18,7 @@ import { typedCommand } from '../../framework/typed-commands.ts';
 import { showChannelState } from '../../show-state.ts';
 import { tick } from '../../terminal/present.ts';
 import { paint, warningLine } from '../../terminal/terminal.ts';
-import { indented, type Review, reviewChange } from './review.ts';
+import { indentLines, type Review, reviewChange } from './review.ts';
 
 export const changeOptions = {
   signWith: setting(
@@ -53,7 +53,7 @@ export function savedFileResult({ terminal }: Session, file: string, review: Rev
   to apply it   ${typedCommand(terminal, `cairn channel config apply -f ${file}`)}`;
   return {
     json: { file, ...review.json },
-    text: [...indented(review.effects), `${tick} Wrote the change to ${file}.`, next],
+    text: [...indentLines(review.effects), `${tick} Wrote the change to ${file}.`, next],
     notes: review.notes,
   };
 }

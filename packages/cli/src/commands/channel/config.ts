@@ -40,7 +40,7 @@ import { type ConnectionInput, withAdministration } from '../../framework/connec
 import { showChannelState } from '../../show-state.ts';
 import { tick } from '../../terminal/present.ts';
 import { changeNotes, savedChangeResult, savedFileResult } from './change.ts';
-import { indented, type Review, reviewChange } from './review.ts';
+import { indentLines, type Review, reviewChange } from './review.ts';
 
 export interface ChannelInput extends ConnectionInput, ChangeInput {
   readonly file?: string | undefined;
@@ -96,7 +96,7 @@ function changeResult({ dryRun }: ChannelInput, sent: SentChange): Result {
   const done = receipt === null ? verdict : `${took} effect in block ${receipt.block}`;
   const text = isUnchanged
     ? `${tick} ${after.channel} already has these settings, so nothing was changed.`
-    : [...indented(differences), `${tick} The change to ${after.channel} ${done}.`];
+    : [...indentLines(differences), `${tick} The change to ${after.channel} ${done}.`];
   return { json: { ...receipt, dryRun, differences, warnings }, text, notes: changeNotes(sent) };
 }
 
@@ -107,7 +107,7 @@ async function apply(change: ChangeFile, session: ChannelSession): Promise<Resul
   const added = approvals.filter(({ key }) => !given.some((each) => each.key === key));
   if (plan.needsReview) {
     const { effects, notes } = reviewChange(clusterDir, before.config, settings, given);
-    terminal.note([...indented(effects), ...notes].join('\n'));
+    terminal.note([...indentLines(effects), ...notes].join('\n'));
     requireEnoughApprovals(plan);
     const loss = 'Applying this change adds your signature to it.';
     if (added.length > 0 && !input.dryRun)
@@ -192,7 +192,7 @@ export function signedResult(
   fields: object,
 ): Result {
   const done = `${tick} Signed as ${signers.map(keyOf).join(', ')}: ${file} has ${formatCount(approvals.length, 'signature')}.`;
-  const text = [...indented(effects), done];
+  const text = [...indentLines(effects), done];
   return { json: { file, approvals, ...json, ...fields }, text, notes };
 }
 

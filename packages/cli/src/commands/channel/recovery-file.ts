@@ -19,7 +19,7 @@ import { withAdministration } from '../../framework/connection.ts';
 import { tick } from '../../terminal/present.ts';
 import { confirmRecovery, describeNextStep, reviewRecovery } from '../recover.ts';
 import { type ChannelInput, requireSigners, signedResult } from './config.ts';
-import { indented } from './review.ts';
+import { indentLines } from './review.ts';
 
 export const runRecoveryStep = (
   step: 'diff' | 'sign' | 'apply',
@@ -44,7 +44,7 @@ export const runRecoveryStep = (
       writeOutput(file, formatRecoveryFile({ ...request, approvals: signed }));
       return signedResult(file, signers, signed, review, fields);
     }
-    session.terminal.note([...indented(review.effects), ...review.notes].join('\n'));
+    session.terminal.note([...indentLines(review.effects), ...review.notes].join('\n'));
     const approvals = await requireApprovals(plan, connection, signed);
     const json = { ...chosen, recovered: !dryRun, dryRun, abandoned };
     if (dryRun) return { json, text: `${tick} ${file} is current and has enough signatures.` };

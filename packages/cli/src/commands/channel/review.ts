@@ -64,4 +64,4 @@ export function reviewChange(
   return { effects, ...reviewSignatures(clusterDir, [before, after], approvals, warnings) };
 }
 
-export const indented = (lines: readonly string[]): string[] => lines.map((line) => `  ${line}`);
+export const indentLines = (lines: readonly string[]): string[] => lines.map((line) => `  ${line}`);

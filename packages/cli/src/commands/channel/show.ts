@@ -14,7 +14,7 @@ import { paint } from '../../terminal/terminal.ts';
 import { certificateOf } from '../../verify/channel.ts';
 import { statusOf } from '../status.ts';
 import { type ChannelInput, channelIn } from './config.ts';
-import { comparison, findCurrentState } from './state.ts';
+import { findCurrentState, keyComparisonAdvice } from './state.ts';
 
 const namesOf = (members: readonly { readonly name: string }[]): string[] =>
   members.map(({ name }) => name);
@@ -111,7 +111,8 @@ export async function showPolicy(input: ChannelInput, session: Session): Promise
       if (!(error instanceof CairnError && error.code === 'PIN_NEEDED')) throw error;
       // After a recovery, no handovers lead to the voters, so find them as `--state` does.
       const { found } = await findCurrentState(connection, channel);
-      if (!found.isProved) session.terminal.note(comparison(found, 'policy', null).join('\n'));
+      if (!found.isProved)
+        session.terminal.note(keyComparisonAdvice(found, 'policy', null).join('\n'));
       return await votersSince({ state: found.state });
     });
     const policy = formatPolicy(nodeCrypto, trust);

@@ -22,7 +22,7 @@ export async function showState(input: ChannelInput, session: Session): Promise<
     const { found, file } = await findCurrentState(connection, name);
     if (file !== null && found.isProved) writeFile(file, `${found.state}\n`);
     const notes = found.lost === null ? [] : [lossText(found.lost)];
-    if (!found.isProved) notes.push(...comparison(found, 'state', file));
+    if (!found.isProved) notes.push(...keyComparisonAdvice(found, 'state', file));
     // The state is already JSON, so the output is the same with --json.
     for (const note of notes) session.terminal.note(note);
     session.terminal.print(found.state);
@@ -81,7 +81,11 @@ const lossText = ([first, last]: readonly [first: number, last: number]): string
  * Returns instructions for checking the keys by hand. `file` is where to save the state afterward,
  * or null if it is not stored on this machine.
  */
-export function comparison({ voters }: FoundState, printed: string, file: string | null): string[] {
+export function keyComparisonAdvice(
+  { voters }: FoundState,
+  printed: string,
+  file: string | null,
+): string[] {
   const next = ` If they all match, save the state as ${file} so that later states build on it.`;
   return [
     'These voters are not backed by a handover or by administrator approval. Compare their keys with the keys of the orderers:',

@@ -87,7 +87,9 @@ export class Adapter {
         continue;
       }
       store.close();
-      const reason = hasBase ? `${this.#markerPath(name)} is damaged.` : store.lossOf(store.height);
+      const reason = hasBase
+        ? `${this.#markerPath(name)} is damaged.`
+        : store.describeLoss(store.height);
       // Remove the marker file, so that the operator can copy and join the channel again.
       removeFile(this.#markerPath(name));
       this.lost.set(name, reason);
@@ -117,7 +119,7 @@ export class Adapter {
     }
     if (store.baseHeight > Math.max(1, store.height)) {
       store.close();
-      throw new InvalidConfiguration(store.lossOf(store.height));
+      throw new InvalidConfiguration(store.describeLoss(store.height));
     }
     const own = number < store.height ? block.read(store.read(number).bytes) : null;
     // The header's hash also covers all earlier blocks, which may have been copied.

@@ -19,7 +19,7 @@ import { readInput } from '@cairn/platform';
 import { AppendOnlyFile, writeFile } from '@cairn/platform/files';
 
 /** The position of the next Cairn transaction to process. */
-export interface CairnPlace {
+export interface CairnPosition {
   readonly block: number;
   readonly index: number;
   /** The hex-encoded hash of the previous Cairn block. */
@@ -31,7 +31,7 @@ export interface StoredBlock {
   /** The number of the latest config block. */
   readonly lastConfig: number;
   /** Null for blocks that were ordered before the channel migrated to Cairn. */
-  readonly place: CairnPlace | null;
+  readonly place: CairnPosition | null;
 }
 
 /**
@@ -107,7 +107,7 @@ export class BlockStore {
    * Returns the error message for a lost genesis block or copied block, which cannot be derived
    * again.
    */
-  lossOf(number: number): string {
+  describeLoss(number: number): string {
     return `Block ${number} in ${this.#directory} is damaged or missing, and cannot be derived again. Restore the directory from a backup, or move it aside and join the channel again. If the channel was migrated, run "cairn fabric copy" before you join.`;
   }
 
@@ -146,7 +146,7 @@ export class BlockStore {
     const block = this.#cache.get(number) ?? this.#readIntact(number);
     if (block !== null) return block;
     const intact = this.#intactHeight(number + 1);
-    if (intact < this.baseHeight) throw new DamagedBlock(this.lossOf(intact));
+    if (intact < this.baseHeight) throw new DamagedBlock(this.describeLoss(intact));
     if (intact < this.#height) {
       this.#height = intact;
       // Keep the bytes of the later blocks in the file. They may be intact, and they may be the
@@ -159,7 +159,7 @@ export class BlockStore {
     throw new DamagedBlock(`Block ${number} in ${this.#directory} is damaged. Deriving it again.`);
   }
 
-  placeAfter(number: number): CairnPlace | null {
+  placeAfter(number: number): CairnPosition | null {
     const entry = this.#entry(number);
     return entry.length > 0 ? entry.place : this.read(number).place;
   }

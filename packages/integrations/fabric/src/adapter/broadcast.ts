@@ -4,7 +4,7 @@ import { sha256 } from '../blocks.ts';
 import type { ChannelConfiguration } from '../configuration/channel.ts';
 import { requireTransition } from '../configuration/maintenance.ts';
 import { applyUpdate, parseUpdatedConfiguration } from '../configuration/update.ts';
-import { inOrder, type ReadEnvelope, readEnvelope, signEnvelope } from '../envelopes.ts';
+import { type ReadEnvelope, readEnvelope, signEnvelope, withGoFieldOrder } from '../envelopes.ts';
 import { Rejected, require } from '../errors.ts';
 import {
   broadcastResponse,
@@ -85,7 +85,7 @@ async function handleEnvelope(options: Service, message: Buffer): Promise<Broadc
   let checkedMs: number | null = null;
   let response: BroadcastResponse = { status: 'SUCCESS', info: '' };
   try {
-    const bytes = inOrder(message);
+    const bytes = withGoFieldOrder(message);
     const read = readEnvelope(bytes);
     if (options.channels.has(read.channelId)) labels.channel = read.channelId;
     labels.type = typeNames.get(read.type) ?? 'unknown';

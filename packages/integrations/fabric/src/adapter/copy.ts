@@ -14,7 +14,7 @@ import { Rejected, UnsupportedInput } from '../errors.ts';
 import { block, deliverResponse, headerOf, headerTypes, seekInfo, seekModes } from '../messages.ts';
 import { fromPem } from '../x509/certificate.ts';
 import type { BlockStore } from './block-store.ts';
-import { framed, messagesIn } from './grpc.ts';
+import { frameMessage, messagesIn } from './grpc.ts';
 import { statuses } from './requests.ts';
 
 export interface CopyOptions {
@@ -84,7 +84,7 @@ export async function copyBlocks(options: CopyOptions): Promise<number> {
   // Destroying the session also fails the stream, after the outcome is already known.
   stream.on('error', () => {});
   const copy = async (): Promise<void> => {
-    stream.write(framed(requestFor(options, store.height)));
+    stream.write(frameMessage(requestFor(options, store.height)));
     for await (const message of messagesIn(stream, BLOCK_BYTES_MAX)) {
       const { status, block: bytes } = deliverResponse.read(message);
       if (bytes.length === 0) {

@@ -2,7 +2,7 @@
  * Implements Fabric's Deliver RPC, which streams blocks to peers and applications. It performs the
  * same checks as Fabric's orderers, in the same order.
  */
-import { inOrder, type ReadEnvelope, readEnvelope } from '../envelopes.ts';
+import { type ReadEnvelope, readEnvelope, withGoFieldOrder } from '../envelopes.ts';
 import { UnsupportedInput } from '../errors.ts';
 import { deliverResponse, headerOf, type SeekPosition, seekInfo, seekModes } from '../messages.ts';
 import type { FollowedChannel } from './followed-channel.ts';
@@ -32,7 +32,7 @@ export async function deliver(options: Service, call: Call): Promise<void> {
 
 async function handle(options: Service, call: Call, message: Buffer): Promise<Status> {
   try {
-    const request = readEnvelope(inOrder(message));
+    const request = readEnvelope(withGoFieldOrder(message));
     requireFresh(options, call, message);
     if (options.lost.has(request.channelId)) return 'SERVICE_UNAVAILABLE';
     const channel = options.channels.get(request.channelId);

@@ -36,7 +36,7 @@ import { type ReadEnvelope, readEnvelope } from '../envelopes.ts';
 import { Rejected, UnsupportedInput } from '../errors.ts';
 import { block } from '../messages.ts';
 import { Batcher, blockEndMs, cutDelayMs, DELAY_MS_MAX } from './batching.ts';
-import type { BlockStore, CairnPlace } from './block-store.ts';
+import type { BlockStore, CairnPosition } from './block-store.ts';
 import { requireBlockSigner } from './identity.ts';
 import type { Log } from './log.ts';
 import { Pacer } from './pacer.ts';
@@ -79,7 +79,7 @@ export class ContactLost extends Error {
 export type Outcome = string | null;
 
 /** The position of a transaction in the Cairn channel. */
-type Place = Partial<Pick<CairnPlace, 'block' | 'index'>>;
+type Place = Partial<Pick<CairnPosition, 'block' | 'index'>>;
 
 /** A transaction that this adapter has received but not yet answered. */
 interface Order {
@@ -334,7 +334,7 @@ export class FollowedChannel {
 
   #processBlock(cairn: VerifiedBlock, start: number, first: Buffer | null): void {
     const { number, previousHash, kind, transactions } = cairn;
-    const place = (index: number): CairnPlace => ({ block: number, index, previousHash });
+    const place = (index: number): CairnPosition => ({ block: number, index, previousHash });
     if (kind === 'config') {
       const isRecovered = this.#applySettings(cairn).recovered === true;
       if (this.#state !== null)
@@ -386,7 +386,7 @@ export class FollowedChannel {
     this.#signerCheckedIn = configuration;
   }
 
-  #storeBlocks(blocks: readonly DerivedBlock[], place: CairnPlace): void {
+  #storeBlocks(blocks: readonly DerivedBlock[], place: CairnPosition): void {
     const { store, signer } = this.#options;
     for (const derived of blocks) {
       const bytes = signedBlock(derived, signer);

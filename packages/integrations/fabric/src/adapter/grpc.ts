@@ -58,7 +58,7 @@ class GrpcError extends Error {
   }
 }
 
-export function framed(message: Buffer): Buffer {
+export function frameMessage(message: Buffer): Buffer {
   const head = Buffer.alloc(5);
   head.writeUInt32BE(message.length, 1);
   return Buffer.concat([head, message]);
@@ -104,7 +104,7 @@ function callOf(stream: ServerHttp2Stream): Call {
     // Keep the stream open after the last read, because the response still has to be sent.
     messages: messagesIn(stream.iterator({ destroyOnReturn: false }), MESSAGE_BYTES_MAX),
     async send(message) {
-      if (gone.signal.aborted || stream.write(framed(message))) return;
+      if (gone.signal.aborted || stream.write(frameMessage(message))) return;
       await once(stream, 'drain', { signal: gone.signal }).catch(() => {});
     },
     signal: gone.signal,

@@ -27,7 +27,7 @@ import {
 
 type Element = ConfigGroup | ConfigValue | ConfigPolicy;
 
-interface Placed {
+interface LocatedElement {
   readonly element: Element;
   /** The names of the enclosing groups. The path of the root group is empty. */
   readonly path: readonly string[];
@@ -44,8 +44,8 @@ const keyOf = (kind: Kind, path: readonly string[], name: string): string =>
 const ROOT = 'Channel';
 
 /** Returns all elements of a configuration, keyed by kind and path. */
-function elementsOf(root: ConfigGroup | undefined): Map<string, Placed> {
-  const found = new Map<string, Placed>();
+function elementsOf(root: ConfigGroup | undefined): Map<string, LocatedElement> {
+  const found = new Map<string, LocatedElement>();
   const visit = (group: ConfigGroup, path: readonly string[], name: string): void => {
     const own = [...path, name];
     found.set(keyOf('group', path, name), { element: group, path, scope: own.slice(1) });
@@ -66,8 +66,8 @@ const isPolicyName = (name: string): boolean => name.replace(/^\//, '').split('/
 
 function requireChange(
   current: ChannelConfiguration,
-  [key, { element }]: readonly [string, Placed],
-  existing: Placed | undefined,
+  [key, { element }]: readonly [string, LocatedElement],
+  existing: LocatedElement | undefined,
   signers: readonly Identity[],
 ): void {
   require(isPolicyName(element.modPolicy), `${key} has no valid mod_policy.`);
@@ -85,7 +85,7 @@ function requireChange(
  * Rebuilds a group. The group lists the names of its children, and `elements` has their contents.
  */
 function rebuild(
-  elements: ReadonlyMap<string, Placed>,
+  elements: ReadonlyMap<string, LocatedElement>,
   path: readonly string[],
   name: string,
 ): ConfigGroup {

@@ -161,7 +161,7 @@ function readPublicKey(info: Buffer, { isV3 }: Features): KeyObject {
 }
 
 /** The extensions that Go handles. Only these may be marked critical. */
-const known = /^2\.5\.29\.(14|15|17|19|30|31|32|35|37)$|^1\.3\.6\.1\.5\.5\.7\.1\.1$/;
+const handledExtensions = /^2\.5\.29\.(14|15|17|19|30|31|32|35|37)$|^1\.3\.6\.1\.5\.5\.7\.1\.1$/;
 
 function readExtensions(element: Element | null): ReadonlyMap<string, Buffer> {
   const extensions = new Map<string, Buffer>();
@@ -171,7 +171,7 @@ function readExtensions(element: Element | null): ReadonlyMap<string, Buffer> {
     const isCritical = booleanIn(parts.optional(tags.boolean));
     const value = parts.next(tags.octetString).content;
     parts.end();
-    if (extensions.has(id) || (isCritical && !known.test(id))) {
+    if (extensions.has(id) || (isCritical && !handledExtensions.test(id))) {
       throw new UnsupportedInput(
         `Certificate extension ${id} is duplicated, or is critical but not supported. Only the key identifiers, key usages, alternative names, constraints, policies, CRL distribution points and authority information access may be critical.`,
       );

@@ -6,15 +6,15 @@ import { freeBytesAt } from '@cairn/platform/free-space';
 import {
   certificateFileExpiresMs,
   credentialsExpireMs,
-  type Ending,
-  lookAtNats,
+  type Expiry,
   type NatsCredentials,
   type NatsTls,
   parseServer,
+  probeNatsServer,
   withoutSecrets,
 } from '@cairn/transport';
 
-export interface Surroundings {
+export interface HostReadings {
   diskFreeBytes(): number;
   /** The size that the data file cannot exceed, however large the disk is. */
   readonly fileLimitBytes?: number;
@@ -26,7 +26,7 @@ export interface Surroundings {
   readonly certificatesExpireSeconds: Readonly<Partial<Record<'server' | 'client', number>>>;
 }
 
-export interface NatsPlace {
+export interface NatsEndpoint {
   /** The first server is the preferred one. */
   readonly servers: readonly string[];
   readonly tls?: NatsTls | undefined;
@@ -36,14 +36,14 @@ export interface NatsPlace {
  * Certificates are checked periodically, because a server's can be renewed while connections stay
  * open.
  */
-const LOOK_EVERY_MS = 3_600_000;
+const CHECK_INTERVAL_MS = 3_600_000;
 
-export function surroundingsOf(
+export function createHostReadings(
   directory: string,
   credentials: NatsCredentials,
-  nats: NatsPlace,
+  nats: NatsEndpoint,
   fileLimitBytes = Number.POSITIVE_INFINITY,
-): Surroundings {
+): HostReadings {
   const served = servedCertificates(nats);
   return {
     diskFreeBytes: () => freeBytesAt(directory),
@@ -65,7 +65,7 @@ export function surroundingsOf(
  * Lists the upcoming expiries. Open connections keep working after an expiry, so it would otherwise
  * go unnoticed until a restart.
  */
-export function endingsOf(surroundings: Surroundings): readonly Ending[] {
+export function expiriesOf(surroundings: HostReadings): readonly Expiry[] {
   const { server = Infinity, client = Infinity } = surroundings.certificatesExpireSeconds;
   const remedy = '"cairn doctor" shows which file to replace.';
   return [
@@ -79,18 +79,18 @@ export function endingsOf(surroundings: Surroundings): readonly Ending[] {
  * Returns a getter for the earliest server certificate expiry as of the last check. Scrapes trigger
  * the checks, so there is no timer to stop.
  */
-function servedCertificates({ servers, tls }: NatsPlace): () => number | null {
+function servedCertificates({ servers, tls }: NatsEndpoint): () => number | null {
   let expiresMs: number | null = null;
   let lookedAtMs = Number.NEGATIVE_INFINITY;
   const look = async (): Promise<void> => {
-    const found = await Promise.allSettled(servers.map((server) => lookAtNats(server, tls)));
+    const found = await Promise.allSettled(servers.map((server) => probeNatsServer(server, tls)));
     const known = found.flatMap((look) =>
       look.status === 'fulfilled' ? (look.value.certificate?.expiresMs ?? []) : [],
     );
     if (known.length > 0) expiresMs = Math.min(...known);
   };
   const lookIfDue = (): number | null => {
-    if (performance.now() - lookedAtMs > LOOK_EVERY_MS) {
+    if (performance.now() - lookedAtMs > CHECK_INTERVAL_MS) {
       lookedAtMs = performance.now();
       void look();
     }

@@ -1,7 +1,7 @@
 import { tmpdir } from 'node:os';
 import type { NatsCredentials } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
-import { surroundingsOf } from '../../src/metrics/surroundings.ts';
+import { createHostReadings } from '../../src/metrics/host-readings.ts';
 
 /** Writes a `.creds` file with these claims, in the format of the NATS tools. */
 function credsFile(claims: object): string {
@@ -16,7 +16,7 @@ function credsFile(claims: object): string {
 
 const nats = { servers: [] };
 const expiryOf = (credentials: NatsCredentials): number =>
-  surroundingsOf(tmpdir(), credentials, nats).credentialsExpireSeconds;
+  createHostReadings(tmpdir(), credentials, nats).credentialsExpireSeconds;
 
 describe('the environment metrics', () => {
   test('report that credentials expire at the time in their token', () => {
@@ -33,10 +33,10 @@ describe('the environment metrics', () => {
   });
 
   test("report the free bytes of the directory's file system", () => {
-    const { diskFreeBytes } = surroundingsOf(tmpdir(), { kind: 'none' }, nats);
+    const { diskFreeBytes } = createHostReadings(tmpdir(), { kind: 'none' }, nats);
     expect(diskFreeBytes()).toBeGreaterThan(0);
     expect(() =>
-      surroundingsOf('/no/such/directory', { kind: 'none' }, nats).diskFreeBytes(),
+      createHostReadings('/no/such/directory', { kind: 'none' }, nats).diskFreeBytes(),
     ).toThrow('ENOENT');
   });
 });

@@ -13,7 +13,7 @@ interface CacheEntry {
 }
 
 /** The cache holds at least this many of the most recent signatures, at about 300 bytes each. */
-const KNOWN_MIN = 20_000;
+const CACHED_SIGNATURES_MIN = 20_000;
 
 const cacheKeyOf = ({ author, message, signature }: SignedMessage): string =>
   latin1(author) + latin1(signature) + latin1(message);
@@ -21,7 +21,7 @@ const cacheKeyOf = ({ author, message, signature }: SignedMessage): string =>
 const latin1 = ({ buffer, byteOffset, length }: Uint8Array): string =>
   Buffer.from(buffer, byteOffset, length).toString('latin1');
 
-export class SignaturesOnce implements Signatures {
+export class CachedSignatures implements Signatures {
   readonly #signatures: Signatures;
   /** The current generation of the cache. When it is full, it replaces `#older`. */
   #newest = new Map<string, CacheEntry>();
@@ -39,7 +39,8 @@ export class SignaturesOnce implements Signatures {
       const known = this.#newest.get(text) ?? this.#older.get(text);
       if (known !== undefined) return known;
       const fresh: CacheEntry = { isValid: false };
-      if (this.#newest.size === KNOWN_MIN) [this.#older, this.#newest] = [this.#newest, new Map()];
+      if (this.#newest.size === CACHED_SIGNATURES_MIN)
+        [this.#older, this.#newest] = [this.#newest, new Map()];
       this.#newest.set(text, fresh);
       unknown.push(each);
       begun.push(fresh);

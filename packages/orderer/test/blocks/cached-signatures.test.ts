@@ -1,6 +1,6 @@
 import type { SignedMessage } from '@cairn/ledger';
 import { expect, test } from 'vitest';
-import { SignaturesOnce } from '../../src/blocks/signatures-once.ts';
+import { CachedSignatures } from '../../src/blocks/cached-signatures.ts';
 
 const signed = (text: string): SignedMessage => ({
   author: new Uint8Array(32).fill(1),
@@ -11,7 +11,7 @@ const signed = (text: string): SignedMessage => ({
 test('a duplicate signature is not verified again, even while its first check is running', () => {
   const checks: string[][] = [];
   const replies: (() => void)[] = [];
-  const once = new SignaturesOnce({
+  const once = new CachedSignatures({
     verify(messages, done) {
       const texts = messages.map(({ message }) => Buffer.from(message).toString());
       checks.push(texts);
