@@ -122,7 +122,7 @@ describe('The checker', () => {
     expect(checksOf(evidence)).toEqual(['C2']);
   });
 
-  test('detects a submission that was never answered', () => {
+  test('detects a submission that never got a reply', () => {
     const evidence = soundEvidence();
     evidence.history.attempts.get('never')!.outcome = { kind: 'open' };
     expect(checksOf(evidence)).toEqual(['C1']);

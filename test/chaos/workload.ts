@@ -12,7 +12,7 @@ export interface Load {
   readonly transactions: number;
   /** The duration of the load. It takes longer if the cluster cannot keep up. */
   readonly seconds: number;
-  /** The limit on unanswered submissions, which prevents timeouts caused by queueing. */
+  /** The limit on pending submissions, which prevents timeouts caused by queueing. */
   readonly openMax?: number;
 }
 

@@ -368,7 +368,7 @@ describe('channels whose definitions list no members', () => {
   }, 120_000);
 });
 
-test('recover reports that a channel with a leader and a majority needs no recovery, without asking for confirmation', async () => {
+test('recover reports that a channel with a leader and a majority needs no recovery, without prompting for confirmation', async () => {
   expect(await here('recover', '-c', 'mychannel')).toMatchObject({
     exitCode: 1,
     stderr: expect.stringMatching(/leads mychannel and .*, so it needs no recovery\.\n$/),

@@ -212,7 +212,7 @@ test.each(kinds)('after SIGHUP, the %s logs who did what to a new file', async (
   expect(readFileSync(server.accessLog, 'utf8')).not.toMatch(/secret|[^\n -~]/);
 });
 
-test('a submission without an answer is logged as unknown, even if its caller has left', async () => {
+test('a submission without a reply is logged as unknown, even if its caller has left', async () => {
   const { gateway } = servers;
   const before = linesOf(gateway).length;
   cluster.pause('orderer1');

@@ -188,13 +188,13 @@ test('a channel is removed while a member with an older copy waits for its invit
   const { config } = await brief.configuration();
   await done('stop', 'orderer3');
   await done('member', 'remove', 'orderer3', '-c', 'brief');
-  // The command line adds only running orderers, which are invited at once.
+  // The command line adds only running orderers, which are invited immediately.
   const { settledBy } = await brief.configuration();
   await brief.configure(settingsOf(config), { settledBy, force: true });
   await done('channel', 'remove', '-c', 'brief', '--yes', '--detach');
   await startUnready('orderer3');
-  // Any member can answer a read, and orderer3 has the settings from before the removal. A command
-  // that believes them asks for confirmation again, which fails without a terminal.
+  // Any member can serve a read, and orderer3 has the settings from before the removal. A command
+  // that believes them prompts for confirmation again, which fails without a terminal.
   for (let run = 0; run < 25; run++) await done('channel', 'remove', '-c', 'brief', '--detach');
   const { deletedOn } = JSON.parse(await done('channel', 'remove', '-c', 'brief', '--json'));
   expect(deletedOn.sort()).toEqual(['orderer1', 'orderer2', 'orderer3']);

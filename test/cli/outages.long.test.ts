@@ -33,7 +33,7 @@ test('a channel whose members are down is an outage for a caller that knows its 
   expect((await fetch(`${urlAt(0)}/boks/blocks/0`)).status).toBe(404);
 });
 
-test('with a minority down, a change succeeds, and stopping another voter is refused', async () => {
+test('with a minority down, a change succeeds, and stopping another voter is rejected', async () => {
   await done('channel freeze -c mychannel');
   expect(await isFrozen()).toBe(true);
   expect((await run('orderer stop orderer2')).stderr).toContain('2 of 3 voters are up');

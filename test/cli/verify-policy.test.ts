@@ -68,7 +68,7 @@ test('says so if the policy requires no witness', async () => {
 });
 
 test.each(['--channel', '--data', '--receipt', '--evidence', '--archive', '--postgres'])(
-  'verify %s refuses a policy, which it cannot apply',
+  'verify %s rejects a policy, which it cannot apply',
   async (mode) => {
     const { exitCode, stderr } = await cairn('verify', mode, 'a', ...genesis, ...policyOf(policy));
     expect([exitCode, stderr]).toEqual([2, expect.stringContaining('does not support --policy')]);

@@ -135,7 +135,7 @@ export class VirtualCluster {
     });
   }
 
-  /** Returns once the orderer answers for its channels, even if it has found no leader. */
+  /** Returns once the orderer replies for its channels, even if it has found no leader. */
   async start(name: string): Promise<void> {
     this.#open(name);
     await elapse(5_000);

@@ -121,7 +121,7 @@ describe.skipIf(!hasChromium).sequential('the console in other browsers', () => 
     expect(complaints).toEqual([]);
   }, 120_000);
 
-  test('asks for the token only once even if no storage is available', async () => {
+  test('prompts for the token only once even if no storage is available', async () => {
     const context = await newContext();
     await context.addInitScript(withoutMemory);
     await context.route('**/v1/**', async (route) => {

@@ -114,7 +114,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     expect(complaints).toEqual([]);
   }, 30_000);
 
-  test('asks for a token in plain language, and reports an unknown token', async () => {
+  test('prompts for a token in plain language, and reports an unknown token', async () => {
     const { page, show } = await open('/');
     await page.route('**/v1/channels', async (route) => {
       const isGiven = (await route.request().headerValue('authorization')) !== null;

@@ -80,7 +80,7 @@ function resolveImports(sources: string): Plugin {
     resolveId(specifier) {
       if (/^[./]/.test(specifier) || isBuiltin(specifier)) return null;
       const [, name = '', subpath] = /^((?:@[^/]+\/)?[^/]+)(.*)$/.exec(specifier) ?? [];
-      // The console exists only as a build result. A gateway imports it when a browser asks for it.
+      // The console exists only as a build result. A gateway imports it when a browser requests it.
       if (specifier === '@cairn/console') return { id: specifier, external: true };
       if (name.startsWith('@cairn/')) {
         const folder = join(sources, locked[`node_modules/${name}`].resolved);

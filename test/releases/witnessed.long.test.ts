@@ -8,7 +8,7 @@ import { releasedCode } from './released-code.ts';
 
 const keys = [...witnessed.policy.matchAll(/^witness \S+ (\S+)/gm)].map(([, key]) => key!);
 
-test('the CLI of 0.7 accepts a witnessed proof, and refuses a policy', async ({ skip }) => {
+test('the CLI of 0.7 accepts a witnessed proof, and rejects a policy', async ({ skip }) => {
   const file = await releasedCode('0.7.0', 'cli', skip);
   const { run }: typeof cli = await import(pathToFileURL(file).href);
   const verify = (...words: string[]) =>

@@ -299,10 +299,10 @@ interface CheckpointOptions {
   readonly by?: readonly Pick<Node, 'name' | 'key'>[];
 }
 
-/** Answers a request for a channel's Merkle tree. */
+/** Replies to a request for a channel's Merkle tree. */
 export type Serve = (request: string) => string | Uint8Array | null;
 
-/** Answers like an honest orderer that has certified `size` blocks, or all of them by default. */
+/** Replies like an honest orderer that has certified `size` blocks, or all of them by default. */
 export function repliesOf(channel: ModelChannel, size?: number): Serve {
   const { read } = channel;
   return (request) => {

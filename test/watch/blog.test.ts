@@ -32,7 +32,7 @@ const election = [
   'Start accepting requests as Raft leader at block [0]',
 ];
 
-/** Prometheus's answers for a channel of three orderers in which orderer1 leads term 2. */
+/** Prometheus's responses for a channel of three orderers in which orderer1 leads term 2. */
 const areAlive: Readonly<Record<string, number | readonly number[]>> = {
   'cairn_raft_is_leader{channel="mychannel"} == 1': 1,
   'cairn_raft_leader_id{channel="mychannel",instance="orderer1"}': 1,
@@ -103,7 +103,7 @@ describe('the replay', () => {
     ['count(consensus_etcdraft_is_leader{channel="mychannel"})', 2],
     ['max(cairn_raft_active_nodes{channel="mychannel"})', 0],
     ['sum(cairn_raft_is_leader{channel="mychannel"})', 2],
-  ])('fails on a wrong answer to %s', async (query, body) => {
+  ])('fails on a wrong result to %s', async (query, body) => {
     logged('orderer1', ...election);
     const ended = replayed({ replies: { [query]: body } });
     const seen = [body].flat().length === 0 ? 'nothing' : [body].flat().join(' ');

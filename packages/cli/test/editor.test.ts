@@ -63,7 +63,7 @@ test('an abandoned edit is saved and its path is printed', async () => {
   expect(notes).toContain(`Your edit is saved in ${keptPath}: correct it, then apply ${keptPath}.`);
 });
 
-test('an edit is kept if the cluster does not answer, the editor fails, or the encoding is wrong', async () => {
+test('an edit is kept if the cluster does not respond, the editor fails, or the encoding is wrong', async () => {
   const unavailable = () => {
     throw new CommandError('NOT_RUNNING', 4, 'No answer.');
   };

@@ -219,7 +219,7 @@ export function checkOptions<Options extends object>(
 
 /**
  * Rejects bounds that are swapped, because an empty result would hide the mistake. A range that
- * starts just after its end is valid: a reader that has caught up asks for it.
+ * starts just after its end is valid: a reader that has caught up requests it.
  */
 export function checkRange(
   range: Partial<Record<'from' | 'to' | 'after' | 'before' | 'since' | 'until', unknown>>,

@@ -38,7 +38,7 @@ function serveLedger(world: Stage) {
 }
 
 describe('submitting after the channel was recreated', () => {
-  test('is refused once without ordering anything, and later submissions go to the new channel', async () => {
+  test('is rejected once without ordering anything, and later submissions go to the new channel', async () => {
     const world = stage();
     const ledger = serveLedger(world);
     const before = submit(world, { id: 'before' });
@@ -132,7 +132,7 @@ describe('submitting after the channel was recreated', () => {
     expect([(await knowingly).channelId, ledger.ordered]).toEqual([NEW_ID, ['new', 'second']]);
   });
 
-  test('keeps being refused if the application pinned the old channel id', async () => {
+  test('keeps being rejected if the application pinned the old channel id', async () => {
     const world = stage();
     const ledger = serveLedger(world);
     ledger.channelId = NEW_ID;
@@ -166,7 +166,7 @@ describe('submitting after the channel was recreated', () => {
     expect(ledger.ordered).toEqual([]);
   });
 
-  test('never reports an ordered transaction as refused if orderers do not check ids', async () => {
+  test('never reports an ordered transaction as rejected if orderers do not check ids', async () => {
     const world = stage();
     let channelId = CHANNEL_ID;
     serveBatch(world, ({ ids }) => ids.map((id) => receiptOf(id, { channelId })));

@@ -31,7 +31,7 @@ async function blockOf(world: Stage, channelId: string, number = 0) {
 }
 
 describe('a reply to a different request', () => {
-  test('is ignored for a read, and another orderer is asked', async () => {
+  test('is ignored for a read, and another orderer is tried', async () => {
     const world = stage();
     const channel = sampleChannel();
     let count = 0;
@@ -51,7 +51,7 @@ describe('a reply to a different request', () => {
     expect(requested).toHaveLength(20);
   });
 
-  test('is ignored even if it is a refusal', async () => {
+  test('is ignored even if it is a rejection', async () => {
     const world = stage();
     world.ordererBus.subscribe(subjectsOf().fetch(CHANNEL), ({ reply }) => {
       const other = { ...rejectionOf('BLOCK_NOT_FOUND'), channel: 'audit' };

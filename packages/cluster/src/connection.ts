@@ -52,7 +52,7 @@ export interface Connection extends ConnectionTarget, AdministrationPorts, Surve
   readonly channelIdOf: (channel: string) => string | null;
   /** The ledgers that `channelIdOf` returns instead of deleted ones, by the deleted ledger's id. */
   readonly successors: Map<string, Successor>;
-  /** Ports with the user's full timeout, for requests that a specific orderer must answer. */
+  /** Ports with the user's full timeout, for requests that a specific orderer must serve. */
   readonly patient: AdministrationPorts;
 }
 

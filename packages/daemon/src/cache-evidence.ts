@@ -2,8 +2,8 @@
  * Detects archive responses that were served by an HTTP cache. A cached response does not prove
  * that the archive still has the file.
  *
- * Each verification request has a fresh nonce (the "question") in its query string, so a cache can
- * answer it only if the cache ignores query strings. Such a cache is detected in two ways:
+ * Each verification request has a fresh nonce in its query string, so a cache can
+ * serve it only if the cache ignores query strings. Such a cache is detected in two ways:
  *   - The server echoes the nonce, as `cairn archive --serve` does, and the response has a
  *     different nonce. This is conclusive.
  *   - The response headers report a cache hit (RFC 9111 section 5.1, RFC 9211, or the headers of

@@ -47,8 +47,8 @@ async function isOnThisMachine(url: string): Promise<boolean> {
 }
 
 /**
- * Asks the kernel which source address it would use, which sends nothing. Listing the network
- * interfaces needs a netlink socket, which the systemd unit forbids.
+ * Queries the kernel for the source address that it would use, which sends nothing. Listing the
+ * network interfaces needs a netlink socket, which the systemd unit forbids.
  */
 async function isOwnAddress({ address, family }: LookupAddress): Promise<boolean> {
   if (address.startsWith('127.')) return true;
@@ -88,7 +88,7 @@ export async function returnToServer(
   }
 }
 
-/** An orderer without peers asks itself, which also requires a route. */
+/** An orderer without peers queries itself, which also requires a route. */
 async function reachesPeers(bus: Bus, orderer: OrdererView): Promise<boolean> {
   const subjects = new Map<string, string>();
   for (const channel of orderer.channels) {

@@ -3,8 +3,8 @@
  *
  * Startup locks the data directory, starts the operations listener, checks and opens the data file,
  * connects to NATS, starts the REST API, and opens the channels. Shutdown transfers leadership,
- * answers pending submissions, and then closes the listeners, the NATS connections and the disk. A
- * fatal error exits immediately, because nothing may be acknowledged after it.
+ * replies to pending submissions, and then closes the listeners, the NATS connections and the disk.
+ * A fatal error exits immediately, because nothing may be acknowledged after it.
  */
 
 import { join } from 'node:path';

@@ -4,7 +4,7 @@
  * `node:crypto`. They receive only keys and signatures on which both libraries agree.
  *
  * Invariants:
- * - Every call is answered, in call order, because followers step Raft in the callback.
+ * - Every call completes, in call order, because followers step Raft in the callback.
  * - If a thread exits, it is replaced and its messages are verified again.
  * - No thread starts before the first call.
  */
@@ -106,7 +106,7 @@ export class SignatureThreads implements Signatures {
   readonly #program: string;
   readonly #findSodium: () => string | null;
   readonly #threads = new Set<Thread>();
-  /** Unanswered calls, oldest first. */
+  /** Pending calls, oldest first. */
   readonly #calls: Call[] = [];
   readonly #waiting: Task[] = [];
   readonly #keys = new Map<string, KeyObject | null>();
@@ -142,7 +142,7 @@ export class SignatureThreads implements Signatures {
     this.#deliverResults();
   }
 
-  /** Stops all threads. Pending calls are never answered. */
+  /** Stops all threads. Pending calls never complete. */
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#calls.length = 0;

@@ -267,7 +267,7 @@ describe('an intermediate cache', () => {
     { 'x-cache-status': 'STALE' },
     { 'cache-status': 'edge.example; hit; ttl=30' },
     { 'x-varnish': '32770 3' },
-  ])('that returns %o is recognized as answering from its cache', async (headers) => {
+  ])('that returns %o is recognized as responding from its cache', async (headers) => {
     stored(headers);
     expect(await query('a1')).toMatchObject({ cause: 'cached' });
     expect(await query(null)).toEqual(FILE.subarray(0, 10));

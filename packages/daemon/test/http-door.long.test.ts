@@ -351,7 +351,7 @@ describe('the remaining REST API', () => {
     expect(await response.json()).toMatchObject({ error: { code: 'METHOD_NOT_ALLOWED' } });
   });
 
-  test('answers HEAD without a body, and OPTIONS with the allowed methods', async () => {
+  test('responds to HEAD without a body, and OPTIONS with the allowed methods', async () => {
     const head = await fetch(channel('/blocks/0'), { method: 'HEAD' });
     expect(head.status).toBe(200);
     expect(head.headers.get('etag')).not.toBe(null);

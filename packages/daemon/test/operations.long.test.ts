@@ -87,7 +87,7 @@ describe('the operations listener', () => {
     expect((await fetchJson(at('/loglevel'))).json).toEqual({ level: 'info' });
   });
 
-  test('answers unknown paths with 404 in JSON', async () => {
+  test('responds to unknown paths with 404 in JSON', async () => {
     const { status, json } = await fetchJson(at('/nothing'));
     expect(status).toBe(404);
     expect(json).toMatchObject({ error: { code: 'NOT_FOUND' } });

@@ -217,7 +217,7 @@ function createApp(
 }
 
 /**
- * Answers requests with an unknown path or method. It has its own router, because Hono is faster
+ * Handles requests with an unknown path or method. It has its own router, because Hono is faster
  * when a request matches only one handler.
  */
 function createFallback(served: readonly Route[]): Hono<ServerEnvironment> {

@@ -181,7 +181,7 @@ export const transactionEventSchema = registerSchema(
 export const transactionReplySchema = registerSchema(
   'TransactionReply',
   reply({
-    // Present only if the request asks for the payload.
+    // Present only if the payload was requested.
     ...committedSchema.partial().shape,
     ...objectSchemaOf(transactionReplyShape).shape,
   }),

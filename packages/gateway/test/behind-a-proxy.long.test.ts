@@ -101,7 +101,7 @@ describe('a health check', () => {
       '',
     ],
     ['with HEAD', ['HEAD /livez HTTP/1.1', 'Host: 10.0.0.7:8080'], 200, ''],
-  ])('is answered %s', async (_, lines, status, body) => {
+  ])('gets a response %s', async (_, lines, status, body) => {
     expect(await request(port(), lines)).toEqual({ status, body });
   });
 
@@ -141,7 +141,7 @@ test('a transaction is found by any id, even behind a proxy that decodes the pat
   }
 });
 
-test('every path answers HEAD like GET, and answers OPTIONS with its allowed methods', async () => {
+test('every path responds to HEAD like GET, and responds to OPTIONS with its allowed methods', async () => {
   respondOn(served.orderers, subjects.info(channel), () => infoOf(channel, channelId));
   for (const [path, allowed] of [
     ['/', 'GET, HEAD, OPTIONS'],

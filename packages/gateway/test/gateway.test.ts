@@ -76,7 +76,7 @@ describe('a submission over HTTP', () => {
     expect(await idOf({ 'Idempotency-Key': 'a' })).toMatchObject({ id: 'a' });
   });
 
-  test('that times out reports an unknown outcome if it could have been ordered, and otherwise the refusal', async () => {
+  test('that times out reports an unknown outcome if it could have been ordered, and otherwise the rejection', async () => {
     leaderThat(rejection('NO_LEADER', { channel, channelId }));
     expect(await submit(200, null)).toMatchObject({
       status: 503,

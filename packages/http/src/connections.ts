@@ -28,7 +28,7 @@ const IDLE_GRACE_MS = 250;
 /** A response is abandoned if the client reads none of it for this long. */
 const UNREAD_TIMEOUT_MS = 30_000;
 
-/** A request that was answered before it reached the application. */
+/** A request that was rejected before it reached the application. */
 export interface EarlyRejection {
   readonly address: string;
   readonly status: number;
@@ -107,7 +107,7 @@ export class Connections {
       }
       this.#connections.giveBack(name);
       closed.abort('The client closed the connection.');
-      // Pipelined requests that are still unanswered never get their own `close` event.
+      // Pipelined requests that are still pending never get their own `close` event.
       for (const end of requests.values()) end();
     });
   }

@@ -30,7 +30,7 @@ export class RequestTurns {
 
   /**
    * The first request of a connection runs immediately if time remains. Simple clients close their
-   * side of the connection after sending it, and Node.js then discards an unanswered request.
+   * side of the connection after sending it, and Node.js then discards a pending request.
    */
   run(caller: string, handle: () => void, isFirst = false): void {
     if (!this.#isScheduled) this.#schedule();

@@ -151,8 +151,8 @@ function createGuardedListener(
     if (request.socket.destroyed) return;
     const rejection = rejectionOf(request, hosts);
     if (rejection?.error.code === 'HOST_NOT_ALLOWED' && isProbe(request)) {
-      // Answer a health check with an unknown host name, but without a body. Load balancers send
-      // arbitrary host names and need only the status code.
+      // Respond to a health check with an unknown host name, but without a body. Load balancers
+      // send arbitrary host names and need only the status code.
       request.method = 'HEAD';
       response.setHeader('Content-Length', 0);
     } else if (rejection !== null) return reject(request, response, rejection);

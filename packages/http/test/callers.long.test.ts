@@ -158,7 +158,7 @@ test.each([
   expect(callerName(address)).toBe(name);
 });
 
-test('a client can read a refusal that was sent before its request body arrived', async () => {
+test('a client can read a rejection that was sent before its request body arrived', async () => {
   const { open } = await start({});
   const bytes = 12 * MEBIBYTE;
   const head = `PUT / HTTP/1.1\r\nHost: elsewhere\r\nContent-Length: ${bytes}\r\n\r\n`;

@@ -108,7 +108,7 @@ describe('a connection', () => {
     await until('the server to reach the expected state', async () => seen.text.endsWith('hello'));
   });
 
-  test('using HTTP/1.0 is closed after the response, unless the client asks for keep-alive', async () => {
+  test('using HTTP/1.0 is closed after the response, unless the client requests keep-alive', async () => {
     await start();
     const closed = await query('GET / HTTP/1.0\r\n\r\n');
     await until('the server to reach the expected state', async () => closed.seen.isClosed);

@@ -115,12 +115,12 @@ describe('a header that would change the meaning of the request', () => {
     ['Content-Encoding: gzip'],
     ['Content-Encoding: identity, br'],
     ['Content-Type: multipart/form-data; boundary=x'],
-  ])('is refused with 415: %s', async (header) => {
+  ])('is rejected with 415: %s', async (header) => {
     const lines = post(header, `Content-Length: ${packed.length}`);
     await expectRejected(lines, 415, 'UNSUPPORTED_MEDIA_TYPE', packed);
   });
 
-  test('is refused with 415: a transfer coding other than chunked', async () => {
+  test('is rejected with 415: a transfer coding other than chunked', async () => {
     const lines = post('Transfer-Encoding: gzip, chunked');
     await expectRejected(lines, 415, 'UNSUPPORTED_MEDIA_TYPE', '1\r\nx\r\n0\r\n\r\n');
   });
@@ -130,11 +130,11 @@ describe('a header that would change the meaning of the request', () => {
     ['If-None-Match: *'],
     ['Content-Range: bytes 0-0/9'],
     ['X-HTTP-Method-Override: DELETE'],
-  ])('is refused with 400: %s', async (header) => {
+  ])('is rejected with 400: %s', async (header) => {
     await expectRejected(post(header, 'Content-Length: 1'), 400, 'BAD_HEADER', 'x');
   });
 
-  test('is refused with 417: an unknown Expect value', async () => {
+  test('is rejected with 417: an unknown Expect value', async () => {
     const { status } = await request(
       server.port,
       post('Expect: a-miracle', 'Content-Length: 1'),

@@ -25,7 +25,7 @@ export function toFetchResult(reply: Uint8Array | null): FetchResult {
   return { kind: 'rejected', bytes: null, code, cause };
 }
 
-/** Asks one member at a time, for as long as `attempt` calls `next`. */
+/** Tries one member at a time, for as long as `attempt` calls `next`. */
 export function tryEachMember(
   [member, ...others]: readonly string[],
   attempt: (member: string, next: () => void) => void,

@@ -474,8 +474,8 @@ export class Orderer {
   };
 
   /**
-   * Shuts down gracefully: transfers leadership, answers pending submissions, closes the endpoints
-   * and waits for the last write. Calls `done` once, within about 1.5 s.
+   * Shuts down gracefully: transfers leadership, replies to pending submissions, closes the
+   * endpoints and waits for the last write. Calls `done` once, within about 1.5 s.
    */
   stop(done: () => void): void {
     if (this.stopping) return;

@@ -44,8 +44,8 @@ export interface ArchiveRead {
   readonly from: number;
   readonly to: number;
   /**
-   * A unique cache-busting token, which forces the origin server to answer. All ranges of one
-   * logical read share a token. If null, an intermediate cache may answer.
+   * A unique cache-busting token, which forces the origin server to respond. All ranges of one
+   * logical read share a token. If null, an intermediate cache may respond.
    */
   readonly nonce: string | null;
 }

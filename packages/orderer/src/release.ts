@@ -64,7 +64,7 @@ export interface IncompatibleOrderer {
   readonly message: string;
 }
 
-/** Answers a channel's questions about the releases that its other members run. */
+/** Reports which releases the other members of a channel run. */
 export interface OtherReleases {
   /** Returns those of the given orderers whose frames this orderer cannot read. */
   incompatibleAmong(orderers: Iterable<{ readonly name: string }>): readonly IncompatibleOrderer[];

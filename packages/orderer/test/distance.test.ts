@@ -35,7 +35,7 @@ describe('linearizable reads', () => {
     expect(replies).toMatchObject(Array(30).fill(expected));
   });
 
-  test('a follower does not answer a later read with the reply to an earlier request', () => {
+  test('a follower does not serve a later read with the reply to an earlier request', () => {
     const { cluster, world, leader, follower } = startDistantCluster();
     cluster.delayMsOf = ({ from, to }) => (from === leader && to === follower ? 600 : 0);
     world.runFor(1_000);

@@ -7,8 +7,8 @@
  * E2 A member does not campaign while it has a committed but unapplied configuration.
  * E3 A granted vote counts only in its own round: pre-votes are for term + 1, and votes are for the
  *    current term.
- * E4 Learners also answer vote requests, because the candidate may have a newer configuration in
- *    which they are voters.
+ * E4 Learners also respond to vote requests, because the candidate may have a newer configuration
+ *    in which they are voters.
  */
 
 import { NO_MEMBER, NO_TERM } from './assert.ts';

@@ -33,12 +33,12 @@ export class Progress {
   ballot: Ballot = null;
   /** Whether the member has responded since the last quorum check. New members start as active. */
   active = true;
-  /** The latest quorum check that the member has answered. See `RaftCore.startQuorumCheck`. */
+  /** The latest quorum check that the member has confirmed. See `RaftCore.startQuorumCheck`. */
   confirmedRound = 0;
   state: ProgressStatus['state'] = 'probe';
   match: Index = NO_INDEX;
   next: Index;
-  /** While this is set, nothing more is sent until the member answers. */
+  /** While this is set, nothing more is sent until the member responds. */
   isPaused = false;
   /** The last index and size of each append in flight, oldest first. */
   #appends: { readonly last: Index; readonly bytes: number }[] = [];
@@ -90,8 +90,8 @@ export class Progress {
 
   /**
    * Resumes replication after a heartbeat response, at most once per heartbeat sent. A member that
-   * was suspended answers all its queued heartbeats in a burst, and must not receive a copy of the
-   * same append for each of them.
+   * was suspended responds to all its queued heartbeats in a burst, and must not receive a copy of
+   * the same append for each of them.
    */
   resume(): void {
     if (!this.#mayResume) return;

@@ -69,7 +69,7 @@ export function tally(tracker: Tracker) {
   };
 }
 
-/** Returns true if a quorum has answered the given quorum check of the leader `self`. */
+/** Returns true if a quorum has confirmed the given quorum check of the leader `self`. */
 export const isQuorumConfirmed = (tracker: Tracker, self: MemberId, checkRound: number): boolean =>
   voteBy(tracker, (member) => member.id === self || member.confirmedRound >= checkRound) === 'won';
 

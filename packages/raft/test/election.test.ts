@@ -272,7 +272,7 @@ describe('votes', () => {
     }
   });
 
-  test('learners answer vote requests [LearnerCanVote, B-32]', () => {
+  test('learners respond to vote requests [LearnerCanVote, B-32]', () => {
     const solo = new Solo({ voters: [2, 3], learners: [1] });
     expect(brief(solo.step(vote(2, 1, [0, 0])))).toEqual(['2<grant@1']);
   });

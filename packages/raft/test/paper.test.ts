@@ -74,7 +74,7 @@ describe('elections (5.2)', () => {
     [5, 'y', 'candidate'],
     [5, 'yn', 'candidate'],
   ])(
-    'with %i voters, the answers "%s" make the candidate a %s [LeaderElectionInOneRoundRPC]',
+    'with %i voters, the responses "%s" make the candidate a %s [LeaderElectionInOneRoundRPC]',
     (count, votes, role) => {
       const solo = new Solo({ voters: Array.from({ length: count }, (_, at) => at + 1) });
       solo.campaign();

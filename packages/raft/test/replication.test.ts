@@ -300,7 +300,7 @@ describe('progress', () => {
     expect(to2(solo.step(acknowledged(2, 1, 3)))).toEqual(['2<append 1/4 [1/5] commit 6']);
   });
 
-  test('the catch-up window grows while the member answers each heartbeat in time', () => {
+  test('the catch-up window grows while the member responds to each heartbeat in time', () => {
     const solo = behind(Array.from({ length: 60 }, () => 'aaaa'));
     const inflight = () => progressOf(solo, 2).inflight;
     const heartbeat = () => solo.tick(defaults.heartbeatTicks);
@@ -325,7 +325,7 @@ describe('progress', () => {
     }
   });
 
-  test('a member that answers many heartbeats in a burst gets one copy of an append', () => {
+  test('a member that responds to many heartbeats in a burst gets one copy of an append', () => {
     const solo = new Solo();
     solo.lead();
     const replies = Array.from({ length: 5 }, () => brief(solo.step(heartbeatResponse(2, 1))));
@@ -353,7 +353,7 @@ describe('progress', () => {
     expect(progressOf(solo, 2)).toMatchObject({ state: 'probe', match: 1, next: 2 });
   });
 
-  test('a member that rejects entries it had acknowledged gets no append until it answers a heartbeat', () => {
+  test('a member that rejects entries it had acknowledged gets no append until it responds to a heartbeat', () => {
     const solo = leader();
     solo.propose('a');
     solo.core.unreachable(id(2));

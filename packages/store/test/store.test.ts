@@ -100,7 +100,7 @@ describe('a store', () => {
     [FORMAT_VERSION_RUNS + 1, 'STORE_TOO_NEW'],
     [FORMAT_VERSION - 1, 'STORE_TOO_OLD'],
   ] as const)(
-    'of format %i is refused with %s, whatever follows the version number',
+    'of format %i is rejected with %s, whatever follows the version number',
     (formatVersion, code) => {
       const record = { formatVersion, directory: DIRECTORY, channelCount: 0, starts: 0 };
       const other = put(storeKey(), CODECS.store, record);
@@ -160,7 +160,7 @@ describe('a store', () => {
     expect(created(again, 'third', 3)).toMatchObject({ slot: 3, directory: DIRECTORY });
   });
 
-  test('refuses a second channel with the same name or id, even before the first is durable', () => {
+  test('rejects a second channel with the same name or id, even before the first is durable', () => {
     const second = { name: 'second', channelId: channelId(2), genesis: bytes('g') };
     store.createChannel(second, () => {});
     const sameName = { ...second, channelId: channelId(3) };

@@ -133,7 +133,7 @@ export interface Bus {
     options: RequestOptions,
     done: (outcome: RequestOutcome) => void,
   ): Cancellable;
-  /** A NATS service (ADR-32): answers $SRV requests, each endpoint in queue group `q`. */
+  /** A NATS service (ADR-32): serves $SRV requests, each endpoint in queue group `q`. */
   serve(definition: ServiceDefinition): Subscription;
   createInbox(): string;
   /**
@@ -146,7 +146,9 @@ export interface Bus {
    * read all earlier messages, and the messages that it had queued for this bus have arrived.
    */
   ping?(done: () => void): void;
-  /** Answers the server's pings without reading them, for a process that is busy but not stuck. */
+  /**
+   * Replies to the server's pings without reading them, for a process that is busy but not stuck.
+   */
   sendPongs?(): void;
   onConnectionChange(handle: (connected: boolean) => void): void;
   close(): Promise<void>;

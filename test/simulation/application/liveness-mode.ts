@@ -201,7 +201,7 @@ class LivenessMode {
       ...cost.blocks.flatMap((number) => blocks[number] ?? []),
       ...blocks.slice(cost.streamedFrom ?? height, height),
     ].reduce((sum, block) => sum + block.bytes.length + BLOCK_OVERHEAD_BYTES, cost.bytes);
-    // A slow member may still answer a request that another member has answered already.
+    // A slow member may still reply to a request that another member has already served.
     const bytesMax = Math.ceil((BYTES_FACTOR + this.#slowMembers) * neededBytes + OVERHEAD_BYTES);
     if (bytes > bytesMax) {
       this.#run.report(

@@ -141,7 +141,7 @@ async function readBlock(call: Call): Promise<void> {
     return null;
   });
   if (block === null) return;
-  // A second attempt may be answered with a newer block.
+  // A second attempt may be served a newer block.
   if (name === 'newest') call.cost.streamedFrom = block.number + 1;
   expectBlock(call, block, name === number ? number : block.number);
   call.expect((ledger, heightMin) => {

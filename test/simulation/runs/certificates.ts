@@ -40,7 +40,7 @@ const POLL_MS = 250;
 const LATE_MS = 3_000;
 const REACH_MS = 2_000;
 /**
- * How long to wait for an orderer to fetch its missing handovers. It asks one member at a time,
+ * How long to wait for an orderer to fetch its missing handovers. It tries one member at a time,
  * which can be slow.
  */
 const HANDOVERS_MS = 20_000;

@@ -66,8 +66,8 @@ function isAgreed(cluster: Cluster, core: readonly SimulatedNode[]): boolean {
 }
 
 /**
- * Returns the nodes in `core` that the configuration still lists. The nodes are not asked, because
- * a removed node might never learn of its removal.
+ * Returns the nodes in `core` that the configuration still lists. The nodes are not queried,
+ * because a removed node might never learn of its removal.
  */
 function membersOf({ config }: Channel, core: readonly SimulatedNode[]): SimulatedNode[] {
   return core.filter(({ name }) => config.members.some((member) => member.name === name));

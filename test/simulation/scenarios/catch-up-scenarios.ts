@@ -6,7 +6,7 @@ import type { Scenario } from './scenario.ts';
 const NEWCOMER = 'orderer3';
 /**
  * Enough blocks to need several appends. After the first append, the wiped orderer's configuration
- * still lists the Raft node that it was before the wipe. The orderer therefore answers each
+ * still lists the Raft node that it was before the wipe. The orderer therefore replies to each
  * heartbeat twice in one frame.
  */
 const LARGE_BLOCKS = 32;

@@ -1,4 +1,4 @@
-/** Scenarios in which an orderer that lacks the latest block is asked where the ledger ends. */
+/** Scenarios in which an orderer that lacks the latest block is queried for the ledger's height. */
 import { subjects } from '../world/cluster.ts';
 import { CHANNEL, dropping, type Harness, partition } from './harness.ts';
 import type { Scenario } from './scenario.ts';
@@ -10,7 +10,7 @@ interface SubmissionReply {
   readonly height?: number;
 }
 
-/** NATS picks the orderer that answers a request, so several are needed to reach each. */
+/** NATS picks the orderer that serves a request, so several are needed to reach each. */
 const REPETITIONS = 16;
 
 /** Some orderer has shown a ledger of this height, so no later reply may report a shorter one. */
@@ -29,7 +29,7 @@ function checkReads(harness: Harness, height: number): void {
   }
   harness.until('the reads are answered', () => replies.length === requests.length);
   for (const { error, block, leader, height: reported } of replies) {
-    // Without a leader, `info` describes only the orderer that answers.
+    // Without a leader, `info` describes only the orderer that replies.
     if (error?.retryable || leader === null) continue;
     const seen = block === undefined ? reported : block.number + 1;
     harness.check(

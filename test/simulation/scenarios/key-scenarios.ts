@@ -1,4 +1,4 @@
-/** Scenarios in which an orderer that lacks a key's newest version is asked for it. */
+/** Scenarios in which an orderer that lacks a key's newest version is queried for it. */
 import type { KeyReply } from '@cairn/transport';
 import { subjects } from '../world/cluster.ts';
 import { CHANNEL, dropping, type Harness, partition, type Reply } from './harness.ts';

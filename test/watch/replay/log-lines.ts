@@ -127,7 +127,7 @@ export function returnLines(id: number, leaderId: number): RegExp[] {
 /**
  * Returns the pattern of the leader's log line for a rejoining member's pre-vote. The leader
  * normally ignores the pre-vote because its lease has not expired. A killed member, however, can
- * ask for a term that already has a leader, and etcd's Raft rejects that request before it checks
+ * request a term that already has a leader, and etcd's Raft rejects that request before it checks
  * the lease.
  */
 export function rejectionLine(id: number, wentBy: 'stop' | 'kill'): RegExp {

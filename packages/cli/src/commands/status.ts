@@ -150,8 +150,8 @@ async function archiveNotes({ clusterDir, cluster }: Connection, { channels }: C
 }
 
 /**
- * Asks each local orderer that does not respond over NATS why it is not ready. For example, it may
- * be checking its data file.
+ * For each local orderer that does not respond over NATS, finds out why it is not ready. For
+ * example, it may be checking its data file.
  */
 async function silentOrdererNotes({ clusterDir }: Connection, status: ClusterStatus) {
   const isSilent = (name: string) => status.orderers.some((each) => each.name === name && !each.up);

@@ -105,7 +105,7 @@ async function addNatsUser(
 }
 
 /**
- * Creating the first REST API token makes authentication mandatory for all callers, so ask for
+ * Creating the first REST API token makes authentication mandatory for all callers, so prompt for
  * confirmation. Scripts have no terminal and proceed without a prompt.
  */
 async function confirmFirstToken(yes: boolean, session: CommandSession): Promise<void> {

@@ -9,7 +9,7 @@ const splitWords = (text: string): readonly string[] => text.split(/\s+/);
 const CONNECTION_OPTIONS = splitWords(`server creds nkey context user inboxPrefix prefix timeoutMs
   tlsCaFile tlsCertFile tlsKeyFile tlsHandshakeFirst`);
 
-/** A mode that does not prompt, refuse, wait or sign already does what these options ask. */
+/** A mode that does not prompt, reject, wait or sign already does what these options request. */
 const PERMISSIONS = splitWords('yes force detach signWith');
 
 /** The keys are commands or their modes. */

@@ -281,8 +281,8 @@ const probe = (url: string): Promise<{ status?: number | undefined; body?: unkno
 const closedSchema = z.object({ code: z.literal('AUTH_UNAVAILABLE') });
 
 /**
- * Reports a REST API that rejects everyone, or that other machines can use without a token. Asks the
- * running orderer, whose user may be unable to read a file that this process can read.
+ * Reports a REST API that rejects everyone, or that other machines can use without a token. Queries
+ * the running orderer, whose user may be unable to read a file that this process can read.
  */
 export async function examineAccess({
   name,

@@ -51,7 +51,10 @@ export function examineOrganizationFiles(clusterDir: ClusterDirectory): Finding[
   }
 }
 
-/** Needs the administrator's login, because clients may not ask orderers what they have joined. */
+/**
+ * Needs the administrator's login, because clients may not query which channels orderers have
+ * joined.
+ */
 export async function examinePartners(connection: Connection): Promise<Finding[]> {
   const { clusterDir, cluster } = connection;
   if (organizationOf(clusterDir) === null) return [];

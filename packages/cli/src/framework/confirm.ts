@@ -1,6 +1,6 @@
 /**
- * Asks for confirmation before an action that destroys data or locks others out. The prompt needs a
- * terminal, so scripts must pass --yes.
+ * Prompts for confirmation before an action that destroys data or locks others out. The prompt
+ * needs a terminal, so scripts must pass --yes.
  */
 import { createInterface } from 'node:readline/promises';
 import { trimmed } from '@cairn/platform';

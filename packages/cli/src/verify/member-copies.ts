@@ -1,7 +1,7 @@
 /**
  * Reads every member's copy of each block, for an audit that may run for days.
  *
- * A member that stops answering is retried long enough for a restart. After that, it is missing
+ * A member that stops responding is retried long enough for a restart. After that, it is missing
  * from that block on, and the audit continues with the other members.
  */
 import type { ChannelClient } from '@cairn/client';
@@ -14,7 +14,7 @@ export interface MemberHeight {
   readonly height: number;
   /** The first block that the member has not pruned. Omitted if it has all blocks. */
   readonly kept?: number;
-  /** The first block that was not compared, if the member stopped answering during the audit. */
+  /** The first block that was not compared, if the member stopped responding during the audit. */
   readonly missingFrom?: number;
 }
 

@@ -22,7 +22,7 @@ test('a logged-in user who does not sign is told how to sign', () => {
   expect(named).toMatchObject({ refusal: { channel: 'payments', id: 'order-17' } });
 });
 
-test('other refusals are unchanged', () => {
+test('other rejections are unchanged', () => {
   const unsigned = cairnError('NOT_SIGNED');
   expect(withAuthorHint(unsigned, { user: 'shop', author: 'till' }, clusterDir)).toBe(unsigned);
   expect(withAuthorHint(unsigned, { user: 'stranger' }, clusterDir)).toBe(unsigned);

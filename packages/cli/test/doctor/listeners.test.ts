@@ -25,7 +25,7 @@ test.each([
   ['http', '127.0.0.1', 200, []],
   ['https', '127.0.0.1', 503, ['problem']],
 ])(
-  'an %s API on %s that answers %i to a request without a token is rated %j',
+  'an %s API on %s that returns %i to a request without a token is rated %j',
   async (scheme, host, status, states) => {
     const body = JSON.stringify(status === 503 ? { code: 'AUTH_UNAVAILABLE' } : {});
     const reply: RequestListener = (_, response) => response.writeHead(status).end(body);

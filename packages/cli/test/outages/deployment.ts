@@ -139,7 +139,7 @@ export class Deployment {
     rmSync(this.directory(ownerOf(name)).data(name), { recursive: true });
   }
 
-  /** The open copies of `trade`, longest first. Assertions read these, and never ask a command. */
+  /** The open copies of `trade`, longest first. Assertions read these, and never run a command. */
   get copies() {
     return this.host.orderers
       .flatMap((orderer) => orderer.channel('trade') ?? [])

@@ -145,7 +145,7 @@ test('no request reaches a namesake', async () => {
   expect((await it.run('status')).exitCode).toBe(exitCodes.unavailable);
 });
 
-test('creating a channel names the orderers that could not be asked', async () => {
+test('creating a channel names the orderers that could not be queried', async () => {
   const it = await start();
   it.host.kill('initech-1');
   it.write('books.yaml', 'channel: books\nmembers: [acme-1]');

@@ -150,7 +150,7 @@ test('a channel that was recovered onto a later member is not reported as lost',
   for (const name of ['orderer1', 'orderer2', 'orderer3']) it.loseDisk(name);
   it.wait(5_000);
   await it.must('recover --all --yes');
-  // The original members are asked before the leader's invitation reaches them.
+  // The original members are queried before the leader's invitation reaches them.
   it.host.delayMs = (...ends) => (ends.includes(COMMAND) ? 1 : 2_000);
   expect(await it.must('up --detach')).not.toContain('mount or restore');
 });

@@ -57,7 +57,7 @@ export class VirtualHost {
   readonly backups: string[] = [];
   /** Returns how long a message takes, or null if it is lost. */
   delayMs: (from: string | null, to: string) => number | null = () => 1;
-  /** Receives the first requests of each command that any member could answer. */
+  /** Receives the first requests of each command that any member could serve. */
   respondsFirst: string | null = null;
   readonly #broker: MemoryBroker;
   readonly #processes = new Map<number, VirtualProcess>();
@@ -234,7 +234,8 @@ function replaceEnvironment(): void {
   fs.fsyncSync = () => {};
   vi.spyOn(locks, 'lockFolder').mockResolvedValue({ release: async () => {} });
   syncBuiltinESMExports();
-  // Commands ask the listeners only whether a process has started, which here takes no time.
+  // Commands query the listeners only to see whether a process has started, which here takes no
+  // time.
   globalThis.fetch = async (url) =>
     `${url}`.endsWith('/readyz')
       ? Response.json({ channels: [] })

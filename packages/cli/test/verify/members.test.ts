@@ -154,7 +154,7 @@ test('a member with a different ledger of the same name is reported, and the aud
   expect(membersOfLedger(replies, 'old').members).toEqual([{ name: 'a', height: 9 }]);
 });
 
-describe('a member that stops answering during the audit', () => {
+describe('a member that stops responding during the audit', () => {
   const chain = [genesis.bytes, blockOne('x').bytes];
 
   /** Audits orderer1, which fails `failures` times at block 1, and orderer2, which is behind. */

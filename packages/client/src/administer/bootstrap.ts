@@ -24,7 +24,9 @@ export interface FoundingPorts extends AdministrationPorts {
   readonly keep: (genesis: Uint8Array) => void;
   /** If false, a name that a member has used before is rejected with `CHANNEL_REMOVED`. */
   readonly mayReuseName?: boolean;
-  /** Lists the orderers to ask if no original member has the saved ledger, which may have moved. */
+  /**
+   * Lists the orderers to query if no original member has the saved ledger, which may have moved.
+   */
   readonly listOrderers?: () => Promise<readonly string[]>;
 }
 
@@ -129,8 +131,8 @@ export interface EndedLedger {
 }
 
 /**
- * Asks an orderer to leave a channel. Rejects if the orderer must keep the channel, and resolves
- * with null if it does not respond.
+ * Requests that an orderer leave a channel. Rejects if the orderer must keep the channel, and
+ * resolves with null if it does not respond.
  */
 export const leaveChannel = (
   orderer: string,

@@ -305,7 +305,7 @@ function memberStatus(
 export const awaitsConsent = ({ state }: MemberStatus): boolean =>
   state === 'unjoined' || state === 'withdrawn';
 
-/** Whether the member answered for the channel. If not, its height is the leader's last record. */
+/** Whether the member replied for the channel. If not, its height is the leader's last record. */
 export const hasReported = (member: MemberStatus): boolean =>
   member.state !== 'down' && member.state !== 'lost' && !awaitsConsent(member);
 
@@ -325,7 +325,7 @@ const problemsIn = (table: ProblemTable): Problem[] =>
 const withdrawnMessage = (name: string, channel: string): string =>
   `${name} has withdrawn from ${channel}, and keeps its blocks: it resumes when its owner runs "cairn channel join".`;
 
-/** Orderers without the channel prove nothing about the orderers that did not answer. */
+/** Orderers without the channel prove nothing about the orderers that did not respond. */
 function noReplyProblems({ channel, without = [], consent, namesakes }: ChannelAnswers): Problem[] {
   const withdrawn = without.find((name) => consent?.get(name) === 'withdrawn');
   return problemsIn({

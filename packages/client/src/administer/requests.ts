@@ -25,7 +25,7 @@ export interface AdministrationPorts {
   readonly patienceMs?: number;
   /** Signs requests to orderers that have the `operators` setting. */
   readonly operator?: {
-    /** Returns the keys to try, in order. Called only if an orderer asks for a signature. */
+    /** Returns the keys to try, in order. Called only if an orderer requires a signature. */
     signers(): readonly Signer[];
     readonly random: Random;
   };
@@ -93,8 +93,8 @@ function pingAny({ bus, clock, timeoutMs }: AdminRequestPorts, limitMs: number):
 }
 
 /**
- * With `patienceMs`, an orderer counts as silent only once a much later ping has been answered. One
- * orderer that hangs then costs little time, and a slow network is not taken for an outage.
+ * With `patienceMs`, an orderer counts as silent only once a much later ping has received its pong.
+ * One orderer that hangs then costs little time, and a slow network is not taken for an outage.
  */
 export function requestOnce(
   subject: string,

@@ -78,7 +78,7 @@ export async function surveyCluster(
   servers: readonly string[],
   known: Known,
 ): Promise<ClusterStatus> {
-  // With a known channel, the known orderers are asked by name anyway.
+  // With a known channel, the known orderers are addressed by name anyway.
   const found = await discover(ports, known.channels.length === 0 ? known.orderers : []);
   const places = found.filter(({ channel }) => channel !== undefined);
   const twice = findDuplicateNames(found);
@@ -90,7 +90,7 @@ export async function surveyCluster(
   const running = (permitted.length > 0 ? places : found).map(({ orderer }) => orderer);
   const status = clusterStatus(servers, [...expected, ...running], permitted);
   if (permitted.length > 0) return status;
-  // Without a channel to ask about, only discovery shows which orderers are running.
+  // Without a channel to query, only discovery shows which orderers are running.
   const isUp = (name: string) => running.includes(name);
   return { ...status, orderers: status.orderers.map((it) => ({ ...it, up: isUp(it.name) })) };
 }
@@ -138,7 +138,7 @@ export async function surveyChannel(
 ): Promise<ChannelAnswers> {
   const { clock, subjects, isOrderer = false } = ports;
   const channelId = ports.channelIdOf?.(channel) ?? null;
-  // This reply only shows whom to ask, so it need not wait for a leader.
+  // This reply only shows which orderers to query, so it need not wait for a leader.
   const first = await queryAnyOrderer(ports, channel, { [headerNames.waitMs]: '0' });
   const queryOrderer = async (orderer: string): Promise<InfoResult> => {
     const times = twice.includes(orderer) ? DUPLICATE_NAME_REQUESTS : 1;

@@ -27,7 +27,7 @@ export interface KeyVersion {
 }
 
 export interface Decision {
-  /** The record of the decision, which is committed under the call's id even for a refusal. */
+  /** The record of the decision, which is committed under the call's id even for a rejection. */
   readonly payload: Uint8Array | string;
   /** The next version of every key, in the order of `keys`. Omit it to change no key. */
   readonly append?: readonly (Uint8Array | string)[] | undefined;

@@ -4,14 +4,14 @@
  *   result of a submission     | effect
  *   -------------------------- | -----------------------------------------------------------------
  *   receipts                   | Each call that was sent gets its receipt.
- *   BATCH_CONFLICT on an id    | That call is answered from the ledger. The others decide again.
+ *   BATCH_CONFLICT on an id    | That call is resolved from the ledger. The others decide again.
  *   BATCH_CONFLICT on a key    | After a random delay, the key is read again, and all decide again.
  *   BATCH_EXCEEDS_BLOCK        | Half as many calls are sent at a time.
  *   an item is rejected        | That call fails. The others decide again.
  *   anything else              | Each call that was sent fails.
  *
- * A nearer client would win every conflict. A batch that has taken long therefore asks the leader to
- * reserve its keys for the next attempt, in case this attempt conflicts.
+ * A nearer client would win every conflict. A batch that has taken long therefore requests that the
+ * leader reserve its keys for the next attempt, in case this attempt conflicts.
  *
  * Invariants:
  * - The writer resends the same bytes until the last deadline of the batch, and reports a rejection
@@ -210,7 +210,7 @@ export class UpdateBatch {
     await untilDoneOrAborted(signals, (done) => clock.after(delayMs, done));
   }
 
-  /** Answers each call with the transaction that has its id, or with `error` if there is none. */
+  /** Resolves each call with the transaction that has its id, or with `error` if there is none. */
   #settleFromLedger(calls: readonly UpdateCall[], error: unknown): void {
     const { pin, ports, reader } = this.#queue.ledger;
     const lookup = createLookup(

@@ -78,7 +78,9 @@ export class Updates {
     this.#startSoon();
   }
 
-  /** Waits for the event loop, so that callers who were just answered can join the next batch. */
+  /**
+   * Waits for the event loop, so that callers who just got their results can join the next batch.
+   */
   #startSoon(): void {
     if (!this.#isDue) this.ledger.ports.clock.soon(() => this.#start());
     this.#isDue = true;
@@ -124,7 +126,7 @@ function outcomeUnknown(channel: string, call: UpdateCall, error: CairnError): C
   const { id, lastConflict } = call;
   const isUnknown = error.code === 'OUTCOME_UNKNOWN';
   const last = isUnknown && error.cause instanceof CairnError ? error.cause : error;
-  // A deadline always interrupts some request, even if all the earlier requests were answered.
+  // A deadline always interrupts some request, even if all the earlier requests got replies.
   const isOvertaken = lastConflict !== null && last.code === 'NO_ANSWER';
   const reason = isOvertaken ? lastConflict : last;
   const cause = reason.refusal.error.cause ?? reason.code;

@@ -77,7 +77,7 @@ const NO_LEADER_REPLIES_MAX = 2;
 /** The time that an orderer gets to reply, beyond any wait that the request allows. */
 const REPLY_TIMEOUT_MS = 1_000;
 
-/** With these prefixes, `fetch` on a named orderer gives the answer of the shared subject. */
+/** With these prefixes, `fetch` on a named orderer gives the same reply as the shared subject. */
 const DETOUR_PREFIXES: Partial<Record<ReadKind, Uint8Array>> = {
   transaction: utf8('transaction '),
   newest: utf8('confirmed '),
@@ -199,7 +199,7 @@ export class ChannelReader {
       const info = infoIn(message, pin);
       this.#noteLeader(info);
       if (orderer !== undefined) return info;
-      // A former leader that is asked by name answers from its own state, which may be stale.
+      // A former leader that is addressed by name replies from its own state, which may be stale.
       if (isDetour && !isFromLeader(info)) throw cairnError('NOT_LEADER');
       if (info.leader !== null) return presentInfo(info, pin, receiptHeight);
       // Without a leader the height may be stale. The caller can tell from `leader` being null.
@@ -221,7 +221,7 @@ export class ChannelReader {
     return (await this.#confirmedInfo(deadline)).height;
   }
 
-  /** Retries until the leader answers, or until any orderer reports that it has block `number`. */
+  /** Retries until the leader replies, or until any orderer reports that it has block `number`. */
   #confirmedInfo(deadline: Deadline, number = Number.POSITIVE_INFINITY): Promise<InfoReply> {
     const { pin, channel } = this.#options;
     const { receiptHeight } = pin;
@@ -471,7 +471,7 @@ export class ChannelReader {
     return { route: this.#route, kind, subjectOf, prefix };
   }
 
-  /** The answer is only a hint, so a failure is ignored, and must not affect the pin. */
+  /** The reply is only a hint, so a failure is ignored, and must not affect the pin. */
   #lookUpLeader(sent: () => void): void {
     const { channel, subjects } = this.#options;
     const { budget, bus } = this.#ports;

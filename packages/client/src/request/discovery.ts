@@ -51,7 +51,7 @@ const DENIAL_WAIT_MS = 2_000;
 export const PING = `$SRV.PING.${serviceName}`;
 const EMPTY_PAYLOAD = new Uint8Array(0);
 
-/** Makes an orderer answer `info` from its own state, without a quorum check. */
+/** Makes an orderer serve `info` from its own state, without a quorum check. */
 export const STALE_READ_HEADERS: HeaderRecord = { [headerNames.waitMs]: '0' };
 
 /** Sends an empty request immediately. */

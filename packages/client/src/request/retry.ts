@@ -69,7 +69,7 @@ export interface ChannelRequest<T> {
   /** No attempt starts after this time, but a reply that is in transit still counts. */
   readonly retryForMs?: number | undefined;
   readonly window?: ReadWindow | undefined;
-  /** Set if the leader can answer the request by name, to avoid a slow member. */
+  /** Set if the leader can serve the request by name, to avoid a slow member. */
   readonly detour?: DetourOption | undefined;
   /** Parses the reply. Throws a `CairnError` if it does not match the request. */
   readonly read: (message: BusMessage, isDetour: boolean) => T;
@@ -278,7 +278,7 @@ class PendingRequest<T> {
     this.#caller.resolve(value);
   }
 
-  /** An orderer that is asked by name speaks only for itself, so its errors decide nothing. */
+  /** An orderer that is addressed by name speaks only for itself, so its errors decide nothing. */
   #leaveDetour(attempt: Attempt): void {
     const { route, kind } = this.#request.detour!;
     if (kind !== null) route.leaveDetour(kind);

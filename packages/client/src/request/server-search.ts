@@ -3,7 +3,7 @@
  *
  * A move fails all pending requests and restarts all streams, so it needs evidence: a leader that
  * responds through the other server, and not through this one before or afterward. Members are
- * asked by name, because any follower can relay the leader's reply to an unaddressed request.
+ * addressed by name, because any follower can relay the leader's reply to an unaddressed request.
  *
  * Invariants:
  * - One search runs at a time, and only after a request has failed.
@@ -137,7 +137,7 @@ export class ServerSearch {
         name === null ? subjects.info(pin.channel) : subjects.infoFrom(pin.channel, name);
       const timeoutMs = Math.min(REPLY_TIMEOUT_MS * (this.#searches + 1), REPLY_TIMEOUT_MS_MAX);
       const info = await requestInfo(bus, subject, pin, timeoutMs);
-      // A login that may not ask has no evidence, so it stays.
+      // A login that may not query them has no evidence, so it stays.
       if (info === 'denied') hasLeader = true;
       if (info === null || info === 'denied') return;
       if (name !== null) responding++;

@@ -111,7 +111,7 @@ export class ChannelStreams {
   /**
    * Blocks that were committed while the iteration waited for a leader must not be skipped. They
    * have a newer term, or a later time on the leader's clock. The client's clock measures only the
-   * wait. In case of doubt, the stream starts early.
+   * wait. If that is unclear, the stream starts early.
    */
   async #resolveNext(range: StreamRange, known: Extent, began: IterationStart): Promise<number> {
     if (known.isConfirmed && !known.wasRetried) return known.height;

@@ -2,7 +2,7 @@
  * Receives one stream of blocks from one orderer, until the stream ends or fails. Several consumers
  * can take the same messages. Nothing here is verified.
  *
- * A message is acknowledged only when the fastest consumer asks for a later block. A slow consumer
+ * A message is acknowledged only when the fastest consumer requests a later block. A slow consumer
  * that is alone thus applies backpressure, and the sender's window bounds its buffer. Messages that
  * slower consumers may still need are retained up to `RETAINED_BYTES_MAX`.
  */
@@ -98,9 +98,12 @@ export class Delivery {
   #messages: BlockMessage[] = [];
   #retainedBytes = 0;
   #end: StreamEnd | null = null;
-  /** Each message is processed once a consumer has asked for block `next` or a later one. */
+  /** Each message is processed once a consumer has requested block `next` or a later one. */
   #unacknowledged: { readonly message: BusMessage; readonly next: number }[] = [];
-  /** The highest block number that a consumer has asked for, and its value at the last acknowledgment. */
+  /**
+   * The highest block number that a consumer has requested, and its value at the last
+   * acknowledgment.
+   */
   #demanded: number;
   #acknowledged: number;
   #acknowledgeTimer: Cancellable | null = null;

@@ -1,5 +1,5 @@
 /**
- * Splits the reply to a frame into one answer per transaction, in order. These functions are pure
+ * Splits the reply to a frame into one result per transaction, in order. These functions are pure
  * and accept arbitrary bytes.
  *
  * A reply has one of three forms: ranges of transactions with the same outcome, one JSON line per
@@ -29,7 +29,7 @@ import { type AttemptResult, resultOfRejection } from './verdict.ts';
 
 export type AttemptResults = readonly AttemptResult[];
 
-/** Returns one answer per submission of a request. An atomic batch is a single submission. */
+/** Returns one result per submission of a request. An atomic batch is a single submission. */
 export function resultsFor(
   pin: ChannelPin,
   open: readonly Pending[],
@@ -69,7 +69,7 @@ function resultOfBatch(
   return invalidReply(channel, 'received a conflict for another atomic batch');
 }
 
-/** Returns one answer per id, validating each separately. */
+/** Returns one result per id, validating each separately. */
 export function resultsIn(
   pin: ChannelPin,
   ids: readonly string[],
@@ -116,7 +116,7 @@ function resultsInRanges(
   return results;
 }
 
-/** Returns the answer for the transaction at `offset` within a range. */
+/** Returns the result for the transaction at `offset` within a range. */
 function resultAtOffset(first: AttemptResult, offset: number, id: string): AttemptResult {
   if (first.kind !== 'receipt') return { kind: first.kind, rejection: { ...first.rejection, id } };
   const { receipt } = first;
@@ -127,7 +127,7 @@ export function forAll(transactions: readonly unknown[], result: AttemptResult):
   return transactions.map(() => result);
 }
 
-/** Returns the answer for a request that received no reply. */
+/** Returns the result for a request that received no reply. */
 export function silence(code: 'OUTCOME_UNKNOWN' | 'DISCONNECTED', message: string): AttemptResult {
   return { kind: 'silence', rejection: rejection(code, { message }) };
 }
@@ -138,7 +138,7 @@ export const isTooLarge = (result: AttemptResult): boolean =>
 function resultFor(pin: ChannelPin, id: string, value: unknown): AttemptResult {
   const { channel } = pin;
   if (isReceipt(value)) {
-    // Check this before the channel id, because the first accepted answer pins the channel id.
+    // Check this before the channel id, because the first accepted result pins the channel id.
     if (!matchesRequest(value, { channel, channelId: null, id })) {
       const found = `${value.id} of ${value.channel}`;
       return invalidReply(channel, `received a receipt for ${found} instead of ${id}`);

@@ -263,7 +263,7 @@ export class FrameSender {
     this.#leaders.add(attempt);
   }
 
-  /** An exception here is a bug, which the bus reports. It leaves the transactions in doubt. */
+  /** An exception here is a bug, which the bus reports. It leaves the outcomes ambiguous. */
   #received(attempt: Attempt, outcome: RequestOutcome): void {
     if (attempt.frame.current !== attempt) {
       if (outcome.kind === 'reply') this.#handleLateReply(attempt, outcome.message);
@@ -327,7 +327,7 @@ export class FrameSender {
   }
 
   /**
-   * Returns the answers for a frame whose channel no orderer serves. The orderers may only be down,
+   * Returns the results for a frame whose channel no orderer serves. The orderers may only be down,
    * so an id that the application chose has an unknown outcome: an earlier submission with that id
    * may be on their disks.
    */
@@ -398,7 +398,9 @@ export class FrameSender {
     this.#conclude(frame, open, forAll(open, silence('OUTCOME_UNKNOWN', message)), pause);
   }
 
-  /** Takes the answers that hold for every attempt. A newer attempt settles the other submissions. */
+  /**
+   * Takes the results that hold for every attempt. A newer attempt settles the other submissions.
+   */
   #handleLateReply(attempt: Attempt, message: BusMessage): void {
     const { frame, open, startMs } = attempt;
     const tookMs = this.#ports.clock.monotonicMs() - startMs;
@@ -444,7 +446,7 @@ export class FrameSender {
     } else if (!isUnlimited(pending)) {
       this.#needs.settle(pending, outcomeUnknown(this.#channel, pending));
     } else if (isRepeated) {
-      // `untilCommitted` does what `OUTCOME_UNKNOWN` advises: resubmit, and accept that answer.
+      // `untilCommitted` does what `OUTCOME_UNKNOWN` advises: resubmit, and accept that result.
       this.#needs.settle(pending, verdict.rejection);
     }
   }

@@ -2,13 +2,13 @@
  * Detects leader changes on behalf of requests that have not received a reply.
  *
  * Clients are not notified when the leader's process exits, so they would wait until their attempts
- * time out. When a request takes longer than usual, this class asks the orderers who the leader is
+ * time out. When a request takes longer than usual, this class queries the orderers for the leader
  * and how long it has been leading. Requests that predate the current leader are resent, which is
  * always safe.
  *
- * No query is sent while earlier requests, to any channel of this client, are still being answered.
- * In that case the orderers are only busy, and queries for every channel would add to the load.
- * Every query also waits for the connection's retry budget.
+ * No query is sent while earlier requests, to any channel of this client, are still getting
+ * replies. In that case the orderers are only busy, and queries for every channel would add to the
+ * load. Every query also waits for the connection's retry budget.
  *
  * Invariant: This class never reports an earlier leader after a later one, even though an orderer
  * that was paused may return stale information.

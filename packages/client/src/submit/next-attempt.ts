@@ -4,10 +4,10 @@
  *
  *   event         meaning                            next attempt goes to         pause
  *   ------------  ---------------------------------  ---------------------------  ------
- *   reply         every transaction has an answer    the same orderer             asked
- *   reply         the entire frame was rejected      the current leader           asked
+ *   reply         every transaction has a result     the same orderer             requested
+ *   reply         the entire frame was rejected      the current leader           requested
  *   tooLarge      too many transactions              the same orderer, in halves  none
- *   unanswered    no reply, or the leader changed    the leader, by name          none
+ *   noReply       no reply, or the leader changed    the leader, by name          none
  *   newLeader     the leader changed during a pause  the leader, by name          none
  *   disconnected  the connection was lost            the same orderer, in parts   jitter
  *   noResponders  the subject has no subscriber      the current leader           leader
@@ -21,7 +21,7 @@ import type { Random } from '@cairn/platform/clock';
 import { ATTEMPT_TIMEOUT_MS } from '../limits.ts';
 import { backoffMs } from '../request/backoff.ts';
 
-/** The timeout doubles after each unanswered attempt, up to this limit. */
+/** The timeout doubles after each attempt without a reply, up to this limit. */
 const ATTEMPT_TIMEOUT_MS_MAX = 4_000;
 /** The decay factor that is applied to `slowestMs` on each reply. */
 const LATENCY_DECAY = 0.95;
@@ -72,9 +72,9 @@ export type FrameEvent =
   | { readonly kind: 'noResponders' };
 
 /**
- * `jitter` is a randomized backoff that grows with the number of attempts. `asked` uses the delay
- * in the rejection, and falls back to `jitter`. `leader` is like `jitter`, but ends as soon as the
- * channel has a new leader.
+ * `jitter` is a randomized backoff that grows with the number of attempts. `requested` uses the
+ * delay in the rejection, and falls back to `jitter`. `leader` is like `jitter`, but ends as soon
+ * as the channel has a new leader.
  */
 export type PauseKind = 'none' | 'jitter' | 'requested' | 'leader';
 

@@ -1,7 +1,7 @@
 /**
- * The retry policy, as a pure function from an answer to a verdict for one submission.
+ * The retry policy, as a pure function from an attempt's result to a verdict for one submission.
  *
- *   answer                                   in doubt?  verdict
+ *   result                                   ambiguous  verdict
  *   ---------------------------------------  ---------  ---------------------------------------
  *   receipt, including a duplicate           any        settled: committed
  *   rejection ID_CONFLICT, CHANNEL_MISMATCH  any        settled: rejected
@@ -9,14 +9,14 @@
  *   rejection CHANNEL_REMOVED                any        settled: rejected
  *   other rejection, not retryable           no         settled: rejected
  *   other rejection, not retryable           yes        settled: OUTCOME_UNKNOWN
- *   rejection, retryable                     any        retry; "in doubt" is unchanged
+ *   rejection, retryable                     any        retry; ambiguity is unchanged
  *   obstacle                                 any        like a rejection of this attempt only
- *   timeout, lost connection, invalid reply  any        retry; in doubt from now on
+ *   timeout, lost connection, invalid reply  any        retry; ambiguous from now on
  *
  * An "obstacle" means that this attempt was not ordered, for example because there is no leader,
  * and says nothing about earlier submissions of the id.
  *
- * A submission is "in doubt" if one of its earlier attempts may be in a block. `pending.ts` decides
+ * A submission is ambiguous if one of its earlier attempts may be in a block. `pending.ts` decides
  * the outcome of a submission whose deadline has passed.
  */
 import {

@@ -43,7 +43,7 @@ export const hasCode = (error: unknown, ...codes: readonly ErrorCode[]): boolean
   error instanceof CairnError && codes.includes(error.code);
 
 /**
- * Returns true for errors that must be reported even to an application that did not ask for
+ * Returns true for errors that must be reported even to an application that did not request
  * certified blocks.
  */
 export const isAlarm = (error: unknown): boolean => hasCode(error, 'FORKED', 'CHANNEL_MISMATCH');

@@ -15,7 +15,9 @@ export interface FromSeveralOptions {
   readonly saysLittle?: (error: unknown) => boolean;
 }
 
-/** Calls `attempt`, which fetches and verifies one reply, until it succeeds or the limit is reached. */
+/**
+ * Calls `attempt`, which fetches and verifies one reply, until it succeeds or the limit is reached.
+ */
 export async function fromSeveral<T>(
   attempt: () => Promise<T>,
   { answersMax, isBadAnswer, saysLittle }: FromSeveralOptions,

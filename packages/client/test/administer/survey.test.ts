@@ -75,7 +75,7 @@ test('a new member is counted even if the first orderer to reply does not know i
   expect(channelStatus(responses)).toMatchObject({ leader: 'orderer3', voters: 3, up: 3 });
 });
 
-test('the members are found even if the first orderer to be asked does not reply', async () => {
+test('the members are found even if the first orderer to be queried does not reply', async () => {
   const broker = createMemoryBroker();
   for (const { id, name } of members) {
     const reply = utf8(

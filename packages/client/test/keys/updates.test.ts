@@ -125,7 +125,7 @@ async function configure(change: (settings: ReturnType<typeof settingsOf>) => ob
 }
 
 describe('decisions', () => {
-  test('the record and the versions are committed together, and a refusal commits only its record', async () => {
+  test('the record and the versions are committed together, and a rejection commits only its record', async () => {
     const paid = await add('first', ['a', 'b']);
     expect(paid).toMatchObject({ id: 'first', block: 1, index: 0, duplicate: false });
     expect(paid.payload.toString()).toBe('saw 0,0');
@@ -146,7 +146,7 @@ describe('decisions', () => {
     expect((await Promise.all(calls)).map(textOf)).toEqual(['ann', 'bob', 'undefined']);
   });
 
-  test('a refusal is not reported before its commit', async () => {
+  test('a rejection is not reported before its commit', async () => {
     const held = holdNextBatch();
     const reported = vi.fn();
     const call = channel.update({ id: 'a', keys: [] }, () => ({ payload: 'no' })).then(reported);
@@ -343,7 +343,7 @@ describe('batching', () => {
 });
 
 describe('conflicts and rejections', () => {
-  test('a taken id is answered from the ledger, and the other calls decide without it', async () => {
+  test('a taken id is resolved from the ledger, and the other calls decide without it', async () => {
     const original = await addElsewhere('old');
     const [repeated, next] = await Promise.all([add('old'), add('new')]);
     expect(repeated).toEqual({ ...original, duplicate: true });

@@ -97,7 +97,7 @@ test('a stranded client moves once, to the server that reaches the most members'
   expect([client.moves, client.probedAtMs.size]).toEqual([['2'], 1]);
 });
 
-test('a client does not probe if every member responds, or if it may not ask them', async () => {
+test('a client does not probe if every member responds, or if it may not query them', async () => {
   for (const change of [{ leader: null, reaches: () => true }, { isDenied: true }]) {
     const client = network();
     Object.assign(client, change);

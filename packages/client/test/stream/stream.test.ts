@@ -127,7 +127,7 @@ describe('reading a range of blocks', () => {
     expect(seen.error?.code).toBe('NO_ANSWER');
   });
 
-  test('ends with the newest block of the leader, whichever orderer answers first', async () => {
+  test('ends with the newest block of the leader, whichever orderer replies first', async () => {
     const world = stage();
     const channel = channelOf(6);
     const behind = { ...channel, blocks: channel.blocks.slice(0, 3) };

@@ -62,7 +62,7 @@ test('batches that an older orderer rejects do not delay other submissions', asy
   expect(single.receipt).toBeDefined();
 });
 
-test('a batch that is refused with BATCH_TOO_LARGE is resent without being split', async () => {
+test('a batch that is rejected with BATCH_TOO_LARGE is resent without being split', async () => {
   expect(await outcomeAfter({ all: rejectionOf('BATCH_TOO_LARGE') }, receipts)).toBe('committed');
 });
 

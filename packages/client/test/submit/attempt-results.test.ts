@@ -15,7 +15,7 @@ const lines = (...values: object[]) =>
 const pinned = () => new ChannelPin('demo', CHANNEL_ID);
 
 describe('parsing the reply to a batch frame', () => {
-  test('every reply yields one answer per transaction, in order', () => {
+  test('every reply yields one result per transaction, in order', () => {
     const line = fc.oneof(
       fc.constantFrom('a', 'b', 'c').map((id) => JSON.stringify(receiptOf(id))),
       fc.constant(JSON.stringify(rejectionOf('NOT_LEADER'))),
@@ -107,12 +107,12 @@ describe('parsing the reply to a batch frame', () => {
     expect(pin.channelId).toBe(null);
   });
 
-  test('a refusal for a different id does not resolve any submission', () => {
+  test('a rejection for a different id does not resolve any submission', () => {
     const other = { ...rejectionOf('TRANSACTION_TOO_LARGE'), id: 'b' };
     expect(resultsIn(pinned(), ['a'], lines(other))[0]!.kind).toBe('silence');
   });
 
-  test('a refusal without an id leaves open whether an earlier request ordered the transaction', () => {
+  test('a rejection without an id leaves open whether an earlier request ordered the transaction', () => {
     const rejected = rejectionOf('NOT_LEADER');
     const { status, error } = rejected;
     for (const reply of [lines(rejected), rangesReply([{ count: 1, status, error }])]) {

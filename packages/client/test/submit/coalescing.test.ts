@@ -38,7 +38,7 @@ function lineOf(mood: Mood, id: string): object {
   }
 }
 
-/** Describes what happens to a whole frame and, if the frame is answered, to each of its lines. */
+/** Describes what happens to a whole frame and, if the frame gets a reply, to each of its lines. */
 const frameFate = fc.oneof(
   { weight: 5, arbitrary: fc.array(fc.constantFrom(...moods), { minLength: 1, maxLength: 7 }) },
   { weight: 1, arbitrary: fc.constantFrom('silence', 'refuseAll', 'short' as const) },

@@ -37,7 +37,7 @@ class Load {
       this.#nowMs += Math.max(distanceMs, this.#open / transactionsPerMs) + pauseMs;
       this.#open = this.limit.max;
       settled(receiptOf('a'));
-      // This refusal arrives immediately, so it says nothing about latency.
+      // This rejection arrives immediately, so it says nothing about latency.
       this.limit.sampleLatency(() => {})(rejectionOf('TRANSACTION_TOO_LARGE'));
       sum += this.limit.max;
     }

@@ -1,5 +1,5 @@
 /**
- * A seeded script of submissions and reads, with refused, malformed or missing replies and a
+ * A seeded script of submissions and reads, with rejections, malformed or missing replies and a
  * flapping connection.
  *
  * `CAIRN_HASHES=FILE` writes a hash per seed, covering every request, every outcome and their

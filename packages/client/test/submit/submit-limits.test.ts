@@ -43,7 +43,7 @@ test('frames are split if the server restarts with a smaller max_payload', async
   expect(never.error?.code).toBe('TRANSACTION_TOO_LARGE');
 });
 
-test('a transaction over max_payload is refused, and frames stay below that limit', async () => {
+test('a transaction over max_payload is rejected, and frames stay below that limit', async () => {
   const world = stage(64 * 1024);
   const heard = serveBatch(world, accept);
   const tooLarge = submit(world, {}, 'x'.repeat(62 * 1024));

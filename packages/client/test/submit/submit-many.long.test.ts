@@ -60,7 +60,7 @@ describe('submitMany', () => {
     expect(isClosed).toBe(true);
   });
 
-  test('yields outcomes in input order, whichever frame is answered first', async () => {
+  test('yields outcomes in input order, whichever frame gets its reply first', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.integer({ min: 0, max: 1_500 }),
@@ -84,7 +84,7 @@ describe('submitMany', () => {
     );
   });
 
-  test('yields a refusal in order, without blocking the other submissions', async () => {
+  test('yields a rejection in order, without blocking the other submissions', async () => {
     const world = stage();
     serveBatch(world, ({ ids }) =>
       ids.map((id) => (id === 't1' ? rejectionOf('ID_CONFLICT') : receiptOf(id))),
@@ -96,7 +96,7 @@ describe('submitMany', () => {
     expect(codes).toEqual([200, 'ID_CONFLICT', 'BAD_ID', 'EMPTY_TRANSACTION']);
   });
 
-  test('with `untilCommitted` retries until it gets a receipt or a permanent refusal', async () => {
+  test('with `untilCommitted` retries until it gets a receipt or a permanent rejection', async () => {
     const world = stage();
     const up = { isUp: false };
     serveBatch(world, ({ ids }) =>

@@ -89,7 +89,7 @@ describe('submitting', () => {
     expect(payload.every((byte) => byte === 7)).toBe(true);
   });
 
-  test('a transaction that the service would certainly refuse is not sent', async () => {
+  test('a transaction that the service would certainly reject is not sent', async () => {
     const world = stage();
     const heard = serveBatch(world, accept);
     const outcomes = [
@@ -121,7 +121,7 @@ describe('submitting', () => {
 });
 
 describe('retrying', () => {
-  test('a temporary refusal is retried with the same id until it succeeds', async () => {
+  test('a temporary rejection is retried with the same id until it succeeds', async () => {
     const world = stage();
     const heard = serveBatch(world, ({ ids }, index) =>
       index < 3 ? ids.map(() => rejectionOf('NOT_LEADER', 100)) : ids.map((id) => receiptOf(id)),
@@ -144,7 +144,7 @@ describe('retrying', () => {
     expect(waitedMs).toBeLessThanOrEqual(1_000);
   });
 
-  test('a permanent refusal rejects immediately', async () => {
+  test('a permanent rejection rejects immediately', async () => {
     const world = stage();
     const heard = serveBatch(world, ({ ids }) => ids.map(() => rejectionOf('ID_CONFLICT')));
     const outcome = submit(world, { id: 'taken' });
@@ -180,7 +180,7 @@ describe('retrying', () => {
     ]);
   });
 
-  test('one refusal for the whole frame counts for each of its transactions', async () => {
+  test('one rejection for the whole frame counts for each of its transactions', async () => {
     const world = stage();
     const heard = serveBatch(world, ({ ids }, index) =>
       index === 0 ? { all: rejectionOf('NOT_LEADER', 50) } : ids.map((id) => receiptOf(id)),
@@ -191,7 +191,7 @@ describe('retrying', () => {
     expect(outcomes.every(({ receipt }) => receipt !== undefined)).toBe(true);
   });
 
-  test('an unanswered attempt times out after a second', async () => {
+  test('an attempt without a reply times out after a second', async () => {
     const world = stage();
     const heard = serveBatch(world, ({ ids }, index) =>
       index === 0 ? 'silence' : ids.map((id) => receiptOf(id, { duplicate: true })),
@@ -391,7 +391,7 @@ describe('retrying', () => {
     expect(remaining).toEqual(['2500', '1500']);
   });
 
-  test('each unanswered attempt lengthens the next timeout, and a reply resets it', async () => {
+  test('each attempt without a reply lengthens the next timeout, and a reply resets it', async () => {
     const world = stage();
     const heard = serveBatch(world, ({ ids }, index) =>
       index === 4 ? ids.map(() => rejectionOf('OVERLOADED', 100)) : 'silence',
@@ -506,7 +506,7 @@ describe('when the batch subject has no responders', () => {
 });
 
 describe('at the deadline', () => {
-  test('the outcome is unknown if an attempt went unanswered', async () => {
+  test('the outcome is unknown if an attempt got no reply', async () => {
     const world = stage();
     serveBatch(world, () => 'silence');
     const outcome = submit(world, { id: 'lost', timeoutMs: 300 });
@@ -527,7 +527,7 @@ describe('at the deadline', () => {
     expect(outcome.error?.code).toBe('OUTCOME_UNKNOWN');
   });
 
-  test('the outcome stays unknown even if later attempts were refused', async () => {
+  test('the outcome stays unknown even if later attempts were rejected', async () => {
     const world = stage();
     serveBatch(world, ({ ids }, index) =>
       index === 0 ? 'silence' : ids.map(() => rejectionOf('NOT_LEADER', 100)),
@@ -537,7 +537,7 @@ describe('at the deadline', () => {
     expect(outcome.error?.code).toBe('OUTCOME_UNKNOWN');
   });
 
-  test('the error is the last refusal if it is certain that no attempt was ordered', async () => {
+  test('the error is the last rejection if it is certain that no attempt was ordered', async () => {
     const world = stage();
     serveBatch(world, ({ ids }) => ids.map(() => rejectionOf('OVERLOADED', 100)));
     const outcome = submit(world, { timeoutMs: 1_000 });
@@ -678,7 +678,7 @@ test('a retry states how long ago the first attempt was sent, so the leader does
 
 test('a resubmission after a receipt is reported as a duplicate, even if the first reply to it is lost', async () => {
   const world = stage();
-  // The leader cannot tell that the resubmission is a duplicate, because its own unanswered first
+  // The leader cannot tell that the resubmission is a duplicate, because its own pending first
   // attempt could have ordered the transaction.
   serveBatch(world, ({ ids }, index) =>
     index === 1 ? 'silence' : ids.map((id) => receiptOf(id, { duplicate: false })),
@@ -733,7 +733,7 @@ describe('the send window', () => {
     expect(heard.length - replied).toBeGreaterThan(2);
   });
 
-  test('eventually refuses a client that submits without waiting for receipts', async () => {
+  test('eventually rejects a client that submits without waiting for receipts', async () => {
     const world = stage();
     serveBatch(world, () => 'silence');
     const outcomes = Array.from({ length: 400 }, (_, i) =>
@@ -744,7 +744,7 @@ describe('the send window', () => {
     expect(outcomes[0]!.error).toBeUndefined();
   });
 
-  test('keeps delivering receipts even if callers that it refuses retry immediately', async () => {
+  test('keeps delivering receipts even if callers that it rejects retry immediately', async () => {
     const world = stage();
     serveBatch(world, accept);
     const channel = world.client.channel(CHANNEL);

@@ -6,7 +6,7 @@ import { receiptOf } from '../support/scripted-orderer.ts';
 const rejected = (code: Parameters<typeof rejection>[0], details = {}) =>
   resultOfRejection(rejection(code, details));
 
-describe('interpreting an answer', () => {
+describe('interpreting a result', () => {
   test('a receipt settles the submission, even a duplicate', () => {
     const receipt = receiptOf('a', { duplicate: true });
     expect(verdictOf({ kind: 'receipt', receipt }, true)).toEqual({
@@ -15,11 +15,11 @@ describe('interpreting an answer', () => {
     });
   });
 
-  test('a permanent refusal is final if it is certain that no earlier attempt was ordered', () => {
+  test('a permanent rejection is final if it is certain that no earlier attempt was ordered', () => {
     expect(verdictOf(rejected('TRANSACTION_TOO_LARGE'), false)).toMatchObject({ kind: 'settled' });
   });
 
-  test('a permanent refusal leaves the outcome unknown after an uncertain attempt', () => {
+  test('a permanent rejection leaves the outcome unknown after an uncertain attempt', () => {
     expect(verdictOf(rejected('TRANSACTION_TOO_LARGE'), true)).toMatchObject({ kind: 'unknown' });
   });
 
@@ -27,7 +27,7 @@ describe('interpreting an answer', () => {
     expect(verdictOf(rejected('ID_CONFLICT'), true)).toMatchObject({ kind: 'settled' });
   });
 
-  test('a retryable refusal causes a retry, and does not make the outcome uncertain', () => {
+  test('a retryable rejection causes a retry, and does not make the outcome uncertain', () => {
     for (const code of [
       'NOT_LEADER',
       'NO_LEADER',
@@ -39,7 +39,7 @@ describe('interpreting an answer', () => {
     }
   });
 
-  test('an uncertain outcome stays uncertain after later refusals', () => {
+  test('an uncertain outcome stays uncertain after later rejections', () => {
     expect(verdictOf(rejected('NOT_LEADER'), true)).toMatchObject({
       kind: 'again',
       isAmbiguous: true,
@@ -51,7 +51,7 @@ describe('interpreting an answer', () => {
     expect(verdictOf(rejected('DEADLINE_PASSED'), false)).toMatchObject({ isAmbiguous: false });
   });
 
-  test('a refusal with a `cause` shows that this attempt was not ordered, but says nothing about earlier uses of the id', () => {
+  test('a rejection with a `cause` shows that this attempt was not ordered, but says nothing about earlier uses of the id', () => {
     const result = rejected('OUTCOME_UNKNOWN', { cause: 'NOT_LEADER' });
     expect(verdictOf(result, false)).toMatchObject({ isAmbiguous: false, isOfId: false });
     expect(verdictOf(rejected('OVERLOADED'), false)).toMatchObject({ isOfId: true });

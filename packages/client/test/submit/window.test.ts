@@ -19,7 +19,7 @@ test('the window is halved only once if attempts that started together time out'
   expect(roomOf(window)).toBe(FRAMES_IN_FLIGHT_MAX / 4);
 });
 
-test('the window grows by about one frame after every frame in it has been answered', () => {
+test('the window grows by about one frame after every frame in it has received a reply', () => {
   const window = new Window();
   window.timedOut(window.shrunk);
   for (let i = 0; i < 17; i++) window.onReply();

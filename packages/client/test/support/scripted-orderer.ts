@@ -31,7 +31,7 @@ export interface HeardFrame {
   readonly atMs: number;
 }
 
-/** The reply to a frame: one line per transaction, one refusal for all, or nothing. */
+/** The reply to a frame: one line per transaction, one rejection for all, or nothing. */
 export type FrameScript = (frame: HeardFrame, frameIndex: number) => Reply;
 export type Reply =
   | readonly object[]

@@ -23,7 +23,7 @@ export interface Script {
   behind?: number;
   /** The number of block requests that reach an orderer that does not have the block yet. */
   lags?: number;
-  /** Only block requests are answered. */
+  /** Only block requests get replies. */
   hangs?: boolean;
   /** Orderers serve no tiles of block hashes. */
   lacksHashes?: boolean;

@@ -65,7 +65,7 @@ describe('a block', () => {
     expect(codeOf(await settled(world, client.block(10)))).toBe('BLOCK_NOT_FOUND');
   });
 
-  test('above the certified height is uncertified, unless the caller asks to wait', async () => {
+  test('above the certified height is uncertified, unless the caller chooses to wait', async () => {
     const [channel] = twoHistories();
     const world = stage();
     const script: Script = { channel, certified: 9 };
@@ -242,7 +242,7 @@ describe('a stream', () => {
     expect(await followFromAfar(forged, {})).toMatchObject({ end: 'VERIFICATION_FAILED' });
   });
 
-  test('continues if the orderers do not answer its requests for verification', async () => {
+  test('continues if the orderers do not reply to its requests for verification', async () => {
     const [channel] = twoHistories();
     const { numbers, end } = await followFromAfar(channel, { hangs: true });
     expect(end).toBe(null);

@@ -5,7 +5,7 @@ import { VirtualTime } from '../support/virtual-time.ts';
 
 /**
  * Reads a new block every second, and returns the times, in seconds, at which the orderers were
- * asked for the certified height.
+ * queried for the certified height.
  */
 async function secondsRequested(
   failures: readonly ErrorCode[],

@@ -127,7 +127,7 @@ describe('a false reply to a light client', () => {
   const channel = new ModelChannel();
   channel.grow(20);
 
-  test('is dropped, and another orderer is asked', async () => {
+  test('is dropped, and another orderer is tried', async () => {
     const replies: Serve[] = [
       () => null,
       () => 'nonsense',

@@ -43,7 +43,7 @@ export async function ordererNames(connection: Connection): Promise<string[]> {
   return names;
 }
 
-/** Asks each orderer about the channel, and returns the replies of those that respond. */
+/** Queries each orderer about the channel, and returns the replies of those that respond. */
 export async function queryOrderers(
   names: readonly string[],
   channel: string,

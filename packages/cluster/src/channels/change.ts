@@ -66,7 +66,7 @@ export async function prepareChange(
 ): Promise<ChangePlan> {
   const voters = changesVoters(before.config, settings) ? voterNamesOf(settings) : [];
   const responding = voters.filter((name) => !before.silent.includes(name));
-  // A login that may not ask for the sites can still write or review a change.
+  // A login that may not read the sites can still write or review a change.
   const replies = await queryOrderers(responding, before.channel, connection).catch(
     nullOnCairnError(),
   );

@@ -113,14 +113,14 @@ async function assignMembers(
 
 /**
  * Rejects a name that another channel uses, because the two would share NATS subjects. Returns the
- * known orderers that could not be asked, any of which may have a channel with this name.
+ * known orderers that could not be queried, any of which may have a channel with this name.
  */
 export async function rejectNameConflict(
   { channel, members }: ChannelPlan,
   connection: Connection,
 ): Promise<readonly string[]> {
   const isMember = (name: string) => members.some((member) => member.name === name);
-  // The members are asked when they are prepared, and all of them must respond then.
+  // The members are queried when they are prepared, and all of them must respond then.
   const isNew = connection.channelIdOf(channel) === null;
   const others = isNew ? listedOrderers(connection).filter((name) => !isMember(name)) : [];
   const survey = await surveyChannel(connection, channel, others);
@@ -157,7 +157,10 @@ export function differencesFrom({ config }: ConfirmedState, wish: ChannelPlan): 
   });
 }
 
-/** Another organization's orderer would refuse, after this one's orderers were already prepared. */
+/**
+ * Another organization's orderer would reject the request, after this one's orderers were already
+ * prepared.
+ */
 export function requireOwnMembers(
   wishes: readonly ChannelPlan[],
   { clusterDir }: Connection,

@@ -105,7 +105,7 @@ function affectedBy(before: ChannelConfig, after: ChannelSettings): string[] {
   return names.filter((name) => roleOf(before, name) !== roleOf(after, name));
 }
 
-/** The leader refuses such a change, but does not check one that is forced or written to a file. */
+/** The leader rejects such a change, but does not check one that is forced or written to a file. */
 function quorumRisk(channel: string, voters: readonly string[], silent: readonly string[]) {
   const down = voters.filter((name) => silent.includes(name));
   const up = voters.length - down.length;

@@ -40,7 +40,7 @@ export type Holder = Pick<JoinReply, 'orderer' | 'channel' | 'channelId' | 'with
 
 /**
  * Reads an orderer's own copy without verifying it. Other orderers may not have its blocks. Do not
- * sign anything from the result that the user did not ask for.
+ * sign anything from the result that the user did not request.
  */
 export async function readOwnCopy(
   { orderer, channel: name, channelId }: Holder,
@@ -172,7 +172,7 @@ export async function planLeave(
 const isLeaving = ({ standing, state, orderer }: Copy): boolean =>
   standing === 'member' && !state.config.members.some(({ name }) => name === orderer);
 
-/** Throws if a copy has no verified removal, unless the owner has asked to override that. */
+/** Throws if a copy has no verified removal, unless the owner has chosen to override that. */
 function planDeletion(
   copies: readonly Copy[],
   isForced: boolean,

@@ -1,7 +1,7 @@
 /**
  * The one way in which administration learns the state of a channel.
  *
- * Any orderer that has a copy can answer for a channel, including one that missed its own removal.
+ * Any orderer that has a copy can reply for a channel, including one that missed its own removal.
  * Code that decides therefore takes a `ConfirmedState`, which only this module creates. Diagnostics,
  * and the commands that must work without a leader, may use a `StaleState`, and say whose view it is.
  */
@@ -175,7 +175,7 @@ function returnCairnError(error: unknown): CairnError {
   throw error;
 }
 
-/** Asks any member first, so that a healthy channel never waits for a member that hangs. */
+/** Queries any member first, so that a healthy channel never waits for a member that hangs. */
 async function readOnce(
   channel: string,
   channelId: string | undefined,
@@ -276,7 +276,7 @@ const silentIn = (survey: ChannelAnswers, names: readonly string[]): string[] =>
 type SettingsSource = (reply: InfoAnswer, connection: Connection) => Promise<VerifiedSettings>;
 
 /**
- * Adds the verified settings to an answer. Neither source is enough: NATS may route every shared
+ * Adds the verified settings to a reply. Neither source is enough: NATS may route every shared
  * request to a stale member, and a single copy may have pruned a block that verification needs.
  */
 async function readView(

@@ -1,4 +1,7 @@
-/** Asks an orderer for a backup, reports its progress, and puts the backup where the user wants. */
+/**
+ * Requests a backup from an orderer, reports its progress, and puts the backup where the user
+ * wants.
+ */
 import { dirname, join, resolve } from 'node:path';
 import { makeDirectory, namesIn, PARTIAL_SUFFIX, removeTree } from '@cairn/platform/files';
 import { newBackupName } from '@cairn/store';
@@ -71,7 +74,7 @@ async function requestBackup(
   const { bus, subjects, timeoutMs } = connection;
   const subject = subjects.admin(orderer, 'backup-progress');
   let isRunning = true;
-  // Orderers before release 0.9 do not answer, and then no progress is shown.
+  // Orderers before release 0.9 do not respond, and then no progress is shown.
   const poll = () =>
     bus.request(subject, new Uint8Array(0), { timeoutMs }, (outcome) => {
       if (!isRunning || outcome.kind !== 'reply') return;

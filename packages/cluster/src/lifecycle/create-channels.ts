@@ -89,7 +89,7 @@ export interface SkippedChannel {
 /**
  * Creates a channel for a deployment that applies all its definitions at every start. A leftover
  * definition must not start a second ledger, in which a used id would get a second receipt. The
- * orderers are asked too, because the channel may have been removed from another machine.
+ * orderers are queried too, because the channel may have been removed from another machine.
  */
 export async function createUnlessRemoved(
   spec: ChannelWish,

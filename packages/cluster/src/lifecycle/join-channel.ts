@@ -249,7 +249,7 @@ export async function joinChannel(
   recordConsent(clusterDir, channel, bytes, orderers);
   await setChannelsListed(clusterDir, [channel], true);
   const report = { channel, channelId, orderers };
-  // Asking after preparing ensures that one of two concurrent joins sees both.
+  // Querying after preparing ensures that one of two concurrent joins sees both.
   const after = await queryAll(isRunning ? [] : namesOf(members), channel, connection);
   const waitingFor = [...after.keys()].filter((name) => after.get(name)?.channelId !== channelId);
   if (waitingFor.length > 0) {

@@ -12,7 +12,7 @@ import { administratorName, type ClusterDirectory } from '../directory/paths.ts'
 export const describeStaleCopy = (orderer: string, channel: string): string =>
   `${orderer} holds a stale copy of the blocks of ${channel}. Delete them with "cairn member leave ${orderer} -c ${channel}".`;
 
-/** Returns none without the administrator's login, because clients may not ask for the evidence. */
+/** Returns none without the administrator's login, because clients may not request the evidence. */
 export async function findStaleCopies(
   clusterDir: ClusterDirectory,
   channels: readonly string[],

@@ -80,7 +80,7 @@ export async function removeOrderer(
   confirm: (loss: string) => Promise<void>,
 ) {
   const { clusterDir } = connection;
-  // Read before stopping the orderer, whose own answers rule out channels that have no leader.
+  // Read before stopping the orderer, whose own replies rule out channels that have no leader.
   const states = await readAllChannelStates(connection);
   const [serving] = requireChannelsOfOrderer(name, states, clusterDir);
   if (serving !== undefined) {

@@ -32,7 +32,7 @@ export async function fetchReadiness(operations: string): Promise<Readiness | nu
   }
 }
 
-/** Returns whether the orderer has opened its channels and can answer administrative requests. */
+/** Returns whether the orderer has opened its channels and can serve administrative requests. */
 export const isOpen = ({ code, channels }: Readiness): boolean =>
   [code, ...channels.map((channel) => channel.code)].every((each) => each !== 'NOT_OPEN');
 

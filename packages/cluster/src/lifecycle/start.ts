@@ -167,7 +167,7 @@ export async function launchOrderer(
 }
 
 /**
- * Starts the orderer and waits until it has opened its channels and answers administrative
+ * Starts the orderer and waits until it has opened its channels and serves administrative
  * requests.
  */
 export async function startOrderer(

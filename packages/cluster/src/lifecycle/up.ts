@@ -95,7 +95,7 @@ async function startOrderers(
 }
 
 /**
- * Waits until every running orderer knows the leaders and can therefore answer any request. An
+ * Waits until every running orderer knows the leaders and can therefore serve any request. An
  * orderer that does not find the leaders causes only a warning, because the channels work without
  * it.
  */

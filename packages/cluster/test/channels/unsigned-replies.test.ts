@@ -43,7 +43,7 @@ function scriptedCluster({ servedAs = 'mychannel', hasAdministrator = true } = {
   for (const verb of ['join', 'leave'] as const) {
     bus.subscribe(subjects.admin('orderer1', verb), (message) => {
       requests.push(JSON.parse(Buffer.from(message.payload).toString()));
-      // Like an orderer that missed its removal, refuse the first request to leave.
+      // Like an orderer that missed its removal, reject the first request to leave.
       const isRejected = verb === 'leave' && requests.length % 2 === 1;
       const rejected = rejection('STILL_A_MEMBER');
       const headers = isRejected ? { [headerNames.errorCode]: `${rejected.status}` } : {};

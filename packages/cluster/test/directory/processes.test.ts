@@ -147,7 +147,7 @@ test('a process is recognized in a process list with another language or time zo
   expect(statusFromPs(process.pid).startTime).toBe(here);
 });
 
-test('native Windows is refused before any process is started', async () => {
+test('native Windows is rejected before any process is started', async () => {
   const clusterDir = clusterDirectoryAt(temporaryFolder());
   pretendPlatform('win32');
   await expect(withProcessLock(clusterDir, async () => {})).rejects.toThrow('run it inside WSL');

@@ -93,7 +93,7 @@ test.each([
   expect(existsSync(clusterDir.natsProgram)).toBe(false);
 });
 
-test('endless, unanswered and missing downloads are rejected', async () => {
+test('endless, silent and missing downloads are rejected', async () => {
   const sha256 = '0'.repeat(64);
   const rejection = (url: string) => download({ url, sha256 }).done;
   await expect(rejection(`${address}/endless`)).rejects.toThrow(/larger than 33.6 MB/);

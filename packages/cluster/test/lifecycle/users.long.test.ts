@@ -36,7 +36,7 @@ describe('cairn user add', () => {
     ['no', 1, false],
     ['yes', 0, true],
   ])(
-    'asks for confirmation before adding the first token, which makes the REST API require tokens: %s',
+    'prompts for confirmation before adding the first token, which makes the REST API require tokens: %s',
     async (reply, exitCode, isClosed) => {
       const { clusterDir } = clusterThatIsDown();
       const keyboard = Object.assign(Readable.from([`${reply}\n`]), { isTTY: true });

@@ -63,7 +63,7 @@ test.each([
   ['1969-01-01T00:00:00Z', '1970-01-01T00:00:00.000Z'],
   ['1972-01-01T00:00:00Z', '1972-01-01T00:00:00.000Z'],
   ['+202600-01-01T00:00:00Z', '9999-12-31T23:59:59.000Z'],
-])('a jump to %s asks for a time that the gateway accepts', async (time, expected) => {
+])('a jump to %s requests a time that the gateway accepts', async (time, expected) => {
   const { api, urls } = await withReply({ blocks: [] });
   await api.firstBlockSince({ channel: 'mychannel', channelId: 'a' }, Date.parse(time));
   expect(urls[0]?.searchParams.get('since')).toBe(expected);

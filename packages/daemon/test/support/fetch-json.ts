@@ -1,6 +1,6 @@
 /** The JSON response of an orderer's listener. */
 
-// biome-ignore lint/suspicious/noExplicitAny: the shape of an answer is what the tests check
+// biome-ignore lint/suspicious/noExplicitAny: the shape of a reply is what the tests check
 export type Json = any;
 
 export async function fetchJson(url: string, init: RequestInit = {}) {

@@ -1,6 +1,6 @@
 /**
  * The route that commits several transactions together or not at all. It has a path of its own, so
- * that an older gateway answers 404 instead of ordering the transactions independently.
+ * that an older gateway returns 404 instead of ordering the transactions independently.
  */
 import type { AtomicItem, ChannelClient } from '@cairn/client';
 import { versionId } from '@cairn/ledger';

@@ -96,7 +96,7 @@ let turn: Promise<void> | null = null;
 
 /**
  * Resumes all callers together in the next turn of the event loop. Their NATS requests then share
- * one write, and the orderers receive and answer them in batches.
+ * one write, and the orderers receive and process them in batches.
  */
 function nextTurn(): Promise<void> {
   turn ??= setImmediate().then(() => {

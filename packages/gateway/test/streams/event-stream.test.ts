@@ -22,7 +22,7 @@ async function openStream(url: string) {
 let served: ServedGateway;
 afterEach(() => served?.close());
 
-/** A gateway that allows one event stream, with orderers that only answer `info`. */
+/** A gateway that allows one event stream, with orderers that only serve `info`. */
 async function serveOneStream(): Promise<string> {
   served = await serveGateway({ streamsMax: 1 });
   const info = infoOf('mychannel', 'ab'.repeat(32));

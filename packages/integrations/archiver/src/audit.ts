@@ -133,8 +133,8 @@ function nullIfDamaged(error: unknown): null {
 }
 
 /**
- * A config block that changes the voters. `requiredFiles` lists each N for which the file `handover/N` must
- * hold the proof of this block.
+ * A config block that changes the voters. `requiredFiles` lists each N for which the file
+ * `handover/N` must hold the proof of this block.
  */
 interface MembershipChange {
   readonly number: number;

@@ -88,7 +88,7 @@ const position = message({
 });
 /** Exactly one of the fields is set. */
 export type SeekPosition = Partial<Decoded<typeof position>>;
-/** Field 5 asks newer orderers for blocks without data. Fabric 2.5 ignores it. */
+/** Field 5 requests blocks without data from newer orderers. Fabric 2.5 ignores it. */
 export const seekInfo = message({
   start: [1, one<SeekPosition>(position)],
   stop: [2, one<SeekPosition>(position)],

@@ -260,7 +260,7 @@ describe('an adapter', () => {
     expect(log.ids.filter((id) => ids.includes(id))).toEqual(ids);
   });
 
-  test('answers both of two concurrent copies of a transaction, and orders it once', async () => {
+  test('responds to both of two concurrent copies of a transaction, and orders it once', async () => {
     const adapter = await startJoined();
     const bytes = makeTransaction(client, 'trial');
     expect(await broadcast(adapter, bytes, bytes)).toEqual([200, 200]);
@@ -304,12 +304,12 @@ describe('an adapter', () => {
       () => signedEnvelope(client, { type: 3n, channelId: 'trial', data: Buffer.alloc(0) }),
       400,
     ],
-  ])('refuses a transaction %s, and ends the stream', async (_, make, status) => {
+  ])('rejects a transaction %s, and ends the stream', async (_, make, status) => {
     const adapter = await startJoined();
     expect(await broadcast(adapter, make(), makeTransaction(client, 'trial'))).toEqual([status]);
   });
 
-  test('names the organization and the policy of a refusal', async () => {
+  test('names the organization and the policy of a rejection', async () => {
     const adapter = await startJoined();
     await broadcast(adapter, makeTransaction(stranger, 'trial'));
     expect(lines.join('\n')).toMatch(
@@ -343,7 +343,7 @@ describe('an adapter', () => {
       () => signedEnvelope(peer, { type: 5n, channelId: 'other', data: Buffer.alloc(0) }),
       404,
     ],
-  ])('answers a deliver request of %s as Fabric does', async (_, make, status) => {
+  ])('responds to a deliver request of %s as Fabric does', async (_, make, status) => {
     expect(await deliver(await startJoined(), make())).toEqual({ blocks: [], status });
   });
 
@@ -449,7 +449,7 @@ describe('an adapter', () => {
     await expect.poll(isServing).toBe(false);
   });
 
-  test('refuses a transaction above AbsoluteMaxBytes', async () => {
+  test('rejects a transaction above AbsoluteMaxBytes', async () => {
     const adapter = await startJoined();
     const change = update([orderers.members.admin], limited(1, 3_000)(root));
     expect(await broadcast(adapter, change)).toEqual([200]);

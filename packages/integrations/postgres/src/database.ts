@@ -30,7 +30,7 @@ export interface TransactionOptions {
 const QUERY_TIMEOUT_MS = 120_000;
 /** A commit that waits for a missing synchronous replica is not subject to any server timeout. */
 const COMMIT_TIMEOUT_MS = 15_000;
-/** The interval at which the connector asks the server why a slow statement is waiting. */
+/** The interval at which the connector queries the server about a slow statement. */
 const WATCH_EVERY_MS = 2_000;
 
 /**

@@ -80,7 +80,7 @@ describe.skipIf(findPostgres() === null)('a channel in PostgreSQL', () => {
     await setting.ordered('earlier');
   });
 
-  test('INSERT refuses what the ledger would refuse', async () => {
+  test('INSERT rejects what the ledger would reject', async () => {
     await setting.working({ schema: 'refusing' });
     const program = await setting.connect();
     const insert = (id: string, payload: string): Promise<string> =>
@@ -105,7 +105,7 @@ describe.skipIf(findPostgres() === null)('a channel in PostgreSQL', () => {
     expect(sql('SELECT count(*) FROM refusing.outbox')).toBe('0');
   });
 
-  test('INSERT refuses an id that is concurrently moving from the outbox to the table', async () => {
+  test('INSERT rejects an id that is concurrently moving from the outbox to the table', async () => {
     await (await setting.working({ schema: 'racing' })).stop();
     const [program, command] = [await setting.connect(), await setting.connect()];
     await program.query(`INSERT INTO racing.outbox (id, payload) VALUES ('moves', 'x')`);

@@ -42,7 +42,7 @@ export function readLogKey(path: string, dataDirectory: string): Signer {
   );
 }
 
-/** Returns the details that the operator of a witness asks for. */
+/** Returns the details that the operator of a witness needs. */
 export function registrationOf(origin: string, { publicKey }: Signer, intervalMs: number) {
   const vkey = formatNoteKey(nodeCrypto, { name: origin, type: signatureTypes.log, publicKey });
   return { origin, vkey, requestsPerDay: Math.ceil(DAY_MS / intervalMs) };

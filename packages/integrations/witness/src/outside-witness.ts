@@ -162,7 +162,7 @@ export class OutsideWitness {
       return this.#problem('OTHER_HISTORY', fault);
     }
     const { text } = classifyStatus(status, headers.get('location'));
-    // Omniwitness answers a wrong log key with status 500.
+    // Omniwitness responds to a wrong log key with status 500.
     const hint = status === 500 ? ` If this persists, check that it lists ${registration}.` : '';
     return this.#problem('BAD_REPLY', `did not cosign: ${text}.${hint}`);
   }

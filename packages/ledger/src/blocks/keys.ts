@@ -1,8 +1,8 @@
 /**
  * Keys and their versions. Version 12 of the key `account-7` is the transaction `account-7@12`.
  *
- * The searches here are generators that yield their lookups, because an orderer answers them from
- * its id index, and a client of an older orderer answers them with requests. Each search makes a
+ * The searches here are generators that yield their lookups, because an orderer resolves them from
+ * its id index, and a client of an older orderer resolves them with requests. Each search makes a
  * logarithmic number of lookups, whatever ids the channel contains.
  */
 
@@ -28,7 +28,9 @@ export interface VersionRange {
   readonly reverse: boolean;
 }
 
-/** Asks whether a version is committed and, if a time is given, whether its block is older. */
+/**
+ * A query for whether a version is committed and, if a time is given, whether its block is older.
+ */
 export interface VersionProbe {
   readonly version: number;
   readonly olderThanMs?: number;

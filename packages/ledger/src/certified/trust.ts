@@ -312,7 +312,7 @@ const isSameTree = (known: Checkpoint | null, { origin, size, root }: Checkpoint
   known?.origin === origin && known.size === size && equalBytes(known.root, root);
 
 /**
- * Runs a `Walk` to completion, answering its requests from the handovers in a proof file, which are
+ * Runs a `Walk` to completion, serving its requests from the handovers in a proof file, which are
  * sorted oldest first.
  */
 export function runWalk(handovers: readonly string[], walk: Walk): Certified | LedgerError {

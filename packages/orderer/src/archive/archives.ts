@@ -4,7 +4,7 @@
  * A block file starts with a table of block lengths. The table is cached, so one request is usually
  * enough. An address that does not respond is skipped briefly, because otherwise every reader would
  * wait for it. Caches may serve reads, but a file is reported as missing or damaged only after
- * asking the origin server.
+ * contacting the origin server.
  */
 import {
   BLOCK_BYTES_MAX,

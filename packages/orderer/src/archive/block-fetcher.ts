@@ -51,7 +51,7 @@ export interface Reader {
 
 /** Why a block could not be fetched. */
 export interface FetchFailure {
-  /** True if every archive, and every member if members were asked, responded without the block. */
+  /** True if every archive, and every member if members were tried, responded without the block. */
   readonly isLost: boolean;
   /**
    * The error from one of the archives. Null if there are no archives or none has responded yet.

@@ -3,7 +3,7 @@
  *
  * Clients resend submissions and leaders resend appends mostly when the CPU is overloaded, and
  * verifying the duplicates would prolong the overload. A duplicate may arrive while the original is
- * still being verified. Calls are answered in order, so the original's result is available in time.
+ * still being verified. Calls complete in order, so the original's result is available in time.
  */
 import type { SignedMessage } from '@cairn/ledger';
 import type { Signatures } from '../ports.ts';

@@ -76,7 +76,8 @@ export class KeyVersions {
 
   #isOlder(number: number, timeMs: number): boolean {
     const { store, log } = this.#chain;
-    // Timestamps never decrease, so the first block on disk often answers for the pruned ones.
+    // Timestamps never decrease, so the first block on disk often decides the result for the pruned
+    // ones.
     const firstKept = store.kept;
     const isPruned = store.isPruned(number) && firstKept < log.height;
     if (isPruned && this.#isOlder(firstKept, timeMs)) return true;

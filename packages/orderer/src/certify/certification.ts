@@ -332,7 +332,7 @@ export class Certification {
     return null;
   }
 
-  /** Asks the voters to sign promptly, unless the block is already certified. */
+  /** Requests that the voters sign promptly, unless the block is already certified. */
   expedite(number: number): void {
     if (number >= this.height) this.#schedule.expedite();
   }

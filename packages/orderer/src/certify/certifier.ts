@@ -9,9 +9,9 @@
  * - Stored handovers: the leader checks that a node has all handovers before promoting it, and
  *   checks the new voters before completing a membership change.
  *
- * If every member answers that it lacks a handover, the membership change is assumed to predate
+ * If every member replies that it lacks a handover, the membership change is assumed to predate
  * handovers. That handover is not requested again until the next configuration change or restart.
- * If any member gave no clear answer, the request is repeated later, after the next missing
+ * If any member gave no clear reply, the request is repeated later, after the next missing
  * handover has been tried.
  */
 import type { ChannelConfig } from '@cairn/ledger';
@@ -34,8 +34,8 @@ export interface CertifierNeeds<Channel extends CertifiedChannel> {
 }
 
 /**
- * The pause between requests, and the delay before an unanswered request is retried. Both are in
- * 100 ms ticks.
+ * The pause between requests, and the delay before a request without a reply is retried. Both are
+ * in 100 ms ticks.
  */
 const PAUSE_TICKS = 5;
 const POSTPONED_TICKS = 100;
@@ -49,7 +49,8 @@ export class Certifier<Channel extends CertifiedChannel> {
   #search = { handover: '', queried: 0, isUnsure: false };
   #candidates = 0;
   /**
-   * Round-robin position among the channels in which the leader asks nodes about their handovers.
+   * Round-robin position among the channels in which the leader queries nodes about their
+   * handovers.
    */
   #turn = 0;
   /**
@@ -122,7 +123,7 @@ export class Certifier<Channel extends CertifiedChannel> {
     });
   }
 
-  /** Asks one node whether it has all handovers. Returns false if there is no node to ask. */
+  /** Checks whether one node has all handovers. Returns false if there is no node to query. */
   #queryCandidate(channel: Channel): boolean {
     const { handovers } = channel.certification;
     const { newest } = handovers;

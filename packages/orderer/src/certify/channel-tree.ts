@@ -6,7 +6,7 @@
  * subtrees are written with the next batch of the id index.
  *
  * Invariants:
- * - The tree either contains exactly the applied blocks, or is incomplete and answers no queries.
+ * - The tree either contains exactly the applied blocks, or is incomplete and serves no queries.
  * - Everything stored for the tree is derived from the blocks, so anything missing can be
  *   recomputed.
  */

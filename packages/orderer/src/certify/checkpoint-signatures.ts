@@ -226,7 +226,7 @@ export class CheckpointSignatures {
     return isEnough(collected.found);
   }
 
-  /** Drops invalid signatures. Their voters will be asked again. */
+  /** Drops invalid signatures. They will be requested again from their voters. */
   #verify({ checkpoint, cosigners, found }: CollectedCheckpoint): void {
     for (const each of [...found]) {
       if (each.isVerified) continue;

@@ -58,7 +58,7 @@ interface Contradiction {
 /** Sends a `fetch` request to another orderer. */
 export type FetchFrom = (orderer: string, request: string, done: FetchCallback) => void;
 
-/** Asks the voters what they have committed. Implemented by `ForkWatch`. */
+/** Queries the voters for their commit points. Implemented by `ForkWatch`. */
 export interface ForkSuspicions {
   suspect(conflict: Conflict): void;
 }
@@ -199,7 +199,7 @@ export class Contradictions {
     this.#done(true);
   }
 
-  /** Ends an attempt. `isResolved` is false if the other orderer did not answer. */
+  /** Ends an attempt. `isResolved` is false if the other orderer did not respond. */
   #done(isResolved: boolean): void {
     if (isResolved) this.#nextAtMs = this.#needs.channel.clock.monotonicMs() + SUSPECT_EVERY_MS;
     if (isResolved || this.#attempts === INVESTIGATIONS_MAX) this.#current = null;

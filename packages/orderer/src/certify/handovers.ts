@@ -217,7 +217,7 @@ export class Handovers {
     return this.#changes.findLast(({ number }) => this.#stored.has(number))?.number ?? null;
   }
 
-  /** Records that a node has the latest handover. Returns false if its answer is anything else. */
+  /** Records that a node has the latest handover. Returns false if its reply is anything else. */
   confirm(node: number, reply: Uint8Array): boolean {
     const proof = parseProof(this.#channel.crypto, utf8Decode(reply) ?? '');
     if (proof instanceof LedgerError || proof.number !== this.newest) return false;
@@ -231,10 +231,10 @@ export class Handovers {
     return this.newest === null || this.#confirmed.has(node);
   }
 
-  /** Returns whether the leader needs to ask this node if it has all handovers. */
+  /** Returns whether the leader needs to check that this node has all handovers. */
   needsQuery({ id, name, votes }: Node): boolean {
     if (name === this.#channel.orderer.ordererName || this.isHeldBy(id)) return false;
-    // Do not ask a voter that is leaving: its copy is not needed, and it might be down.
+    // Do not query a voter that is leaving: its copy is not needed, and it might be down.
     const isLeaving = this.#current?.before.some((voter) => voter.id === id) === true;
     return votes ? !this.mayEnd : !isLeaving;
   }

@@ -1,5 +1,5 @@
 /**
- * Decides when this orderer signs a channel's tree, and when it asks the others for their
+ * Decides when this orderer signs a channel's tree, and when it requests the other members'
  * signatures.
  *
  * All voters sign the same tree sizes without coordinating, because the sizes follow from the

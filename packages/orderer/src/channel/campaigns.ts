@@ -26,7 +26,7 @@ export class Campaigns {
   /** Whether this orderer is drained and is still waiting for another voter to win the election. */
   #isYielding = false;
   #isDue = false;
-  /** How this orderer last answered a rival since the leader exited. */
+  /** How this orderer last voted on a rival since the leader exited. */
   #lastVote: 'granted' | 'rejected' | null = null;
 
   constructor(channel: ChannelFields) {
@@ -123,7 +123,7 @@ export class Campaigns {
 
   /**
    * Accepts a leadership transfer even while drained. A leader picks a drained orderer only if no
-   * other voter can lead or an administrator asked for it.
+   * other voter can lead or an administrator requested it.
    */
   acceptTransfer(): void {
     this.#channel.leader.isTransferTarget = true;

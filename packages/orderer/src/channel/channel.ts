@@ -391,7 +391,7 @@ export class Channel {
 
   /**
    * Fetches a pruned block that another member needs. Raft sends that member nothing more until the
-   * block is available, and asks again on each heartbeat. Raft is notified in the next processing
+   * block is available, and retries on each heartbeat. Raft is notified in the next processing
    * pass, because it might be handling a message right now.
    */
   fetchForMember(number: number): void {
@@ -437,7 +437,7 @@ export class Channel {
 
   /**
    * Runs a quorum check to confirm that this orderer is still the leader. Call this on the leader
-   * before giving an answer that must be linearizable.
+   * before sending a reply that must be linearizable.
    */
   checkQuorum(done: QuorumCheckCallback): void {
     this.#record.quorumChecks.request(done);

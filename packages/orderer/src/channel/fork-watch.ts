@@ -3,7 +3,7 @@
  *
  * A leader's log contains every committed entry. An append that contradicts a committed entry
  * therefore indicates either a fork or a faulty or malicious sender, and a single message cannot
- * distinguish the two. The append is dropped, and every voter is asked for its commit point.
+ * distinguish the two. The append is dropped, and every voter is queried for its commit point.
  *
  * Invariants:
  * - The channel stops only if a majority of voters independently contradicts this orderer.

@@ -1,10 +1,11 @@
 /**
  * Tracks which node of a channel this orderer is. A node is identified by its data directory.
  *
- * The configuration lists the nodes. A directory that is not listed yet receives blocks and asks to
- * join (`join-requests.ts`). Until then it has no id, and never votes or campaigns. A removed node still
- * serves reads addressed to it by name, and rejects submissions as a follower does. It also answers
- * vote requests, because a candidate that has not learned of the removal might still need its vote.
+ * The configuration lists the nodes. A directory that is not listed yet receives blocks and
+ * requests to join (`join-requests.ts`). Until then it has no id, and never votes or campaigns. A
+ * removed node still serves reads addressed to it by name, and rejects submissions as a follower
+ * does. It also responds to vote requests, because a candidate that has not learned of the removal
+ * might still need its vote.
  */
 
 import { type ChannelConfig, type ConfigAt, nodeOf } from '@cairn/ledger';
@@ -37,7 +38,7 @@ export const UNLISTED_NODE_ID = toMemberId(0xffff_ffff);
 
 /**
  * How long after startup this orderer waits to hear that it was removed. By then, any member that
- * knows of a removal will have answered this orderer's vote request.
+ * knows of a removal will have responded to this orderer's vote request.
  */
 const CONFIRMED_AFTER_MS = 300;
 

@@ -5,9 +5,9 @@
  * previous settings (`ledger/config/approvals.ts`).
  *
  * Invariants:
- * - A change that is already in the chain is answered with its receipt, so retries are safe.
- * - A change is answered once its block is committed and on the local disk.
- * - A leader that will not learn the outcome of a change answers `OUTCOME_UNKNOWN`. The next leader
+ * - A change that is already in the chain returns its receipt, so retries are safe.
+ * - A change gets its reply once its block is committed and on the local disk.
+ * - A leader that will not learn the outcome of a change returns `OUTCOME_UNKNOWN`. The next leader
  *   knows the outcome.
  * - A field that older releases do not support cannot be set until all members support it, because
  *   an orderer that cannot parse the configuration would stop.

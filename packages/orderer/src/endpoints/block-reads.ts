@@ -4,7 +4,7 @@
  *
  *   block state      | action                                   | error on failure
  *   ---------------- | ---------------------------------------- | ---------------------------------
- *   not visible yet  | wait (`respondWhenVisible`)               | BLOCK_NOT_FOUND, if the leader
+ *   not visible yet  | wait (`respondWhenVisible`)              | BLOCK_NOT_FOUND, if the leader
  *                    |                                          | confirms it
  *   stored locally   | read it                                  |
  *   pruned           | fetch it from an archive or another      | ARCHIVE_UNREACHABLE or
@@ -58,7 +58,7 @@ export function respondWhenVisible(
 }
 
 /**
- * Rejects a request for a missing block. A request addressed to this orderer by name is answered
+ * Rejects a request for a missing block. A request addressed to this orderer by name is served
  * from local state. For any other request, the leader must confirm that the block does not exist.
  */
 function rejectMissing(pending: PendingRead, number: number): void {
@@ -79,8 +79,8 @@ function rejectMissing(pending: PendingRead, number: number): void {
 }
 
 /**
- * Runs `leaderState`, which reads a block and replies. If the block is not stored locally, fetches it
- * and retries. An error fails only this request. `reader` is null for a request that needs no
+ * Runs `leaderState`, which reads a block and replies. If the block is not stored locally, fetches
+ * it and retries. An error fails only this request. `reader` is null for a request that needs no
  * block.
  */
 export function respondOrFetch(
@@ -137,8 +137,8 @@ export function fetchMissing(
 ): void {
   const fetchBlock = (number: number, failureOf: (why?: FetchFailure) => ReadFailure): void => {
     if (reader === null) return done(failureOf());
-    // Do not ask other members if the request was addressed to this orderer by name. Such a request
-    // comes from a peer, which queries the other members itself.
+    // Do not query other members if the request was addressed to this orderer by name. Such a
+    // request comes from a peer, which queries the other members itself.
     const options = { user: reader.user, waitMs, triesMembers: reader.isShared };
     channel.fetcher.fetch(number, (isFound, why) => done(isFound ? null : failureOf(why)), options);
   };

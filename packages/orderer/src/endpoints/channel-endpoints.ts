@@ -115,7 +115,7 @@ export class ChannelEndpoints {
   }
 
   /**
-   * Answers an `info` request for this channel that NATS delivered to the orderer-wide endpoint.
+   * Handles an `info` request for this channel that NATS delivered to the orderer-wide endpoint.
    */
   handleInfo(request: ServiceRequest): true {
     handleInfoHere(this.#context, request);
@@ -134,7 +134,7 @@ export class ChannelEndpoints {
   // The endpoints.
 
   /**
-   * Returns the endpoints in the queue groups that all members share. One member answers each
+   * Returns the endpoints in the queue groups that all members share. One member handles each
    * request.
    */
   #sharedEndpoints(subjects: Subjects): ServiceEndpoint[] {

@@ -1,7 +1,7 @@
 /**
  * The `deliver` endpoint, which streams blocks to a reply inbox with flow control.
  *
- * Each message carries one block, or a batch if the reader asked for batches, and has a reply
+ * Each message carries one block, or a batch if the reader requested batches, and has a reply
  * subject. An empty message on that subject acknowledges everything up to it. At most 16 messages
  * or 4 MiB may be unacknowledged. An idle stream sends a heartbeat every 2 s. A stream is closed if
  * its reader acknowledges nothing for 30 s or its inbox disappears. The last message of a stream is

@@ -32,7 +32,7 @@ import { handleTreeRead, treeReadOf, usageOfTreeRead } from './tree-reads.ts';
 /** Lets a client address a lookup to one orderer, for which `transaction` has no subject. */
 const TRANSACTION_PREFIX = 'transaction ';
 
-/** Makes an orderer that is asked by name confirm the block's number with a quorum check. */
+/** Makes an orderer that is addressed by name confirm the block's number with a quorum check. */
 const CONFIRMED = /^confirmed (newest|config)$/;
 
 const NEWEST_UNKNOWN =
@@ -51,7 +51,7 @@ function blockNumberOf(channel: Channel, text: string): number | null {
 }
 
 /**
- * `whyLeft` is null if the request is addressed to this orderer, and is therefore answered from
+ * `whyLeft` is null if the request is addressed to this orderer, and is therefore served from
  * local state.
  */
 export function handleFetch(

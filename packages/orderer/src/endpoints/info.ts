@@ -16,7 +16,7 @@ import { type EndpointContext, senderOf } from './context.ts';
 import { respondJson, respondRejection } from './replies.ts';
 
 /**
- * Answers a request sent to any orderer with the leader's state, because followers may be behind
+ * Replies to a request sent to any orderer with the leader's state, because followers may be behind
  * and do not know which members are active. If there is no leader, `leader` is null and the other
  * fields are local.
  */
@@ -32,7 +32,7 @@ export function handleInfo(context: EndpointContext, request: ServiceRequest): v
 }
 
 /**
- * Answers with this orderer's local state. It reports itself as the leader only after a quorum
+ * Replies with this orderer's local state. It reports itself as the leader only after a quorum
  * check.
  */
 export function handleInfoHere(context: EndpointContext, request: ServiceRequest): void {
@@ -43,7 +43,7 @@ export function handleInfoHere(context: EndpointContext, request: ServiceRequest
 }
 
 /**
- * Returns whether the caller accepts a possibly stale answer, for example to get the time or a
+ * Returns whether the caller accepts a possibly stale reply, for example to get the time or a
  * leader hint.
  */
 const allowsStale = (request: ServiceRequest): boolean =>

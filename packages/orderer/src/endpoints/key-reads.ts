@@ -29,7 +29,7 @@ const LAGGING_MESSAGE =
   'This orderer is still catching up with the leader. Retry to reach another orderer.';
 
 export function handleKeyRead(pending: PendingRead, query: KeyQuery): void {
-  // Orderers never send key requests, so other members may always be asked for a block.
+  // Orderers never send key requests, so other members may always be queried for a block.
   const reader = { ...pending, isShared: true };
   const { context, request, user } = reader;
   const { channel, queryLeader } = context;

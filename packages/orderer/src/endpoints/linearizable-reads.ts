@@ -1,15 +1,15 @@
 /**
- * Linearizable reads of a channel's height. They are needed for the answers that would contradict a
+ * Linearizable reads of a channel's height. They are needed for the replies that would contradict a
  * receipt if this orderer were behind: that a transaction or block does not exist, which block is
  * the latest, and how long the chain is.
  *
- * Only the leader can answer, and it must first pass a quorum check (`state/quorum-checks.ts`)
- * that was started after the query arrived. Every other orderer asks the leader through its `info`
- * endpoint. Queries that arrive while a request is in flight share the next request, because the
- * pending reply may already be too old for them. That request is sent when the reply arrives, or
- * within a tick if the leader is distant.
+ * Only the leader can reply, and it must first pass a quorum check (`state/quorum-checks.ts`)
+ * that was started after the query arrived. Every other orderer queries the leader through its
+ * `info` endpoint. Queries that arrive while a request is in flight share the next request, because
+ * the pending reply may already be too old for them. That request is sent when the reply arrives,
+ * or within a tick if the leader is distant.
  *
- * Invariant: an answer covers every block whose receipt was issued before the query. The answer is
+ * Invariant: a reply covers every block whose receipt was issued before the query. The reply is
  * `null` if there is no leader or no quorum confirms it.
  */
 import {
@@ -27,7 +27,7 @@ import type { ChannelServices, LeaderState, LeaderStateCallback } from './contex
 import { respondRejection, TOO_MANY_WAITING_MESSAGE } from './replies.ts';
 
 /**
- * How many election timeouts to wait for a leader that still sends heartbeats. Its answer takes two
+ * How many election timeouts to wait for a leader that still sends heartbeats. Its reply takes two
  * round trips, and a channel that has a leader completes a round trip within one election timeout.
  */
 const REPLY_TIMEOUT_ELECTIONS = 3;
@@ -87,7 +87,7 @@ export class LinearizableReads {
   }
 
   /**
-   * Answers once this leader has applied everything that was committed at the time of the quorum
+   * Replies once this leader has applied everything that was committed at the time of the quorum
    * check.
    */
   #respondLocally(tell: LeaderStateCallback): void {
@@ -116,7 +116,7 @@ export class LinearizableReads {
     this.#watchLeader();
   }
 
-  /** Ends a request and all earlier ones, because its answer is recent enough for them too. */
+  /** Ends a request and all earlier ones, because its reply is recent enough for them too. */
   #settle(request: LeaderRequest, leaderState: LeaderState | null): void {
     const { leaderName } = this.#context.channel;
     const ended = this.#requests.splice(0, this.#requests.indexOf(request) + 1);

@@ -9,7 +9,7 @@
  * With the `operators` setting, every verb needs an operator's signature (`operators.ts`), except
  * for the two queries in `isQuery`.
  *
- * The orderer also answers `info` for channels that it does not hold. When several subscriptions in
+ * The orderer also serves `info` for channels that it does not hold. When several subscriptions in
  * a queue group match a request, NATS picks any one of them, so an `info` request for an open
  * channel is forwarded to that channel.
  */

@@ -1,11 +1,11 @@
 /**
  * The `transaction` endpoint, which looks up a transaction's position by id.
  *
- * Invariant: the answer is never `unknown` or `pending` for a transaction whose receipt was issued
+ * Invariant: the reply is never `unknown` or `pending` for a transaction whose receipt was issued
  * before the query. Only the leader can guarantee that, after a quorum check
- * (`linearizable-reads.ts`), so this orderer first asks the leader how many blocks its log holds,
- * and waits until it has that many itself. If the leader's latest blocks do not commit in time, the
- * answer is `pending`, which is correct because their receipts have not been issued yet.
+ * (`linearizable-reads.ts`), so this orderer first queries the leader for the number of blocks in
+ * its log, and waits until it has that many itself. If the leader's latest blocks do not commit in
+ * time, the reply is `pending`, which is correct because their receipts have not been issued yet.
  */
 import { checkTxId, LedgerError, utf8, utf8Decode } from '@cairn/ledger';
 import type { ErrorCode, ServiceRequest, TransactionReply } from '@cairn/transport';

@@ -77,7 +77,7 @@ export class UnopenedChannels {
     return this.#byName.delete(name);
   }
 
-  /** Answers `info` for a damaged channel. Returns false if no problem is known for this name. */
+  /** Handles `info` for a damaged channel. Returns false if no problem is known for this name. */
   handleInfo(name: string, request: ServiceRequest): boolean {
     const channel = this.#byName.get(name);
     const why = this.whyMissing(name);

@@ -2,7 +2,7 @@
  * Message authentication codes (MACs) for frames. A frame has one MAC per receiver, under a key
  * that only the sender and that receiver can derive.
  *
- *   authenticated frame := frame | question u64 | answer u64 | start u32 | count u64
+ *   authenticated frame := frame | challenge u64 | response u64 | start u32 | count u64
  *                        | one MAC per receiver
  *   MAC    := first 16 bytes of HMAC-SHA256(key, digest)
  *   digest := SHA-256 of everything before the MACs, excluding block bodies

@@ -91,7 +91,7 @@ export interface CommittedPoint {
 }
 
 /**
- * A query for a member's latest committed log position at or below `index`, or the answer to it.
+ * A query for a member's latest committed log position at or below `index`, or the reply to it.
  */
 export type CommitNotice =
   | { readonly kind: 'question'; readonly index: number }
@@ -108,7 +108,7 @@ export function decodeCommitNotice({ kind, body }: Frame): CommitNotice | FrameF
   const index = body.u64();
   if (kind === 'commitQuestion') return finish(body, { kind: 'question', index });
   const term = body.u64();
-  // Copy the hash, because the answer may outlive the message.
+  // Copy the hash, because the reply may outlive the message.
   const hash = new Uint8Array(body.take(hashBytes));
   return finish(body, { kind: 'answer', index, term, hash });
 }

@@ -49,7 +49,7 @@ export class ChannelRegistry {
     return (this.channel(name)?.problem ?? this.unopened.problemOf(name))?.code;
   }
 
-  /** Answers an `info` request. Returns false if the channel is not in this data directory. */
+  /** Handles an `info` request. Returns false if the channel is not in this data directory. */
   handleInfo(name: string, request: ServiceRequest): boolean {
     const endpoints = this.#open.get(name)?.endpoints;
     return endpoints?.handleInfo(request) ?? this.unopened.handleInfo(name, request);

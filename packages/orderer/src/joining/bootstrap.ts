@@ -12,7 +12,7 @@
  *   only when the leader invites it (`joining/invitations.ts`), and then as a non-voting node whose
  *   data directory is in no configuration. `invited-channels.ts` decides which invitations to
  *   accept.
- * - The steps for one channel run sequentially. Each is idempotent and is answered once it is
+ * - The steps for one channel run sequentially. Each is idempotent and gets its reply once it is
  *   durable.
  * - An orderer that leaves a channel forgets its votes and acknowledgements there. If it is invited
  *   again, its copy of the channel gets a new identifier (the directory number, see `store.ts`),

@@ -7,8 +7,8 @@
  *
  * An orderer that was removed while it was down still requests votes, and is told of its removal in
  * reply. It then stops serving the shared read subjects until it knows a leader, because the
- * remaining members might have more blocks. A non-voting orderer requests no votes, so it asks the
- * members for their commit position instead.
+ * remaining members might have more blocks. A non-voting orderer requests no votes, so it queries
+ * the members for their commit position instead.
  *
  * An orderer whose data for a channel is unusable starts a new copy and rejoins, but only if the
  * leader keeps inviting it. The leader does so only while the responding members form a quorum that
@@ -35,7 +35,7 @@ export class Invitations {
   readonly #outbound: NoticeSender;
   #ticks = 0;
   /**
-   * Channels answered in this tick. Signing a reply to every frame of a flood would be too
+   * Channels that have replied in this tick. Signing a reply to every frame of a flood would be too
    * expensive.
    */
   readonly #replied = new Set<Channel>();
@@ -58,7 +58,7 @@ export class Invitations {
   }
 
   /**
-   * Asks every node for its commit position. The nodes answer if this orderer is still a member,
+   * Queries every node for its commit position. The nodes reply if this orderer is still a member,
    * and otherwise tell it that it was removed.
    */
   #queryAll(channel: Channel): void {
@@ -93,8 +93,8 @@ export class Invitations {
   }
 
   /**
-   * Answers an invitation from the leader `from`. `replaced` is the node that the leader has on
-   * record for this member. If that is the node of this data directory, no answer is needed,
+   * Replies to an invitation from the leader `from`. `replaced` is the node that the leader has on
+   * record for this member. If that is the node of this data directory, no reply is needed,
    * because the leader has merely not received its messages yet. The two differ if, for example,
    * this orderer was removed and added again while it was down, so that the local log still lists
    * an older node.

@@ -3,12 +3,13 @@
  * earlier process.
  *
  * A MAC proves who created a frame, but not when. Each process therefore sends every peer a random
- * challenge (`challenge`). Heartbeat frames carry the sender's challenge and its response (`response`)
- * to the receiver's latest one.
+ * challenge (`challenge`). Heartbeat frames carry the sender's challenge and its response
+ * (`response`) to the receiver's latest one.
  *
  * Invariants:
- * - A process's frames are accepted only after it has answered the challenge. Frames sent before
- *   this process started, or by an earlier process of the sender, are therefore never accepted.
+ * - A process's frames are accepted only after it has responded to the challenge. Frames sent
+ *   before this process started, or by an earlier process of the sender, are therefore never
+ *   accepted.
  * - Each challenge is used once, and then a new one is generated.
  * - Each frame is accepted at most once.
  *
@@ -26,7 +27,7 @@ export type Arrival =
   /** Like `opened`, except that the peer process was already running when this process started. */
   | 'rejoined'
   | 'repeated'
-  /** The sending process has not answered the challenge. */
+  /** The sending process has not responded to the challenge. */
   | 'unproven';
 
 /** Size of the replay window. One counter covers all receivers, and NATS may reorder frames. */
@@ -34,9 +35,11 @@ const WINDOW = 1_024;
 
 export class Arrivals {
   readonly #random: Pick<Random, 'bytes'>;
-  /** The id of the peer process whose frames are accepted, or null if none has answered yet. */
+  /** The id of the peer process whose frames are accepted, or null if none has responded yet. */
   #start: number | null = null;
-  /** The id of the latest peer process that sent a frame without having answered the challenge. */
+  /**
+   * The id of the latest peer process that sent a frame without having responded to the challenge.
+   */
   #unproven: number | null = null;
   /** Whether the `#unproven` process was already running when this process started. */
   #wasRunning = false;
@@ -51,7 +54,7 @@ export class Arrivals {
     this.#challenge = this.#newChallenge();
   }
 
-  /** Whether any process of the peer has answered the challenge. */
+  /** Whether any process of the peer has responded to the challenge. */
   get isOpen(): boolean {
     return this.#start !== null;
   }
@@ -68,8 +71,8 @@ export class Arrivals {
       const isNew = start !== this.#unproven;
       this.#unproven = start;
       if (response !== this.#challenge) {
-        // A process that has just started has no challenge to answer yet, and sends only heartbeat
-        // frames.
+        // A process that has just started has no challenge to respond to yet, and sends only
+        // heartbeat frames.
         const isFresh = response === 0 && challenge !== 0;
         if (isNew) this.#wasRunning = this.#start === null && !isFresh;
         return 'unproven';

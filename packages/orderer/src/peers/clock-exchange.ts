@@ -21,7 +21,7 @@ export class ClockExchange {
   readonly #orderer: OrdererFields;
   readonly #table: PeerTable;
   readonly #heartbeats: HeartbeatSender;
-  /** Orderers that were asked for their clock since the last round. */
+  /** Orderers whose clock was requested since the last round. */
   readonly #requested = new Set<Peer>();
   #ticks = 0;
 

@@ -413,7 +413,7 @@ export class Inbound {
     versions.heard(from, version, bytes, state.own.nonce);
     diskReserve.heard(from.id, state.isBelowDiskReserve);
     spread.heard(from.id, state);
-    // Answer the challenge first, because the peer accepts nothing else until then.
+    // Respond to the challenge first, because the peer accepts nothing else until then.
     clocks.received(from, state.wallMs, state.requestsClock);
     starts.received(from, state);
     if (first !== null) outbound.release(from, first === 'rejoined');

@@ -169,7 +169,7 @@ export class Outbound {
     );
   }
 
-  /** Sends at most one query and one answer per tick to each member. */
+  /** Sends at most one query and one reply per tick to each member. */
   sendCommitNotice(channel: Channel, to: MemberId, notice: CommitNotice): void {
     const peer = this.#isFirst(channel, to, notice.kind) ? this.#peerOf(channel, to) : null;
     if (peer === null) return;

@@ -7,7 +7,7 @@
  *   state  | entered when                          | must wait           | accepted
  *   ------ | ------------------------------------- | ------------------- | ------------------------
  *   silent | a configuration first lists the peer  | pre-votes, promises | challenges and responses
- *   open   | the peer answers the challenge        | promises            | each frame, once
+ *   open   | the peer responds to the challenge    | promises            | each frame, once
  *          | (`Arrivals.classify`)                 |                     |
  *   bound  | the peer confirms that it stored this | nothing             | each frame, once
  *          | process's start (`Starts.received`)   |                     |

@@ -1,8 +1,8 @@
 /**
  * Detects that a leader's process has exited without waiting for an election timeout.
  *
- * When a process dies, the NATS server drops its subscriptions and immediately answers requests to
- * them with "no responders". A running process ignores probes, and the server reports nothing.
+ * When a process dies, the NATS server drops its subscriptions and immediately replies to requests
+ * to them with "no responders". A running process ignores probes, and the server reports nothing.
  * Probes do not detect a pause or a partition, which is left to Raft's election timeout.
  *
  * Invariants:
@@ -103,7 +103,7 @@ export class Probes {
     const { ports, subjects, ordererName: from } = this.#orderer;
     if (!ports.memberBus.connected) return;
     const before = this.#noResponderCounts.get(name) ?? 0;
-    // The count continues only if the server answers "no responders" again.
+    // The count continues only if the server replies "no responders" again.
     this.#noResponderCounts.delete(name);
     const subject = subjects.heartbeat({ to: name, from });
     const options = { timeoutMs: TIMEOUT_MS };

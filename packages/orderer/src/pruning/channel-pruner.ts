@@ -161,7 +161,7 @@ export class ChannelPruner {
 
   /** Called when the archive responded to a reader but did not have the block. */
   missed(address: string, block: number): void {
-    // A repair also asks for blocks that need not be archived yet.
+    // A repair also requests blocks that need not be archived yet.
     if (block >= this.#store.kept) return;
     const copy = this.#copies.find((each) => each.address === address);
     if (copy === undefined || copy.missed !== null) return;

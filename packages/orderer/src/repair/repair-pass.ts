@@ -55,7 +55,7 @@ const descending = ({ first, last }: NumberRange, countMax: number): number[] =>
 export class RepairPass {
   hasRepaired = false;
   readonly #channel: ChannelFields;
-  /** The latest useful source comes first. A source that does not respond is not asked again. */
+  /** The latest useful source comes first. A source that does not respond is not tried again. */
   #sources: readonly BlockSource[];
   /** The blocks from this number on have had their turn. */
   #end: number;

@@ -2,9 +2,9 @@
  * Lets blocks fill up while an orderer leads many channels that have concurrent callers.
  *
  * A block has a high fixed cost. If a leader cuts the next block as soon as the previous one commits,
- * the callers that it has just answered miss that block, so a channel's callers keep taking turns in
- * small blocks. After a commit, the leader therefore waits briefly for those callers. All channels
- * share the pause, so their next blocks also share a socket write and a disk commit.
+ * the callers that it has just replied to miss that block, so a channel's callers keep taking turns
+ * in small blocks. After a commit, the leader therefore waits briefly for those callers. All
+ * channels share the pause, so their next blocks also share a socket write and a disk commit.
  *
  * Invariant: Only a timer ends a pause, and a block waits for at most one pause. No channel ever
  * waits for another channel's commit, so a slow or distant channel cannot hold up the others.

@@ -1,10 +1,10 @@
 /**
- * Quorum checks that confirm this orderer is still the leader. They precede answers that must be
+ * Quorum checks that confirm this orderer is still the leader. They precede replies that must be
  * linearizable: that an id was never ordered, that a transaction is unknown, or which block is the
  * latest.
  *
  * While this orderer was paused or partitioned, another leader may have been elected and issued
- * receipts. The leader therefore asks the members whether they still follow it
+ * receipts. The leader therefore checks whether the members still follow it
  * (`RaftCore.startQuorumCheck`). All waiting callers share one round, and callers that arrive
  * during a round wait for the next one, which starts within a tick even if the members are distant.
  *

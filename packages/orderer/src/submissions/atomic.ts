@@ -2,7 +2,7 @@
  * The leader's rules for an atomic batch, whose transactions commit consecutively in one block or
  * not at all. The first row that applies decides:
  *
- *   situation                                         | answer                | function
+ *   situation                                         | reply                 | function
  *   ------------------------------------------------- | --------------------- | --------------
  *   an item is malformed, or an id appears twice      | 400                   | #malformed
  *   an id cannot be looked up                         | DATA_DAMAGED          | #checkIds
@@ -53,7 +53,7 @@ export class AtomicBatches {
   }
 
   /**
-   * Answers the batch and returns true if it can be decided without queueing it. Returns false if
+   * Settles the batch and returns true if it can be decided without queueing it. Returns false if
    * the batch is well-formed and new, and all the ids that it requires exist.
    */
   settleUnlessNew(request: SubmitRequest): boolean {
@@ -82,7 +82,7 @@ export class AtomicBatches {
 
   /**
    * Returns the rejection if one of the batch's ids is in use or cannot be looked up. Returns null
-   * if the batch is new, or if it repeats a committed batch and has been answered with the original
+   * if the batch is new, or if it repeats a committed batch and has been settled with the original
    * receipts.
    */
   #checkIds(request: SubmitRequest): TransactionRejection | null {
@@ -118,7 +118,9 @@ export class AtomicBatches {
     return null;
   }
 
-  /** Updates the reservations, and returns `rejection`, or the reason why a new batch must yield. */
+  /**
+   * Updates the reservations, and returns `rejection`, or the reason why a new batch must yield.
+   */
   #takeTurn(
     request: SubmitRequest,
     rejection: TransactionRejection | null,

@@ -36,7 +36,7 @@ export class Deadlines {
   }
 
   /**
-   * Answers the unanswered transactions of an expired request. `abandoned` caches the results of
+   * Settles the open transactions of an expired request. `abandoned` caches the results of
    * `#isAbandoned` by id during one pass over the expired requests.
    */
   end(request: SubmitRequest, nowMs: number, abandoned: Map<string, boolean>): void {

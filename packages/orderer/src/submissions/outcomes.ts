@@ -1,11 +1,11 @@
 /**
  * Completes submissions, either with a position in the chain or with a rejection, which is counted.
  *
- * Invariant: each transaction of a request is answered once. Later outcomes are ignored.
+ * Invariant: each transaction of a request is settled once. Later outcomes are ignored.
  *
  * An earlier request, sent to another orderer or by another process, may have used the same id, and
  * its block may still commit. A rejection is therefore final for an id only under the conditions
- * below, which the error table records for each code in `trueOfId`. Otherwise, the answer is
+ * below, which the error table records for each code in `trueOfId`. Otherwise, the reply is
  * OUTCOME_UNKNOWN with the rejection as its `cause`: this request orders nothing, but an earlier
  * one might.
  *
@@ -80,7 +80,7 @@ export class Outcomes {
     this.#unconfirmedMax = unconfirmedMax;
   }
 
-  /** Answers with this rejection if it is final for the id, and with OUTCOME_UNKNOWN otherwise. */
+  /** Replies with this rejection if it is final for the id, and with OUTCOME_UNKNOWN otherwise. */
   reject(transaction: TransactionRef, code: SubmissionCode, details: RejectionReason = {}): void {
     const { request, position } = transaction;
     if (!request.isOpen(position)) return;
@@ -147,7 +147,7 @@ export class Outcomes {
   }
 
   /**
-   * Answers with the committed position. `leafMark` identifies the content at that position, and
+   * Replies with the committed position. `leafMark` identifies the content at that position, and
    * different bytes under the same id are a conflict.
    */
   endWithPlace(waiter: Waiter, place: TransactionLocation, leafMark: LeafMark): void {

@@ -33,7 +33,7 @@ export interface SubmittedFrame {
   readonly mayLinger?: boolean;
   /** Present if the transactions are an atomic batch (`atomic.ts`). */
   readonly requiredIds?: RequiredIds;
-  /** Present if an atomic batch asks for a turn after a conflict (`reservations.ts`). */
+  /** Present if an atomic batch requests a turn after a conflict (`reservations.ts`). */
   readonly reservation?: Reservation | undefined;
 }
 
@@ -55,7 +55,7 @@ export interface Waiter extends Required<TransactionRef> {
    */
   readonly isDuplicate: boolean;
   /**
-   * Identifies this transaction's bytes. If different bytes commit under the same id, the answer is
+   * Identifies this transaction's bytes. If different bytes commit under the same id, the reply is
    * 409.
    */
   readonly leafMark: LeafMark;
@@ -68,7 +68,7 @@ export interface Waiter extends Required<TransactionRef> {
 
 /**
  * Transaction states. OPEN: queued or proposed. WAITING: tracked by a `Waiter`. REJECTED: awaiting
- * a quorum check. ENDED: answered.
+ * a quorum check. ENDED: settled.
  */
 const OPEN = 0;
 const WAITING = 1;
@@ -139,7 +139,7 @@ export class SubmitRequest {
 
   /**
    * Splits the request into requests of at most `countMax` transactions, preserving order. This
-   * request is answered once all of them complete. Call this before any other method. An atomic
+   * request gets its reply once all of them complete. Call this before any other method. An atomic
    * batch is never split.
    */
   inParts(countMax: number): readonly SubmitRequest[] {
@@ -254,7 +254,7 @@ export class SubmitRequest {
   }
 
   /**
-   * Marks a transaction as not ordered for this request. `end` must follow with the final answer.
+   * Marks a transaction as not ordered for this request. `end` must follow with the final reply.
    */
   rejected(position: number): void {
     assert(this.isOpen(position), 'a transaction must not be rejected twice');
@@ -270,7 +270,7 @@ export class SubmitRequest {
     return this.count;
   }
 
-  /** Answers one transaction. `id` is undefined if its bytes contain no valid id. */
+  /** Settles one transaction. `id` is undefined if its bytes contain no valid id. */
   end(position: number, id: string | undefined, verdict: SubmissionResult): void {
     if (this.#states[position] === ENDED) return;
     const count = this.countSettledWith(position);
@@ -280,7 +280,7 @@ export class SubmitRequest {
   }
 
   /**
-   * Answers transactions [from, to), which were proposed together and committed starting at
+   * Settles transactions [from, to), which were proposed together and committed starting at
    * `place`.
    */
   endCommitted(from: number, to: number, place: TransactionLocation, duplicate = false): void {

@@ -1,9 +1,9 @@
 /**
  * Keeps a busy key fair. Without help, the client that is nearest to the leader wins every conflict.
  *
- * An atomic batch can ask for a reservation. If the batch loses a conflict, younger batches that
+ * An atomic batch can request a reservation. If the batch loses a conflict, younger batches that
  * write its keys get `ID_PENDING` until its next attempt arrives. Every client that sends atomic
- * batches retries after that answer. A batch's age is the height of the ledger at its first attempt,
+ * batches retries after that reply. A batch's age is the height of the ledger at its first attempt,
  * so no clocks are compared, and a batch without a reservation counts as the youngest.
  *
  * Invariants:

@@ -144,7 +144,7 @@ export class Submissions {
     }
   }
 
-  /** Answers duplicate and malformed transactions as usual, and rejects the rest. */
+  /** Settles duplicate and malformed transactions as usual, and rejects the rest. */
   #rejectUnverified(request: SubmitRequest, code: SubmissionCode): void {
     const details = code === 'DEADLINE_PASSED' ? undefined : tooManySigned;
     this.#triage(request, (position) => {
@@ -242,7 +242,7 @@ export class Submissions {
 
   /**
    * Returns true if the id is already known. The transaction then either waits for the existing one
-   * or is answered immediately.
+   * or is settled immediately.
    */
   #joinExisting(request: SubmitRequest, position: number): boolean {
     const found = this.#findIdOf(request, position);
@@ -380,8 +380,8 @@ export class Submissions {
   }
 
   /**
-   * Answers every open request. Called when this orderer will not learn their outcomes because it
-   * is stopping or its disk has stalled.
+   * Replies to every open request. Called when this orderer will not learn their outcomes because
+   * it is stopping or its disk has stalled.
    */
   endAll(code: SubmissionRejection): void {
     this.lostLeadership(code);

@@ -2,7 +2,7 @@
  * Holds requests that await signature verification, on the leader of a channel that restricts its
  * writers.
  *
- * Only new ids from permitted writers are verified. All other transactions are rejected or answered
+ * Only new ids from permitted writers are verified. All other transactions are rejected or settled
  * without verification. Requests wait here, using no CPU time, until the leader has capacity for
  * them (`WorkLimit`). Users are served round-robin, so a single transaction never waits behind
  * thousands from another user. A request is rejected immediately if its wait would exceed its

@@ -61,7 +61,7 @@ export class Waiters {
   /**
    * Called for each proposed block when this orderer loses leadership. The block's transactions
    * then wait until its log entry, or another entry at the same index, commits. Atomic batches are
-   * answered immediately instead, because items that wait separately could end up with different
+   * settled immediately instead, because items that wait separately could end up with different
    * outcomes.
    */
   takeOver({ index, term, block, runs }: Proposal): void {

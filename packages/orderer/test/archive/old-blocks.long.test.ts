@@ -213,7 +213,7 @@ describe('while no archive responds', () => {
     }
   });
 
-  test('an orderer that is addressed directly does not ask the others', () => {
+  test('an orderer that is addressed directly does not query the others', () => {
     cut(['orderer1', 'orderer2']);
     let requested = 0;
     cluster.clientBus.subscribe(subjects.fetchFrom(CHANNEL, 'orderer3'), () => {

@@ -1,5 +1,5 @@
 /**
- * Damaged bytes on one orderer's disk are never served. Other members answer, and everything else
+ * Damaged bytes on one orderer's disk are never served. Other members reply, and everything else
  * continues.
  */
 import { utf8 } from '@cairn/ledger';

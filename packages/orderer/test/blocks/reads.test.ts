@@ -72,7 +72,7 @@ describe('waiting reads', () => {
   });
 });
 
-test('a read of a block in the log waits for its commit, even if the reader did not ask to wait', () => {
+test('a read of a block in the log waits for its commit, even if the reader did not choose to wait', () => {
   const log = { height: 5, newest: { state: { number: 5 } } };
   const visible = new VisibleBlocks({ ...context, log } as never);
   const replies = [5, 6].map((number) => {

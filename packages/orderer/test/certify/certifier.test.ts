@@ -107,7 +107,7 @@ describe('a missing proof of a voter change', () => {
   });
 
   test.each([null, rejection('THROTTLED'), rejection('DATA_DAMAGED')])(
-    'is requested again if a member gives no clear answer',
+    'is requested again if a member gives no clear reply',
     (reply) => {
       expect(search({ orderer2: none, orderer3: reply })).toEqual([
         ...['orderer2', 'orderer3', 'asked for again'],

@@ -80,7 +80,7 @@ describe('the election log', () => {
     expect(cluster.channelOf(leader).term).toBe(term);
   });
 
-  test("shows that a returning leader's pre-vote is refused without a term change", () => {
+  test("shows that a returning leader's pre-vote is rejected without a term change", () => {
     const { cluster, lines, said } = recordingCluster();
     cluster.start();
     const first = cluster.awaitLeader();

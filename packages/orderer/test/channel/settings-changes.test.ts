@@ -43,7 +43,7 @@ function change(settings: Partial<ChannelSettings>, more: object = {}) {
 const slower = { maxTransactions: 7, preferredBytes: 1000, maxTransactionBytes: 500, timeoutMs: 9 };
 
 describe('a settings change', () => {
-  test('is answered with the receipt of its config block, once it is committed', () => {
+  test('returns the receipt of its config block, once it is committed', () => {
     const receipt = change({ batch: slower });
     expect(receipt).toMatchObject({ status: 200, id: 'config-1', block: 1, duplicate: false });
     cluster.awaitHeight(2);

@@ -1,4 +1,6 @@
-/** Tests a leader that resends unanswered appends while the follower is still verifying them. */
+/**
+ * Tests a leader that resends unacknowledged appends while the follower is still verifying them.
+ */
 import {
   encodeBodyTransaction,
   encodeKey,

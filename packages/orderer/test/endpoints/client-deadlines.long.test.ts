@@ -1,6 +1,6 @@
 /**
  * Every public call of the library must end when its signal is aborted or its timeout expires, no
- * matter at which request the orderers stop answering. Each attempt uses a new client, which has
+ * matter at which request the orderers stop responding. Each attempt uses a new client, which has
  * nothing cached.
  */
 import { setImmediate } from 'node:timers/promises';

@@ -179,7 +179,7 @@ describe('a key with 230 versions', () => {
     expect(cluster.call(fetch, request).json.error.code).toBe('MALFORMED_REQUEST');
   });
 
-  test('answers more concurrent pages than it keeps open, and releases them', () => {
+  test('serves more concurrent pages than it keeps open, and releases them', () => {
     for (let round = 0; round < 2; round++) {
       const replies = upTo(2 * OPEN_KEY_PAGES_MAX).map(() =>
         cluster.request(fetch, 'key account limit=30'),

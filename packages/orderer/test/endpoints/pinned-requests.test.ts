@@ -50,7 +50,7 @@ describe('a request with the wrong channel id', () => {
   });
 });
 
-test('a request with the right channel id is answered', () => {
+test('a request with the right channel id is served', () => {
   const { json } = cluster.call(subjects.submit(CHANNEL), 'hello', { [header]: channelId() });
   expect(json).toMatchObject({ status: 200, block: 1 });
 });

@@ -1,5 +1,5 @@
 /**
- * An orderer that was removed from a channel gets no new blocks, so it answers only requests that
+ * An orderer that was removed from a channel gets no new blocks, so it serves only requests that
  * address it by name.
  */
 import { utf8, utf8Decode } from '@cairn/ledger';
@@ -118,7 +118,7 @@ function followersOfLeaving(seed: number): readonly Follower[] {
 
 describe('an orderer that was removed from a channel', () => {
   test.each(['follower', 'leader'])(
-    'as a former %s, answers no requests on the shared subjects',
+    'as a former %s, serves no requests on the shared subjects',
     (role) => {
       const cluster = started(81);
       const removed = role === 'leader' ? cluster.awaitLeader() : followerIn(cluster);

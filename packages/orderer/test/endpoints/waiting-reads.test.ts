@@ -19,7 +19,7 @@ function fetchNext(subject: string, headers: Record<string, string> = {}): Reply
   return cluster.request(subject, String(number), { 'Cairn-Wait-Ms': '10000', ...headers });
 }
 
-test('a request that waits for a block does not retain its message, and is answered in the requested format', () => {
+test('a request that waits for a block does not retain its message, and is served in the requested format', () => {
   const channel = cluster.channelOf('orderer1');
   const bus = cluster.broker.connect({ name: 'reads' });
   const slices = new RequestSlices(cluster.world.clockOf(() => true));
@@ -60,7 +60,7 @@ test('a user that waits for thousands of blocks does not prevent others from wai
   expect(again.json).toMatchObject({ status: 429, error: { code: 'THROTTLED' } });
 });
 
-test('the number of waiting reads is limited, and reads within the limit are answered', () => {
+test('the number of waiting reads is limited, and reads within the limit are served', () => {
   const subject = subjects.fetch('mychannel');
   const waiting = Array.from({ length: WAITING_READS_MAX }, () => fetchNext(subject));
   cluster.world.runFor(100);

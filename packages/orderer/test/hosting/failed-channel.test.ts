@@ -57,7 +57,7 @@ describe('a failed channel', () => {
     expect(new Set(causes)).toEqual(new Set(['CHANNEL_FAILED']));
   });
 
-  test('answers a request that hit an internal error while being queued, and gives up leadership', () => {
+  test('replies to a request that hit an internal error while being queued, and gives up leadership', () => {
     const { cluster, leader } = clusterWithBlock();
     const { submissions } = cluster.channelOf(leader);
     vi.spyOn(submissions.queue, 'push').mockImplementationOnce(() => {

@@ -35,7 +35,7 @@ test('a restart with a new client waiting on every channel costs the same per ch
   expect(await countMessagesPerChannel(24)).toBeLessThan(1.5 * (await countMessagesPerChannel(6)));
 });
 
-test('a channel without a leader asks for signatures once per second', async () => {
+test('a channel without a leader requests signatures once per second', async () => {
   const { cluster } = await createStoppedCluster(1);
   cluster.start('orderer1');
   cluster.world.runFor(10_000);
@@ -45,7 +45,7 @@ test('a channel without a leader asks for signatures once per second', async () 
   expect(frames / 2).toBeLessThan(15);
 });
 
-test('an orderer answers the pings of both connections during any long pass over its channels', async () => {
+test('an orderer replies to the pings of both connections during any long pass over its channels', async () => {
   const { cluster } = await createStoppedCluster(4, 1);
   const { world, broker } = cluster;
   const clock = world.clockOf(() => true);

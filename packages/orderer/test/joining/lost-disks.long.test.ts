@@ -173,7 +173,8 @@ describe('a damaged copy of a channel', () => {
     const { cluster, name } = running(58);
     const leader = cluster.awaitLeader();
     const lagging = cluster.nodes.find((node) => ![name, leader].includes(node.name))!.name;
-    // The lagging member keeps the leader in power by answering heartbeats, but receives no blocks.
+    // The lagging member keeps the leader in power by responding to heartbeats, but receives no
+    // blocks.
     cluster.between = (to, payload) =>
       to === lagging && (frameIn(payload) as Frame).kind === 'append' ? [] : [payload];
     submit(cluster, 1);
@@ -197,7 +198,7 @@ describe('a damaged copy of a channel', () => {
     expect(cluster.channelOf(name).membership.directory).not.toBe(directory);
   });
 
-  test('is reported to an administrator who asks about the channel', () => {
+  test('is reported to an administrator who queries the channel', () => {
     const { cluster, name } = running(60);
     cluster.kill(name);
     damage(cluster, name, tables.block);

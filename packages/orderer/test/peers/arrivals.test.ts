@@ -14,7 +14,7 @@ function arriving() {
 }
 
 describe('frames from a peer process', () => {
-  test('are accepted only after that process has answered the challenge', () => {
+  test('are accepted only after that process has responded to the challenge', () => {
     const { arrivals, frame, open } = arriving();
     expect([frame(7, 100, 0, 7), arrivals.isOpen]).toEqual(['unproven', false]);
     expect([open(7, 101), arrivals.isOpen]).toEqual(['opened', true]);
@@ -62,7 +62,7 @@ describe('a peer process that was running before this orderer started is recogni
   });
 });
 
-test('a challenge is answered in the next heartbeat frame', () => {
+test('a challenge gets its response in the next heartbeat frame', () => {
   const { arrivals, frame } = arriving();
   expect(arrivals.greeting.response).toBe(0);
   frame(7, 1, 0, 33);

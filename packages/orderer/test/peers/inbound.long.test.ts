@@ -207,7 +207,7 @@ describe('repeated heartbeats', () => {
     return { say, channel, dropped: since };
   }
 
-  test('are answered each time', () => {
+  test('get a reply each time', () => {
     const { say } = beating();
     expect([say(), say(), say()]).toEqual([1, 2, 3]);
   });
@@ -218,7 +218,7 @@ describe('repeated heartbeats', () => {
     expect(dropped('notMember')).toBe(3);
   });
 
-  test('are not answered by a failed channel', () => {
+  test('get no reply from a failed channel', () => {
     const { say, channel } = beating();
     say();
     channel.fail({ code: 'INTERNAL', message: 'Made to fail.' });

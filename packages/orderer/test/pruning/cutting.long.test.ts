@@ -191,7 +191,7 @@ describe('old blocks', () => {
     expect(staying()).toBeUndefined();
   });
 
-  test('are kept, and not reported as lost, while the archive denies access or a cache answers in its place', () => {
+  test('are kept, and not reported as lost, while the archive denies access or a cache responds in its place', () => {
     archive(FIRST, SECOND);
     const { refused } = cluster.archive;
     const file = `${SECOND}/${fileOf(0)}`;

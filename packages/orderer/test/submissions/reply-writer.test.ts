@@ -12,7 +12,7 @@ const identity = { channel: 'mychannel', channelId: 'ab'.repeat(32) };
 const blockHash = 'cd'.repeat(32);
 const timestampMs = 1_766_530_800_000;
 
-test('no answer exceeds the space reserved for it in a message', () => {
+test('no reply exceeds the space reserved for it in a message', () => {
   const longest = { channel: `c${'x'.repeat(62)}`, channelId: 'ab'.repeat(32) };
   const idAt = () => '"'.repeat(64);
   const place = { block: Number.MAX_SAFE_INTEGER, index: 4_999, blockHash, timestampMs };

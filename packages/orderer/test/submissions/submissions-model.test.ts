@@ -59,7 +59,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   },
 ) as fc.Arbitrary<Step>;
 
-test('each waiter gets exactly one answer, which is always correct', () => {
+test('each waiter gets exactly one reply, which is always correct', () => {
   fc.assert(
     fc.property(fc.array(step, { minLength: 5, maxLength: 50 }), (steps) => {
       const model = new SubmissionModel();

@@ -120,7 +120,7 @@ describe('the life cycle of a submission', () => {
     expect(proposed.lines).toMatchObject(rejected(504, 'OUTCOME_UNKNOWN'));
   });
 
-  test('shutdown answers every pending request', () => {
+  test('shutdown replies to every pending request', () => {
     const fixture = new SubmissionFixture();
     const all = [fixture.submit([['a', 'x']])];
     fixture.propose(5, 2);

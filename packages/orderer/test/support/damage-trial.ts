@@ -1,7 +1,7 @@
 /**
  * One trial of the bit-flip campaign. A real data file is damaged, and then opened, read and
  * written with LMDB as an orderer would. The records that remain are given to an orderer in a
- * simulated cluster, which must recover fully without ever giving a false answer.
+ * simulated cluster, which must recover fully without ever giving a false reply.
  */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -204,7 +204,7 @@ export function expectRecovery(scenario: Scenario, content: Content): void {
 
 export const payloadOf = (id: string): string => (id.endsWith('2') ? id.repeat(1_000) : id);
 
-/** Sends the victim every kind of request. Returns the number of blocks that it refused. */
+/** Sends the victim every kind of request. Returns the number of blocks that it rejected. */
 function expectNoFalseReply({ hashes, receipts }: Scenario, cluster: MemoryCluster): number {
   const admin = (verb: string, body: object) =>
     cluster.request(subjects.admin(VICTIM, verb), JSON.stringify({ channel: CHANNEL, ...body }));

@@ -427,7 +427,7 @@ export class MemoryCluster {
 
 const isOfMembers = (subject: string): boolean => /\.(raft|heartbeat)\./.test(subject);
 
-// biome-ignore lint/suspicious/noExplicitAny: the shape of an answer is what the tests check
+// biome-ignore lint/suspicious/noExplicitAny: the shape of a reply is what the tests check
 type Json = any;
 
 export interface Reply {

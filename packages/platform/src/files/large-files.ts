@@ -155,7 +155,7 @@ const SYNC_FLAGS = isWindows() ? 'r+' : 'r';
 
 /**
  * Resolves when `copying` has finished and the file at `path` is on disk. A single sync at the end
- * would flush gigabytes at once, and would stall every other commit on the same file system.
+ * would flush gigabytes in one burst, and would stall every other commit on the same file system.
  */
 export async function syncWhileCopying(
   path: string,

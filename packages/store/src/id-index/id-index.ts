@@ -125,7 +125,7 @@ export class IdIndex {
   }
 
   /**
-   * Finds the id at [start, start + length) of `bytes`. Throws `RECORD_DAMAGED` if the answer
+   * Finds the id at [start, start + length) of `bytes`. Throws `RECORD_DAMAGED` if the result
    * depends on a damaged record. If a faulty leader has repeated the id, returns its first position
    * in the chain.
    */

@@ -329,7 +329,7 @@ class PageChecker {
     const pages = u64(page, start + 16);
     const fits = pages * this.#meta.pageBytes >= HEADER_BYTES + valueBytes;
     check(fits, number, 'has a record that is longer than its overflow pages');
-    // A damaged reference in a salvaged leaf must not cast doubt on the page that it points to.
+    // A damaged reference in a salvaged leaf must not discredit the page that it points to.
     if (tree.meta.isFreeList || !this.#options.salvageLeaves) this.#markReferenced(first, pages);
     tree.overflowPages += pages;
     if (this.#readsValuesOf(tree.meta)) values.push({ number: first, pages, valueBytes });

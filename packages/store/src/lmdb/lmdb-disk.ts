@@ -176,7 +176,7 @@ class LmdbDisk implements FileDisk {
   readonly #file: number;
   readonly #pageBytes: number;
   #fileBytes: number;
-  /** An upper bound on the allocated pages, because asking LMDB for every commit is slow. */
+  /** An upper bound on the allocated pages, because querying LMDB for every commit is slow. */
   #pagesMax = Number.POSITIVE_INFINITY;
   #waiting: PendingCommit[] = [];
   #running = false;

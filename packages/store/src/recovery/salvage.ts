@@ -49,7 +49,7 @@ const VALUE_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
  * - `current`: every copied record is the latest version.
- * - `doubtful`: the latest writes may be missing, so the data needs a new identity.
+ * - `possiblyStale`: the latest writes may be missing, so the data needs a new identity.
  * - `failed`: the result is not a usable store, or does not fit on the disk.
  */
 export type Salvage = 'current' | 'possiblyStale' | 'failed';

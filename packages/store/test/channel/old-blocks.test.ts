@@ -371,7 +371,7 @@ describe('during pruning', () => {
   });
 });
 
-describe('pruning is refused', () => {
+describe('pruning is rejected', () => {
   const rejected = (rule: RegExp): void => {
     written = [];
     expect(cut).toThrow(rule);

@@ -108,7 +108,7 @@ describe('subtree roots', () => {
     expect(channel.tree.root(2, 0)).toBeNull();
   });
 
-  test('are refused while a block of the subtree is not committed', () => {
+  test('are rejected while a block of the subtree is not committed', () => {
     write(300);
     const early = { mark: 300, sources: [], roots: [root(1, 1)] };
     expect(() => index(early)).toThrow(/only committed blocks/);

@@ -124,13 +124,13 @@ describe('damage', () => {
   const damages = { 'a flipped bit': flipBit, 'a missing record': () => null };
 
   test.each(Object.entries(damages))(
-    '%s never causes a wrong answer, and is detected',
+    '%s never causes a wrong result, and is detected',
     (_, damage) => {
       for (const table of INDEX_TABLES) {
         const ledger = new Ledger().add(3, 1_000);
         ledger.disk.damage(ledger.keysOf(table)[1]!, damage);
         ledger.open();
-        // A segment whose filter is damaged can still answer lookups from its entries.
+        // A segment whose filter is damaged can still serve lookups from its entries.
         const expected = table === TABLES.indexFilter ? [] : ['damaged'];
         expect([...new Set(ledger.wrongResults())]).toEqual(expected);
         expect(ledger.faults).toEqual([expect.stringMatching(/id index/)]);
@@ -198,7 +198,7 @@ describe('an id index written by release 0.5', () => {
       .map(({ value }) => Buffer.from(value).toString('latin1'))
       .join('');
 
-  test('answers lookups at every step of its migration, which leaves the old pages unchanged', () => {
+  test('serves lookups at every step of its migration, which leaves the old pages unchanged', () => {
     const ledger = legacy();
     const before = legacyPages(ledger);
     expect(ledger.channel.index.statistics).toMatchObject({ ids: 30_000, backlogIds: 30_000 });

@@ -30,7 +30,7 @@ describe.each([
       if (step % 3 === 2) for (const [id, place] of places) ledger.places.set(id, place);
       const wrong = ledger.wrongResults();
       expect(wrong.filter((reply) => reply !== 'damaged')).toEqual([]);
-      // The intact parts of the old index keep answering lookups.
+      // The intact parts of the old index keep serving lookups.
       if (part !== 'the manifest') expect(wrong.length).toBeLessThan(pending + 20);
     }
     ledger.finishBackgroundWork();

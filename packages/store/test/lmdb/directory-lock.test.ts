@@ -37,7 +37,7 @@ describe('a data directory', () => {
     await (await open(data)).close();
   });
 
-  test('that is in use is refused with the pid of the process that holds it, and is free once that process is killed', async () => {
+  test('that is in use is rejected with the pid of the process that holds it, and is free once that process is killed', async () => {
     const data = `${directory}/other`;
     const writer = await bundleChild('writer', directory);
     let begun = () => {};

@@ -110,7 +110,9 @@ describe('a folder lock', () => {
 });
 
 describe('a folder lock on macOS', () => {
-  /** Locks the folder, and checks that a second caller is refused and that nothing is left over. */
+  /**
+   * Locks the folder, and checks that a second caller is rejected and that nothing is left over.
+   */
   async function expectExclusive(folder: string): Promise<void> {
     pretendPlatform('darwin');
     const lock = await taken(folder);

@@ -71,7 +71,7 @@ test('backups that overlap a change of the limits are complete snapshots', async
   const value = new Uint8Array(5_000).fill(7);
   const isIntact = (record: DiskRecord, number: number) =>
     Buffer.compare(record.key, keyOf(number)) === 0 && Buffer.compare(record.value, value) === 0;
-  // The policy asks for other limits in every transaction, so each one tries to reopen LMDB.
+  // The policy requests other limits in every transaction, so each one tries to reopen LMDB.
   const observe = vi.spyOn(FreeListPolicy.prototype, 'observe');
   observe.mockImplementation(function (this: FreeListPolicy) {
     this.limits = {

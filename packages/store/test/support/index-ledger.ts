@@ -177,7 +177,7 @@ export class Ledger {
     }
   }
 
-  /** Looks up every `stride`th id, and an absent id next to it. Returns the wrong answers. */
+  /** Looks up every `stride`th id, and an absent id next to it. Returns the wrong results. */
   wrongResults(stride = 1): (string | null)[] {
     return [...this.places]
       .filter((_, at) => at % stride === 0)

@@ -4,8 +4,8 @@
  * synchronously. A test with the library's own service client confirms that the two are compatible.
  *
  * Invariants: A stopped service still handles requests that were already delivered. Every request
- * that can be answered is either answered or passed to its handler, even if its payload is too long
- * or its handler throws.
+ * that can be replied to either gets a reply or is passed to its handler, even if its payload is
+ * too long or its handler throws.
  */
 
 import type {

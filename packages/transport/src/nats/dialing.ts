@@ -93,7 +93,7 @@ export async function moveToAnotherServer(protocol: NatsProtocol): Promise<void>
  * Moves the connection to a server. If that fails, the library tries the others as usual.
  *
  * The old socket stays open until the new server has the subscriptions. Without that overlap, NATS
- * would answer "no responders", which other orderers take as proof that their leader has exited.
+ * would reply "no responders", which other orderers take as proof that their leader has exited.
  * Messages that arrive during the overlap may be lost, as in any reconnection.
  */
 export async function moveToServer(protocol: NatsProtocol, next: Server): Promise<void> {

@@ -87,7 +87,8 @@ function parseOnArrival(protocol: NatsProtocol): void {
 /**
  * Pings and pongs queue behind messages, so both ends would take a slow download for a dead
  * connection. Received data therefore counts as the server's pong, and the server's queued pings
- * are answered in advance. A paused process sends nothing, so the server still drops it promptly.
+ * get their pongs in advance. A paused process sends nothing, so the server still drops it
+ * promptly.
  */
 function createKeepAlive(protocol: NatsProtocol): () => void {
   let pongAtMs = performance.now();

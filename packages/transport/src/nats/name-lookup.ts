@@ -1,7 +1,7 @@
 /**
  * Looks up host names with the system resolver, which needs five seconds for each name server that
  * is down. That is longer than a connection attempt may take, so a lookup outlives the attempt that
- * started it, and a later attempt uses its answer.
+ * started it, and a later attempt uses its result.
  */
 import dns, { type LookupAddress } from 'node:dns';
 import { createConnection, type Socket, type TcpNetConnectOpts } from 'node:net';

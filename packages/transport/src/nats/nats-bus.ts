@@ -167,7 +167,7 @@ async function connectProbe(options: NatsBusOptions, server: Server): Promise<Na
   return new NatsBus({ servers: [listen], name, credentials, inboxPrefix }, connection);
 }
 
-/** Probes the inbox. The server reports a denied subscription before it answers the `flush`. */
+/** Probes the inbox. The server reports a denied subscription before it replies to the `flush`. */
 async function requireInbox(
   { inboxPrefix = inboxPrefixDefault, servers }: NatsBusOptions,
   connection: NatsConnection,
@@ -376,7 +376,7 @@ class NatsBus implements PooledBus, ServerPool, BusCore {
 
   /**
    * A pong would queue behind an entire upload, and the server would drop a slow link as stale. The
-   * server's pings are therefore answered in advance, between messages.
+   * pongs for the server are therefore sent in advance, between messages.
    */
   private endMessage(bytes: number): Uint8Array {
     this.bytesSincePong += bytes;

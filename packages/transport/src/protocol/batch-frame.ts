@@ -11,8 +11,8 @@
  *
  *   0x02 | count u32 | count x { length u8 | id } | count x { length u32 | 0x00 | transaction }
  *
- * Orderers of release 0.6 and earlier answer an atomic frame with `MALFORMED_REQUEST`. Later
- * releases never answer an atomic frame with that code, so a client can tell from the code that the
+ * Orderers of release 0.6 and earlier reject an atomic frame with `MALFORMED_REQUEST`. Later
+ * releases never reject an atomic frame with that code, so a client can tell from the code that the
  * orderer is too old.
  */
 import {

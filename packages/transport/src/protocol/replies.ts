@@ -169,11 +169,11 @@ export type OutcomeRange = {
   | Pick<Receipt, 'block' | 'index' | 'blockHash' | 'timestampMs' | 'duplicate'>
 );
 
-/** The maximum size of one transaction's answer, as a JSON line or as a range. */
+/** The maximum size of one transaction's result, as a JSON line or as a range. */
 export const RESULT_BYTES_MAX = { line: 1024, range: 520 } as const;
 const REPLY_HEADER_BYTES_MAX = 4 * 1024;
 
-/** Returns how many answers fit in one message, given the server's `max_payload`. */
+/** Returns how many results fit in one message, given the server's `max_payload`. */
 export function resultsMax(payloadBytesMax: number, form: keyof typeof RESULT_BYTES_MAX): number {
   const availableBytes = payloadBytesMax - REPLY_HEADER_BYTES_MAX;
   return Math.max(1, Math.floor(availableBytes / RESULT_BYTES_MAX[form]));

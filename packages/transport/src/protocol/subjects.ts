@@ -44,7 +44,7 @@ export const headerNames = {
   blocksMax: 'Cairn-Blocks-Max',
   /** The number of consecutive blocks in a reply, if there is more than one. */
   blockCount: 'Cairn-Block-Count',
-  /** In binary `fetch` requests, asks for the configuration history back to this block. */
+  /** In binary `fetch` requests, selects the configuration history back to this block. */
   historyFrom: 'Cairn-History-From',
   /** The number of bytes at the end of a reply that hold the configuration history. */
   historyBytes: 'Cairn-History-Bytes',

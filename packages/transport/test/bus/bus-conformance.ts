@@ -233,7 +233,7 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
       expect(received).toEqual(['_INBOX.answers.here', null]);
     });
 
-    test('immediately answers a request that has no responders', async () => {
+    test('immediately replies to a request that has no responders', async () => {
       const bus = await connect();
       expect(await request(bus, 'nobody.home')).toEqual({ kind: 'noResponders' });
     });
@@ -248,13 +248,13 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
       expect(statuses).toEqual(['503']);
     });
 
-    test('times out an unanswered request', async () => {
+    test('times out a request without a reply', async () => {
       const bus = await connect();
       bus.subscribe('silent', () => {});
       expect(await request(bus, 'silent', '', { timeoutMs: 50 })).toEqual({ kind: 'timeout' });
     });
 
-    test('answers a ping after the queued messages, or when it is closed', async () => {
+    test('completes a ping after the queued messages, or when it is closed', async () => {
       const bus = await connect();
       const ping = () => new Promise<void>((resolve) => bus.ping!(resolve));
       const sizes: number[] = [];
@@ -298,7 +298,7 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
       expect(reply).toContain('"status":200');
     });
 
-    test('never answers a cancelled request', async () => {
+    test('never completes a cancelled request', async () => {
       const bus = await connect();
       let outcomes = 0;
       bus.subscribe('slow', (message) => bus.publish(message.reply ?? '', bytesOf('late')));
@@ -371,7 +371,7 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
       expect(reasons).toEqual(Array.from({ length: 21 }, () => 'disconnected'));
     });
 
-    test('fails pending requests when the connection is lost, and answers new ones afterward', async () => {
+    test('fails pending requests when the connection is lost, and completes new ones afterward', async () => {
       const bus = await connect();
       const server = await connect();
       server.subscribe('silent', () => {});
@@ -489,7 +489,7 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
       expect(acknowledged).toEqual(['one']);
     });
 
-    test('answers discovery as ADR-32 specifies', async () => {
+    test('replies to discovery as ADR-32 specifies', async () => {
       const bus = await connect();
       bus.serve(serviceAt('door', echo));
       await settled(bus);
@@ -547,7 +547,7 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
       });
     });
 
-    test('answers the requests that arrived before a service stopped, and reports no responders for later ones', async () => {
+    test('replies to the requests that arrived before a service stopped, and reports no responders for later ones', async () => {
       const bus = await connect();
       const client = await connect();
       let handled = 0;

@@ -22,7 +22,7 @@ function steppedWorld() {
   };
 }
 
-test('a delayed reply counts its processing time, and an unanswered request counts none', () => {
+test('a delayed reply counts its processing time, and a request without a reply counts none', () => {
   const { bus, advance, call } = steppedWorld();
   const waiting: ServiceRequest[] = [];
   bus.serve(serviceAt('door', (request) => waiting.push(request)));
@@ -47,7 +47,7 @@ test('a delayed reply counts its processing time, and an unanswered request coun
   ]);
 });
 
-test('a message without a reply subject is handled, and answering it does nothing', () => {
+test('a message without a reply subject is handled, and replying to it does nothing', () => {
   const { bus } = steppedWorld();
   const handled: (string | null)[] = [];
   bus.serve(
@@ -60,7 +60,7 @@ test('a message without a reply subject is handled, and answering it does nothin
   expect(handled).toEqual([null]);
 });
 
-test('every instance answers discovery, each under its own id', () => {
+test('every instance replies to discovery, each under its own id', () => {
   const { bus, call } = steppedWorld();
   bus.serve(serviceAt('door', () => {}));
   bus.serve(serviceAt('door', () => {}));
@@ -69,7 +69,7 @@ test('every instance answers discovery, each under its own id', () => {
   expect(call(`$SRV.INFO.cairn.${ids[0]}`)).toHaveLength(1);
 });
 
-test('a released request can still be answered, but its payload cannot be read', () => {
+test('a released request can still be replied to, but its payload cannot be read', () => {
   const { bus, call } = steppedWorld();
   const waiting: ServiceRequest[] = [];
   bus.serve(serviceAt('door', (request) => waiting.push(request)));

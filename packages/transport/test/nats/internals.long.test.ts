@@ -122,7 +122,7 @@ test('a connection that is still receiving messages is not considered dead', asy
   expect(states).toEqual([]);
 });
 
-test('a process that answers pings in advance stays connected while its event loop is blocked', async () => {
+test('a process that sends pongs in advance stays connected while its event loop is blocked', async () => {
   const server = await startNatsServer({ configuration: 'ping_interval: "500ms"\nping_max: 2\n' });
   cleanups.push(() => server.stop());
   const watch = async (name: string) => {

@@ -252,7 +252,7 @@ describe('connecting', () => {
   });
 });
 
-test('a long upload answers pings in advance, between its messages', async () => {
+test('a long upload sends pongs in advance, between its messages', async () => {
   const server = await startServer();
   let uploaded = '';
   const proxy = createServer((near) => {

@@ -38,7 +38,7 @@ describe('the error table', () => {
   });
 });
 
-describe('a refusal', () => {
+describe('a rejection', () => {
   test('takes status, retryability and text from the table', () => {
     expect(rejection('NOT_LEADER', { leader: 'orderer2' })).toEqual({
       status: 503,
@@ -96,7 +96,7 @@ describe('a CairnError', () => {
     });
   });
 
-  test('represents a refusal as an exception', () => {
+  test('represents a rejection as an exception', () => {
     const cause = new Error('socket');
     const error = cairnError('NO_NATS', { message: 'No NATS server answers.' }, cause);
     expect(error).toBeInstanceOf(CairnError);

@@ -81,7 +81,7 @@ export type Outcome = string | null;
 /** The position of a transaction in the Cairn channel. */
 type Place = Partial<Pick<CairnPosition, 'block' | 'index'>>;
 
-/** A transaction that this adapter has received but not yet answered. */
+/** A transaction that this adapter has received but not yet responded to. */
 interface Order {
   readonly bytes: Buffer;
   readonly read: ReadEnvelope | undefined;
