@@ -110,6 +110,18 @@ describe('source files', () => {
     expect(unchecked.map(fileOf).sort()).toEqual(Object.keys(exceptions.openSwitches).sort());
   });
 
+  test('in packages say request, reply and rejection in new names', () => {
+    const retired = /(^|_)(un)?(ask|answer|question|refus|doubt)/i;
+    const found = new Set<string>();
+    for (const { tree } of packageSources) {
+      visit(tree, ({ name }) => {
+        if (typeof name === 'string') found.add(name);
+      });
+    }
+    const names = [...found].filter((name) => retired.test(name.replace(/(?=[A-Z][a-z])/g, '_')));
+    expect(names.sort()).toEqual(Object.keys(exceptions.retiredWords).sort());
+  });
+
   test('of the orderer declare the fields that they use of a shared record', () => {
     const wholeRecord = /[:&] (Channel|Orderer)Record\b(?!\[)/;
     const holders = packageSources

@@ -138,3 +138,22 @@ export const messageReaders: Exceptions = {
   'packages/platform/src/compat/edited-json.ts': 'the SyntaxError of JSON.parse',
   'packages/toolkit/src/settings/issues.ts': "zod's issues",
 };
+
+/** Names that keep "ask", "answer", "question" or "refuse", because users can see them. */
+export const retiredWords: Exceptions = {
+  Refusal: 'an export of the client',
+  refusal: 'a field of `CairnError`, and the `Cairn-Refusal` header',
+  askOrderer: 'an export of the client',
+  InfoAnswer: 'an export of the client',
+  ChannelAnswers: 'an export of the client',
+  answers: 'a field of `ChannelAnswers`',
+  answersMax: 'an option of `fromSeveral`',
+  isBadAnswer: 'an option of `fromSeveral`',
+  refused: 'a field of JSON output and of logs',
+  unasked: 'a field of JSON output, and a cause of network failures',
+  question: 'a method of `node:readline`',
+  NO_ANSWER: 'an error code',
+  MAJORITY_ANSWERS: 'an error code',
+  cairn_postgres_refused_rows: 'a metric',
+  cairn_submit_refused_total: 'a metric',
+};
