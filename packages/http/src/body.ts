@@ -38,25 +38,39 @@ export async function readBody(
   return body;
 }
 
-/** Reads the Node.js stream, because a web stream costs more than the rest of a submission. */
+/**
+ * Reads the Node.js stream, because a web stream costs more than the rest of a submission. The stream
+ * stays paused: a small body has usually arrived already, and flowing would add three ticks.
+ */
 function collect(
   { incoming }: ServerEnvironment['Bindings'],
   bytesMax: number,
   admit: (bytes: number) => boolean,
 ): Promise<Uint8Array | null> {
   return new Promise((resolve, reject) => {
+    /** Null once the promise is settled. */
     let parts: Uint8Array[] | null = [];
     let bytes = 0;
-    // After a rejection, the rest is read and discarded, so that the client receives the response.
-    incoming.on('data', (part: Uint8Array) => {
-      if (parts === null) return;
-      bytes += part.length;
-      if (bytes <= bytesMax && admit(part.length)) return void parts.push(part);
+    const drain = (): void => {
+      // Only null means that the buffer is empty: Node.js 26 returns one chunk for each call.
+      for (let part = incoming.read(); part !== null; part = incoming.read()) {
+        // After a rejection, the rest is discarded, so that the client receives the response.
+        if (parts === null) continue;
+        bytes += part.length;
+        if (bytes <= bytesMax && admit(part.length)) parts.push(part);
+        else {
+          parts = null;
+          if (bytes > bytesMax) resolve(null);
+          else reject(new CairnError(throttled()));
+        }
+      }
+      if (parts === null || !incoming.complete) return;
+      resolve(Buffer.concat(parts));
       parts = null;
-      if (bytes > bytesMax) resolve(null);
-      else reject(new CairnError(throttled()));
-    });
-    incoming.on('end', () => resolve(parts && Buffer.concat(parts.splice(0))));
-    incoming.on('close', () => resolve(null));
+    };
+    drain();
+    if (incoming.complete) return;
+    incoming.on('readable', drain);
+    incoming.on('close', () => parts && resolve(null));
   });
 }

@@ -20,7 +20,7 @@ export function stripPrefix(target: string, prefix: string): string {
   const isBelow =
     prefix !== '' && target.startsWith(prefix) && /^([/?]|$)/.test(target.slice(prefix.length));
   const own = isBelow ? target.slice(prefix.length) : target;
-  return own.startsWith('/') ? own.replace(/^\/+/, '/') : isBelow ? `/${own}` : own;
+  return own.startsWith('/') ? own.replace(/^\/{2,}/, '/') : isBelow ? `/${own}` : own;
 }
 
 export function rootFrom(path: string, prefix: string): string {

@@ -29,17 +29,24 @@ export function isProbe(request: RequestHead): boolean {
   return isReading(request) && probePaths.has((request.url ?? '').replace(/\?.*$/, ''));
 }
 
+const ABSOLUTE_URL = /^https?:\/\/([^/?#]*)/i;
+
 /** HTTP/1.0 clients such as load balancer probes may omit the Host header. Browsers never do. */
 function hostRejection({ url = '', headersDistinct }: RequestHead, hosts: AllowedHosts) {
-  // An empty Host header is equivalent to a missing one (RFC 9112, 3.2).
-  const given = (headersDistinct.host ?? []).filter((host) => host !== '');
-  if (given.length > 1) return badHeader('A request must have only one Host header.');
-  const target = /^https?:\/\/([^/?#]*)/i.exec(url)?.[1];
-  const disallowed = [...given, ...(target === undefined ? [] : [target])].find(
-    (host) => !hosts.has(host),
-  );
-  if (disallowed === undefined) return null;
-  const shown = JSON.stringify(disallowed.slice(0, 100));
+  let given: string | undefined;
+  for (const host of headersDistinct.host ?? []) {
+    // An empty Host header is equivalent to a missing one (RFC 9112, 3.2).
+    if (host === '') continue;
+    if (given !== undefined) return badHeader('A request must have only one Host header.');
+    given = host;
+  }
+  const target = ABSOLUTE_URL.exec(url)?.[1];
+  return disallowedHost(given, hosts) ?? disallowedHost(target, hosts);
+}
+
+function disallowedHost(host: string | undefined, hosts: AllowedHosts): Rejection | null {
+  if (host === undefined || hosts.has(host)) return null;
+  const shown = JSON.stringify(host.slice(0, 100));
   return rejection('HOST_NOT_ALLOWED', {
     message: `This listener does not accept the host name ${shown}. Use its IP address, or add the name to the setting "hosts" (CAIRN_HOSTS).`,
   });

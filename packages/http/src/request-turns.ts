@@ -58,6 +58,8 @@ export class RequestTurns {
     const isPostponed = this.#hasAccepted && nowMs < dueAtMs + ACCEPT_MS_MAX;
     this.#hasAccepted = false;
     if (isPostponed) return this.#clock.soon(() => void this.#runSlice(dueAtMs));
+    // Continue in a promise callback, as `promisesSettled` requires.
+    await null;
     while (this.#waiting.size > 0 && this.#clock.monotonicMs() < nowMs + HTTP_SLICE_MS) {
       this.#handleNext();
       await promisesSettled();
@@ -74,7 +76,10 @@ export class RequestTurns {
   }
 }
 
-/** Resolves after all pending promise callbacks have run, so that they count toward the slice. */
+/**
+ * Resolves after all pending promise callbacks have run, so that they count toward the slice. Call
+ * this from a promise callback, because only then do the other callbacks run before the tick.
+ */
 function promisesSettled(): Promise<void> {
-  return new Promise((resolve) => queueMicrotask(() => process.nextTick(resolve)));
+  return new Promise((resolve) => process.nextTick(resolve));
 }

@@ -44,12 +44,6 @@ export interface RunningServer {
 
 const TIMEOUTS_CHECKED_EVERY_MS = 2_000;
 
-/** These headers disable content sniffing and cross-origin embedding in browsers. */
-const securityHeaders = new Map([
-  ['X-Content-Type-Options', 'nosniff'],
-  ['Cross-Origin-Resource-Policy', 'same-origin'],
-]);
-
 export interface ServerOptions extends Partial<ConnectionOptions> {
   readonly host: string;
   readonly port: number;
@@ -146,7 +140,7 @@ function createGuardedListener(
   const canonicalHosts = new Map<string | undefined, string | undefined>();
   const canonicalHost = (host: string | undefined) =>
     getOrCreate(canonicalHosts, host, () => normalizeHost(host) ?? host, CACHED_HOSTS_MAX);
-  const reply = async (caller: Caller, request: IncomingMessage, response: ServerResponse) => {
+  const reply = (caller: Caller, request: IncomingMessage, response: ServerResponse): void => {
     // The connection was closed while the request was queued.
     if (request.socket.destroyed) return;
     const rejection = rejectionOf(request, hosts);
@@ -161,15 +155,16 @@ function createGuardedListener(
     const prefix = forwardedPrefix(request.headersDistinct['x-forwarded-prefix']?.join());
     request.url = stripPrefix(request.url ?? '/', prefix);
     (request as AdmittedRequest).caller = caller;
-    await handle(request, response);
-    connections.finished(caller, request, response);
+    void handle(request, response).then(() => connections.finished(caller, request, response));
   };
   return (request, response) => {
     const caller = connections.begin(request, response);
     if (caller === null) return;
-    response.setHeaders(securityHeaders);
+    // These headers disable content sniffing and cross-origin embedding in browsers.
+    response.setHeader('X-Content-Type-Options', 'nosniff');
+    response.setHeader('Cross-Origin-Resource-Policy', 'same-origin');
     if ('error' in caller) reject(request, response, caller);
-    else turns.run(caller.name, () => void reply(caller, request, response), caller.isFirst);
+    else turns.run(caller.name, () => reply(caller, request, response), caller.isFirst);
   };
 }
 

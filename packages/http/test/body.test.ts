@@ -123,3 +123,19 @@ test('oversized headers get 431 on a reused connection', async () => {
   socket.write(`${HEAD}Cookie: ${'x'.repeat(20_000)}\r\n\r\n`);
   expect(String(await once(socket, 'data'))).toMatch(/^HTTP\/1.1 431 /);
 });
+
+test('a body that arrives in pieces is returned only when it is complete', async () => {
+  const { socket, bodies, signals } = await openConnection();
+  socket.write(`${HEAD}Content-Length: 8\r\n\r\npay 5`);
+  await vi.waitFor(() => expect(signals).toHaveLength(1), { timeout: 10_000, interval: 1 });
+  socket.write('000');
+  await once(socket, 'data');
+  expect(bodies).toEqual(['pay 5000']);
+});
+
+test('the rest of a rejected body is discarded, and the connection stays usable', async () => {
+  const { socket, bodies } = await openConnection();
+  const oversized = `${CHUNKED}40000\r\n${'x'.repeat(0x40000)}\r\n0\r\n\r\n`;
+  socket.write(`${oversized}${HEAD}Content-Length: 1\r\n\r\nx`);
+  await vi.waitFor(() => expect(bodies).toEqual([null, 'x']), { timeout: 10_000, interval: 1 });
+});
