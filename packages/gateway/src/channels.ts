@@ -12,6 +12,7 @@
  */
 import type { ChannelClient, Client } from '@cairn/client';
 import { isName } from '@cairn/ledger';
+import { getOrCreate } from '@cairn/platform';
 import { CairnError, cairnError, channelMismatch } from '@cairn/transport';
 
 export const READ_TIMEOUT_MS = 5_000;
@@ -28,6 +29,8 @@ export interface ChannelSelector {
   readonly name: string;
   /** The id of the requested ledger, or null for the ledger that currently has the name. */
   readonly channelId: string | null;
+  /** The `Caller.arrivedAtMs` of the request. If omitted, the pin of the name is looked up again. */
+  readonly arrivedAtMs?: number;
 }
 
 interface CachedChannel {
@@ -61,6 +64,11 @@ export class Channels {
   readonly #known = new Map<string, CachedChannel>();
   /** The time from which each client may be released, unless the in-process orderer serves it. */
   readonly #expiresAtMs = new Map<ChannelClient, number>();
+  /** The client that last served each name, because `Client.channel` is too slow for each request. */
+  readonly #lastUsed = new Map<string, ChannelClient>();
+  /** The pins that were looked up since `#pinsClearedAtMs`. */
+  readonly #pins = new Map<string, string | null>();
+  #pinsClearedAtMs = 0;
 
   constructor(client: Client, orderer: LocalOrderer | null, pinnedIdOf: PinLookup = () => null) {
     this.#pinnedIdOf = pinnedIdOf;
@@ -74,16 +82,19 @@ export class Channels {
    * `CHANNEL_NOT_FOUND` if no orderer serves the name, and nothing shows that the channel exists.
    */
   async use<T>(
-    { name, channelId }: ChannelSelector,
+    selector: ChannelSelector,
     work: (channel: ChannelClient) => Promise<T>,
     timeoutMs: number = READ_TIMEOUT_MS,
   ): Promise<T> {
+    const { name, channelId } = selector;
+    if (!isName(name)) {
+      const shown = JSON.stringify(name.slice(0, 64));
+      throw cairnError('CHANNEL_NOT_FOUND', { message: `${shown} is not a valid channel name.` });
+    }
     for (let attempt = 1; ; attempt++) {
-      const pinnedId = isName(name) ? this.#pinnedIdOf(name) : null;
-      const channel =
-        pinnedId === null
-          ? await this.#resolve({ name, channelId }, timeoutMs)
-          : this.#open(name, pinnedId);
+      const pinnedId = this.#pinOf(name, attempt === 1 ? selector.arrivedAtMs : undefined);
+      const id = pinnedId ?? this.#knownIdOf(name) ?? (await this.#discover(selector, timeoutMs));
+      const channel = this.#open(name, id);
       try {
         if (channelId === null || channel.channelId === channelId) return await work(channel);
         // If the cached id is stale, this request fails with the current id, which causes a retry.
@@ -103,15 +114,25 @@ export class Channels {
     }
   }
 
-  async #resolve({ name, channelId }: ChannelSelector, timeoutMs: number): Promise<ChannelClient> {
-    if (!isName(name)) {
-      const shown = JSON.stringify(name.slice(0, 64));
-      throw cairnError('CHANNEL_NOT_FOUND', { message: `${shown} is not a valid channel name.` });
+  /**
+   * A lookup can cost a system call, so requests that arrived before it began share its result, as
+   * they share a check of the users file.
+   */
+  #pinOf(name: string, arrivedAtMs = performance.now()): string | null {
+    if (arrivedAtMs >= this.#pinsClearedAtMs) {
+      this.#pins.clear();
+      this.#pinsClearedAtMs = performance.now();
     }
+    return getOrCreate(this.#pins, name, () => this.#pinnedIdOf(name));
+  }
+
+  #knownIdOf(name: string): string | undefined {
     const ownId = this.#orderer?.channelIdOf(name) ?? null;
     const known = this.#known.get(name);
-    if (ownId !== null && known?.staleLocalId !== ownId) return this.#open(name, ownId);
-    if (known !== undefined) return this.#open(name, known.channelId);
+    return ownId !== null && known?.staleLocalId !== ownId ? ownId : known?.channelId;
+  }
+
+  async #discover({ name, channelId }: ChannelSelector, timeoutMs: number): Promise<string> {
     // The client caches a channel for each id, so it must not be given a caller's unconfirmed id.
     const info = await this.#client.info(name, { timeoutMs }).catch((error: unknown) => {
       const isMissing = error instanceof CairnError && error.code === 'CHANNEL_NOT_FOUND';
@@ -119,18 +140,21 @@ export class Channels {
       const message = `No orderer serves channel ${name} now: its members are down, or it was removed. See \`cairn status\`.`;
       throw cairnError('NO_ANSWER', { channel: name, message });
     });
-    return this.#cache(name, info.channelId);
+    this.#cache(name, info.channelId);
+    return info.channelId;
   }
 
-  #cache(name: string, channelId: string): ChannelClient {
+  #cache(name: string, channelId: string): void {
     this.#known.delete(name);
     this.#known.set(name, { channelId, staleLocalId: this.#orderer?.channelIdOf(name) ?? null });
     if (this.#known.size > KNOWN_IDS_MAX) this.#known.delete(this.#known.keys().next().value!);
-    return this.#open(name, channelId);
   }
 
   #open(name: string, channelId: string): ChannelClient {
-    const channel = this.#client.channel(name, { channelId });
+    const last = this.#lastUsed.get(name);
+    const channel =
+      last?.channelId === channelId ? last : this.#client.channel(name, { channelId });
+    this.#lastUsed.set(name, channel);
     const nowMs = performance.now();
     if (!this.#expiresAtMs.has(channel)) this.#releaseExpired(nowMs);
     this.#expiresAtMs.set(channel, this.#isLocal(channel) ? nowMs : nowMs + IDLE_MS);
@@ -141,6 +165,7 @@ export class Channels {
     for (const [channel, expiresAtMs] of this.#expiresAtMs) {
       if (expiresAtMs > nowMs || this.#isLocal(channel)) continue;
       this.#expiresAtMs.delete(channel);
+      this.#lastUsed.delete(channel.name);
       this.#client.release(channel);
     }
   }

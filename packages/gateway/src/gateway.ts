@@ -5,6 +5,7 @@
  * and the page at `/`, every response is JSON with the same status that NATS clients see.
  * Cross-origin reads and writes are rejected.
  */
+import type { IncomingMessage } from 'node:http';
 import { createClient, discoverOrderers, listChannels, surveyCluster } from '@cairn/client';
 import type { ServerEnvironment } from '@cairn/http';
 import {
@@ -34,6 +35,7 @@ import { CALLER_GONE, RequestRecorder } from './access/request-recorder.ts';
 import { Channels, type LocalOrderer, type PinLookup, READ_TIMEOUT_MS } from './channels.ts';
 import { checkIgnoredInput, IGNORED_HEADER } from './compat/ignored-input.ts';
 import { consolePaths, serveConsole } from './console.ts';
+import { MethodRouter } from './method-router.ts';
 import { openapiOf } from './openapi.ts';
 import { soleValueOf } from './requests/parameters.ts';
 import type { Log, Route, RouteContext, RouteRequest } from './route.ts';
@@ -191,7 +193,7 @@ function createApp(
   { name, version, local, problem, log, isSecure = false, ...options }: GatewayOptions,
   context: RouteContext,
 ): Hono<ServerEnvironment> {
-  const app = new Hono<ServerEnvironment>();
+  const app = new Hono<ServerEnvironment>({ router: new MethodRouter() });
   const { recorder = new RequestRecorder(routes, null, false) } = options;
   const disconnected = () => (context.client.connected ? null : 'There is no connection to NATS.');
   // Health checks work without a token or a NATS connection.
@@ -284,7 +286,7 @@ function addRoute(
     );
   };
   app.on(route.method, routerPath(route.path), async ({ req, env }) => {
-    const authorization = req.header('Authorization');
+    const authorization = headerOf(env.incoming, 'authorization');
     const channel = req.param('channel');
     const found = users.identify(authorization, env.caller.arrivedAtMs);
     const identity = found instanceof Promise ? await found : found;
@@ -294,7 +296,11 @@ function addRoute(
     let response = denial ?? (await handleRoute(route, context, request, req.method));
     // A read can wait for a block that is committed after its user was removed.
     if (denial === null && route.method === 'GET') {
-      const lateDenial = denialOf(await users.identify(authorization), channel);
+      const readAtMs = performance.now();
+      // Yield, so that reads whose results arrived together share one check of the users file.
+      await null;
+      const current = users.identify(authorization, readAtMs);
+      const lateDenial = denialOf(current instanceof Promise ? await current : current, channel);
       if (lateDenial !== null) await response.body?.cancel();
       response = lateDenial ?? response;
     }
@@ -337,21 +343,23 @@ function disconnected(route: Route, request: RouteRequest): Rejection {
   return key === undefined ? rejected : unknownBecauseOf(rejected, request.path('channel'), key);
 }
 
+/** Uses the headers that Node.js has parsed, because building web `Headers` validates them again. */
+const headerOf = ({ headersDistinct }: IncomingMessage, lowercaseName: string) =>
+  headersDistinct[lowercaseName]?.join(', ');
+
 function routeRequest(
   req: HonoRequest,
   { caller, incoming }: ServerEnvironment['Bindings'],
   identity: Identity,
 ): RouteRequest {
   const { signal } = caller;
-  // Use the headers that Node.js has parsed, because building web `Headers` validates them again.
-  const headers = incoming.headersDistinct;
   const hasQuery = req.url.includes('?');
   return {
     path: (name) => req.param(name) ?? '',
     query: (name) => (hasQuery ? soleValueOf(name, req.queries(name)) : undefined),
     queryNames: () => (hasQuery ? Object.keys(req.query()) : []),
-    header: (name) => headers[name.toLowerCase()]?.join(', '),
-    headerNames: () => Object.keys(headers),
+    header: (name) => headerOf(incoming, name.toLowerCase()),
+    headerNames: () => Object.keys(incoming.headersDistinct),
     body: (bytesMax, copies) => readBody({ caller, incoming }, bytesMax, copies),
     caller,
     identity,

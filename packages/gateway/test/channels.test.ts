@@ -4,14 +4,14 @@ import { isCollected } from '@cairn/test/support/garbage';
 import { MemoryBroker } from '@cairn/test/support/memory';
 import { World } from '@cairn/test/support/world';
 import { afterEach, expect, test, vi } from 'vitest';
-import { Channels } from '../src/channels.ts';
+import { Channels, type PinLookup } from '../src/channels.ts';
 
 const ID = 'ab'.repeat(32);
 
 afterEach(() => void vi.restoreAllMocks());
 
 /** Channels in `local` are served by the in-process orderer, and all others are remote. */
-function gatewayWith(local: ReadonlySet<string>) {
+function gatewayWith(local: ReadonlySet<string>, pinnedIdOf?: PinLookup) {
   const world = new World(1);
   const broker = new MemoryBroker({
     nowMs: () => world.nowMs,
@@ -23,10 +23,10 @@ function gatewayWith(local: ReadonlySet<string>) {
   const info = vi.spyOn(client, 'info').mockResolvedValue({ channelId: ID } as never);
   const channelIdOf = (name: string) => (local.has(name) ? ID : null);
   const orderer = { name: 'orderer1', channelNames: () => [...local], channelIdOf };
-  const channels = new Channels(client, orderer);
+  const channels = new Channels(client, orderer, pinnedIdOf);
   const use = (name: string) =>
     channels.use({ name, channelId: null }, async (channel) => new WeakRef(channel));
-  return { use, info };
+  return { channels, use, info };
 }
 
 test('the client of a channel that has left the in-process orderer is released', async () => {
@@ -51,4 +51,16 @@ test('the client of a remote channel is released once it is idle, and its id sta
   expect(recent.deref()).toBeDefined();
   await use('idle');
   expect(info).toHaveBeenCalledTimes(3);
+});
+
+test('a request shares only a lookup of the pin that began after the request arrived', async () => {
+  const pinnedIdOf = vi.fn(() => ID);
+  const { channels } = gatewayWith(new Set(), pinnedIdOf);
+  vi.spyOn(performance, 'now').mockReturnValue(10);
+  const idFor = (arrivedAtMs: number) =>
+    channels.use({ name: 'a', channelId: null, arrivedAtMs }, async ({ channelId }) => channelId);
+  expect([await idFor(8), await idFor(9)]).toEqual([ID, ID]);
+  expect(pinnedIdOf).toHaveBeenCalledTimes(1);
+  pinnedIdOf.mockReturnValue('cd'.repeat(32));
+  expect(await idFor(10)).toBe('cd'.repeat(32));
 });

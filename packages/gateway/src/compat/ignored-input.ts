@@ -38,26 +38,33 @@ const SIGNATURE_ADVICE =
  * the value of `IGNORED_HEADER`, which is empty if the route knows all query parameters.
  */
 export function checkIgnoredInput(route: Route, request: RouteRequest): string {
-  const { parameters = [], method, isList } = route;
-  const known = parameters.filter((each) => each.in === 'query').map(({ name }) => name);
-  const advice = (): string => {
-    const listed = `Its query parameters are: ${known.join(', ') || 'none'}.`;
-    return method === 'GET' ? listed : `${listed} ${APPEND_ADVICE}`;
-  };
-  const header = request.headerNames().find((name) => isDroppedHeader(route, request, name));
-  if (header !== undefined) {
-    const isSignature = method === 'POST' && signatureHeaders.includes(header);
-    const remedy = isSignature ? SIGNATURE_ADVICE : advice();
+  for (const header of request.headerNames()) {
+    if (!isDroppedHeader(route, request, header)) continue;
+    const isSignature = route.method === 'POST' && signatureHeaders.includes(header);
+    const remedy = isSignature ? SIGNATURE_ADVICE : adviceFor(route);
     throw badHeader(`This route does not support the header ${quote(header)}. ${remedy}`);
   }
-  if (isList && Number(request.header('Content-Length')) > EMPTY_BODY_BYTES_MAX) {
-    throw malformed(`This route does not read filters from the request body. ${advice()}`);
+  if (route.isList && Number(request.header('Content-Length')) > EMPTY_BODY_BYTES_MAX) {
+    throw malformed(`This route does not read filters from the request body. ${adviceFor(route)}`);
   }
+  const names = request.queryNames();
+  return names.length === 0 ? '' : checkQuery(route, request, names);
+}
+
+const queryParametersOf = ({ parameters = [] }: Route): string[] =>
+  parameters.filter((each) => each.in === 'query').map(({ name }) => name);
+
+function adviceFor(route: Route): string {
+  const listed = `Its query parameters are: ${queryParametersOf(route).join(', ') || 'none'}.`;
+  return route.method === 'GET' ? listed : `${listed} ${APPEND_ADVICE}`;
+}
+
+function checkQuery(route: Route, request: RouteRequest, names: readonly string[]): string {
+  const { method, isList } = route;
+  const known = queryParametersOf(route);
   const repeatsPath = (name: string): boolean =>
     request.path(name) !== '' && request.path(name) === request.query(name);
-  const unknown = request
-    .queryNames()
-    .filter((name) => !known.includes(name) && !repeatsPath(name));
+  const unknown = names.filter((name) => !known.includes(name) && !repeatsPath(name));
   if (unknown.length === 0) return '';
   // Cache busters such as `t` and `nonce` must not be taken for typos of `to` and `once`.
   const filters = known.filter((name) => name.length > 3 && isConditionName(name));
@@ -71,7 +78,7 @@ export function checkIgnoredInput(route: Route, request: RouteRequest): string {
   const dropped = unknown.find((name) => isStrict || isDropped(name));
   if (dropped !== undefined) {
     throw malformed(
-      `This route does not support the query parameter ${quote(dropped)}. ${advice()}`,
+      `This route does not support the query parameter ${quote(dropped)}. ${adviceFor(route)}`,
     );
   }
   return unknown.map(encodeURIComponent).join(', ').slice(0, IGNORED_CHARACTERS_MAX);

@@ -159,12 +159,10 @@ export const channelIdQuery = parameter('query', 'channelId', asHeaderText, chan
 export const channelParameters = [channelParameter, channelIdQuery, channelIdHeader] as const;
 
 export function parseChannel(request: RouteRequest): ChannelSelector {
-  const [channelId = null, ...others] = [
-    request.path('channelId') || undefined,
-    request.query('channelId'),
-    request.header(headerNames.channelId),
-  ].filter((given) => given !== undefined);
-  if (others.some((other) => other !== channelId)) {
+  const inQuery = request.query('channelId');
+  const inHeader = request.header(headerNames.channelId);
+  const channelId = request.path('channelId') || (inQuery ?? inHeader ?? null);
+  if ((inQuery ?? channelId) !== channelId || (inHeader ?? channelId) !== channelId) {
     throw malformed('The request has conflicting channel ids. Pass the channel id only once.');
   }
   if (channelId !== null && !channelIdPattern.test(channelId)) {
@@ -172,7 +170,7 @@ export function parseChannel(request: RouteRequest): ChannelSelector {
       'A channel id must be the hash of the genesis block: 64 lowercase hexadecimal characters.',
     );
   }
-  return { name: request.path('channel'), channelId };
+  return { name: request.path('channel'), channelId, arrivedAtMs: request.caller.arrivedAtMs };
 }
 
 /** When the URL contains the channel id, a mismatch is reported as "not found". */

@@ -93,9 +93,12 @@ export function idempotencyKeyOf(request: RouteRequest): string | undefined {
   return request.header('Idempotency-Key') ?? request.query('id');
 }
 
-export async function readPayload(request: RouteRequest): Promise<Uint8Array> {
+export function readPayload(request: RouteRequest): Promise<Uint8Array> {
   // This is the global limit. The leader enforces the channel's own limit.
-  const payload = await request.body(TRANSACTION_BYTES_MAX);
+  return request.body(TRANSACTION_BYTES_MAX).then(requirePayload);
+}
+
+function requirePayload(payload: Uint8Array | null): Uint8Array {
   if (payload === null) throw cairnError('TRANSACTION_TOO_LARGE');
   return payload;
 }
@@ -113,15 +116,12 @@ async function submit(context: RouteContext, request: RouteRequest): Promise<Res
   const isDetached = key === undefined && context.hasAccessLog;
   const options = isDetached ? { ...optionsOf(request), signal: undefined } : optionsOf(request);
   let id = key;
-  const send = async (channel: ChannelClient): Promise<Receipt> => {
-    try {
-      return await channel.submit(payload, { id, ...options });
-    } catch (error) {
+  const send = (channel: ChannelClient): Promise<Receipt> =>
+    channel.submit(payload, { id, ...options }).catch((error: unknown) => {
       // A retry on another ledger reuses a generated id, so that it is idempotent.
       if (error instanceof CairnError) id ??= error.refusal.id;
       throw error;
-    }
-  };
+    });
   if (key === undefined || !isQuoted(key)) return await relay(context, request, options, key, send);
   return await relay(context, request, options, key, send, async (channel) => {
     id = (await resolveQuotedId(key, channel, request.reading)) ?? undefined;
@@ -168,7 +168,7 @@ export function optionsOf(request: RouteRequest): SubmitOptions {
   const authorship = authorshipOf(request);
   if (authorship !== null && 'code' in authorship) throw badHeader(authorship.message);
   const { signal } = request;
-  return { timeoutMs, signal, ...(authorship !== null && { authorship }), trace: traceOf(request) };
+  return { timeoutMs, signal, authorship: authorship ?? undefined, trace: traceOf(request) };
 }
 
 export function traceOf(request: RouteRequest): SubmitOptions['trace'] {
