@@ -11,20 +11,22 @@ import { createRequire } from 'node:module';
 import { openSafeFiles } from '@cairn/platform/files';
 import { LMDB_FILE_ACCESS, lmdbOptions } from './lmdb-file.ts';
 
+const COPIED = 'copied';
+
 /**
  * Inline JavaScript, so that the child runs the same from sources, builds and bundles. Its standard
- * input ends if the parent dies. `process.exit` would wait for the copy, so the child kills itself.
+ * input ends if the parent dies.
+ *
+ * The child reports its result on standard output, and always ends by killing itself. A normal exit
+ * waits for a running copy, and can deadlock with V8's compiler threads (nodejs/node#54918).
  */
 const PROGRAM = `
 const { lmdbPath, from, to, options } = JSON.parse(process.argv[1]);
-process.stdin.on('close', () => process.kill(process.pid, 'SIGKILL')).resume();
-(async () => {
-  const database = require(lmdbPath).open(from, options);
-  await database.backup(to, true).finally(() => database.close());
-})().then(
-  () => process.exit(0),
-  (error) => process.stdout.write(error.message, () => process.exit(1)),
-);`;
+const end = () => process.kill(process.pid, 'SIGKILL');
+process.stdin.on('close', end).resume();
+(async () => require(lmdbPath).open(from, options).backup(to, true))()
+  .then(() => '${COPIED}', (error) => error.message)
+  .then((result) => process.stdout.write(result, end));`;
 
 export interface CopyRequest {
   /** A data directory that this process has open. */
@@ -47,17 +49,17 @@ export async function copyInChildProcess({ from, to, mapBytes, signal }: CopyReq
       // The parent's options may load instrumentation, or open a debugger port.
       env: { ...process.env, NODE_OPTIONS: '' },
     });
-    let message = '';
+    let result = '';
     // A child that could not be started has no streams, and reports an error below.
-    child.stdout?.on('data', (text) => (message += text));
+    child.stdout?.on('data', (text) => (result += text));
     const kill = (): void => void child.kill('SIGKILL');
     signal.addEventListener('abort', kill);
     const [exitCode, signalName] = await once(child, 'close').finally(() =>
       signal.removeEventListener('abort', kill),
     );
     signal.throwIfAborted();
-    if (exitCode === 0) return;
-    throw new Error(message || `the copying process exited with ${signalName ?? exitCode}`);
+    if (result === COPIED) return;
+    throw new Error(result || `the copying process exited with ${signalName ?? exitCode}`);
   } finally {
     files.close();
   }
