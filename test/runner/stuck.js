@@ -7,8 +7,8 @@
 import { spawnSync } from 'node:child_process';
 import { relative } from 'node:path';
 
-/** The slowest long file takes over ten minutes on a busy machine. */
-const LIMIT_MINUTES = 25;
+/** On a busy machine, the slowest long file takes over ten minutes, and a full campaign an hour. */
+const LIMIT_MINUTES = process.env.CAIRN_CAMPAIGN === 'full' ? 240 : 25;
 
 export default class StuckFiles {
   #timers = new Map();

@@ -26,7 +26,10 @@ test(
     expect(ledger.pages.depth).toBeGreaterThanOrEqual(3);
     const counts: Record<string, number> = {};
     const failures: string[] = [];
-    for (const seed of seeds) {
+    for (const [at, seed] of seeds.entries()) {
+      if (isFull && at % 250 === 0) {
+        process.stdout.write(`${at} of ${seeds.length}, ${failures.length} failures\n`);
+      }
       const { damages, outcomes, failure } = await runTrial(root, ledger, seed);
       for (const name of [...damages.map((it) => `${it.kind} in ${it.target}`), ...outcomes]) {
         counts[name] = (counts[name] ?? 0) + 1;
