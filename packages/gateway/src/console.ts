@@ -5,7 +5,7 @@ import type { ConsoleFile } from '@cairn/console';
 import type { ServerEnvironment } from '@cairn/http';
 import { forwardedPrefix, plainText, rejectWith, respond, rootFrom } from '@cairn/http';
 import type { Context, Hono } from 'hono';
-import { acceptsGzip, prefersHtml } from './requests/negotiation.ts';
+import { parseAccept } from 'hono/utils/accept';
 
 /**
  * Behind `location /ledger { proxy_pass http://gateway/; }`, a browser can load the front page at
@@ -81,4 +81,26 @@ function partResponse(
   return isCompressed
     ? respond(compressed, { ...headers, 'Content-Encoding': 'gzip' })
     : respond(gunzipSync(compressed), headers);
+}
+
+/**
+ * Returns the q-value (0 to 1) of the first of `names` in the header, or 0 if none is listed
+ * (RFC 9110, 12.5).
+ */
+function weightOf(header: string, ...names: readonly string[]): number {
+  const listed = parseAccept(header);
+  const found = names.flatMap((name) => listed.filter(({ type }) => type.toLowerCase() === name));
+  return found[0]?.q ?? 0;
+}
+
+/** Only browsers list HTML explicitly. A client that accepts any type gets plain text or JSON. */
+export function prefersHtml(accept = ''): boolean {
+  const html = weightOf(accept, 'text/html');
+  const others = ['text/plain', 'application/json'].map((type) => weightOf(accept, type));
+  return html > 0 && html >= Math.max(...others);
+}
+
+export function acceptsGzip(acceptEncoding = ''): boolean {
+  const gzip = weightOf(acceptEncoding, 'gzip', 'x-gzip', '*');
+  return gzip > 0 && gzip >= weightOf(acceptEncoding, 'identity');
 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { acceptsGzip, prefersHtml } from '../../src/requests/negotiation.ts';
+import { acceptsGzip, prefersHtml } from '../src/console.ts';
 
 test.each([
   [undefined, false],
