@@ -21,7 +21,7 @@ export const doubleCasts: Exceptions = {
 export const recordHolders: Exceptions = {
   'packages/orderer/src/certify/certification.ts': 'the components that sign checkpoints',
   'packages/orderer/src/channel/channel.ts': "the channel's components",
-  'packages/orderer/src/hosting/channel-registry.ts': '`hostChannel`',
+  'packages/orderer/src/hosting/channel-registry.ts': '`HostedChannel`',
   'packages/orderer/src/hosting/hosted-channel.ts': "the channel's host",
   'packages/orderer/src/orderer.ts': "the orderer's components",
   'packages/orderer/src/peers/peers.ts': 'the components that send and receive frames',

@@ -115,11 +115,16 @@ export class Archives {
   }
 
   read(wanted: WantedBlocks, done: (found: ArchiveResult) => void): void {
-    const nowMs = this.#ports.clock.monotonicMs();
-    const isResting = (address: string) => (this.#backoffs.get(address)?.untilMs ?? nowMs) > nowMs;
-    const available = this.#addresses.filter((each) => !isResting(each));
-    const skipped = this.#addresses.filter(isResting).map((each) => this.#backoffs.get(each)!.why);
+    const available = this.#addresses.filter((each) => this.#backoffOf(each) === null);
+    const skipped = this.#addresses.flatMap((each) => this.#backoffOf(each)?.why ?? []);
     this.#readFrom(available, wanted, skipped, done);
+  }
+
+  #backoffOf(address: string): Backoff | null {
+    const backoff = this.#backoffs.get(address);
+    return backoff !== undefined && backoff.untilMs > this.#ports.clock.monotonicMs()
+      ? backoff
+      : null;
   }
 
   #readFrom(
@@ -132,7 +137,7 @@ export class Archives {
     const path = archivedFileOf(wanted.channelId, wanted.number);
     const take = (found: readonly Uint8Array[] | NetworkFailure, isUncached: boolean): void => {
       if (!('cause' in found)) {
-        this.#addresses = [address, ...this.#addresses.filter((each) => each !== address)];
+        this.#prefer(address);
         return done({ blocks: found });
       }
       if (isMissingOrDamaged(found) && !isUncached) {
@@ -146,6 +151,10 @@ export class Archives {
       this.#readFrom(others, wanted, [...failures, found], done);
     };
     this.#readVerified({ address, path, nonce: null }, wanted, (found) => take(found, false));
+  }
+
+  #prefer(address: string): void {
+    this.#addresses = [address, ...this.#addresses.filter((each) => each !== address)];
   }
 
   /** Reads blocks, and returns them only if the first one passes verification. */

@@ -61,9 +61,14 @@ export interface FetchFailure {
 
 type Done = (isFound: boolean, why?: FetchFailure) => void;
 
+interface Waiter {
+  readonly triesMembers: boolean;
+  readonly done: Done;
+}
+
 interface Request {
   readonly number: number;
-  waiting: { readonly triesMembers: boolean; readonly done: Done }[];
+  waiting: Waiter[];
   hasTriedArchives: boolean;
   why: FetchFailure;
 }
@@ -87,9 +92,9 @@ export class BlockFetcher {
 
   /** Returns the verified bytes of a cached block, or null on a cache miss. */
   find(number: number): Uint8Array | null {
-    return this.#find(number, (bytes, { verified }) => {
-      if (!verified.has(number) && !this.#options.isBlock(number, bytes)) return null;
-      verified.add(number);
+    return this.#find(number, (bytes, piece) => {
+      if (!piece.isVerified(number) && !this.#options.isBlock(number, bytes)) return null;
+      piece.markVerified(number);
       return bytes;
     });
   }
@@ -104,16 +109,15 @@ export class BlockFetcher {
 
   #find<Result>(number: number, verify: (bytes: Uint8Array, piece: FetchedRange) => Result | null) {
     for (const piece of this.#ranges) {
-      const bytes = piece.blocks[number - piece.first];
+      const bytes = piece.at(number);
       if (bytes === undefined) continue;
       const result = verify(bytes, piece);
       if (result === null) {
         this.#options.cache.leave(piece);
         continue;
       }
-      piece.readAtMs = this.#options.clock.monotonicMs();
-      piece.unread.delete(number);
-      if (piece.needsReadAhead() && !piece.hasPrefetched) this.#readAhead(piece);
+      piece.markRead(number, this.#options.clock.monotonicMs());
+      if (piece.needsReadAhead) this.#readAhead(piece);
       return result;
     }
     return null;
@@ -171,22 +175,22 @@ export class BlockFetcher {
     if (number >= store.kept || this.#requests.has(number) || this.#has(number)) return;
     const bytesMax = this.#fetchBytesAt(number);
     if (cache.hasWaiters || !cache.take(Archives.memoryBytesFor(bytesMax))) return;
-    piece.hasPrefetched = true;
+    piece.markPrefetched();
     const request = { number, waiting: [], hasTriedArchives: false, why: UNKNOWN };
     this.#requests.set(number, request);
     this.#readArchives(request, bytesMax);
   }
 
   /** Returns the first pruned block that follows a fetched range (`FetchedRange`). */
-  #firstPrunedAfter({ first, blocks }: FetchedRange): number {
+  #firstPrunedAfter({ end }: FetchedRange): number {
     const { store } = this.#options;
-    let number = first + blocks.length;
+    let number = end;
     while (number < store.kept && !store.isPruned(number)) number += 1;
     return number;
   }
 
   #has(number: number): boolean {
-    for (const piece of this.#ranges) if (piece.blocks[number - piece.first]) return true;
+    for (const piece of this.#ranges) if (piece.at(number) !== undefined) return true;
     return false;
   }
 
@@ -238,26 +242,13 @@ export class BlockFetcher {
 
   #keep(number: number, blocks: readonly Uint8Array[], bytesMax: number): FetchedRange {
     const { store, clock } = this.#options;
-    // Blocks that are still on this disk are read from the disk instead.
-    const numbers = blocks.map((_, at) => number + at);
-    const unread = new Set(numbers.filter((each) => store.isPruned(each)));
-    const count = unread.size;
-    const isSequential = bytesMax > INITIAL_FETCH_BYTES;
-    const piece: FetchedRange = {
-      first: number,
-      blocks,
-      unread,
-      bytes: blocks[0]!.buffer.byteLength,
-      verified: new Set([number]),
+    const piece: FetchedRange = new FetchedRange(number, blocks, {
+      // Blocks that are still on this disk are read from the disk instead.
+      unread: blocks.map((_, at) => number + at).filter((each) => store.isPruned(each)),
+      isSequential: bytesMax > INITIAL_FETCH_BYTES,
       readAtMs: clock.monotonicMs(),
-      hasPrefetched: false,
-      // A non-sequential reader usually needs only the first block.
-      get isSpare() {
-        return isSequential ? unread.size === 0 : unread.size < count;
-      },
-      needsReadAhead: () => unread.size * 2 <= count && (isSequential || count - unread.size > 1),
       leave: () => this.#ranges.delete(piece),
-    };
+    });
     this.#ranges.add(piece);
     if (this.#sequentialReads.size >= SEQUENTIAL_READERS_MAX) this.#sequentialReads.clear();
     this.#sequentialReads.delete(number);
@@ -277,18 +268,82 @@ function summarizeFailures(failures: readonly NetworkFailure[]): FetchFailure {
   return { isLost: transient === undefined, failure: transient ?? failures[0] ?? null };
 }
 
+interface FetchedRangeOptions extends Pick<CacheEntry, 'readAtMs' | 'leave'> {
+  readonly unread: readonly number[];
+  /** Whether this range continues a sequential read. */
+  readonly isSequential: boolean;
+}
+
 /**
  * Consecutive blocks from one fetch. The first is already verified, and the others are verified
  * when read.
  */
-interface FetchedRange extends CacheEntry {
-  readonly first: number;
-  readonly blocks: readonly Uint8Array[];
-  readonly verified: Set<number>;
-  readonly unread: Set<number>;
-  /** Whether the reader is reading sequentially and will soon need the following blocks. */
-  needsReadAhead(): boolean;
-  readAtMs: number;
-  /** Whether the following blocks have been prefetched. */
-  hasPrefetched: boolean;
+class FetchedRange implements CacheEntry {
+  readonly bytes: number;
+  readonly leave: () => void;
+  readonly #first: number;
+  readonly #blocks: readonly Uint8Array[];
+  readonly #isSequential: boolean;
+  readonly #verified: Set<number>;
+  readonly #unread: Set<number>;
+  /** The number of blocks that were unread at first. */
+  readonly #count: number;
+  #readAtMs: number;
+  #hasPrefetched = false;
+
+  constructor(first: number, blocks: readonly Uint8Array[], options: FetchedRangeOptions) {
+    this.bytes = blocks[0]!.buffer.byteLength;
+    this.leave = options.leave;
+    this.#first = first;
+    this.#blocks = blocks;
+    this.#isSequential = options.isSequential;
+    this.#verified = new Set([first]);
+    this.#unread = new Set(options.unread);
+    this.#count = this.#unread.size;
+    this.#readAtMs = options.readAtMs;
+  }
+
+  get end(): number {
+    return this.#first + this.#blocks.length;
+  }
+
+  get readAtMs(): number {
+    return this.#readAtMs;
+  }
+
+  /**
+   * Whether this range should be evicted first under memory pressure. A non-sequential reader
+   * usually needs only the first block.
+   */
+  get isSpare(): boolean {
+    return this.#isSequential ? this.#unread.size === 0 : this.#unread.size < this.#count;
+  }
+
+  /** Whether a sequential reader will soon need the following blocks, which are not prefetched. */
+  get needsReadAhead(): boolean {
+    const read = this.#count - this.#unread.size;
+    const isHalfRead = read * 2 >= this.#count;
+    return isHalfRead && (this.#isSequential || read > 1) && !this.#hasPrefetched;
+  }
+
+  at(number: number): Uint8Array | undefined {
+    return this.#blocks[number - this.#first];
+  }
+
+  isVerified(number: number): boolean {
+    return this.#verified.has(number);
+  }
+
+  markVerified(number: number): void {
+    this.#verified.add(number);
+  }
+
+  markRead(number: number, atMs: number): void {
+    this.#readAtMs = atMs;
+    this.#unread.delete(number);
+  }
+
+  markPrefetched(): void {
+    this.#hasPrefetched = true;
+  }
 }

@@ -39,9 +39,7 @@ export class CachedSignatures implements Signatures {
       const known = this.#newest.get(text) ?? this.#older.get(text);
       if (known !== undefined) return known;
       const fresh: CacheEntry = { isValid: false };
-      if (this.#newest.size === CACHED_SIGNATURES_MIN)
-        [this.#older, this.#newest] = [this.#newest, new Map()];
-      this.#newest.set(text, fresh);
+      this.#remember(text, fresh);
       unknown.push(each);
       begun.push(fresh);
       return fresh;
@@ -50,5 +48,13 @@ export class CachedSignatures implements Signatures {
       for (const [at, known] of begun.entries()) known.isValid = isValid[at] === true;
       done(checks.map((known) => known.isValid));
     });
+  }
+
+  #remember(text: string, known: CacheEntry): void {
+    if (this.#newest.size === CACHED_SIGNATURES_MIN) {
+      this.#older = this.#newest;
+      this.#newest = new Map();
+    }
+    this.#newest.set(text, known);
   }
 }

@@ -38,11 +38,11 @@ const LAGGING_MESSAGE =
 export function respondWhenVisible(
   pending: PendingRead,
   number: number,
-  leaderState: () => void,
+  sendBlock: () => void,
 ): void {
   const { context, request, user, waitMs } = pending;
   const { channel, slices } = context;
-  const respond = (): void => respondOrFetch(context, request, pending, leaderState);
+  const respond = (): void => respondOrFetch(context, request, pending, sendBlock);
   let hasWaited = false;
   const done = (isVisible: boolean): void => {
     if (!isVisible) rejectMissing(pending, number);
@@ -79,40 +79,48 @@ function rejectMissing(pending: PendingRead, number: number): void {
 }
 
 /**
- * Runs `leaderState`, which reads a block and replies. If the block is not stored locally, fetches
- * it and retries. An error fails only this request. `reader` is null for a request that needs no
+ * Runs `sendBlock`, which reads a block and replies. If the block is not stored locally, fetches it
+ * and retries. An error fails only this request. `reader` is null for a request that needs no
  * block.
  */
 export function respondOrFetch(
   context: ChannelServices,
   request: ServiceRequest,
   reader: Reader | null,
-  leaderState: () => void,
+  sendBlock: () => void,
   waitMs = PRUNED_BLOCK_WAIT_MS,
 ): void {
   try {
-    leaderState();
+    sendBlock();
   } catch (error) {
-    const { channel, clock, ordererName, slices } = context;
+    const { clock, slices } = context;
     const sinceMs = clock.monotonicMs();
     const again = (): void => {
       const leftMs = waitMs - (clock.monotonicMs() - sinceMs);
-      respondOrFetch(context, request, reader, leaderState, Math.max(0, leftMs));
+      respondOrFetch(context, request, reader, sendBlock, Math.max(0, leftMs));
     };
     fetchMissing(context, error, reader, waitMs, (failure) => {
-      if (failure === null) return slices.resume(reader!.user, again);
-      const { code, message, damaged } = failure;
-      const { name, identity } = channel;
-      if (damaged !== undefined) {
-        const sentence = `On the disk of ${ordererName}, ${damaged} of ${name} is damaged: ask another orderer.`;
-        respondRejection(request, identity, code, { message: sentence });
-      } else if (code === 'ARCHIVE_DAMAGED' && reader?.isShared !== true) {
-        // Orderers of release 0.4 delete their own damaged copy if a peer returns an error code
-        // that they do not know.
-        respondRejection(request, identity, 'ARCHIVE_UNREACHABLE', { message, cause: code });
-      } else respondRejection(request, identity, code, { message });
+      if (failure === null) slices.resume(reader!.user, again);
+      else rejectRead(context, request, reader, failure);
     });
   }
+}
+
+function rejectRead(
+  { channel, ordererName }: ChannelServices,
+  request: ServiceRequest,
+  reader: Reader | null,
+  { code, message, damaged }: ReadFailure,
+): void {
+  const { name, identity } = channel;
+  if (damaged !== undefined) {
+    const sentence = `On the disk of ${ordererName}, ${damaged} of ${name} is damaged: ask another orderer.`;
+    respondRejection(request, identity, code, { message: sentence });
+  } else if (code === 'ARCHIVE_DAMAGED' && reader?.isShared !== true) {
+    // Orderers of release 0.4 delete their own damaged copy if a peer returns an error code that
+    // they do not know.
+    respondRejection(request, identity, 'ARCHIVE_UNREACHABLE', { message, cause: code });
+  } else respondRejection(request, identity, code, { message });
 }
 
 /** The reason why a read failed. */

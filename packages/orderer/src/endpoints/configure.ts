@@ -74,9 +74,7 @@ function keysIn(document: unknown): ReadonlySet<string> {
 
 /** Parses the request. Returns the change, or an error message. */
 function readChange(body: unknown, current: ChannelConfig): SettingsChange | string {
-  // New keys are counted before the documents are parsed, so any text that looks like a key counts.
-  const known = keysIn(current);
-  if ([...keysIn(body)].filter((key) => !known.has(key)).length > NEW_KEYS_MAX) {
+  if (hasTooManyKeys(body, current)) {
     return `A change can add at most ${NEW_KEYS_MAX} new keys of orderers and administrators. Split it into several changes.`;
   }
   const found = requestSchema.safeParse(body);
@@ -87,4 +85,12 @@ function readChange(body: unknown, current: ChannelConfig): SettingsChange | str
   const approvals = readApprovals(given);
   if (approvals instanceof LedgerError) return sentenceOf(approvals.message);
   return { settings, approvals, ...rest };
+}
+
+/**
+ * Counts new keys before the documents are parsed, so any text that looks like a key is counted.
+ */
+function hasTooManyKeys(body: unknown, config: ChannelConfig): boolean {
+  const known = keysIn(config);
+  return [...keysIn(body)].filter((key) => !known.has(key)).length > NEW_KEYS_MAX;
 }

@@ -24,7 +24,7 @@ import { BAD_BLOCKS_MAX, fillBatch, readBlocksMax } from './block-batch.ts';
 import { respondWhenVisible } from './block-reads.ts';
 import { BAD_HISTORY_FROM, historyOf, readHistoryFrom } from './config-history.ts';
 import { type EndpointContext, type PendingRead, senderOf } from './context.ts';
-import { handleKeyRead } from './key-reads.ts';
+import { KeyRead } from './key-reads.ts';
 import { respondJson, respondRejection } from './replies.ts';
 import { handleTransaction } from './transaction.ts';
 import { handleTreeRead, treeReadOf, usageOfTreeRead } from './tree-reads.ts';
@@ -97,7 +97,7 @@ export function handleFetch(
   const pending = { context, request, user, isShared, waitMs, whyLeft: whyLeft ?? (() => null) };
   request.release();
   if (treeRead !== null) return handleTreeRead(pending, treeRead);
-  if (keyQuery !== null) return handleKeyRead(pending, keyQuery);
+  if (keyQuery !== null) return new KeyRead(pending, keyQuery).start();
   const respond = (known: number): void =>
     respondWhenVisible(pending, known, () => {
       if (wantsBytes) return respondBytes(pending, known, blocksMax, historyFrom);

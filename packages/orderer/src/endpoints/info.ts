@@ -1,11 +1,12 @@
 /** The `info` endpoint, which reports the state of a channel. */
-import { nodeOf, toHex, votersOf } from '@cairn/ledger';
+import { type ChannelConfig, type Member, nodeOf, toHex, votersOf } from '@cairn/ledger';
 import type { MemberId, Role } from '@cairn/raft';
 import {
   diskHeaders,
   type HeaderRecord,
   headerNames,
   type InfoMember,
+  type InfoProblem,
   type InfoReply,
   networkHeaders,
   type RaftState,
@@ -76,6 +77,23 @@ const DISK_FULL = { code: 'DISK_FULL', message: 'The disk has no space for new b
 export const stateOf = (role: Role): RaftState =>
   role === 'preCandidate' ? 'pre-candidate' : role;
 
+/**
+ * Returns why the channel has stopped here or what is wrong with its data or disk, or null if it is
+ * healthy.
+ */
+function problemIn({ problem, repair, isOutOfSpace }: Channel): InfoProblem | null {
+  return problem ?? repair.problem ?? (isOutOfSpace ? DISK_FULL : null);
+}
+
+/** Returns the members sorted by node id. A member without a node has id 0 and comes last. */
+function membersByNode(config: ChannelConfig): (Member & { readonly id: number })[] {
+  const members = config.members.map((member) => ({
+    ...member,
+    id: nodeOf(config, member.name)?.id ?? 0,
+  }));
+  return members.sort((left, right) => (left.id || Infinity) - (right.id || Infinity));
+}
+
 export function channelInfo(channel: Channel): InfoReply {
   const { status, incompatibleMembers, certification } = channel;
   const uncertified = certification.delay();
@@ -85,10 +103,6 @@ export function channelInfo(channel: Channel): InfoReply {
   }));
   const { hash, timestampMs } = channel.log.base.state;
   const hasStopped = !channel.takesPart;
-  // A member without a node has id 0 and comes last.
-  const members = channel.config.members
-    .map(({ name, role }) => ({ id: nodeOf(channel.config, name)?.id ?? 0, name, role }))
-    .sort((left, right) => (left.id || Infinity) - (right.id || Infinity));
   return {
     status: 200,
     ...channel.identity,
@@ -106,7 +120,7 @@ export function channelInfo(channel: Channel): InfoReply {
     settledBy: toHex(channel.configAt.settledBy),
     frozen: channel.config.frozen,
     removed: channel.config.removed === true,
-    members: members.map(({ id, name, role }): InfoMember => {
+    members: membersByNode(channel.config).map(({ id, name, role }): InfoMember => {
       const match = status.progress.find((each) => each.id === id)?.match ?? 0;
       const active = (id !== 0 && id === status.leader) || channel.peers.takesPart(id as MemberId);
       const height = id === channel.nodeId ? channel.height : channel.blocks.heightAtMatch(match);
@@ -114,7 +128,7 @@ export function channelInfo(channel: Channel): InfoReply {
     }),
     voters: votersOf(channel.config).map(({ id, name }) => ({ id, name })),
     node: channel.membership.idInFrames,
-    problem: channel.problem ?? channel.repair.problem ?? (channel.isOutOfSpace ? DISK_FULL : null),
+    problem: problemIn(channel),
     ...(incompatibleMembers.length > 0 && { unread: incompatibleMembers }),
   };
 }

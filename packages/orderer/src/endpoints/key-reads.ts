@@ -28,97 +28,119 @@ const NO_LEADER =
 const LAGGING_MESSAGE =
   'This orderer is still catching up with the leader. Retry to reach another orderer.';
 
-export function handleKeyRead(pending: PendingRead, query: KeyQuery): void {
-  // Orderers never send key requests, so other members may always be queried for a block.
-  const reader = { ...pending, isShared: true };
-  const { context, request, user } = reader;
-  const { channel, queryLeader } = context;
-  const { keys } = channel;
-  // A search by time reads blocks, which may have to be fetched first.
-  const retryAfterFetch = (work: () => void) => respondOrFetch(context, request, reader, work);
+export class KeyRead {
+  readonly #reader: PendingRead;
+  readonly #query: KeyQuery;
+  readonly #entries: KeyReplyEntry[] = [];
+  #bytes = 0;
+  /** The channel's height when the versions were located after a quorum check. */
+  #confirmedHeight: number | null = null;
 
-  retryAfterFetch(() => {
-    const located = keys.startsAtNewest(query) ? null : keys.locate(query);
-    if (located?.needsQuorumCheck === false) return respondPage(reader, query, located, null);
+  constructor(pending: PendingRead, query: KeyQuery) {
+    // Orderers never send key requests, so other members may always be queried for a block.
+    this.#reader = { ...pending, isShared: true };
+    this.#query = query;
+  }
+
+  start(): void {
+    const { keys } = this.#reader.context.channel;
+    this.#retryAfterFetch(() => {
+      const located = keys.startsAtNewest(this.#query) ? null : keys.locate(this.#query);
+      if (located?.needsQuorumCheck === false) this.#read(located);
+      else this.#checkQuorum(located?.places ?? []);
+    });
+  }
+
+  #checkQuorum(known: LocatedVersions['places']): void {
+    const { context, request, user } = this.#reader;
+    const { channel, queryLeader } = context;
     // Committed versions stay readable without a leader, as a truncated page.
-    const known = { places: located?.places ?? [], isTruncated: true, needsQuorumCheck: false };
     const giveUp = (code: 'NO_LEADER' | 'NO_ANSWER', message: string): void => {
-      if (known.places.length === 0) respondRejection(request, channel.identity, code, { message });
-      else respondPage(reader, query, known, null);
+      if (known.length === 0) respondRejection(request, channel.identity, code, { message });
+      else this.#read({ places: known, isTruncated: true, needsQuorumCheck: false });
     };
     queryLeader(request, user, (leaderState) => {
       if (leaderState === null) return giveUp('NO_LEADER', NO_LEADER);
-      const readConfirmed = (): void => {
-        const { height } = channel;
-        assert(height >= leaderState.height, 'a key must be searched with every committed block');
-        respondPage(reader, query, keys.locate(query), height);
-      };
-      whenCaughtUp(reader, leaderState.height, () => {
+      whenCaughtUp(this.#reader, leaderState.height, () => {
         if (channel.height < leaderState.height) giveUp('NO_ANSWER', LAGGING_MESSAGE);
-        else retryAfterFetch(readConfirmed);
+        else this.#retryAfterFetch(() => this.#readConfirmed(leaderState.height));
       });
     });
-  });
-}
+  }
 
-/** `height` is the channel's height if the versions were located after a quorum check. */
-function respondPage(
-  reader: PendingRead,
-  query: KeyQuery,
-  { places, isTruncated, needsQuorumCheck }: LocatedVersions,
-  height: number | null,
-): void {
-  const { context, request, user } = reader;
-  const { channel, clock, slices, keyPages } = context;
-  const { keys, identity } = channel;
-  const isConfirmed = !needsQuorumCheck || height !== null;
-  assert(isConfirmed, 'a version must not be reported as missing without a quorum check');
-  const deadlineMs = clock.monotonicMs() + PAGE_MS_MAX;
-  const entries: KeyReplyEntry[] = [];
-  let bytes = 0;
+  #readConfirmed(leaderHeight: number): void {
+    const { height, keys } = this.#reader.context.channel;
+    assert(height >= leaderHeight, 'a key must be searched with every committed block');
+    this.#confirmedHeight = height;
+    this.#read(keys.locate(this.#query));
+  }
+
+  #read(located: LocatedVersions): void {
+    const { context, user } = this.#reader;
+    const { clock, keyPages } = context;
+    const isConfirmed = !located.needsQuorumCheck || this.#confirmedHeight !== null;
+    assert(isConfirmed, 'a version must not be reported as missing without a quorum check');
+    const deadlineMs = clock.monotonicMs() + PAGE_MS_MAX;
+    const newestBlock = Math.max(0, ...located.places.map(({ block }) => block));
+    // A failure to read the first block fails the request. Later failures truncate the page.
+    respondWhenVisible(this.#reader, newestBlock, () => {
+      const isTruncated = this.#addBlock(located);
+      if (isTruncated !== null || !keyPages.take(user)) this.#respond(isTruncated ?? true);
+      else this.#continue(located, deadlineMs);
+    });
+  }
+
+  #continue(located: LocatedVersions, deadlineMs: number): void {
+    const { context, user } = this.#reader;
+    const { clock, slices, keyPages } = context;
+    const finish = (isTruncated: boolean): void => {
+      keyPages.giveBack(user);
+      this.#respond(isTruncated);
+    };
+    const next = (): void => this.#continue(located, deadlineMs);
+    slices.resume(user, () => {
+      const leftMs = deadlineMs - clock.monotonicMs();
+      let isTruncated: boolean | null;
+      try {
+        isTruncated = leftMs > 0 ? this.#addBlock(located) : true;
+      } catch (error) {
+        const fetched = (failure: unknown) => (failure === null ? next() : finish(true));
+        return fetchMissing(context, error, this.#reader, leftMs, fetched);
+      }
+      if (isTruncated === null) next();
+      else finish(isTruncated);
+    });
+  }
 
   /**
    * Adds the versions of the next block. Returns null if the page can continue, and otherwise
    * whether it is truncated. Adds nothing if it throws.
    */
-  const addBlock = (): boolean | null => {
-    const rest = places.slice(entries.length);
+  #addBlock({ places, isTruncated }: LocatedVersions): boolean | null {
+    const { keys } = this.#reader.context.channel;
+    const rest = places.slice(this.#entries.length);
     const number = rest[0]?.block;
-    if (number === undefined || keys.isPastEnd(query, number)) return false;
+    if (number === undefined || keys.isPastEnd(this.#query, number)) return false;
     const end = rest.findIndex(({ block }) => block !== number);
-    for (const entry of keys.prove(query.key, number, end < 0 ? rest : rest.slice(0, end))) {
-      bytes += entry.payload.length + ENTRY_OVERHEAD_BYTES;
-      if (bytes > PAGE_BYTES_MAX && entries.length > 0) return true;
-      entries.push(entry);
+    for (const entry of keys.prove(this.#query.key, number, end < 0 ? rest : rest.slice(0, end))) {
+      this.#bytes += entry.payload.length + ENTRY_OVERHEAD_BYTES;
+      if (this.#bytes > PAGE_BYTES_MAX && this.#entries.length > 0) return true;
+      this.#entries.push(entry);
     }
     return end < 0 ? isTruncated : null;
-  };
-  const respond = (truncated: boolean): void => {
-    const page = { key: query.key, entries, truncated, height };
-    respondJson(request, identity, { status: 200, ...identity, ...page } satisfies KeyReply);
-  };
-  const finish = (truncated: boolean): void => {
-    keyPages.giveBack(user);
-    respond(truncated);
-  };
-  const next = (): void =>
-    slices.resume(user, () => {
-      const leftMs = deadlineMs - clock.monotonicMs();
-      let truncated: boolean | null;
-      try {
-        truncated = leftMs > 0 ? addBlock() : true;
-      } catch (error) {
-        const fetched = (failure: unknown) => (failure === null ? next() : finish(true));
-        return fetchMissing(context, error, reader, leftMs, fetched);
-      }
-      if (truncated === null) next();
-      else finish(truncated);
-    });
+  }
 
-  // A failure to read the first block fails the request. Later failures truncate the page.
-  respondWhenVisible(reader, Math.max(0, ...places.map(({ block }) => block)), () => {
-    const truncated = addBlock();
-    if (truncated !== null || !keyPages.take(user)) respond(truncated ?? true);
-    else next();
-  });
+  #respond(truncated: boolean): void {
+    const { context, request } = this.#reader;
+    const { identity } = context.channel;
+    const page = { entries: this.#entries, truncated, height: this.#confirmedHeight };
+    const reply: KeyReply = { status: 200, ...identity, key: this.#query.key, ...page };
+    respondJson(request, identity, reply);
+  }
+
+  /** A search by time reads blocks, which may have to be fetched first. */
+  #retryAfterFetch(work: () => void): void {
+    const { context, request } = this.#reader;
+    respondOrFetch(context, request, this.#reader, work);
+  }
 }

@@ -13,7 +13,7 @@ import { channelToCreateOf } from '../joining/bootstrap.ts';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
 import type { Clock } from '../ports.ts';
 import { problemOf } from '../state/problem.ts';
-import { type HostedChannel, hostChannel, type SharedComponents } from './hosted-channel.ts';
+import { HostedChannel, type SharedComponents } from './hosted-channel.ts';
 import { applyDrainState } from './leader-transfers.ts';
 
 /** Grace period for pending work when the orderer stops and before a channel is deleted. */
@@ -81,7 +81,7 @@ export class ChannelRegistry {
   #start(store: ChannelStore): void {
     const { turns, spread } = this.#orderer;
     const { peers, ticker, pruner } = this.#shared;
-    const hosted = hostChannel(store, this.#orderer, this.#shared);
+    const hosted = new HostedChannel(store, this.#orderer, this.#shared);
     const { channel } = hosted;
     this.#open.set(channel.name, hosted);
     this.#channels = [...this.#channels, channel];

@@ -16,7 +16,7 @@ import type { Peers } from '../peers/peers.ts';
 import type { Signatures } from '../ports.ts';
 import type { Pruner } from '../pruning/pruner.ts';
 import type { Pacer } from '../resources/pacer.ts';
-import type { ChannelHost } from '../state/orderer-services.ts';
+import type { ChannelHost, OrdererServices } from '../state/orderer-services.ts';
 import { problemOf } from '../state/problem.ts';
 import { silentChannelObserver } from '../telemetry.ts';
 import type { Ticker } from './ticker.ts';
@@ -32,65 +32,89 @@ export interface SharedComponents {
   readonly endpointServices: EndpointServices;
 }
 
-export type HostedChannel = ReturnType<typeof hostChannel>;
+export class HostedChannel {
+  readonly channel: Channel;
+  readonly endpoints: ChannelEndpoints;
+  #hasEnded = false;
 
-export function hostChannel(store: ChannelStore, orderer: OrdererRecord, shared: SharedComponents) {
-  const { name } = store;
-  const { turns, telemetry, ports, subjects } = orderer;
-  const { clock, random } = ports;
-  // Once the channel has ended, a late event must not reopen its endpoints.
-  let hasEnded = false;
-  const openEndpoints = () => (hasEnded ? null : endpoints);
-  const guard = (work: () => void): boolean => turns.guard(channel, work);
-  const host: ChannelHost = {
-    ...orderer,
-    logger: orderer.logOf(name),
-    observer: telemetry.channelObserver?.(name) ?? silentChannelObserver,
-    guard,
-    markDirty: () => turns.markDirty(channel),
-    write: (seq, write, canWait) => turns.issue(channel, seq, write, canWait),
-    ticksChanged: (tickMs) => shared.ticker.retime(channel, tickMs),
-    runInBackground: (task, ended) =>
-      shared.pacer.run(task, (work) => !hasEnded && guard(work), ended),
-    verifySignatures: (signed, done) =>
-      shared.signatures.verify(signed, (isValid) => {
-        guard(() => done(isValid));
-        turns.markDirty(channel);
-      }),
-    knownCommit: () => orderer.catchUp.knownCommit(channel),
-    publishEvent: (payload) => ports.bus.publish(subjects.events(name), payload),
-    noticed: (event) => {
-      if (event.type === 'leader') shared.peers.probes.leaderChanged();
-      shared.liveStates.noticed(channel, event);
-    },
-    leadershipChanged: (leads) => {
-      if (hasEnded) return;
-      orderer.spread.setLeading(name, leads);
-      endpoints.setLeading(leads);
-    },
-    leaveSharedEndpoints: () => openEndpoints()?.leave(),
-    standingChanged: () => openEndpoints()?.standingChanged(),
-    keepEvidence: (reason, block) => telemetry.keepEvidence?.(name, reason, block),
-    keepContradiction: (evidence) => telemetry.keepContradiction?.(name, evidence),
-  };
-  const link = createLink(orderer, shared.peers, () => channel);
-  const identity = { ...orderer.identity, directory: store.directory };
-  const channel: Channel = openChannel({ store, orderer: identity, host, link, clock, random });
-  const endpoints = new ChannelEndpoints({
-    ...shared.endpointServices,
-    channel,
-    guard,
-    readFailed: (error) => {
-      const { code, message } = problemOf(error);
-      host.logger.error({ code }, message);
-    },
-    pruningInfo: () => shared.pruner.infoOf(channel, store),
-  });
+  constructor(store: ChannelStore, orderer: OrdererRecord, shared: SharedComponents) {
+    const { clock, random } = orderer.ports;
+    const host = this.#createHost(store.name, orderer, shared);
+    const link = createLink(orderer, shared.peers, () => this.channel);
+    const identity = { ...orderer.identity, directory: store.directory };
+    this.channel = openChannel({ store, orderer: identity, host, link, clock, random });
+    this.endpoints = new ChannelEndpoints({
+      ...shared.endpointServices,
+      channel: this.channel,
+      guard: host.guard,
+      readFailed: (error) => {
+        const { code, message } = problemOf(error);
+        host.logger.error({ code }, message);
+      },
+      pruningInfo: () => shared.pruner.infoOf(this.channel, store),
+    });
+  }
+
   /** Stops the channel before it is deleted from this disk. */
-  const end = (): void => {
-    channel.leave();
-    endpoints.delete();
-    hasEnded = true;
-  };
-  return { channel, endpoints, end };
+  end(): void {
+    this.channel.leave();
+    this.endpoints.delete();
+    this.#hasEnded = true;
+  }
+
+  /** Null once the channel has ended, so that a late event cannot reopen its endpoints. */
+  get #openEndpoints(): ChannelEndpoints | null {
+    return this.#hasEnded ? null : this.endpoints;
+  }
+
+  #createHost(name: string, orderer: OrdererRecord, shared: SharedComponents): ChannelHost {
+    const { turns, telemetry, ports, subjects } = orderer;
+    const guard = (work: () => void): boolean => turns.guard(this.channel, work);
+    return {
+      ...servicesOf(orderer),
+      logger: orderer.logOf(name),
+      observer: telemetry.channelObserver?.(name) ?? silentChannelObserver,
+      guard,
+      markDirty: () => turns.markDirty(this.channel),
+      write: (seq, write, canWait) => turns.issue(this.channel, seq, write, canWait),
+      ticksChanged: (tickMs) => shared.ticker.retime(this.channel, tickMs),
+      runInBackground: (task, ended) =>
+        shared.pacer.run(task, (work) => !this.#hasEnded && guard(work), ended),
+      verifySignatures: (signed, done) =>
+        shared.signatures.verify(signed, (isValid) => {
+          guard(() => done(isValid));
+          turns.markDirty(this.channel);
+        }),
+      knownCommit: () => orderer.catchUp.knownCommit(this.channel),
+      publishEvent: (payload) => ports.bus.publish(subjects.events(name), payload),
+      noticed: (event) => {
+        if (event.type === 'leader') shared.peers.probes.leaderChanged();
+        shared.liveStates.noticed(this.channel, event);
+      },
+      leadershipChanged: (leads) => {
+        if (this.#hasEnded) return;
+        orderer.spread.setLeading(name, leads);
+        this.endpoints.setLeading(leads);
+      },
+      leaveSharedEndpoints: () => this.#openEndpoints?.leave(),
+      standingChanged: () => this.#openEndpoints?.standingChanged(),
+      keepEvidence: (reason, block) => telemetry.keepEvidence?.(name, reason, block),
+      keepContradiction: (evidence) => telemetry.keepContradiction?.(name, evidence),
+    };
+  }
 }
+
+/** Copies the fields by name, so that a channel cannot reach the rest of the orderer's record. */
+const servicesOf = (orderer: OrdererServices): OrdererServices => ({
+  limits: orderer.limits,
+  crypto: orderer.crypto,
+  signer: orderer.signer,
+  paces: orderer.paces,
+  batchPause: orderer.batchPause,
+  diskReserve: orderer.diskReserve,
+  spread: orderer.spread,
+  diskGrowth: orderer.diskGrowth,
+  cache: orderer.cache,
+  archives: orderer.archives,
+  keepAbandoned: orderer.keepAbandoned,
+});

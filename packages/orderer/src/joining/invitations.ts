@@ -30,6 +30,12 @@ const INVITATION_INTERVAL_TICKS = 10;
 const INVITATIONS_TO_REJOIN = 5;
 const PAUSE_MS_MAX = 3_000;
 
+interface InvitationSeries {
+  readonly from: string;
+  readonly atMs: number;
+  readonly count: number;
+}
+
 export class Invitations {
   readonly #orderer: JoiningOrderer;
   readonly #outbound: NoticeSender;
@@ -40,7 +46,7 @@ export class Invitations {
    */
   readonly #replied = new Set<Channel>();
   /** The current series of consecutive invitations, by channel name. */
-  readonly #invited = new Map<string, { from: string; atMs: number; count: number }>();
+  readonly #invited = new Map<string, InvitationSeries>();
 
   constructor(orderer: JoiningOrderer, outbound: NoticeSender) {
     this.#orderer = orderer;

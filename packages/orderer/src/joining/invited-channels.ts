@@ -61,15 +61,23 @@ export class InvitedChannels {
     this.#needs = needs;
   }
 
-  /** Returns whether `orderer` has fewer than `INVITED_MAX` pending invitations. */
   hasRoomFor(orderer: string): boolean {
+    return this.#countPending(orderer) < INVITED_MAX;
+  }
+
+  /**
+   * Counts the pending invitations from `orderer`: those to channels whose configuration does not
+   * list this data directory yet.
+   */
+  #countPending(orderer: string): number {
     let count = 0;
     for (const [channel, by] of this.#invitedBy) {
       if (by !== orderer) continue;
-      if (this.#needs.channel(channel)?.membership.isNamed) this.#invitedBy.delete(channel);
+      const isNamed = this.#needs.channel(channel)?.membership.isNamed === true;
+      if (isNamed) this.#invitedBy.delete(channel);
       else count += 1;
     }
-    return count < INVITED_MAX;
+    return count;
   }
 
   /** Calls `done` with the channel's genesis block, or with null if the invitation is rejected. */

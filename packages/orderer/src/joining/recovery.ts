@@ -77,40 +77,60 @@ const TERM_GAP = 1_000_000;
 
 type Done = (outcome: RecoverReply | StepRejection) => void;
 
+/** The orderer that continues alone. */
+type Survivor = Pick<
+  JoiningOrderer,
+  'ordererName' | 'crypto' | 'signer' | 'ports' | 'bootstrap' | 'channel'
+>;
+
 /**
  * Recovers a channel on this orderer alone, or only describes its log if the request has no hash.
  */
-export function recover(survivor: JoiningOrderer, request: RecoveryRequest, done: Done): void {
-  const { bootstrap, ordererName: orderer } = survivor;
-  bootstrap.step(request.channel, done, (end) => {
+export function recover(survivor: Survivor, request: RecoveryRequest, done: Done): void {
+  survivor.bootstrap.step(request.channel, done, (end) => {
     const channel = survivor.channel(request.channel);
-    if (channel === undefined) {
-      return end({ code: 'NOT_FOUNDED', message: noDataMessage(orderer, request.channel) });
-    }
-    const continuation = continuationOf(survivor, channel);
-    const { newest, state } = continuation;
-    // Administrators compare these descriptions of the log to choose an orderer.
-    const standing: RecoverReply = {
-      status: 200,
-      orderer,
-      ...channel.identity,
-      lastTerm: newest.term,
-      lastIndex: newest.index,
-      blocks: newest.state.number + 1,
-      hash: toHex(state.hash),
-      administrators: newest.state.config.config.policies.admins?.keys ?? [],
-      recovered: false,
-    };
-    if (request.hash === null) return end(standing);
-    const rejection = checkRecovery(survivor, channel, state, request);
-    if (rejection !== null) return end(rejection);
-    bootstrap.renumber(
-      channel.name,
-      channel.channelId,
-      ({ directory }) => recoveryUpdate(survivor, continuation, directory, request.approvals),
-      (damage) => end(damage ?? { ...standing, recovered: true }),
-    );
+    if (channel !== undefined) return recoverOpen(survivor, channel, request, end);
+    end({ code: 'NOT_FOUNDED', message: noDataMessage(survivor.ordererName, request.channel) });
   });
+}
+
+function recoverOpen(
+  survivor: Survivor,
+  channel: Channel,
+  request: RecoveryRequest,
+  done: Done,
+): void {
+  const continuation = continuationOf(survivor, channel);
+  const standing = describeLog(survivor, channel, continuation);
+  if (request.hash === null) return done(standing);
+  const rejection = checkRecovery(survivor, channel, continuation.state, request);
+  if (rejection !== null) return done(rejection);
+  survivor.bootstrap.renumber(
+    channel.name,
+    channel.channelId,
+    ({ directory }) => recoveryUpdate(survivor, continuation, directory, request.approvals),
+    (damage) => done(damage ?? { ...standing, recovered: true }),
+  );
+}
+
+/** Describes this orderer's log. Administrators compare these descriptions to choose an orderer. */
+function describeLog(
+  { ordererName: orderer }: Survivor,
+  { identity }: Channel,
+  { newest, state }: Continuation,
+): RecoverReply {
+  const { policies } = newest.state.config.config;
+  return {
+    status: 200,
+    orderer,
+    ...identity,
+    lastTerm: newest.term,
+    lastIndex: newest.index,
+    blocks: newest.state.number + 1,
+    hash: toHex(state.hash),
+    administrators: policies.admins?.keys ?? [],
+    recovered: false,
+  };
 }
 
 /**
@@ -119,7 +139,7 @@ export function recover(survivor: JoiningOrderer, request: RecoveryRequest, done
  * continue alone.
  */
 function recoveryUpdate(
-  { crypto, signer, ordererName: name, ports }: JoiningOrderer,
+  { crypto, signer, ordererName: name, ports }: Survivor,
   { newest, term, blocks: ended, state }: Continuation,
   directory: number,
   approvals: readonly Approval[],
@@ -147,7 +167,7 @@ function recoveryUpdate(
  * a new block that completes the change. That block's timestamp and term must be known before it is
  * written, because administrators sign its hash.
  */
-function continuationOf(survivor: JoiningOrderer, channel: Channel): Continuation {
+function continuationOf(survivor: Survivor, channel: Channel): Continuation {
   const { crypto, signer, ordererName } = survivor;
   const { newest } = channel.log;
   const { state } = newest;
@@ -169,7 +189,7 @@ function formerNodeOf(config: ChannelConfig, name: string): number {
 }
 
 function checkRecovery(
-  { crypto, ordererName: orderer }: JoiningOrderer,
+  { crypto, ordererName: orderer }: Survivor,
   { name, channelId, quorum }: Channel,
   state: ChainState,
   { hash, approvals }: RecoveryRequest,

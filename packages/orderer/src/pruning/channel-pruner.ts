@@ -221,7 +221,11 @@ export class ChannelPruner {
     }
     if (!this.#isNextBatchPrunable()) return null;
     const unproved = this.#copies.find(({ missing }) => missing !== null);
-    if (unproved !== undefined) return this.#blockerOf(unproved);
+    return unproved === undefined ? this.#findLaggingArchive() : this.#blockerOf(unproved);
+  }
+
+  #findLaggingArchive(): PruneBlocker | null {
+    const { name } = this.#channel;
     const lagging = this.#copies.find(({ height }) => height < this.#store.kept + TILE_WIDTH);
     if (lagging === undefined) return null;
     const { address, height } = lagging;
