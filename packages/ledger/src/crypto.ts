@@ -61,12 +61,18 @@ export function checkPublicKey(publicKey: Uint8Array): LedgerError | null {
   if (publicKey.length !== PUBLIC_KEY_BYTES) return badKey(`has ${publicKey.length} bytes, not 32`);
   const text = toHex(publicKey);
   if (validKeys.has(text)) return null;
+  const problem = checkPoint(publicKey);
+  if (problem !== null) return problem;
+  if (validKeys.size >= VALID_KEYS_MAX) validKeys.clear();
+  validKeys.add(text);
+  return null;
+}
+
+function checkPoint(publicKey: Uint8Array): LedgerError | null {
   const point = decodePoint(publicKey);
   if (point === null) return badKey('is not the canonical encoding of a point');
   if (point.isSmallOrder()) return badKey('is of small order');
   if (!point.isTorsionFree()) return badKey('has a torsion component');
-  if (validKeys.size >= VALID_KEYS_MAX) validKeys.clear();
-  validKeys.add(text);
   return null;
 }
 
@@ -105,9 +111,14 @@ const ORDER_LITTLE_ENDIAN = Uint8Array.from([
 ]);
 const PRIME_LITTLE_ENDIAN = Uint8Array.from([0xed, ...new Array<number>(30).fill(0xff), 0x7f]);
 
-function isBelow(bytes: Uint8Array, offset: number, bound: Uint8Array, topMask: number): boolean {
+function isBelow(
+  bytes: Uint8Array,
+  offset: number,
+  bound: Uint8Array,
+  topByteMask: number,
+): boolean {
   for (let i = 31; i >= 0; i--) {
-    const byte = bytes[offset + i]! & (i === 31 ? topMask : 0xff);
+    const byte = bytes[offset + i]! & (i === 31 ? topByteMask : 0xff);
     if (byte !== bound[i]) return byte < bound[i]!;
   }
   return false;

@@ -237,19 +237,29 @@ export function decodeHeader(bytes: Uint8Array): BlockHeader | LedgerError {
     proposer: readU32(bytes, OFFSET.proposer),
     configNumber: readU64(bytes, OFFSET.configNumber) as BlockNumber,
   };
-  const { kind, number, term, configNumber, timestampMs, transactionCount } = header;
-  const { isSafeInteger } = Number;
-  const isSafe = isSafeInteger(number) && isSafeInteger(term) && isSafeInteger(configNumber);
-  if (!(isSafe && timestampMs <= TIMESTAMP_MS_MAX)) {
-    return new LedgerError(
-      'HEADER_NUMBER_RANGE',
-      'number, term and configNumber must be below 2^53, and timestampMs must be before the year 10000',
-    );
-  }
+  return checkNumbers(header) ?? checkCount(header) ?? header;
+}
+
+function checkNumbers(header: BlockHeader): LedgerError | null {
+  const { number, term, configNumber, timestampMs } = header;
+  const isSafe =
+    Number.isSafeInteger(number) &&
+    Number.isSafeInteger(term) &&
+    Number.isSafeInteger(configNumber);
+  if (isSafe && timestampMs <= TIMESTAMP_MS_MAX) return null;
+  return new LedgerError(
+    'HEADER_NUMBER_RANGE',
+    'number, term and configNumber must be below 2^53, and timestampMs must be before the year 10000',
+  );
+}
+
+function checkCount({ kind, transactionCount }: BlockHeader): LedgerError | null {
   if (transactionCount < 1) return new LedgerError('HEADER_COUNT', 'a block must not be empty');
-  if (kind === 'data' || transactionCount === 1) return header;
-  const message = 'a config block must contain exactly one transaction';
-  return new LedgerError('HEADER_CONFIG_COUNT', message);
+  if (kind === 'data' || transactionCount === 1) return null;
+  return new LedgerError(
+    'HEADER_CONFIG_COUNT',
+    'a config block must contain exactly one transaction',
+  );
 }
 
 function readHash(bytes: Uint8Array, offset: number): Hash {

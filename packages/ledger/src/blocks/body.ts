@@ -39,12 +39,8 @@ export function scanBody(
   count: number,
 ): BodyIndex | LedgerError {
   assert(offset >= 0 && offset <= end && end <= bytes.length, 'a body must be within its buffer');
-  // The count is untrusted input, so it is checked before any allocation.
-  if (!Number.isInteger(count) || count < 1 || count > TRANSACTIONS_MAX) {
-    const allowed = `1 to ${TRANSACTIONS_MAX}`;
-    return new LedgerError('BODY_COUNT', `a body must have ${allowed} transactions, not ${count}`);
-  }
-  if (end - offset < count * (TRANSACTION_PREFIX_BYTES + TRANSACTION_BYTES_MIN)) return truncated();
+  const error = checkCount(count, end - offset);
+  if (error !== null) return error;
   const body: BodyIndex = {
     bytes,
     count,
@@ -73,6 +69,16 @@ export function scanBody(
   }
   if (position === end) return body;
   return new LedgerError('BODY_TRAILING_BYTES', 'unexpected bytes follow the last transaction');
+}
+
+/** Checked before any allocation, because the count is untrusted input. */
+function checkCount(count: number, bodyBytes: number): LedgerError | null {
+  if (!Number.isInteger(count) || count < 1 || count > TRANSACTIONS_MAX) {
+    const allowed = `1 to ${TRANSACTIONS_MAX}`;
+    return new LedgerError('BODY_COUNT', `a body must have ${allowed} transactions, not ${count}`);
+  }
+  const bytesMin = count * (TRANSACTION_PREFIX_BYTES + TRANSACTION_BYTES_MIN);
+  return bodyBytes < bytesMin ? truncated() : null;
 }
 
 /**

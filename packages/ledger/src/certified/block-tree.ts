@@ -90,17 +90,26 @@ function rootsOfComplete(crypto: Crypto, read: ReadHashes, range: LeafRange): Ha
   const roots: Hash[] = [];
   let { start } = range;
   while (start < range.end) {
-    // The largest complete subtree that fits into the rest of the range.
-    let height = 0;
-    while (2 ** (height + 1) <= range.end - start) height++;
-    const level = Math.floor(height / TILE_HEIGHT);
-    const count = 2 ** (height % TILE_HEIGHT);
-    const first = start / 2 ** (level * TILE_HEIGHT);
-    assert(Number.isInteger(first), 'a complete subtree must start at a multiple of its size');
-    roots.push(merkleRoot(crypto, read(level, first, count), count));
+    const height = heightWithin(range.end - start);
+    roots.push(rootOfSubtree(crypto, read, start, height));
     start += 2 ** height;
   }
   return roots;
+}
+
+/** Height of the largest complete subtree of at most `count` >= 1 leaves. */
+function heightWithin(count: number): number {
+  let height = 0;
+  while (2 ** (height + 1) <= count) height++;
+  return height;
+}
+
+function rootOfSubtree(crypto: Crypto, read: ReadHashes, start: number, height: number): Hash {
+  const level = Math.floor(height / TILE_HEIGHT);
+  const count = 2 ** (height % TILE_HEIGHT);
+  const first = start / 2 ** (level * TILE_HEIGHT);
+  assert(Number.isInteger(first), 'a complete subtree must start at a multiple of its size');
+  return merkleRoot(crypto, read(level, first, count), count);
 }
 
 function combineRoots(crypto: Crypto, roots: readonly Hash[]): Hash {

@@ -163,15 +163,23 @@ export function cosignaturesOf(
       (each) => each.name === name && equalBytes(each.keyId, keyId),
     );
     if (line === undefined) continue;
-    const isComplete = line.signature.length === TIME_BYTES + SIGNATURE_BYTES;
-    const timeS = isComplete ? readU64(line.signature, 0) : Number.NaN;
-    const cosignature = { name, publicKey, timeS, signature: line.signature.subarray(TIME_BYTES) };
-    if (Number.isNaN(timeS) || !verifyCosignature(verifier, checkpoint, cosignature)) {
+    const cosignature = readCosignature(line, publicKey);
+    if (cosignature === null || !verifyCosignature(verifier, checkpoint, cosignature)) {
       return new LedgerError('BAD_COSIGNATURE', `the signature of ${name} does not verify`);
     }
     found.push(cosignature);
   }
   return found;
+}
+
+function readCosignature(
+  { name, signature }: NoteSignature,
+  publicKey: Uint8Array,
+): Cosignature | null {
+  if (signature.length !== TIME_BYTES + SIGNATURE_BYTES) return null;
+  const timeS = readU64(signature, 0);
+  if (Number.isNaN(timeS)) return null;
+  return { name, publicKey, timeS, signature: signature.subarray(TIME_BYTES) };
 }
 
 export interface Update {

@@ -70,13 +70,31 @@ const quoted = (word: string): string =>
 
 /** Parses a policy. Returns `BAD_POLICY` with the number of the first invalid line. */
 export function parsePolicy(crypto: Crypto, text: string): Policy | LedgerError {
-  const logs: PolicyKey[] = [];
-  const witnesses: PolicyWitness[] = [];
-  const defined = new Map<string, Policy['quorum']>([[NONE.label, NONE]]);
-  const grouped = new Set<string>();
-  let quorum = null as Policy['quorum'] | null;
+  const parser = new PolicyParser(crypto);
+  const lines = text.replace(/^\ufeff/, '').split(/\r\n?|\n/);
+  for (const [at, content] of lines.entries()) {
+    const error = attempt(() => parser.parseLine(content, at + 1));
+    if (error instanceof LedgerError) return badPolicy(`line ${at + 1}: ${error.message}`);
+  }
+  const { logs, witnesses, quorum } = parser;
+  if (quorum !== null) return { logs, witnesses, quorum };
+  const last = Math.max(1, lines.length - (lines.at(-1) === '' ? 1 : 0));
+  return badPolicy(`line ${last}: the file ends without a quorum. Add a line "quorum NAME"`);
+}
 
-  function parseLine(content: string, line: number): void {
+class PolicyParser {
+  readonly logs: PolicyKey[] = [];
+  readonly witnesses: PolicyWitness[] = [];
+  quorum: Policy['quorum'] | null = null;
+  readonly #crypto: Crypto;
+  readonly #defined = new Map<string, Policy['quorum']>([[NONE.label, NONE]]);
+  readonly #grouped = new Set<string>();
+
+  constructor(crypto: Crypto) {
+    this.#crypto = crypto;
+  }
+
+  parseLine(content: string, line: number): void {
     const [control] = /[^\t -~\u0080-\uffff]/.exec(content) ?? [];
     if (control !== undefined) {
       throw badLine(`it has the control character ${quoted(control)}. Save it as plain UTF-8 text`);
@@ -89,31 +107,34 @@ export function parsePolicy(crypto: Crypto, text: string): Policy | LedgerError 
       throw badLine(`expected "${form}" on one line, with nothing after it`);
     }
     const [label = '', ...rest] = fields;
-    if (keyword === 'log') logs.push(parseKey(fields, line, keyword));
-    if (keyword === 'witness') witnesses.push(define({ label, ...parseKey(rest, line, keyword) }));
-    if (keyword === 'group') define(parseGroup(label, rest));
-    if (keyword === 'quorum') {
-      if (quorum !== null) throw badLine('this is a second quorum line. Keep only one');
-      quorum = lookUp(label);
+    if (keyword === 'log') {
+      this.logs.push(this.#parseKey(fields, line, 'log'));
+    } else if (keyword === 'witness') {
+      this.witnesses.push(this.#define({ label, ...this.#parseKey(rest, line, 'witness') }));
+    } else if (keyword === 'group') {
+      this.#define(this.#parseGroup(label, rest));
+    } else {
+      if (this.quorum !== null) throw badLine('this is a second quorum line. Keep only one');
+      this.quorum = this.#lookUp(label);
     }
-    if (logs.length + defined.size - 1 > DEFINITIONS_MAX) {
+    if (this.logs.length + this.#defined.size - 1 > DEFINITIONS_MAX) {
       throw badLine(`a policy can define at most ${DEFINITIONS_MAX} logs, witnesses and groups`);
     }
   }
 
-  function parseKey([vkey = '', url]: string[], line: number, role: 'log' | 'witness'): PolicyKey {
-    const { name, type, publicKey } = orThrow(parseNoteKey(crypto, vkey));
+  #parseKey([vkey = '', url]: readonly string[], line: number, role: 'log' | 'witness'): PolicyKey {
+    const { name, type, publicKey } = orThrow(parseNoteKey(this.#crypto, vkey));
     const expected = role === 'log' ? signatureTypes.log : signatureTypes.cosignature;
     if (type !== expected) {
       throw badLine(`the key has type ${type}, but a ${role} key must have type ${expected}`);
     }
-    const others = role === 'log' ? logs : witnesses;
+    const others = role === 'log' ? this.logs : this.witnesses;
     const same = others.find(({ verifier }) => equalBytes(verifier.publicKey, publicKey));
     if (same) throw badLine(`line ${same.line} has the same public key. Keep only one of them`);
-    return { name, verifier: crypto.createVerifier(publicKey), vkey, url: url ?? null, line };
+    return { name, verifier: this.#crypto.createVerifier(publicKey), vkey, url: url ?? null, line };
   }
 
-  function parseGroup(label: string, [word = '', ...names]: readonly string[]): PolicyGroup {
+  #parseGroup(label: string, [word = '', ...names]: readonly string[]): PolicyGroup {
     const number = /^\d+$/.test(word) ? Number(word) : 0;
     const threshold = word === 'all' ? names.length : word === 'any' ? 1 : number;
     if (threshold < 1 || threshold > names.length) {
@@ -121,34 +142,25 @@ export function parsePolicy(crypto: Crypto, text: string): Policy | LedgerError 
     }
     const members = names.map((name) => {
       if (name === NONE.label) throw badLine('"none" cannot be a member of a group');
-      if (grouped.has(name)) throw badLine(`${quoted(name)} is already a member of a group`);
-      grouped.add(name);
-      return lookUp(name);
+      if (this.#grouped.has(name)) throw badLine(`${quoted(name)} is already a member of a group`);
+      this.#grouped.add(name);
+      return this.#lookUp(name);
     });
     return { label, threshold, members };
   }
 
-  function define<Member extends Policy['quorum']>(member: Member): Member {
+  #define<Member extends Policy['quorum']>(member: Member): Member {
     const { label } = member;
-    if (defined.has(label)) throw badLine(`the name ${quoted(label)} is already defined`);
-    defined.set(label, member);
+    if (this.#defined.has(label)) throw badLine(`the name ${quoted(label)} is already defined`);
+    this.#defined.set(label, member);
     return member;
   }
 
-  function lookUp(label: string): Policy['quorum'] {
-    const member = defined.get(label);
+  #lookUp(label: string): Policy['quorum'] {
+    const member = this.#defined.get(label);
     if (member !== undefined) return member;
     throw badLine(`${quoted(label)} is not defined on an earlier line`);
   }
-
-  const lines = text.replace(/^\ufeff/, '').split(/\r\n?|\n/);
-  for (const [at, content] of lines.entries()) {
-    const error = attempt(() => parseLine(content, at + 1));
-    if (error instanceof LedgerError) return badPolicy(`line ${at + 1}: ${error.message}`);
-  }
-  if (quorum !== null) return { logs, witnesses, quorum };
-  const last = Math.max(1, lines.length - (lines.at(-1) === '' ? 1 : 0));
-  return badPolicy(`line ${last}: the file ends without a quorum. Add a line "quorum NAME"`);
 }
 
 /** The start of the year 10000. Later times cannot be formatted as ordinary dates. */

@@ -191,13 +191,7 @@ function placeOf(
   }
   const hash = blockHash(crypto, bytes);
   const belongs = isZero(header.channelId) ? hash : header.channelId;
-  if (!equalBytes(belongs, trust.channelId)) {
-    const origin = parseOrigin(proof.checkpoint.origin);
-    const channel = origin instanceof LedgerError ? 'another channel' : origin.channel;
-    throw invalidProof(
-      `it is for ${channel} with channel id ${toHex(belongs)}, but the genesis block provided is for ${trust.config.channel} with id ${toHex(trust.channelId)}. Use the genesis block of the proof's channel`,
-    );
-  }
+  if (!equalBytes(belongs, trust.channelId)) throw wrongChannel(proof, belongs, trust);
   if (!isInTree(crypto, proof, hash)) {
     throw alteredError(`the checkpoint covers a different block ${header.number}`);
   }
@@ -301,3 +295,15 @@ const signatureOf = ({ name, timeS }: Cosignature): ProofSignature => ({
   name,
   timestampMs: timeS * 1000,
 });
+
+function wrongChannel(
+  proof: ParsedProof,
+  id: Uint8Array,
+  { channelId, config }: Trust,
+): LedgerError {
+  const origin = parseOrigin(proof.checkpoint.origin);
+  const channel = origin instanceof LedgerError ? 'another channel' : origin.channel;
+  return invalidProof(
+    `it is for ${channel} with channel id ${toHex(id)}, but the genesis block provided is for ${config.channel} with id ${toHex(channelId)}. Use the genesis block of the proof's channel`,
+  );
+}

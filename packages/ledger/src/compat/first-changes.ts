@@ -18,13 +18,17 @@ export function withOutgoingNodes(before: ChannelConfig, config: ChannelConfig):
   const missing = config.outgoing.filter((id) => !config.nodes.some((node) => node.id === id));
   const leaving = before.nodes.filter(({ id }) => missing.includes(id));
   if (leaving.length === 0) return config;
-  const added = leaving.map((node): Node => {
-    // If the orderer has already rejoined, its new node has the same data directory number, so the
-    // outgoing node is given a different one.
-    const isTaken = config.nodes.some(({ directory }) => directory === node.directory);
-    return { ...node, votes: false, directory: node.directory + (isTaken ? node.id : 0) };
-  });
+  const added = leaving.map((node) => leavingNode(config, node));
   return { ...config, nodes: [...config.nodes, ...added].sort((one, other) => one.id - other.id) };
+}
+
+/**
+ * Converts an outgoing voter to a non-voting node. If its orderer has already rejoined, the new
+ * node has the same data directory number, so the outgoing node is given a different one.
+ */
+function leavingNode({ nodes }: ChannelConfig, node: Node): Node {
+  const isTaken = nodes.some(({ directory }) => directory === node.directory);
+  return { ...node, votes: false, directory: isTaken ? node.directory + node.id : node.directory };
 }
 
 export function checkFirstSuccession(

@@ -124,8 +124,6 @@ export function checkSettingsApprovals(
   return checkSigned(crypto, policiesFor(config, settings), approvals, message);
 }
 
-const KEYS_NAMED_MAX = 5;
-
 function checkSigned(
   crypto: Crypto,
   policies: readonly RequiredPolicy[],
@@ -137,20 +135,29 @@ function checkSigned(
   if (unlisted !== undefined) {
     return invalidApproval(`${unlisted.key} signed the change but is not an administrator's key`);
   }
-  for (const { keys, required, isNew } of policies) {
-    const unsigned = keys.filter((key) => !approvals.some((approval) => approval.key === key));
-    const signed = keys.length - unsigned.length;
-    if (signed >= required) continue;
-    const others = unsigned.length - KEYS_NAMED_MAX;
-    const named = unsigned.slice(0, KEYS_NAMED_MAX).join(', ');
-    const missing = others > 0 ? `${named} and ${others} others` : named;
-    const whose = isNew
-      ? 'the new policy takes effect only if its own administrators sign the change'
-      : 'administrators must sign the change';
-    const count = `${signed} of ${required} required signatures are present`;
-    return invalidApproval(`${whose}: ${count}; not yet signed by ${missing}`);
+  for (const policy of policies) {
+    const problem = describeMissingApprovals(policy, approvals);
+    if (problem !== null) return invalidApproval(problem);
   }
   return verifyApprovals(crypto, approvals, () => message);
+}
+
+const KEYS_NAMED_MAX = 5;
+
+function describeMissingApprovals(
+  { keys, required, isNew }: RequiredPolicy,
+  approvals: readonly Approval[],
+): string | null {
+  const unsigned = keys.filter((key) => !approvals.some((approval) => approval.key === key));
+  const signed = keys.length - unsigned.length;
+  if (signed >= required) return null;
+  const others = unsigned.length - KEYS_NAMED_MAX;
+  const named = unsigned.slice(0, KEYS_NAMED_MAX).join(', ');
+  const missing = others > 0 ? `${named} and ${others} others` : named;
+  const whose = isNew
+    ? 'the new policy takes effect only if its own administrators sign the change'
+    : 'administrators must sign the change';
+  return `${whose}: ${signed} of ${required} required signatures are present; not yet signed by ${missing}`;
 }
 
 export function checkApprovals(

@@ -504,12 +504,8 @@ export class StoredChannel implements ChannelPlace {
 
   #issuedNumberAt(index: Index): number {
     for (let at = this.#pending.length - 1; at >= 0; at -= 1) {
-      const { update, readableNumber } = this.#pending[at]!;
-      let newest = readableNumber;
-      for (const entry of update.entries) {
-        newest = entry.block?.number ?? newest;
-        if (entry.index === index) return newest;
-      }
+      const number = numberIn(this.#pending[at]!, index);
+      if (number !== null) return number;
     }
     return this.#entryAt(index).newestNumber;
   }
@@ -538,4 +534,17 @@ function stepOf(position: ScrubPosition, read: () => number): ScrubStep {
     if (error instanceof StoreError) return { position, bytes: 0, damage: error };
     throw error;
   }
+}
+
+/**
+ * Returns the latest block number at a log index, or null if the update does not contain that
+ * entry.
+ */
+function numberIn({ update, readableNumber }: Prepared, wanted: Index): number | null {
+  let newest = readableNumber;
+  for (const { index, block } of update.entries) {
+    newest = block?.number ?? newest;
+    if (index === wanted) return newest;
+  }
+  return null;
 }

@@ -10,7 +10,7 @@ import type { Index } from '@cairn/raft';
 import { type DiskOperation, remove } from '../disk.ts';
 import { numberedKey, singletonKey, TABLES } from '../format/keys.ts';
 import { blockChecksum, CODECS, put } from '../format/records.ts';
-import type { ChannelState, ChannelUpdate, StoredBlock } from '../types.ts';
+import type { ChannelState, ChannelUpdate, EntryToWrite, StoredBlock } from '../types.ts';
 
 /**
  * `stayingNumber` is the number of the last block that survives the update's truncation, before new
@@ -25,13 +25,9 @@ export function operationsFor(
 ): DiskOperation[] {
   const operations = before === null ? [] : removalsFor(slot, before, after, update, stayingNumber);
   let newestNumber = stayingNumber;
-  for (const { index, term, kind, block } of update.entries) {
-    newestNumber = block?.number ?? newestNumber;
-    const key = numberedKey(slot, TABLES.log, index);
-    operations.push(put(key, CODECS.log, { term, kind, newestNumber }));
-    if (block === null) continue;
-    operations.push(...putsForBlock(slot, block, index));
-    if (kind === 'config') operations.push(putConfigBlock(slot, block.number, index));
+  for (const entry of update.entries) {
+    newestNumber = entry.block?.number ?? newestNumber;
+    putEntry(operations, slot, entry, newestNumber);
   }
   if (after.terms !== before?.terms) {
     operations.push(put(singletonKey(slot, TABLES.terms), CODECS.terms, after.terms));
@@ -74,6 +70,20 @@ function removalsFor(
     if (!kept.has(number)) operations.push(remove(numberedKey(slot, TABLES.configBlock, number)));
   }
   return operations;
+}
+
+function putEntry(
+  operations: DiskOperation[],
+  slot: number,
+  { index, term, kind, block }: EntryToWrite,
+  newestNumber: number,
+): void {
+  operations.push(
+    put(numberedKey(slot, TABLES.log, index), CODECS.log, { term, kind, newestNumber }),
+  );
+  if (block === null) return;
+  operations.push(...putsForBlock(slot, block, index));
+  if (kind === 'config') operations.push(putConfigBlock(slot, block.number, index));
 }
 
 export const putConfigBlock = (slot: number, number: number, index: Index): DiskOperation =>

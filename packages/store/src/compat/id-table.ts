@@ -9,7 +9,7 @@
  * page before it. A missing page is therefore detected instead of being read as "no such id".
  */
 import { readAscii } from '@cairn/ledger';
-import type { Disk } from '../disk.ts';
+import type { Disk, DiskRecord } from '../disk.ts';
 import { KEY_SUFFIX_OFFSET, legacyIndexKey, TABLES, tableRange } from '../format/keys.ts';
 import { CHECKSUM_BYTES, hasValidChecksum } from '../format/records.ts';
 import { damagedIndex, idOfRecord } from '../id-index/pages.ts';
@@ -21,18 +21,20 @@ export interface LegacyPage {
   readonly records: Uint8Array;
 }
 
+function parseLegacyPage(channel: ChannelPlace, { key, value }: DiskRecord): LegacyPage {
+  if (!hasValidChecksum(key, value)) throw damagedIndex(channel, 'checksum');
+  return {
+    lower: idOfRecord(value, 0),
+    greatest: readAscii(key, KEY_SUFFIX_OFFSET, key.length - KEY_SUFFIX_OFFSET),
+    records: value.subarray(1 + value[0]! + 2, -CHECKSUM_BYTES),
+  };
+}
+
 /** Returns up to `limit` pages, starting with the first whose greatest id is at least `id`. */
 function pagesFrom(disk: Disk, channel: ChannelPlace, id: string, limit: number): LegacyPage[] {
   const { to } = tableRange(channel.slot, TABLES.legacyIndex);
   const records = disk.range({ from: legacyIndexKey(channel.slot, id), to, limit });
-  return records.map(({ key, value }) => {
-    if (!hasValidChecksum(key, value)) throw damagedIndex(channel, 'checksum');
-    return {
-      lower: idOfRecord(value, 0),
-      greatest: readAscii(key, KEY_SUFFIX_OFFSET, key.length - KEY_SUFFIX_OFFSET),
-      records: value.subarray(1 + value[0]! + 2, -CHECKSUM_BYTES),
-    };
-  });
+  return records.map((record) => parseLegacyPage(channel, record));
 }
 
 /** Returns the page that covers an id, which must not be greater than all ids in the table. */

@@ -15,7 +15,7 @@ import {
   migrationOf,
 } from '../compat/first-release-format.ts';
 import { forgetFirstLock, mayHaveFirstLock, takeFirstLock } from '../compat/first-release-lock.ts';
-import { commitDurably } from '../disk.ts';
+import { commitDurably, type Disk } from '../disk.ts';
 import { isDamage, type StoreError } from '../errors.ts';
 import { readStoreRecord } from '../format/catalog.ts';
 import { lockDirectory } from '../lmdb/directory-lock.ts';
@@ -114,17 +114,7 @@ async function openAndValidate(
   const isLocked = mayHaveFirstLock(directory);
   const disk = await openLmdbDisk(options);
   try {
-    if (isFirstFormat(disk)) {
-      const release = isLocked ? null : await takeFirstLock(directory);
-      try {
-        // The migration is atomic: after a crash, the data is either unchanged or fully migrated.
-        await commitDurably(disk, migrationOf(disk, ports.numbers()));
-        forgetFirstLock(directory);
-      } finally {
-        await release?.();
-      }
-      ports.migrated();
-    }
+    if (isFirstFormat(disk)) await migrate(disk, directory, isLocked, ports);
     readStoreRecord(disk);
   } catch (error) {
     if (isDamage(error) || isFirstFormat(disk)) {
@@ -133,4 +123,21 @@ async function openAndValidate(
     }
   }
   return disk;
+}
+
+/** The migration is atomic: after a crash, the data is either unchanged or fully migrated. */
+async function migrate(
+  disk: Disk,
+  directory: string,
+  isLocked: boolean,
+  ports: DataDirectoryPorts,
+): Promise<void> {
+  const release = isLocked ? async () => {} : await takeFirstLock(directory);
+  try {
+    await commitDurably(disk, migrationOf(disk, ports.numbers()));
+    forgetFirstLock(directory);
+  } finally {
+    await release();
+  }
+  ports.migrated();
 }

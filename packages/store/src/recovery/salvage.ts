@@ -85,70 +85,84 @@ async function unlessDamaged<Result>(work: () => Result): Promise<Awaited<Result
 async function copyTree(path: string, file: FileHandle, meta: Meta, options: LmdbDiskOptions) {
   const { directory, fatal, signal, onCheckProgress: onProgress } = options;
   return withLmdbDisk({ directory, fatal }, async (disk) => {
-    const reading = { includeValues: false, signal, onProgress };
-    const isCurrent = await copyRecords(path, file, disk, (salvageLeaves) =>
-      readLeaves(file, meta, { ...reading, salvageLeaves }),
-    );
+    const copy = new RecordCopy(path, file, disk);
+    const salvageLeaves = (leaves: readonly Leaf[]) => copy.add(leaves);
+    const reading = { includeValues: false, salvageLeaves, signal, onProgress };
+    const isCurrent = await readLeaves(file, meta, reading);
+    await copy.finish();
     const rebuilt = rebuiltStoreRecord(disk);
     if (rebuilt.length > 0) await commitDurably(disk, rebuilt);
     if (readStoreRecord(currentFormatView(disk)) === null) return null;
     await commitDurably(disk, allUnverified(disk));
-    return isCurrent && rebuilt.length === 0;
+    return isCurrent && !copy.hasTwoVersions && rebuilt.length === 0;
   });
 }
 
-type ReadLeaves = (add: (leaves: readonly Leaf[]) => Promise<void>) => Promise<boolean>;
+class RecordCopy {
+  hasTwoVersions = false;
+  readonly #path: string;
+  readonly #file: FileHandle;
+  readonly #disk: Disk;
+  readonly #batch = new Map<string, DiskOperation & DiskRecord>();
+  #batchBytes = 0;
+  /** Blocks whose key was already taken. One of the two keys is damaged. */
+  readonly #rivals: { readonly page: Buffer; readonly node: number }[] = [];
 
-/** Returns whether all leaves are known to be current, and no record has two versions. */
-async function copyRecords(path: string, file: FileHandle, disk: Disk, read: ReadLeaves) {
-  const batch = new Map<string, DiskOperation & DiskRecord>();
-  let batchBytes = 0;
-  const flush = (): Promise<void> => {
-    if (freeBytesAt(dirname(path)) < 2 * batchBytes) throw damagedFile(path, 'no copy of it fits');
-    const operations = [...batch.values()];
-    batch.clear();
-    batchBytes = 0;
-    return commitDurably(disk, operations);
-  };
-  const put = async ({ key, value }: DiskRecord): Promise<void> => {
-    batch.set(toHex(key), { type: 'put', key, value });
-    batchBytes += key.length + value.length;
-    if (batchBytes >= BATCH_BYTES) await flush();
-  };
-  let hasTwoVersions = false;
-  // Blocks whose key was already taken. One of the two keys is damaged.
-  const rivals: { readonly page: Buffer; readonly node: number }[] = [];
-  const isCurrent = await read(async (leaves) => {
+  constructor(path: string, file: FileHandle, disk: Disk) {
+    this.#path = path;
+    this.#file = file;
+    this.#disk = disk;
+  }
+
+  async add(leaves: readonly Leaf[]): Promise<void> {
     for (const { page, isValid } of leaves) {
       for (const node of liveNodesOf(page)) {
-        const record = await readIntactRecord(file, page, node);
+        const record = await readIntactRecord(this.#file, page, node);
         if (record === null) continue;
         const { key, value } = record;
-        const other = batch.get(toHex(key))?.value ?? disk.get(key);
-        if (other === undefined) await put(record);
+        const other = this.#batch.get(toHex(key))?.value ?? this.#disk.get(key);
+        if (other === undefined) await this.#put(record);
         else if (equalBytes(other, value)) continue;
-        else if (!hasOwnChecksum(key)) rivals.push({ page, node });
+        else if (!hasOwnChecksum(key)) this.#rivals.push({ page, node });
         else {
-          hasTwoVersions = true;
-          if (isValid) await put(record);
+          this.hasTwoVersions = true;
+          if (isValid) await this.#put(record);
         }
       }
     }
-    await flush();
-  });
-  // Of two blocks with the same key, keep the one that matches the stored checksum.
-  for (const { page, node } of rivals) {
-    const { key, value } = (await readIntactRecord(file, page, node))!;
-    const numberKey = Uint8Array.from(key).fill(
-      TABLES.number,
-      KEY_SUFFIX_OFFSET - 1,
-      KEY_SUFFIX_OFFSET,
-    );
-    const expected = readIntact(disk, numberKey, CODECS.number);
-    if (expected?.checksum === blockChecksum(key, value)) await put({ key, value });
+    await this.#flush();
   }
-  await flush();
-  return isCurrent && !hasTwoVersions;
+
+  /** Of two blocks with the same key, keeps the one that matches the stored checksum. */
+  async finish(): Promise<void> {
+    for (const { page, node } of this.#rivals) {
+      const { key, value } = (await readIntactRecord(this.#file, page, node))!;
+      const numberKey = Uint8Array.from(key).fill(
+        TABLES.number,
+        KEY_SUFFIX_OFFSET - 1,
+        KEY_SUFFIX_OFFSET,
+      );
+      const expected = readIntact(this.#disk, numberKey, CODECS.number);
+      if (expected?.checksum === blockChecksum(key, value)) await this.#put({ key, value });
+    }
+    await this.#flush();
+  }
+
+  async #put({ key, value }: DiskRecord): Promise<void> {
+    this.#batch.set(toHex(key), { type: 'put', key, value });
+    this.#batchBytes += key.length + value.length;
+    if (this.#batchBytes >= BATCH_BYTES) await this.#flush();
+  }
+
+  #flush(): Promise<void> {
+    if (freeBytesAt(dirname(this.#path)) < 2 * this.#batchBytes) {
+      throw damagedFile(this.#path, 'no copy of it fits');
+    }
+    const operations = [...this.#batch.values()];
+    this.#batch.clear();
+    this.#batchBytes = 0;
+    return commitDurably(this.#disk, operations);
+  }
 }
 
 /**

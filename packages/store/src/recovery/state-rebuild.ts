@@ -65,7 +65,7 @@ function derive(disk: Disk, place: ChannelPlace, crypto: Crypto): DiskOperation[
   const old = readIntact(disk, singletonKey(slot, TABLES.state), CODECS.state);
   const logged = lastIntactNumber(disk, slot, TABLES.log) as Index;
   const terms = readIntact(disk, termsKey, CODECS.terms) ?? termsInLog(disk, place, logged);
-  const blocks = storedBlocks(disk, place, crypto);
+  const blocks = new StoredBlocks(disk, place, crypto);
   const newestNumber = blocks.lastFrom(Math.max(0, numberOfIndex(terms, logged)));
   const last = Math.max(indexOfNumber(terms, newestNumber), terms.at(-1)!.first) as Index;
   const configNumbers = blocks.configNumbersUpTo(newestNumber);
@@ -119,51 +119,64 @@ const provenCommitted = ({ index, kept, tree }: StoredChannel): number =>
   Math.max(index.manifest.mark, kept, tree.covered - 1, tree.handovers().at(-1) ?? 0);
 
 /** The blocks of a channel. The latest ones may have lost their checksums with the state's page. */
-function storedBlocks(disk: Disk, place: ChannelPlace, crypto: Crypto) {
+class StoredBlocks {
+  readonly #disk: Disk;
+  readonly #place: ChannelPlace;
+  readonly #crypto: Crypto;
   /** The last block that has a checksum. */
-  const checked = lastIntactNumber(disk, place.slot, TABLES.number);
-  const unchecked = (number: number) => disk.get(numberedKey(place.slot, TABLES.block, number));
+  readonly #checked: number;
 
-  function lastFrom(known: number): number {
-    let number = Math.max(known, checked);
-    while (unchecked(number + 1) !== undefined) number += 1;
+  constructor(disk: Disk, place: ChannelPlace, crypto: Crypto) {
+    this.#disk = disk;
+    this.#place = place;
+    this.#crypto = crypto;
+    this.#checked = lastIntactNumber(disk, place.slot, TABLES.number);
+  }
+
+  #unchecked(number: number): Uint8Array | undefined {
+    return this.#disk.get(numberedKey(this.#place.slot, TABLES.block, number));
+  }
+
+  lastFrom(known: number): number {
+    let number = Math.max(known, this.#checked);
+    while (this.#unchecked(number + 1) !== undefined) number += 1;
     return number;
   }
 
-  function at(number: number): Block {
-    const bytes = number > checked ? unchecked(number) : undefined;
-    return orThrow(decodeBlock(crypto, bytes ?? requireBlock(disk, place, number)));
+  at(number: number): Block {
+    const unchecked = number > this.#checked ? this.#unchecked(number) : undefined;
+    return orThrow(
+      decodeBlock(this.#crypto, unchecked ?? requireBlock(this.#disk, this.#place, number)),
+    );
   }
 
   /** Follows the headers backward. A config block and its predecessor are never pruned. */
-  function configNumbersUpTo(newest: number): number[] {
+  configNumbersUpTo(newest: number): number[] {
     const numbers: number[] = [];
     for (let number = newest; number >= 0; number = numbers[0]! - 1) {
-      numbers.unshift(Math.min(number, at(number).header.configNumber));
+      numbers.unshift(Math.min(number, this.at(number).header.configNumber));
     }
     return numbers;
   }
 
   /** Verifies the blocks that have no checksum, and returns the writes that add it. */
-  function lostChecksums(configs: readonly number[], newest: number, terms: readonly TermRun[]) {
+  lostChecksums(configNumbers: readonly number[], newest: number, terms: readonly TermRun[]) {
     const operations: DiskOperation[] = [];
     let config: ConfigAt | null = null;
-    for (const number of configs.filter((each) => each <= checked)) {
-      const block = at(number);
+    for (const number of configNumbers.filter((each) => each <= this.#checked)) {
+      const block = this.at(number);
       config = configAfter(config, block, orThrow(configOf(block)));
     }
-    let state: ChainState | null =
-      config && resumeChain(place.channelId as Hash, at(checked), config);
-    for (let number = checked + 1; number <= newest; number += 1) {
-      const { bytes, hash } = at(number);
-      const verdict = verifyNext(crypto, state, bytes);
-      if (!verdict.ok) throw damagedRecord(place, 'block', number, 'contradiction');
+    const channelId = this.#place.channelId as Hash;
+    let state: ChainState | null = config && resumeChain(channelId, this.at(this.#checked), config);
+    for (let number = this.#checked + 1; number <= newest; number += 1) {
+      const { bytes, hash } = this.at(number);
+      const verdict = verifyNext(this.#crypto, state, bytes);
+      if (!verdict.ok) throw damagedRecord(this.#place, 'block', number, 'contradiction');
       state = verdict.state;
       const block = { number, bytes, hash };
-      operations.push(putsForBlock(place.slot, block, indexOfNumber(terms, number))[0]!);
+      operations.push(putsForBlock(this.#place.slot, block, indexOfNumber(terms, number))[0]!);
     }
     return operations;
   }
-
-  return { lastFrom, at, configNumbersUpTo, lostChecksums };
 }

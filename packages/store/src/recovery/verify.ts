@@ -14,7 +14,7 @@ import { damagedRecord, StoreError } from '../errors.ts';
 import { currentFormatView, readCatalog, requireStoreRecord } from '../format/catalog.ts';
 import { KEY_SUFFIX_OFFSET, SUBTREE_WIDTH, subtreeOf, TABLES } from '../format/keys.ts';
 import { readChannelState, recordsIn, requireLogRecord } from '../format/reading.ts';
-import { CODECS, open } from '../format/records.ts';
+import { CODECS, type LogRecord, open } from '../format/records.ts';
 import { verifyIndex } from '../id-index/verify.ts';
 import type { ChannelPlace, ChannelState, ChannelView, SubtreeRoot } from '../types.ts';
 
@@ -126,19 +126,25 @@ function verifiedBlock(stored: StoredChannel, channel: ChannelPlace, number: num
   return { type: 'block', channel, number, index, bytes, hash };
 }
 
-/**
- * Entries before `start` have no record. The genesis entry was already read with its block.
- */
-function verifyLog(disk: Disk, channel: ChannelPlace, state: ChannelState, start: Index): void {
-  const from = Math.max(start, state.first) as Index;
+/** Entries before `firstEntry` have no record. The genesis entry was read with its block. */
+function verifyLog(
+  disk: Disk,
+  channel: ChannelPlace,
+  state: ChannelState,
+  firstEntry: Index,
+): void {
+  const from = Math.max(firstEntry, state.first) as Index;
   let before = entryFrom(state, (from - 1) as Index);
   for (let index = from; index <= state.last; index = (index + 1) as Index) {
     const entry = requireLogRecord(disk, channel, index);
-    const step = entry.kind === 'noop' ? 0 : 1;
-    const follows = entry.term >= before.term && entry.newestNumber === before.newestNumber + step;
-    if (!follows) throw damagedRecord(channel, 'entry', index, 'contradiction');
+    if (!follows(before, entry)) throw damagedRecord(channel, 'entry', index, 'contradiction');
     before = entry;
   }
+}
+
+function follows(before: LogRecord, entry: LogRecord): boolean {
+  const step = entry.kind === 'noop' ? 0 : 1;
+  return entry.term >= before.term && entry.newestNumber === before.newestNumber + step;
 }
 
 function readIntactSubtree(channel: ChannelPlace, { key, value }: DiskRecord): StoreFinding {
