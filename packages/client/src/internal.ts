@@ -26,6 +26,7 @@ export {
   type CertifiedCopy,
   CopyAudit,
   type CopyAuditOptions,
+  type CopyCertificate,
   certifyCopy,
   headerIn,
 } from './verify/copies.ts';

@@ -26,12 +26,7 @@ export interface PinnedArchive {
  */
 export async function pinArchiveDirectory(directory: string): Promise<PinnedArchive> {
   const path = join(directory, 'place');
-  const hadId = existsSync(path) && !isBlankFile(path);
-  const id = `${randomUUID()}\n`;
-  // If two archivers start at the same time, only one creates the file.
-  createFile(path, id);
-  // A full disk or a power failure can leave the file empty or zero-filled.
-  if (isBlankFile(path)) writeFile(path, id);
+  const isGenerated = ensureArchiveId(path);
   const before = `${readFileOrFail(path)}`;
   const requireSame = async (): Promise<void> => {
     if ((await readFile(path, 'utf8').catch(() => null)) === before) return;
@@ -39,6 +34,17 @@ export async function pinArchiveDirectory(directory: string): Promise<PinnedArch
     throw unavailable('FILE_UNWRITABLE', message);
   };
   const names = await readdir(directory);
-  const isIdReplaced = !hadId && names.some((name) => /^[0-9a-f]{64}$/.test(name));
+  const isIdReplaced = isGenerated && names.some((name) => /^[0-9a-f]{64}$/.test(name));
   return { isNew: names.length === 1, isIdReplaced, requireSame };
+}
+
+/** Returns false if the archive already has an id. */
+function ensureArchiveId(path: string): boolean {
+  const hasId = existsSync(path) && !isBlankFile(path);
+  const id = `${randomUUID()}\n`;
+  // If two archivers start at the same time, only one creates the file.
+  createFile(path, id);
+  // A full disk or a power failure can leave the file empty or zero-filled.
+  if (isBlankFile(path)) writeFile(path, id);
+  return !hasId;
 }

@@ -403,12 +403,17 @@ export class Archiver {
       if (change === null || change < from) throw treeMismatchError(this.#options.channel.name);
       let config = change;
       do {
-        const { kind, configNumber } = (await this.#block(config - 1)).header;
-        config = kind === 'config' ? config - 1 : configNumber;
+        config = await this.#configAt(config - 1);
         await this.#writeHandover(config + 1, text);
       } while (config >= from);
       this.#handoverFrom = change + 1;
     }
+  }
+
+  /** Returns the number of the config block that is in effect after this block. */
+  async #configAt(number: number): Promise<number> {
+    const { header } = await this.#block(number);
+    return header.kind === 'config' ? number : header.configNumber;
   }
 
   /** Keeps an existing valid handover, because each orderer may return different signatures. */

@@ -111,12 +111,8 @@ async function certifiedCheckpoint(source: ArchiveSource, root: Root): Promise<S
   });
   const { found } = await tree.certify(root, checkpoint);
   if (!(found instanceof LedgerError)) {
-    // An archive that is older than the trusted state is verified by its signatures only.
-    const known = root.checkpoint;
-    if (known === null || known.size > checkpoint.size) return checkpoint;
-    const beginning = await tree.beginning(known.size, checkpoint).catch(nullIfDamaged);
-    if (beginning === null || equalBytes(beginning.root, known.root)) return checkpoint;
-    throw verificationFailed(`${name} covers different blocks than the trusted state.`);
+    await requireExtends(tree, root.checkpoint, checkpoint, name);
+    return checkpoint;
   }
   const handover =
     requiredFiles === '' ? '' : ` ${source.nameOf(requiredFiles.replace(' ', '/'))} was read last.`;
@@ -125,6 +121,22 @@ async function certifiedCheckpoint(source: ArchiveSource, root: Root): Promise<S
       ? ` If the channel was recovered, pass --state with the output of "cairn channel info -c ${channel} --state".`
       : '';
   throw verificationFailed(`${name} failed verification: ${found.message}.${handover}${help}`);
+}
+
+/**
+ * Checks that the archive extends the trusted state. An archive that is older than the state is
+ * verified by its signatures only.
+ */
+async function requireExtends(
+  tree: TreeSource,
+  known: Checkpoint | null,
+  checkpoint: Checkpoint,
+  name: string,
+): Promise<void> {
+  if (known === null || known.size > checkpoint.size) return;
+  const beginning = await tree.beginning(known.size, checkpoint).catch(nullIfDamaged);
+  if (beginning === null || equalBytes(beginning.root, known.root)) return;
+  throw verificationFailed(`${name} covers different blocks than the trusted state.`);
 }
 
 function nullIfDamaged(error: unknown): null {

@@ -24,12 +24,13 @@ export type FileValidity =
   /** The blocks are valid but differ from the channel's blocks. */
   | { readonly kind: 'other'; readonly message: string };
 
-export class ChainVerifier extends ChainAuditor {
+export class ChainVerifier {
   readonly #channelId: Uint8Array;
+  readonly #chain: ChainAuditor;
 
   /** `state` is the chain state after the previous block, or null before block 0. */
   constructor(channelId: Uint8Array, state: ChainState | null) {
-    super(state);
+    this.#chain = new ChainAuditor(state);
     this.#channelId = channelId;
   }
 
@@ -52,19 +53,24 @@ export class ChainVerifier extends ChainAuditor {
         const expected = certified?.[hashes.length];
         const block = orThrow(decodeBlock(crypto, bytes));
         const place = { channelId: this.#channelId, number, hash: expected };
-        const fault = this.appendCertified(crypto, block, place);
+        const fault = this.#chain.appendCertified(crypto, block, place);
         if (fault !== null) return { kind: 'damaged', message: `block ${number}: ${fault}` };
         if (expected !== undefined && !equalBytes(expected, block.hash)) {
           const message = `block ${number} is valid, but the voters certified a different block: ${toHex(expected)}`;
           return { kind: 'other', message };
         }
         hashes.push(block.hash);
-        onBlock(this.state);
+        onBlock(this.#chain.state);
       }
     } catch (error) {
       if (!(error instanceof LedgerError)) throw error;
       return { kind: 'damaged', message: error.message };
     }
     return { kind: 'whole', hashes };
+  }
+
+  /** Skips an unusable file, given the number and hash of its last block. */
+  skipTo(number: number, hash: Uint8Array | null): void {
+    this.#chain.skipTo(number, hash);
   }
 }

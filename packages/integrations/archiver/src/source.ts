@@ -141,39 +141,54 @@ export function fetchFromArchive(source: ArchiveSource): LightFetch {
   };
 }
 
+/** Reads exact byte counts from a stream of chunks. */
+class ByteReader {
+  readonly #pieces: AsyncIterator<Uint8Array>;
+  #rest: Uint8Array = new Uint8Array(0);
+
+  constructor(pieces: AsyncIterable<Uint8Array>) {
+    this.#pieces = pieces[Symbol.asyncIterator]();
+  }
+
+  /** Returns the next `count` bytes, or fewer at the end of the stream. */
+  async take(count: number): Promise<Uint8Array> {
+    const taken: Uint8Array[] = [];
+    let missing = count;
+    while (missing > 0) {
+      if (this.#rest.length === 0) {
+        const next = await this.#pieces.next();
+        if (next.done === true) break;
+        this.#rest = next.value;
+      }
+      const part = this.#rest.subarray(0, missing);
+      this.#rest = this.#rest.subarray(part.length);
+      missing -= part.length;
+      taken.push(part);
+    }
+    return Buffer.concat(taken);
+  }
+
+  async close(): Promise<void> {
+    await this.#pieces.return?.();
+  }
+}
+
 /** Yields the blocks of a block file. Throws a `LedgerError` if the file is damaged. */
 export async function* readBlockFile(
   pieces: AsyncIterable<Uint8Array>,
   width: number,
 ): AsyncGenerator<Uint8Array> {
-  const chunks = pieces[Symbol.asyncIterator]();
-  let rest: Uint8Array = new Uint8Array(0);
-  /** Returns the next `count` bytes, or fewer at the end of the file. */
-  const take = async (count: number): Promise<Uint8Array> => {
-    const taken: Uint8Array[] = [];
-    for (let missing = count; missing > 0; ) {
-      if (rest.length === 0) {
-        const next = await chunks.next();
-        if (next.done === true) break;
-        rest = next.value;
-      }
-      const part = rest.subarray(0, missing);
-      rest = rest.subarray(part.length);
-      missing -= part.length;
-      taken.push(part);
-    }
-    return Buffer.concat(taken);
-  };
+  const reader = new ByteReader(pieces);
   try {
-    const ranges = orThrow(blockRangesIn(await take(BLOCK_LENGTHS_BYTES), width));
+    const ranges = orThrow(blockRangesIn(await reader.take(BLOCK_LENGTHS_BYTES), width));
     for (const { start, end } of ranges) {
-      const bytes = await take(end - start);
+      const bytes = await reader.take(end - start);
       if (bytes.length < end - start) throw damaged('it is too short');
       yield bytes;
     }
-    if ((await take(1)).length > 0) throw damaged('it is too long');
+    if ((await reader.take(1)).length > 0) throw damaged('it is too long');
   } finally {
-    await chunks.return?.();
+    await reader.close();
   }
 }
 

@@ -7,7 +7,7 @@
  * lines have since been edited, or if release 0.1 submitted it under random ids.
  */
 import { createHash, type Hash } from 'node:crypto';
-import { linesOf } from '@cairn/toolkit';
+import { type Line, linesOf } from '@cairn/toolkit';
 import { contentIds, type IdOf, lineId } from './import-ids.ts';
 import { filterKnown, type LookupOptions, type Transactions } from './ledger-lookup.ts';
 import { isBlank, type Rows, type Texts } from './records.ts';
@@ -21,17 +21,63 @@ export interface EarlierImport {
   readonly lastLine: number;
 }
 
-/** Returns the id prefix of a file that consists of the hashed text and `ending`. */
-const prefixOf = (hash: Hash, ending = ''): string =>
-  hash.copy().update(ending).digest('hex').slice(0, PREFIX_DIGITS);
+const prefixOf = (hash: Hash): string => hash.copy().digest('hex').slice(0, PREFIX_DIGITS);
 
 const endsWithSpace = (bytes: Buffer): boolean => [0x20, 0x09, 0x0d].includes(bytes.at(-1) ?? 0);
 
 /** Hashes the text with one kind of line ending, as releases 0.2 and 0.3 did. */
-const savedText = (mark: string, lineEnd: string) => ({
-  hash: createHash('sha256').update(mark),
-  lineEnd,
-});
+class SavedText {
+  readonly #hash = createHash('sha256');
+  readonly #lineEnd: string;
+  #hasLines = false;
+
+  constructor(mark: string, lineEnd: string) {
+    this.#hash.update(mark);
+    this.#lineEnd = lineEnd;
+  }
+
+  add({ bytes }: Line): void {
+    if (this.#hasLines) this.#hash.update(this.#lineEnd);
+    this.#hasLines = true;
+    this.#hash.update(bytes);
+  }
+
+  /** Returns the id prefix for a file that ends here, with a final line ending. */
+  withLineEnd(): string {
+    return prefixOf(this.#hash.copy().update(this.#lineEnd));
+  }
+
+  withoutLineEnd(): string {
+    return prefixOf(this.#hash);
+  }
+}
+
+/** Hashes the lines without trailing whitespace, as release 0.4 did. */
+class PlainLines {
+  readonly #hash = createHash('sha256');
+  #lastLine = 1;
+
+  add({ number, bytes }: Line): string {
+    let kept = bytes;
+    while (endsWithSpace(kept)) kept = kept.subarray(0, -1);
+    this.#hash.update('\n'.repeat(number - this.#lastLine)).update(kept);
+    this.#lastLine = number;
+    return this.#hash.copy().update('\n').digest('hex').slice(0, PREFIX_DIGITS);
+  }
+}
+
+class Samples {
+  readonly lines: number[] = [];
+  #unsampledBytes = SAMPLE_BYTES;
+
+  add({ number, bytes }: Line): void {
+    if (this.#unsampledBytes >= SAMPLE_BYTES && this.lines.length < SAMPLES_MAX) {
+      this.lines.push(number);
+      this.#unsampledBytes = 0;
+    }
+    this.#unsampledBytes += bytes.length + SAMPLE_LINE_BYTES;
+  }
+}
 
 /**
  * An interrupted import may have committed only some of its frames, not necessarily the first.
@@ -50,22 +96,19 @@ interface Lookup extends EarlierImport {
 /**
  * Yields the lookups that detect an earlier import. `firstLine` is the line of the first record.
  */
-async function* lookupsFor(texts: Texts, firstLine: number): AsyncGenerator<Lookup> {
-  const [lineFeeds, returns] = [savedText('', '\n'), savedText('', '\r\n')];
-  const saved = [lineFeeds, returns, savedText('\ufeff', '\n'), savedText('\ufeff', '\r\n')];
-  // Release 0.4 hashed the lines without their trailing whitespace.
-  const plainHash = createHash('sha256');
+async function* lookupsFor(
+  texts: Texts,
+  firstLine: number,
+): AsyncGenerator<Lookup, void, undefined> {
+  const plain = new PlainLines();
+  const lineFeeds = new SavedText('', '\n');
+  const returns = new SavedText('', '\r\n');
+  const marked = ['\n', '\r\n'].map((lineEnd) => new SavedText('\ufeff', lineEnd));
   const fileHash = createHash('sha256');
-  const samples: number[] = [];
-  let unsampledBytes = SAMPLE_BYTES;
+  const samples = new Samples();
   let lastLine = 0;
-  let plainPrefix = '';
+  let idPrefix = '';
   let hasReturns = false;
-  const lookup = (idPrefix: string, line: number) => ({
-    idPrefix,
-    lastLine,
-    id: lineId(idPrefix, line),
-  });
   async function* seen() {
     for await (const text of texts) {
       fileHash.update(text);
@@ -74,30 +117,21 @@ async function* lookupsFor(texts: Texts, firstLine: number): AsyncGenerator<Look
     }
   }
   for await (const line of linesOf(seen())) {
-    const { number, bytes } = line;
-    for (const { hash, lineEnd } of saved) hash.update(number > 1 ? lineEnd : '').update(bytes);
+    for (const text of [lineFeeds, returns, ...marked]) text.add(line);
     if (isBlank(line)) continue;
-    let kept = bytes;
-    while (endsWithSpace(kept)) kept = kept.subarray(0, -1);
-    plainHash.update('\n'.repeat(number - Math.max(1, lastLine))).update(kept);
-    plainPrefix = prefixOf(plainHash, '\n');
-    if (unsampledBytes >= SAMPLE_BYTES && samples.length < SAMPLES_MAX) {
-      samples.push(number);
-      unsampledBytes = 0;
-    }
-    unsampledBytes += bytes.length + SAMPLE_LINE_BYTES;
-    lastLine = number;
+    idPrefix = plain.add(line);
+    samples.add(line);
+    lastLine = line.number;
     if (lastLine < firstLine) continue;
-    const { hash, lineEnd } = hasReturns ? returns : lineFeeds;
-    for (const each of new Set([plainPrefix, prefixOf(hash, lineEnd)]))
-      yield lookup(each, firstLine);
+    for (const each of new Set([idPrefix, (hasReturns ? returns : lineFeeds).withLineEnd()]))
+      yield { idPrefix: each, lastLine, id: lineId(each, firstLine) };
   }
-  for (const each of new Set([plainPrefix, prefixOf(fileHash)])) {
-    for (const sample of samples) yield lookup(each, sample);
-  }
-  for (const { hash, lineEnd } of saved) {
-    for (const ending of ['', lineEnd]) yield lookup(prefixOf(hash, ending), firstLine);
-  }
+  for (const each of new Set([idPrefix, prefixOf(fileHash)]))
+    for (const sample of samples.lines)
+      yield { idPrefix: each, lastLine, id: lineId(each, sample) };
+  for (const text of [lineFeeds, returns, ...marked])
+    for (const each of [text.withoutLineEnd(), text.withLineEnd()])
+      yield { idPrefix: each, lastLine, id: lineId(each, firstLine) };
 }
 
 /** Tracks which lines earlier releases submitted. These lines keep their existing ids. */
@@ -155,21 +189,40 @@ export class EarlierLines {
 /** Two files are assumed not to share this many leading records by chance. */
 const LEADING_RECORDS = 20;
 
+interface LeadingRecord {
+  readonly id: string;
+  readonly number: number;
+}
+
+/** Returns the content ids and line numbers of the first records. */
+async function leadingRecordsOf(records: Rows): Promise<LeadingRecord[]> {
+  const idOf = contentIds();
+  const leading: LeadingRecord[] = [];
+  for await (const record of records) {
+    if (leading.push({ id: idOf(record), number: record.number }) === LEADING_RECORDS) break;
+  }
+  return leading;
+}
+
+async function areAllKnown(
+  channel: Transactions,
+  records: readonly LeadingRecord[],
+  options: LookupOptions,
+): Promise<boolean> {
+  let known = 0;
+  for await (const _ of filterKnown(channel, records, options)) known++;
+  return known === records.length;
+}
+
 /** Finds the earlier imports of an input. `records` yields the records to be submitted. */
 export async function earlierLinesOf(
   channel: Transactions,
   { texts, records }: { readonly texts: () => Texts; readonly records: () => Rows },
   options: LookupOptions,
 ): Promise<EarlierLines> {
-  const idOf = contentIds();
-  const leading: { readonly id: string; readonly number: number }[] = [];
-  for await (const record of records()) {
-    if (leading.push({ id: idOf(record), number: record.number }) === LEADING_RECORDS) break;
-  }
-  let known = 0;
-  for await (const _ of filterKnown(channel, leading, options)) known++;
+  const leading = await leadingRecordsOf(records());
   // The run that submitted these records under content ids has already checked for earlier imports.
-  if (known === leading.length) return new EarlierLines([]);
+  if (await areAllKnown(channel, leading, options)) return new EarlierLines([]);
   const found = new Map<string, EarlierImport>();
   const lookups = lookupsFor(texts(), leading[0]!.number);
   for await (const each of filterKnown(channel, lookups, options)) found.set(each.idPrefix, each);

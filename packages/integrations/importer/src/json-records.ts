@@ -51,6 +51,83 @@ export function classifyJson(line: Uint8Array): 'value' | 'array' | 'part' | 'te
   return isPart ? 'part' : 'text';
 }
 
+class JsonReader {
+  readonly #source: string;
+  #tokens: string[] = [];
+  #bytes = 0;
+  #depth = 0;
+  /** Whether the reader is inside a top-level array of records. */
+  #isInArray = false;
+  #startLine = 1;
+  #isInComment = false;
+
+  constructor(source: string) {
+    this.#source = source;
+  }
+
+  *recordsIn({ number, bytes }: Line): Generator<Line, void, undefined> {
+    const text = this.#withoutComment(trimmed(bytes.toString('utf8')));
+    const isTopLevel = this.#depth === 0 && !this.#isInArray;
+    // A line with an array of scalars, such as `["alice",5]`, is a single record.
+    const isTuple =
+      isTopLevel && text.startsWith('[') && !isArrayOfRecords(parseJson(text) ?? [{}]);
+    for (const token of tokensOf(text)) {
+      if (this.#depth === 0) {
+        if (token === ',') continue;
+        if (token === '[' && !this.#isInArray && !isTuple) {
+          this.#isInArray = true;
+          continue;
+        }
+        if (token === ']' && this.#isInArray) {
+          this.#isInArray = false;
+          continue;
+        }
+        this.#startLine = number;
+      }
+      const record = this.#take(token, number);
+      if (record !== null) yield record;
+    }
+  }
+
+  /** Removes the rest of a block comment that started on an earlier line. */
+  #withoutComment(text: string): string {
+    const end = text.indexOf('*/');
+    if (this.#isInComment && end < 0) return '';
+    const rest = this.#isInComment ? text.slice(end + 2) : text;
+    const last = rest.match(TOKEN)?.at(-1) ?? '';
+    this.#isInComment = last.startsWith('/*') && !last.endsWith('*/');
+    return rest;
+  }
+
+  end(): void {
+    if (this.#depth > 0 || this.#isInArray)
+      throw this.#invalidJson(this.#startLine, 'is never closed');
+  }
+
+  #take(token: string, line: number): Line | null {
+    if (token === '"') throw this.#invalidJson(line, 'has a string that is never closed');
+    if (!SCALAR.test(token)) throw this.#invalidJson(line, `has ${token.slice(0, 20)}`);
+    const isEnd = token === ']' || token === '}';
+    if (isEnd && this.#tokens.at(-1) === ',') this.#tokens.pop();
+    this.#tokens.push(token);
+    this.#bytes += token.length;
+    if (token === '{' || token === '[') this.#depth++;
+    if (isEnd) this.#depth--;
+    if (this.#depth > 0 && this.#bytes <= TRANSACTION_BYTES_MAX) return null;
+    const text = this.#tokens.join('');
+    // Join with spaces, so that two adjacent numbers do not parse as one.
+    const isValue = parseJson(this.#tokens.join(' ')) !== undefined;
+    this.#tokens = [];
+    this.#bytes = 0;
+    if (!isValue) throw this.#invalidJson(this.#startLine, 'is malformed');
+    return { number: this.#startLine, bytes: Buffer.from(text) };
+  }
+
+  #invalidJson(line: number, why: string): Error {
+    return malformed(this.#source, 'JSON', `the value that starts on line ${line} ${why}`);
+  }
+}
+
 /**
  * Yields the records of a JSON text, each with the number of its first line. `source` names the
  * input in errors.
@@ -58,50 +135,8 @@ export function classifyJson(line: Uint8Array): 'value' | 'array' | 'part' | 'te
 export async function* jsonRecordsOf(
   lines: AsyncIterable<Line>,
   source: string,
-): AsyncGenerator<Line> {
-  const invalidJson = (line: number, why: string) =>
-    malformed(source, 'JSON', `the value that starts on line ${line} ${why}`);
-  const tokens: string[] = [];
-  let size = 0;
-  let depth = 0;
-  let startLine = 1;
-  // Whether the position is inside a top-level array of records.
-  let isInArray = false;
-  let isInComment = false;
-  for await (const { number, bytes } of lines) {
-    let text = trimmed(bytes.toString('utf8'));
-    // Remove the rest of a block comment that started on an earlier line.
-    if (isInComment && !text.includes('*/')) continue;
-    if (isInComment) text = text.slice(text.indexOf('*/') + 2);
-    const last = text.match(TOKEN)?.at(-1) ?? '';
-    isInComment = last.startsWith('/*') && !last.endsWith('*/');
-    // A line with an array of scalars, such as `["alice",5]`, is a single record.
-    const isTuple: boolean =
-      depth === 0 &&
-      !isInArray &&
-      text.startsWith('[') &&
-      !isArrayOfRecords(parseJson(text) ?? [{}]);
-    for (const token of tokensOf(text)) {
-      if (depth === 0) {
-        const isArrayBracket: boolean = isInArray ? token === ']' : token === '[' && !isTuple;
-        if (isArrayBracket) isInArray = !isInArray;
-        if (isArrayBracket || token === ',') continue;
-        startLine = number;
-      }
-      if (token === '"') throw invalidJson(number, 'has a string that is never closed');
-      if (!SCALAR.test(token)) throw invalidJson(number, `has ${token.slice(0, 20)}`);
-      const isEnd = token === ']' || token === '}';
-      if (isEnd && tokens.at(-1) === ',') tokens.pop();
-      tokens.push(token);
-      size += token.length;
-      if (token === '{' || token === '[') depth++;
-      if (isEnd) depth--;
-      if (depth > 0 && size <= TRANSACTION_BYTES_MAX) continue;
-      // Join with spaces, so that two adjacent numbers do not parse as one.
-      if (parseJson(tokens.join(' ')) === undefined) throw invalidJson(startLine, 'is malformed');
-      size = 0;
-      yield { number: startLine, bytes: Buffer.from(tokens.splice(0).join('')) };
-    }
-  }
-  if (depth > 0 || isInArray) throw invalidJson(startLine, 'is never closed');
+): AsyncGenerator<Line, void, undefined> {
+  const reader = new JsonReader(source);
+  for await (const line of lines) yield* reader.recordsIn(line);
+  reader.end();
 }

@@ -21,6 +21,7 @@ import {
   type Format,
   RecordReader,
   type Rows,
+  type Source,
   type Texts,
 } from './records.ts';
 
@@ -86,6 +87,39 @@ async function* withProgressInErrors(rows: Rows, idPrefix: string): Rows {
   }
 }
 
+/** Reads records. If the input is ambiguous, the error suggests options that were tested on it. */
+class Input {
+  readonly #source: Source;
+  readonly #options: LineOptions;
+  reader: RecordReader;
+  endsWithLineFeed = true;
+
+  constructor(source: Source, options: LineOptions) {
+    this.#source = source;
+    this.#options = options;
+    this.reader = new RecordReader(source, options);
+  }
+
+  async *records(texts: Texts, again: (() => Texts) | null): Rows {
+    this.reader = new RecordReader(this.#source, this.#options);
+    let sample: Buffer | null = null;
+    async function* observed(input: Input) {
+      for await (const text of texts) {
+        sample ??= text;
+        input.endsWithLineFeed = text.at(-1) === 0x0a;
+        yield text;
+      }
+    }
+    try {
+      yield* this.reader.records(observed(this));
+    } catch (error) {
+      if (!(error instanceof AmbiguousInput)) throw error;
+      const open = again ?? (() => (sample === null ? [] : [sample]));
+      throw await explainAmbiguity(error, open, again !== null, this.#source, this.#options);
+    }
+  }
+}
+
 /**
  * Opens the input exactly once, because a path such as `<(...)` cannot be reopened. Throws if a
  * file is unreadable, or if its lines may not correspond to its records.
@@ -94,27 +128,8 @@ export async function openLines(path: string, options: LineOptions): Promise<Lin
   const fd = path === '-' ? STANDARD_INPUT : readOrFail(path, openInput);
   const name = path === '-' ? 'Standard input' : path;
   const source = { name, isTable: isTableName(path), columnName: options.columnName };
-  let latest = new RecordReader(source, options);
-  const reader = () => latest;
-  let endsWithLineFeed = true;
-  /** If the input is ambiguous, the error suggests options that were tested on it. */
-  async function* recordsIn(texts: Texts, again: (() => Texts) | null): Rows {
-    latest = new RecordReader(source, options);
-    const sample: Buffer[] = [];
-    async function* observed() {
-      for await (const text of texts) {
-        sample[0] ??= text;
-        endsWithLineFeed = text.at(-1) === 0x0a;
-        yield text;
-      }
-    }
-    try {
-      yield* latest.records(observed());
-    } catch (error) {
-      if (!(error instanceof AmbiguousInput)) throw error;
-      throw await explainAmbiguity(error, again ?? (() => sample), again !== null, source, options);
-    }
-  }
+  const input = new Input(source, options);
+  const reader = () => input.reader;
   const stream = () => createReadStream('', { fd, autoClose: false });
   const { idPrefix = null } = options;
   const isVerbatim = options.records === 'lines' || options.records === 'json';
@@ -122,14 +137,14 @@ export async function openLines(path: string, options: LineOptions): Promise<Lin
   if (!stat.isFile()) {
     const prefix = idPrefix ?? randomBytes(PREFIX_BYTES).toString('hex');
     const chunks = path === '-' ? process.stdin : stream();
-    const records = () => withProgressInErrors(recordsIn(textOf(chunks, name), null), prefix);
+    const records = () => withProgressInErrors(input.records(textOf(chunks, name), null), prefix);
     const unknown = { lineCount: null, recordCount: 0, texts: null };
     return { name, idPrefix: prefix, isVerbatim, notes: [], records, reader, ...unknown };
   }
   const { size } = stat;
   const start = path === '-' ? await findInputOffset(stream(), size) : 0;
   const texts = () => textOf(chunksOf(fd, start, size), name);
-  const records = () => recordsIn(texts(), texts);
+  const records = () => input.records(texts(), texts);
   let lineCount = 0;
   let recordCount = 0;
   let last = '';
@@ -138,8 +153,8 @@ export async function openLines(path: string, options: LineOptions): Promise<Lin
     lineCount = number;
     recordCount++;
     last = bytes.toString('utf8');
-    if (!latest.hasCells) continue;
-    totals ??= new TotalsDetector(separatorIn(latest.sample));
+    if (!input.reader.hasCells) continue;
+    totals ??= new TotalsDetector(separatorIn(input.reader.sample));
     totals.see(last);
   }
   if (totals?.isTotal) {
@@ -150,7 +165,7 @@ export async function openLines(path: string, options: LineOptions): Promise<Lin
   }
   // If a file was truncated within a line of plain text or within the last cell of a row, the
   // missing line ending is the only sign.
-  const mayBeCut = recordCount > 0 && !endsWithLineFeed && !isJson(last);
+  const mayBeCut = recordCount > 0 && !input.endsWithLineFeed && !isJson(last);
   const note = `Line ${lineCount} has no line ending. If ${name} is still being written, that record may be incomplete.`;
   const notes = mayBeCut ? [note] : [];
   return { name, idPrefix, lineCount, recordCount, isVerbatim, notes, texts, records, reader };

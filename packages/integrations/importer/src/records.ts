@@ -92,48 +92,64 @@ async function* stripCodeFence(lines: AsyncIterable<Line>, fence: RegExp): Rows 
 const startsJsonRecord = ({ bytes }: Line): boolean =>
   /^\s*(?:\{\s*"|\[\s*[{[])/.test(bytes.toString('latin1', 0, 100));
 
-/** Throws at a line that is not a complete record. Applies if the user has specified no format. */
+/** Detects lines that are not complete records, when the user has not specified a format. */
+class FormatDetector {
+  readonly #csv = new MultilineDetector();
+  #filled = 0;
+  #isFirstJson = false;
+  /** Whether the first line is a JSON record, in which case every line must be JSON. */
+  #isJsonLines = false;
+  /** A line with an array of records is ambiguous if it is the only line. */
+  #array: number | null = null;
+
+  /** Whether the last line may continue on the next line. */
+  get isOpen(): boolean {
+    return this.#csv.isOpen || this.#array !== null;
+  }
+
+  see(line: Line): void {
+    if (isBlank(line)) return this.#csv.see(line);
+    this.#filled++;
+    const json = classifyJson(line.bytes);
+    // True if JSON records start on the second line, so that the first line is a comment or a
+    // marker.
+    const isBelowOther = this.#filled === 2 && !this.#isFirstJson && startsJsonRecord(line);
+    if (this.#filled === 1) {
+      this.#isFirstJson = startsJsonRecord(line);
+      this.#isJsonLines = json !== 'text' && /^\s*(?:\{|\[.*[,{])/.test(line.bytes.toString());
+    }
+    if (json === 'part' || isBelowOther || (json === 'text' && this.#isJsonLines)) {
+      const description = `is JSON that does not have one value per line (see line ${line.number})`;
+      throw new AmbiguousInput(description, { records: 'json' });
+    }
+    // Detect a line that is not an object or array, such as the null that `jq` prints for a missing
+    // record.
+    if (this.#isJsonLines && !isJson(line.bytes.toString())) {
+      const description = `has a line that is not a JSON object or array (see line ${line.number})`;
+      throw new AmbiguousInput(description, { records: 'json' });
+    }
+    this.#array = json === 'array' && this.#filled === 1 ? line.number : null;
+    this.#csv.see(line);
+    if (this.#csv.found === null) return;
+    const what = `has a multi-line record that starts on line ${this.#csv.found}`;
+    throw new AmbiguousInput(what, { records: 'csv' });
+  }
+
+  end(): void {
+    if (this.#array !== null) throw new AmbiguousInput('is one JSON array', { records: 'json' });
+  }
+}
+
+/** Throws at a line that is not a complete record. */
 async function* checkedLines(lines: AsyncIterable<Line>): Rows {
-  const notJsonLines = (description: string) =>
-    new AmbiguousInput(description, { records: 'json' });
-  const csv = new MultilineDetector();
-  // The lines that may continue on the next line.
+  const detector = new FormatDetector();
   const held: Line[] = [];
-  let filled = 0;
-  let isFirstJson = false;
-  // If the first line is a JSON record, every line must be JSON.
-  let isJsonLines = false;
-  // A line with an array of records is ambiguous if it is the only line.
-  let isOnlyArray = false;
-  const checkJson = (line: Line): void => {
-    const { number, bytes } = line;
-    const json = classifyJson(bytes);
-    // If JSON records start on the second line, the first line is a comment or a marker.
-    const isBelowOther = ++filled === 2 && !isFirstJson && startsJsonRecord(line);
-    if (filled === 1) {
-      isFirstJson = startsJsonRecord(line);
-      isJsonLines = json !== 'text' && /^\s*(?:\{|\[.*[,{])/.test(bytes.toString());
-    }
-    if (json === 'part' || isBelowOther || (json === 'text' && isJsonLines)) {
-      throw notJsonLines(`is JSON that does not have one value per line (see line ${number})`);
-    }
-    // For example, `jq` prints null for a missing record.
-    if (isJsonLines && !isJson(bytes.toString())) {
-      throw notJsonLines(`has a line that is not a JSON object or array (see line ${number})`);
-    }
-    isOnlyArray = json === 'array' && filled === 1;
-  };
   for await (const line of lines) {
     held.push(line);
-    if (!isBlank(line)) checkJson(line);
-    csv.see(line);
-    if (csv.found !== null) {
-      const description = `has a multi-line record that starts on line ${csv.found}`;
-      throw new AmbiguousInput(description, { records: 'csv' });
-    }
-    if (!csv.isOpen && !isOnlyArray) yield* held.splice(0);
+    detector.see(line);
+    if (!detector.isOpen) yield* held.splice(0);
   }
-  if (isOnlyArray) throw notJsonLines('is one JSON array');
+  detector.end();
   yield* held;
 }
 

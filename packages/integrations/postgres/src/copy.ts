@@ -5,8 +5,10 @@
  * deletes the matching outbox rows. A transaction is therefore always in either `outbox` or
  * `transactions`, and every row of `transactions` can be proved.
  */
+
 import type { ChannelClient, Place, VerifiedBlock } from '@cairn/client';
-import { certifyCopy } from '@cairn/client/internal';
+import { type CopyCertificate, certifyCopy } from '@cairn/client/internal';
+import type { LightClient } from '@cairn/client/verification';
 import { formatList } from '@cairn/toolkit';
 import { BlockQueue } from './block-queue.ts';
 import { arrayOf, type Database, type Queries, queryOne } from './database.ts';
@@ -124,54 +126,78 @@ export async function bytesMaxOf(channel: ChannelClient, isSigned: boolean): Pro
   return batch.maxTransactionBytes - FIXED_BYTES - (isSigned ? AUTHORSHIP_BYTES : 0);
 }
 
-/** Copies blocks until the signal is aborted. */
-export async function copyBlocks(options: CopyOptions, signal: AbortSignal): Promise<void> {
-  const { channel, database, lease, isSigned, onBlocks } = options;
-  const place = await newestPlace(database);
-  let handoversFrom = Number((await queryOne(database, nextHandover)).next);
-  onBlocks(place === null ? 0 : place.number + 1);
-  const queue = new BlockQueue();
-  const follow = async (until: AbortSignal): Promise<void> => {
-    const blocks = channel.follow({ from: place ?? 0, until });
-    for await (const block of blocks) await queue.add(block, until);
-  };
-  const writeAll = async (until: AbortSignal): Promise<void> => {
-    const light = await channel.light();
-    const { height: target } = await channel.info({ signal: until });
-    const write = async (blocks: readonly VerifiedBlock[]): Promise<void> => {
-      const last = blocks.at(-1)!;
-      const reading = { waitMs: CERTIFIED_WAIT_MS, signal: until };
-      const proof = Buffer.from(await channel.readTree(`proof ${last.number}`, reading));
-      const certificate = await certifyCopy(light, last, proof.toString(), handoversFrom);
-      const hasConfig = blocks.some(({ kind }) => kind === 'config');
-      const bytesMax = hasConfig ? await bytesMaxOf(channel, isSigned) : null;
-      try {
-        await database.transaction(async (queries) => {
-          await insertRows(queries, blocks);
-          const { text, handovers } = certificate;
-          for (const each of handovers)
-            await queries.query(insertHandover, [each.number, each.text]);
-          const ending = [lease.holder, text, bytesMax, blocks[0]!.number];
-          const [isDone] = await queries.query(updateLedger, ending);
-          if (!isDone)
-            throw new LeaseLost('Another instance took over, or the database was restored.');
-        });
-      } catch (error) {
-        if (isTransient(error) || Object(error).severity === undefined) throw error;
-        if (blocks.length === 1) throw await explainRejection(database, last, error);
-        // Bisect the batch, so that all blocks before the rejected block are still copied.
-        await write(blocks.slice(0, blocks.length >> 1));
-        return await write(blocks.slice(blocks.length >> 1));
-      }
-      handoversFrom = certificate.handoversFrom;
-      onBlocks(last.number + 1, target);
+export class BlockCopier {
+  readonly #options: CopyOptions;
+  #handoversFrom = 1;
+  /** The channel's height when the copy started. */
+  #target = 0;
+
+  constructor(options: CopyOptions) {
+    this.#options = options;
+  }
+
+  /** Copies blocks until the signal is aborted. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { channel, database, onBlocks } = this.#options;
+    const place = await newestPlace(database);
+    this.#handoversFrom = Number((await queryOne(database, nextHandover)).next);
+    onBlocks(place === null ? 0 : place.number + 1);
+    const queue = new BlockQueue();
+    const follow = async (until: AbortSignal): Promise<void> => {
+      const blocks = channel.follow({ from: place ?? 0, until });
+      for await (const block of blocks) await queue.add(block, until);
     };
-    while (!until.aborted) {
-      const blocks = await queue.take(until);
-      if (blocks.length > 0) await write(blocks);
+    await runTogether(signal, [follow, (until) => this.#writeAll(queue, until)]);
+  }
+
+  async #writeAll(queue: BlockQueue, signal: AbortSignal): Promise<void> {
+    const { channel } = this.#options;
+    const light = await channel.light();
+    this.#target = (await channel.info({ signal })).height;
+    while (!signal.aborted) {
+      const blocks = await queue.take(signal);
+      if (blocks.length > 0) await this.#write(blocks, light, signal);
     }
-  };
-  await runTogether(signal, [follow, writeAll]);
+  }
+
+  async #write(
+    blocks: readonly VerifiedBlock[],
+    light: LightClient,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { channel, database, isSigned, onBlocks } = this.#options;
+    const last = blocks.at(-1)!;
+    const reading = { waitMs: CERTIFIED_WAIT_MS, signal };
+    const proof = Buffer.from(await channel.readTree(`proof ${last.number}`, reading));
+    const certificate = await certifyCopy(light, last, proof.toString(), this.#handoversFrom);
+    const hasConfig = blocks.some(({ kind }) => kind === 'config');
+    const bytesMax = hasConfig ? await bytesMaxOf(channel, isSigned) : null;
+    try {
+      await database.transaction((queries) => this.#commit(queries, blocks, certificate, bytesMax));
+    } catch (error) {
+      const { severity }: Record<string, unknown> = Object(error);
+      if (isTransient(error) || severity === undefined) throw error;
+      if (blocks.length === 1) throw await explainRejection(database, last, error);
+      // Bisect the batch, so that all blocks before the rejected block are still copied.
+      await this.#write(blocks.slice(0, blocks.length >> 1), light, signal);
+      return await this.#write(blocks.slice(blocks.length >> 1), light, signal);
+    }
+    this.#handoversFrom = certificate.handoversFrom;
+    onBlocks(last.number + 1, this.#target);
+  }
+
+  async #commit(
+    queries: Queries,
+    blocks: readonly VerifiedBlock[],
+    { text, handovers }: CopyCertificate,
+    bytesMax: number | null,
+  ): Promise<void> {
+    await insertRows(queries, blocks);
+    for (const each of handovers) await queries.query(insertHandover, [each.number, each.text]);
+    const ending = [this.#options.lease.holder, text, bytesMax, blocks[0]!.number];
+    const [isDone] = await queries.query(updateLedger, ending);
+    if (!isDone) throw new LeaseLost('Another instance took over, or the database was restored.');
+  }
 }
 
 /** Inserts the blocks and their transactions, deletes their outbox rows, and checks the result. */

@@ -12,7 +12,7 @@
 import { CairnError, isReceipt } from '@cairn/client';
 import { pause } from '@cairn/toolkit';
 import type { CopyOptions } from './copy.ts';
-import { arrayOf, queryOne } from './database.ts';
+import { arrayOf, queryOne, type Row } from './database.ts';
 import { OutboxCursor } from './outbox-cursor.ts';
 
 export interface OutboxOptions extends Pick<CopyOptions, 'channel' | 'database' | 'lease'> {
@@ -85,6 +85,12 @@ const PERMANENT_ERRORS = ['ID_CONFLICT', 'TRANSACTION_TOO_LARGE'];
 
 type PendingRow = { readonly seq: number; readonly id: string; readonly payload: string };
 
+const parsePendingRow = ({ seq, id, payload }: Row): PendingRow => ({
+  seq: Number(seq),
+  id: String(id),
+  payload: String(payload),
+});
+
 export class Outbox {
   readonly #options: OutboxOptions;
   readonly #cursor = new OutboxCursor();
@@ -130,7 +136,7 @@ export class Outbox {
     const positions = found.map(({ position }) => Number(position));
     const available = Number(found[0]?.available ?? 0);
     this.#cursor.read(positions, available === ROWS_MAX || available > found.length);
-    return found.map((row) => ({ ...row, seq: Number(row.seq) }) as PendingRow);
+    return found.map(parsePendingRow);
   }
 
   #forgetCopied(): void {

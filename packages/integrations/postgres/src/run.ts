@@ -7,7 +7,7 @@
 
 import { CairnError, type ChannelClient, type Place } from '@cairn/client';
 import { pause } from '@cairn/toolkit';
-import { bytesMaxOf, type CopyOptions, copyBlocks, newestPlace } from './copy.ts';
+import { BlockCopier, bytesMaxOf, type CopyOptions, newestPlace } from './copy.ts';
 import type { Database } from './database.ts';
 import { isTransient, LeaseLost, PostgresError, toPostgresError } from './errors.ts';
 import { requireNoInterference } from './interference.ts';
@@ -110,7 +110,7 @@ async function runWithLease(options: RunOptions, lease: Lease, report: Report): 
     onWork(height, target);
     if (target !== undefined) report('database', null);
   };
-  const copy = (until: AbortSignal) => copyBlocks({ ...options, lease, onBlocks }, until);
+  const copier = new BlockCopier({ ...options, lease, onBlocks });
   const outbox = new Outbox({
     ...options,
     lease,
@@ -133,7 +133,11 @@ async function runWithLease(options: RunOptions, lease: Lease, report: Report): 
       await pause(RENEW_EVERY_MS, until);
     }
   };
-  await runTogether(signal, [keepLease, copy, (until) => outbox.run(until)]);
+  await runTogether(signal, [
+    keepLease,
+    (until) => copier.run(until),
+    (until) => outbox.run(until),
+  ]);
 }
 
 /** Returns true if the channel's blocks may differ from those that a reader has seen. */

@@ -203,17 +203,23 @@ export class WitnessedChannel {
     const lines = [...verifiedLines(cosigners, checkpoint), noteSignatureOf(nodeCrypto, own)];
     const note = formatCheckpoint(checkpoint, lines);
     const text = `${JSON.stringify({ version: 1, light: this.#light.state, checkpoint: note })}\n`;
-    // A second process with the same key could concurrently sign a checkpoint of a different size.
-    const present = existsSync(this.#stateFile) ? readTextOrFail(this.#stateFile) : null;
-    if (present !== this.#stateText) {
-      throw rejected(
-        `Another process changed ${this.#stateFile}, so nothing was signed. Stop the other witness and restart this one.`,
-      );
-    }
+    this.#requireSoleWriter();
     writeFile(this.#stateFile, text);
     this.#stateText = text;
     this.#signed = { checkpoint: orThrow(parseCheckpoint(note)), own };
     if (!existsSync(this.#markerFile)) writeFile(this.#markerFile, `${key.vkey}\n`);
+  }
+
+  /**
+   * Detects a second process with the same key, which could concurrently sign a checkpoint of a
+   * different size.
+   */
+  #requireSoleWriter(): void {
+    const present = existsSync(this.#stateFile) ? readTextOrFail(this.#stateFile) : null;
+    if (present === this.#stateText) return;
+    throw rejected(
+      `Another process changed ${this.#stateFile}, so nothing was signed. Stop the other witness and restart this one.`,
+    );
   }
 }
 

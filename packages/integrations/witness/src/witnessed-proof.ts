@@ -79,10 +79,17 @@ async function readCheckpoint(address: string, timeoutMs: number): Promise<strin
   const body = Buffer.from(await response.arrayBuffer());
   const page = classifyBody(headers.get('content-type'), body);
   if (page !== null) throw unreadable('BAD_REPLY', page.text);
-  // Covering the block is not enough, because any server can relay the voters' checkpoint.
-  const parsed = parseCheckpoint(body.toString());
+  return signedByWitness(body.toString(), address);
+}
+
+/**
+ * Throws unless a witness has signed the checkpoint. Checking that the checkpoint covers the block
+ * is not enough, because any server can relay a checkpoint that only the voters have signed.
+ */
+function signedByWitness(checkpoint: string, address: string): string {
+  const parsed = parseCheckpoint(checkpoint);
   const signatures = parsed instanceof LedgerError ? [] : parsed.signatures;
-  if (signatures.some(({ name }) => !name.startsWith(RESERVED_NAME_PREFIX))) return body.toString();
+  if (signatures.some(({ name }) => !name.startsWith(RESERVED_NAME_PREFIX))) return checkpoint;
   const message = `The checkpoint at ${address} contains no signature of a witness. Pass the address of a "cairn witness" to --witness.`;
   throw cairnError('BAD_REPLY', { message });
 }

@@ -17,10 +17,10 @@ import { ContactLost, type FollowedChannel } from './followed-channel.ts';
 import type { Call } from './grpc.ts';
 import { type Log, logFailure } from './log.ts';
 import {
+  type BroadcastService,
   type Denial,
   denialOf,
   expiryOf,
-  type Service,
   type Status,
   statuses,
 } from './requests.ts';
@@ -44,7 +44,10 @@ class Rejection extends Error {
 
 type BroadcastResponse = { readonly status: Status; readonly info: string };
 
-export async function broadcast(options: Service, { messages, send }: Call): Promise<void> {
+export async function broadcast(
+  options: BroadcastService,
+  { messages, send }: Call,
+): Promise<void> {
   const open: Promise<BroadcastResponse>[] = [];
   /** Sends the oldest pending response. Returns false if the stream must be closed. */
   const respondToFirst = async (): Promise<boolean> => {
@@ -77,7 +80,10 @@ export async function broadcast(options: Service, { messages, send }: Call): Pro
   }
 }
 
-async function handleEnvelope(options: Service, message: Buffer): Promise<BroadcastResponse> {
+async function handleEnvelope(
+  options: BroadcastService,
+  message: Buffer,
+): Promise<BroadcastResponse> {
   const { metrics, log } = options;
   const labels = { channel: 'unknown', type: 'unknown' };
   let transaction = '';
@@ -130,7 +136,11 @@ function responseFor(error: unknown, log: Log): BroadcastResponse {
 }
 
 /** Validates a message, and returns a function that orders it. */
-function check(options: Service, read: ReadEnvelope, message: Buffer): () => Promise<void> {
+function check(
+  options: BroadcastService,
+  read: ReadEnvelope,
+  message: Buffer,
+): () => Promise<void> {
   if (options.lost.has(read.channelId)) {
     throw new Rejection(
       'SERVICE_UNAVAILABLE',
@@ -189,7 +199,7 @@ function requireWriteAccess(
  * signed by an orderer.
  */
 async function orderUpdate(
-  { signer }: Service,
+  { signer }: BroadcastService,
   channel: FollowedChannel,
   { channelId, data }: ReadEnvelope,
   message: Buffer,

@@ -7,7 +7,7 @@ import { UnsupportedInput } from '../errors.ts';
 import { deliverResponse, headerOf, type SeekPosition, seekInfo, seekModes } from '../messages.ts';
 import type { FollowedChannel } from './followed-channel.ts';
 import type { Call } from './grpc.ts';
-import { denialOf, expiryOf, type Service, type Status, statuses } from './requests.ts';
+import { type DeliverService, denialOf, expiryOf, type Status, statuses } from './requests.ts';
 
 const TIME_WINDOW_MS = 15 * 60_000;
 
@@ -15,7 +15,7 @@ const TIME_WINDOW_MS = 15 * 60_000;
 const labelsOf = (channel: string) => ({ channel, filtered: 'false', data_type: 'block' });
 
 /** Serves requests on one stream until a request fails. */
-export async function deliver(options: Service, call: Call): Promise<void> {
+export async function deliver(options: DeliverService, call: Call): Promise<void> {
   const { metrics } = options;
   metrics.add('deliver_streams_opened');
   try {
@@ -30,7 +30,7 @@ export async function deliver(options: Service, call: Call): Promise<void> {
   }
 }
 
-async function handle(options: Service, call: Call, message: Buffer): Promise<Status> {
+async function handle(options: DeliverService, call: Call, message: Buffer): Promise<Status> {
   try {
     const request = readEnvelope(withGoFieldOrder(message));
     requireFresh(options, call, message);
@@ -51,7 +51,7 @@ async function handle(options: Service, call: Call, message: Buffer): Promise<St
   }
 }
 
-function requireFresh(options: Service, { certificateHash }: Call, message: Buffer): void {
+function requireFresh(options: DeliverService, { certificateHash }: Call, message: Buffer): void {
   const { timestamp, tlsCertificateHash } = headerOf(message);
   const distanceMs = Math.abs(Number(timestamp?.seconds ?? 0n) * 1_000 - Date.now());
   if (distanceMs > TIME_WINDOW_MS)
@@ -88,7 +88,7 @@ function endOf(start: SeekPosition, stop: SeekPosition, first: number, height: n
 }
 
 async function sendBlocks(
-  options: Service,
+  options: DeliverService,
   { send, signal, address }: Call,
   channel: FollowedChannel,
   { channelId, data, signed }: ReadEnvelope,

@@ -46,7 +46,10 @@ export interface FollowedChannelOptions {
   /** The label that distinguishes Cairn channels of the same name in the orderers' metrics. */
   readonly ledger: string;
   readonly store: BlockStore;
-  readonly orders: ChannelClient;
+  readonly orders: Pick<
+    ChannelClient,
+    'submit' | 'follow' | 'height' | 'transaction' | 'block' | 'info'
+  >;
   readonly signer: BlockSigner;
   readonly authorKey: string | undefined;
   readonly log: Log;

@@ -175,13 +175,16 @@ export function createGrpcServer(
   const alive = { keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS };
   const server = createSecureServer({ cert, key, ...needed, ...alive });
   let known = '';
+  const refreshAuthorities = (own: readonly Buffer[]): void => {
+    const others = channelAuthorities();
+    if (others === known) return;
+    known = others;
+    server.setSecureContext({ cert, key, ca: [...own, others].join('\n') });
+  };
   // This listener runs before the TLS handshake.
   server.prependListener('connection', () => {
     try {
-      const others = ca ? channelAuthorities() : known;
-      if (others === known) return;
-      known = others;
-      server.setSecureContext({ cert, key, ca: [...ca!, others].join('\n') });
+      if (ca) refreshAuthorities(ca);
     } catch (error) {
       onError(error);
     }

@@ -19,16 +19,23 @@ export const statuses = {
 
 export type Status = keyof typeof statuses;
 
-export interface Service {
+interface Service {
   /** The channels of the adapter, keyed by name. */
   readonly channels: ReadonlyMap<string, FollowedChannel>;
   /** The channels that the adapter has joined but could not resume. */
   readonly lost: ReadonlyMap<string, string>;
-  readonly signer: BlockSigner;
-  /** If true, each Deliver request must contain the hash of the client's TLS certificate. */
-  readonly needsCertificates?: boolean;
+
   readonly metrics: Metrics;
   readonly log: Log;
+}
+
+export interface BroadcastService extends Service {
+  readonly signer: BlockSigner;
+}
+
+export interface DeliverService extends Service {
+  /** If true, each request must contain the hash of the client's TLS certificate. */
+  readonly needsCertificates: boolean;
 }
 
 export interface Denial {
