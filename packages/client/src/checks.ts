@@ -43,8 +43,10 @@ export const duration = createCheck(
   'a number of milliseconds',
 );
 const signal = createCheck(isSignal, 'an AbortSignal');
+const fieldOf = (value: unknown, name: string): unknown => Reflect.get(Object(value), name);
+
 const hasMethod = (value: unknown, name: string): boolean =>
-  typeof Object(value)[name] === 'function';
+  typeof fieldOf(value, name) === 'function';
 
 export const createMethodCheck = (method: string, what: string): Check =>
   createCheck((value) => hasMethod(value, method), what);
@@ -80,8 +82,8 @@ export const writeChecks: Checks<Omit<SubmitOptions, 'id'>> = {
   author,
   authorship: createCheck(
     (value) =>
-      isBytes(Object(value).author, PUBLIC_KEY_BYTES) &&
-      isBytes(Object(value).signature, SIGNATURE_BYTES),
+      isBytes(fieldOf(value, 'author'), PUBLIC_KEY_BYTES) &&
+      isBytes(fieldOf(value, 'signature'), SIGNATURE_BYTES),
     '{ author, signature }: Uint8Arrays of 32 and 64 bytes',
   ),
   certified: boolean,

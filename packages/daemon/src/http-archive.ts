@@ -6,6 +6,7 @@
  * Redirects are not followed, because they could point anywhere. Requests contain neither the
  * orderer's name nor credentials.
  */
+
 import {
   type ClientRequest,
   Agent as HttpAgent,
@@ -13,6 +14,7 @@ import {
   request as requestHttp,
 } from 'node:http';
 import { type AgentOptions, Agent as HttpsAgent, request as requestHttps } from 'node:https';
+import type { Socket } from 'node:net';
 import { assert } from '@cairn/orderer/errors';
 import {
   ARCHIVE_READ_BYTES_MAX,
@@ -79,11 +81,7 @@ export class HttpArchive implements Archive {
     const startMs = performance.now();
     const idleTimer = setTimeout(giveUp, this.#idleTimeoutMs(read));
     const progressTimer = setTimeout(giveUp, PROGRESS_TIMEOUT_MS);
-    request.on('socket', (socket) => {
-      idleTimer.refresh();
-      for (const step of socket.connecting ? CONNECTION_EVENTS : [])
-        socket.once(step, () => idleTimer.refresh());
-    });
+    request.on('socket', (socket) => whileConnecting(socket, () => idleTimer.refresh()));
     // The server may have closed a keep-alive connection just as it was reused, so retry.
     request.on('error', (error) => end(request.reusedSocket ? null : classifyError(error)));
     request.on('response', (response) => {
@@ -93,27 +91,20 @@ export class HttpArchive implements Archive {
       if (isCached(response)) return end(networkFailure('cached'));
       const result = resultWithoutBody(response, read);
       if (result !== null) return end(result);
-      const promised = Number(response.headers['content-length']);
-      const body = new Uint8Array(
-        Math.min(Number.isInteger(promised) ? promised : Infinity, to - from),
-      );
-      let length = 0;
+      const body = new Body(to - from, response);
       let dueBytes = PROGRESS_BYTES;
       // Only a full response is checked for an HTML error page, because a range from the middle of
       // a file can start with HTML that a client submitted.
       const type = response.statusCode === 200 ? response.headers['content-type'] : null;
-      const found = (bytes = body.subarray(0, length)) => classifyBody(type, bytes) ?? bytes;
+      const found = () => classifyBody(type, body.bytes) ?? body.bytes;
       response.on('data', (chunk: Uint8Array) => {
         idleTimer.refresh();
-        const fitting = chunk.subarray(0, body.length - length);
-        body.set(fitting, length);
-        length += fitting.length;
-        if (length >= dueBytes) {
-          dueBytes = length + PROGRESS_BYTES;
+        const isExcess = body.add(chunk);
+        if (body.length >= dueBytes) {
+          dueBytes = body.length + PROGRESS_BYTES;
           progressTimer.refresh();
         }
-        // The server has sent more than was requested.
-        if (fitting.length < chunk.length) end(found());
+        if (isExcess) end(found());
       });
       response.on('end', () => end(response.complete ? found() : networkFailure('closed'), true));
     });
@@ -141,8 +132,16 @@ export class HttpArchive implements Archive {
   }
 }
 
-/** Each step of the connection setup counts as activity, since it can be slow on a distant host. */
 const CONNECTION_EVENTS = ['lookup', 'connect', 'secureConnect'] as const;
+
+/**
+ * Calls `onActivity` after each step of connection setup, since each can be slow on a distant host.
+ */
+function whileConnecting(socket: Socket, onActivity: () => void): void {
+  onActivity();
+  if (!socket.connecting) return;
+  for (const step of CONNECTION_EVENTS) socket.once(step, onActivity);
+}
 
 const isConnected = ({ socket }: ClientRequest): boolean => socket !== null && !socket.connecting;
 
@@ -169,4 +168,33 @@ function resultWithoutBody(
   if (statusCode === 200) return from === 0 ? null : networkFailure('noRanges');
   const isRequested = headers['content-range']?.startsWith(`bytes ${from}-`) === true;
   return isRequested ? null : networkFailure('failed', ': it returned the wrong byte range');
+}
+
+/** Collects a response body in a buffer no larger than the requested range. */
+class Body {
+  readonly #target: Uint8Array;
+  #length = 0;
+
+  constructor(bytesMax: number, { headers }: IncomingMessage) {
+    const promised = Number(headers['content-length'] ?? bytesMax);
+    this.#target = new Uint8Array(
+      Number.isInteger(promised) ? Math.min(promised, bytesMax) : bytesMax,
+    );
+  }
+
+  get length(): number {
+    return this.#length;
+  }
+
+  get bytes(): Uint8Array {
+    return this.#target.subarray(0, this.#length);
+  }
+
+  /** Appends a chunk. Returns true if the server has sent more than was requested. */
+  add(chunk: Uint8Array): boolean {
+    const fitting = chunk.subarray(0, this.#target.length - this.#length);
+    this.#target.set(fitting, this.#length);
+    this.#length += fitting.length;
+    return fitting.length < chunk.length;
+  }
 }

@@ -22,7 +22,7 @@ import { CairnError, parseJson } from '@cairn/transport';
 import { Hono } from 'hono';
 import { z } from 'zod';
 import { logLevels } from './config-schema.ts';
-import type { ProcessLog } from './log.ts';
+import type { LogLevel, ProcessLog } from './log.ts';
 import type { Progress } from './progress.ts';
 
 /** The state behind the probes. It changes as the process starts. */
@@ -81,9 +81,8 @@ export function operationsApp(options: OperationsOptions): Hono<ServerEnvironmen
   app.get('/version', () => json(200, release));
   app.get('/loglevel', () => json(200, { level: log.level }));
   app.put('/loglevel', async (context) => {
-    const body = await readBody(context.env, BODY_BYTES_MAX);
-    const { level } = levelSchema.safeParse(parseJson((body && utf8Decode(body)) ?? '')).data ?? {};
-    if (level === undefined) return rejectWith('MALFORMED_REQUEST', { message: LEVEL_USAGE });
+    const level = readLevel(await readBody(context.env, BODY_BYTES_MAX));
+    if (level === null) return rejectWith('MALFORMED_REQUEST', { message: LEVEL_USAGE });
     log.level = level;
     return json(200, { level });
   });
@@ -99,4 +98,9 @@ export function operationsApp(options: OperationsOptions): Hono<ServerEnvironmen
     error instanceof CairnError ? rejectionResponse(error.refusal) : rejectWith('INTERNAL'),
   );
   return app;
+}
+
+function readLevel(body: Uint8Array | null): LogLevel | null {
+  const text = body === null ? null : utf8Decode(body);
+  return levelSchema.safeParse(parseJson(text ?? '')).data?.level ?? null;
 }

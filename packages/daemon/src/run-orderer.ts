@@ -250,11 +250,6 @@ function createOrderer(
   pruning: RunOptions['pruning'],
 ): Orderer {
   const { limits, directory } = config;
-  /** Saves evidence of a protocol violation or a fork for later investigation. */
-  const keep = (about: string, extension: string, bytes: Uint8Array): void => {
-    const name = `${about}-${toHex(nodeCrypto.sha256(bytes)).slice(0, 16)}.${extension}`;
-    writeFile(join(directory, 'evidence', name), bytes);
-  };
   const orderer = new Orderer(
     {
       name: config.name,
@@ -286,8 +281,10 @@ function createOrderer(
       channelLeft: (channel) => metrics.forget(channel),
       storeObserver: metrics.storeObserver,
       ticked: (lateMs) => metrics.eventLoopLag.recordLag(lateMs),
-      keepEvidence: (channel, reason, block) => keep(`${channel}-${reason}`, 'block', block),
-      keepContradiction: (channel, text) => keep(`${channel}-contradiction`, 'txt', utf8(text)),
+      keepEvidence: (channel, reason, block) =>
+        keepEvidence(directory, `${channel}-${reason}`, 'block', block),
+      keepContradiction: (channel, text) =>
+        keepEvidence(directory, `${channel}-contradiction`, 'txt', utf8(text)),
     },
   );
   const nats = { ...config.nats, servers };
@@ -298,6 +295,17 @@ function createOrderer(
     (sentence) => logger.warn({ code: 'EXPIRES' }, sentence),
   );
   return orderer;
+}
+
+/** Saves evidence of a protocol violation or a fork for later investigation. */
+function keepEvidence(
+  directory: string,
+  about: string,
+  extension: string,
+  bytes: Uint8Array,
+): void {
+  const name = `${about}-${toHex(nodeCrypto.sha256(bytes)).slice(0, 16)}.${extension}`;
+  writeFile(join(directory, 'evidence', name), bytes);
 }
 
 /** Opens the stored channels. The configuration only pins their expected genesis blocks. */

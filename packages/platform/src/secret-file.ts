@@ -5,6 +5,9 @@ import { isWindows } from './system.ts';
 
 type Ownership = Pick<Stats, 'mode' | 'uid'>;
 
+const isOnReadOnlyMount = (path: string): boolean =>
+  errnoOf(accessErrorOf(path, constants.W_OK)) === 'EROFS';
+
 /**
  * Returns a warning with the fix if other users can access the file, and null otherwise.
  *
@@ -14,7 +17,7 @@ type Ownership = Pick<Stats, 'mode' | 'uid'>;
  */
 export function exposureOf(path: string, { mode, uid }: Ownership = statSync(path)): string | null {
   if (isWindows() || (mode & 0o077) === 0) return null;
-  const isMounted = errnoOf(accessErrorOf(path, constants.W_OK)) === 'EROFS';
+  const isMounted = isOnReadOnlyMount(path);
   const isProvided = isMounted || uid !== process.getuid?.();
   if (isProvided && (mode & 0o027) === 0) return null;
   const fact = `The key file ${path} can be read by other users (mode ${(mode & 0o777).toString(8)})`;

@@ -75,8 +75,14 @@ export function parseCommandLine(line: CommandLine, words: readonly string[]): P
  */
 const TEXT_COMMANDS = ['submit', 'prove'];
 
-/** Finds the command, whose name can come before or after options. `rest` has the other words. */
-function findCommand({ commands }: CommandLine, words: readonly string[]) {
+interface CommandMatch {
+  readonly command: Command;
+  /** The remaining words, without the command name. */
+  readonly rest: readonly string[];
+}
+
+/** Finds the command, whose name can come before or after options. */
+function findCommand({ commands }: CommandLine, words: readonly string[]): CommandMatch | null {
   // In `--dir down status`, "down" is a value and not a command.
   const isValue = (flag = ''): boolean => {
     if (!flag.startsWith('-')) return false;

@@ -228,8 +228,16 @@ export function flagsFor(options: readonly Option[], values: RawValues): string 
  * returned unchanged, so that the schema rejects it.
  */
 export function readOptionText(kind: Option['kind'], text: string): unknown {
-  if (kind === 'boolean') return booleanWords.get(text.toLowerCase()) ?? text;
-  return kind === 'number' && /^-?\d+$/.test(text) ? Number(text) : text;
+  switch (kind) {
+    case 'text':
+      return text;
+    case 'number':
+      return /^-?\d+$/.test(text) ? Number(text) : text;
+    case 'boolean':
+      return booleanWords.get(text.toLowerCase()) ?? text;
+    default:
+      return kind satisfies never;
+  }
 }
 
 const booleanWords = new Map([

@@ -140,12 +140,16 @@ function explainMismatch(error: unknown, channel: string, connection: Connection
   return new CairnError({ ...rejection, error: { ...rejection.error, message } });
 }
 
-/** Connects as the cluster's administrator, unless other credentials are given. */
-export const withAdministration: typeof withConnection = (input, session, work) => {
+function asAdministrator<Input extends ConnectionInput>(input: Input): Input {
   const isGiven = [input.creds, input.nkey, input.context].some((each) => each !== undefined);
   const clusterDir = clusterDirectoryAt(input.dir);
   const user = builtInLogin(clusterDir, administratorName);
   const nkey = existingLoginSeed(clusterDir, user);
+  if (isGiven || nkey === null) return input;
   // Override CAIRN_USER, which is meant for non-administrative commands.
-  return withConnection(isGiven || nkey === null ? input : { ...input, nkey, user }, session, work);
-};
+  return { ...input, nkey, user };
+}
+
+/** Connects as the cluster's administrator, unless other credentials are given. */
+export const withAdministration: typeof withConnection = (input, session, work) =>
+  withConnection(asAdministrator(input), session, work);

@@ -168,6 +168,11 @@ function checkFinding(
   return null;
 }
 
+export interface DataAudit {
+  readonly channels: readonly ChannelAudit[];
+  readonly findings: readonly DataFinding[];
+}
+
 /**
  * Throws a `StoreError` if a running orderer holds the directory, if it contains no store, or if it
  * is too damaged to read at all.
@@ -176,8 +181,8 @@ export function auditData(
   directory: string,
   progress: (checked: number, height: number) => void,
   onCheckProgress: (doneBytes: number, totalBytes: number) => void = () => {},
-) {
-  const auditDisk = async (disk: Disk) => {
+): Promise<DataAudit> {
+  const auditDisk = async (disk: Disk): Promise<DataAudit> => {
     const auditors: Auditors = new Map();
     const findings: DataFinding[] = [];
     const lookahead = new SignatureLookahead();

@@ -28,10 +28,20 @@ export interface MembersAudit {
   readonly findings: readonly Finding[];
 }
 
+interface LedgerMembers {
+  readonly channelId: string;
+  /** Sorted by height, highest first. */
+  readonly members: readonly MemberHeight[];
+  /**
+   * Findings for members that have a different ledger with the same name, for example from an old
+   * backup.
+   */
+  readonly others: readonly Finding[];
+}
+
 /**
  * Selects the members whose channel id is `pinned`, or the most common channel id if `pinned` is
- * null, and sorts them by height, highest first. `others` reports the members that have a different
- * ledger with the same name, for example from an old backup.
+ * null.
  */
 export function membersOfLedger(
   replies: readonly {
@@ -39,7 +49,7 @@ export function membersOfLedger(
     readonly info: Pick<InfoReply, 'channelId' | 'height' | 'kept'>;
   }[],
   pinned: string | null,
-) {
+): LedgerMembers {
   const ids = replies.map(({ info }) => info.channelId);
   const countOf = (wanted: string) => ids.filter((id) => id === wanted).length;
   const [most = ''] = ids.toSorted((left, right) => countOf(right) - countOf(left));
@@ -61,12 +71,18 @@ export function membersOfLedger(
 const firstCopyIn = ({ copies }: Row): Uint8Array | undefined =>
   copies.map(({ fetched }) => fetched).find((fetched) => typeof fetched !== 'string');
 
-/**
- * Verifies every copy of one block against the chain before it, and compares the copies. The
- * returned `state` is null if no valid copy extends the chain. `holders` have the copy that extends
- * it, and `forked` members have a valid block from a different history.
- */
-export function compareCopies(state: ChainState | null, row: Row, crypto = nodeCrypto) {
+interface Comparison {
+  /** The chain state after the block, or null if no valid copy extends the chain. */
+  readonly state: ChainState | null;
+  readonly findings: readonly Finding[];
+  /** The members whose copy extends the chain. */
+  readonly holders: readonly string[];
+  /** The members that have a valid block from a different history. */
+  readonly forked: readonly string[];
+}
+
+/** Verifies every copy of one block against the chain before it, and compares the copies. */
+export function compareCopies(state: ChainState | null, row: Row, crypto = nodeCrypto): Comparison {
   const { number, copies } = row;
   const findings = unreadableIn(row);
   const versions: { bytes: Uint8Array; state: ChainState; members: string[] }[] = [];

@@ -57,7 +57,11 @@ export async function connectTarget(
   }
 }
 
-function withContext(error: CairnError, target: Omit<Target, 'cluster'>, names: OptionNames) {
+function withContext(
+  error: CairnError,
+  target: Omit<Target, 'cluster'>,
+  names: OptionNames,
+): CairnError {
   const { credentials, tls, addressFrom, loginFrom } = target;
   const sentences = [error.message];
   const hasLogin = credentials.kind !== 'none' || tls !== undefined;

@@ -80,7 +80,11 @@ function contextWith(
   };
 }
 
-function loginOf(fields: Fields, profile: () => NscProfile | null, environment: Environment) {
+function loginOf(
+  fields: Fields,
+  profile: () => NscProfile | null,
+  environment: Environment,
+): Login | null {
   const { creds, nkey, nsc, token, user, password = '', user_jwt: jwt, user_seed: seed } = fields;
   const secret = (text: string): string => secretAt(text, environment) ?? text;
   if (creds?.startsWith('nsc://') || (creds === undefined && nsc !== undefined)) {

@@ -153,7 +153,7 @@ export class ChannelVerifier {
     onUnlinked: (before: ChainState) => Promise<void>,
   ): (block: Block, isShared: boolean) => Promise<Verification> {
     const { signatures } = this;
-    const tree = createTreeCheck(this.#options.crypto, this.certified);
+    const tree = new CertifiedStream(this.#options.crypto, this.certified);
     let state: ChainState | null = null;
     return async (block, isShared) => {
       if (!this.#options.verify) {
@@ -259,46 +259,58 @@ const PENDING_HASHES_MAX = 10_000;
  * they are delivered, with one request per tile. Blocks that are not yet certified are delivered
  * immediately, and are checked within about a second after the next block arrives.
  */
-function createTreeCheck(crypto: Crypto, blocks: CertifiedBlocks) {
-  let range: CertifiedRange | null = null;
+class CertifiedStream {
+  readonly #crypto: Crypto;
+  readonly #blocks: CertifiedBlocks;
+  #range: CertifiedRange | null = null;
   /** The latest certified height that the pending blocks were checked against. */
-  let checkedHeight = 0;
+  #checkedHeight = 0;
   /** The hashes of consecutive blocks that were delivered before they were certified. */
-  let pending = { first: 0, hashes: [] as Hash[] };
+  #pending: { readonly first: number; readonly hashes: Hash[] } = { first: 0, hashes: [] };
 
-  const isInCurrentRange = ({ header, hash }: Block): boolean =>
-    range !== null && isInRange(crypto, range, header.number, hash);
+  constructor(crypto: Crypto, blocks: CertifiedBlocks) {
+    this.#crypto = crypto;
+    this.#blocks = blocks;
+  }
 
-  /** Checks the newest pending block that the certified height now covers. */
-  async function checkPending(height: number): Promise<void> {
-    const { first, hashes } = pending;
-    const newest = height - 1;
-    const known = hashes[newest - first];
-    if (height === checkedHeight || newest < first || known === undefined) return;
-    await blocks.height.waitBriefly(blocks.requireStreamedHash(newest, known));
-    checkedHeight = height;
-    pending = { first: height, hashes: hashes.slice(height - first) };
+  isInCurrentRange({ header, hash }: Block): boolean {
+    return this.#range !== null && isInRange(this.#crypto, this.#range, header.number, hash);
   }
 
   /** Returns whether the block is certified. The caller must have verified the hash chain. */
-  async function check(block: Block): Promise<boolean> {
+  async check(block: Block): Promise<boolean> {
     const { number } = block.header;
-    const height = await blocks.height.heightFor(number);
+    const height = await this.#blocks.height.heightFor(number);
     if (height === null) return false;
     if (number >= height) {
-      await checkPending(height);
-      const { first, hashes } = pending;
-      const isNext = number === first + hashes.length && hashes.length < PENDING_HASHES_MAX;
-      if (isNext) hashes.push(block.hash);
-      else pending = { first: number, hashes: [block.hash] };
+      await this.#checkPending(height);
+      this.#addPending(block);
       return false;
     }
-    if (!isInCurrentRange(block)) range = await blocks.requireStreamedHash(number, block.hash);
+    if (!this.isInCurrentRange(block)) {
+      this.#range = await this.#blocks.requireStreamedHash(number, block.hash);
+    }
     // This certified block is hash-linked to all earlier blocks, so the pending blocks need no
     // separate check.
-    pending = { first: number + 1, hashes: [] };
+    this.#pending = { first: number + 1, hashes: [] };
     return true;
   }
 
-  return { isInCurrentRange, check };
+  #addPending({ header: { number }, hash }: Block): void {
+    const { first, hashes } = this.#pending;
+    const isNext = number === first + hashes.length && hashes.length < PENDING_HASHES_MAX;
+    if (isNext) hashes.push(hash);
+    else this.#pending = { first: number, hashes: [hash] };
+  }
+
+  /** Checks the newest pending block that the certified height now covers. */
+  async #checkPending(height: number): Promise<void> {
+    const { first, hashes } = this.#pending;
+    const newest = height - 1;
+    const known = hashes[newest - first];
+    if (height === this.#checkedHeight || newest < first || known === undefined) return;
+    await this.#blocks.height.waitBriefly(this.#blocks.requireStreamedHash(newest, known));
+    this.#checkedHeight = height;
+    this.#pending = { first: height, hashes: hashes.slice(height - first) };
+  }
 }

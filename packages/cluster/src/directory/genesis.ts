@@ -138,6 +138,11 @@ export function markChannelRemoved(clusterDir: ClusterDirectory, channel: string
 /** The default of `batch.maxTransactions` in release 0.1. */
 const FORMER_MAX_TRANSACTIONS = 500;
 
+const withFormerDefaults = (settings: ChannelSettings): ChannelSettings =>
+  settings.batch.maxTransactions === defaultBatch.maxTransactions
+    ? { ...settings, batch: { ...settings.batch, maxTransactions: FORMER_MAX_TRANSACTIONS } }
+    : settings;
+
 /**
  * Returns whether the definition differs from the genesis block. Throws if the definition is
  * invalid.
@@ -159,7 +164,5 @@ export function isEdited(
   const policies = { ...kept?.policies, ...spec.policies };
   const defined = settingsIn({ ...spec, policies }, kept?.createdMs ?? 0);
   if (kept === null || sameSettings(defined, kept)) return false;
-  if (defined.batch.maxTransactions !== defaultBatch.maxTransactions) return true;
-  const batch = { ...defined.batch, maxTransactions: FORMER_MAX_TRANSACTIONS };
-  return !sameSettings({ ...defined, batch }, kept);
+  return !sameSettings(withFormerDefaults(defined), kept);
 }

@@ -146,10 +146,7 @@ export function writeOrdererFile(
     set(['keys', 'loginSeedFile'], fromFile(clusterDir.loginSeed(name)));
     set(['keys', 'signingSeedFile'], fromFile(clusterDir.signingSeed(name)));
     if (organizationOf(clusterDir) !== null) set(['operators'], [ownAdministrator(clusterDir)]);
-    // Copy the archive settings of an existing orderer, without which pruned blocks are unreadable.
-    const others = orderers.map((other) => documentOf(clusterDir, other.name));
-    const model: Record<string, unknown> = others.find((it) => it?.has('archive'))?.toJS() ?? {};
-    for (const key of ['archive', 'keep']) if (model[key] !== undefined) set([key], model[key]);
+    for (const [key, value] of archiveSettings(clusterDir, orderers)) set([key], value);
   }
   set(['nats', 'servers'], [nats]);
   set(['http', 'port'], portOf(http));
@@ -157,4 +154,20 @@ export function writeOrdererFile(
   // Release 0.1 generated this list. In any later file, it holds the operator's own pins.
   if (isFirstRelease) document.delete('channels');
   writeIfDifferent(path, document.toString());
+}
+
+/**
+ * Returns the archive settings of an existing orderer. Without `archive`, a new orderer could not
+ * read pruned blocks.
+ */
+function archiveSettings(
+  clusterDir: ClusterDirectory,
+  orderers: ClusterFile['orderers'],
+): [string, unknown][] {
+  const documents = orderers.map(({ name }) => documentOf(clusterDir, name));
+  const settings: Record<string, unknown> =
+    documents.find((each) => each?.has('archive'))?.toJS() ?? {};
+  return ['archive', 'keep'].flatMap((key): [string, unknown][] =>
+    settings[key] === undefined ? [] : [[key, settings[key]]],
+  );
 }

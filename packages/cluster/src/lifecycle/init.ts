@@ -184,10 +184,7 @@ export function initialise(clusterDir: ClusterDirectory, options: InitOptions): 
   if (!isNew && !isFirstRelease) warnings.push(...replaced.map(replacedKeyWarning));
   recordAdministrators(clusterDir);
   const edited = files.filter((file) => isEdited(clusterDir, file, names));
-  // Copy the definitions, so that a copy of the directory on another machine can create the channels.
-  for (const path of hasOneOwner ? channelFilesIn(channelsDirectory) : []) {
-    writeIfDifferent(clusterDir.definition(readChannelFile(path).channel), readTextOrFail(path));
-  }
+  if (hasOneOwner) copyDefinitions(clusterDir, channelsDirectory);
   const channels = new Set([...knownChannels(clusterDir), ...files.map(({ channel }) => channel)]);
   const cluster = {
     nats: `nats://127.0.0.1:${ports.nats}`,
@@ -262,6 +259,17 @@ function requireKeysOfMembers(clusterDir: ClusterDirectory, names: readonly stri
     for (const { name, key } of members.filter((member) => keyless.includes(member.name))) {
       writeFile(clusterDir.signingKey(name), `${key}\n`);
     }
+  }
+}
+
+/**
+ * Copies the definitions into the cluster directory, so that a copy of it on another machine can
+ * create the channels.
+ */
+function copyDefinitions(clusterDir: ClusterDirectory, directory: string): void {
+  for (const path of channelFilesIn(directory)) {
+    const { channel } = readChannelFile(path);
+    writeIfDifferent(clusterDir.definition(channel), readTextOrFail(path));
   }
 }
 

@@ -161,14 +161,23 @@ const UNMOVED_ENTRIES = /^(?:lost\+found|removed(?:-\d+)?)$/;
  * with this name starts without data.
  */
 function moveData(data: string, place: string): void {
-  try {
-    if (lstatSync(data).isDirectory()) return movePath(data, place);
-  } catch (error) {
-    // These codes mean a mount point, and a different disk than that of `place`.
-    if (errnoOf(error) !== 'EBUSY' && errnoOf(error) !== 'EXDEV') throw error;
-  }
+  if (lstatSync(data).isDirectory() && tryRename(data, place)) return;
   const files = readdirSync(data).filter((file) => !UNMOVED_ENTRIES.test(file));
   const inside = findFreeDirectory(join(data, 'removed'), files);
   for (const file of files) movePath(join(data, file), join(inside, file));
   linkFile(inside, place, 'symbolic');
+}
+
+/**
+ * Renames the directory. Returns false if it is a mount point or on a different disk than `place`.
+ */
+function tryRename(data: string, place: string): boolean {
+  try {
+    movePath(data, place);
+    return true;
+  } catch (error) {
+    const code = errnoOf(error);
+    if (code === 'EBUSY' || code === 'EXDEV') return false;
+    throw error;
+  }
 }

@@ -73,12 +73,7 @@ export async function waitFor<Result>(
   let deadlineMs = performance.now() + timeoutMs;
   let most = 0;
   for (;;) {
-    if (!isRunning(started)) {
-      await refreshPids(clusterDir);
-      const exitCode = (await Promise.race([started.ended ?? null, sleep(500, null)])) || 1;
-      const message = `${name} failed to start: ${lastLogMessage(clusterDir, name)}`;
-      throw new CommandError('START_FAILED', exitCode, message);
-    }
+    if (!isRunning(started)) throw await startFailure(clusterDir, name, started);
     const { result, problem, held = 0 } = await look();
     if (result !== undefined) return result;
     if (held > most) deadlineMs = performance.now() + timeoutMs;
@@ -90,6 +85,17 @@ export async function waitFor<Result>(
     }
     await sleep(POLL_MS);
   }
+}
+
+async function startFailure(
+  clusterDir: ClusterDirectory,
+  name: string,
+  { ended }: StartedProcess,
+): Promise<CommandError> {
+  await refreshPids(clusterDir);
+  const exitCode = (await Promise.race([ended ?? null, sleep(500, null)])) || 1;
+  const message = `${name} failed to start: ${lastLogMessage(clusterDir, name)}`;
+  return new CommandError('START_FAILED', exitCode, message);
 }
 
 /** Starts a process and waits until `isReady` resolves to true. */

@@ -372,9 +372,15 @@ export async function reloadUsers(
 
 const RELOAD_TIMEOUT_MS = 30_000;
 
+interface Login {
+  readonly name: string;
+  readonly seed: string;
+  readonly isWanted: boolean;
+}
+
 async function waitForReload(
   clusterDir: ClusterDirectory,
-  { name, seed, isWanted }: { name: string; seed: string; isWanted: boolean },
+  { name, seed, isWanted }: Login,
 ): Promise<void> {
   const { nats } = requireClusterFile(clusterDir);
   const agrees = async () => ((await mayLogIn(nats, seed)) === isWanted ? true : null);

@@ -70,9 +70,22 @@ export function followLive(info: ChannelInfo, handlers: LiveHandlers): () => voi
 }
 
 /**
- * Yields block headers starting at `number`. The genesis block is not available as an event. Stops
- * after a period of silence, because the connection may be dead.
+ * Yields the events of a response. Stops after a period of silence, as the connection may be dead.
  */
+async function* readEvents(response: Response): AsyncGenerator<Readonly<Record<string, string>>> {
+  const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
+  let rest = '';
+  for (;;) {
+    const silence = setTimeout(() => void reader.cancel(), SILENT_MS);
+    const { done, value = '' } = await reader.read().finally(() => clearTimeout(silence));
+    if (done) return;
+    const texts = (rest + value).split('\n\n');
+    rest = texts.pop() ?? '';
+    yield* texts.map(parseEvent);
+  }
+}
+
+/** Yields block headers starting at `number`. The genesis block is not available as an event. */
 export async function* headersFrom(channel: string, number: number): AsyncGenerator<HeaderJson> {
   const ended = new AbortController();
   const headers = { 'Last-Event-ID': String(number - 1) };
@@ -80,17 +93,9 @@ export async function* headersFrom(channel: string, number: number): AsyncGenera
     headers,
     signal: ended.signal,
   });
-  const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
   try {
-    for (let rest = ''; ; ) {
-      const silence = setTimeout(() => void reader.cancel(), SILENT_MS);
-      const { done, value = '' } = await reader.read().finally(() => clearTimeout(silence));
-      if (done) return;
-      const texts = (rest + value).split('\n\n');
-      rest = texts.pop() ?? '';
-      for (const { data } of texts.map(parseEvent)) {
-        if (data !== undefined) yield (JSON.parse(data) as { block: HeaderJson }).block;
-      }
+    for await (const { data } of readEvents(response)) {
+      if (data !== undefined) yield (JSON.parse(data) as { block: HeaderJson }).block;
     }
   } finally {
     ended.abort();

@@ -182,10 +182,16 @@ interface Page {
   readonly complete: boolean;
 }
 
-type PageRange = ReturnType<typeof parseRange>;
+interface PageRange {
+  readonly from: number;
+  /** Infinite if the range ends at the latest block. */
+  readonly to: number;
+  readonly since: Date | undefined;
+  readonly untilMs: number;
+  readonly limit: number;
+}
 
-/** `to` is infinite if the range ends at the latest block. */
-function parseRange(request: RouteRequest) {
+function parseRange(request: RouteRequest): PageRange {
   const fault = 'from and to must be non-negative integers.';
   const from = parseBlockNumber(request.query('from') ?? '0', fault);
   const toText = request.query('to');

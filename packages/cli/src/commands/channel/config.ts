@@ -264,8 +264,11 @@ export const setFrozen = (input: ChannelInput, session: CommandSession, frozen: 
 
 export async function setNumbers(input: ChannelInput, session: CommandSession): Promise<Result> {
   const { numbers } = input;
-  const change = (settings: ChannelSettings) => withNumericSettings(settings, numbers!);
-  if (numbers !== undefined) return await changeSettings(input, session, change);
+  if (numbers !== undefined) {
+    return await changeSettings(input, session, (settings) =>
+      withNumericSettings(settings, numbers),
+    );
+  }
   throw usageError(
     'Specify a setting to change, for example "cairn channel config set batch.maxTransactions=500".',
   );
