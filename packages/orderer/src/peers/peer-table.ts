@@ -140,11 +140,17 @@ export class PeerTable {
     return learned !== undefined && keyIn(learned.config.config, name) === key;
   }
 
-  /** Records a verified configuration that is not on disk yet. */
+  /**
+   * Records a verified configuration that is not on disk yet. It outlives the closing of its channel,
+   * because a damaged channel is deleted and then fetched again from the peers that it lists. The
+   * configurations of deleted channels are therefore dropped only here, which bounds their number.
+   */
   learn(channel: string, channelId: Uint8Array, config: ConfigAt): void {
     const known = this.#learned.get(channel);
     const isSame = known !== undefined && equalBytes(known.channelId, channelId);
     if (isSame && known.config.number >= config.number) return;
+    const stored = new Set(this.#orderer.store.channels().map(({ name }) => name));
+    for (const name of this.#learned.keys()) if (!stored.has(name)) this.#learned.delete(name);
     this.#learned.set(channel, { channelId, config });
     this.#byName.clear();
   }

@@ -6,7 +6,7 @@ import { PeerTable } from '../../src/peers/peer-table.ts';
 import type { Ports } from '../../src/ports.ts';
 import { MemoryCluster } from '../support/memory-cluster.ts';
 
-test('a newer configuration applies only to its own channel, not to a later channel with the same name', () => {
+function createTable() {
   const cluster = new MemoryCluster({ seed: 57, orderers: 3 });
   cluster.start();
   cluster.awaitLeader();
@@ -20,6 +20,11 @@ test('a newer configuration applies only to its own channel, not to a later chan
     store: cluster.node('orderer1').orderer!.store,
     channels: () => [channel],
   });
+  return { table, channel };
+}
+
+test('a newer configuration applies only to its own channel, not to a later channel with the same name', () => {
+  const { table, channel } = createTable();
   const name = 'orderer2' as OrdererName;
   const key = encodeKey(nodeCrypto.createSigner(new Uint8Array(32).fill(0x57)).publicKey);
   const renew = <T extends { readonly name: string }>(each: T): T =>
@@ -35,4 +40,12 @@ test('a newer configuration applies only to its own channel, not to a later chan
   expect(table.of(channel, name)?.key).toBe(present);
   table.learn(channel.name, channel.channelId, newer);
   expect(table.of(channel, name)?.key).toBe(key);
+});
+
+test('the configurations of deleted channels do not accumulate', () => {
+  const { table, channel } = createTable();
+  const peer = table.of(channel, 'orderer2')!;
+  const names = [channel.name, 'deleted-1', 'deleted-2', 'deleted-3'];
+  for (const name of names) table.learn(name, channel.channelId, channel.configAt);
+  expect(names.filter((name) => table.isLearned(name, peer))).toEqual([channel.name, 'deleted-3']);
 });
