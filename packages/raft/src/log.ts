@@ -25,7 +25,6 @@ import {
 import { Durability } from './durability.ts';
 import { type EntryId, TermRuns } from './terms.ts';
 import type { Entry, EntryReader, Index, RaftInit, Term, Write } from './types.ts';
-import { appendEntriesMax } from './wellformed.ts';
 
 /**
  * The limit on durable entries that stay in memory until the host takes them. Keeping these entries
@@ -169,11 +168,11 @@ export class RaftLog {
   }
 
   /**
-   * Returns entries from `low`: at least one, and up to `bytesMax` and `appendEntriesMax`. Returns
-   * null if the entry at `low` cannot be read.
+   * Returns entries from `low`: at least one, and up to `entriesMax` and `bytesMax`. Returns null
+   * if the entry at `low` cannot be read.
    */
-  from(low: Index, bytesMax: number): readonly Entry[] | null {
-    const high = lowerIndex(indexAfter(this.#last), indexAfter(low, appendEntriesMax));
+  from(low: Index, entriesMax: number, bytesMax: number): readonly Entry[] | null {
+    const high = lowerIndex(indexAfter(this.#last), indexAfter(low, entriesMax));
     return this.#slice(low, high, bytesMax);
   }
 

@@ -21,7 +21,7 @@ const CATCH_UP_SHARE_MIN = 1 / 16;
 
 export type FlowLimits = Pick<
   RaftOptions,
-  'inflightAppendsMax' | 'inflightBytesMax' | 'catchUpBytesMax'
+  'inflightAppendsMax' | 'inflightEntriesMax' | 'inflightBytesMax' | 'catchUpBytesMax'
 >;
 
 /** `state`, `match`, `next` and `isPaused` must be changed only through this class's methods. */
@@ -58,9 +58,17 @@ export class Progress {
     return this.#appends.reduce((sum, { bytes }) => sum + bytes, 0);
   }
 
+  get #inflightEntries(): number {
+    return (this.#appends.at(-1)?.last ?? this.match) - this.match;
+  }
+
   get #isFull(): boolean {
-    const { inflightAppendsMax, inflightBytesMax } = this.#limits;
-    return this.#appends.length >= inflightAppendsMax || this.#inflightBytes >= inflightBytesMax;
+    const { inflightAppendsMax, inflightEntriesMax, inflightBytesMax } = this.#limits;
+    return (
+      this.#appends.length >= inflightAppendsMax ||
+      this.#inflightEntries >= inflightEntriesMax ||
+      this.#inflightBytes >= inflightBytesMax
+    );
   }
 
   /** Releases the in-flight appends that the member has acknowledged, up to `index`. */

@@ -55,6 +55,7 @@ import type {
   Term,
   Write,
 } from './types.ts';
+import { messageEntriesMax } from './wellformed.ts';
 
 const nothing: Effects = { send: [], write: null, afterWrite: [], commit: [], events: [] };
 
@@ -410,5 +411,10 @@ function assertOptions(options: RaftOptions): void {
     'electionTicks must be greater than heartbeatTicks',
   );
   assert(options.inflightAppendsMax > 0, 'inflightAppendsMax must be greater than 0');
+  assert(
+    options.appendEntriesMax > 0 && options.appendEntriesMax <= messageEntriesMax,
+    `appendEntriesMax must be between 1 and ${messageEntriesMax}`,
+  );
+  assert(options.inflightEntriesMax > 0, 'inflightEntriesMax must be greater than 0');
   assert(options.inflightBytesMax > 0, 'inflightBytesMax must be greater than 0');
 }

@@ -55,10 +55,10 @@ function sendAppend(state: RaftState, member: Progress, evenEmpty: boolean): boo
 function entriesFor(state: RaftState, member: Progress): readonly Entry[] | null {
   if (member.state === 'replicate' && member.isWindowFull(state.log.commit)) return [];
   if (member.next > state.log.last) return [];
-  const { appendBytesMax } = state.options;
+  const { appendEntriesMax, appendBytesMax } = state.options;
   const isCatchingUp = member.next <= state.log.commit;
   const bytesMax = isCatchingUp ? Math.min(appendBytesMax, member.catchUpBytes) : appendBytesMax;
-  return state.log.from(member.next, bytesMax);
+  return state.log.from(member.next, appendEntriesMax, bytesMax);
 }
 
 /** Sends heartbeats. Members echo `probe` in their responses; 0 means no quorum check. */

@@ -210,7 +210,13 @@ export interface RaftOptions extends RaftTicks {
   readonly validateConfChange: boolean;
   /** The limit on entry bytes in one append. At least one entry is always sent. */
   readonly appendBytesMax: number;
+  readonly appendEntriesMax: number;
   readonly inflightAppendsMax: number;
+  /**
+   * The limit on entries in flight to a member, not counting the last append. Small entries cost CPU
+   * time by their number, and both sides may have to handle a whole window without a pause.
+   */
+  readonly inflightEntriesMax: number;
   readonly inflightBytesMax: number;
   /**
    * Returns the limit on bytes in flight to a member that is missing committed entries, not

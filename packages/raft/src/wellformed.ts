@@ -14,8 +14,8 @@ import type { Index, Message, MessageOf, Role, Term } from './types.ts';
 /** No counter ever reaches this limit, which guarantees that `number + 1` is a safe integer. */
 const numberMax = 2 ** 53 - 2 ** 32;
 
-/** The maximum number of entries that a leader sends, and a follower accepts, in one append. */
-export const appendEntriesMax = 4096;
+/** The maximum number of entries that a follower accepts in one append. */
+export const messageEntriesMax = 4096;
 
 /** The receiver's state for the checks; `RaftCore` implements it. */
 export interface Receiver {
@@ -77,7 +77,7 @@ export function faultOf(
  * its first entry is in every log from the beginning and is never sent.
  */
 function isLeadersLog({ entries, prevTerm }: MessageOf<'append'>): boolean {
-  if (entries.length > appendEntriesMax) return false;
+  if (entries.length > messageEntriesMax) return false;
   let term = prevTerm;
   for (const entry of entries) {
     if ((entry.kind === 'noop') !== entry.term > term) return false;

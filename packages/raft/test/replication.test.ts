@@ -277,9 +277,12 @@ describe('progress', () => {
     expect(brief(solo.propose('e'))).toEqual([]);
   });
 
-  /** Returns a leader whose member 2 lacks these entries. An append holds 4 bytes. */
-  function behind(entries: readonly string[]): Solo {
-    const solo = leader({ options: { appendBytesMax: 4, catchUpBytesMax: () => 128 } });
+  /** Returns a leader whose member 2 lacks these entries. By default, an append holds 4 bytes. */
+  function behind(
+    entries: readonly string[],
+    options: Partial<typeof defaults> = { appendBytesMax: 4, catchUpBytesMax: () => 128 },
+  ): Solo {
+    const solo = leader({ options });
     for (const data of entries) {
       solo.core.propose(bytes(data));
       solo.step(acknowledged(3, 1, solo.core.lastIndex));
@@ -298,6 +301,17 @@ describe('progress', () => {
     expect(progressOf(solo, 2)).toMatchObject({ inflightFull: false, paused: true });
     expect(to2(solo.propose('f'))).toEqual([]);
     expect(to2(solo.step(acknowledged(2, 1, 3)))).toEqual(['2<append 1/4 [1/5] commit 6']);
+  });
+
+  test('few entries are in flight to a member, however small they are', () => {
+    const solo = behind([...'abcdefghij'], { appendEntriesMax: 2, inflightEntriesMax: 4 });
+    expect(to2(solo.step(heartbeatResponse(2, 1)))).toEqual(['2<append 1/1 [1/2 1/3] commit 11']);
+    expect(to2(solo.step(acknowledged(2, 1, 3)))).toEqual([
+      '2<append 1/3 [1/4 1/5] commit 11',
+      '2<append 1/5 [1/6 1/7] commit 11',
+    ]);
+    expect(progressOf(solo, 2)).toMatchObject({ inflightFull: true, paused: true });
+    expect(to2(solo.step(acknowledged(2, 1, 5)))).toEqual(['2<append 1/7 [1/8 1/9] commit 11']);
   });
 
   test('the catch-up window grows while the member responds to each heartbeat in time', () => {

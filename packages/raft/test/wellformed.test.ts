@@ -3,10 +3,10 @@
  * never do.
  */
 import {
-  appendEntriesMax,
   type Entry,
   faultOf,
   type Message,
+  messageEntriesMax,
   plausibleTermAt,
   type Receiver,
 } from '@cairn/raft';
@@ -82,7 +82,7 @@ describe('a message is rejected', () => {
   });
 
   test('if it has more entries than a leader sends in one append', () => {
-    const entries = Array.from({ length: appendEntriesMax + 1 }, (_, at) => entry(at + 2, 2));
+    const entries = Array.from({ length: messageEntriesMax + 1 }, (_, at) => entry(at + 2, 2));
     expect(validate(append(2, 5, { prev: [1, 2], entries }))).toBe('badNumber');
     expect(validate(append(2, 5, { prev: [1, 2], entries: entries.slice(1) }))).toBe('badNumber');
     expect(validate(append(2, 5, { prev: [1, 2], entries: entries.slice(0, -1) }))).toBeNull();
@@ -90,11 +90,11 @@ describe('a message is rejected', () => {
 });
 
 test('a leader sends no more entries in one append than a follower accepts', () => {
-  const terms = Array.from({ length: appendEntriesMax + 10 }, () => 1);
+  const terms = Array.from({ length: messageEntriesMax + 10 }, () => 1);
   const solo = new Solo({ terms });
   const sent = [...solo.lead(), ...solo.step(rejected(2, solo.core.term, terms.length, [0, 0]))];
   const counts = sent.map((message) => (message.type === 'append' ? message.entries.length : 0));
-  expect(Math.max(...counts)).toBe(appendEntriesMax);
+  expect(Math.max(...counts)).toBe(messageEntriesMax);
 });
 
 test('the highest accepted numbers can still be incremented safely', () => {

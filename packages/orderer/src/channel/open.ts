@@ -188,7 +188,10 @@ function raftOptions(id: MemberId, { raft }: ChannelConfig, link: ChannelLink): 
     stepDownOnRemoval: true,
     validateConfChange: true,
     appendBytesMax: 512 * 1024,
+    appendEntriesMax: 256,
     inflightAppendsMax: 64,
+    // A larger window of small blocks would hold the event loop of a member that is catching up.
+    inflightEntriesMax: 1024,
     inflightBytesMax: 16 * 1024 * 1024,
     applyBytesMax: 64 * 1024 * 1024,
     catchUpBytesMax: link.catchUpBytesMax,

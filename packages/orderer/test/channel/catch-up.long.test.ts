@@ -77,6 +77,26 @@ test('little data is in flight to an orderer that hangs while catching up', () =
   expect(sentBytes() - beforeBytes - receivedBytes).toBeLessThan(17 * MEBIBYTE);
 });
 
+test('a member that catches up never gets thousands of small blocks at once', () => {
+  const cluster = new MemoryCluster({ seed: 74, orderers: 3 });
+  cluster.start();
+  const leader = cluster.awaitLeader();
+  const { name } = cluster.nodes.find((node) => node.name !== leader)!;
+  const { nodeId } = cluster.channelOf(name);
+  cluster.kill(name);
+  submit(cluster, 2_000);
+  const channel = cluster.channelOf(leader);
+  cluster.start(name);
+  let inflightMax = 0;
+  const hasCaughtUp = () => {
+    const { state, next, match } = channel.status.progress.find(({ id }) => id === nodeId)!;
+    if (state === 'replicate') inflightMax = Math.max(inflightMax, next - 1 - match);
+    return match === channel.status.last;
+  };
+  expect(cluster.world.runUntil(hasCaughtUp, 20_000)).toBe(true);
+  expect(inflightMax).toBe(1_024);
+});
+
 test("an orderer's channels share one limit on catch-up data in flight", () => {
   for (const channels of [0, 1]) expect(catchUpBytesOf(channels)).toBe(16 * MEBIBYTE);
   expect(100 * catchUpBytesOf(100)).toBeLessThanOrEqual(16 * MEBIBYTE);
