@@ -19,7 +19,7 @@ import type { Figures } from './results.ts';
 const SCRUB_PROCESS = fileURLToPath(new URL('./scrub-process.js', import.meta.url));
 const WARM_UP_BLOCKS = 2_000;
 const WRITTEN_BLOCKS = 1_000;
-const ONE_WAY_DELAY_MS = 2;
+const QUIET_MS = 50;
 
 const targetAt = (url: string) => ['--channel', CHANNEL, '--server', url];
 
@@ -74,32 +74,45 @@ export async function measureReads(cluster: OldCluster, figures: Figures): Promi
   await cluster.start(voter);
   const fetchFrom = (url: string) =>
     cluster.command('fetch', 'newest', ...targetAt(url), '--timeout-ms', '300000');
-  const proxy = await startCountingProxy(natsUrl);
-  const read = await cluster.measure(() => fetchFrom(proxy.url)).finally(proxy.close);
-  figures.add('First verified read', 'round trips', proxy.roundTrips());
+  const read = await cluster.measure(() => fetchFrom(natsUrl));
   figures.add('First verified read', 'seconds of CPU time', read.cpuSeconds);
   figures.addHold('First verified read', cluster.takeHoldMs());
+  const proxy = await startCountingProxy(natsUrl);
+  await fetchFrom(proxy.url).finally(proxy.close);
+  figures.add('First verified read', 'round trips', proxy.roundTrips());
   const block = await withChannel(cluster, (channel) => channel.block(ledger.height - 1));
   const { id } = block.transactions[0]!;
   const proof = await cluster.measure(() => cluster.command('prove', id, ...targetAt(natsUrl)));
   figures.add('Proof', 'seconds of CPU time', proof.cpuSeconds);
 }
 
-/** Counts how often a client sends after it has received. The delay groups concurrent requests. */
+/**
+ * Counts the round trips that a client must make one after another. Replies are held until both
+ * sides are quiet, so all requests that do not depend on each other share one round trip.
+ */
 async function startCountingProxy(natsUrl: string) {
-  let [roundTrips, isAnswered] = [0, true];
-  const relay = (from: Socket, to: Socket): Socket =>
-    from
-      .on('data', (bytes) => setTimeout(() => to.write(bytes), ONE_WAY_DELAY_MS))
-      .on('close', () => to.destroy())
-      .on('error', () => {});
+  let roundTrips = 0;
   const server = createServer({ noDelay: true }, (near) => {
     const far = dial({ host: '127.0.0.1', port: Number(new URL(natsUrl).port), noDelay: true });
-    relay(near, far).on('data', () => {
-      if (isAnswered) roundTrips += 1;
-      isAnswered = false;
+    const held: Buffer[] = [];
+    let hasAsked = false;
+    const quiet = setTimeout(() => {
+      if (held.length === 0) return;
+      if (hasAsked) roundTrips += 1;
+      hasAsked = false;
+      near.write(Buffer.concat(held.splice(0)));
+    }, QUIET_MS);
+    const relay = (from: Socket, to: Socket, take: (bytes: Buffer) => void): Socket =>
+      from
+        .on('data', take)
+        .on('data', () => quiet.refresh())
+        .on('close', () => to.destroy())
+        .on('error', () => {});
+    relay(near, far, (bytes) => {
+      hasAsked = true;
+      far.write(bytes);
     });
-    relay(far, near).on('data', () => (isAnswered = true));
+    relay(far, near, (bytes) => held.push(bytes));
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const url = `nats://127.0.0.1:${(server.address() as AddressInfo).port}`;
