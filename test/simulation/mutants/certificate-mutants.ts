@@ -14,7 +14,10 @@ export const certificateMutants: readonly Mutant[] = [
           root: {
             value: () => {
               const { size } = this.tree;
-              const tail = log.tail.flatMap(({ block }) =>
+              const entries = Array.from({ length: log.newest.index - log.base.index }, (_, at) =>
+                log.entryAt((log.base.index + 1 + at) as typeof log.base.index)!,
+              );
+              const tail = entries.flatMap(({ block }) =>
                 block !== null && block.header.number >= size ? [...blockLeaf(crypto, block.hash)] : [],
               );
               const rootOf = (leaves: Uint8Array): Uint8Array => {
@@ -66,7 +69,7 @@ export const certificateMutants: readonly Mutant[] = [
     bug: 'certificates',
     does: 'after a restart, a voter signs before it has applied its stored log',
     file: 'packages/orderer/src/certify/signing-schedule.ts',
-    find: 'const isFoundApplied = log.tail.every((entry) => entry !== this.#logEndAtStart);',
+    find: 'const isFoundApplied = log.entryAt(this.#logEndAtStart.index) !== this.#logEndAtStart;',
     replace: 'const isFoundApplied = true;',
     expects: ['scenario'],
     scenario: 'never a smaller tree',

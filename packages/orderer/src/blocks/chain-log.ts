@@ -147,10 +147,6 @@ export class ChainLog {
     return this.#entries.at(-1) ?? this.#base;
   }
 
-  get tail(): readonly LogEntry[] {
-    return this.#entries;
-  }
-
   /** True if the channel has ever had a leader, that is, if an entry follows the genesis block. */
   get hasBegun(): boolean {
     return this.newest.index > GENESIS_INDEX;

@@ -27,7 +27,7 @@ export class TransactionIds {
    * Blocks not yet added to `#places`. A follower rarely looks up an id, so most of its blocks stay
    * here.
    */
-  #unread: BlockOfIds[] = [];
+  readonly #unread = new Set<BlockOfIds>();
 
   /** `seed` is the secret hash seed. See `IdTable`. */
   constructor(seed: number) {
@@ -39,19 +39,17 @@ export class TransactionIds {
   }
 
   add(block: BlockOfIds): void {
-    if (block.header.kind === 'data') this.#unread.push(block);
+    if (block.header.kind === 'data') this.#unread.add(block);
   }
 
   /** Removes a block's ids after the block has been truncated or indexed. */
   remove(block: BlockOfIds): void {
-    const unread = this.#unread.indexOf(block);
-    if (unread < 0) this.#forget(block);
-    else this.#unread.splice(unread, 1);
+    if (!this.#unread.delete(block)) this.#forget(block);
   }
 
   /** Returns the position in the chain of the id at [start, start + length) of `bytes`. */
   find(bytes: Uint8Array, start: number, length: number): TransactionPlace | undefined {
-    if (this.#unread.length > 0) this.#readAll();
+    if (this.#unread.size > 0) this.#readAll();
     const place = this.#places.find(bytes, start, length);
     if (place === NO_PLACE) return undefined;
     const index = place % POSITION_LIMIT;
@@ -66,7 +64,7 @@ export class TransactionIds {
         this.#places.set(body.bytes, body.idStarts[at]!, body.idLengths[at]!, base + at);
       }
     }
-    this.#unread = [];
+    this.#unread.clear();
   }
 
   #forget({ header, body }: BlockOfIds): void {

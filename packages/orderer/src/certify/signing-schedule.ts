@@ -224,7 +224,7 @@ export class SigningSchedule {
     if (this.#hasBegun) return true;
     const { raft, log, orderer } = this.#channel;
     const { leader, term } = raft.standing;
-    const isFoundApplied = log.tail.every((entry) => entry !== this.#logEndAtStart);
+    const isFoundApplied = log.entryAt(this.#logEndAtStart.index) !== this.#logEndAtStart;
     const isNamed = ownNodeIn(log.config, orderer) !== null;
     this.#hasBegun = leader !== 0 && log.base.term === term && isFoundApplied && isNamed;
     return this.#hasBegun;

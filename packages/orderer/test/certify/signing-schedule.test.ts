@@ -14,7 +14,9 @@ function startVoter(foundNumber = 0) {
   while (paces.routine.windowMs < 800) paces.routine.signed(0);
   const found = {};
   const state = { number: 0, timestampMs: 0, config: configAt };
-  const log = { config, newest: found, tail: [found], height: 1, base: { term: 1, state } };
+  const base = { term: 1, state };
+  const entryAt = () => (base.state.number < foundNumber ? found : undefined);
+  const log = { config, newest: found, entryAt, height: 1, base };
   const channel = {
     channelId,
     log,
@@ -41,7 +43,6 @@ function startVoter(foundNumber = 0) {
       const previous = log.base.state;
       log.base.state = { ...previous, number: previous.number + 1, timestampMs };
       log.height = ++tree.size;
-      if (log.base.state.number >= foundNumber) log.tail = [];
       schedule.applied(previous.timestampMs);
     }
   };
