@@ -9,6 +9,7 @@ import {
   blockInclusion,
   blockLeaf,
   type ChannelConfig,
+  type Checkpoint,
   type Cosignature,
   cosignerName,
   documentOf,
@@ -304,10 +305,7 @@ export class Certification {
     const { number, kind } = block.header;
     if (collected === null || number >= collected.checkpoint.size) return { code: 'NOT_CERTIFIED' };
     if (position !== null && position >= block.body.count) return { code: 'BAD_NUMBER' };
-    const { size: treeSize, root } = collected.checkpoint;
-    const proof = blockInclusion(crypto, this.tree.read, number, treeSize);
-    const leaf = blockLeaf(crypto, block.hash);
-    if (!verifyInclusion(crypto, { leaf, index: number, treeSize, proof, root })) {
+    if (!this.#isIncluded(block, collected.checkpoint)) {
       this.#distrust();
       return { code: 'NOT_CERTIFIED' };
     }
@@ -319,6 +317,13 @@ export class Certification {
       return { text: proveTransaction(source, block, position, handovers) };
     }
     return { text: kind === 'config' ? proveConfig(source, block) : proveHeader(source, block) };
+  }
+
+  #isIncluded({ header, hash }: Block, { size: treeSize, root }: Checkpoint): boolean {
+    const { crypto } = this.#channel;
+    const proof = blockInclusion(crypto, this.tree.read, header.number, treeSize);
+    const leaf = blockLeaf(crypto, hash);
+    return verifyInclusion(crypto, { leaf, index: header.number, treeSize, proof, root });
   }
 
   /** Returns a tile's hashes, or null if one of the local hashes is wrong. */

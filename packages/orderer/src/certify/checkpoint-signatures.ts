@@ -138,12 +138,15 @@ export class CheckpointSignatures {
   }
 
   receive(from: string, head: SignedHead): void {
-    if (head.size > (this.newest?.checkpoint.size ?? -1)) {
-      this.#early.set(from, [...(this.#early.get(from) ?? []), head].slice(-EARLY_HEADS_MAX));
-      return;
-    }
+    const { newest } = this;
+    if (newest === null || head.size > newest.checkpoint.size) return this.#keepEarly(from, head);
     const own = this.#collected.findLast(({ checkpoint }) => checkpoint.size === head.size);
     if (own !== undefined) this.#compare(from, head, own);
+  }
+
+  #keepEarly(from: string, head: SignedHead): void {
+    const heads = this.#early.get(from) ?? [];
+    this.#early.set(from, [...heads, head].slice(-EARLY_HEADS_MAX));
   }
 
   #compare(from: string, head: SignedHead, own: CollectedCheckpoint): void {

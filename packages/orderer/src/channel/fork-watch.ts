@@ -65,15 +65,22 @@ export class ForkWatch {
     if (own.term === notice.term && equalBytes(own.hash, notice.hash)) {
       this.#contradicting.delete(from);
     } else this.#contradicting.add(from);
-    // In a joint configuration, a majority of either set is enough, because a commit needs a
-    // majority of both sets.
-    const hasMajority = (voters: readonly MemberId[]): boolean =>
-      voters.filter((id) => this.#contradicting.has(id)).length > voters.length / 2;
-    if (!this.#voters.some(hasMajority)) return null;
+    if (!this.#isContradictedByMajority) return null;
     const { index } = this.#conflict;
     const number = Math.min(blocks.heightAt(toIndex(index - 1), log.base), log.height - 1);
     store.markForked(number, () => {});
     return number;
+  }
+
+  /**
+   * In a joint configuration, a majority of either set is enough, because a commit needs a majority
+   * of both sets.
+   */
+  get #isContradictedByMajority(): boolean {
+    return this.#voters.some((voters) => {
+      const contradicting = voters.filter((id) => this.#contradicting.has(id)).length;
+      return contradicting > voters.length / 2;
+    });
   }
 
   get #voters(): readonly (readonly MemberId[])[] {

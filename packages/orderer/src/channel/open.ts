@@ -18,7 +18,7 @@ import {
   orThrow,
   resumeChain,
 } from '@cairn/ledger';
-import { type MemberId, RaftCore, type RaftOptions, toIndex } from '@cairn/raft';
+import { type Index, type MemberId, RaftCore, type RaftOptions, toIndex } from '@cairn/raft';
 import { type ChannelStore, damagedRecord, ID_INDEX } from '@cairn/store';
 import { BlockFetcher } from '../archive/block-fetcher.ts';
 import { AuthorSignatures } from '../blocks/author-signatures.ts';
@@ -108,10 +108,7 @@ export function openChannel(context: ChannelContext): Channel {
     time: new ChannelTime(group, peers),
     visible: new VisibleBlocks(group),
     quorumChecks: new QuorumChecks(raft),
-    recoveries: configs
-      .filter(({ config }) => config.outgoing.length > 0)
-      .map(({ number }) => readBlock(store, crypto, number))
-      .filter((block) => orThrow(documentOf(block)).recovered),
+    recoveries: recoveriesIn(store, crypto, configs),
     counters: newChannelCounters(),
     state: 'active',
     problem: null,
@@ -132,13 +129,8 @@ function recover(context: ChannelContext, authors: AuthorSignatures, idSeed: num
   const { hard, configBlocks, indexMark, terms, first, last } = store.load();
   const { commit } = hard;
   const newest = store.numberAtIndex(commit) ?? 0;
-  const configs: ConfigAt[] = [];
-  for (const { number } of configBlocks.filter((each) => each.number <= newest)) {
-    const block = readBlock(store, crypto, number);
-    const config = configOf(block);
-    if (config instanceof LedgerError) throw damaged(`config block ${number}: ${config.message}`);
-    configs.push(configAfter(configs.at(-1) ?? null, block, config));
-  }
+  const committed = configBlocks.map(({ number }) => number).filter((number) => number <= newest);
+  const configs = readConfigs(store, crypto, committed);
   const base = readBlock(store, crypto, newest);
   const state = resumeChain(store.channelId as Hash, base, configs.at(-1)!);
   // A log index has the term of the last run that begins at or below that index.
@@ -153,7 +145,40 @@ function recover(context: ChannelContext, authors: AuthorSignatures, idSeed: num
     ids.add(block);
     backlog.add(block, nowMs);
   }
-  for (let next = commit + 1; next <= last; next++) {
+  readTail(log, store, crypto, last, ids);
+  const conf = confStateOf(log.config);
+  const raftInit = { hard, conf, terms, first, last, applied: commit };
+  return { log, ids, backlog, configs, raftInit };
+}
+
+function readConfigs(store: ChannelStore, crypto: Crypto, numbers: readonly number[]): ConfigAt[] {
+  const configs: ConfigAt[] = [];
+  for (const number of numbers) {
+    const block = readBlock(store, crypto, number);
+    const config = configOf(block);
+    if (config instanceof LedgerError) throw damaged(`config block ${number}: ${config.message}`);
+    configs.push(configAfter(configs.at(-1) ?? null, block, config));
+  }
+  return configs;
+}
+
+/** Returns the blocks that recovered the channel after a loss of quorum. */
+function recoveriesIn(store: ChannelStore, crypto: Crypto, configs: readonly ConfigAt[]): Block[] {
+  return configs
+    .filter(({ config }) => config.outgoing.length > 0)
+    .map(({ number }) => readBlock(store, crypto, number))
+    .filter((block) => orThrow(documentOf(block)).recovered);
+}
+
+/** Appends the uncommitted entries up to `last` to the log. */
+function readTail(
+  log: ChainLog,
+  store: ChannelStore,
+  crypto: Crypto,
+  last: Index,
+  ids: TransactionIds,
+): void {
+  for (let next = log.base.index + 1; next <= last; next++) {
     const [entry] = store.entries(toIndex(next), toIndex(next + 1), 0);
     if (entry === undefined) throw damaged(`log entry ${next} is missing`);
     const block =
@@ -161,9 +186,6 @@ function recover(context: ChannelContext, authors: AuthorSignatures, idSeed: num
     if (block !== null) ids.add(block);
     log.append(log.entryAfter(log.newest, entry, block));
   }
-  const conf = confStateOf(log.config);
-  const raftInit = { hard, conf, terms, first, last, applied: commit };
-  return { log, ids, backlog, configs, raftInit };
 }
 
 function readBlock(store: ChannelStore, crypto: Crypto, number: number): Block {

@@ -24,7 +24,7 @@ export interface Append {
 const COMMIT_DELAY_MS = 2;
 
 export class Appends {
-  readonly #clock: Clock;
+  readonly #clock: Pick<Clock, 'after' | 'monotonicMs'>;
   readonly #publish: (appends: readonly Append[]) => void;
   #ready: Append[] = [];
   /** Held commit notifications. A timer is running whenever this is not empty. */
@@ -38,7 +38,10 @@ export class Appends {
   #isBackToBack = false;
 
   /** `publish` receives the commit notifications that no later append made redundant. */
-  constructor(clock: Clock, publish: (appends: readonly Append[]) => void) {
+  constructor(
+    clock: Pick<Clock, 'after' | 'monotonicMs'>,
+    publish: (appends: readonly Append[]) => void,
+  ) {
     this.#clock = clock;
     this.#publish = publish;
   }

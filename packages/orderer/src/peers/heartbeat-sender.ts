@@ -27,6 +27,11 @@ export interface HeartbeatSenderNeeds {
   readonly starts: Pick<Starts<Peer>, 'marksFor'>;
 }
 
+interface PendingFrame {
+  readonly to: Peer;
+  readonly writer: HeartbeatFrameWriter;
+}
+
 export class HeartbeatSender {
   readonly #orderer: OrdererFields;
   readonly #publisher: Publisher;
@@ -35,7 +40,7 @@ export class HeartbeatSender {
    * Keyed by receiver. The key also includes the number that identifies the channel's data (its
    * directory number), if that differs from the store's number.
    */
-  readonly #collected = new Map<string, { to: Peer; writer: HeartbeatFrameWriter }>();
+  readonly #collected = new Map<string, PendingFrame>();
   /** Orderers that have been sent a heartbeat frame since the last `takeReached`. */
   #reached = new Set<Peer>();
   /** Number of challenges sent to each orderer in this tick. */

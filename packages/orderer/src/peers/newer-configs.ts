@@ -19,6 +19,7 @@ import {
   walkConfigs,
 } from '@cairn/ledger';
 import type { ChannelPlace } from '@cairn/store';
+import type { Channel } from '../channel/channel.ts';
 import { orNull } from '../errors.ts';
 import type { Fetch } from '../fetch-result.ts';
 import type { OrdererRecord } from './orderer-record.ts';
@@ -98,14 +99,20 @@ export class NewerConfigs {
     if (channel === undefined) return this.#walk(orderer, place, null, next);
     let known: ChainState | null = null;
     this.#orderer.turns.guard(channel, () => {
-      // The hash of the applied config block is known even if the local block is damaged.
-      // Timestamps and terms are irrelevant for keys.
-      const { configAt: config, blocks, channelId } = channel;
-      const { number } = config;
-      known = { channelId, number, hash: blocks.hashOf(number), timestampMs: 0, term: 0, config };
+      known = this.#stateOf(channel);
     });
     if (known === null) next();
     else this.#walk(orderer, place, known, next);
+  }
+
+  /**
+   * Returns the chain state after the applied config block. Its hash is known even if the local
+   * block is damaged, and timestamps and terms are irrelevant for keys.
+   */
+  #stateOf({ configAt: config, blocks, channelId }: Channel): ChainState {
+    const { number } = config;
+    const hash = blocks.hashOf(number);
+    return { channelId, number, hash, timestampMs: 0, term: 0, config };
   }
 
   /**

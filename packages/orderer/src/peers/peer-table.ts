@@ -118,18 +118,22 @@ export class PeerTable {
   }
 
   #listed(name: string): readonly Peer[] {
+    const inChannels = this.#orderer.channels().flatMap((channel) => this.of(channel, name) ?? []);
+    const outside = this.#keysOutside(name).map((key) => this.#peerWith(name, key));
+    return [...new Set([...inChannels, ...outside])];
+  }
+
+  /** Returns the keys for this name in channels that are damaged or only prepared, so not open. */
+  #keysOutside(name: string): string[] {
     const { channels, store, crypto } = this.#orderer;
     const open = new Set(channels().map((channel) => channel.name));
-    const inChannels = channels().flatMap((channel) => this.of(channel, name) ?? []);
-    // A channel that is not open is either damaged or only prepared.
     const ofDamaged = [...this.#learned].flatMap(([channel, { config }]) =>
       open.has(channel) ? [] : config,
     );
     const ofPrepared = [...store.prepared().values()].flatMap(
       ({ genesis }) => orNull(decodeGenesis(crypto, genesis)) ?? [],
     );
-    const keys = [...ofDamaged, ...ofPrepared].flatMap(({ config }) => keyIn(config, name) ?? []);
-    return [...new Set([...inChannels, ...keys.map((key) => this.#peerWith(name, key))])];
+    return [...ofDamaged, ...ofPrepared].flatMap(({ config }) => keyIn(config, name) ?? []);
   }
 
   /**

@@ -137,11 +137,14 @@ export class PeerVersions implements OtherReleases {
       if (unread === undefined || this.#ticks - unread.sinceTick < INCOMPATIBLE_EXPIRY_TICKS)
         return [];
       const { version } = unread;
-      const known = this.#release.frames.map(({ number }) => number).join(' and ');
-      const older = version > this.newest.number ? this.#ordererName : name;
-      const message = `${name} sends frames of version ${version}, and ${this.#ordererName} reads only version ${known}: they cannot order together. Upgrade ${older}.`;
-      return [{ name, version, message }];
+      return [{ name, version, message: this.#describeMismatch(name, version) }];
     });
+  }
+
+  #describeMismatch(name: string, version: number): string {
+    const known = this.#release.frames.map(({ number }) => number).join(' and ');
+    const older = version > this.newest.number ? this.#ordererName : name;
+    return `${name} sends frames of version ${version}, and ${this.#ordererName} reads only version ${known}: they cannot order together. Upgrade ${older}.`;
   }
 }
 

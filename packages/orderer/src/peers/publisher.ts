@@ -51,10 +51,15 @@ export class Publisher {
    * Multicasts one append. Every member of the channel receives it, so all of them must read
    * `version`.
    */
-  toMembers(to: readonly Peer[], channel: Channel, version: FrameVersion, frame: Payload): void {
+  toMembers(
+    receivers: readonly Peer[],
+    channel: Channel,
+    version: FrameVersion,
+    frame: Payload,
+  ): void {
     const { subjects, ordererName } = this.#orderer;
     const subject = subjects.raftToMembers(channel.name, ordererName);
-    this.#publish({ subject, version, receivers: to }, 'append', frame);
+    this.#publish({ subject, version, receivers }, 'append', frame);
   }
 
   /** Sends a frame that several channels share. It must not be longer than `frameBytesMax(1)`. */

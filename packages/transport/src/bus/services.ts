@@ -96,21 +96,23 @@ function subscribeVerb(
   let secondOfLast = 0;
   let replies = 0;
   const repliesTo = new Map<string, number>();
-  const respond = ({ reply }: BusMessage): void => {
-    if (reply === null) return;
+  const mayReply = (requester: string): boolean => {
     const second = Math.floor(core.nowMs() / 1000);
     if (second !== secondOfLast) {
       replies = 0;
       repliesTo.clear();
     }
     secondOfLast = second;
-    // The inbox prefix identifies the requester: `_INBOX.<user>` or `_INBOX.<connection>`.
-    const requester = reply.split('.', 2).join('.');
     const own = (repliesTo.get(requester) ?? 0) + 1;
     const requesters = repliesTo.size + (own === 1 ? 1 : 0);
-    if (replies >= DISCOVERY_PER_SECOND_MAX && own > DISCOVERY_PER_SECOND_MAX / requesters) return;
+    if (replies >= DISCOVERY_PER_SECOND_MAX && own > DISCOVERY_PER_SECOND_MAX / requesters)
+      return false;
     replies += 1;
     repliesTo.set(requester, own);
+    return true;
+  };
+  const respond = ({ reply }: BusMessage): void => {
+    if (reply === null || !mayReply(requesterOf(reply))) return;
     core.publish(reply, new TextEncoder().encode(JSON.stringify(describe())));
   };
   const subject = `$SRV.${verb}`;
@@ -118,6 +120,9 @@ function subscribeVerb(
     core.subscribe(name, respond),
   );
 }
+
+/** Identifies the requester by its inbox prefix: `_INBOX.<user>` or `_INBOX.<connection>`. */
+const requesterOf = (reply: string): string => reply.split('.', 2).join('.');
 
 function subscribeEndpoint(core: BusCore, running: RunningEndpoint): CoreSubscription {
   const { endpoint, statistics } = running;
