@@ -17,6 +17,8 @@ import { assert } from '../errors.ts';
 /** A batch is written as soon as the backlog reaches any of these limits. */
 const backlogLimits = {
   batchTransactions: 5_000,
+  /** Decoded blocks that stay in memory lengthen the garbage collector's pauses during catch-up. */
+  batchBlocks: 1_000,
   batchBytes: 16 * 1024 * 1024,
   batchDelayMs: 1_000,
 };
@@ -59,6 +61,7 @@ export class IndexBacklog {
     if (this.#stagedBlocks > 0 || this.#blocks.length === 0) return false;
     return (
       this.#transactions >= this.#limits.batchTransactions ||
+      this.#blocks.length >= this.#limits.batchBlocks ||
       this.#bytes >= this.#limits.batchBytes ||
       nowMs - this.#oldestAtMs >= this.#limits.batchDelayMs
     );

@@ -6,7 +6,7 @@ import { describe, expect, test } from 'vitest';
 import { IndexBacklog } from '../../src/blocks/index-backlog.ts';
 import { blockOf, encoded } from '../support/submission-fixture.ts';
 
-const limits = { batchTransactions: 10, batchBytes: 4_000, batchDelayMs: 1_000 };
+const limits = { batchTransactions: 10, batchBlocks: 10, batchBytes: 4_000, batchDelayMs: 1_000 };
 
 function blocks(from: number, count: number, transactions = 1, payloadBytes = 10): Block[] {
   return Array.from({ length: count }, (_, at) =>
@@ -45,6 +45,15 @@ describe('the index backlog', () => {
     staged.stage(nodeCrypto);
     expect(staged.isDue(1e9)).toBe(false);
     expect(() => staged.stage(nodeCrypto)).toThrow(/one index batch/);
+  });
+
+  test('is due once it has many blocks, even if they have few transactions', () => {
+    const backlog = new IndexBacklog({ ...limits, batchBlocks: 3 });
+    const isDueAfter = (block: Block): boolean => {
+      backlog.add(block, 0);
+      return backlog.isDue(0);
+    };
+    expect(blocks(1, 3).map(isDueAfter)).toEqual([false, false, true]);
   });
 
   test('rejects a gap in the block numbers', () => {
