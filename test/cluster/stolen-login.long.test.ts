@@ -4,7 +4,7 @@
  */
 import { fromBase64, fromHex, nodeOf, orThrow, parseConfig } from '@cairn/ledger';
 import { encodeMemberNotice, encodeRaftMessage, type FramedMessage } from '@cairn/orderer/frames';
-import { whole } from '@cairn/transport';
+import { joinPieces } from '@cairn/transport';
 import type { NatsConnection } from 'nats';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { startCluster, type TestCluster } from '../support/cluster.ts';
@@ -25,7 +25,7 @@ describe('With the login of one orderer', () => {
 
   const say = (to: string, body: Record<string, unknown>) => {
     const message = { from: 1, to: Number(to.slice(-1)), ...body } as unknown as FramedMessage;
-    publish(to, whole(encodeRaftMessage({ channelId, node: 1, directory }, message)));
+    publish(to, joinPieces(encodeRaftMessage({ channelId, node: 1, directory }, message)));
   };
 
   const term = async () =>

@@ -136,7 +136,7 @@ const sections: readonly Section[] = [
           ['UNACKNOWLEDGED_BYTES_MAX', 'Maximum unacknowledged data per stream.'],
           ['HEARTBEAT_MS', 'Interval between heartbeats on an idle stream.'],
           [
-            'LEADERLESS_MS',
+            'LEADERLESS_TIMEOUT_MS',
             'Time without a leader after which an orderer ends a stream that has caught up.',
           ],
           [
@@ -165,7 +165,7 @@ const sections: readonly Section[] = [
             'Maximum size of the URL and headers of an HTTP request, including its token. Larger requests get 431.',
           ],
           [
-            'PIPELINED_MAX',
+            'PIPELINED_REQUESTS_MAX',
             'Maximum number of pipelined requests per HTTP connection. Exceeding it closes the connection.',
           ],
         ],
@@ -223,7 +223,7 @@ const sections: readonly Section[] = [
             'Large records up to this total size have their page headers checked with the B-trees. Above it, the headers are checked only after a repeated crash.',
           ],
           [
-            'REPEATED_CRASH_MS',
+            'REPEATED_CRASH_WINDOW_MS',
             'A crash within this time after a crash recovery counts as repeated.',
           ],
         ],

@@ -21,7 +21,7 @@ import {
   Store,
 } from '@cairn/store';
 import { MemoryDisk } from '@cairn/testing/memory';
-import { whole } from '@cairn/transport';
+import { joinPieces } from '@cairn/transport';
 import { expect, test } from 'vitest';
 import { bytesOf, frameOfEachKind } from '../support/frame-samples.ts';
 
@@ -236,7 +236,7 @@ test('frames match their version', () => {
       const keys = Array.from({ length: Math.max(1, bytes[3]!) }, () => sending);
       const written = write(bytes, ['policies.writers']);
       const sent = addMacs(nodeCrypto, written, keys, numbers);
-      return [kind, hex(whole(sent))] as const;
+      return [kind, hex(joinPieces(sent))] as const;
     });
     expectKept('frames', number, Object.fromEntries(samples));
   }

@@ -18,7 +18,7 @@ import {
   openFrame,
   readMacs,
 } from '@cairn/orderer/frames';
-import { type Payload, whole } from '@cairn/transport';
+import { joinPieces, type Payload } from '@cairn/transport';
 import { nextRelease } from './next-release.ts';
 
 const versions = [...thisRelease.frames, ...nextRelease.frames];
@@ -77,16 +77,18 @@ export class Forger {
    */
   forge(from: Owner, to: readonly Owner[], frame: Payload): Uint8Array {
     const numbers = this.#numbersFor(from, to);
-    if (numbers === null) return whole(frame);
+    if (numbers === null) return joinPieces(frame);
     const version = versions.find(({ number }) => number === numbers.version)!;
     const keys = to.map((each) => this.#keysOf(from, each).sending);
-    return whole(addMacs(this.#crypto, version.write(frame, []), keys, numbers));
+    return joinPieces(addMacs(this.#crypto, version.write(frame, []), keys, numbers));
   }
 
   /** Returns the sequence numbers of the latest frame from one orderer to another. */
   newest(from: string, to: string): FrameNumbers {
     const isTo = ({ subject }: Sent) => subject.split('.').at(-2) === to;
-    return readMacs(whole(this.#sent.get(from)!.findLast(isTo)!.payload)) as AuthenticatedFrame;
+    return readMacs(
+      joinPieces(this.#sent.get(from)!.findLast(isTo)!.payload),
+    ) as AuthenticatedFrame;
   }
 
   #numbersFor(
@@ -101,12 +103,12 @@ export class Forger {
       const response = this.#challengeOf(to[0]!, name);
       return { version: 6, start: 1, count: this.#ahead, challenge: 1, response };
     }
-    const version = whole(newest.payload)[0]!;
-    const last = readMacs(whole(newest.payload));
+    const version = joinPieces(newest.payload)[0]!;
+    const last = readMacs(joinPieces(newest.payload));
     if (version < 6 || typeof last === 'string') return null;
     const free = sent.findLast(({ subject, payload, usedFor }) => {
       const receiver = subject.split('.').at(-2)!;
-      const isOfStart = (readMacs(whole(payload)) as AuthenticatedFrame).start === last.start;
+      const isOfStart = (readMacs(joinPieces(payload)) as AuthenticatedFrame).start === last.start;
       const isFor = (each: Owner) => each.name === receiver || usedFor.has(each.name);
       return isOfStart && receiver !== 'members' && !to.some(isFor);
     });
@@ -116,7 +118,7 @@ export class Forger {
       return { version, start: last.start, count: last.count + ahead, ...greeting };
     }
     for (const each of to) free.usedFor.add(each.name);
-    const { count } = readMacs(whole(free.payload)) as AuthenticatedFrame;
+    const { count } = readMacs(joinPieces(free.payload)) as AuthenticatedFrame;
     return { version, start: last.start, count, ...greeting };
   }
 
@@ -124,7 +126,7 @@ export class Forger {
   #challengeOf({ name }: Owner, requested: string): number {
     const isTo = ({ subject }: Sent) => subject.endsWith(`.heartbeat.${requested}.${name}`);
     const greeting = this.#sent.get(name)?.findLast(isTo);
-    const read = greeting === undefined ? 'none' : readMacs(whole(greeting.payload));
+    const read = greeting === undefined ? 'none' : readMacs(joinPieces(greeting.payload));
     return typeof read === 'string' ? 0 : read.challenge;
   }
 

@@ -12,7 +12,7 @@ import {
   openFrame,
 } from '@cairn/orderer/frames';
 import { nodeCrypto } from '@cairn/platform';
-import { type Subjects, whole } from '@cairn/transport';
+import { joinPieces, type Subjects } from '@cairn/transport';
 import { frameOfEachKind } from './frame-samples.ts';
 
 interface Attack {
@@ -94,7 +94,7 @@ function withCode(frame: Uint8Array, target: Target, attack: Attack): Uint8Array
   const keys = [macKeysOf(nodeCrypto, signer, receiver).sending];
   const greeting = { challenge: 0, response: 0 };
   const settings = { version: version.number, ...numbers, ...greeting };
-  return whole(addMacs(nodeCrypto, version.write(frame, []), keys, settings));
+  return joinPieces(addMacs(nodeCrypto, version.write(frame, []), keys, settings));
 }
 
 function altered(frame: Uint8Array, { below }: Target): Uint8Array {

@@ -9,7 +9,7 @@
  */
 import { crc32 } from 'node:zlib';
 import { type FrameVersion, type Release, thisRelease } from '@cairn/orderer';
-import { whole } from '@cairn/transport';
+import { joinPieces } from '@cairn/transport';
 
 const [version6] = thisRelease.frames;
 
@@ -18,7 +18,7 @@ const MARK = 0x77;
 const version7: FrameVersion = {
   number: 7,
   extraBytes: version6.extraBytes + 1,
-  write: (frame, names) => Uint8Array.from([...whole(version6.write(frame, names)), MARK]),
+  write: (frame, names) => Uint8Array.from([...joinPieces(version6.write(frame, names)), MARK]),
   read(bytes) {
     if (bytes.at(-1) !== MARK) return 'truncated';
     const frame = Uint8Array.from(bytes.subarray(0, -1));

@@ -12,7 +12,7 @@ interface Sample {
   readonly channels: readonly ChannelStatus[];
 }
 
-const SPAN_MS = 5_000;
+const SPEED_WINDOW_MS = 5_000;
 const BAR_LENGTH = 16;
 
 export function isCatchingUp(member: MemberStatus): boolean {
@@ -23,7 +23,7 @@ export class CatchUpTracker {
   #samples: readonly Sample[] = [];
 
   add({ channels }: ClusterStatus, atMs: number): void {
-    const recent = this.#samples.filter((sample) => atMs - sample.atMs <= SPAN_MS);
+    const recent = this.#samples.filter((sample) => atMs - sample.atMs <= SPEED_WINDOW_MS);
     this.#samples = [...recent, { atMs, channels }];
   }
 

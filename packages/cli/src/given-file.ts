@@ -83,7 +83,7 @@ function detectSaveMistake(content: Uint8Array): string | null {
 }
 
 /** Reads the `--state` file, as written by `cairn channel info --state`. */
-export function stateIn(path: string | undefined): string | undefined {
+export function readStateFile(path: string | undefined): string | undefined {
   if (path === undefined) return undefined;
   requireKind(path, 'state');
   const text = readTextOrFail(path);
@@ -113,7 +113,7 @@ export interface TrustInput {
 
 /** Reads the trusted files. `reason` tells the user why --genesis is required. */
 export function readTrust({ genesis, state }: TrustInput, reason: string) {
-  if (genesis !== undefined) return { genesis: readGenesis(genesis), state: stateIn(state) };
+  if (genesis !== undefined) return { genesis: readGenesis(genesis), state: readStateFile(state) };
   throw usageError(`--genesis is missing. ${reason}`);
 }
 

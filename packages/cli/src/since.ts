@@ -16,7 +16,7 @@ export const durationMsSchema = z
   .refine(Number.isFinite, 'must be a duration such as 30m, 12h or 90d');
 
 /** Returns null for a local time that a daylight saving change skips or repeats. */
-function resolveLocal(date: string, time: string | undefined): number | null {
+function resolveLocalTime(date: string, time: string | undefined): number | null {
   if (time === undefined) return Date.parse(`${date}T00:00`);
   const asUtcMs = Date.parse(`${date}T${time}Z`);
   const offsetMsAt = (atMs: number) => new Date(atMs).getTimezoneOffset() * unitsMs.m;
@@ -33,7 +33,9 @@ export const timeSchema = z
   .string()
   .transform((text) => {
     const agoMs = parseDurationMs(text);
-    return Number.isNaN(agoMs) ? (parseTime(text, resolveLocal) ?? Number.NaN) : Date.now() - agoMs;
+    return Number.isNaN(agoMs)
+      ? (parseTime(text, resolveLocalTime) ?? Number.NaN)
+      : Date.now() - agoMs;
   })
   .refine(
     Number.isFinite,

@@ -7,7 +7,7 @@
  */
 import { asBytes, isPlausibleUnixMs, PUBLIC_KEY_BYTES, SIGNATURE_BYTES } from '@cairn/ledger';
 import { type CairnError, cairnError, isCount } from '@cairn/transport';
-import { rejectHarmful, releasedCalls } from './compat/released-options.ts';
+import { rejectConditionOrTypo, releasedCalls } from './compat/released-options.ts';
 import { nearestOf } from './nearest.ts';
 import type {
   BlockOptions,
@@ -128,15 +128,15 @@ export const configureChecks: Checks<ConfigureOptions> = {
   force: boolean,
 };
 
-const endOf = (...names: readonly string[]): Check =>
+const createEndCheck = (...names: readonly string[]): Check =>
   createCheck(
     (value) => typeof value === 'number' || names.includes(value as string),
     `a block number or one of ${names.join(', ')}`,
   );
 
-const startOf = (...names: readonly string[]): Check =>
+const createStartCheck = (...names: readonly string[]): Check =>
   createCheck(
-    (value) => isPlace(value) || endOf(...names)(value) === null,
+    (value) => isPlace(value) || createEndCheck(...names)(value) === null,
     `a block number or one of ${names.join(', ')}, or { number, hash } of the last block processed`,
   );
 
@@ -174,8 +174,8 @@ export const searchChecks: Checks<SearchOptions> = {
 };
 
 export const blocksChecks: Checks<BlocksOptions> = {
-  from: startOf('oldest', 'newest'),
-  to: endOf('newest'),
+  from: createStartCheck('oldest', 'newest'),
+  to: createEndCheck('newest'),
   since: time,
   // Applications written for earlier releases may pass the same options to `follow` and `blocks`.
   until: (value) => (isSignal(value) ? null : time(value)),
@@ -185,7 +185,7 @@ export const blocksChecks: Checks<BlocksOptions> = {
 };
 
 export const followChecks: Checks<FollowOptions> = {
-  from: startOf('oldest', 'newest', 'next'),
+  from: createStartCheck('oldest', 'newest', 'next'),
   since: time,
   kind,
   until: signal,
@@ -213,9 +213,9 @@ export function checkOptions<Options extends object>(
     else if (options[name] !== undefined) unknownOption(call, name, options, checks);
   }
   // `for...in` skips the getters and methods that a class defines.
-  for (const name of namesOfClasses(options)) {
+  for (const name of inheritedPropertyNames(options)) {
     if (Object.hasOwn(checks, name)) checkOption(call, name as keyof Options, options, checks);
-    else rejectHarmful(call, name, options, Object.keys(checks));
+    else rejectConditionOrTypo(call, name, options, Object.keys(checks));
   }
 }
 
@@ -254,7 +254,7 @@ function checkOption<Options extends object>(
 function unknownOption(call: string, name: string, options: object, checks: object): void {
   const { isClosed } = releasedCalls[call] ?? { isClosed: true };
   const known = Object.keys(checks);
-  if (!isClosed) rejectHarmful(call, name, options, known);
+  if (!isClosed) rejectConditionOrTypo(call, name, options, known);
   const nearest = nearestOf(name, known);
   const advice =
     nearest === null ? `Valid options are ${known.join(', ')}.` : `Did you mean ${nearest}?`;
@@ -270,13 +270,13 @@ function isPlain(options: object): boolean {
 }
 
 /** Returns the property names in the prototype chain, excluding those of `Object.prototype`. */
-function namesOfClasses(options: object): string[] {
+function inheritedPropertyNames(options: object): string[] {
   const type = Object.getPrototypeOf(options);
   if (isPlain(options)) return [];
   const own = Object.getOwnPropertyNames(type).filter(
     (name) => !(name in Object.getPrototypeOf(type)),
   );
-  return [...own, ...namesOfClasses(type)];
+  return [...own, ...inheritedPropertyNames(type)];
 }
 
 /** Detects an array, Map, signal or promise passed as options, which would be silently ignored. */

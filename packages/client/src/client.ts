@@ -201,21 +201,21 @@ export class Client {
 
 shareClass(Client, 'Client');
 
-function mustBe(holds: boolean, value: unknown, rule: string): void {
+function requireArgument(holds: boolean, value: unknown, rule: string): void {
   if (!holds) throw malformed(`${JSON.stringify(value)} ${rule}`);
 }
 
 function checkPrefix(prefix: string | undefined): void {
   const rule = 'cannot be the first token of subjects: use letters, digits, - and _.';
-  mustBe(prefix === undefined || isSubjectPrefix(prefix), prefix, rule);
+  requireArgument(prefix === undefined || isSubjectPrefix(prefix), prefix, rule);
 }
 
 function checkUser(user: string | undefined): void {
   const rule = 'is not a valid user name: use a-z, 0-9 and -, starting with a letter.';
-  mustBe(user === undefined || isName(user), user, rule);
+  requireArgument(user === undefined || isName(user), user, rule);
 }
 
 function checkChannelName(name: string): void {
   const rule = 'is not a valid channel name: use a-z, 0-9 and -, starting with a letter.';
-  mustBe(typeof name === 'string' && isName(name), name, rule);
+  requireArgument(typeof name === 'string' && isName(name), name, rule);
 }

@@ -1,7 +1,7 @@
 /** Suggests the known name that is closest to a mistyped one. */
 
 /** Returns the edit distance: insertions, deletions, substitutions and adjacent transpositions. */
-export function distance(left: string, right: string): number {
+export function editDistance(left: string, right: string): number {
   let beforeLast: readonly number[] = [];
   let last = Array.from({ length: right.length + 1 }, (_, i) => i);
   for (let i = 1; i <= left.length; i++) {
@@ -22,7 +22,7 @@ export function nearestOf(word: string, names: readonly string[]): string | null
   // Input this long is not a typo, and would be slow to compare.
   if (word.length > 64) return null;
   const close = names
-    .map((name) => ({ name, edits: distance(word.toLowerCase(), name.toLowerCase()) }))
+    .map((name) => ({ name, edits: editDistance(word.toLowerCase(), name.toLowerCase()) }))
     .filter(({ name, edits }) => edits <= Math.max(1, Math.floor(name.length / 3)))
     .sort((left, right) => left.edits - right.edits);
   return close[0]?.name ?? null;

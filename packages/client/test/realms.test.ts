@@ -5,7 +5,7 @@
 import { runInNewContext } from 'node:vm';
 import { asBytes, concatBytes, decodeGenesis, nobleCrypto, toHex } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
-import { bytesIn, whole } from '@cairn/transport';
+import { bytesIn, joinPieces } from '@cairn/transport';
 import { expect, test } from 'vitest';
 import { verifyProof } from '../src/verification.ts';
 import { CHANNEL, sampleChannel, signerOf } from './support/sample-channel.ts';
@@ -30,7 +30,7 @@ test.each(realms)('byte arrays from another realm are accepted', (from) => {
   expect(toHex(other)).toBe('0102ff');
   expect(concatBytes(other, bytes)).toHaveLength(6);
   expect(nobleCrypto.sha256(other)).toEqual(nodeCrypto.sha256(bytes));
-  expect([bytesIn(other), whole(other)]).toEqual([3, other]);
+  expect([bytesIn(other), joinPieces(other)]).toEqual([3, other]);
   for (const not of [[1, 2], 'ab', null, new Uint16Array(2), new DataView(bytes.buffer)]) {
     expect(asBytes(not)).toBeNull();
   }

@@ -40,7 +40,7 @@ import { TransactionPage } from './pages/transaction-page.tsx';
 import { TransactionsPage } from './pages/transactions-page.tsx';
 import { useDroppedFiles } from './proofs/proof-inputs.ts';
 
-const NO_CHANNEL =
+const NO_CHANNEL_MESSAGE =
   'No channels are available yet. Wait for the orderers to start, or create one with "cairn channel create".';
 
 const RETRY_DELAY_MS = 1_000;
@@ -77,7 +77,7 @@ function Console({ place }: { readonly place: Place }) {
   const channels = useLoaded('channels', async () => {
     const found = await listChannels();
     // Treat an empty list as an error so that it is retried: the orderers may still be starting.
-    if (found.length === 0) throw new ApiError('CHANNEL_NOT_FOUND', NO_CHANNEL);
+    if (found.length === 0) throw new ApiError('CHANNEL_NOT_FOUND', NO_CHANNEL_MESSAGE);
     return found;
   });
   if (channels.state === 'failed' && channels.code === 'NOT_AUTHENTICATED') {
@@ -89,7 +89,7 @@ function Console({ place }: { readonly place: Place }) {
   if (channels.state !== 'loaded' && !isEarly) return <Layout>{waitingFor(channels)}</Layout>;
   const found = channels.state === 'loaded' ? channels.value : [];
   if (place.page === 'channels') return <AllChannels channels={found} />;
-  const name = 'channel' in place ? place.channel : longestOf(found);
+  const name = 'channel' in place ? place.channel : longestChannelOf(found);
   return <WithChannel key={name} name={name} channels={found} place={place} />;
 }
 
@@ -140,7 +140,7 @@ function AllChannels({ channels }: ChannelList) {
 /**
  * Returns the channel with the most blocks, which is the default if the URL specifies no channel.
  */
-function longestOf(channels: readonly ChannelSummary[]): string {
+function longestChannelOf(channels: readonly ChannelSummary[]): string {
   return channels.toSorted((one, other) => other.height - one.height)[0]!.channel;
 }
 

@@ -10,7 +10,13 @@ import { dirname, isAbsolute, join } from 'node:path';
 import { type BackupOutcome, type Backups, type Logger, silentLogger } from '@cairn/orderer';
 import { makeDirectory, namesIn, PARTIAL_SUFFIX } from '@cairn/platform/files';
 import { freeBytesAt } from '@cairn/platform/free-space';
-import { BACKUPS, DATA_FILE, type FileDisk, isUnfinishedBackup, newBackupName } from '@cairn/store';
+import {
+  BACKUPS_DIRECTORY,
+  DATA_FILE,
+  type FileDisk,
+  isUnfinishedBackup,
+  newBackupName,
+} from '@cairn/store';
 import { Progress } from './progress.ts';
 
 type CopiedDisk = Pick<FileDisk, 'copyTo' | 'freeBytes' | 'diskBytes' | 'reusableBytes'>;
@@ -61,7 +67,8 @@ export class OnlineBackups implements Backups {
 
   async #write(offered: string | null, progress: Progress): Promise<BackupOutcome> {
     const path =
-      offered?.slice(0, -PARTIAL_SUFFIX.length) ?? join(this.#directory, BACKUPS, newBackupName());
+      offered?.slice(0, -PARTIAL_SUFFIX.length) ??
+      join(this.#directory, BACKUPS_DIRECTORY, newBackupName());
     let timer: NodeJS.Timeout | undefined;
     try {
       if (offered !== null && !isPrepared(offered)) {

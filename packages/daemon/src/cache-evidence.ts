@@ -12,10 +12,10 @@
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 
 /** The query parameter for the nonce. Object stores ignore parameters that start with "x-". */
-export const NONCE_NAME = 'x-cairn-question';
+export const NONCE_PARAMETER = 'x-cairn-question';
 
 /** HTTP response times have a resolution of one second. */
-const ROUNDING_S = 1;
+const DATE_RESOLUTION_S = 1;
 
 interface SentNonce {
   readonly nonce: string;
@@ -37,13 +37,13 @@ export class CacheEvidence {
     const sent = isFirst ? { nonce, sinceMs: performance.now() } : before;
     this.#sent.set(address, sent);
     return ({ headers, statusCode = 0 }) => {
-      const repeated = headers[NONCE_NAME];
+      const repeated = headers[NONCE_PARAMETER];
       if (repeated !== undefined) this.#repeating.add(address);
       // nginx echoes the whole query string, and usually omits the header in error responses.
       const isRepeating = this.#repeating.has(address) && statusCode < 300;
       if (isRepeating || repeated !== undefined) return parseEchoedNonce(repeated) !== nonce;
       const ageS = Number(headers.age ?? 0);
-      if (ageS > (performance.now() - sent.sinceMs) / 1_000 + ROUNDING_S) return true;
+      if (ageS > (performance.now() - sent.sinceMs) / 1_000 + DATE_RESOLUTION_S) return true;
       // Check the cache headers only for the first request with a nonce. Later requests with the
       // same nonce may legitimately get a cached copy of the first response.
       return isFirst && reportsCacheHit(headers);

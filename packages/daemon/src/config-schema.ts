@@ -81,7 +81,7 @@ const archiveSchema = z
     'must be addresses such as https://archive.example.com/cairn',
   );
 
-const KEEP_FORM = 'must be a number of days or hours, such as 30d or 12h';
+const KEEP_FORMAT_RULE = 'must be a number of days or hours, such as 30d or 12h';
 const HOUR_MS = 3_600_000;
 
 /** Converts a duration such as `30d` or `12h` to milliseconds. */
@@ -166,8 +166,8 @@ const ordererFields = z.strictObject({
       'HTTP or HTTPS URLs of archives written by `cairn archive`. The orderer reads pruned blocks from these archives.',
     ),
   keep: z
-    .string(KEEP_FORM)
-    .regex(/^[1-9][0-9]{0,4}[dh]$/, KEEP_FORM)
+    .string(KEEP_FORMAT_RULE)
+    .regex(/^[1-9][0-9]{0,4}[dh]$/, KEEP_FORMAT_RULE)
     .optional()
     .describe(
       'How long to keep blocks on this disk, such as `30d` or `12h`. Older blocks are pruned after they have been read back from every archive. Default: forever.',

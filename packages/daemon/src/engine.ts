@@ -11,12 +11,12 @@
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 
 /** The target growth of the old generation between collections. V8 takes it as a percentage. */
-const GROWTH_BYTES = 64 * 1024 * 1024;
-const PERCENT_MIN = 100;
-const PERCENT_MAX = 1_000;
+const HEAP_GROWTH_BYTES = 64 * 1024 * 1024;
+const HEAP_GROWTH_PERCENT_MIN = 100;
+const HEAP_GROWTH_PERCENT_MAX = 1_000;
 /** The growth percentage that suits the heap of a newly started orderer. */
-const PERCENT_AT_START = 200;
-const SAMPLE_MS = 1_000;
+const HEAP_GROWTH_PERCENT_INITIAL = 200;
+const HEAP_SAMPLE_INTERVAL_MS = 1_000;
 /**
  * The number of heap size samples. Under load, at least one of them is taken just after a
  * collection, so the smallest sample approximates the live heap.
@@ -35,7 +35,7 @@ const INTERRUPT_BUDGET_BYTES = 10_000;
  * which its argument types must be stable. The V8 defaults are 400 and 500.
  */
 const CALLS_BEFORE_MAGLEV = 30;
-const CALLS_WITH_SAME_TYPES = 50;
+const TYPE_STABLE_CALLS_BEFORE_MAGLEV = 50;
 /**
  * The number of calls before TurboFan compiles a function. The V8 default is 3,000. A value as low
  * as 300 usually reduces throughput under full load.
@@ -47,7 +47,7 @@ const CALLS_BEFORE_TURBOFAN = 1_000;
  */
 export function engineFlags(nodeVersion: string): readonly string[] {
   const collection = [
-    `--heap-growing-percent=${PERCENT_AT_START}`,
+    `--heap-growing-percent=${HEAP_GROWTH_PERCENT_INITIAL}`,
     // Requests that wait for a commit survive a collection, so V8 would allocate later ones in the
     // old generation, where they keep everything they refer to alive until a full collection.
     '--no-allocation-site-pretenuring',
@@ -64,14 +64,14 @@ export function engineFlags(nodeVersion: string): readonly string[] {
     '--external-memory-accounted-in-global-limit',
     '--no-lazy-feedback-allocation',
     `--invocation-count-for-maglev=${CALLS_BEFORE_MAGLEV}`,
-    `--minimum-invocations-after-ic-update=${CALLS_WITH_SAME_TYPES}`,
+    `--minimum-invocations-after-ic-update=${TYPE_STABLE_CALLS_BEFORE_MAGLEV}`,
     `--invocation-count-for-turbofan=${CALLS_BEFORE_TURBOFAN}`,
   ];
 }
 
-export function growingPercent(survivingBytes: number): number {
-  const percent = Math.round((100 * GROWTH_BYTES) / survivingBytes);
-  return Math.min(PERCENT_MAX, Math.max(PERCENT_MIN, percent));
+export function heapGrowthPercent(survivingBytes: number): number {
+  const percent = Math.round((100 * HEAP_GROWTH_BYTES) / survivingBytes);
+  return Math.min(HEAP_GROWTH_PERCENT_MAX, Math.max(HEAP_GROWTH_PERCENT_MIN, percent));
 }
 
 /** Call this once, before any load, in a process that runs only an orderer, gateway or adapter. */
@@ -81,7 +81,7 @@ export function tuneEngine(): void {
   setInterval(() => {
     usedBytes.push(getHeapStatistics().used_heap_size);
     if (usedBytes.length < HEAP_SAMPLE_COUNT) return;
-    const percent = growingPercent(Math.min(...usedBytes.splice(0)));
+    const percent = heapGrowthPercent(Math.min(...usedBytes.splice(0)));
     setFlagsFromString(`--heap-growing-percent=${percent}`);
-  }, SAMPLE_MS).unref();
+  }, HEAP_SAMPLE_INTERVAL_MS).unref();
 }

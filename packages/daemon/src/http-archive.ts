@@ -23,7 +23,7 @@ import {
   type ArchiveResponse,
 } from '@cairn/orderer/ports';
 import { classifyBody, classifyError, classifyStatus, networkFailure } from '@cairn/platform';
-import { CacheEvidence, NONCE_NAME } from './cache-evidence.ts';
+import { CacheEvidence, NONCE_PARAMETER } from './cache-evidence.ts';
 
 /**
  * The inactivity timeout for connecting, the TLS handshake and each chunk of the response. It is
@@ -119,7 +119,7 @@ export class HttpArchive implements Archive {
   }
 
   #request({ address, path, from, to, nonce }: ArchiveRead): ClientRequest {
-    const query = nonce === null ? '' : `?${NONCE_NAME}=${nonce}`;
+    const query = nonce === null ? '' : `?${NONCE_PARAMETER}=${nonce}`;
     const url = new URL(`${address.replace(/\/+$/, '')}/${path}${query}`);
     const headers = {
       range: `bytes=${from}-${to - 1}`,
@@ -146,7 +146,7 @@ function whileConnecting(socket: Socket, onActivity: () => void): void {
 const isConnected = ({ socket }: ClientRequest): boolean => socket !== null && !socket.connecting;
 
 /** Converts the file URL in a redirect to the archive's base URL, as it would be configured. */
-function archiveAt(location: string, path: string): string {
+function archiveBaseUrlOf(location: string, path: string): string {
   const [file = ''] = location.split('?');
   return file.endsWith(`/${path}`) ? file.slice(0, -path.length - 1) : location;
 }
@@ -159,7 +159,7 @@ function resultWithoutBody(
   // The file ends before the range.
   if (statusCode === 416) return new Uint8Array(0);
   if (statusCode !== 200 && statusCode !== 206) {
-    return classifyStatus(statusCode, headers.location && archiveAt(headers.location, path));
+    return classifyStatus(statusCode, headers.location && archiveBaseUrlOf(headers.location, path));
   }
   const encoding = headers['content-encoding'];
   if (encoding !== undefined)

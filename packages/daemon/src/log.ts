@@ -29,7 +29,7 @@ const BATCH_DELAY_MS = 100;
 const BATCH_LENGTH_MAX = 16 * 1024;
 /** pino starts every line with its level, as in `{"level":30`. Level 40 is a warning. */
 const LEVEL_OFFSET = '{"level":'.length;
-const WARNING = '4';
+const WARNING_LEVEL_DIGIT = '4';
 
 /** Throws `BAD_CONFIGURATION` if the log file cannot be opened. */
 export function createLog(config: Pick<OrdererConfig, 'name' | 'log'>): ProcessLog {
@@ -52,7 +52,8 @@ export function createLog(config: Pick<OrdererConfig, 'name' | 'log'>): ProcessL
     }
     waiting += line;
     // Warnings and errors are written immediately, because they may explain an imminent crash.
-    if (line.charAt(LEVEL_OFFSET) >= WARNING || waiting.length >= BATCH_LENGTH_MAX) writeBatch();
+    if (line.charAt(LEVEL_OFFSET) >= WARNING_LEVEL_DIGIT || waiting.length >= BATCH_LENGTH_MAX)
+      writeBatch();
   };
   const root = pino({ level, base: { node: config.name } }, { write });
   return {

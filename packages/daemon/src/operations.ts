@@ -15,9 +15,9 @@ import {
   type ServerEnvironment,
 } from '@cairn/http';
 import { isName, utf8Decode } from '@cairn/ledger';
-import { type Health, type Readiness, STARTING } from '@cairn/orderer';
+import { type Health, type Readiness, STARTING_MESSAGE } from '@cairn/orderer';
 import { type Metrics, SharedPage } from '@cairn/orderer/metrics';
-import { commit, version } from '@cairn/platform/version';
+import { commitHash, version } from '@cairn/platform/version';
 import { CairnError, parseJson } from '@cairn/transport';
 import { Hono } from 'hono';
 import { z } from 'zod';
@@ -44,11 +44,11 @@ const BODY_BYTES_MAX = 1024;
 const levelSchema = z.strictObject({ level: z.enum(logLevels) });
 const LEVEL_USAGE = `Send JSON {"level": one of ${logLevels.join(', ')}}.`;
 const CHANNEL_USAGE = 'Give one channel name per parameter, as in /readyz?channel=a&channel=b.';
-const INDEX = 'Cairn operations: /livez /readyz /healthz /metrics /version /loglevel\n';
+const INDEX_PAGE = 'Cairn operations: /livez /readyz /healthz /metrics /version /loglevel\n';
 
 export function operationsApp(options: OperationsOptions): Hono<ServerEnvironment> {
   const { ordererName, state, metrics, log } = options;
-  const startupMessage = (): string => state.check?.message ?? STARTING;
+  const startupMessage = (): string => state.check?.message ?? STARTING_MESSAGE;
   const app = new Hono<ServerEnvironment>();
   const metricsPage = new SharedPage(() => metrics.text());
   app.get('/livez', () => json(200, { live: true }));
@@ -77,7 +77,7 @@ export function operationsApp(options: OperationsOptions): Hono<ServerEnvironmen
     const text = await metricsPage.text();
     return new Response(text, { headers: { 'Content-Type': metrics.contentType } });
   });
-  const release = { name: ordererName, version, commit: commit(), node: process.version };
+  const release = { name: ordererName, version, commit: commitHash(), node: process.version };
   app.get('/version', () => json(200, release));
   app.get('/loglevel', () => json(200, { level: log.level }));
   app.put('/loglevel', async (context) => {
@@ -86,13 +86,13 @@ export function operationsApp(options: OperationsOptions): Hono<ServerEnvironmen
     log.level = level;
     return json(200, { level });
   });
-  app.get('/', () => plainText(INDEX));
+  app.get('/', () => plainText(INDEX_PAGE));
   for (const path of ['/', '/livez', '/readyz', '/healthz', '/metrics', '/version']) {
     allowMethods(app, path, ['GET']);
   }
   allowMethods(app, '/loglevel', ['GET', 'PUT']);
   app.notFound(() =>
-    rejectWith('NOT_FOUND', { message: `No route matches this path. ${INDEX.trim()}` }),
+    rejectWith('NOT_FOUND', { message: `No route matches this path. ${INDEX_PAGE.trim()}` }),
   );
   app.onError((error) =>
     error instanceof CairnError ? rejectionResponse(error.refusal) : rejectWith('INTERNAL'),

@@ -25,7 +25,7 @@ import {
 const PROBE_INTERVAL_MS = 15_000;
 /** A server that has just started may have routes that do not last. */
 const PROBES_REQUIRED = 2;
-const TIMEOUT_MS = 2_000;
+const PROBE_TIMEOUT_MS = 2_000;
 const DISCARD_PORT = 9;
 /** Members exchange a frame every second. */
 const HEALTHY_SILENCE_SECONDS_MAX = 3;
@@ -33,7 +33,7 @@ const HEALTHY_SILENCE_SECONDS_MAX = 3;
 type OrdererView = Pick<Orderer, 'name' | 'subjects' | 'channels' | 'peerSilence' | 'stopping'>;
 
 /** Puts the first server on this machine first. The others follow in random order. */
-export async function orderServers(servers: readonly string[]): Promise<string[]> {
+export async function sortLocalServerFirst(servers: readonly string[]): Promise<string[]> {
   if (servers.length === 1) return [...servers];
   const local = (await Promise.all(servers.map(isOnThisMachine))).indexOf(true);
   const ranked = servers.map((url, at) => ({ url, rank: at === local ? -1 : randomInt(2 ** 32) }));
@@ -42,7 +42,7 @@ export async function orderServers(servers: readonly string[]): Promise<string[]
 
 async function isOnThisMachine(url: string): Promise<boolean> {
   const lookup = addressesOf(withoutSecrets(url)).catch(() => []);
-  const found = await Promise.race([lookup, sleep(TIMEOUT_MS, [], { ref: false })]);
+  const found = await Promise.race([lookup, sleep(PROBE_TIMEOUT_MS, [], { ref: false })]);
   return (await Promise.all(found.map(isOwnAddress))).includes(true);
 }
 
@@ -98,7 +98,7 @@ async function reachesPeers(bus: Bus, orderer: OrdererView): Promise<boolean> {
       subjects.set(name, orderer.subjects.infoFrom(channel.name, name));
     }
   }
-  const options = { timeoutMs: TIMEOUT_MS, headers: { [headerNames.waitMs]: '0' } };
+  const options = { timeoutMs: PROBE_TIMEOUT_MS, headers: { [headerNames.waitMs]: '0' } };
   const responds = (subject: string) =>
     new Promise<boolean>((resolve) => {
       bus.request(subject, new Uint8Array(0), options, (outcome) =>

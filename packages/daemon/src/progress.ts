@@ -2,7 +2,7 @@
 import type { Logger } from '@cairn/orderer';
 
 /** Operations that finish before the first line is due are not logged. */
-const FIRST_LINE_MS = 1_000;
+const FIRST_LOG_DELAY_MS = 1_000;
 const LOG_INTERVAL_MS = 10_000;
 const MEBIBYTE = 1024 ** 2;
 
@@ -10,7 +10,7 @@ export class Progress {
   readonly #activity: string;
   readonly #log: Pick<Logger, 'info'>;
   readonly #startedMs = performance.now();
-  #nextLineMs = this.#startedMs + FIRST_LINE_MS;
+  #nextLineMs = this.#startedMs + FIRST_LOG_DELAY_MS;
   #hasLogged = false;
   doneBytes = 0;
   totalBytes = 0;

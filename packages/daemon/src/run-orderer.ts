@@ -43,7 +43,7 @@ import {
 } from '@cairn/store';
 import { readSeedFile } from '@cairn/toolkit';
 import {
-  CLOCK_OFF_MS_MAX,
+  CLOCK_SKEW_MS_MAX,
   connectNatsBus,
   inboxPrefixOf,
   type PooledBus,
@@ -57,7 +57,7 @@ import { HttpArchive } from './http-archive.ts';
 import { type ProcessContext, startGateway, startOperations } from './listeners.ts';
 import { createLog } from './log.ts';
 import { NatsProblem } from './nats-problem.ts';
-import { orderServers, returnToServer } from './preferred-server.ts';
+import { returnToServer, sortLocalServerFirst } from './preferred-server.ts';
 import { Progress } from './progress.ts';
 import { SignatureThreads } from './signature-threads.ts';
 import { killSoon } from './stuck-process.ts';
@@ -138,7 +138,7 @@ export async function runOrderer(
     };
     disk = await openDisk(context, signer, { fatal, onLocked, signal: options.signal });
     const onFailure = handlerFailures({ log: logger, fatal, clock: realClock });
-    const servers = await orderServers(config.nats.servers);
+    const servers = await sortLocalServerFirst(config.nats.servers);
     bus = await connect(context, servers, 'doors', onFailure);
     memberBus = await connect(context, servers, 'members', onFailure);
     const resources = { servers, disk, bus, memberBus, signatures, signer };
@@ -185,9 +185,9 @@ async function openDisk(
         setAside: ({ error, path, isSalvaged, isRenumbered }) =>
           log.error(
             { code: 'DATA_DAMAGED' },
-            `${error.message} It was kept as ${path}. ${isRenumbered ? RENUMBERED : isSalvaged ? SALVAGED : EMPTIED} ${KEEP_FILE}`,
+            `${error.message} It was kept as ${path}. ${isRenumbered ? RENUMBERED_MESSAGE : isSalvaged ? SALVAGED_MESSAGE : EMPTIED_MESSAGE} ${KEEP_FILE_ADVICE}`,
           ),
-        migrated: () => log.info({}, MIGRATED),
+        migrated: () => log.info({}, MIGRATED_MESSAGE),
         wallMs: () => realClock.wallMs(),
         numbers: () => ({
           known: directoryOfKey(encodeKey(signer.publicKey)),
@@ -205,13 +205,13 @@ async function openDisk(
   }
 }
 
-const MIGRATED =
+const MIGRATED_MESSAGE =
   'The data directory was written by an earlier release of Cairn and was migrated. All blocks are kept.';
-const SALVAGED = 'Its intact records were copied to a new data file.';
-const RENUMBERED = `${SALVAGED} The latest write may be missing, so this orderer rejoins its channels as a new node. A channel that has no quorum without it needs "cairn recover".`;
-const EMPTIED =
+const SALVAGED_MESSAGE = 'Its intact records were copied to a new data file.';
+const RENUMBERED_MESSAGE = `${SALVAGED_MESSAGE} The latest write may be missing, so this orderer rejoins its channels as a new node. A channel that has no quorum without it needs "cairn recover".`;
+const EMPTIED_MESSAGE =
   'This orderer starts with an empty data file and replicates its channels from the other members, if there are any.';
-const KEEP_FILE =
+const KEEP_FILE_ADVICE =
   'Keep the damaged file, because it may hold the only copy of some blocks. See "Delete a damaged file" in docs/operations/recover.md.';
 
 function connect(
@@ -271,7 +271,7 @@ function createOrderer(
         ...limits,
         queue: { transactionsMax: limits.queueTransactionsMax, bytesMax: limits.queueBytesMax },
         pipeline: limits,
-        clockSkewMsMax: CLOCK_OFF_MS_MAX,
+        clockSkewMsMax: CLOCK_SKEW_MS_MAX,
       },
     },
     { ...ports, clock: realClock, random: realRandom, disk, archive: new HttpArchive() },

@@ -57,10 +57,10 @@ const BATCH_SIZE = 32;
  */
 const BACKLOG_THRESHOLD = 1_024;
 const BACKLOG_BATCH_SIZE = 512;
-const KEYS_MAX = 1_000;
+const CACHED_KEYS_MAX = 1_000;
 
 /** Inline JavaScript, so that the worker runs the same from sources, builds and bundles. */
-const PROGRAM = `
+const WORKER_SOURCE = `
 const { parentPort, workerData: sodiumPath } = require('node:worker_threads');
 const { verify } = require('node:crypto');
 const sodium = sodiumPath === null ? null : require(sodiumPath);
@@ -115,7 +115,7 @@ export class SignatureThreads implements Signatures {
   /** By default, one core is left for the event loop unless there is a backlog. */
   constructor(
     threadsMax?: number,
-    { program = PROGRAM, findSodium = sodiumPath }: ThreadCode = {},
+    { program = WORKER_SOURCE, findSodium = sodiumPath }: ThreadCode = {},
   ) {
     this.#threadsMax = threadsMax ?? Math.max(1, availableParallelism() - 1);
     this.#backlogThreadsMax = threadsMax ?? availableParallelism();
@@ -177,7 +177,7 @@ export class SignatureThreads implements Signatures {
       const key = attempt(() => keyObjectOf(author));
       return key instanceof LedgerError ? null : key;
     };
-    return getOrCreate(this.#keys, toHex(author), read, KEYS_MAX);
+    return getOrCreate(this.#keys, toHex(author), read, CACHED_KEYS_MAX);
   }
 
   #start(): Thread {

@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { describe, expect, test } from 'vitest';
-import { engineFlags, growingPercent } from '../src/engine.ts';
+import { engineFlags, heapGrowthPercent } from '../src/engine.ts';
 
 describe('the V8 flags of an orderer', () => {
   test('are known to the installed V8', () => {
@@ -37,6 +37,6 @@ describe('the V8 flags of an orderer', () => {
 
 test('let a small heap grow by up to 64 MiB between garbage collections, and a large heap double', () => {
   const mebibyte = 1024 * 1024;
-  expect([16, 32, 64].map((size) => growingPercent(size * mebibyte))).toEqual([400, 200, 100]);
-  expect([1, 1_000].map((size) => growingPercent(size * mebibyte))).toEqual([1_000, 100]);
+  expect([16, 32, 64].map((size) => heapGrowthPercent(size * mebibyte))).toEqual([400, 200, 100]);
+  expect([1, 1_000].map((size) => heapGrowthPercent(size * mebibyte))).toEqual([1_000, 100]);
 });

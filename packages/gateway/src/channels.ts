@@ -50,7 +50,7 @@ const ATTEMPTS_MAX = 3;
 const PINNED_ATTEMPTS_MAX = 12;
 
 /** The gateway cannot tell a remote channel that was removed from one whose members are down. */
-const IDLE_MS = 3_600_000;
+const IDLE_CHANNEL_TIMEOUT_MS = 3_600_000;
 /** Ids outlive their clients, because a known id shows that a silent channel exists. */
 const KNOWN_IDS_MAX = 10_000;
 
@@ -157,7 +157,10 @@ export class Channels {
     this.#lastUsed.set(name, channel);
     const nowMs = performance.now();
     if (!this.#expiresAtMs.has(channel)) this.#releaseExpired(nowMs);
-    this.#expiresAtMs.set(channel, this.#isLocal(channel) ? nowMs : nowMs + IDLE_MS);
+    this.#expiresAtMs.set(
+      channel,
+      this.#isLocal(channel) ? nowMs : nowMs + IDLE_CHANNEL_TIMEOUT_MS,
+    );
     return channel;
   }
 

@@ -30,9 +30,9 @@ const contentSecurityPolicy = [
 /** The front page allows `addSlashScript` as its only inline script. */
 const frontPagePolicy = `${contentSecurityPolicy}; script-src-elem 'self' 'sha256-${addSlashHash}'`;
 
-const immutable = { 'Cache-Control': 'public, max-age=31536000, immutable' };
+const immutableHeaders = { 'Cache-Control': 'public, max-age=31536000, immutable' };
 /** The verifier is meant to be opened from disk. Its name stays the same across releases. */
-const download = { 'Cache-Control': 'no-cache', 'Content-Disposition': 'attachment' };
+const downloadHeaders = { 'Cache-Control': 'no-cache', 'Content-Disposition': 'attachment' };
 
 const pagePaths = ['/', '/channels', '/channels/*'];
 export const consolePaths: readonly string[] = [...pagePaths, '/console/:name'];
@@ -48,9 +48,10 @@ export function serveConsole(app: Hono<ServerEnvironment>, frontPage: string): v
     const { parts, verifier } = await import('@cairn/console');
     const name = req.param('name');
     const isCompressed = acceptsGzip(req.header('Accept-Encoding'));
-    if (name === 'cairn-verifier.html') return partResponse(verifier, isCompressed, download);
+    if (name === 'cairn-verifier.html')
+      return partResponse(verifier, isCompressed, downloadHeaders);
     if (!Object.hasOwn(parts, name)) return rejectWith('NOT_FOUND');
-    return partResponse(parts[name]!, isCompressed, immutable);
+    return partResponse(parts[name]!, isCompressed, immutableHeaders);
   });
 }
 
@@ -87,7 +88,7 @@ function partResponse(
  * Returns the q-value (0 to 1) of the first of `names` in the header, or 0 if none is listed
  * (RFC 9110, 12.5).
  */
-function weightOf(header: string, ...names: readonly string[]): number {
+function qValueOf(header: string, ...names: readonly string[]): number {
   const listed = parseAccept(header);
   const found = names.flatMap((name) => listed.filter(({ type }) => type.toLowerCase() === name));
   return found[0]?.q ?? 0;
@@ -95,12 +96,12 @@ function weightOf(header: string, ...names: readonly string[]): number {
 
 /** Only browsers list HTML explicitly. A client that accepts any type gets plain text or JSON. */
 export function prefersHtml(accept = ''): boolean {
-  const html = weightOf(accept, 'text/html');
-  const others = ['text/plain', 'application/json'].map((type) => weightOf(accept, type));
+  const html = qValueOf(accept, 'text/html');
+  const others = ['text/plain', 'application/json'].map((type) => qValueOf(accept, type));
   return html > 0 && html >= Math.max(...others);
 }
 
 export function acceptsGzip(acceptEncoding = ''): boolean {
-  const gzip = weightOf(acceptEncoding, 'gzip', 'x-gzip', '*');
-  return gzip > 0 && gzip >= weightOf(acceptEncoding, 'identity');
+  const gzip = qValueOf(acceptEncoding, 'gzip', 'x-gzip', '*');
+  return gzip > 0 && gzip >= qValueOf(acceptEncoding, 'identity');
 }

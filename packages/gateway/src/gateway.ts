@@ -31,9 +31,9 @@ import {
 import { Hono, type HonoRequest } from 'hono';
 import { HttpUsers } from './access/http-users.ts';
 import { type Identity, rejectedIdentity, rejectionFor } from './access/identity.ts';
-import { CALLER_GONE, RequestRecorder } from './access/request-recorder.ts';
+import { CLIENT_CLOSED_STATUS, RequestRecorder } from './access/request-recorder.ts';
 import { Channels, type LocalOrderer, type PinLookup, READ_TIMEOUT_MS } from './channels.ts';
-import { checkIgnoredInput, IGNORED_HEADER } from './compat/ignored-input.ts';
+import { checkIgnoredInput, IGNORED_PARAMETERS_HEADER } from './compat/ignored-input.ts';
 import { consolePaths, serveConsole } from './console.ts';
 import { MethodRouter } from './method-router.ts';
 import { openapiOf } from './openapi.ts';
@@ -319,12 +319,12 @@ async function handleRoute(
     // Fail fast. Nothing has been sent, so the caller can try another gateway.
     if (!context.client.connected) return rejectionResponse(disconnected(route, request));
     const response = await route.handle(context, request);
-    if (ignored !== '') response.headers.set(IGNORED_HEADER, ignored);
+    if (ignored !== '') response.headers.set(IGNORED_PARAMETERS_HEADER, ignored);
     // HEAD requests run the GET handler. Cancel the body so that no event stream waits for a reader.
     if (method === 'HEAD') await response.body?.cancel();
     return response;
   } catch (error) {
-    if (request.signal.aborted) return new Response(null, { status: CALLER_GONE });
+    if (request.signal.aborted) return new Response(null, { status: CLIENT_CLOSED_STATUS });
     return error instanceof CairnError
       ? rejectionResponse(error.refusal)
       : internalError(context.log, error as Error);

@@ -9,7 +9,7 @@ type JsonSchema = z.core.JSONSchema.BaseSchema;
 
 const referenceTo = (id: string): string => `#/components/schemas/${id}`;
 
-const conversion = { io: 'input', override: adaptForGenerators } as const;
+const jsonSchemaOptions = { io: 'input', override: adaptForGenerators } as const;
 
 export function openapiOf(routes: readonly Route[], version: string): Json {
   const paths: Record<string, Record<string, Json>> = {};
@@ -83,7 +83,7 @@ function responsesOf({ method, returns, content, hasEtag, errorStatuses }: Route
 }
 
 function componentSchemas(): Json {
-  const { schemas } = z.toJSONSchema(schemaNames, { ...conversion, uri: referenceTo });
+  const { schemas } = z.toJSONSchema(schemaNames, { ...jsonSchemaOptions, uri: referenceTo });
   const named = Object.fromEntries(
     Object.entries(schemas).map(([id, { $schema: _, $id: __, ...schema }]) => [id, schema]),
   );
@@ -98,7 +98,7 @@ function componentSchemas(): Json {
 function schemaOf(schema: z.ZodType): Json {
   const named = schemaNames.get(schema);
   if (named !== undefined) return { $ref: referenceTo(named.id) };
-  const { $schema: _, ...rest } = z.toJSONSchema(schema, conversion);
+  const { $schema: _, ...rest } = z.toJSONSchema(schema, jsonSchemaOptions);
   return rest;
 }
 

@@ -23,7 +23,7 @@ export const limitsDefault: CallerLimits = {
   memoryBytes: MEMORY_BYTES_MAX,
 };
 /** The maximum number of pipelined requests on a connection. Exceeding it closes the connection. */
-export const PIPELINED_MAX = 32;
+export const PIPELINED_REQUESTS_MAX = 32;
 
 export interface Caller {
   /** Callers with the same name share one quota. */
@@ -56,7 +56,7 @@ export function throttled(): Rejection {
 }
 
 /** Returns the IPv4 address, or the /64 prefix of an IPv6 address, since one host can own a /64. */
-export function callerName(address = ''): string {
+export function callerAddressOf(address = ''): string {
   const mapped = /^::ffff:([0-9.]+)$/i.exec(address)?.[1];
   if (mapped !== undefined || !address.includes(':')) return mapped ?? address;
   const [before = '', after] = address.replace(/%.*$/, '').split('::');

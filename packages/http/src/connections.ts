@@ -12,9 +12,9 @@ import { CairnError, HardQuota, type Rejection, rejection } from '@cairn/transpo
 import {
   type Caller,
   type CallerLimits,
-  callerName,
+  callerAddressOf,
   limitsDefault,
-  PIPELINED_MAX,
+  PIPELINED_REQUESTS_MAX,
   REQUEST_HEADER_BYTES_MAX,
   throttled,
 } from './callers.ts';
@@ -88,7 +88,7 @@ export class Connections {
 
   #connected(socket: Socket): void {
     const address = socket.remoteAddress ?? '';
-    const name = callerName(address);
+    const name = callerAddressOf(address);
     if (!this.#connections.take(name)) {
       socket.destroy();
       return;
@@ -151,7 +151,7 @@ export class Connections {
     const { name, address, requests, isFirst, disconnect } = connection;
     const { signal } = connection.closed;
     connection.isFirst = false;
-    if (requests.size >= PIPELINED_MAX) {
+    if (requests.size >= PIPELINED_REQUESTS_MAX) {
       socket.destroy();
       return null;
     }

@@ -11,10 +11,10 @@ const hashNames = new Map([
 ]);
 
 /** A dictionary member whose value is a byte sequence (RFC 8941). Parameters have no meaning. */
-const MEMBER = /^([a-z*][a-z0-9_.*-]*)=:([A-Za-z0-9+/]*={0,2}):(?:;.*)?$/i;
+const DICTIONARY_MEMBER = /^([a-z*][a-z0-9_.*-]*)=:([A-Za-z0-9+/]*={0,2}):(?:;.*)?$/i;
 
 /** Strings occur only in parameters, and can contain commas. */
-const QUOTED = /"(?:[^"\\]|\\.)*"?/g;
+const QUOTED_STRING = /"(?:[^"\\]|\\.)*"?/g;
 
 /**
  * Throws `BODY_MISMATCH` unless every digest with a known algorithm matches. Both fields cover the
@@ -31,8 +31,8 @@ export function checkDigest(
   const isStrict = title === 'Content-Digest';
   // Each hash is computed once, even if the field repeats its algorithm.
   const computed = new Map<string, Buffer>();
-  for (const member of field.replace(QUOTED, '""').split(',')) {
-    const [, name = '', base64 = ''] = MEMBER.exec(member.trim()) ?? [];
+  for (const member of field.replace(QUOTED_STRING, '""').split(',')) {
+    const [, name = '', base64 = ''] = DICTIONARY_MEMBER.exec(member.trim()) ?? [];
     if (name === '' && isStrict) throw unusable('is malformed');
     const hashName = hashNames.get(name.toLowerCase());
     if (hashName === undefined) continue;

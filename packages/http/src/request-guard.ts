@@ -85,7 +85,7 @@ export function normalizeHost(host: string | string[] | undefined): string | nul
   return URL.canParse(url) ? new URL(url).host : null;
 }
 
-const ignoredInWrites = [
+const headersIgnoredInWrites = [
   'if-match',
   'if-none-match',
   'if-modified-since',
@@ -99,7 +99,7 @@ const ignoredInWrites = [
  * ignore date preconditions.
  */
 function writeRejection({ headers }: RequestHead): Rejection | null {
-  const found = ignoredInWrites.find((name) => headers[name] !== undefined);
+  const found = headersIgnoredInWrites.find((name) => headers[name] !== undefined);
   if (found) return badHeader(`The ${found} header is not supported. Send the request without it.`);
   const encoding = textOf(headers['content-encoding']);
   if (encoding && encoding !== 'identity') return unsupported(`Content-Encoding ${encoding}`);

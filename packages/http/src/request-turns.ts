@@ -12,7 +12,7 @@ import { Lanes } from '@cairn/transport';
 
 export const HTTP_SLICE_MS = 10;
 /** The longest time for which new connections can postpone a slice. */
-export const ACCEPT_MS_MAX = 50;
+export const ACCEPT_PRIORITY_MS_MAX = 50;
 
 export class RequestTurns {
   readonly #clock: Clock;
@@ -55,7 +55,7 @@ export class RequestTurns {
 
   async #runSlice(dueAtMs = this.#clock.monotonicMs()): Promise<void> {
     const nowMs = this.#clock.monotonicMs();
-    const isPostponed = this.#hasAccepted && nowMs < dueAtMs + ACCEPT_MS_MAX;
+    const isPostponed = this.#hasAccepted && nowMs < dueAtMs + ACCEPT_PRIORITY_MS_MAX;
     this.#hasAccepted = false;
     if (isPostponed) return this.#clock.soon(() => void this.#runSlice(dueAtMs));
     // Continue in a promise callback, as `promisesSettled` requires.

@@ -6,7 +6,7 @@ import { afterEach, describe, expect, test } from 'vitest';
 import {
   AllowedHosts,
   type CallerLimits,
-  callerName,
+  callerAddressOf,
   type ServerEnvironment,
   startServer,
 } from '../src/index.ts';
@@ -155,7 +155,7 @@ test.each([
   ['::1', '0:0:0:0'],
   ['fe80::1%eth0', 'fe80:0:0:0'],
 ])('a caller at %s is counted under the address %s', (address, name) => {
-  expect(callerName(address)).toBe(name);
+  expect(callerAddressOf(address)).toBe(name);
 });
 
 test('a client can read a rejection that was sent before its request body arrived', async () => {

@@ -5,7 +5,7 @@ import type { Clock } from '@cairn/platform';
 import { Hono } from 'hono';
 import { describe, expect, test } from 'vitest';
 import { AllowedHosts } from '../src/hosts.ts';
-import { ACCEPT_MS_MAX, HTTP_SLICE_MS, RequestTurns } from '../src/request-turns.ts';
+import { ACCEPT_PRIORITY_MS_MAX, HTTP_SLICE_MS, RequestTurns } from '../src/request-turns.ts';
 import { type ServerEnvironment, startServer } from '../src/server.ts';
 
 /** Time passes only while requests are handled. */
@@ -81,7 +81,7 @@ describe('HTTP requests', () => {
   test('are not starved by an endless stream of new connections', async () => {
     const loop = new Loop();
     await loop.call('10.0.0.1');
-    for (let at = 0; at <= ACCEPT_MS_MAX; at++) {
+    for (let at = 0; at <= ACCEPT_PRIORITY_MS_MAX; at++) {
       loop.accept();
       await loop.turn();
     }

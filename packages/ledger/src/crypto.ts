@@ -14,7 +14,7 @@
  */
 import { ed25519, x25519 } from '@noble/curves/ed25519.js';
 import { sha256 } from '@noble/hashes/sha2.js';
-import { ownBytes, toHex } from './encoding/bytes.ts';
+import { toCurrentRealm, toHex } from './encoding/bytes.ts';
 import { errorsOf, LedgerError, orThrow } from './errors.ts';
 import { PUBLIC_KEY_BYTES, SEED_BYTES, SIGNATURE_BYTES } from './limits.ts';
 
@@ -101,7 +101,8 @@ export function isCanonicalSignature(signature: Uint8Array): boolean {
  * Returns whether a canonical signature's R is the identity point. Such a signature can be valid,
  * although it reveals the private key. Node.js 22 accepts it, but Node.js 24 rejects it.
  */
-export const hasIdentityR = (signature: Uint8Array): boolean => isY(signature, 0x01, 0x00, 0x00);
+export const hasIdentityR = (signature: Uint8Array): boolean =>
+  hasYCoordinate(signature, 0x01, 0x00, 0x00);
 
 // L = 2^252 + 27742317777372353535851937790883648493 and p = 2^255 - 19, least significant byte
 // first.
@@ -127,10 +128,17 @@ function isBelow(
 /** Detects two more noncanonical encodings: x = 0 (y = 1 or y = p - 1) with the sign bit set. */
 function isNegativeZero(encodedPoint: Uint8Array): boolean {
   if ((encodedPoint[31]! & 0x80) === 0) return false;
-  return isY(encodedPoint, 0x01, 0x00, 0x00) || isY(encodedPoint, 0xec, 0xff, 0x7f);
+  return (
+    hasYCoordinate(encodedPoint, 0x01, 0x00, 0x00) || hasYCoordinate(encodedPoint, 0xec, 0xff, 0x7f)
+  );
 }
 
-function isY(encodedPoint: Uint8Array, first: number, middle: number, last: number): boolean {
+function hasYCoordinate(
+  encodedPoint: Uint8Array,
+  first: number,
+  middle: number,
+  last: number,
+): boolean {
   if (encodedPoint[0] !== first || (encodedPoint[31]! & 0x7f) !== last) return false;
   for (let i = 1; i < 31; i++) if (encodedPoint[i] !== middle) return false;
   return true;
@@ -138,7 +146,7 @@ function isY(encodedPoint: Uint8Array, first: number, middle: number, last: numb
 
 function decodePoint(bytes: Uint8Array) {
   try {
-    return ed25519.Point.fromBytes(ownBytes(bytes), false);
+    return ed25519.Point.fromBytes(toCurrentRealm(bytes), false);
   } catch {
     return null;
   }
@@ -149,8 +157,8 @@ function decodePoint(bytes: Uint8Array) {
  * times for Ed25519, and up to 10 times for SHA-256.
  */
 export const nobleCrypto: Crypto = {
-  sha256: (data) => sha256(ownBytes(data)),
-  sha256Into: (data, target, offset) => target.set(sha256(ownBytes(data)), offset),
+  sha256: (data) => sha256(toCurrentRealm(data)),
+  sha256Into: (data, target, offset) => target.set(sha256(toCurrentRealm(data)), offset),
   createSigner,
   createVerifier,
 };
@@ -160,7 +168,7 @@ function createSigner(seed: Uint8Array): KeyPair {
   const secret = Uint8Array.from(seed);
   return {
     publicKey: ed25519.getPublicKey(secret),
-    sign: (message) => ed25519.sign(ownBytes(message), secret),
+    sign: (message) => ed25519.sign(toCurrentRealm(message), secret),
     agree: (publicKey) =>
       x25519.getSharedSecret(ed25519.utils.toMontgomerySecret(secret), agreementKeyOf(publicKey)),
   };
@@ -173,7 +181,7 @@ function createVerifier(publicKey: Uint8Array): Verifier {
     publicKey: key,
     verify: (message, signature) =>
       isCanonicalSignature(signature) &&
-      ed25519.verify(ownBytes(signature), ownBytes(message), key, { zip215: false }) &&
+      ed25519.verify(toCurrentRealm(signature), toCurrentRealm(message), key, { zip215: false }) &&
       isTorsionFreeR(signature),
   };
 }

@@ -40,7 +40,7 @@ import { Operators } from './endpoints/operators.ts';
 import { type Backups, serveOrderer } from './endpoints/orderer-endpoints.ts';
 import { RequestSlices } from './endpoints/request-slices.ts';
 import { Traces } from './endpoints/traces.ts';
-import { ChannelRegistry, OPEN_WORK_MS, waitUntil } from './hosting/channel-registry.ts';
+import { ChannelRegistry, PENDING_WORK_GRACE_MS, waitUntil } from './hosting/channel-registry.ts';
 import type { SharedComponents } from './hosting/hosted-channel.ts';
 import { KeepAlive } from './hosting/keep-alive.ts';
 import { LeaderTransfers } from './hosting/leader-transfers.ts';
@@ -107,7 +107,7 @@ export interface OrdererOptions {
 /** How long a graceful shutdown waits for a successor before it stops anyway. */
 const TRANSFER_WAIT_MS = 1_000;
 
-const STATE_REBUILT =
+const STATE_REBUILT_MESSAGE =
   'The Raft state was rebuilt from the stored blocks, and this orderer rejoins the channel as a new node. If the channel has no quorum without it, run "cairn recover".';
 
 export class Orderer {
@@ -408,7 +408,7 @@ export class Orderer {
       this.#keepAlive.noteStep();
       this.#registry.open(place.channelId);
       if (this.whyUnopened(place.name)?.code !== 'DATA_DAMAGED') continue;
-      this.bootstrap.rebuild(place, () => logOf(place.name).warn({}, STATE_REBUILT));
+      this.bootstrap.rebuild(place, () => logOf(place.name).warn({}, STATE_REBUILT_MESSAGE));
     }
     this.#scrub.start();
     this.#endpoints = serveOrderer({
@@ -486,7 +486,7 @@ export class Orderer {
     const isTransferred = () => this.#leaderTransfers.leaveAll();
     const isSettled = () => this.channels.every((each) => each.submissions.openRequests === 0);
     waitUntil(clock, isTransferred, TRANSFER_WAIT_MS, () =>
-      waitUntil(clock, isSettled, OPEN_WORK_MS, () => this.#close(done)),
+      waitUntil(clock, isSettled, PENDING_WORK_GRACE_MS, () => this.#close(done)),
     );
   }
 

@@ -136,7 +136,7 @@ export class Health {
   get problem(): string | null {
     const facts = this.#facts();
     const readiness = this.checkReadiness(facts);
-    if (facts.stopping) return STOPPING;
+    if (facts.stopping) return STOPPING_MESSAGE;
     if (!facts.connected) return disconnected(facts);
     if (this.#hasBeenReady) return null;
     const unready = readiness.channels.filter(({ problem }) => problem !== null);
@@ -180,36 +180,40 @@ function isWaitingToBegin(channel: ChannelFacts | undefined): boolean {
   return channel.state === 'active' && channel.leaderName === null;
 }
 
-export const STARTING = 'This orderer is still starting.';
-const STOPPING = 'This orderer is stopping.';
+export const STARTING_MESSAGE = 'This orderer is still starting.';
+const STOPPING_MESSAGE = 'This orderer is stopping.';
 const disconnected = ({ whyDisconnected }: ReadinessFacts): string =>
   ['There is no connection to NATS.', whyDisconnected ?? ''].join(' ').trimEnd();
-const DISK_FULL = 'The disk of this orderer is full. Free some space, or enlarge the disk.';
-const CANNOT_VOTE = 'This orderer is replicating the channel and cannot vote yet.';
-const EMPTY =
+const DISK_FULL_MESSAGE = 'The disk of this orderer is full. Free some space, or enlarge the disk.';
+const CANNOT_VOTE_MESSAGE = 'This orderer is replicating the channel and cannot vote yet.';
+const NO_CHANNELS_MESSAGE =
   'This data directory holds no channel. Members receive an existing channel from its leader, and "cairn channel create" creates a new one.';
-const NO_CONSENT =
+const NO_CONSENT_MESSAGE =
   'This orderer is waiting for its owner to consent to the channel with "cairn channel join".';
-const NOTHING_JOINED =
+const NOTHING_JOINED_MESSAGE =
   'This data directory holds no channel. This orderer receives a channel only after its owner has run "cairn channel join".';
-const NOT_FOUNDED =
+const NOT_FOUNDED_MESSAGE =
   'This data directory does not hold the channel. The leader replicates it to every member. If the channel has no leader, mount or restore the data directory.';
 
 /** Returns why a channel is not ready, or why the orderer is not ready if `name` is null. */
 function reasonOf(name: string | null, facts: ReadinessFacts): Reason | null {
-  if (facts.stopping) return { code: 'STOPPING', problem: STOPPING };
+  if (facts.stopping) return { code: 'STOPPING', problem: STOPPING_MESSAGE };
   if (!facts.connected) return { code: 'DISCONNECTED', problem: disconnected(facts) };
   if (facts.diskFull === true)
-    return { code: 'DISK_FULL', problem: facts.sizeLimitMessage ?? DISK_FULL };
+    return { code: 'DISK_FULL', problem: facts.sizeLimitMessage ?? DISK_FULL_MESSAGE };
   const channel = name === null ? undefined : facts.channel(name);
   if (channel !== undefined) return reasonIn(channel);
   const problem = name === null ? undefined : facts.whyUnopened(name);
   if (problem !== undefined) return stoppedBy(problem);
-  if (!facts.open) return { code: 'NOT_OPEN', problem: STARTING };
+  if (!facts.open) return { code: 'NOT_OPEN', problem: STARTING_MESSAGE };
   if (name === null)
-    return { code: 'NOT_FOUNDED', problem: facts.hasOperators ? NOTHING_JOINED : EMPTY };
-  if (facts.withoutConsent?.includes(name)) return { code: 'NO_CONSENT', problem: NO_CONSENT };
-  return { code: 'NOT_FOUNDED', problem: NOT_FOUNDED };
+    return {
+      code: 'NOT_FOUNDED',
+      problem: facts.hasOperators ? NOTHING_JOINED_MESSAGE : NO_CHANNELS_MESSAGE,
+    };
+  if (facts.withoutConsent?.includes(name))
+    return { code: 'NO_CONSENT', problem: NO_CONSENT_MESSAGE };
+  return { code: 'NOT_FOUNDED', problem: NOT_FOUNDED_MESSAGE };
 }
 
 function stoppedBy(problem: ChannelProblem | null): Reason {
@@ -231,7 +235,7 @@ function reasonIn(channel: ChannelFacts): Reason | null {
     const causes = channel.incompatibleMembers.map(({ message }) => message);
     return { code: 'NO_LEADER', problem: [message, ...causes].join(' ') };
   }
-  if (lacksVote) return { code: 'CATCHING_UP', problem: CANNOT_VOTE };
+  if (lacksVote) return { code: 'CATCHING_UP', problem: CANNOT_VOTE_MESSAGE };
   if (blocksBehind <= NORMAL_LAG_MAX)
     return recovery === undefined ? null : { code: 'DATA_UNVERIFIED', problem: recovery.message };
   const message = `This orderer is ${blocksBehind} blocks behind the leader and catching up.`;

@@ -16,7 +16,7 @@ import {
   utf8,
   utf8Decode,
 } from '@cairn/ledger';
-import { type Payload, whole } from '@cairn/transport';
+import { joinPieces, type Payload } from '@cairn/transport';
 import { authenticatedVersion, type FrameFault, isHeartbeatFrame } from './frames/index.ts';
 
 export interface FrameVersion {
@@ -75,29 +75,29 @@ export interface OtherReleases {
   whyTooOld(before: ChannelSettings, next: ChannelSettings): string | null;
 }
 
-const namesLengthBytes = 4;
-const namesBytesMax = 256;
+const fieldNamesLengthBytes = 4;
+const fieldNamesBytesMax = 256;
 
 /** Version 6. Heartbeat frame := common layout | field names | byte length of the names (u32). */
 const version6: FrameVersion = {
   number: authenticatedVersion,
-  extraBytes: namesBytesMax + namesLengthBytes,
+  extraBytes: fieldNamesBytesMax + fieldNamesLengthBytes,
   write(frame, configFields) {
     const bytes = frame instanceof Uint8Array ? frame : frame[0]!;
     if (!isHeartbeatFrame(bytes)) return frame;
     const names = utf8(configFields.join(' '));
-    const length = Buffer.alloc(namesLengthBytes);
+    const length = Buffer.alloc(fieldNamesLengthBytes);
     length.writeUInt32BE(names.length);
-    return Buffer.concat([whole(frame), names, length]);
+    return Buffer.concat([joinPieces(frame), names, length]);
   },
   read(bytes) {
     if (!isHeartbeatFrame(bytes)) return bytes;
-    const end = bytes.length - namesLengthBytes;
+    const end = bytes.length - fieldNamesLengthBytes;
     const namesAt = end < 0 ? -1 : end - readU32(bytes, end);
     return namesAt < 0 ? 'truncated' : bytes.subarray(0, namesAt);
   },
   configFieldsIn(bytes) {
-    const end = bytes.length - namesLengthBytes;
+    const end = bytes.length - fieldNamesLengthBytes;
     const namesBytes = readU32(bytes, end);
     if (namesBytes === 0) return [];
     return (utf8Decode(bytes.subarray(end - namesBytes, end)) ?? '').split(' ');

@@ -31,16 +31,16 @@ export interface Holder {
   readonly host: string;
 }
 
-const SUFFIX = '.socket';
+const SOCKET_SUFFIX = '.socket';
 /** Matches `PID-RANDOM-HOST.socket`. */
-const NAME = /^(\d+)-[0-9a-f]+-(.*)\.socket$/;
+const SOCKET_NAME_PATTERN = /^(\d+)-[0-9a-f]+-(.*)\.socket$/;
 const HOST_BYTES_MAX = 30;
 const RETRY_MS = 10;
 const UNSYNCED = { unsyncedBecause: 'no lock outlives a power failure' };
 /** The limit of macOS, without the terminating null byte. Linux allows 107 bytes. */
 const SOCKET_PATH_BYTES_MAX = 103;
 /** The errors with which a file system that does not support sockets rejects `listen`. */
-const NO_SOCKETS = ['EPERM', 'EINVAL', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'ENXIO'];
+const SOCKETS_UNSUPPORTED_CODES = ['EPERM', 'EINVAL', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'ENXIO'];
 
 /**
  * Locks the directory, creating it if necessary. Resolves to the holder instead if another process
@@ -67,7 +67,7 @@ function shortHostName(): string {
 }
 
 async function tryToLock(folder: string): Promise<FolderLock | Holder> {
-  const own = `${process.pid}-${randomBytes(4).toString('hex')}-${shortHostName()}${SUFFIX}`;
+  const own = `${process.pid}-${randomBytes(4).toString('hex')}-${shortHostName()}${SOCKET_SUFFIX}`;
   const alias = createShortPath(folder, `${own}.new`);
   const path = join(folder, own);
   let server: Server | null = null;
@@ -86,7 +86,7 @@ async function tryToLock(folder: string): Promise<FolderLock | Holder> {
   } catch (error) {
     await release();
     const { code = '' } = error as NodeJS.ErrnoException;
-    if (server !== null || !NO_SOCKETS.includes(code)) throw error;
+    if (server !== null || !SOCKETS_UNSUPPORTED_CODES.includes(code)) throw error;
     // Only warn, because an error would stop deployments that already run on such a file system
     // with an earlier release.
     const message = `Cannot lock ${dirname(folder)}, because its file system does not allow Unix sockets (${code}). Two processes that use the directory at the same time can corrupt it. Move it to a local file system such as ext4 or XFS.`;
@@ -134,11 +134,13 @@ export function listen(options: ListenOptions): Promise<Server> {
 
 /** Returns the first other live process, or null. Deletes the sockets of dead processes. */
 async function holderOf(folder: string, own?: string): Promise<Holder | null> {
-  const others = readdirSync(folder).filter((name) => NAME.test(name) && name !== own);
+  const others = readdirSync(folder).filter(
+    (name) => SOCKET_NAME_PATTERN.test(name) && name !== own,
+  );
   for (const name of others) {
     const alias = createShortPath(folder, name);
     if (await acceptsConnections(alias.path).finally(alias.end)) {
-      const [, pid, host = ''] = NAME.exec(name)!;
+      const [, pid, host = ''] = SOCKET_NAME_PATTERN.exec(name)!;
       return { pid: Number(pid), host };
     }
     removeFile(join(folder, name), UNSYNCED);

@@ -55,7 +55,7 @@ export const networkFailure = (cause: Cause, detail = ''): NetworkFailure => ({
  */
 export const describeCause = (cause: Cause): string => causes[cause];
 
-const byCode: Readonly<Record<string, Cause>> = {
+const causesByCode: Readonly<Record<string, Cause>> = {
   ECONNREFUSED: 'notListening',
   ENOTFOUND: 'hostUnknown',
   EAI_AGAIN: 'hostUnresolved',
@@ -84,7 +84,7 @@ export function classifyError(error: unknown): NetworkFailure {
   if (typeof code !== 'string' && cause !== undefined) return classifyError(cause);
   const text = String(message || code || error);
   if (typeof code !== 'string') return networkFailure('other', `: ${text}`);
-  const known = byCode[code];
+  const known = causesByCode[code];
   if (known !== undefined) return networkFailure(known);
   if (CERTIFICATE_CODES.test(code)) return networkFailure('notTrusted', `: ${text}`);
   if (NO_TLS_CODES.test(code)) return networkFailure('notSecure');

@@ -96,17 +96,17 @@ export async function* textParts(
     const lines = joinBuffers([...rest, chunk.subarray(0, end)]);
     rest = end === chunk.length ? [] : [chunk.subarray(end)];
     requireUtf8(lines, source, firstLine);
-    yield withoutInnerMarks(lines, firstLine);
+    yield withoutInnerByteOrderMarks(lines, firstLine);
     firstLine += lineFeedsIn(lines);
   }
   const last = joinBuffers(rest);
   requireUtf8(last, source, firstLine);
   if (firstLine === 1 && last.includes('\r')) yield Buffer.from(`${last}`.replaceAll('\r', '\n'));
-  else if (last.length > 0) yield withoutInnerMarks(last, firstLine);
+  else if (last.length > 0) yield withoutInnerByteOrderMarks(last, firstLine);
 }
 
 /** The first line's byte order mark was already removed during encoding detection. */
-function withoutInnerMarks(lines: Buffer, firstLine: number): Buffer {
+function withoutInnerByteOrderMarks(lines: Buffer, firstLine: number): Buffer {
   const isFound = lines.includes('\n\ufeff') || (firstLine > 1 && lines.indexOf('\ufeff') === 0);
   return isFound ? Buffer.from(`${lines}`.replace(/^\ufeff/gm, '')) : lines;
 }
@@ -135,7 +135,7 @@ async function* convertToUtf8(
       yield content;
       continue;
     }
-    const end = wholeUnits(content, encoding);
+    const end = completeUtf16Length(content, encoding);
     rest = Buffer.from(content.subarray(end));
     const text = fromUtf16(content.subarray(0, end), encoding);
     yield Buffer.from(requireWellFormed(text, source, line));
@@ -149,7 +149,7 @@ async function* convertToUtf8(
 }
 
 /** Returns the offset at which the last complete UTF-16 character ends. */
-function wholeUnits(bytes: Buffer, encoding: Encoding): number {
+function completeUtf16Length(bytes: Buffer, encoding: Encoding): number {
   const even = bytes.length - (bytes.length % 2);
   const last = even === 0 ? 0 : bytes[encoding === 'utf-16le' ? even - 1 : even - 2]!;
   // Exclude a trailing high surrogate.
@@ -224,7 +224,7 @@ function unmarkedUtf16(bytes: Uint8Array): Encoding | null {
   if (!sample.includes(0)) return null;
   const isMaybeUtf8 = isUtf8(withoutCutCharacter(sample));
   for (const encoding of ['utf-16le', 'utf-16be'] as const) {
-    const text = fromUtf16(sample.subarray(0, wholeUnits(sample, encoding)), encoding);
+    const text = fromUtf16(sample.subarray(0, completeUtf16Length(sample, encoding)), encoding);
     const ascii = text.replace(/[^\0-\u007f]+/g, '').length;
     const isPlausible = ascii > 1 && !nonTextCharacter.test(text);
     if (isPlausible && (!isMaybeUtf8 || ascii > text.length / 2)) return encoding;
@@ -249,7 +249,7 @@ function withoutCutCharacter(bytes: Buffer): Buffer {
 
 function requireUtf8(bytes: Buffer, source: string, firstLine: number): void {
   if (isUtf8(bytes)) return;
-  const at = firstInvalid(bytes);
+  const at = firstInvalidOffset(bytes);
   const before = bytes.subarray(0, at);
   const line = firstLine + lineFeedsIn(before);
   const value = bytes[at]!.toString(16).toUpperCase().padStart(2, '0');
@@ -270,7 +270,7 @@ function characterBytes(first: number): number {
   return first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
 }
 
-function firstInvalid(bytes: Buffer): number {
+function firstInvalidOffset(bytes: Buffer): number {
   for (let at = 0; ; ) {
     const length = characterBytes(bytes[at]!);
     if (length === 0 || (length > 1 && !isUtf8(bytes.subarray(at, at + length)))) return at;

@@ -12,7 +12,7 @@ const checkout = fileURLToPath(new URL('../../../', import.meta.url));
 export const { version } = JSON.parse(readFileSync(packageFile, 'utf8')) as { version: string };
 
 /** Returns the abbreviated commit hash, or null if Cairn was installed as a package. */
-export function commit(): string | null {
+export function commitHash(): string | null {
   if (!existsSync(`${checkout}.git`)) return null;
   const args = ['-C', checkout, 'rev-parse', '--short=8', 'HEAD'];
   const { status, stdout } = spawnSync('git', args, { encoding: 'utf8', timeout: 2_000 });

@@ -2,14 +2,14 @@
 
 import { indexAfter, NO_MEMBER } from './assert.ts';
 import { applyConfChange } from './confchange.ts';
-import { appendOwn, broadcastAppend } from './replication.ts';
+import { appendOwnEntry, broadcastAppend } from './replication.ts';
 import type { RaftState } from './state.ts';
 import type { Entry, EntryKind, ProposalRejection, ProposeResult } from './types.ts';
 
 export function propose(state: RaftState, kind: EntryKind, data: Uint8Array): ProposeResult {
   const reason = checkProposal(state, kind, data);
   if (reason !== null) return { ok: false, reason, leader: state.leader };
-  const entry = appendOwn(state, kind, data);
+  const entry = appendOwnEntry(state, kind, data);
   broadcastAppend(state);
   return { ok: true, term: entry.term, index: entry.index };
 }

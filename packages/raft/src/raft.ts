@@ -57,7 +57,7 @@ import type {
 } from './types.ts';
 import { messageEntriesMax } from './wellformed.ts';
 
-const nothing: Effects = { send: [], write: null, afterWrite: [], commit: [], events: [] };
+const noEffects: Effects = { send: [], write: null, afterWrite: [], commit: [], events: [] };
 
 export class RaftCore {
   readonly #state: RaftState;
@@ -317,7 +317,7 @@ export class RaftCore {
 
   /** Returns and clears all effects. */
   take(): Effects {
-    if (!this.hasEffects()) return nothing;
+    if (!this.hasEffects()) return noEffects;
     const { outbox, log, options } = this.#state;
     this.#assertInvariants();
     const write = this.#mustWrite() ? this.#issueWrite() : null;

@@ -18,7 +18,7 @@ import { find, isVoter, quorumIndex } from './tracker.ts';
 import type { Entry, EntryKind, Index, MemberId, MessageOf } from './types.ts';
 
 /** Appends one entry to the leader's log. The caller broadcasts it. */
-export function appendOwn(state: RaftState, kind: EntryKind, data: Uint8Array): Entry {
+export function appendOwnEntry(state: RaftState, kind: EntryKind, data: Uint8Array): Entry {
   const entry: Entry = { index: indexAfter(state.log.last), term: state.term, kind, data };
   state.log.append([entry]);
   state.idleHeartbeats = 0;

@@ -10,7 +10,7 @@
 
 import { assert, indexAfter, NO_MEMBER } from './assert.ts';
 import { emit, trace } from './outbox.ts';
-import { appendOwn } from './replication.ts';
+import { appendOwnEntry } from './replication.ts';
 import { nextTerm, type RaftState, setLeader, TIMEOUT_NOT_DRAWN } from './state.ts';
 import type { MemberId, Role, Term } from './types.ts';
 
@@ -61,7 +61,7 @@ export function becomeLeader(state: RaftState): void {
   self.acknowledge(state.log.disk.durable);
   self.becomeReplicate();
   self.active = true;
-  appendOwn(state, 'noop', noData);
+  appendOwnEntry(state, 'noop', noData);
 }
 
 function enter(state: RaftState, role: Role, leader: MemberId): void {

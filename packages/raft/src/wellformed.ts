@@ -63,7 +63,7 @@ export function faultOf(
   if (message.term > termMax) return 'unexplainedTerm';
   switch (message.type) {
     case 'append':
-      return isLeadersLog(message) ? null : 'badNumber';
+      return isPlausibleLeaderLog(message) ? null : 'badNumber';
     case 'appendResponse':
       return isPlausibleResponse(receiver, message) ? null : 'beyondLog';
     default:
@@ -76,7 +76,7 @@ export function faultOf(
  * The mapping from block numbers to log indexes relies on this. Term 1 starts without a no-op, but
  * its first entry is in every log from the beginning and is never sent.
  */
-function isLeadersLog({ entries, prevTerm }: MessageOf<'append'>): boolean {
+function isPlausibleLeaderLog({ entries, prevTerm }: MessageOf<'append'>): boolean {
   if (entries.length > messageEntriesMax) return false;
   let term = prevTerm;
   for (const entry of entries) {
@@ -104,7 +104,7 @@ export function isWellFormed(message: Message): boolean {
         hasContiguousEntries(message)
       );
     case 'appendResponse':
-      return isNatural(message.index) && (!message.reject || isHint(message));
+      return isNatural(message.index) && (!message.reject || isValidHint(message));
     case 'heartbeat':
       return isNatural(message.commit);
     case 'vote':
@@ -121,7 +121,7 @@ export function isWellFormed(message: Message): boolean {
 }
 
 /** The hint must not be above the rejected index. */
-function isHint(message: Extract<Message, { type: 'appendResponse'; reject: true }>): boolean {
+function isValidHint(message: Extract<Message, { type: 'appendResponse'; reject: true }>): boolean {
   const { index, hintIndex, hintTerm } = message;
   return allNatural(hintIndex, hintTerm) && hintIndex <= index;
 }

@@ -16,7 +16,7 @@ export { SCRUB_PARTS, SCRUB_START, type ScrubPosition } from './format/scrub-pos
 export type { IndexStatistics } from './id-index/id-index.ts';
 export { type FileDisk, openLmdbDisk, withLmdbDisk } from './lmdb/lmdb-disk.ts';
 export { DATA_FILE } from './lmdb/lmdb-file.ts';
-export { BACKUPS, isUnfinishedBackup, newBackupName } from './lmdb/unfinished.ts';
+export { BACKUPS_DIRECTORY, isUnfinishedBackup, newBackupName } from './lmdb/unfinished.ts';
 export { dataSetAsideMs, openDataDirectory } from './recovery/damaged-data.ts';
 export { LOST_RECORDS, type Restored, renumberData, restoreData } from './recovery/restore.ts';
 export type { UnverifiedMark } from './recovery/unverified.ts';

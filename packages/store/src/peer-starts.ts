@@ -13,12 +13,12 @@ import type { PeerStart } from './types.ts';
  * The number of data directories remembered for each signing key of another orderer. More than one
  * is needed, because a lost directory might reappear after it has been replaced.
  */
-const PEER_DIRECTORIES = 4;
+const DIRECTORIES_PER_KEY_MAX = 4;
 /**
  * The number of signing keys remembered for each orderer name. At this limit, a new key replaces
  * the most recently added one.
  */
-const PEER_KEYS = 16;
+const KEYS_PER_PEER_MAX = 16;
 
 export class PeerStarts {
   readonly #disk: Disk;
@@ -53,11 +53,11 @@ function withStart(known: readonly PeerStart[], start: PeerStart): readonly Peer
   const { key, directory } = start;
   if (key === null) {
     const others = known.filter((each) => each.directory !== directory);
-    return [...others.map((each) => ({ ...each, key })), start].slice(-PEER_DIRECTORIES);
+    return [...others.map((each) => ({ ...each, key })), start].slice(-DIRECTORIES_PER_KEY_MAX);
   }
   const hasSameKey = (each: PeerStart): boolean => each.key !== null && equalBytes(each.key, key);
   const own = known.filter((each) => hasSameKey(each) && each.directory !== directory);
   const others = known.filter((each) => each.key !== null && !hasSameKey(each));
-  const kept = others.slice(0, (PEER_KEYS - 1) * PEER_DIRECTORIES);
-  return [...kept, ...own.slice(1 - PEER_DIRECTORIES), start];
+  const kept = others.slice(0, (KEYS_PER_PEER_MAX - 1) * DIRECTORIES_PER_KEY_MAX);
+  return [...kept, ...own.slice(1 - DIRECTORIES_PER_KEY_MAX), start];
 }

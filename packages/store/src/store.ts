@@ -59,7 +59,7 @@ import {
   readIntact,
   type StoreRecord,
 } from './format/records.ts';
-import { type ScrubPosition, scrubForm } from './format/scrub-position.ts';
+import { type ScrubPosition, scrubPositionCodec } from './format/scrub-position.ts';
 import { FILTER_CACHE_BYTES, FilterBudget } from './id-index/filters.ts';
 import { HASH_KEY_BYTES } from './id-index/hash.ts';
 import type { IndexResources } from './id-index/id-index.ts';
@@ -535,11 +535,14 @@ export class Store {
 
   /** Returns null if the record is missing or damaged, in which case the scrub starts over. */
   scrubPosition(): (ScrubPosition & { readonly channel: string }) | null {
-    return readIntact(this.#disk, scrubKey(), scrubForm);
+    return readIntact(this.#disk, scrubKey(), scrubPositionCodec);
   }
 
   storeScrubPosition(channel: string, position: ScrubPosition): void {
-    this.#disk.commit([put(scrubKey(), scrubForm, { id: '', ...position, channel })], () => {});
+    this.#disk.commit(
+      [put(scrubKey(), scrubPositionCodec, { id: '', ...position, channel })],
+      () => {},
+    );
   }
 
   #requireOpen(channel: ChannelStore): StoredChannel {

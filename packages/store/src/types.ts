@@ -31,23 +31,23 @@ export interface TreePart {
   readonly roots: readonly SubtreeRoot[];
 }
 
-export interface EntryToWrite extends Omit<EntryPlace, 'number'> {
+export interface EntryToWrite extends Omit<EntryMetadata, 'number'> {
   /** Null if and only if `kind` is `noop`. Block numbers in the log are contiguous. */
   readonly block: StoredBlock | null;
 }
 
-export interface EntryPlace {
+export interface EntryMetadata {
   readonly index: Index;
   readonly term: Term;
   readonly kind: EntryKind;
   readonly number: number | null;
 }
 
-export interface StoredEntry extends EntryPlace {
+export interface StoredEntry extends EntryMetadata {
   readonly block: Uint8Array | null;
 }
 
-export interface ConfigBlockPlace {
+export interface ConfigBlockPosition {
   readonly number: number;
   readonly index: Index;
 }
@@ -118,7 +118,7 @@ export interface ChannelView {
   readonly last: Index;
   /** The latest block in the log, whether or not it is committed. */
   readonly newestNumber: number;
-  readonly configBlocks: readonly ConfigBlockPlace[];
+  readonly configBlocks: readonly ConfigBlockPosition[];
   /** The id index covers all blocks up to this number, or none if it is -1. */
   readonly indexMark: number;
 }

@@ -15,7 +15,7 @@ import { defaultSubjectPrefix } from '@cairn/transport';
 import type { MemoryBroker } from './memory/broker.ts';
 import { MemoryDisk } from './memory/disk.ts';
 
-const NAME = parseOrdererName('orderer1');
+const ORDERER_NAME = parseOrdererName('orderer1');
 const MEBIBYTE = 1024 * 1024;
 
 const limits = {
@@ -41,14 +41,16 @@ export async function startMemoryOrderer(
   const channels = names.map(parseChannelName);
   const lifetime = new AbortController();
   const clock = backgroundClock(lifetime.signal);
-  const bus = broker.connect({ name: NAME });
+  const bus = broker.connect({ name: ORDERER_NAME });
   const signer = nodeCrypto.createSigner(realRandom.bytes(32));
   const disk = new MemoryDisk({ schedule: clock.soon });
-  const identity = { name: NAME, prefix: defaultSubjectPrefix, version: '0.0.0', signer };
+  const identity = { name: ORDERER_NAME, prefix: defaultSubjectPrefix, version: '0.0.0', signer };
   const ports = { clock, random: realRandom, bus, memberBus: bus, disk };
   const orderer = new Orderer({ ...identity, crypto: nodeCrypto, limits }, ports);
   orderer.open();
-  const members = [{ name: NAME, key: encodeKey(signer.publicKey), role: 'voter' as const }];
+  const members = [
+    { name: ORDERER_NAME, key: encodeKey(signer.publicKey), role: 'voter' as const },
+  ];
   const blocks = channels.map((channel) => {
     const definition = { channel, createdMs: clock.wallMs(), members };
     const config = initialConfig(definition, () => orderer.identity.directory);
@@ -65,8 +67,8 @@ export async function startMemoryOrderer(
   return {
     genesis: blocks[0]!,
     submissionSubjects: channels.flatMap((channel) => [
-      ...[subjects.batch(channel), subjects.batchTo(channel, NAME)],
-      ...[subjects.submit(channel), subjects.submitTo(channel, NAME)],
+      ...[subjects.batch(channel), subjects.batchTo(channel, ORDERER_NAME)],
+      ...[subjects.submit(channel), subjects.submitTo(channel, ORDERER_NAME)],
     ]),
     // The data is discarded, so a graceful shutdown would only slow tests down.
     stop() {

@@ -44,11 +44,11 @@ export class UnknownOutcomes {
       const isResend = options.headers?.[headerNames.sentWithinMs] !== undefined;
       if (isResend && expectedResends > 0) {
         expectedResends--;
-        return send(NOWHERE, payload, options, () => done(finalRejection(subject)));
+        return send(NO_RESPONDERS_SUBJECT, payload, options, () => done(finalRejection(subject)));
       }
       const isCommitted = this.#faults.shift();
       if (isCommitted === undefined) return send(subject, payload, options, done);
-      return send(isCommitted ? subject : NOWHERE, payload, options, () => {
+      return send(isCommitted ? subject : NO_RESPONDERS_SUBJECT, payload, options, () => {
         expectedResends++;
         done({ kind: 'timeout' });
       });
@@ -57,7 +57,7 @@ export class UnknownOutcomes {
 }
 
 /** A request to this subject ends immediately, because it has no responders. */
-const NOWHERE = 'nowhere';
+const NO_RESPONDERS_SUBJECT = 'nowhere';
 
 function finalRejection(subject: string): RequestOutcome {
   // The rejection needs an id. Without an id, the library would keep retrying, because the

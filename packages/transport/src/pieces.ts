@@ -12,7 +12,7 @@ export function bytesIn(payload: Payload): number {
 }
 
 /** Returns the payload as one buffer. Copies only if it has several pieces. */
-export function whole(payload: Payload): Uint8Array {
+export function joinPieces(payload: Payload): Uint8Array {
   if (!isPieces(payload)) return payload;
   return payload.length === 1 ? payload[0]! : Buffer.concat(payload);
 }

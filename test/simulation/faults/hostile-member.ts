@@ -17,7 +17,7 @@ import {
   splitFrame,
 } from '@cairn/orderer/frames';
 import type { Index, MemberId, Term } from '@cairn/raft';
-import { whole } from '@cairn/transport';
+import { joinPieces } from '@cairn/transport';
 import { encodeHeartbeatFrames } from '../../support/heartbeat-frames.ts';
 import type { Cluster } from '../world/cluster.ts';
 import type { Channel, SimulatedNode } from '../world/node.ts';
@@ -82,7 +82,7 @@ export class HostileMember {
 
   #frame(channel: Channel, to: MemberId): Uint8Array {
     const message = { from: channel.nodeId, to, ...this.#body(channel) } as FramedMessage;
-    return whole(encodeRaftMessage(this.#originOf(channel), message));
+    return joinPieces(encodeRaftMessage(this.#originOf(channel), message));
   }
 
   #originOf({ channelId, membership }: Channel) {

@@ -34,7 +34,7 @@ export const operatorMutants: readonly Mutant[] = [
     ...ofRequests,
     name: 'operator challenge never expires',
     does: 'a request that was held back deletes blocks at any later time',
-    find: '|| nowMs - issued.createdMs >= 2 * CHALLENGE_MS',
+    find: '|| nowMs - issued.createdMs >= 2 * CHALLENGE_ROTATION_MS',
     replace: '|| nowMs < issued.createdMs',
   },
   {

@@ -85,7 +85,7 @@ export const peerMutants: readonly Mutant[] = [
     bug: 'B-18',
     does: 'a vote is sent to a member that could not recognize an older copy of the sender',
     file: 'packages/orderer/src/peers/outbound.ts',
-    find: 'if (isPromise(message) && !this.#needs.starts.mayPromise(to)) return true;',
+    find: 'if (isPromise(message) && !this.#deps.starts.mayPromise(to)) return true;',
     replace: '',
     expects: ['scenario'],
     scenario: 'B-18 unknown',

@@ -12,11 +12,11 @@ import type { MemberId, Message } from '@cairn/raft';
 import {
   type Bus,
   type BusMessage,
+  joinPieces,
   type Payload,
   type RequestOptions,
   type RequestOutcome,
   type Subscription,
-  whole,
 } from '@cairn/transport';
 import { Forger, type Owner } from '../../support/forged-frames.ts';
 import type { Garbage, NodeName, Observer, SentMessage } from '../oracle/observer.ts';
@@ -101,7 +101,7 @@ class MemberBus implements Bus {
   }
 
   publish(subject: string, payload: Payload): boolean {
-    return this.#backend.publish(subject, whole(payload));
+    return this.#backend.publish(subject, joinPieces(payload));
   }
 
   subscribe(subject: string, handle: Handler): Subscription {

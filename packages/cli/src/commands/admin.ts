@@ -34,7 +34,7 @@ const schema = z.object({
 
 type Input = z.output<typeof schema>;
 
-function keysIn(
+function resolveAdminKeys(
   { keys: names = [], action }: Input,
   clusterDir: ClusterDirectory,
   organizations: readonly Organization[],
@@ -90,9 +90,11 @@ export const adminCommand = defineCommand({
   },
   run: async (input, session) => {
     const organizations = knownOrganizations(session.clusterDir);
-    const keys = keysIn(input, session.clusterDir, organizations);
+    const keys = resolveAdminKeys(input, session.clusterDir, organizations);
     const { replaces } = input;
-    const replaced = replaces ? keysIn({ ...input, keys: [replaces] }, session.clusterDir, []) : [];
+    const replaced = replaces
+      ? resolveAdminKeys({ ...input, keys: [replaces] }, session.clusterDir, [])
+      : [];
     const own = loadSigners(input, session.clusterDir).map(keyOf);
     const next = ({ admins: before, ...others }: Policies): Policies => {
       const admins = nextAdministrators(before, [keys, replaced], own, input, organizations);

@@ -34,7 +34,7 @@ import {
   stateOption,
   toggle,
 } from '../framework/options.ts';
-import { stateIn, withStateFileName } from '../given-file.ts';
+import { readStateFile, withStateFileName } from '../given-file.ts';
 import { tick } from '../terminal/present.ts';
 import { withProgress } from '../terminal/progress.ts';
 
@@ -209,7 +209,7 @@ export const archiveCommand = defineCommand({
       );
     }
     const root = resolve(input.to);
-    const state = stateIn(input.state);
+    const state = readStateFile(input.state);
     const place = channel === undefined ? null : await pinArchiveDirectory(root);
     if (place?.isNew) {
       const advice = 'If you expected an existing archive, check that its file system is mounted.';

@@ -12,7 +12,7 @@ import { realRandom } from '@cairn/platform';
 import { deriveDirectoryId, LOST_RECORDS, restoreData, StoreError } from '@cairn/store';
 import { rejected, usageError } from '@cairn/toolkit';
 import { z } from 'zod';
-import { defineCommand, shellWord } from '../framework/command.ts';
+import { defineCommand, quoteForShell } from '../framework/command.ts';
 import { withAdministration } from '../framework/connection.ts';
 import {
   argument,
@@ -60,7 +60,7 @@ export const backupCommand = defineCommand({
         return backUp({ orderer, to, onProgress }, connection);
       });
       const where = to === undefined ? 'Move it to another machine. ' : '';
-      const next = `  ${where}To verify it, run "cairn verify --data ${shellWord(path)}".`;
+      const next = `  ${where}To verify it, run "cairn verify --data ${quoteForShell(path)}".`;
       const done = `${tick} ${orderer} has written ${path}`;
       return { json: { orderer, path }, text: [done, withTypedCommands(session.terminal, next)] };
     }),

@@ -16,7 +16,7 @@ import { paint } from '../terminal/terminal.ts';
  * The limit on in-flight bytes per connection. With much more in flight, the client rejects
  * submissions, and the benchmark would measure the client instead of the channel.
  */
-const OPEN_BYTES_MAX = 32 * 1024 * 1024;
+const IN_FLIGHT_BYTES_MAX = 32 * 1024 * 1024;
 
 const schema = z.object({
   channel: channelOption,
@@ -39,7 +39,7 @@ const schema = z.object({
 
 type Input = z.output<typeof schema>;
 
-type Report = Awaited<ReturnType<typeof measure>>;
+type Report = Awaited<ReturnType<typeof runLoad>>;
 
 function reportView(report: Report): string {
   const { transactions, elapsedMs, latencyMs, blocks } = report;
@@ -85,7 +85,7 @@ function payloadOf(sizeBytes: number, number: number): Uint8Array {
  * Runs the load. Each worker submits one transaction at a time. Latency is measured as an
  * application sees it: from `submit` to the receipt, when a majority has the transaction on disk.
  */
-async function measure(
+async function runLoad(
   { channel: name, concurrency, seconds, size, transactions }: Input,
   signal: AbortSignal,
   clients: readonly Client[],
@@ -154,7 +154,7 @@ export const benchCommand = defineCommand({
   run: async (options, session) => {
     const { terminal, signal } = session;
     const { json, size, transactions = 0 } = options;
-    const concurrency = Math.min(options.concurrency, Math.floor(OPEN_BYTES_MAX / size));
+    const concurrency = Math.min(options.concurrency, Math.floor(IN_FLIGHT_BYTES_MAX / size));
     const input = { ...options, concurrency };
     const opened = Array.from({ length: input.clients }, () => connect(input, session));
     const clients = (await Promise.all(opened)).map(({ client }) => client);
@@ -165,7 +165,7 @@ export const benchCommand = defineCommand({
     }
     try {
       const report = await withProgress(terminal, 'submitting', transactions, (progress) =>
-        measure(input, signal, clients, progress),
+        runLoad(input, signal, clients, progress),
       );
       const ended = report.transactions === 0 ? exitCodeOfRejections(report) : exitCodes.done;
       const exitCode = signal.aborted ? exitCodes.interrupted : ended;

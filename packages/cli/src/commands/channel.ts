@@ -155,7 +155,7 @@ async function run(input: Input, session: CommandSession): Promise<Result | numb
   }
 }
 
-const change = ['channel', 'signWith', 'dryRun', 'force'] as const;
+const changeOptionNames = ['channel', 'signWith', 'dryRun', 'force'] as const;
 
 export const channelCommand = defineCommand({
   name: 'channel',
@@ -189,14 +189,14 @@ export const channelCommand = defineCommand({
     'info --state': ['channel'],
     'info --policy': ['channel'],
     info: ['channel'],
-    freeze: [...change, 'out'],
-    unfreeze: [...change, 'out'],
-    remove: [...change, 'out', 'yes', 'detach'],
-    'config set': [...change, 'out', 'numbers'],
-    'config edit': [...change, 'out', 'detach'],
+    freeze: [...changeOptionNames, 'out'],
+    unfreeze: [...changeOptionNames, 'out'],
+    remove: [...changeOptionNames, 'out', 'yes', 'detach'],
+    'config set': [...changeOptionNames, 'out', 'numbers'],
+    'config edit': [...changeOptionNames, 'out', 'detach'],
     'config diff': ['channel', 'file'],
     'config sign': ['channel', 'file', 'signWith'],
-    'config apply': [...change, 'file', 'detach', 'yes'],
+    'config apply': [...changeOptionNames, 'file', 'detach', 'yes'],
     config: ['channel', 'step', 'signWith'],
   },
   run,

@@ -16,7 +16,7 @@ import { withTypedCommands } from '../framework/typed-commands.ts';
 import { tick } from '../terminal/present.ts';
 import { paint } from '../terminal/terminal.ts';
 
-const NAMES_MAX = 5;
+const NAMES_SHOWN_MAX = 5;
 
 const marks = { ok: tick, warning: paint('yellow', '!'), problem: paint('red', '✗') };
 
@@ -24,8 +24,8 @@ function lineOf({ check, subject, state, message, remedy, others }: CollapsedFin
   const lines = [`${marks[state]} ${paint('bold', check)} ${subject}: ${message}`];
   if (remedy !== null) lines.push(`    ${remedy}`);
   if (others.length > 0) {
-    const names = others.slice(0, NAMES_MAX).join('; ');
-    const rest = others.length > NAMES_MAX ? ', ...' : '';
+    const names = others.slice(0, NAMES_SHOWN_MAX).join('; ');
+    const rest = others.length > NAMES_SHOWN_MAX ? ', ...' : '';
     lines.push(`    ${others.length} more like this: ${names}${rest}`);
   }
   return lines.join('\n');

@@ -97,7 +97,7 @@ const schema = z.object({
 });
 
 /** How long to wait for another adapter that is creating the channel at the same time. */
-const CREATION_TIMEOUT_MS = 60_000;
+const CHANNEL_CREATION_TIMEOUT_MS = 60_000;
 /** The largest transaction that fits in a Cairn block. */
 const TRANSACTION_BYTES_MAX = 655_000;
 
@@ -123,7 +123,7 @@ const filesIn = (directory: string): readonly Buffer[] =>
  * Finds the private key for a certificate. Renewal leaves the old key next to the new one, and
  * peers would reject blocks signed with the wrong key.
  */
-function keyOf(cert: Buffer, keys: readonly Buffer[], directory: string): Buffer {
+function findPrivateKey(cert: Buffer, keys: readonly Buffer[], directory: string): Buffer {
   const found = keys.find((key) => {
     try {
       return new X509Certificate(cert).checkPrivateKey(createPrivateKey(key));
@@ -182,12 +182,12 @@ async function runAdapter(input: Input, session: Session): Promise<Result> {
   }
   const { createSigner } = await import('@cairn/fabric');
   const cert = readFileOrFail(join(tlsDir, 'server.crt'));
-  const key = keyOf(cert, [readFileOrFail(join(tlsDir, 'server.key'))], tlsDir);
+  const key = findPrivateKey(cert, [readFileOrFail(join(tlsDir, 'server.key'))], tlsDir);
   const [signingCert, ...others] = filesIn(join(mspDir, 'signcerts'));
   if (signingCert === undefined || others.length > 0) {
     throw usageError(`${join(mspDir, 'signcerts')} must contain exactly one file.`);
   }
-  const signingKey = keyOf(signingCert, filesIn(join(mspDir, 'keystore')), mspDir);
+  const signingKey = findPrivateKey(signingCert, filesIn(join(mspDir, 'keystore')), mspDir);
   const signer = createSigner(input.mspId, signingCert, signingKey);
   const authorKey = author ? publicKeyOf(author) : undefined;
   const identity = { cert, key, signingCert, signer, authorKey };
@@ -200,7 +200,7 @@ async function runAdapter(input: Input, session: Session): Promise<Result> {
         const isKnown = knownChannels(clusterDirectoryAt(input.dir)).includes(name);
         const found = isKnown ? await client.info(name).catch(() => null) : null;
         if (found !== null) return found;
-        await createMissing(name, input, session);
+        await createChannelIfMissing(name, input, session);
         return client.info(name);
       },
       channel: (name, choice) => client.channel(name, { ...choice, author }),
@@ -215,7 +215,7 @@ async function runAdapter(input: Input, session: Session): Promise<Result> {
  * Creates the channel if the local cluster does not have it, so that new users need only one
  * command.
  */
-async function createMissing(name: string, input: Input, session: Session): Promise<void> {
+async function createChannelIfMissing(name: string, input: Input, session: Session): Promise<void> {
   const clusterDir = clusterDirectoryAt(input.dir);
   const create = async (): Promise<void> => {
     if (knownChannels(clusterDir).includes(name)) return;
@@ -225,16 +225,16 @@ async function createMissing(name: string, input: Input, session: Session): Prom
     await createChannels({ ...input, file, json: false }, session);
   };
   // Take the lock, or two adapters that start together would each create a channel.
-  await withProcessLock(clusterDir, create, { patienceMs: CREATION_TIMEOUT_MS });
+  await withProcessLock(clusterDir, create, { patienceMs: CHANNEL_CREATION_TIMEOUT_MS });
 }
 
-const blocksIn = ({ blocksDir, dir, port }: Input): string =>
+const blocksDirectoryOf = ({ blocksDir, dir, port }: Input): string =>
   blocksDir ?? join(clusterDirectoryAt(dir).directory, 'fabric', `${port}`);
 
 /** Locks the block directory, because two concurrent writers would corrupt it. */
 async function lockBlocks(input: Input): Promise<FolderLock> {
   const { lockFolder } = await import('@cairn/platform/lock');
-  const directory = blocksIn(input);
+  const directory = blocksDirectoryOf(input);
   // `cairn fabric copy` locks only the channel that it copies, so it can run next to an adapter
   // that serves other channels. `.lock` cannot collide with a channel name, which never starts with
   // a dot.
@@ -257,7 +257,12 @@ async function copy(
   }
   const { Adapter } = await import('@cairn/fabric');
   const log = { info: () => {}, warn: () => {}, error: () => {} };
-  const adapter = new Adapter({ directory: blocksIn(input), signer, cairn, logOf: () => log });
+  const adapter = new Adapter({
+    directory: blocksDirectoryOf(input),
+    signer,
+    cairn,
+    logOf: () => log,
+  });
   const tls = { cert, key, ca: readFileOrFail(fromCa), ...(servername && { servername }) };
   const height = await adapter.copy(channel, { source, signal, tls }).catch((error: unknown) => {
     const { cause, text } = classifyError(error);
@@ -290,7 +295,7 @@ async function serve(
   keepFreedMemory();
   const processLog = createLog({ name: 'fabric', log: { level: input.logLevel } });
   const running = await serveAdapter({
-    directory: blocksIn(input),
+    directory: blocksDirectoryOf(input),
     signer,
     authorKey,
     cairn,
@@ -323,7 +328,14 @@ async function serve(
 
 /** The port also names the default directory for blocks. */
 const adapter = ['mspId', 'mspDir', 'tlsDir', 'blocksDir', 'port', 'author'] as const;
-const listeners = ['clientCa', 'host', 'adminPort', 'adminCa', 'operationsPort', 'hosts'] as const;
+const listenerOptionNames = [
+  'clientCa',
+  'host',
+  'adminPort',
+  'adminCa',
+  'operationsPort',
+  'hosts',
+] as const;
 
 export const fabricCommand = defineCommand({
   name: 'fabric',
@@ -340,7 +352,7 @@ export const fabricCommand = defineCommand({
   handlesInterrupt: true,
   schema,
   modes: {
-    serve: [...adapter, ...listeners, 'join', 'logLevel'],
+    serve: [...adapter, ...listenerOptionNames, 'join', 'logLevel'],
     copy: [...adapter, 'channel', 'from', 'fromCa', 'fromName'],
     upgrade: ['channel', 'yes', 'signWith', 'out'],
   },

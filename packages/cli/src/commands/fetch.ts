@@ -30,7 +30,7 @@ import { userNamesByKey } from './writer.ts';
 
 const SHOWN_TRANSACTIONS_MAX = 20;
 
-const block = blockName('newest', 'oldest', 'config');
+const blockNameSchema = blockName('newest', 'oldest', 'config');
 
 const schema = z.object({
   block: argument(
@@ -51,11 +51,11 @@ const schema = z.object({
 
 type Input = z.output<typeof schema>;
 
-type FetchTarget = { readonly block: z.output<typeof block> } | { readonly id: string };
+type FetchTarget = { readonly block: z.output<typeof blockNameSchema> } | { readonly id: string };
 
 function parseTarget({ block: given, id, orderer }: Input): FetchTarget {
   const fault = (text: string) => usageError(`${text} See "cairn fetch --help".`);
-  const name = block.safeParse(given);
+  const name = blockNameSchema.safeParse(given);
   if (name.success) return { block: name.data };
   const wanted = id ?? given;
   if (wanted === undefined) throw fault('<block> is missing.');

@@ -26,36 +26,43 @@ import { urlOf } from '../terminal/present.ts';
 
 const { json: _, ...connection } = connectionOptions;
 
-const variable = (name: string) => ({ variables: [`CAIRN_HTTP_${name}`] });
+const environmentVariable = (name: string) => ({ variables: [`CAIRN_HTTP_${name}`] });
 
 const schema = z.object({
-  host: option(z.string().min(1).default('127.0.0.1'), 'Address to listen on', variable('HOST')),
+  host: option(
+    z.string().min(1).default('127.0.0.1'),
+    'Address to listen on',
+    environmentVariable('HOST'),
+  ),
   port: option(
     wholeNumber(0, 65_535).default(8080),
     'Port to listen on; 0 picks a free port',
-    variable('PORT'),
+    environmentVariable('PORT'),
   ),
   hosts: hostsOption,
   idleTimeoutMs: option(
     wholeNumber(1_000, 3_600_000).default(120_000),
     "Close idle connections after this time; must exceed the load balancer's idle timeout",
-    variable('IDLE_TIMEOUT_MS'),
+    environmentVariable('IDLE_TIMEOUT_MS'),
   ),
   controls: toggle('Let the console stop and start the orderers of the local cluster'),
   usersFile: text(
     'REST API users file, written by "cairn user add --http"; default: the local cluster\'s file, or no authentication without a local cluster',
-    variable('USERS_FILE'),
+    environmentVariable('USERS_FILE'),
   ),
   httpsCertFile: text(
     'Serve HTTPS with this certificate chain (PEM file)',
-    variable('TLS_CERT_FILE'),
+    environmentVariable('TLS_CERT_FILE'),
   ),
-  httpsKeyFile: text('Private key for --https-cert-file (PEM file)', variable('TLS_KEY_FILE')),
+  httpsKeyFile: text(
+    'Private key for --https-cert-file (PEM file)',
+    environmentVariable('TLS_KEY_FILE'),
+  ),
   accessLog: text(
     'Log submissions and denied requests to this file, or - for standard output; SIGHUP reopens it',
-    variable('ACCESS_LOG_FILE'),
+    environmentVariable('ACCESS_LOG_FILE'),
   ),
-  accessLogReads: toggle('Also log reads to --access-log', variable('ACCESS_LOG_READS')),
+  accessLogReads: toggle('Also log reads to --access-log', environmentVariable('ACCESS_LOG_READS')),
   operationsHost: operationsHostOption,
   // Released deployments may set CAIRN_OPERATIONS_PORT for an orderer in the same environment.
   operationsPort: option(

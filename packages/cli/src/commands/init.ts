@@ -9,12 +9,12 @@ import {
 } from '@cairn/cluster';
 import { clusterMismatch, formatCount } from '@cairn/toolkit';
 import { z } from 'zod';
-import { defineCommand, shellWord } from '../framework/command.ts';
+import { defineCommand, quoteForShell } from '../framework/command.ts';
 import { clusterOptions, clusterPrefixOption, dirDefault, option } from '../framework/options.ts';
 import { paint, warningLine } from '../terminal/terminal.ts';
 
 /** Warns about edited channel definitions, which have no effect on existing channels. */
-export const editNotes = (channels: readonly string[]): string[] =>
+export const editedDefinitionNotes = (channels: readonly string[]): string[] =>
   channels.map((channel) => {
     const note = `The definition of channel ${channel} was edited, but its genesis block cannot change, so the edit has no effect.`;
     return paint('yellow', note);
@@ -46,7 +46,7 @@ export const initCommand = defineCommand({
     const report = await prepareCluster(clusterDir, input, { mustBeFree: false });
     const { cluster, keysMade, channelsEdited, spareAdministrator } = report;
     const keys = keysMade === 0 ? 'all keys kept' : `${formatCount(keysMade, 'key')} created`;
-    const dir = input.dir === dirDefault ? '' : ` --dir ${shellWord(input.dir)}`;
+    const dir = input.dir === dirDefault ? '' : ` --dir ${quoteForShell(input.dir)}`;
     const organization = organizationOf(clusterDir);
     const text = [
       `${clusterDir.directory}: ${formatCount(cluster.orderers.length, 'orderer')}, ${keys}.`,
@@ -67,6 +67,6 @@ export const initCommand = defineCommand({
       );
     }
     for (const warning of report.warnings) terminal.note(warningLine(warning));
-    return { json: report, text, notes: editNotes(channelsEdited) };
+    return { json: report, text, notes: editedDefinitionNotes(channelsEdited) };
   },
 });

@@ -33,7 +33,7 @@ const resultOf = (orderer: string, state: string): Result => ({
   text: `${orderer}: ${state}`,
 });
 
-const stateOf: Readonly<Record<StopResult, string>> = {
+const stopResultTexts: Readonly<Record<StopResult, string>> = {
   stopped: 'stopped',
   killed: 'killed',
   notRunning: 'was not running',
@@ -54,12 +54,12 @@ const LOCK_TIMEOUT_MS = 10_000;
 const forceOption = toggle(
   'Stop even if that halts ordering in a channel, or another command is changing orderers',
 );
-const startTimeout = setting(
+const startTimeoutOption = setting(
   wholeNumber(1).default(60_000),
   'Maximum time to wait for the next block or vote, in milliseconds',
 );
 
-const restartSchema = z.object({ ...options, force: forceOption, timeoutMs: startTimeout });
+const restartSchema = z.object({ ...options, force: forceOption, timeoutMs: startTimeoutOption });
 
 type Input = z.output<typeof restartSchema>;
 
@@ -70,7 +70,8 @@ async function stop(
   requireOrderer(clusterDir, orderer);
   const stopIfSafe = async (): Promise<Result> => {
     const risk = force ? null : await stopRisk(clusterDir, orderer);
-    if (risk === null) return resultOf(orderer, stateOf[await stopOrderer(clusterDir, orderer)]);
+    if (risk === null)
+      return resultOf(orderer, stopResultTexts[await stopOrderer(clusterDir, orderer)]);
     throw cairnError('QUORUM_AT_RISK', {
       message: `${risk.reason} ${risk.remedy}, or add --force.`,
     });
@@ -130,7 +131,7 @@ export const killCommand = defineCommand({
   run: async ({ json, orderer }, { clusterDir, terminal }) => {
     const risk = await stopRisk(clusterDir, orderer);
     if (risk !== null && !json) terminal.note(warningLine(risk.reason));
-    return resultOf(orderer, stateOf[await stopOrderer(clusterDir, orderer, true)]);
+    return resultOf(orderer, stopResultTexts[await stopOrderer(clusterDir, orderer, true)]);
   },
 });
 
@@ -144,7 +145,7 @@ export const startCommand = defineCommand({
     'cairn orderer start orderer3 --json': 'print the result as JSON',
     'cairn up': 'start the whole cluster instead',
   },
-  schema: z.object({ ...options, timeoutMs: startTimeout }),
+  schema: z.object({ ...options, timeoutMs: startTimeoutOption }),
   run: start,
 });
 

@@ -81,13 +81,13 @@ const schema = z.object({
 
 type Input = z.output<typeof schema>;
 
-function nameIn({ name }: Input): string {
+function ordererNameIn({ name }: Input): string {
   if (name !== undefined) return name;
   throw usageError('The name of the orderer is missing.');
 }
 
 async function add(input: Input, { clusterDir, terminal }: CommandSession): Promise<Result> {
-  const name = nameIn(input);
+  const name = ordererNameIn(input);
   const { addOrderer } = await import('@cairn/cluster/orderers');
   const added = await withProcessLock(clusterDir, () => addOrderer(clusterDir, { ...input, name }));
   const { configuration, usersFile, isRunning } = added;
@@ -115,7 +115,7 @@ async function withClusterLock<T>(
 }
 
 async function remove(input: Input, session: CommandSession): Promise<Result> {
-  const name = nameIn(input);
+  const name = ordererNameIn(input);
   const { removeOrderer } = await import('@cairn/cluster/orderers');
   const removed = await withClusterLock(input, session, (connection) =>
     removeOrderer(name, connection, observerOf(session), (loss) =>
@@ -136,7 +136,7 @@ async function rotate(input: Input, session: CommandSession): Promise<Result> {
     const key = await replaceKeyHere(loadOrdererConfig(config, environment));
     return { json: { key }, text: `The signing key is ${key}.` };
   }
-  if (!all) nameIn(input);
+  if (!all) ordererNameIn(input);
   const rotation = await import('@cairn/cluster/rotation');
   rotation.rejectRotationInOrganization(session.clusterDir, name);
   return await withClusterLock(input, session, async (connection) => {
@@ -163,7 +163,7 @@ async function rotate(input: Input, session: CommandSession): Promise<Result> {
         },
         note: terminal.note,
       });
-    } else await one(nameIn(input));
+    } else await one(ordererNameIn(input));
     return {};
   });
 }

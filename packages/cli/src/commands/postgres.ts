@@ -27,7 +27,7 @@ import {
   text,
   wholeNumber,
 } from '../framework/options.ts';
-import { stateIn, withStateFileName } from '../given-file.ts';
+import { readStateFile, withStateFileName } from '../given-file.ts';
 import { urlOf } from '../terminal/present.ts';
 import { type ProgressBar, progressBar } from '../terminal/progress.ts';
 import { schemaOption, withDatabase } from './postgres-tables.ts';
@@ -109,7 +109,7 @@ async function runConnector(
   signal.addEventListener('abort', interruptSoon);
   const author =
     input.author === undefined ? undefined : authorFile(session.clusterDir, input.author);
-  const state = stateIn(input.state);
+  const state = readStateFile(input.state);
   await withConnection(input, session, async ({ client }) => {
     const channel = client.channel(input.channel, { author, ...(state && { state }) });
     const isSigned = author !== undefined;

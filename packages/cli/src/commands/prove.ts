@@ -21,7 +21,7 @@ import {
   text,
 } from '../framework/options.ts';
 import { typedCommand } from '../framework/typed-commands.ts';
-import { genesisSourceOf, stateIn, withStateFileName } from '../given-file.ts';
+import { genesisSourceOf, readStateFile, withStateFileName } from '../given-file.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 
 /** The default interval at which a witness polls a channel. */
@@ -54,7 +54,7 @@ export const proveCommand = defineCommand({
   },
   schema,
   run: async (input, session) => {
-    const state = stateIn(input.state);
+    const state = readStateFile(input.state);
     const { id, channel, out } = input;
     const proof = await withConnection(input, session, ({ client }) => {
       const cancelNotice = scheduleWaitNotice(client.channel(channel), input, session.terminal);

@@ -29,7 +29,7 @@ import type { ConnectedSession } from '../framework/connection.ts';
 import { withConnection } from '../framework/connection.ts';
 import { connectionOptions, setting, text, toggle } from '../framework/options.ts';
 import { withTypedCommands } from '../framework/typed-commands.ts';
-import { columns, noChannels } from '../terminal/present.ts';
+import { columns, describeNoChannels } from '../terminal/present.ts';
 import { paint, warningLine } from '../terminal/terminal.ts';
 import {
   areTablesHealthy,
@@ -49,7 +49,7 @@ const schema = z.object({
 
 type StatusSession = ConnectedSession<z.output<typeof schema>>;
 
-const WATCH_EVERY_MS = 500;
+const REDRAW_INTERVAL_MS = 500;
 const SAMPLE_INTERVAL_MS = 1_000;
 
 export function statusOf(connection: Connection, only?: string): Promise<ClusterStatus> {
@@ -137,7 +137,7 @@ export function statusView(status: ClusterStatus, catchingUp = new CatchUpTracke
   return [
     ...forks,
     [head, ...networkView(status), ...diskView(status)].join('\n'),
-    ...(channels.length === 0 ? [noChannels(orderers)] : []),
+    ...(channels.length === 0 ? [describeNoChannels(orderers)] : []),
     ...channels.map((channel) => channelView(channel, catchingUp)),
   ].join('\n\n');
 }
@@ -215,7 +215,7 @@ async function watch(session: StatusSession): Promise<number> {
       else if (terminal.liveOutput) terminal.redraw(`${view}\n\nPress Ctrl-C to exit.`);
       else terminal.print(`${new Date().toISOString()}  ${view}\n`);
       await terminal.drain(signal);
-      await sleep(WATCH_EVERY_MS, undefined, { signal });
+      await sleep(REDRAW_INTERVAL_MS, undefined, { signal });
     }
   } catch (error) {
     if (signal.aborted) return exitCodes.interrupted;

@@ -38,14 +38,14 @@ function summaryOf(run: LineRun, lines: LineInput): string {
 }
 
 /** Describes the lines that a second run has to complete. */
-function remainderOf({ unknown, open, lastRead, isRead }: LineRun): string {
+function describeRemainingLines({ unknown, open, lastRead, isRead }: LineRun): string {
   const without = unknown + open.length;
   const sent = `${formatCount(without, 'line')} with an unknown outcome may have been ordered`;
   const rest = `lines after ${formatNumber(lastRead)} were not sent`;
   return [...(without === 0 ? [] : [sent]), ...(isRead ? [] : [rest])].join('; ');
 }
 
-const EMPTY_NOTE =
+const EMPTY_INPUT_NOTE =
   'Nothing to submit: the input is empty or has only header rows and blank rows. Check that it is the right file.';
 const REPEATED_NOTE =
   'Every line was already in a block, so nothing was ordered again. To submit the file a second time, choose a new --id-prefix.';
@@ -58,7 +58,7 @@ function nextStepsOf(run: LineRun, lines: LineInput, command: string): string[] 
   const notes = [...(skipped === 0 ? [] : [reformatted]), ...(duplicates === 0 ? [] : [exact])];
   if (rejected > 0) return [...notes, `Fix the rejected lines in place, then run: ${command}`];
   if (skipped > 0) return notes;
-  if (ordered === 0) return [EMPTY_NOTE];
+  if (ordered === 0) return [EMPTY_INPUT_NOTE];
   return lines.lineCount === null || duplicates < ordered ? notes : [REPEATED_NOTE];
 }
 
@@ -112,7 +112,7 @@ export async function submitLines(
   const bar = progressBar(terminal, 'submitting', lines.lineCount ?? 0);
   const reportInterruption = (): void => {
     bar.stop();
-    terminal.note(`${summaryOf(run, lines)} Interrupted: ${remainderOf(run)}.`);
+    terminal.note(`${summaryOf(run, lines)} Interrupted: ${describeRemainingLines(run)}.`);
     terminal.note(`To resume, run this with the same input: ${command}`);
   };
   signal.addEventListener('abort', reportInterruption);
@@ -132,7 +132,7 @@ export async function submitLines(
   const { isRead, unknown, exitCode } = run;
   const text = summaryOf(run, lines);
   if (isRead && unknown === 0) return { text, notes: nextStepsOf(run, lines, command), exitCode };
-  const sentence = `The run is incomplete: ${remainderOf(run)}. To resume without ordering any line twice, run this with the same input: ${command}`;
+  const sentence = `The run is incomplete: ${describeRemainingLines(run)}. To resume without ordering any line twice, run this with the same input: ${command}`;
   return { text, failure: unavailable('INCOMPLETE', sentence) };
 }
 

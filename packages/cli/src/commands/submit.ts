@@ -13,9 +13,9 @@ import { z } from 'zod';
 import {
   defineCommand,
   flagsFor,
+  quoteForShell,
   type Result,
   type Session,
-  shellWord,
 } from '../framework/command.ts';
 import { withConnection } from '../framework/connection.ts';
 import {
@@ -99,9 +99,9 @@ function rejectFileName(payload: string): void {
   if (!/^\S{1,255}$/.test(name) || !/[./]/.test(name)) return;
   // Any error, such as a name that is too long, means that the payload is not a file name.
   if (!isAccessible(name, constants.F_OK) || !statSync(name).isFile()) return;
-  const file = shellWord(name);
+  const file = quoteForShell(name);
   throw usageError(
-    `${payload} is a file, so nothing was submitted. To submit its content as one transaction, use - < ${file}. For one transaction per line, use --lines ${file}. To submit the name itself: printf %s ${shellWord(payload)} | cairn submit -`,
+    `${payload} is a file, so nothing was submitted. To submit its content as one transaction, use - < ${file}. For one transaction per line, use --lines ${file}. To submit the name itself: printf %s ${quoteForShell(payload)} | cairn submit -`,
   );
 }
 

@@ -24,8 +24,8 @@ import { z } from 'zod';
 import {
   type CommandSession,
   defineCommand,
+  quoteForShell,
   type Session,
-  shellWord,
 } from '../framework/command.ts';
 import { clusterOptions, natsDownloadOptions, toggle } from '../framework/options.ts';
 import { quotedCommand, typedCommand } from '../framework/typed-commands.ts';
@@ -87,9 +87,13 @@ async function orderInput(session: Session, channel: ChannelClient): Promise<Blo
   return blocks.size === 0 ? 'newest' : Math.max(...blocks);
 }
 
-function showNext({ clusterDir, terminal }: CommandSession, channel: string, leader: string): void {
+function showNextSteps(
+  { clusterDir, terminal }: CommandSession,
+  channel: string,
+  leader: string,
+): void {
   const { directory } = clusterDir;
-  const dir = directory === `${process.cwd()}/.cairn` ? '' : ` --dir ${shellWord(directory)}`;
+  const dir = directory === `${process.cwd()}/.cairn` ? '' : ` --dir ${quoteForShell(directory)}`;
   const reader = { environment: { ...terminal.environment } };
   const bin = join('node_modules', '.bin');
   const show = (command: string, meaning: string): void => {
@@ -146,7 +150,7 @@ async function runTourOn(connection: Connection, session: CommandSession): Promi
   terminal.print(indented(addresses.join('\n')));
   heading(session, 'Try next, in another terminal');
   const leader = status.channels.find((each) => each.channel === channel)?.leader;
-  showNext(session, channel, leader ?? 'orderer1');
+  showNextSteps(session, channel, leader ?? 'orderer1');
 }
 
 export const tourCommand = defineCommand({

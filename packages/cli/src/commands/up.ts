@@ -18,7 +18,7 @@ import { z } from 'zod';
 import { type CommandSession, defineCommand, show } from '../framework/command.ts';
 import { clusterOptions, natsDownloadOptions, setting } from '../framework/options.ts';
 import { paint, warningLine } from '../terminal/terminal.ts';
-import { editNotes } from './init.ts';
+import { editedDefinitionNotes } from './init.ts';
 
 export const formatFact = (name: string, value: string): string =>
   `${paint('dim', name.padEnd(11))} ${value}`;
@@ -33,7 +33,7 @@ export function addressLines(clusterDir: ClusterDirectory, cluster: ClusterFile)
 }
 
 export const problemNotes = (up: RunningCluster): string[] => [
-  ...editNotes(up.channelsEdited),
+  ...editedDefinitionNotes(up.channelsEdited),
   ...up.problems.map(warningLine),
   ...up.leaderless.map((channel) => warningLine(`${channel} has no leader; see "cairn status".`)),
 ];
@@ -62,7 +62,7 @@ export async function runUntilInterrupted(
  * Warns before a new cluster is created if a parent directory already has one. Until now, commands
  * run in the working directory have used the parent's cluster.
  */
-function noteClusterAbove({ clusterDir, terminal }: CommandSession): void {
+function warnOfParentCluster({ clusterDir, terminal }: CommandSession): void {
   const above = resolve(localClusterDirectory({}));
   const isChosen = clusterDir.directory !== resolve('.cairn');
   if (isChosen || above === clusterDir.directory || existsSync(clusterDir.clusterFile)) return;
@@ -111,7 +111,7 @@ export const upCommand = defineCommand({
       );
       return { json: running.cluster, text: addressLines(clusterDir, running.cluster) };
     }
-    noteClusterAbove(session);
+    warnOfParentCluster(session);
     const progress = (step: string): void => terminal.note(`  ${step}`);
     const up = await bringUp(clusterDir, input, { foreground: !input.detach, signal, progress });
     const leaders = [...up.leaders].map(([channel, leader]) =>

@@ -17,7 +17,7 @@ import {
   text,
   wholeNumber,
 } from '../framework/options.ts';
-import { readGenesis, stateIn, withStateFileName } from '../given-file.ts';
+import { readGenesis, readStateFile, withStateFileName } from '../given-file.ts';
 import { tick } from '../terminal/present.ts';
 import { verifyArchiveAt } from '../verify/archive.ts';
 import { verifyMembers } from '../verify/channel.ts';
@@ -69,7 +69,7 @@ async function verify(input: Input, session: Session): Promise<Result> {
   if (receipt !== undefined) return await verifyReceipt(receipt, input, session);
   const given = genesis === undefined ? null : readGenesis(genesis);
   if (channel !== undefined) {
-    stateIn(input.state);
+    readStateFile(input.state);
     return await withConnection(input, session, (open) => verifyMembers(open, channel, input));
   }
   if (given !== null) {

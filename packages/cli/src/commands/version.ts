@@ -1,6 +1,6 @@
 /** `cairn version`: prints the Cairn and Node.js versions. */
 
-import { commit, version } from '@cairn/platform/version';
+import { commitHash, version } from '@cairn/platform/version';
 import { z } from 'zod';
 import { defineCommand } from '../framework/command.ts';
 import { jsonOption } from '../framework/options.ts';
@@ -18,7 +18,7 @@ export const versionCommand = defineCommand({
   },
   schema: z.object({ json: jsonOption }),
   run: async () => {
-    const built = commit();
+    const built = commitHash();
     const { node } = process.versions;
     return {
       json: { cairn: version, commit: built, node },

@@ -49,35 +49,35 @@ import {
   toggle,
   wholeNumber,
 } from '../framework/options.ts';
-import { readGenesis, readPolicy, stateIn, withStateFileName } from '../given-file.ts';
+import { readGenesis, readPolicy, readStateFile, withStateFileName } from '../given-file.ts';
 import { urlOf } from '../terminal/present.ts';
 
-const variable = (name: string) => ({ variables: [`CAIRN_WITNESS_${name}`] });
+const environmentVariable = (name: string) => ({ variables: [`CAIRN_WITNESS_${name}`] });
 
 const schema = z.object({
   genesis: option(
     list,
     'Genesis block file of the channel; separate several with commas',
-    variable('GENESIS'),
+    environmentVariable('GENESIS'),
   ),
   from: option(
     list.pipe(z.array(httpAddress)).optional(),
     'Comma-separated orderer or gateway URLs to read from, such as http://127.0.0.1:8081; default: use NATS',
-    variable('FROM'),
+    environmentVariable('FROM'),
   ),
   tokenFile: text(
     'File with the token for --from, if the REST API requires one',
-    variable('TOKEN_FILE'),
+    environmentVariable('TOKEN_FILE'),
   ),
   data: option(
     z.string().min(1).default('./witness'),
     'Directory for the witness key and signed checkpoints; set this for a service, because a relative path depends on the working directory',
-    variable('DATA'),
+    environmentVariable('DATA'),
   ),
   name: option(
     z.string().min(1).max(200).optional(),
     'Witness name used in signatures, fixed at the first start; default: the host name',
-    variable('NAME'),
+    environmentVariable('NAME'),
   ),
   state: option(
     list.optional(),
@@ -89,26 +89,30 @@ const schema = z.object({
   ),
   logKey: text(
     'File with the key under which outside witnesses know the channel; keep it outside --data, and back it up',
-    variable('LOG_KEY'),
+    environmentVariable('LOG_KEY'),
   ),
   policy: option(
     list.optional(),
     'Collect cosignatures from the outside witnesses in this policy file; list one file for each --genesis, in the same order',
-    variable('POLICY'),
+    environmentVariable('POLICY'),
   ),
   registration: toggle(
     'Create --log-key if it is missing, print the details that outside witnesses need, and exit',
   ),
-  host: option(z.string().min(1).default('127.0.0.1'), 'Address to listen on', variable('HOST')),
+  host: option(
+    z.string().min(1).default('127.0.0.1'),
+    'Address to listen on',
+    environmentVariable('HOST'),
+  ),
   port: option(
     wholeNumber(0, 65_535).default(8070),
     'Port to listen on; 0 picks a free port',
-    variable('PORT'),
+    environmentVariable('PORT'),
   ),
   intervalMs: option(
     wholeNumber(100, 3_600_000).default(10_000),
     'Interval between polls of a channel',
-    variable('INTERVAL_MS'),
+    environmentVariable('INTERVAL_MS'),
   ),
   ...connectionOptions,
 });
@@ -124,9 +128,12 @@ interface TrustAnchor {
 }
 
 type GivenGenesis = ReturnType<typeof readGenesis>;
-type OpenLight = (genesis: GivenGenesis, anchor: TrustAnchor) => LightClient | Promise<LightClient>;
+type OpenLightClient = (
+  genesis: GivenGenesis,
+  anchor: TrustAnchor,
+) => LightClient | Promise<LightClient>;
 
-function createHttpOpener({ from = [], tokenFile, timeoutMs }: Input): OpenLight {
+function createHttpOpener({ from = [], tokenFile, timeoutMs }: Input): OpenLightClient {
   let token = tokenFile && withoutSpaces(readTextOrFail(tokenFile));
   const get = (url: string): Promise<Response> => {
     // Reread the token file, because a witness usually runs for longer than a token is valid. The
@@ -151,7 +158,7 @@ function readTrustAnchors(
 ): ReadonlyMap<string, TrustAnchor> {
   const anchors = new Map<string, TrustAnchor>();
   for (const file of state) {
-    const text = stateIn(file) ?? '';
+    const text = readStateFile(file) ?? '';
     const owner = all.find(({ channelId }) => text.includes(channelId));
     if (owner === undefined)
       throw usageError(`${file} does not belong to any channel in --genesis.`);
@@ -242,7 +249,11 @@ interface WatchedChannel {
   problem: Problem | null;
 }
 
-async function witness(input: Input, session: Session, openLight: OpenLight): Promise<Result> {
+async function witness(
+  input: Input,
+  session: Session,
+  openLight: OpenLightClient,
+): Promise<Result> {
   const { terminal, signal } = session;
   const { host, port, json, data: directory } = input;
   const all = readAllGenesis(input);

@@ -27,7 +27,10 @@ const schema = z.object({
 type Input = z.output<typeof schema>;
 
 /** Returns the keys given on the command line, or null for "remove all". */
-function keysIn({ writers = [], action }: Input, clusterDir: ClusterDirectory): string[] | null {
+function resolveWriterKeys(
+  { writers = [], action }: Input,
+  clusterDir: ClusterDirectory,
+): string[] | null {
   if (action === 'list') return [];
   if (writers.length === 0) {
     throw usageError(`${action} requires a user or a public key. See "cairn writer --help".`);
@@ -75,7 +78,7 @@ export const writerCommand = defineCommand({
     list: [],
   },
   run: async (input, session) => {
-    const keys = keysIn(input, session.clusterDir);
+    const keys = resolveWriterKeys(input, session.clusterDir);
     const next = ({ writers: before, ...others }: Policies): Policies => {
       if (keys === null) return others;
       return { ...others, writers: nextWriters(before?.keys ?? [], keys, input) };

@@ -10,7 +10,7 @@ const CONNECTION_OPTIONS = splitWords(`server creds nkey context user inboxPrefi
   tlsCaFile tlsCertFile tlsKeyFile tlsHandshakeFirst`);
 
 /** A mode that does not prompt, reject, wait or sign already does what these options request. */
-const PERMISSIONS = splitWords('yes force detach signWith');
+const PERMISSIVE_OPTIONS = splitWords('yes force detach signWith');
 
 /** The keys are commands or their modes. */
 const IGNORED_OPTIONS: Readonly<Record<string, readonly string[]>> = {
@@ -35,7 +35,7 @@ const IGNORED_OPTIONS: Readonly<Record<string, readonly string[]>> = {
 export const isIgnoredSinceRelease = (command: string, mode: string, key: string): boolean =>
   [
     CONNECTION_OPTIONS,
-    PERMISSIONS,
+    PERMISSIVE_OPTIONS,
     IGNORED_OPTIONS[command],
     IGNORED_OPTIONS[`${command} ${mode}`],
   ].some((keys) => keys?.includes(key));
@@ -44,7 +44,7 @@ export const isIgnoredSinceRelease = (command: string, mode: string, key: string
  * Settings for which the last value wins, so that users can override a wrapper script. None of them
  * is a list, a condition, a filter or an input, whose first value would be lost.
  */
-export const OVERRIDABLE: readonly string[] = [
+export const OVERRIDABLE_SETTINGS: readonly string[] = [
   ...CONNECTION_OPTIONS,
   ...splitWords(`dir channel config author schema logLevel out
     orderers replicas channelsDir natsDownloadUrl natsDownloadSha256

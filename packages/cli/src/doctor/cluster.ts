@@ -10,12 +10,12 @@ import {
 } from '@cairn/cluster';
 import { formatBytes, formatCount } from '@cairn/toolkit';
 import {
-  CLOCK_OFF_MS_MAX,
+  CLOCK_SKEW_MS_MAX,
   clockIn,
   DISK_WARNING_DAYS,
+  formatDuration,
   headerNames,
   medianClock,
-  spanText,
 } from '@cairn/transport';
 import { checkOldBlocks, type OrdererArchives } from './archives.ts';
 import { type Finding, finding } from './finding.ts';
@@ -195,11 +195,11 @@ export function checkClocks(readings: readonly ClockReading[]): Finding {
   );
   const side = differenceOf(worst) > 0 ? 'ahead of' : 'behind';
   const apartMs = Math.abs(differenceOf(worst)) - worst.errorMs - middle.errorMs;
-  const apart = `The clock of ${worst.orderer} is ${spanText(apartMs)} ${side} that of ${middle.orderer}.`;
+  const apart = `The clock of ${worst.orderer} is ${formatDuration(apartMs)} ${side} that of ${middle.orderer}.`;
   const remedy = 'Run a time service (chrony, systemd-timesyncd) on all machines.';
   const inSync = `The clocks of ${readings.length} orderers agree within a second.`;
   if (apartMs <= SKEW_WARNING_MS) return finding('clocks', 'orderers', 'ok', inSync);
-  if (apartMs <= CLOCK_OFF_MS_MAX) return finding('clocks', 'orderers', 'warning', apart, remedy);
+  if (apartMs <= CLOCK_SKEW_MS_MAX) return finding('clocks', 'orderers', 'warning', apart, remedy);
   const text = `${apart} Block timestamps are the median of the clocks.`;
   return finding('clocks', 'orderers', 'problem', text, remedy);
 }

@@ -27,12 +27,12 @@ import {
 } from '@cairn/transport';
 import { z } from 'zod';
 import { type Finding, finding } from './finding.ts';
-import { isAtLeast } from './programs.ts';
+import { isVersionAtLeast } from './programs.ts';
 
 const HEADER_BYTES = 16 * 1024;
-const OLDEST_TESTED = '2.9.0';
+const OLDEST_TESTED_VERSION = '2.9.0';
 /** Older servers postpone their pings on a route for as long as they send messages on it. */
-const OLDEST_CLUSTERED = '2.9.16';
+const OLDEST_CLUSTERED_VERSION = '2.9.16';
 
 const greetingSchema = z.object({
   version: z.string(),
@@ -93,8 +93,8 @@ export function checkServerInfo(address: string, greeting: Greeting): Finding {
     const remedy = 'Set max_payload to 1048576, which is its default.';
     return finding('nats', address, 'problem', text, remedy);
   }
-  if (!isAtLeast(version, OLDEST_TESTED)) {
-    const text = `Version ${version}, messages up to ${limit}; Cairn is tested with ${OLDEST_TESTED} and newer.`;
+  if (!isVersionAtLeast(version, OLDEST_TESTED_VERSION)) {
+    const text = `Version ${version}, messages up to ${limit}; Cairn is tested with ${OLDEST_TESTED_VERSION} and newer.`;
     const remedy = 'Install a newer nats-server.';
     return finding('nats', address, 'warning', text, remedy);
   }
@@ -115,9 +115,12 @@ export function checkRoutes(greetings: ReadonlyMap<string, Greeting>): Finding[]
       const text = `It has no route to ${missing.join(', ')}${own ? '' : ', or sets no_advertise'}. Every server needs a direct route to every other server.`;
       found.push(finding('routes', address, 'warning', text, remedies.ROUTE_DOWN));
     }
-    if ((own !== undefined || others.length > 0) && !isAtLeast(version, OLDEST_CLUSTERED)) {
+    if (
+      (own !== undefined || others.length > 0) &&
+      !isVersionAtLeast(version, OLDEST_CLUSTERED_VERSION)
+    ) {
       const text = `Version ${version} can keep sending requests to a lost server for half a minute or more.`;
-      const remedy = `Install nats-server ${OLDEST_CLUSTERED} or newer on all clustered servers.`;
+      const remedy = `Install nats-server ${OLDEST_CLUSTERED_VERSION} or newer on all clustered servers.`;
       found.push(finding('nats', address, 'warning', text, remedy));
     }
     return found;
@@ -217,7 +220,7 @@ const EMPTY_PAYLOAD = new Uint8Array(0);
  * Returns sample subjects that an orderer needs access to. The publish subjects have no
  * subscribers.
  */
-function probesOf({ prefix, name }: OrdererConfig, channels: readonly string[]) {
+function probeSubjectsOf({ prefix, name }: OrdererConfig, channels: readonly string[]) {
   const subjects = subjectsOf(prefix);
   // An orderer has the same permissions in all channels.
   const examples = channels.length === 0 ? ['mychannel'] : channels;
@@ -250,7 +253,7 @@ async function examinePermissions(
   channels: readonly string[],
   rejections: readonly string[],
 ): Promise<Finding> {
-  const { publish, subscribe } = probesOf(config, channels);
+  const { publish, subscribe } = probeSubjectsOf(config, channels);
   for (const subject of subscribe) bus.subscribe(subject, () => {}).close();
   for (const subject of publish) bus.publish(subject, EMPTY_PAYLOAD);
   const hears = await roundTrip(bus);
@@ -279,8 +282,8 @@ async function examinePermissions(
   return finding('permissions', config.name, 'ok', text);
 }
 
-const ROUND_TRIP_MS = 2_000;
-const ERROR_DELAY_MS = 25;
+const ROUND_TRIP_TIMEOUT_MS = 2_000;
+const LATE_ERROR_WAIT_MS = 25;
 
 /**
  * Sends a message to this connection's own inbox and waits for it. The server sends any permission
@@ -297,7 +300,7 @@ async function roundTrip(bus: Bus): Promise<boolean> {
   });
   bus.publish(inbox, EMPTY_PAYLOAD);
   bus.flush();
-  const isHeard = await Promise.race([heard, sleep(ROUND_TRIP_MS, false)]);
-  await sleep(ERROR_DELAY_MS);
+  const isHeard = await Promise.race([heard, sleep(ROUND_TRIP_TIMEOUT_MS, false)]);
+  await sleep(LATE_ERROR_WAIT_MS);
   return isHeard;
 }

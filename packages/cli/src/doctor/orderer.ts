@@ -30,7 +30,7 @@ import { defaultSubjectPrefix, expiryWarnings } from '@cairn/transport';
 import { z } from 'zod';
 import { urlOf } from '../terminal/present.ts';
 import { type Diagnosis, type Finding, finding } from './finding.ts';
-import { nearestExisting } from './startup.ts';
+import { nearestExistingPath } from './startup.ts';
 
 /**
  * Checks the configuration, keys and genesis files. `config` is null if the orderer could not
@@ -179,7 +179,7 @@ export async function examineData(
   { name: orderer, directory }: Pick<OrdererConfig, 'name' | 'directory'>,
   expected: readonly string[],
 ): Promise<Finding[]> {
-  const present = nearestExisting(directory);
+  const present = nearestExistingPath(directory);
   const denial = accessErrorOf(present, constants.R_OK | constants.W_OK | constants.X_OK);
   const space = checkFreeSpace(orderer, present, freeBytesAt(present));
   const report = (...diagnosis: Diagnosis) => [finding('data', orderer, ...diagnosis), space];
@@ -278,7 +278,7 @@ const probe = (url: string): Promise<{ status?: number | undefined; body?: unkno
     }).on('error', () => resolve({}));
   });
 
-const closedSchema = z.object({ code: z.literal('AUTH_UNAVAILABLE') });
+const authRejectionSchema = z.object({ code: z.literal('AUTH_UNAVAILABLE') });
 
 /**
  * Reports a REST API that rejects everyone, or that other machines can use without a token. Queries
@@ -292,7 +292,9 @@ export async function examineAccess({
   // The running orderer may have been started with other settings, so try both schemes.
   const urls = [false, true].map((isSecure) => urlOf(connectableHost(host), port, isSecure));
   const probeAll = (path: string) => Promise.all(urls.map((url) => probe(`${url}${path}`)));
-  if ((await probeAll('/healthz')).some(({ body }) => closedSchema.safeParse(body).success)) {
+  if (
+    (await probeAll('/healthz')).some(({ body }) => authRejectionSchema.safeParse(body).success)
+  ) {
     const text = 'Its REST API is closed, because it cannot use its users file or access file.';
     const remedy =
       "The orderer's log has the cause. Fix the content, owner or mode of the file. No restart is needed.";

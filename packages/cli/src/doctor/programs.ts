@@ -4,7 +4,7 @@ import { type ClusterDirectory, findNatsServer } from '@cairn/cluster';
 import { loadSodium } from '@cairn/platform/sodium';
 import { type Finding, finding } from './finding.ts';
 
-export const isAtLeast = (version: string, wanted: string): boolean =>
+export const isVersionAtLeast = (version: string, wanted: string): boolean =>
   version.localeCompare(wanted, 'en', { numeric: true }) >= 0;
 
 /** An unsupported version of Node.js would already have stopped the command. */

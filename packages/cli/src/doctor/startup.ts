@@ -17,7 +17,7 @@ import { CommandError, systemReason } from '@cairn/toolkit';
 import { type Finding, finding } from './finding.ts';
 
 const LOG_SETTINGS = ['log.file', 'http.accessLog.file'];
-const WRITTEN_SETTINGS = ['directory', ...LOG_SETTINGS];
+const WRITABLE_PATH_SETTINGS = ['directory', ...LOG_SETTINGS];
 
 type Obstacle = readonly [reason: string, remedy: string];
 
@@ -28,7 +28,7 @@ export function examineStartup(config: OrdererConfig, unit: SystemdUnit | null):
   const files = pathSettingsOf(config).filter(({ path }) => !isInside(path, exempt));
   const findings = files.flatMap(({ key, path }) => {
     const obstacle =
-      (unit && unitObstacle(unit, path, WRITTEN_SETTINGS.includes(key))) ??
+      (unit && unitObstacle(unit, path, WRITABLE_PATH_SETTINGS.includes(key))) ??
       (LOG_SETTINGS.includes(key) ? logObstacle(path) : null);
     if (obstacle === null) return [];
     const [reason, remedy] = obstacle;
@@ -58,12 +58,12 @@ export function examineDefinitions(clusterDir: ClusterDirectory, cluster: Cluste
 const isInside = (path: string, directories: readonly string[]): boolean =>
   directories.some((directory) => `${path}/`.startsWith(directory.replace(/\/*$/, '/')));
 
-export const nearestExisting = (path: string): string =>
-  existsSync(path) ? path : nearestExisting(dirname(path));
+export const nearestExistingPath = (path: string): string =>
+  existsSync(path) ? path : nearestExistingPath(dirname(path));
 
 function logObstacle(path: string): Obstacle | null {
   const remedy = 'Choose a file that the orderer can write, or "-" for standard output.';
-  const present = nearestExisting(path);
+  const present = nearestExistingPath(path);
   const isDirectory = statSync(present).isDirectory();
   if (present === path && isDirectory) return ['it is a directory', remedy];
   if (present !== path && !isDirectory) return [`${present} is not a directory`, remedy];
@@ -80,7 +80,7 @@ function unitObstacle(unit: SystemdUnit, path: string, isWritten: boolean): Obst
     const remedy = `Add its directory to ReadWritePaths with "systemctl edit ${name}".`;
     return [`${name} makes its directory read-only`, remedy];
   }
-  if (user === null || !isDeniedTo(user, nearestExisting(path), isWritten)) return null;
+  if (user === null || !isDeniedTo(user, nearestExistingPath(path), isWritten)) return null;
   return [
     `the user ${user} may not ${isWritten ? 'write' : 'read'} it`,
     `Give ${user} access with chown or chmod.`,

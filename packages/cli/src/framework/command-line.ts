@@ -6,7 +6,7 @@
 import { parseArgs } from 'node:util';
 import { nearestOf } from '@cairn/client/internal';
 import { usageError } from '@cairn/toolkit';
-import { OVERRIDABLE } from '../compat/released-flags.ts';
+import { OVERRIDABLE_SETTINGS } from '../compat/released-flags.ts';
 import { columns } from '../terminal/present.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 import {
@@ -126,7 +126,7 @@ interface Token {
 }
 
 /** A prefix that stops the parser from treating a negative number as flags. */
-const NUMBER_PATTERN = '\u0000';
+const NEGATIVE_NUMBER_PREFIX = '\u0000';
 
 function tokenize({ options }: Command, args: readonly string[]): Token[] {
   const flags = options.filter(({ positional }) => !positional);
@@ -137,7 +137,7 @@ function tokenize({ options }: Command, args: readonly string[]): Token[] {
     return formerly === undefined ? [current] : [current, [formerly, { type }] as const];
   });
   const { tokens } = parseArgs({
-    args: args.map((word) => (/^-\d/.test(word) ? NUMBER_PATTERN + word : word)),
+    args: args.map((word) => (/^-\d/.test(word) ? NEGATIVE_NUMBER_PREFIX + word : word)),
     options: Object.fromEntries(config),
     strict: false,
     allowPositionals: true,
@@ -150,7 +150,7 @@ function tokenize({ options }: Command, args: readonly string[]): Token[] {
       isBehindSeparator = true;
       continue;
     }
-    const value = token.value?.replace(NUMBER_PATTERN, '');
+    const value = token.value?.replace(NEGATIVE_NUMBER_PREFIX, '');
     if (token.kind === 'positional') {
       const before = words.at(-1);
       // `--json true` means the same as `--json=true`.
@@ -183,7 +183,7 @@ function collectValues(command: Command, words: readonly Token[]): RawValues {
     if (option === undefined) throw fault(`Unknown argument: ${name}`);
     const { key, flag, kind, once } = option;
     if (value === undefined) throw fault(`--${flag} needs a value`);
-    const isOverridable = kind === 'boolean' || (!once && OVERRIDABLE.includes(key));
+    const isOverridable = kind === 'boolean' || (!once && OVERRIDABLE_SETTINGS.includes(key));
     if (!isOverridable && (typed[key] ?? value) !== value) {
       throw fault(`--${flag} can be given only once`);
     }

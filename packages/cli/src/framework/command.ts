@@ -210,7 +210,7 @@ export function defineCommand<Schema extends z.ZodObject>(
 }
 
 /** Quotes text for the shell if necessary. */
-export const shellWord = (text: string): string =>
+export const quoteForShell = (text: string): string =>
   /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 
 /** Returns the shell-quoted flags that reproduce these values, omitting defaults. */
@@ -218,7 +218,7 @@ export function flagsFor(options: readonly Option[], values: RawValues): string 
   const flags = options.flatMap(({ key, flag, kind, byDefault, positional }) => {
     const value = values[key];
     if (positional || !isSet(value) || String(value) === byDefault) return [];
-    return kind === 'boolean' ? [`--${flag}`] : [`--${flag} ${shellWord(String(value))}`];
+    return kind === 'boolean' ? [`--${flag}`] : [`--${flag} ${quoteForShell(String(value))}`];
   });
   return flags.join(' ');
 }

@@ -9,7 +9,7 @@ import { existsSync, realpathSync } from 'node:fs';
 import { delimiter, join, relative } from 'node:path';
 import { cairnExecutable } from '@cairn/cluster';
 import type { Terminal } from '../terminal/terminal.ts';
-import { shellWord } from './command.ts';
+import { quoteForShell } from './command.ts';
 
 const realPath = (path: string): string | null => (existsSync(path) ? realpathSync(path) : null);
 
@@ -33,7 +33,7 @@ export function commandPrefixOf(
   // Without a PATH, the CLI was not started from a user's shell.
   if (environment.PATH === undefined || isOnPath(environment)) return 'cairn';
   const near = relative(directory, cairnExecutable);
-  return `node ${shellWord(near.startsWith('..') ? cairnExecutable : near)}`;
+  return `node ${quoteForShell(near.startsWith('..') ? cairnExecutable : near)}`;
 }
 
 /** Returns whether the command works without a cluster, as help and file verification do. */
@@ -51,7 +51,7 @@ export function typedCommand({ environment, directory }: ShellContext, command: 
   // Without the user's --dir, the command would operate on another cluster.
   if (directory === undefined || / --dir\b/.test(command) || needsNoCluster(command)) return typed;
   const [invocation, ...redirection] = typed.split(' > ');
-  return [`${invocation} --dir ${shellWord(directory)}`, ...redirection].join(' > ');
+  return [`${invocation} --dir ${quoteForShell(directory)}`, ...redirection].join(' > ');
 }
 
 /** Returns `typedCommand` in quotation marks, for use within a sentence. */

@@ -152,16 +152,19 @@ export function blockLine(block: ShownBlock): string {
   return `${tick} ${number}  ${timestamp}  ${facts}  ${paint('dim', preview)}`;
 }
 
-const SHOWN_MAX = 20;
+const ERRORS_SHOWN_MAX = 20;
 
 /** Joins the first few error messages and counts the rest. */
 export function summarizeErrors(sentences: readonly string[]): string {
-  const [shown, more] = [sentences.slice(0, SHOWN_MAX).join(' '), sentences.length - SHOWN_MAX];
+  const [shown, more] = [
+    sentences.slice(0, ERRORS_SHOWN_MAX).join(' '),
+    sentences.length - ERRORS_SHOWN_MAX,
+  ];
   return more > 0 ? `${shown} ${more} more; use --json to see all.` : shown;
 }
 
 /** The message for an empty channel list. If no orderer responded, channels may still exist. */
-export function noChannels(orderers: readonly { readonly up: boolean }[]): string {
+export function describeNoChannels(orderers: readonly { readonly up: boolean }[]): string {
   return orderers.some(({ up }) => up)
     ? 'No channels.'
     : 'No channels found, because no orderer responded.';

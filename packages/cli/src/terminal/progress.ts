@@ -3,7 +3,7 @@
  */
 
 import { formatNumber } from '@cairn/toolkit';
-import { spanText } from '@cairn/transport';
+import { formatDuration } from '@cairn/transport';
 import { Presets, SingleBar } from 'cli-progress';
 import type { Terminal } from './terminal.ts';
 
@@ -15,10 +15,10 @@ export interface ProgressBar {
 
 const NOTE_EVERY_MS = 10_000;
 /** A rate measured over less time than this is too noisy to show. */
-const RATE_AFTER_MS = 1_000;
+const SHOW_RATE_AFTER_MS = 1_000;
 
 export const formatTimeLeft = (ms: number): string =>
-  ms < 120_000 ? `${Math.ceil(ms / 1_000)} s left` : `${spanText(ms)} left`;
+  ms < 120_000 ? `${Math.ceil(ms / 1_000)} s left` : `${formatDuration(ms)} left`;
 
 /**
  * Returns a function that formats the average rate and the ETA, such as ", 9,000/s, 12 s left". The
@@ -32,7 +32,7 @@ export function createRateFormatter(): (done: number, total: number, nowMs: numb
     if (done < previous) start = { done, atMs: nowMs };
     previous = done;
     const elapsedMs = nowMs - start.atMs;
-    if (elapsedMs < RATE_AFTER_MS || done === start.done) return '';
+    if (elapsedMs < SHOW_RATE_AFTER_MS || done === start.done) return '';
     const perMs = (done - start.done) / elapsedMs;
     const rate = `, ${formatNumber(Math.ceil(perMs * 1_000))}/s`;
     return total > done ? `${rate}, ${formatTimeLeft((total - done) / perMs)}` : rate;

@@ -48,7 +48,7 @@ export interface Streams {
   readonly env: NodeJS.ProcessEnv;
 }
 
-const CLEAR = '\u001b[H\u001b[J';
+const CLEAR_SCREEN = '\u001b[H\u001b[J';
 
 /**
  * A random marker that `paint` embeds in each color code. Untrusted text cannot guess the marker,
@@ -73,8 +73,8 @@ export const warningLine = (message: string): string => paint('yellow', `! ${mes
 export const withoutColor = (text: string): string => text.replace(markedColorPattern, '');
 
 /** Matches control characters other than tab and line feed, and bidirectional text controls. */
-const UNSAFE = String.raw`[\u0000-\u0008\u000b-\u001f\u007f-\u009f\u200e\u200f\u2028-\u202e\u2066-\u2069]`;
-const unsafePattern = new RegExp(`(?!\\u001b\\[${COLOR_MARKER}\\d+m)${UNSAFE}`, 'g');
+const UNSAFE_CHARACTERS = String.raw`[\u0000-\u0008\u000b-\u001f\u007f-\u009f\u200e\u200f\u2028-\u202e\u2066-\u2069]`;
+const unsafePattern = new RegExp(`(?!\\u001b\\[${COLOR_MARKER}\\d+m)${UNSAFE_CHARACTERS}`, 'g');
 
 const escapeCharacter = (character: string): string =>
   `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
@@ -102,7 +102,7 @@ export function terminalOn(
     liveOutput: stdout.isTTY === true,
     columns: stdout.columns ?? 100,
     print: (line) => write(stdout, `${printable(line)}\n`),
-    redraw: (text) => write(stdout, `${CLEAR}${printable(text)}\n`),
+    redraw: (text) => write(stdout, `${CLEAR_SCREEN}${printable(text)}\n`),
     printBytes: (bytes) => write(stdout, bytes),
     note: (line) => write(stderr, `${printable(line)}\n`),
     drain: async (signal) => {

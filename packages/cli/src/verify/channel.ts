@@ -5,7 +5,13 @@ import type { Connection } from '@cairn/cluster';
 import { formatCount, formatNumber, unavailable } from '@cairn/toolkit';
 import { CairnError } from '@cairn/transport';
 import type { Result, Session } from '../framework/command.ts';
-import { genesisFor, readGenesis, stateErrorIn, stateIn, type TrustInput } from '../given-file.ts';
+import {
+  genesisFor,
+  readGenesis,
+  readStateFile,
+  stateErrorIn,
+  type TrustInput,
+} from '../given-file.ts';
 import { tick } from '../terminal/present.ts';
 import { withProgress } from '../terminal/progress.ts';
 import { failureOf } from './faults.ts';
@@ -106,7 +112,7 @@ export async function verifyMembers(
   const pinned = input.genesis === undefined ? null : readGenesis(input.genesis).channelId;
   const { channelId, members, others } = membersOfLedger(answers, pinned);
   if (members.length === 0) genesisFor(input.genesis, channel, answers[0]?.info.channelId ?? '');
-  const certified = client.channel(channel, { channelId, state: stateIn(input.state) });
+  const certified = client.channel(channel, { channelId, state: readStateFile(input.state) });
   const light = await certified.light().catch((error: unknown) => {
     if (stateErrorIn(error)) throw error;
     return null;

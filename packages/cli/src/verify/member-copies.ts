@@ -39,7 +39,7 @@ const RETRY_FOR_MS = 60_000;
 const RETRY_EVERY_MS = 1_000;
 
 /** The minimum number of blocks that are fetched together from each member. */
-const ROWS_MIN = 16;
+const FETCH_BLOCKS_MIN = 16;
 
 const BAD_BLOCK_CODES: readonly ErrorCode[] = ['VERIFICATION_FAILED', 'DATA_DAMAGED'];
 /** The errors of a member that is down, overloaded, or catching up after a restart. */
@@ -136,7 +136,7 @@ export class CopyReader {
     // Batches are short if blocks are large or damaged, or if an orderer predates batches. The
     // remaining copies are then requested individually and concurrently.
     const shortest = Math.min(...batches.map(({ length }) => length));
-    const length = Math.min(count, Math.max(shortest, ROWS_MIN));
+    const length = Math.min(count, Math.max(shortest, FETCH_BLOCKS_MIN));
     const fetchRow = async (offset: number): Promise<Row> => {
       const number = from + offset;
       const copies = holders.map(({ name: member }, at) => {

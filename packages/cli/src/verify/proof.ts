@@ -1,6 +1,6 @@
 /** `cairn verify --proof` and `--evidence`: offline verification of files from other parties. */
 import { type VerifiedProof, verifyEvidence, verifyProof } from '@cairn/client/verification';
-import { basisText, LedgerError } from '@cairn/ledger';
+import { describeTrustBasis, LedgerError } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import {
   type CommandError,
@@ -10,14 +10,14 @@ import {
   verificationFailed,
 } from '@cairn/toolkit';
 import type { Receipt } from '@cairn/transport';
-import { type Result, shellWord } from '../framework/command.ts';
+import { quoteForShell, type Result } from '../framework/command.ts';
 import {
   genesisSourceOf,
   policyFileError,
   readGenesis,
   readPolicy,
+  readStateFile,
   requireKind,
-  stateIn,
   type TrustInput,
 } from '../given-file.ts';
 import { clip, readableText, tick } from '../terminal/present.ts';
@@ -59,7 +59,7 @@ function withAdvice(
     case 'BAD_POLICY':
       return policyFileError(policy!, cause);
     case 'OLD_KEYS': {
-      const files = `--state ${shellWord(state ?? 'FILE')} --out ${shellWord(path)}`;
+      const files = `--state ${quoteForShell(state ?? 'FILE')} --out ${quoteForShell(path)}`;
       return verificationFailed(
         `The keys that signed this proof cannot be reached from your trusted state. If those keys were replaced, the proof may be forged. Request a new proof: \`${cause.detail} ${files}\`.`,
       );
@@ -89,7 +89,7 @@ export function verifyProofFile(path: string, input: ProofInput): Result {
   requireKind(path, 'proof');
   const proof = readTextOrFail(path);
   if (genesis === undefined) throw genesisMissingError(proof, input.dir);
-  const state = stateIn(input.state);
+  const state = readStateFile(input.state);
   const options = { genesis: readGenesis(genesis).bytes, witnesses, crypto: nodeCrypto };
   const given = {
     ...(signatures !== undefined && { signatures }),
@@ -105,7 +105,7 @@ export function verifyProofFile(path: string, input: ProofInput): Result {
   const { id, index, block, channel } = found;
   const payload = Buffer.from(found.payload).toString('base64');
   const facts = factsOf(found, policy).map(
-    ([name, value]) => `  ${name.padEnd(COLUMN)}${value.replaceAll('\n', `\n${INDENT}`)}`,
+    ([name, value]) => `  ${name.padEnd(LABEL_WIDTH)}${value.replaceAll('\n', `\n${INDENT}`)}`,
   );
   return {
     json: { valid: true, ...found, payload },
@@ -137,8 +137,8 @@ export function checkEmbeddedProof(receipt: Receipt, genesis: Uint8Array) {
   }
 }
 
-const COLUMN = 12;
-const INDENT = ' '.repeat(2 + COLUMN);
+const LABEL_WIDTH = 12;
+const INDENT = ' '.repeat(2 + LABEL_WIDTH);
 
 function factsOf(
   proof: VerifiedProof,
@@ -153,7 +153,7 @@ function factsOf(
     ['time', timeText(proof)],
     ['signed by', names.join(', ') || 'nobody'],
     ...(policy === undefined ? [] : [['policy', `${policy} is met${caveat}`] as const]),
-    ['based on', basisText(proof)],
+    ['based on', describeTrustBasis(proof)],
     ['channel id', channelId],
   ];
 }
@@ -169,7 +169,7 @@ function payloadText(payload: Uint8Array): string {
 }
 
 /** The clock skew that is tolerated between honest orderers. */
-const TOLERANCE_MS = 10_000;
+const CLOCK_SKEW_TOLERANCE_MS = 10_000;
 
 /**
  * Formats the transaction's times, starting with the one that the operator can influence least. The
@@ -183,7 +183,9 @@ function timeText({ timestampMs, existedAtMs, witnessedAtMs }: VerifiedProof): s
       ? []
       : `before ${new Date(timeMs).toISOString()}, by the clocks of the ${signers}`,
   );
-  if (bounds.every(([, timeMs]) => timeMs === null || timestampMs < timeMs + TOLERANCE_MS)) {
+  if (
+    bounds.every(([, timeMs]) => timeMs === null || timestampMs < timeMs + CLOCK_SKEW_TOLERANCE_MS)
+  ) {
     proved.push(`${new Date(timestampMs).toISOString()}, according to a single orderer`);
   }
   return proved.join('\n');
@@ -192,7 +194,7 @@ function timeText({ timestampMs, existedAtMs, witnessedAtMs }: VerifiedProof): s
 export function verifyEvidenceFile(path: string, input: TrustInput): Result {
   const isKnown = input.genesis !== undefined;
   requireKind(path, 'evidence');
-  const state = stateIn(input.state);
+  const state = readStateFile(input.state);
   if (!isKnown && state !== undefined) {
     throw usageError('--genesis is missing. --state requires the genesis block.');
   }

@@ -59,7 +59,7 @@ const isCertified = (reader: ChannelClient, number: number): Promise<boolean> =>
     },
   );
 
-const UNCHECKED_PROOF =
+const UNCHECKED_PROOF_NOTE =
   'The proof in the receipt was not checked, because it dates from after a recovery. Check it with --proof and --state.';
 
 /** Reads the files before connecting, so that an invalid file is reported without a connection. */
@@ -87,7 +87,7 @@ export async function verifyReceipt(
     }
     if (fault === null && receipt.proof !== undefined) {
       const verdict = checkEmbeddedProof(receipt, genesis ?? (await reader.block(0)).bytes);
-      if (verdict === OTHER_HISTORY) caveats.push(UNCHECKED_PROOF);
+      if (verdict === OTHER_HISTORY) caveats.push(UNCHECKED_PROOF_NOTE);
       else fault = verdict;
     }
     const json = { receipt, valid: fault === null, ...(caveats.length > 0 && { caveats }) };

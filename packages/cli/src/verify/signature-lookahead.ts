@@ -25,7 +25,7 @@ import { nodeCrypto } from '@cairn/platform';
 import { fastestCrypto } from '@cairn/platform/sodium';
 
 /** Starting threads takes longer than verifying this many signatures inline. */
-const INLINE_SIGNATURES = 1_000;
+const INLINE_SIGNATURES_MAX = 1_000;
 const LOOKAHEAD_SIGNATURES = 2_048 * availableParallelism();
 const LOOKAHEAD_BYTES = 16 * 1024 * 1024;
 
@@ -63,7 +63,7 @@ export class SignatureLookahead {
     },
   };
 
-  constructor(inlineSignatures = INLINE_SIGNATURES, inline = fastestCrypto()) {
+  constructor(inlineSignatures = INLINE_SIGNATURES_MAX, inline = fastestCrypto()) {
     this.#inlineSignatures = inlineSignatures;
     this.#inline = inline;
   }

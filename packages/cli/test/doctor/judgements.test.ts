@@ -7,16 +7,16 @@ import { checkChannel, checkClocks, checkDisks } from '../../src/doctor/cluster.
 import { collapseSimilar } from '../../src/doctor/finding.ts';
 import { checkRoutes, checkServerInfo } from '../../src/doctor/nats.ts';
 import { checkFreeSpace } from '../../src/doctor/orderer.ts';
-import { examineNatsProgram, isAtLeast } from '../../src/doctor/programs.ts';
+import { examineNatsProgram, isVersionAtLeast } from '../../src/doctor/programs.ts';
 
 describe('a version', () => {
   test('is compared numerically, part by part', () => {
-    expect(isAtLeast('20.19.0', '20.19')).toBe(true);
-    expect(isAtLeast('22.1.0', '20.19')).toBe(true);
-    expect(isAtLeast('20.9.0', '20.19')).toBe(false);
-    expect(isAtLeast('2.10.1', '2.9.0')).toBe(true);
-    expect(isAtLeast('2.8.9', '2.9.0')).toBe(false);
-    expect(isAtLeast('2.11.0-beta.1', '2.9.0')).toBe(true);
+    expect(isVersionAtLeast('20.19.0', '20.19')).toBe(true);
+    expect(isVersionAtLeast('22.1.0', '20.19')).toBe(true);
+    expect(isVersionAtLeast('20.9.0', '20.19')).toBe(false);
+    expect(isVersionAtLeast('2.10.1', '2.9.0')).toBe(true);
+    expect(isVersionAtLeast('2.8.9', '2.9.0')).toBe(false);
+    expect(isVersionAtLeast('2.11.0-beta.1', '2.9.0')).toBe(true);
   });
 });
 

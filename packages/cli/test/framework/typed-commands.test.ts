@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { cairnExecutable } from '@cairn/cluster';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { expect, test } from 'vitest';
-import { shellWord } from '../../src/framework/command.ts';
+import { quoteForShell } from '../../src/framework/command.ts';
 import {
   commandPrefixOf,
   typedCommand,
@@ -25,11 +25,13 @@ test('a suggested command invokes cairn in a way that works for this user', () =
   const withAnother = folderWith('cairn', process.execPath);
   expect(commandPrefixOf({ PATH: `/none:${withCommand}` }, elsewhere)).toBe('cairn');
   expect(commandPrefixOf({ PATH: withAnother }, elsewhere)).toBe(
-    `node ${shellWord(cairnExecutable)}`,
+    `node ${quoteForShell(cairnExecutable)}`,
   );
 
   const project = folderWith('node_modules/@cairn/cli', cliPackage);
-  expect(commandPrefixOf({ PATH: '/none' }, project)).toBe(`node ${shellWord(cairnExecutable)}`);
+  expect(commandPrefixOf({ PATH: '/none' }, project)).toBe(
+    `node ${quoteForShell(cairnExecutable)}`,
+  );
 });
 
 test("entries that npm adds to PATH do not count as the user's PATH", () => {
@@ -37,7 +39,7 @@ test("entries that npm adds to PATH do not count as the user's PATH", () => {
   const project = folderWith('node_modules/.bin/cairn', cairnExecutable);
   const PATH = join(project, 'node_modules', '.bin');
   expect(commandPrefixOf({ PATH, npm_command: 'exec' }, elsewhere)).toBe(
-    `node ${shellWord(cairnExecutable)}`,
+    `node ${quoteForShell(cairnExecutable)}`,
   );
   expect(commandPrefixOf({ PATH }, elsewhere)).toBe('cairn');
 });

@@ -1,7 +1,7 @@
 /** Checks every option of every command in every mode, from the commands' own declarations. */
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import { isIgnoredSinceRelease, OVERRIDABLE } from '../../src/compat/released-flags.ts';
+import { isIgnoredSinceRelease, OVERRIDABLE_SETTINGS } from '../../src/compat/released-flags.ts';
 import type { Option, RawValues } from '../../src/framework/command.ts';
 import { labelOf, modeOf, selectorsOf } from '../../src/framework/modes.ts';
 import { baselineOf, baselines, evidenceOf, modes, parse, wordsOf } from './command-probes.ts';
@@ -92,7 +92,7 @@ describe.each(modes.map((mode) => [mode.name, mode] as const))('cairn %s', (name
     for (const { key, flag, kind, positional, once } of used) {
       if (positional || kind === 'boolean') continue;
       const repeat = () => parse([...wordsOf(command, {}), `--${flag}=1`, `--${flag}=2`]);
-      if (OVERRIDABLE.includes(key) && !once) expect(`${repeat().values[key]}`).toBe('2');
+      if (OVERRIDABLE_SETTINGS.includes(key) && !once) expect(`${repeat().values[key]}`).toBe('2');
       else expect(repeat, flag).toThrow('can be given only once');
       // Otherwise only the second of two things would be verified.
       if (command.name === 'verify' && selectors.includes(key)) expect(repeat, flag).toThrow();

@@ -4,17 +4,17 @@
  * stopped. `cairn status --json` and `GET /v1/cluster` return the result. Unknown numbers are null.
  */
 import {
-  CLOCK_OFF_MS_MAX,
+  CLOCK_SKEW_MS_MAX,
   type ConsentState,
   type DiskOutlook,
   diskDaysLeft,
+  formatDuration,
   type InfoReply,
   type InfoVoter,
   medianClock,
   type NetworkView,
   NORMAL_LAG_MAX,
   type RaftState,
-  spanText,
   withoutSecrets,
 } from '@cairn/transport';
 import type { ProblemCode } from './remedies.ts';
@@ -559,15 +559,15 @@ function timeProblems({ channel, answers, ownClockMs }: ChannelAnswers): Problem
     const side = offMs > 0 ? 'ahead' : 'behind';
     return problemsIn({
       CLOCK_OFF:
-        Math.abs(offMs) > CLOCK_OFF_MS_MAX &&
-        `The clock of ${orderer} is ${spanText(offMs)} ${side}.`,
+        Math.abs(offMs) > CLOCK_SKEW_MS_MAX &&
+        `The clock of ${orderer} is ${formatDuration(offMs)} ${side}.`,
     });
   });
   return [
     ...problemsIn({
       TIME_AHEAD:
-        aheadMs > CLOCK_OFF_MS_MAX &&
-        `The timestamps of ${channel} are ${spanText(aheadMs)} ahead: its blocks repeat the newest timestamp until the real time has passed it. Ordering continues.`,
+        aheadMs > CLOCK_SKEW_MS_MAX &&
+        `The timestamps of ${channel} are ${formatDuration(aheadMs)} ahead: its blocks repeat the newest timestamp until the real time has passed it. Ordering continues.`,
     }),
     ...wrong,
   ];

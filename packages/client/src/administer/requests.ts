@@ -14,7 +14,7 @@ import {
   type Subjects,
   signOperatorRequest,
 } from '@cairn/transport';
-import { PING } from '../request/discovery.ts';
+import { PING_SUBJECT } from '../request/discovery.ts';
 
 export interface AdministrationPorts {
   readonly bus: Pick<Bus, 'request' | 'flush'>;
@@ -33,7 +33,7 @@ export interface AdministrationPorts {
 
 /** Retries are needed because a new orderer's subscriptions take time to reach every server. */
 const ATTEMPTS_MAX = 5;
-const RETRY_MS = 100;
+const RETRY_DELAY_MS = 100;
 
 /** Resolves with the reply, or null if there is none. Rejects with a `CairnError` on an error. */
 export async function administer(
@@ -75,7 +75,7 @@ async function requestWithRetries(
     if (outcome.kind === 'disconnected') throw cairnError('DISCONNECTED');
     if (outcome.kind === 'reply') return outcome.message;
     if (outcome.kind === 'timeout' || attempt === ATTEMPTS_MAX) return null;
-    await new Promise<void>((resolve) => ports.clock.after(RETRY_MS, resolve));
+    await new Promise<void>((resolve) => ports.clock.after(RETRY_DELAY_MS, resolve));
   }
 }
 
@@ -87,7 +87,7 @@ const pings = new WeakMap<object, { readonly sentMs: number; readonly ended: Pro
 function pingAny({ bus, clock, timeoutMs }: AdminRequestPorts, limitMs: number): Promise<unknown> {
   const [recent, sentMs] = [pings.get(bus), clock.monotonicMs()];
   if (recent !== undefined && sentMs - recent.sentMs < timeoutMs / 2) return recent.ended;
-  const ended = requestOnce(PING, new Uint8Array(0), { bus, clock, timeoutMs: limitMs });
+  const ended = requestOnce(PING_SUBJECT, new Uint8Array(0), { bus, clock, timeoutMs: limitMs });
   pings.set(bus, { sentMs, ended });
   return ended;
 }

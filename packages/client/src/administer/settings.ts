@@ -36,7 +36,7 @@ export interface Configuration {
 }
 
 /** Allows for a commit on a slow disk. A retry returns the outcome of the earlier attempt. */
-const RESEND_MS = 5_000;
+const RESEND_AFTER_MS = 5_000;
 
 /** The ledger whose settings are changed, and the administrator who changes them. */
 interface ChangeTarget extends Pick<ReaderOptions, 'subjects' | 'pin' | 'crypto'> {
@@ -86,7 +86,7 @@ export async function configure(
       subject: subjects.configure(channel),
       payload: utf8(JSON.stringify(request)),
       unserved: () => rejection('NO_LEADER', { channel, leader: null, message }),
-      resendMs: RESEND_MS,
+      resendMs: RESEND_AFTER_MS,
       read: (reply) => outcomeIn(reply, pin),
     },
     deadline,

@@ -56,7 +56,7 @@ export interface Known {
  */
 const DUPLICATE_NAME_REQUESTS = 10;
 /** Ends a survey even if every reply lists further members. */
-const ROUNDS_MAX = 4;
+const SURVEY_ROUNDS_MAX = 4;
 /** Enough to hide a long round trip, and few enough that queueing is not taken for silence. */
 const CHANNELS_IN_FLIGHT = 64;
 const EMPTY_PAYLOAD = new Uint8Array(0);
@@ -161,7 +161,7 @@ export async function surveyChannel(
   if (names.length === 0 || (first !== null && isNamesake(first))) {
     names = [...new Set([...names, ...orderersOf(await discover(ports), channel)])];
   }
-  for (let round = 0; round < ROUNDS_MAX && names.length > 0; round++) {
+  for (let round = 0; round < SURVEY_ROUNDS_MAX && names.length > 0; round++) {
     for (const [at, result] of (await Promise.all(names.map(queryOrderer))).entries()) {
       const orderer = names[at]!;
       queried.add(orderer);

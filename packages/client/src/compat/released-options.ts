@@ -8,16 +8,16 @@
  * A call that is not listed rejects every unknown option, and needs no guessing.
  */
 import { cairnError, isListOptionName, isVersionName } from '@cairn/transport/errors';
-import { distance } from '../nearest.ts';
+import { editDistance } from '../nearest.ts';
 
-const PINS = ['channelid', 'genesis'];
+const PIN_OPTIONS = ['channelid', 'genesis'];
 /**
  * The only names that count as conditions in an item of `submitMany`. An item can be an entry that
  * was read earlier, whose ordinary fields would otherwise be mistaken for conditions.
  */
 const VERSION_CONDITIONS = ['key', 'after', 'expectedversion', 'ifversion', 'ifmatch', 'dryrun'];
 const CONDITIONS = [
-  ...[...PINS, ...VERSION_CONDITIONS, 'version', 'ifnonematch', 'settledby'],
+  ...[...PIN_OPTIONS, ...VERSION_CONDITIONS, 'version', 'ifnonematch', 'settledby'],
   ...['certified', 'author', 'signatures', 'witnesses', 'witness', 'since', 'until', 'before'],
 ];
 /** Calls that write accept most of these names: `from` and `to` may describe a payment. */
@@ -48,28 +48,28 @@ interface ReleasedCall {
   readonly isClosed?: true;
 }
 
-const words = (text: string): readonly string[] => text.split(' ');
-const WRITE = 'timeoutMs signal author authorship certified trace';
+const splitWords = (text: string): readonly string[] => text.split(' ');
+const WRITE_OPTIONS = 'timeoutMs signal author authorship certified trace';
 
 export const releasedCalls: Readonly<Record<string, ReleasedCall>> = {
   connect: {
-    conditions: PINS,
-    typos: words(
+    conditions: PIN_OPTIONS,
+    typos: splitWords(
       'servers credentials context user inboxPrefix prefix name crypto tls connectTimeoutMs',
     ),
   },
-  channel: { typos: words('channelId genesis state verify author') },
-  submit: { conditions: CONDITIONS, typos: words(`id ${WRITE}`) },
-  submitMany: { conditions: CONDITIONS, typos: words('timeoutMs concurrency untilCommitted') },
-  submitAtomic: { isClosed: true, typos: words('timeoutMs signal author certified trace') },
-  append: { conditions: CONDITIONS, typos: words(`after ${WRITE}`) },
+  channel: { typos: splitWords('channelId genesis state verify author') },
+  submit: { conditions: CONDITIONS, typos: splitWords(`id ${WRITE_OPTIONS}`) },
+  submitMany: { conditions: CONDITIONS, typos: splitWords('timeoutMs concurrency untilCommitted') },
+  submitAtomic: { isClosed: true, typos: splitWords('timeoutMs signal author certified trace') },
+  append: { conditions: CONDITIONS, typos: splitWords(`after ${WRITE_OPTIONS}`) },
   history: {
     isClosed: true,
-    typos: words('after before since until reverse limit timeoutMs signal'),
+    typos: splitWords('after before since until reverse limit timeoutMs signal'),
   },
   configure: {
     conditions: CONDITIONS,
-    typos: words('timeoutMs signal settledBy approvals dryRun force'),
+    typos: splitWords('timeoutMs signal settledBy approvals dryRun force'),
   },
   blocks: { isList: true },
   follow: { isList: true },
@@ -89,10 +89,10 @@ export const releasedCalls: Readonly<Record<string, ReleasedCall>> = {
 /** The rules for an item of `submitMany`. */
 export const releasedItem: ReleasedCall = { conditions: VERSION_CONDITIONS };
 
-const UNIT = /(?:ms|millis|milliseconds|s|secs?|seconds)$/;
+const UNIT_SUFFIX = /(?:ms|millis|milliseconds|s|secs?|seconds)$/;
 
 /** Synonyms for the transaction id. `userId` or `orderId` could be the caller's own data. */
-const ID =
+const ID_SYNONYMS =
   /^(?:(?:transaction|tx|txn|message|msg|submission|idempotency|idem|deduplication|dedup)(?:id|key)|i+d+s?|[gu]u?id|identifier)$/;
 
 const lettersOf = (name: string): string => name.toLowerCase().replace(/[^a-z\d]/g, '');
@@ -100,7 +100,7 @@ const lettersOf = (name: string): string => name.toLowerCase().replace(/[^a-z\d]
 function isNear(letters: string, known: string): boolean {
   const editsMax = known.length > 8 ? 2 : 1;
   const isShort = known.length <= 4 || Math.abs(letters.length - known.length) > editsMax;
-  return !isShort && distance(letters, known) <= editsMax;
+  return !isShort && editDistance(letters, known) <= editsMax;
 }
 
 /**
@@ -116,23 +116,26 @@ export function findIntendedOption(name: string, known: readonly string[]): stri
   const isMeant = (option: string): boolean => {
     const wanted = lettersOf(option);
     if (letters === wanted || isNear(letters, wanted)) return true;
-    if (option === 'id') return ID.test(letters);
-    return option.endsWith('Ms') && letters.replace(UNIT, '') === wanted.replace(UNIT, '');
+    if (option === 'id') return ID_SYNONYMS.test(letters);
+    return (
+      option.endsWith('Ms') && letters.replace(UNIT_SUFFIX, '') === wanted.replace(UNIT_SUFFIX, '')
+    );
   };
   return known.find(isMeant) ?? null;
 }
 
 /** These match other spellings, such as `expectedKey`, `fromBlock` and `startTime`. */
-const PREFIX = /^(?:if|only|expected|expect|previous|prev|last|current|min|max)/;
-const SUFFIX = /(?:ms|time|timestamp|date|at|block|blocknumber|number|height|version|name|s)$/;
+const CONDITION_PREFIX = /^(?:if|only|expected|expect|previous|prev|last|current|min|max)/;
+const CONDITION_SUFFIX =
+  /(?:ms|time|timestamp|date|at|block|blocknumber|number|height|version|name|s)$/;
 
 /**
  * Returns the condition or filter that `name` refers to, allowing for variant spellings, or null.
  */
 function findCondition(name: string, conditions: readonly string[]): string | null {
   const letters = lettersOf(name);
-  const stems = [letters, letters.replace(PREFIX, '')];
-  const spellings = [...stems, ...stems.map((stem) => stem.replace(SUFFIX, ''))];
+  const stems = [letters, letters.replace(CONDITION_PREFIX, '')];
+  const spellings = [...stems, ...stems.map((stem) => stem.replace(CONDITION_SUFFIX, ''))];
   const spelled = conditions.find((condition) => spellings.includes(condition));
   // `version` would otherwise count as a typo of `ifVersion`.
   const plain = conditions.filter((condition) => !condition.startsWith('if'));
@@ -143,7 +146,7 @@ function findCondition(name: string, conditions: readonly string[]): string | nu
  * These names are common in an application's own settings, but would be taken for typos of
  * `channelId` and `from`.
  */
-const OWN_NAMES = ['channel', 'channels', 'format'];
+const APPLICATION_SETTING_NAMES = ['channel', 'channels', 'format'];
 
 /**
  * Returns whether the REST API treats `name` as a condition. Names that are likely to be the
@@ -164,7 +167,13 @@ export function rejectCondition(
   rules: ReleasedCall = releasedCalls[call] ?? {},
 ): void {
   const value: unknown = Reflect.get(options, name);
-  if (value === undefined || value === null || value === false || OWN_NAMES.includes(name)) return;
+  if (
+    value === undefined ||
+    value === null ||
+    value === false ||
+    APPLICATION_SETTING_NAMES.includes(name)
+  )
+    return;
   const condition = findCondition(name, rules.conditions ?? FILTERS);
   if (condition === null && !isRestCondition(rules, name, value)) return;
   // An application might pass an option twice: under an alias and under the supported name.
@@ -179,7 +188,7 @@ export function rejectCondition(
 }
 
 /** Throws if `name` is a condition, or a typo of an option that the caller has not also passed. */
-export function rejectHarmful(
+export function rejectConditionOrTypo(
   call: string,
   name: string,
   options: object,

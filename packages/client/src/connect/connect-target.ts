@@ -89,8 +89,8 @@ function rootCauseOf(error: Error): unknown {
  * A subject token that NATS permissions match like a channel name, but that is not a valid channel
  * name.
  */
-const NO_CHANNEL = 'NONE';
-const TIMEOUT_MS = 2_000;
+const PLACEHOLDER_CHANNEL = 'NONE';
+const PERMISSION_PROBE_TIMEOUT_MS = 2_000;
 
 /**
  * Probes which form of request subject the server permits. Returns null if it permits only subjects
@@ -103,13 +103,13 @@ export async function permittedUser(
   user: string | null,
 ): Promise<string | null> {
   if (user === null) return null;
-  if (await isPermitted(bus, subjectsOf(prefix, user).info(NO_CHANNEL))) return user;
-  return (await isPermitted(bus, subjectsOf(prefix).info(NO_CHANNEL))) ? null : user;
+  if (await isPermitted(bus, subjectsOf(prefix, user).info(PLACEHOLDER_CHANNEL))) return user;
+  return (await isPermitted(bus, subjectsOf(prefix).info(PLACEHOLDER_CHANNEL))) ? null : user;
 }
 
 async function isPermitted(bus: Bus, subject: string): Promise<boolean> {
   const outcome = await new Promise<RequestOutcome>((resolve) => {
-    bus.request(subject, new Uint8Array(0), { timeoutMs: TIMEOUT_MS }, resolve);
+    bus.request(subject, new Uint8Array(0), { timeoutMs: PERMISSION_PROBE_TIMEOUT_MS }, resolve);
     bus.flush();
   });
   return outcome.kind !== 'reply' || rejectionIn(outcome.message)?.error.code !== 'NOT_ALLOWED';

@@ -19,8 +19,17 @@ import {
 } from './login.ts';
 
 /** The supported fields. Unset fields are often written as "". */
-const texts = ['url', 'token', 'user', 'password', 'inbox_prefix', 'nsc', 'user_jwt', 'user_seed'];
-const paths = ['creds', 'nkey', 'cert', 'key', 'ca'];
+const textFields = [
+  'url',
+  'token',
+  'user',
+  'password',
+  'inbox_prefix',
+  'nsc',
+  'user_jwt',
+  'user_seed',
+];
+const pathFields = ['creds', 'nkey', 'cert', 'key', 'ca'];
 
 type Fields = Readonly<Partial<Record<string, string>>>;
 
@@ -40,11 +49,11 @@ export function readNatsContext(name: string, environment: Environment): NatsCon
   const text = readLoginFile(path);
   try {
     const content = Object(parseEditedJson(text)) as Record<string, unknown>;
-    const given = [...texts, ...paths].flatMap((field) => {
+    const given = [...textFields, ...pathFields].flatMap((field) => {
       const value = content[field];
       if (value === undefined || value === null || value === '') return [];
       if (typeof value !== 'string') throw new TypeError(field);
-      return [[field, paths.includes(field) ? value.replace(/^~(?=\/)/, HOME) : value]];
+      return [[field, pathFields.includes(field) ? value.replace(/^~(?=\/)/, HOME) : value]];
     });
     const isTlsFirst = content.tls_first === true || undefined;
     return contextWith(Object.fromEntries(given) as Fields, isTlsFirst, path, environment);
@@ -138,7 +147,7 @@ export interface NscProfile {
 const PROGRAM_TIMEOUT_MS = 60_000;
 
 /** Runs a program and returns its stdout, which may hold secrets and is kept out of errors. */
-function outputOf(program: string, words: readonly string[], environment: Environment): string {
+function runProgram(program: string, words: readonly string[], environment: Environment): string {
   const options = { env: environment, encoding: 'utf8', timeout: PROGRAM_TIMEOUT_MS } as const;
   const { status, stdout, stderr, error } = spawnSync(program, words, options);
   if (status === 0) return stdout;
@@ -158,7 +167,7 @@ interface NscOutput {
 /** Resolves an `nsc://operator/account/user` reference. Throws `CREDENTIALS_INVALID`. */
 export function readNscProfile(reference: string, environment: Environment): NscProfile {
   const url = reference.startsWith('nsc://') ? reference : `nsc://${reference}`;
-  const output = outputOf('nsc', ['generate', 'profile', url], environment);
+  const output = runProgram('nsc', ['generate', 'profile', url], environment);
   try {
     const { user_creds: credsFile, operator }: NscOutput = Object(parseEditedJson(output));
     if (typeof credsFile !== 'string' || credsFile === '') throw new TypeError('user_creds');
@@ -174,7 +183,7 @@ export function readNscProfile(reference: string, environment: Environment): Nsc
 export function secretAt(reference: string, environment: Environment): string | null {
   const [, scheme, rest = ''] = /^(env:\/\/|op:\/\/|data:;base64,)(.*)$/s.exec(reference) ?? [];
   if (scheme === undefined) return null;
-  if (scheme === 'op://') return outputOf('op', ['read', reference], environment);
+  if (scheme === 'op://') return runProgram('op', ['read', reference], environment);
   if (scheme !== 'env://') return Buffer.from(rest, 'base64').toString('utf8');
   const text = environment[rest];
   if (text !== undefined && text !== '') return text;

@@ -85,7 +85,7 @@ export function findTarget(
   environment: Environment,
   optionNames: OptionNames,
 ): Target {
-  const find = finderIn(environment);
+  const find = createSettingFinder(environment);
   const contextName = find('context', options.context);
   const context = contextName && readNatsContext(contextName.text, environment);
   const contextFrom = `the context ${contextName?.text}`;
@@ -96,8 +96,9 @@ export function findTarget(
     find('servers', options.servers?.toString()) ??
     resolvedSettingOf(context?.servers() ?? null, contextFrom) ??
     resolvedSettingOf(local?.nats ?? null, `the local cluster in ${folder}`);
-  if (address === null && options.directory === undefined) requireNoFolder(environment);
-  const servers = (address?.text ?? SERVER_DEFAULT).split(',').map(copiedAddress);
+  if (address === null && options.directory === undefined)
+    rejectMissingClusterDirectory(environment);
+  const servers = (address?.text ?? SERVER_DEFAULT).split(',').map(cleanPastedAddress);
   const wrong = servers.find((server) => !isServerAddress(server));
   if (wrong !== undefined) {
     const shown = JSON.stringify(withoutSecrets(wrong));
@@ -149,7 +150,7 @@ const resolvedSettingOf = (text: string | null, from: string): ResolvedSetting |
   text === null ? null : { text, from };
 
 /** Throws if CAIRN_DIR is set, because the default address would reach a different cluster. */
-function requireNoFolder(environment: Environment): void {
+function rejectMissingClusterDirectory(environment: Environment): void {
   const folder = variableIn(environment, 'CAIRN_DIR');
   if (folder === undefined) return;
   const message = `There is no cluster in ${folder}, the directory set in CAIRN_DIR. Run "cairn up" to create one there, or set CAIRN_NATS_URL or \`servers\` to use another server.`;
@@ -165,7 +166,7 @@ type SettingFinder = (
  * The CLI copies environment variables into options, so an option that equals its variable is
  * attributed to the variable.
  */
-const finderIn =
+const createSettingFinder =
   (environment: Environment): SettingFinder =>
   (option, given) => {
     const name = targetVariables[option].find(
@@ -228,7 +229,7 @@ const DEFAULT_PORT = '4222';
 const LOOPBACK = /^(localhost|127\.0\.0\.1|0\.0\.0\.0)$/;
 
 /** Returns the normalized host and port, or null if the address is invalid. */
-function placeOf(address: string): string | null {
+function hostAndPortOf(address: string): string | null {
   const bare = withoutSecrets(address.trim()).replace(/^(nats|tls):\/\//i, '');
   if (/[\s/](?!$)/.test(bare)) return null;
   try {
@@ -246,15 +247,15 @@ function placeOf(address: string): string | null {
  * brackets, and a sentence's final period. A period after a host name is kept, because it may be
  * part of the name.
  */
-export function copiedAddress(text: string): string {
+export function cleanPastedAddress(text: string): string {
   const [, address = '', end = ''] = /^["'`<(]*(.*?)(["'`>),;.]*)$/s.exec(trimmed(text)) ?? [];
   return end.startsWith('.') && /[a-z]$/i.test(address) ? `${address}.` : address;
 }
 
-export const isServerAddress = (text: string): boolean => placeOf(text) !== null;
+export const isServerAddress = (text: string): boolean => hostAndPortOf(text) !== null;
 
 export const isSameServer = (left: string, right: string): boolean =>
-  isServerAddress(left) && placeOf(left) === placeOf(right);
+  isServerAddress(left) && hostAndPortOf(left) === hostAndPortOf(right);
 
 /** Whether the address contains a login, as in `nats://user:password@host`. */
 export const hasLogin = (address: string): boolean => address.includes('@');

@@ -23,16 +23,16 @@ export interface KeyEntry extends CommittedTransaction {
 type Page = KeyPage<CommittedTransaction>;
 
 /** Small pages spread the hashing over the orderers. */
-const PAGES = { entriesMax: 50, aheadMax: 4 };
-const LOOKUPS = { entriesMax: 1, aheadMax: 16 };
+const PAGE_LIMITS = { entriesMax: 50, aheadMax: 4 };
+const LOOKUP_LIMITS = { entriesMax: 1, aheadMax: 16 };
 
 export class KeyHistory {
   readonly #reader: ChannelReader;
   readonly #deadline: Deadline;
   readonly #lookup: Lookup;
-  #mode = PAGES;
+  #mode = PAGE_LIMITS;
   /** Shrinks to what the orderers return, because the rest of a short page is read serially. */
-  #pageEntries = PAGES.entriesMax;
+  #pageEntries = PAGE_LIMITS.entriesMax;
   /** The requests for the pages that follow the last page received, in order. */
   #ahead: { readonly limit: number; readonly page: Promise<Page> }[] = [];
 
@@ -70,7 +70,8 @@ export class KeyHistory {
     // An empty page may be older than its predecessor, and would then split an atomic batch.
     if (early !== undefined && entries.length === 0) return this.#nextPage(rest, isContinued);
     // Like a forward read, a read in reverse ends at a missing version.
-    if (isContinued && rest.reverse && entries[0]?.version !== rest.before - 1) return END;
+    if (isContinued && rest.reverse && entries[0]?.version !== rest.before - 1)
+      return EMPTY_LAST_PAGE;
     const missing = limit - entries.length;
     if (truncated && missing > 0 && this.#ahead.length > 0) {
       const gap = continueAfter(rest, entries.at(-1)!.version, entries.length);
@@ -100,23 +101,23 @@ export class KeyHistory {
 
   async #fetchPage(query: KeyQuery): Promise<Page> {
     try {
-      if (this.#mode === PAGES) {
+      if (this.#mode === PAGE_LIMITS) {
         const { entries, truncated } = await this.#reader.keyPage(query, this.#deadline);
         return { entries: entries.map((each) => toEntry(this.#reader, each)), truncated };
       }
     } catch (error) {
       if (!hasCode(error, 'BAD_NUMBER', 'MALFORMED_REQUEST', 'REPLY_TOO_LARGE')) throw error;
-      this.#mode = LOOKUPS;
+      this.#mode = LOOKUP_LIMITS;
     }
     const search = findFirstVersion(query);
     let step = search.next();
     while (step.done !== true) step = search.next(await this.#probe(query.key, step.value));
     const version = step.value;
-    if (version <= query.after || version >= query.before) return END;
+    if (version <= query.after || version >= query.before) return EMPTY_LAST_PAGE;
     const found = await this.#lookup(versionId(query.key, version));
     if (found !== null) return { entries: [{ ...found, version }], truncated: true };
     // The search has seen this version, so `cairn recover` has just discarded its block.
-    return query.reverse && query.until === undefined ? this.#fetchPage(query) : END;
+    return query.reverse && query.until === undefined ? this.#fetchPage(query) : EMPTY_LAST_PAGE;
   }
 
   async #probe(key: string, { version, olderThanMs }: VersionProbe): Promise<boolean> {
@@ -139,7 +140,7 @@ export async function readNewest(
   return null;
 }
 
-const END: Page = { entries: [], truncated: false };
+const EMPTY_LAST_PAGE: Page = { entries: [], truncated: false };
 
 function toEntry(reader: ChannelReader, excerpt: VerifiedExcerpt & { version: number }): KeyEntry {
   const { transaction, head, index, certified, version } = excerpt;

@@ -106,11 +106,11 @@ export class ChannelKey {
    * await account.append('{"eventId":"payment-17","amount":-5}', { after: 11 });
    */
   async append(payload: Uint8Array | string, options: AppendOptions): Promise<KeyReceipt> {
-    if (Object(options).id !== undefined) throw malformed(ID_GIVEN);
+    if (Object(options).id !== undefined) throw malformed(ID_GIVEN_MESSAGE);
     // An application's command object may repeat the name of this key, which is harmless.
     const isOwnKey = Object(options).key === this.name;
     checkOptions('append', options ?? {}, isOwnKey ? appendWithKeyChecks : appendChecks);
-    if (options?.after === undefined) throw malformed(AFTER_MISSING);
+    if (options?.after === undefined) throw malformed(AFTER_MISSING_MESSAGE);
     const eventId = requireEventId(payload);
     const { after, signal } = options;
     const deadline = Deadline.perCall(this.#ports, options);
@@ -205,7 +205,7 @@ export class ChannelKey {
     return this.#conflict(after, reason, advice);
   }
 
-  #conflict(after: number, reason: string, advice = READ_AND_RETRY): CairnError {
+  #conflict(after: number, reason: string, advice = READ_AND_RETRY_ADVICE): CairnError {
     const id = this.#idOf(after + 1);
     const message = `Cannot append after version ${after}: the key ${this.name} ${reason}. ${advice}`;
     return cairnError('VERSION_CONFLICT', { channel: this.#channel, id, message });
@@ -214,11 +214,11 @@ export class ChannelKey {
 
 shareClass(ChannelKey, 'ChannelKey');
 
-const READ_AND_RETRY =
+const READ_AND_RETRY_ADVICE =
   'Read its history, and append after the newest version if the event still applies.';
-const AFTER_MISSING =
+const AFTER_MISSING_MESSAGE =
   'append requires the option after: the newest version that you have read, or 0 for a new key.';
-const ID_GIVEN =
+const ID_GIVEN_MESSAGE =
   'append has no option id, because the key and version determine the id. To apply an event at most once, use update or submitAtomic with the id.';
 
 /** Converts a time to a whole number that the protocol accepts, and that selects the same blocks. */

@@ -40,10 +40,10 @@ import { decideItems } from './decision.ts';
 import { remainingMsOf, type UpdateCall } from './update-call.ts';
 import { newestVersionsOf, type UpdateReads } from './update-reads.ts';
 
-export const CALLS_MAX = 100;
+export const BATCH_CALLS_MAX = 100;
 const CONFLICT_DELAY_MS = { first: 4, max: 64 };
 /** A reserved key is idle until the next attempt arrives, so a younger batch simply retries. */
-const RESERVE_AFTER_MS = 100;
+const RESERVE_KEYS_AFTER_MS = 100;
 
 export interface UpdateLedger {
   readonly ports: RequestPorts;
@@ -101,7 +101,7 @@ export class UpdateBatch {
   }
 
   get #isOverdue(): boolean {
-    return this.#queue.ledger.ports.clock.monotonicMs() - this.#startMs >= RESERVE_AFTER_MS;
+    return this.#queue.ledger.ports.clock.monotonicMs() - this.#startMs >= RESERVE_KEYS_AFTER_MS;
   }
 
   #reservationHeaders(): HeaderRecord | null {
@@ -109,7 +109,7 @@ export class UpdateBatch {
     this.#firstHeight ??= ledger.pin.height;
     if (!this.#isOverdue) return null;
     // An attempt is a read and a submission. The reservation ends early when the attempt arrives.
-    const attemptMs = Math.max(RESERVE_AFTER_MS, 2 * reads.latencyMs, this.#lastAttemptMs);
+    const attemptMs = Math.max(RESERVE_KEYS_AFTER_MS, 2 * reads.latencyMs, this.#lastAttemptMs);
     return reservationHeaders({ height: this.#firstHeight, durationMs: 2 * attemptMs });
   }
 
@@ -152,7 +152,8 @@ export class UpdateBatch {
     const deadline = Deadline.perCall(ports, limits);
     const receipts = await writer.commitItems(all, deadline, this.#reservationHeaders());
     this.#firstHeight = null;
-    if (decided.length >= queue.callsMax) queue.callsMax = Math.min(CALLS_MAX, decided.length + 1);
+    if (decided.length >= queue.callsMax)
+      queue.callsMax = Math.min(BATCH_CALLS_MAX, decided.length + 1);
     let at = 0;
     for (const { call, items } of decided) {
       this.#calls.delete(call);

@@ -17,7 +17,7 @@ import { readNewest } from './key-history.ts';
 import { type KeyRead, remainingMsOf, type UpdateCall } from './update-call.ts';
 
 /** Bounds on how long a batch waits for its next reply, which is twice the recent latency. */
-const STALL_MS = { min: 100, max: 3_000 };
+const STALL_TIMEOUT_MS = { min: 100, max: 3_000 };
 
 /** The reads that a batch starts together. */
 interface Round {
@@ -125,12 +125,15 @@ export class UpdateReads {
   #untilReadOrStalled(round: Round, batch: Set<UpdateCall>): Promise<void> {
     const { clock } = this.#ports;
     const check = () => {
-      const stallMs = Math.min(STALL_MS.max, Math.max(STALL_MS.min, 2 * this.#latencyMs));
+      const stallMs = Math.min(
+        STALL_TIMEOUT_MS.max,
+        Math.max(STALL_TIMEOUT_MS.min, 2 * this.#latencyMs),
+      );
       const leftMs = (round.lastReplyMs ?? round.startMs) + stallMs - clock.monotonicMs();
       if (leftMs >= 1) timer = clock.after(leftMs, check);
       else this.#detach(round, batch);
     };
-    let timer = clock.after(STALL_MS.min, check);
+    let timer = clock.after(STALL_TIMEOUT_MS.min, check);
     return new Promise((resolve) => {
       round.resume = () => {
         timer.cancel();

@@ -9,19 +9,19 @@ import { AsyncResource } from 'node:async_hooks';
 import { CairnError, cairnError } from '@cairn/transport';
 import { Deadline } from '../request/deadline.ts';
 import { checkUpdate, type Decide, type UpdateOptions, type UpdateReceipt } from './decision.ts';
-import { CALLS_MAX, UpdateBatch, type UpdateLedger } from './update-batch.ts';
+import { BATCH_CALLS_MAX, UpdateBatch, type UpdateLedger } from './update-batch.ts';
 import type { UpdateCall } from './update-call.ts';
 import { UpdateReads } from './update-reads.ts';
 import { isOutage } from './versions.ts';
 
 /** Further calls wait, and then share larger batches. */
-const BATCHES_MAX = 16;
+const CONCURRENT_BATCHES_MAX = 16;
 
 /** Ids contain no `@`, so the names of keys never collide with them. */
-const namesOf = ({ id, keys }: UpdateCall): string[] => [id, ...keys.map((key) => `${key}@`)];
+const lockNamesOf = ({ id, keys }: UpdateCall): string[] => [id, ...keys.map((key) => `${key}@`)];
 
 export class Updates {
-  callsMax = CALLS_MAX;
+  callsMax = BATCH_CALLS_MAX;
   readonly ledger: UpdateLedger;
   readonly reads: UpdateReads;
   readonly #running = new Map<UpdateBatch, readonly UpdateCall[]>();
@@ -93,7 +93,8 @@ export class Updates {
       if (call.hasFailed) continue;
       const isRepeated = this.#holders.has(call.id);
       const isShared = (name: string) => (this.#holders.get(name) ?? batch) === batch;
-      const isFree = this.#running.size < BATCHES_MAX && namesOf(call).every(isShared);
+      const isFree =
+        this.#running.size < CONCURRENT_BATCHES_MAX && lockNamesOf(call).every(isShared);
       const holder = isFree && !isRepeated ? batch : this.#skipped;
       holder.push(call);
       // A repeated id will almost certainly change no key, so it must not end the batch.
@@ -106,7 +107,7 @@ export class Updates {
   }
 
   #hold(call: UpdateCall, holder: readonly UpdateCall[]): void {
-    for (const name of namesOf(call)) this.#holders.set(name, holder);
+    for (const name of lockNamesOf(call)) this.#holders.set(name, holder);
   }
 
   async #run(calls: UpdateCall[]): Promise<void> {

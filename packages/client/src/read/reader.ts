@@ -47,8 +47,8 @@ import { ReadWindow } from '../request/read-window.ts';
 import {
   badReply,
   infoIn,
-  noteUpdate,
-  presentInfo,
+  noteCheckpointSize,
+  requireCurrentInfo,
   transactionReplyIn,
 } from '../request/replies.ts';
 import {
@@ -201,7 +201,7 @@ export class ChannelReader {
       if (orderer !== undefined) return info;
       // A former leader that is addressed by name replies from its own state, which may be stale.
       if (isDetour && !isFromLeader(info)) throw cairnError('NOT_LEADER');
-      if (info.leader !== null) return presentInfo(info, pin, receiptHeight);
+      if (info.leader !== null) return requireCurrentInfo(info, pin, receiptHeight);
       // Without a leader the height may be stale. The caller can tell from `leader` being null.
       if (leaderless.push(info) === NO_LEADER_REPLIES_MAX) return info;
       throw cairnError('NO_LEADER', { channel: pin.channel });
@@ -229,7 +229,7 @@ export class ChannelReader {
       const info = infoIn(message, pin);
       this.#noteLeader(info);
       if (number < info.height) return info;
-      if (isFromLeader(info)) return presentInfo(info, pin, receiptHeight);
+      if (isFromLeader(info)) return requireCurrentInfo(info, pin, receiptHeight);
       const why = `The newest block of ${channel} is unknown because no leader is reachable. Retry, or read blocks by number: at least ${info.height} exist.`;
       throw cairnError('NO_LEADER', { channel, message: why });
     });
@@ -315,7 +315,7 @@ export class ChannelReader {
     const { waitMs, finalCode, isKnown, retryForMs } = options;
     const headers = { [headerNames.waitMs]: String(waitMs), ...pinHeaders(this.#options.pin) };
     const read = ({ payload }: BusMessage) => {
-      if (text.startsWith('update')) noteUpdate(payload, this.#options.pin);
+      if (text.startsWith('update')) noteCheckpointSize(payload, this.#options.pin);
       return asBuffer(payload);
     };
     // For a proof, the orderer waits twice: for the block, and then for its certification.

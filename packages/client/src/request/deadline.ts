@@ -91,7 +91,7 @@ export class Deadline {
         reject(error);
       };
       const abort = () => fail(reasonOf(signal!));
-      const expire = () => fail(cairnError('NO_ANSWER', { message: TIMED_OUT }));
+      const expire = () => fail(cairnError('NO_ANSWER', { message: TIMED_OUT_MESSAGE }));
       const timer = isLimited
         ? this.#ports.clock.after(this.remainingMs() + GRACE_MS, expire)
         : null;
@@ -105,5 +105,5 @@ export class Deadline {
   }
 }
 
-const TIMED_OUT =
+const TIMED_OUT_MESSAGE =
   'The data could not be fetched and verified in time. Retry; if it persists, see `cairn status`.';

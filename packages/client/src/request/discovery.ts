@@ -38,17 +38,17 @@ interface Discovery {
 }
 
 const QUIET_MS_MIN = 100;
-const FIRST_REPLY_MS = 2_000;
+const FIRST_REPLY_TIMEOUT_MS = 2_000;
 /** The quiet period while an expected orderer is missing, which may be farther away than the rest. */
 const EXPECTED_QUIET_MS = 750;
 const DISCOVERY_MS_MAX = 15_000;
 /** Spaces out the discoveries of one bus, so that their load does not grow with the channels. */
 const REPLIES_PER_MS_MAX = 4;
 /** NATS reports a denial only to a request, so a request follows after this much silence. */
-const DENIAL_CHECK_MS = 500;
+const DENIAL_CHECK_AFTER_MS = 500;
 const DENIAL_WAIT_MS = 2_000;
 /** Every orderer replies on this subject, regardless of its channels. */
-export const PING = `$SRV.PING.${serviceName}`;
+export const PING_SUBJECT = `$SRV.PING.${serviceName}`;
 const EMPTY_PAYLOAD = new Uint8Array(0);
 
 /** Makes an orderer serve `info` from its own state, without a quorum check. */
@@ -133,8 +133,8 @@ function collectReplies(
     quiet = timer;
   };
   const longest = clock.after(DISCOVERY_MS_MAX, () => finish(false));
-  let denial = clock.after(DENIAL_CHECK_MS, () => {
-    denial = probe(bus, PING, DENIAL_WAIT_MS, (outcome) => {
+  let denial = clock.after(DENIAL_CHECK_AFTER_MS, () => {
+    denial = probe(bus, PING_SUBJECT, DENIAL_WAIT_MS, (outcome) => {
       if (isDenied(outcome) || outcome.kind === 'disconnected') finish(false);
     });
   });
@@ -149,8 +149,8 @@ function collectReplies(
     missing.delete(service.orderer);
     finishUnlessHeard(Math.max(quietMs, missing.size > 0 ? EXPECTED_QUIET_MS : 0));
   });
-  finishUnlessHeard(FIRST_REPLY_MS);
-  bus.publish(PING, EMPTY_PAYLOAD, { reply: inbox });
+  finishUnlessHeard(FIRST_REPLY_TIMEOUT_MS);
+  bus.publish(PING_SUBJECT, EMPTY_PAYLOAD, { reply: inbox });
   bus.flush();
 }
 
@@ -159,7 +159,9 @@ export const isDenied = (outcome: RequestOutcome): boolean =>
 
 /** Returns true if NATS denies discovery to this login. `discover` then finds nothing. */
 export const isDiscoveryDenied = ({ bus }: DiscoveryPorts): Promise<boolean> =>
-  new Promise<RequestOutcome>((done) => probe(bus, PING, DENIAL_WAIT_MS, done)).then(isDenied);
+  new Promise<RequestOutcome>((done) => probe(bus, PING_SUBJECT, DENIAL_WAIT_MS, done)).then(
+    isDenied,
+  );
 
 const isValidName = (name: unknown): name is string => typeof name === 'string' && isName(name);
 

@@ -14,11 +14,11 @@ import type { Clock } from '@cairn/platform/clock';
 const JITTER_MS = 10;
 /** A fast reply subtracts 1, so the score grows if more than one reply in nine is slow. */
 const SLOW_REPLY_SCORE = 8;
-const SCORE_MAX = 20;
+const SLOWNESS_SCORE_MAX = 20;
 /** A detour lasts this many slow replies, so that trying the slow member again costs little. */
-const DETOUR_FACTOR = 100;
+const DETOUR_DURATION_FACTOR = 100;
 const SLOW_REPLY_MS_MAX = 300;
-const LOOKUP_INTERVAL_MS = 250;
+const LEADER_LOOKUP_INTERVAL_MS = 250;
 
 export type ReadKind = 'info' | 'transaction' | 'key' | 'block' | 'newest' | 'tile' | 'proof';
 
@@ -69,7 +69,7 @@ export class ReadRoute {
     const toleratedMs = target === null ? 0 : this.#detour!.savedMs;
     const isSlow = tookMs > 2 * latency.usualMs + JITTER_MS + toleratedMs;
     latency.score = Math.max(0, latency.score + (isSlow ? SLOW_REPLY_SCORE : -1));
-    if (latency.score < SCORE_MAX) return;
+    if (latency.score < SLOWNESS_SCORE_MAX) return;
     latency.score = 0;
     if (target === null) this.startDetour(tookMs);
     else this.leaveDetour(kind);
@@ -77,7 +77,7 @@ export class ReadRoute {
 
   startDetour(slowReplyMs: number): void {
     const slowMs = Math.min(slowReplyMs, SLOW_REPLY_MS_MAX);
-    const untilMs = this.#clock.monotonicMs() + DETOUR_FACTOR * slowMs;
+    const untilMs = this.#clock.monotonicMs() + DETOUR_DURATION_FACTOR * slowMs;
     this.#detour = { untilMs, savedMs: slowMs / 3, excluded: new Set() };
     this.refreshLeader();
   }
@@ -90,7 +90,7 @@ export class ReadRoute {
     if (this.#clock.monotonicMs() < this.#nextLookupAtMs) return;
     this.#nextLookupAtMs = Number.POSITIVE_INFINITY;
     this.#lookUp(() => {
-      this.#nextLookupAtMs = this.#clock.monotonicMs() + LOOKUP_INTERVAL_MS;
+      this.#nextLookupAtMs = this.#clock.monotonicMs() + LEADER_LOOKUP_INTERVAL_MS;
     });
   }
 }

@@ -9,7 +9,7 @@ const READS_MIN = 16;
 export const READS_INITIAL = 64;
 const READS_MAX = 1_024;
 /** Longer than a linearizable read between continents, so only queuing explains a slower reply. */
-const CONGESTED_MS = 2_500;
+const CONGESTED_LATENCY_MS = 2_500;
 
 /** One read's place in the window. Only the window changes it. */
 export interface WindowSlot {
@@ -40,7 +40,7 @@ export class ReadWindow {
   }
 
   noteReply(tookMs: number): void {
-    if (tookMs > CONGESTED_MS) this.#limit = Math.max(READS_MIN, this.#limit - 1);
+    if (tookMs > CONGESTED_LATENCY_MS) this.#limit = Math.max(READS_MIN, this.#limit - 1);
     else if (this.#queued.size > 0) this.#limit = Math.min(READS_MAX, this.#limit + 1);
   }
 

@@ -33,7 +33,7 @@ export function infoIn(message: BusMessage, pin: ChannelPin): InfoReply {
  * Returns `info`. Throws `NO_ANSWER` if the orderer has fewer than `height` blocks, because this
  * client holds receipts for blocks up to that height.
  */
-export function presentInfo(info: InfoReply, pin: ChannelPin, height: number): InfoReply {
+export function requireCurrentInfo(info: InfoReply, pin: ChannelPin, height: number): InfoReply {
   // A recovery may have discarded some of those blocks since the request was sent.
   if (info.height >= Math.min(height, pin.receiptHeight)) return info;
   throw laggingError(pin, info.height, 'does not have the newest blocks');
@@ -54,7 +54,7 @@ export function laggingError(
 /**
  * Records the size of a new checkpoint, so that an orderer with fewer blocks is treated as lagging.
  */
-export function noteUpdate(text: Uint8Array, pin: ChannelPin): void {
+export function noteCheckpointSize(text: Uint8Array, pin: ChannelPin): void {
   const update = parseUpdate(utf8Decode(text) ?? '');
   if (!(update instanceof LedgerError)) pin.noteBlock(update.checkpoint.size - 1);
 }

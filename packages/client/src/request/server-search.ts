@@ -24,9 +24,9 @@ const DELAY_MS_MAX = 30_000;
 const REPLY_TIMEOUT_MS = 1_000;
 const REPLY_TIMEOUT_MS_MAX = 2_000;
 /** Only the channels with the latest failures are considered. */
-const CHANNELS_MAX = 32;
+const WATCHED_CHANNELS_MAX = 32;
 /** A load balancer may send the connection back to the server that it has just left. */
-const MOVES_MAX = 4;
+const SERVER_MOVES_MAX = 4;
 
 interface SearchPorts {
   readonly bus: Bus;
@@ -72,7 +72,8 @@ export class ServerSearch {
     const members = this.#channels.get(pin.channel)?.members ?? new Set();
     this.#channels.delete(pin.channel);
     this.#channels.set(pin.channel, { pin, members });
-    if (this.#channels.size > CHANNELS_MAX) this.#channels.delete([...this.#channels.keys()][0]!);
+    if (this.#channels.size > WATCHED_CHANNELS_MAX)
+      this.#channels.delete([...this.#channels.keys()][0]!);
     this.#failing.add(pin.channel);
     if (this.#timer !== null) return;
     if (clock.monotonicMs() - this.#searchedAtMs > DELAY_MS_MAX) this.#searches = 0;
@@ -111,7 +112,7 @@ export class ServerSearch {
     // An election may have ended since the first survey.
     const { leaders } = await this.#survey(bus, all);
     if (leaders >= best.leaders) return true;
-    for (let moves = 0; moves < MOVES_MAX && bus.server?.name === server.name; moves++) {
+    for (let moves = 0; moves < SERVER_MOVES_MAX && bus.server?.name === server.name; moves++) {
       await pool.moveTo(best.address);
     }
     return true;

@@ -31,11 +31,11 @@ import { notConnected, type RequestPorts } from '../request/retry.ts';
 import { type ProbedStream, SenderProbes } from './sender-probes.ts';
 
 /** The stream restarts after this much silence. A healthy sender sends a heartbeat within 3 s. */
-const SILENCE_MS = 4_000;
+const SILENCE_TIMEOUT_MS = 4_000;
 /** An orderer sends its first message within 2 s. A retry allows more time, for distance. */
-const FIRST_SILENCE_MS = 2_500;
+const FIRST_MESSAGE_TIMEOUT_MS = 2_500;
 /** After this much silence, the client probes whether the sender is still running. */
-const FIRST_PROBE_MS = 250;
+const FIRST_PROBE_DELAY_MS = 250;
 /** The interval of further probes. NATS reports no responders as soon as the sender has exited. */
 const PROBE_INTERVAL_MS = 1_000;
 /** Acknowledgments are sent at these sizes, which are at most the sender's smallest window. */
@@ -45,7 +45,7 @@ const ACKNOWLEDGE_DELAY_MS = 100;
 /** The number of acknowledgments that are sent immediately after a delay that combined none. */
 const PROMPT_ACKNOWLEDGMENTS = 64;
 /** The sender stops at 16 unacknowledged messages. Sending many more violates the protocol. */
-const UNACKNOWLEDGED_MAX = 64;
+const UNACKNOWLEDGED_MESSAGES_MAX = 64;
 export const RETAINED_BYTES_MAX = 4 * 1024 * 1024;
 /** Covers the objects that describe a message and its decoded block. */
 const MESSAGE_OVERHEAD_BYTES = 4 * 1024;
@@ -132,9 +132,11 @@ export class Delivery {
     };
     bus.publish(subjects.deliver(pin.channel), utf8(JSON.stringify(body)), { reply, headers });
     bus.flush();
-    this.#listen(isRetry ? SILENCE_MS : FIRST_SILENCE_MS);
+    this.#listen(isRetry ? SILENCE_TIMEOUT_MS : FIRST_MESSAGE_TIMEOUT_MS);
     if (isRetry)
-      this.#probe = ports.budget.after(pin.channel, FIRST_PROBE_MS, () => this.#probeAccess());
+      this.#probe = ports.budget.after(pin.channel, FIRST_PROBE_DELAY_MS, () =>
+        this.#probeAccess(),
+      );
   }
 
   /** Returns true if the block is buffered, or is the next to arrive. */
@@ -164,7 +166,7 @@ export class Delivery {
       const why = outcome.kind === 'reply' ? rejectionIn(outcome.message) : null;
       if (why?.error.code === 'NOT_ALLOWED') this.close(why);
     };
-    probe(ports.bus, subjects.info(pin.channel), SILENCE_MS, probed, STALE_READ_HEADERS);
+    probe(ports.bus, subjects.info(pin.channel), SILENCE_TIMEOUT_MS, probed, STALE_READ_HEADERS);
   }
 
   /** Ends the stream after the messages that have already arrived. */
@@ -218,7 +220,7 @@ export class Delivery {
     this.#acknowledgeTimer = null;
     this.#acknowledged = this.#demanded;
     // The sender may have been silent only because it was waiting for this acknowledgment.
-    if (this.#end === null) this.#listen(SILENCE_MS);
+    if (this.#end === null) this.#listen(SILENCE_TIMEOUT_MS);
     while (this.#unacknowledged.length > 0 && this.#unacknowledged[0]!.next <= this.#demanded) {
       const { reply } = this.#unacknowledged.shift()!.message;
       if (reply !== null) bus.publish(reply, EMPTY_PAYLOAD);
@@ -233,10 +235,10 @@ export class Delivery {
     if (status !== '100' && number === undefined)
       return this.close(rejectionOf(message, this.next));
     if (!this.isServed) this.#watchSender(senderOf(message));
-    this.#listen(SILENCE_MS);
-    this.#probeSenderAfter(FIRST_PROBE_MS);
+    this.#listen(SILENCE_TIMEOUT_MS);
+    this.#probeSenderAfter(FIRST_PROBE_DELAY_MS);
     // Dropping a message leaves a gap, which restarts the stream.
-    if (this.#unacknowledged.length >= UNACKNOWLEDGED_MAX) return;
+    if (this.#unacknowledged.length >= UNACKNOWLEDGED_MESSAGES_MAX) return;
     if (status !== '100') this.#add(Number(number), message);
     if (this.#end !== null) return;
     this.#unacknowledged.push({ message, next: this.next });
@@ -279,7 +281,7 @@ export class Delivery {
     if (name === null) return;
     const { ports, subjects, pin } = this.#source;
     const probes = SenderProbes.of(ports, name);
-    const onExit = () => this.close(noReply(SENDER_ENDED));
+    const onExit = () => this.close(noReply(SENDER_ENDED_MESSAGE));
     this.#sender = { probes, subject: subjects.infoFrom(pin.channel, name), onExit };
     probes.streams.add(this.#sender);
   }
@@ -305,7 +307,7 @@ function senderOf({ reply }: BusMessage): string | null {
 }
 
 /** An orderer that deletes a removed channel ends its streams with this status. */
-const REMOVED = String(errorRow('CHANNEL_REMOVED').status);
+const CHANNEL_REMOVED_STATUS = String(errorRow('CHANNEL_REMOVED').status);
 
 /** Explains the last message of a stream to a consumer that still needs block `next`. */
 function rejectionOf(message: BusMessage, next: number): Rejection {
@@ -317,7 +319,7 @@ function rejectionOf(message: BusMessage, next: number): Rejection {
   if (sentence === undefined && status === '503') {
     return noReply('No orderer is currently serving the channel.');
   }
-  if (status === REMOVED) return rejection('CHANNEL_REMOVED', { message: sentence });
+  if (status === CHANNEL_REMOVED_STATUS) return rejection('CHANNEL_REMOVED', { message: sentence });
   const code = message.header(headerNames.refusal) ?? '';
   // Any other error ends only this stream, because another orderer may have the next block.
   if (isErrorCode(code) && errorRow(code).retryable) return rejection(code, { message: sentence });
@@ -325,7 +327,7 @@ function rejectionOf(message: BusMessage, next: number): Rejection {
   return noReply(`The stream of blocks ended ${how}`);
 }
 
-const SENDER_ENDED = 'The orderer that was streaming blocks has stopped.';
+const SENDER_ENDED_MESSAGE = 'The orderer that was streaming blocks has stopped.';
 
 export const noReply = (message: string): Rejection => rejection('NO_ANSWER', { message });
 

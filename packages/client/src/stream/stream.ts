@@ -43,7 +43,7 @@ interface StreamOptions extends StreamRange {
 export type Check<T> = (bytes: Uint8Array, number: number, isShared: boolean) => Promise<T | null>;
 
 /** The bus has no event for a failed reconnection, so a waiting stream polls for the reason. */
-const LOGIN_CHECK_MS = 1_000;
+const LOGIN_CHECK_INTERVAL_MS = 1_000;
 
 interface Progress {
   next: number;
@@ -112,7 +112,7 @@ async function waitForConnection(
     let timer: Cancellable | undefined;
     let waiting: Cancellable | undefined;
     await untilDoneOrAborted([signal], (done) => {
-      timer = clock.after(Math.min(LOGIN_CHECK_MS, stall.remainingMs()), done);
+      timer = clock.after(Math.min(LOGIN_CHECK_INTERVAL_MS, stall.remainingMs()), done);
       waiting = connection.whenConnected(done);
       return waiting;
     });

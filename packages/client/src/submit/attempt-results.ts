@@ -77,16 +77,17 @@ export function resultsIn(
 ): AttemptResults {
   const { channel } = pin;
   const lines = utf8Decode(message.payload)?.split('\n');
-  if (lines === undefined) return forAll(ids, invalidReply(channel, 'the reply is not UTF-8'));
+  if (lines === undefined)
+    return repeatResult(ids, invalidReply(channel, 'the reply is not UTF-8'));
   if (lines.at(-1) === '') lines.pop();
   const values = lines.map(parseJson);
   if (message.header(headerNames.errorCode) !== undefined && lines.length === 1) {
-    return forAll(ids, resultForAll(pin, values[0]));
+    return repeatResult(ids, resultForAll(pin, values[0]));
   }
   if (lines.length === 1 && isRanges(values[0])) return resultsInRanges(pin, ids, values[0]);
   if (lines.length !== ids.length) {
     const found = `${lines.length} lines for ${ids.length} transactions`;
-    return forAll(ids, invalidReply(channel, `the reply has ${found}`));
+    return repeatResult(ids, invalidReply(channel, `the reply has ${found}`));
   }
   return ids.map((id, index) => resultFor(pin, id, values[index]));
 }
@@ -103,7 +104,7 @@ function resultsInRanges(
   const results: AttemptResult[] = [];
   const counts = Array.isArray(ranges) ? ranges.map((range) => range?.count) : [];
   if (!counts.every(isCount) || counts.reduce((sum, count) => sum + count, 0) !== ids.length) {
-    return forAll(ids, invalidReply(pin.channel, 'its ranges do not match the frame'));
+    return repeatResult(ids, invalidReply(pin.channel, 'its ranges do not match the frame'));
   }
   for (const { count, ...first } of ranges) {
     const value = { status: 200, channel: named, channelId, ...first };
@@ -123,12 +124,18 @@ function resultAtOffset(first: AttemptResult, offset: number, id: string): Attem
   return { kind: 'receipt', receipt: { ...receipt, id, index: receipt.index + offset } };
 }
 
-export function forAll(transactions: readonly unknown[], result: AttemptResult): AttemptResults {
+export function repeatResult(
+  transactions: readonly unknown[],
+  result: AttemptResult,
+): AttemptResults {
   return transactions.map(() => result);
 }
 
 /** Returns the result for a request that received no reply. */
-export function silence(code: 'OUTCOME_UNKNOWN' | 'DISCONNECTED', message: string): AttemptResult {
+export function noReplyResult(
+  code: 'OUTCOME_UNKNOWN' | 'DISCONNECTED',
+  message: string,
+): AttemptResult {
   return { kind: 'silence', rejection: rejection(code, { message }) };
 }
 

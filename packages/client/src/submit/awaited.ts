@@ -73,7 +73,7 @@ function asIterator(taken: Submitted[]): SubmittedList {
 }
 
 /** How long an application may take to read the first outcome before it gets a warning. */
-const UNREAD_MS = 1_000;
+const UNREAD_WARNING_MS = 1_000;
 
 /** Emits a process warning if the outcomes are never read, because nothing is submitted then. */
 export function warnIfUnread(
@@ -90,7 +90,7 @@ export function warnIfUnread(
       'submitMany has submitted nothing, because its outcomes are not being read. Use `for await`, or `await` with an array.';
     process.emitWarning(message, { code: 'NOTHING_SUBMITTED' });
   };
-  const timer = clock.after(UNREAD_MS, warn);
+  const timer = clock.after(UNREAD_WARNING_MS, warn);
   closed.addEventListener('abort', warn);
   submissions.onBegin = stop;
 }

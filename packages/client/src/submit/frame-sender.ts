@@ -49,7 +49,13 @@ import { ENVELOPE_BYTES } from '../limits.ts';
 import type { ChannelPin } from '../pin.ts';
 import { createPresenceCheck } from '../request/presence.ts';
 import type { RequestPorts } from '../request/retry.ts';
-import { type AttemptResults, forAll, isTooLarge, resultsFor, silence } from './attempt-results.ts';
+import {
+  type AttemptResults,
+  isTooLarge,
+  noReplyResult,
+  repeatResult,
+  resultsFor,
+} from './attempt-results.ts';
 import { type LeaderWait, LeaderWatch } from './leader-watch.ts';
 import {
   attemptTimeoutMs,
@@ -60,10 +66,10 @@ import {
   pauseMs,
 } from './next-attempt.ts';
 import {
+  abandonedOutcome,
   isUnlimited,
   markSent,
   type Outcome,
-  outcomeAfter,
   outcomeUnknown,
   ownRejection,
   type Pending,
@@ -85,9 +91,9 @@ import { Window } from './window.ts';
 const LEADER_POLL_DELAY_MS = 150;
 /** The same delay, but for a frame that is paused because the channel has no leader. */
 const LEADERLESS_POLL_DELAY_MS = 50;
-const CONNECTION_LOST = 'The connection to NATS was lost before a reply arrived.';
+const CONNECTION_LOST_MESSAGE = 'The connection to NATS was lost before a reply arrived.';
 
-export interface FrameSenderNeeds {
+export interface FrameSenderDependencies {
   readonly subjects: Subjects;
   readonly pin: ChannelPin;
   /** Settles a submission. The submission can also be settled by its deadline at any time. */
@@ -129,7 +135,7 @@ interface Pause extends LeaderWait {
 }
 
 export class FrameSender {
-  readonly #needs: FrameSenderNeeds;
+  readonly #deps: FrameSenderDependencies;
   readonly #ports: RequestPorts;
   readonly #channel: string;
   readonly #checkPresence: ReturnType<typeof createPresenceCheck>;
@@ -139,10 +145,10 @@ export class FrameSender {
   readonly #window = new Window();
   #route = FIRST_ROUTE;
 
-  constructor(needs: FrameSenderNeeds, ports: RequestPorts) {
-    this.#needs = needs;
+  constructor(deps: FrameSenderDependencies, ports: RequestPorts) {
+    this.#deps = deps;
     this.#ports = ports;
-    const { subjects, pin } = needs;
+    const { subjects, pin } = deps;
     this.#channel = pin.channel;
     this.#checkPresence = createPresenceCheck(ports, subjects, pin);
     this.#leaders = new LeaderWatch(ports, subjects, pin);
@@ -183,7 +189,7 @@ export class FrameSender {
 
   #release(frame: Frame): void {
     this.#remove(frame);
-    this.#needs.released();
+    this.#deps.released();
   }
 
   #remove(frame: Frame): void {
@@ -237,9 +243,9 @@ export class FrameSender {
     const timeoutMs = attemptTimeoutMs(this.#route, frame.timeouts, remainingMs);
     const transitMsMax = Math.max(timeoutMs, 2 * this.#route.slowestMs);
     const limits = requestLimits(open, bus.payloadBytesMax, nowMs, transitMsMax);
-    const { subject, payload, headers } = requestOf(this.#needs, open, limits, orderer);
+    const { subject, payload, headers } = requestOf(this.#deps, open, limits, orderer);
     frame.attempts++;
-    for (const pending of open) markSent(pending, nowMs, this.#needs.pin.height);
+    for (const pending of open) markSent(pending, nowMs, this.#deps.pin.height);
     const attempt: Attempt = {
       frame,
       open,
@@ -299,11 +305,16 @@ export class FrameSender {
         break;
       case 'disconnected': {
         const pause = this.#plan(frame, { kind: 'disconnected', bytes: bytesOf(open) });
-        this.#conclude(frame, open, forAll(open, silence('DISCONNECTED', CONNECTION_LOST)), pause);
+        this.#conclude(
+          frame,
+          open,
+          repeatResult(open, noReplyResult('DISCONNECTED', CONNECTION_LOST_MESSAGE)),
+          pause,
+        );
         break;
       }
       case 'noResponders': {
-        this.#ports.connection.noteFailure(this.#needs.pin, 'NO_ANSWER');
+        this.#ports.connection.noteFailure(this.#deps.pin, 'NO_ANSWER');
         const pause = this.#plan(frame, outcome);
         this.#checkPresence((result) => {
           this.#conclude(frame, open, this.#resultsIfUnserved(open, result), pause);
@@ -333,12 +344,12 @@ export class FrameSender {
    */
   #resultsIfUnserved(open: readonly Pending[], result: Rejection): AttemptResults {
     if (result.error.code !== 'CHANNEL_NOT_FOUND') {
-      return forAll(open, { kind: 'obstacle', rejection: result });
+      return repeatResult(open, { kind: 'obstacle', rejection: result });
     }
     const channel = this.#channel;
     return open.map((pending): AttemptResult => {
       if (pending.hasNewId) return { kind: 'obstacle', rejection: result };
-      this.#needs.settle(pending, unknownBecauseOf(result, channel, pending.id));
+      this.#deps.settle(pending, unknownBecauseOf(result, channel, pending.id));
       return { kind: 'obstacle', rejection: result };
     });
   }
@@ -357,11 +368,11 @@ export class FrameSender {
 
   #readReply(attempt: Attempt, message: BusMessage, tookMs: number): AttemptResults {
     this.#leaders.onReply(attempt);
-    const results = resultsFor(this.#needs.pin, attempt.open, message);
+    const results = resultsFor(this.#deps.pin, attempt.open, message);
     if (attempt.transitMsMax === null || tookMs <= attempt.transitMsMax) return results;
     // If a resend was slower than it declared, the leader may have mistaken the first attempt for an
     // earlier submission. The next resend declares enough time.
-    const unclear = silence('OUTCOME_UNKNOWN', `The reply took ${Math.round(tookMs)} ms.`);
+    const unclear = noReplyResult('OUTCOME_UNKNOWN', `The reply took ${Math.round(tookMs)} ms.`);
     return results.map((each) =>
       each.kind === 'receipt' && each.receipt.duplicate ? unclear : each,
     );
@@ -383,7 +394,7 @@ export class FrameSender {
   /** The attempt remains current during the lookup, so its reply can still prevent a resend. */
   #handleOverdue(attempt: Attempt): void {
     attempt.timer.cancel();
-    this.#ports.connection.noteFailure(this.#needs.pin, 'NO_ANSWER');
+    this.#ports.connection.noteFailure(this.#deps.pin, 'NO_ANSWER');
     this.#window.timedOut(attempt.shrunk);
     this.#leaders.findLeader((leader) => this.#supersede(attempt, leader?.name ?? null));
   }
@@ -395,7 +406,12 @@ export class FrameSender {
     this.#endAttempt(attempt);
     const pause = this.#plan(frame, { kind: 'noReply', orderer, leader });
     const message = `No reply arrived within ${timeoutMs} ms.`;
-    this.#conclude(frame, open, forAll(open, silence('OUTCOME_UNKNOWN', message)), pause);
+    this.#conclude(
+      frame,
+      open,
+      repeatResult(open, noReplyResult('OUTCOME_UNKNOWN', message)),
+      pause,
+    );
   }
 
   /**
@@ -429,7 +445,7 @@ export class FrameSender {
     }
     for (const pending of frame.members) {
       const failure = pending.settled ? null : pending.group?.failure;
-      if (failure) this.#needs.settle(pending, outcomeAfter(this.#channel, pending, failure));
+      if (failure) this.#deps.settle(pending, abandonedOutcome(this.#channel, pending, failure));
     }
     if (frame.members.every((pending) => pending.settled)) this.#release(frame);
     else if (open.every((pending) => pending.settled)) this.#attemptAgain(frame);
@@ -437,17 +453,17 @@ export class FrameSender {
   }
 
   #apply(pending: Pending, verdict: Verdict): void {
-    if (verdict.kind === 'settled') return this.#needs.settle(pending, verdict.outcome);
+    if (verdict.kind === 'settled') return this.#deps.settle(pending, verdict.outcome);
     const isRepeated = pending.lastRejection?.error.code === verdict.rejection.error.code;
     pending.lastRejection = verdict.rejection;
     if (verdict.kind === 'again') {
       pending.mayBeOrdered = verdict.isAmbiguous;
       pending.isRejectionOfId = verdict.isOfId;
     } else if (!isUnlimited(pending)) {
-      this.#needs.settle(pending, outcomeUnknown(this.#channel, pending));
+      this.#deps.settle(pending, outcomeUnknown(this.#channel, pending));
     } else if (isRepeated) {
       // `untilCommitted` does what `OUTCOME_UNKNOWN` advises: resubmit, and accept that result.
-      this.#needs.settle(pending, verdict.rejection);
+      this.#deps.settle(pending, verdict.rejection);
     }
   }
 

@@ -24,7 +24,7 @@ import type { RequestPorts } from '../request/retry.ts';
 
 /** An orderer that takes longer than this may be paused, so the query is also sent to another. */
 const HEDGE_DELAY_MS = 50;
-const REQUESTS_MAX = 5;
+const QUERY_REQUESTS_MAX = 5;
 /** The silence after its last request at which a query reports that no leader is known. */
 const QUERY_SILENCE_MS = 250;
 /** A request outlasts its query, so that the reply of a distant orderer still counts. */
@@ -52,7 +52,7 @@ interface Link {
 
 const linksByBus = new WeakMap<object, Link>();
 /** Forgetting an older reply only makes a query start sooner. */
-const REPLIES_MAX = 256;
+const REMEMBERED_REPLIES_MAX = 256;
 
 export interface Leader {
   readonly name: string;
@@ -125,7 +125,7 @@ export class LeaderWatch {
     this.#link.roundTripMs = Math.min(roundTripMs, atMs - each.startMs);
     while (replies.length > 0 && replies.at(-1)!.startMs >= each.startMs) replies.pop();
     replies.push({ atMs, startMs: each.startMs });
-    if (replies.length > REPLIES_MAX) replies.shift();
+    if (replies.length > REMEMBERED_REPLIES_MAX) replies.shift();
     this.remove(each);
   }
 
@@ -204,7 +204,7 @@ export class LeaderWatch {
     const { roundTripMs } = this.#link;
     const hedge = () => this.#sendQuery(query, count + 1);
     query.timer =
-      count < REQUESTS_MAX
+      count < QUERY_REQUESTS_MAX
         ? budget.after(this.#pin.channel, Math.max(HEDGE_DELAY_MS, 1.5 * roundTripMs), hedge)
         : connection.afterSilence(QUERY_SILENCE_MS + roundTripMs, () =>
             this.#endQuery(query, null),

@@ -26,7 +26,7 @@ const ATTEMPT_TIMEOUT_MS_MAX = 4_000;
 /** The decay factor that is applied to `slowestMs` on each reply. */
 const LATENCY_DECAY = 0.95;
 /** A lost connection divides the size of a frame by this factor, down to `FRAME_BYTES_MIN`. */
-const SHRINK_FACTOR = 4;
+const FRAME_SHRINK_FACTOR = 4;
 const FRAME_BYTES_MIN = 32 * 1024;
 /** With Cairn's settings, NATS may drop a connection that takes two seconds to upload a message. */
 const UPLOAD_MS_MAX = 1_500;
@@ -111,7 +111,7 @@ export function nextAttempt(event: FrameEvent, route: Route, timeouts: number): 
     case 'newLeader':
       return { route: { ...route, orderer: event.leader }, timeouts, pause: 'none' };
     case 'disconnected': {
-      const partBytes = Math.max(FRAME_BYTES_MIN, Math.ceil(event.bytes / SHRINK_FACTOR));
+      const partBytes = Math.max(FRAME_BYTES_MIN, Math.ceil(event.bytes / FRAME_SHRINK_FACTOR));
       const bodyBytesMax = Math.min(
         route.bodyBytesMax,
         event.bytes > partBytes ? partBytes : UNLIMITED,

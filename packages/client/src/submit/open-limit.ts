@@ -25,12 +25,12 @@ const BYTES_PER_TRANSACTION = (16 * BATCH_BYTES_MAX) / OPEN_TRANSACTIONS_MIN;
  * The number of latency samples per trial. The lowest latency is used, because a pause can inflate
  * the other samples.
  */
-const TRIAL_OUTCOMES = 3;
+const SAMPLES_PER_TRIAL = 3;
 /**
  * The number of samples to discard after a change, because the queue from the previous limit still
  * affects them.
  */
-const EARLIER_OUTCOMES = 1;
+const DISCARDED_SAMPLES = 1;
 /** The number of latency samples between two searches for the best limit. */
 const SAMPLES_BETWEEN_SEARCHES = 100;
 /**
@@ -41,13 +41,13 @@ const SAMPLES_AFTER_FIRST_SEARCH = 16;
 /** A latency this many times the minimum indicates queuing. */
 const QUEUING_RATIO = 1.4;
 /** Allows a short queue, so that the orderers always have work. */
-const QUEUE_SHARE = 1.2;
+const QUEUE_HEADROOM_FACTOR = 1.2;
 
 export class OpenLimit {
   readonly #clock: Clock;
   #max = OPEN_TRANSACTIONS_MIN;
   #isMeasuring = false;
-  #outcomes = -EARLIER_OUTCOMES;
+  #outcomes = -DISCARDED_SAMPLES;
   #quickestMs = Number.POSITIVE_INFINITY;
   /** The lowest latency seen during the current search for the best limit. */
   #roundTripMs = Number.POSITIVE_INFINITY;
@@ -87,7 +87,7 @@ export class OpenLimit {
     if (this.#outcomes <= 0) return;
     // A coarse clock can report a latency of 0, which would make the ratios undefined.
     this.#quickestMs = Math.min(Math.max(1, durationMs), this.#quickestMs);
-    if (this.#outcomes < (this.#isResting ? this.#restOutcomes : TRIAL_OUTCOMES)) return;
+    if (this.#outcomes < (this.#isResting ? this.#restOutcomes : SAMPLES_PER_TRIAL)) return;
     if (this.#isResting) {
       this.#restOutcomes = SAMPLES_BETWEEN_SEARCHES;
       this.#roundTripMs = Number.POSITIVE_INFINITY;
@@ -99,13 +99,13 @@ export class OpenLimit {
     this.#roundTripMs = Math.min(this.#roundTripMs, tookMs);
     const isQueue = tookMs > QUEUING_RATIO * this.#roundTripMs;
     if (!isQueue && this.#max < OPEN_TRANSACTIONS_MAX) this.#set(2 * this.#max, false);
-    else this.#set((QUEUE_SHARE * this.#roundTripMs * this.#max) / tookMs, true);
+    else this.#set((QUEUE_HEADROOM_FACTOR * this.#roundTripMs * this.#max) / tookMs, true);
   }
 
   #set(max: number, isResting: boolean): void {
     this.#max = Math.min(OPEN_TRANSACTIONS_MAX, Math.max(OPEN_TRANSACTIONS_MIN, Math.round(max)));
     this.#isResting = isResting;
-    this.#outcomes = -EARLIER_OUTCOMES;
+    this.#outcomes = -DISCARDED_SAMPLES;
     this.#quickestMs = Number.POSITIVE_INFINITY;
   }
 }

@@ -175,7 +175,7 @@ export function lastKnownOutcome(
 }
 
 /** Returns the outcome of a submission that is given up because one before it has failed. */
-export function outcomeAfter(
+export function abandonedOutcome(
   channel: string,
   pending: Pending,
   { id, error }: Rejection,

@@ -18,7 +18,7 @@ import { isReceipt, type Outcome } from './pending.ts';
 /** A block is typically certified about 50 ms after its receipt is issued. */
 const PROVE_AFTER_MS = 1_000;
 /** The interval between two samples, and between two checks of an uncertified block. */
-const PAUSE_MS = 5_000;
+const AUDIT_INTERVAL_MS = 5_000;
 /**
  * How long a receipt's block may remain uncertified, counted from the first checkpoint that does
  * not include the block.
@@ -96,7 +96,7 @@ export class ReceiptAudit {
   #scheduleNextProof(next: Sample | null): void {
     this.#isProving = false;
     this.#sample = next;
-    this.#dueMs = this.#clock.monotonicMs() + PAUSE_MS;
+    this.#dueMs = this.#clock.monotonicMs() + AUDIT_INTERVAL_MS;
   }
 
   /** Resolves with the sample if it must be checked again later, and otherwise with null. */

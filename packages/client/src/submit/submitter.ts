@@ -13,11 +13,11 @@ import { closeWhileReachable } from '../request/signals.ts';
 import { DeadlineWatch } from './deadlines.ts';
 import { FrameSender } from './frame-sender.ts';
 import {
+  abandonedOutcome,
   isUnlimited,
   lastKnownOutcome,
   type Outcome,
   type OwnRejection,
-  outcomeAfter,
   outcomeFor,
   ownRejection,
   type Pending,
@@ -91,7 +91,8 @@ export class Submitter {
   /** Settles the open submissions that must not be sent, because an earlier one has failed. */
   giveUpAfter(members: readonly Pending[], failure: Rejection): void {
     for (const pending of members) {
-      if (!pending.settled) this.#settle(pending, outcomeAfter(this.#channel, pending, failure));
+      if (!pending.settled)
+        this.#settle(pending, abandonedOutcome(this.#channel, pending, failure));
     }
   }
 

@@ -19,7 +19,7 @@ import { hasCode, isAlarm, isHarmless } from './fork-error.ts';
 const REFRESH_INTERVAL_MS = 1_000;
 const PIN_NEEDED_INTERVAL_MS = 30_000;
 /** How long a new block waits for the reply, which normally takes a few milliseconds. */
-const BRIEF_WAIT_MS = 200;
+const BRIEF_REPLY_WAIT_MS = 200;
 
 export interface Head {
   readonly height: number;
@@ -97,7 +97,7 @@ export class CertifiedHeight {
   waitBriefly(work: Promise<unknown>): Promise<void> {
     return new Promise((resolve, reject) => {
       let isLate = false;
-      const timer = this.#clock.after(BRIEF_WAIT_MS, () => {
+      const timer = this.#clock.after(BRIEF_REPLY_WAIT_MS, () => {
         isLate = true;
         resolve();
       });

@@ -95,7 +95,7 @@ export interface CertifiedBlock {
   readonly trust: Trust;
 }
 
-const MAX_AGE_MS = 300_000;
+const CHECKPOINT_AGE_MS_MAX = 300_000;
 export const UPDATE_OPTIONS: readonly (keyof UpdateOptions)[] = ['maxAgeMs'];
 export const LIGHT_OPTIONS: readonly (keyof LightClientOptions)[] = [
   'genesis',
@@ -215,7 +215,7 @@ export class LightClient {
    */
   async update(options: UpdateOptions = {}): Promise<CertifiedHead> {
     rejectConditions('update', options, UPDATE_OPTIONS);
-    const { maxAgeMs = MAX_AGE_MS } = options;
+    const { maxAgeMs = CHECKPOINT_AGE_MS_MAX } = options;
     const attempt = () =>
       this.#attempt(maxAgeMs).catch((error) => {
         throw this.#unverified(error);

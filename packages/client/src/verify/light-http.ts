@@ -13,9 +13,10 @@ import type { LightFetch } from './tree-source.ts';
 type Fetch = (url: string) => Promise<Response>;
 
 /** Requests need a timeout because a connection can fail silently. */
-const TIMEOUT_MS = 10_000;
+const FETCH_TIMEOUT_MS = 10_000;
 
-const fetchWithTimeout: Fetch = (url) => fetch(url, { signal: AbortSignal.timeout(TIMEOUT_MS) });
+const fetchWithTimeout: Fetch = (url) =>
+  fetch(url, { signal: AbortSignal.timeout(FETCH_TIMEOUT_MS) });
 
 /**
  * Creates the `fetch` option of a `LightClient`. `log` is the URL of the channel's log, such as

@@ -23,7 +23,7 @@ import {
 import { type LightFetch, nullIfMissing } from './tree-source.ts';
 
 /** Limits the cache of one channel to 512 KiB. */
-const TILES_MAX = 64;
+const CACHED_TILES_MAX = 64;
 
 interface HashTile {
   readonly level: number;
@@ -129,7 +129,7 @@ export class VerifiedTiles {
     const path = tilePath(tile);
     this.#tiles.delete(path);
     this.#tiles.set(path, hashes);
-    if (this.#tiles.size > TILES_MAX) this.#tiles.delete(this.#tiles.keys().next().value!);
+    if (this.#tiles.size > CACHED_TILES_MAX) this.#tiles.delete(this.#tiles.keys().next().value!);
     return hashes;
   }
 }

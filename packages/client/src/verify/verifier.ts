@@ -70,7 +70,7 @@ export interface VerifierOptions {
  */
 export type FetchHistory = (number: number, from: number) => Promise<WalkedBlock[]>;
 
-const SIGNED_HEADS_MAX = 1_000;
+const CACHED_HEADS_MAX = 1_000;
 
 export class BlockVerifier {
   readonly #options: VerifierOptions;
@@ -157,7 +157,7 @@ export class BlockVerifier {
     const name = toHex(head.hash) + toHex(head.signature);
     if (this.#signedHeads.get(name) === state) return;
     this.checkSignature(state, head);
-    if (this.#signedHeads.size >= SIGNED_HEADS_MAX) this.#signedHeads.clear();
+    if (this.#signedHeads.size >= CACHED_HEADS_MAX) this.#signedHeads.clear();
     this.#signedHeads.set(name, state);
   }
 

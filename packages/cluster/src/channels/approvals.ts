@@ -21,7 +21,7 @@ import { administratorName, type ClusterDirectory } from '../directory/paths.ts'
 import type { ChangeFile } from './change-file.ts';
 
 /** Advice appended to an error that lists missing signatures. */
-export const howToSign = 'Pass the seed files with --sign-with FILE,FILE';
+export const signingAdvice = 'Pass the seed files with --sign-with FILE,FILE';
 
 export interface SignerInput {
   /** Comma-separated seed files. The default is the seed of the directory's administrator. */
@@ -46,9 +46,9 @@ export function loadApprovers(
   return loadSigners(input, clusterDir).filter((signer) => keys.includes(keyOf(signer)));
 }
 
-type ChangePlace = Pick<ChangeFile, 'channelId' | 'settledBy'>;
+type ChangeBase = Pick<ChangeFile, 'channelId' | 'settledBy'>;
 
-const hashesOf = ({ channelId, settledBy }: ChangePlace) => ({
+const hashesOf = ({ channelId, settledBy }: ChangeBase) => ({
   channelId: asHash(fromHex(channelId)),
   settledBy: asHash(fromHex(settledBy)),
 });
@@ -56,7 +56,7 @@ const hashesOf = ({ channelId, settledBy }: ChangePlace) => ({
 /** Signs a change and returns the approvals in the order that a block requires. */
 export const signApprovals = (
   signers: readonly Signer[],
-  place: ChangePlace,
+  place: ChangeBase,
   settings: ChannelSettings,
 ): Approval[] =>
   signers

@@ -23,7 +23,7 @@ import { knownOrganizations } from '../directory/organizations.ts';
 import { organizationOf } from '../directory/own-organization.ts';
 import type { ClusterDirectory } from '../directory/paths.ts';
 import { type Administration, queryOrderers } from './administration.ts';
-import { howToSign, loadApprovers, type SignerInput, signApprovals } from './approvals.ts';
+import { loadApprovers, type SignerInput, signApprovals, signingAdvice } from './approvals.ts';
 import { formatChangeFile } from './change-file.ts';
 import { isForeignOrderer } from './members.ts';
 import {
@@ -199,10 +199,12 @@ export async function sendChange(
 }
 
 function howToApprove({ out }: ChangeInput, clusterDir: ClusterDirectory): string {
-  if (out === null) return howToSign;
+  if (out === null) return signingAdvice;
   const viaFile = '--out change.yaml to write the change to a file for others to sign';
   // Organizations do not share their seeds.
-  return organizationOf(clusterDir) === null ? `${howToSign}, or use ${viaFile}` : `Use ${viaFile}`;
+  return organizationOf(clusterDir) === null
+    ? `${signingAdvice}, or use ${viaFile}`
+    : `Use ${viaFile}`;
 }
 
 /** Reports the plan's warnings, and waits for the orderers that a committed change affects. */
@@ -241,7 +243,7 @@ export function failureAfterCommit(channel: string, block: number, error: unknow
 
 const POLL_MS = 250;
 /** Nodes usually apply a change within a second or two, so a wait this long is reported. */
-const SLOW_NOTICE_MS = 20_000;
+const WAIT_NOTICE_MS = 20_000;
 
 /** Waits until each of `names` has joined with its role, or has left, after the change in `block`. */
 export async function waitForMembership(
@@ -271,7 +273,7 @@ export async function waitForMembership(
       const message = `The change to ${channel} was committed in block ${block}, but is not complete after ${waitLimitMs} ms: ${progress || 'the voters are changing'}. The orderers continue on their own; ${details}.`;
       throw unavailable('INCOMPLETE', message);
     }
-    if (isNoticeDue && elapsedMs() > SLOW_NOTICE_MS) {
+    if (isNoticeDue && elapsedMs() > WAIT_NOTICE_MS) {
       onProgress(`${channel}: this is taking longer than usual; ${details}`);
       isNoticeDue = false;
     }

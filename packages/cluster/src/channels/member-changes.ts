@@ -71,7 +71,7 @@ function nextMembers(
   return sortedByName([...kept, ...joined]);
 }
 
-const WITHOUT_HANDOVER =
+const NO_HANDOVER_WARNING =
   'The membership change is no longer waiting for its handover proof. If it completes without one, newer transactions cannot be verified from the genesis block alone. Give auditors a trusted state from "cairn channel info --state".';
 
 export async function changeMembers(
@@ -95,7 +95,7 @@ export async function changeMembers(
     ...sent.warnings,
     ...describeKeyMismatches(context.clusterDir, added.filter(isNew)),
   ];
-  if (receipt !== null && sameSettings(before.config, settings)) warnings.push(WITHOUT_HANDOVER);
+  if (receipt !== null && sameSettings(before.config, settings)) warnings.push(NO_HANDOVER_WARNING);
   const result = { ...sent, warnings, affected: [...change.leaving, ...change.joining] };
   await finishChange(result, input, context);
   return result;

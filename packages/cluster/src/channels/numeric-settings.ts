@@ -4,7 +4,7 @@ import { type ChannelSettings, LedgerError, numericSettings, readSettings } from
 import { usageError } from '@cairn/toolkit';
 
 /** Includes optional settings that a channel does not have yet. */
-const paths = Object.entries(numericSettings).flatMap(([section, rows]) =>
+const settingPaths = Object.entries(numericSettings).flatMap(([section, rows]) =>
   Object.keys(rows).map((name) => `${section}.${name}`),
 );
 
@@ -13,7 +13,7 @@ export function withNumericSettings(settings: ChannelSettings, text: string): Ch
   let edited = settings;
   for (const each of text.split(',')) {
     const [path = '', value = ''] = each.split('=').map((word) => word.trim());
-    if (!paths.includes(path)) throw unknownNumber(path);
+    if (!settingPaths.includes(path)) throw unknownSettingError(path);
     if (!/^\d+$/.test(value))
       throw usageError(`${path} must be a whole number, for example ${path}=500.`);
     const [section, name] = path.split('.') as [keyof typeof numericSettings, string];
@@ -24,10 +24,12 @@ export function withNumericSettings(settings: ChannelSettings, text: string): Ch
   return changed;
 }
 
-function unknownNumber(path: string) {
-  const guess = nearestOf(path, paths);
+function unknownSettingError(path: string) {
+  const guess = nearestOf(path, settingPaths);
   const names =
-    guess === null ? `the valid settings are ${paths.join(', ')}.` : `did you mean ${guess}?`;
+    guess === null
+      ? `the valid settings are ${settingPaths.join(', ')}.`
+      : `did you mean ${guess}?`;
   return usageError(
     `Unknown numeric setting ${path}: ${names} Use "cairn channel config edit" for all other settings.`,
   );

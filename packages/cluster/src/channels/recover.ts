@@ -10,7 +10,7 @@ import {
   asHash,
   checkRecoveryApprovals,
   fromHex,
-  type RecoveryPlace,
+  type RecoveryTarget,
 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { movePath, removeFile } from '@cairn/platform/files';
@@ -26,7 +26,7 @@ import { CairnError, cairnError, jsonIn, type RecoverReply } from '@cairn/transp
 import type { Connection } from '../connection.ts';
 import { isRemovedHere, isWithdrawnHere, removedId } from '../directory/genesis.ts';
 import { type Administration, ordererNames, queryOrderers } from './administration.ts';
-import { howToSign, loadSigners, mergeApprovals, type SignerInput } from './approvals.ts';
+import { loadSigners, mergeApprovals, type SignerInput, signingAdvice } from './approvals.ts';
 import type { RecoveryFile } from './change-file.ts';
 import { isForeignOrderer } from './members.ts';
 import { participantsOf } from './plan.ts';
@@ -186,7 +186,7 @@ export async function planAllRecoveries(input: RecoveryInput, context: Administr
   return { recoveries, skipped };
 }
 
-export const placeOf = ({ channelId, hash, orderer }: RecoverReply): RecoveryPlace => ({
+export const recoveryTargetOf = ({ channelId, hash, orderer }: RecoverReply): RecoveryTarget => ({
   channelId: asHash(fromHex(channelId)),
   previousHash: asHash(fromHex(hash)),
   orderer,
@@ -200,7 +200,7 @@ export async function collectApprovals(
 ) {
   const { config } = await readOwnCopy(chosen, context);
   const signers = loadSigners(context.input, context.clusterDir);
-  const own = signers.map((signer) => approveRecovery(signer, placeOf(chosen)));
+  const own = signers.map((signer) => approveRecovery(signer, recoveryTargetOf(chosen)));
   const keys = config.policies.admins?.keys ?? [];
   return { config, approvals: mergeApprovals(given, own).filter(({ key }) => keys.includes(key)) };
 }
@@ -212,12 +212,12 @@ export async function requireApprovals(
   given?: readonly Approval[],
 ): Promise<Approval[]> {
   const { config, approvals } = await collectApprovals(chosen, context, given ?? []);
-  const lacking = checkRecoveryApprovals(nodeCrypto, config, placeOf(chosen), approvals);
+  const lacking = checkRecoveryApprovals(nodeCrypto, config, recoveryTargetOf(chosen), approvals);
   const viaFile =
     given === undefined ? `run "cairn recover -c ${channel} --out change.yaml", and ` : '';
   if (lacking !== null) {
     throw rejected(
-      `Nothing was recovered, because ${channel} lacks approval: ${lacking.message}. ${howToSign}, or ${viaFile}have the others run "cairn channel config sign".`,
+      `Nothing was recovered, because ${channel} lacks approval: ${lacking.message}. ${signingAdvice}, or ${viaFile}have the others run "cairn channel config sign".`,
     );
   }
   if (!isForeignOrderer(context.clusterDir, chosen.orderer)) return approvals;
@@ -277,7 +277,12 @@ export async function planRecoveryFromFile(
     throw cairnError('CONFIG_STALE', { channel, message });
   }
   const policies = { admins: { keys: approvals.map(({ key }) => key), required: 0 } };
-  const invalid = checkRecoveryApprovals(nodeCrypto, { policies }, placeOf(chosen), approvals);
+  const invalid = checkRecoveryApprovals(
+    nodeCrypto,
+    { policies },
+    recoveryTargetOf(chosen),
+    approvals,
+  );
   if (invalid === null) return plan;
   throw rejected(`${path} was edited after it was signed: ${invalid.message}. Ask for a new file.`);
 }

@@ -212,7 +212,7 @@ export async function completeRemoval(
   const { clusterDir } = context;
   await forgetLedger(ledger, context);
   if (input.detach) return [];
-  const members = state.kind === 'confirmed' ? await waitUntilKnown(state, context) : [];
+  const members = state.kind === 'confirmed' ? await waitUntilRemovalKnown(state, context) : [];
   // A member may have started during the wait.
   const returned = members
     .filter(
@@ -243,7 +243,10 @@ async function forgetLedger(
 }
 
 /** Waits until no member can still learn of the removal. Returns the members that have a copy. */
-async function waitUntilKnown(state: ConfirmedState, context: Administration): Promise<string[]> {
+async function waitUntilRemovalKnown(
+  state: ConfirmedState,
+  context: Administration,
+): Promise<string[]> {
   const holders = new Set<string>();
   const { channel, channelId, config } = state;
   const { patient, observer } = context;

@@ -52,7 +52,7 @@ export function isForeignOutage(state: ChannelState, clusterDir: ClusterDirector
  * A stale view may predate the orderer's membership, so the orderer itself must report no copy. If no
  * orderer has a view, the saved genesis block stands in for one.
  */
-export function isOutside(
+export function isOutsideChannel(
   name: string,
   state: ChannelState,
   clusterDir: ClusterDirectory,
@@ -73,7 +73,7 @@ export function channelsOfOrderer(
     .filter((state) => state.kind === 'confirmed')
     .filter(({ config }) => participantsOf(config).includes(name));
   const isRuledOut = (state: ChannelState) =>
-    isOutside(name, state, clusterDir) ||
+    isOutsideChannel(name, state, clusterDir) ||
     isRemovedLedger(state, clusterDir) ||
     isForeignOutage(state, clusterDir);
   const unconfirmed = states

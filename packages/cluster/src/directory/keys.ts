@@ -159,7 +159,7 @@ export function existingLoginSeed(clusterDir: ClusterDirectory, name: string): s
 
 const CONTROLS_KEY_BYTES = 12;
 
-export function readControlsKey({ controlsKey }: ClusterDirectory): string {
+export function ensureControlsKey({ controlsKey }: ClusterDirectory): string {
   if (!existsSync(controlsKey)) {
     writeSecret(controlsKey, `${randomBytes(CONTROLS_KEY_BYTES).toString('base64url')}\n`);
   }
@@ -167,4 +167,4 @@ export function readControlsKey({ controlsKey }: ClusterDirectory): string {
 }
 
 export const consoleAddress = (clusterDir: ClusterDirectory, url: string): string =>
-  `${url}/#${readControlsKey(clusterDir)}`;
+  `${url}/#${ensureControlsKey(clusterDir)}`;

@@ -12,7 +12,7 @@ import { requireAccess } from './access.ts';
 import type { ClusterDirectory } from './paths.ts';
 
 /** The wait is long enough for a queue of 100 commands. */
-const FILE_LOCK: LockWaitOptions = { what: 'is modifying the files', patienceMs: 60_000 };
+const FILE_LOCK_OPTIONS: LockWaitOptions = { what: 'is modifying the files', patienceMs: 60_000 };
 
 /**
  * Runs `change` while holding the file lock, which is not reentrant. First completes any write that
@@ -24,7 +24,7 @@ export const withFileLock = <Result>(
   change: () => Result | Promise<Result>,
   finishWrite = finishInPlaceWrite,
 ): Promise<Result> =>
-  withLock(clusterDir, clusterDir.directory, FILE_LOCK, () => {
+  withLock(clusterDir, clusterDir.directory, FILE_LOCK_OPTIONS, () => {
     const { httpUsers, httpAccess, natsUsers } = clusterDir;
     for (const path of [httpUsers, httpAccess, natsUsers]) finishWrite(path);
     return change();

@@ -19,7 +19,7 @@ import type { ClusterDirectory } from './paths.ts';
 import { type OrdererPorts, portOf } from './ports.ts';
 import { runningProcess } from './processes.ts';
 
-const HEADING = ` One orderer of a local cluster. Paths are relative to this file.
+const HEADER_COMMENT = ` One orderer of a local cluster. Paths are relative to this file.
  Every setting can be given as a variable too: http.port is CAIRN_HTTP_PORT.
  The ports and the NATS address are set by "cairn up"; you can edit everything else.`;
 
@@ -31,7 +31,7 @@ const LOG_BYTES_MAX = 100_000_000;
 
 function emptyDocument(): Document {
   const document = yamlDocumentIn('name: orderer\n');
-  document.commentBefore = HEADING;
+  document.commentBefore = HEADER_COMMENT;
   return document as unknown as Document;
 }
 

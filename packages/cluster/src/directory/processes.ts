@@ -32,7 +32,7 @@ interface Status {
 }
 
 /** Stands in for the start time of a running process when it cannot be read. */
-const UNKNOWN = 'unknown';
+const UNKNOWN_START_TIME = 'unknown';
 
 const UNSYNCED = { unsyncedBecause: 'no process outlives a power failure' };
 
@@ -53,7 +53,7 @@ function statusFromProc(pid: number): Status {
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   // The main thread can be a zombie while other threads still hold the ports and locks.
   const isExiting = fields[0] === 'Z' && Number(fields[17]) > 1;
-  return { state: isExiting ? 'R' : fields[0]!, startTime: fields[19] ?? UNKNOWN };
+  return { state: isExiting ? 'R' : fields[0]!, startTime: fields[19] ?? UNKNOWN_START_TIME };
 }
 
 /** Uses a fixed locale and time zone, because the start time is compared across calls. */
@@ -74,7 +74,7 @@ export function statusOf(pid: number): Status | null {
     const status = isLinux() ? statusFromProc(pid) : statusFromPs(pid);
     return /^[XZ]/.test(status.state) ? null : status;
   } catch {
-    return exists(pid) ? { state: '', startTime: UNKNOWN } : null;
+    return exists(pid) ? { state: '', startTime: UNKNOWN_START_TIME } : null;
   }
 }
 
@@ -87,12 +87,16 @@ export const isPaused = ({ pid }: ProcessIdentity): boolean =>
  */
 export function isRunning({ pid, startTime }: ProcessIdentity): boolean {
   const found = statusOf(pid)?.startTime;
-  return found !== undefined && (found === startTime || [found, startTime].includes(UNKNOWN));
+  return (
+    found !== undefined && (found === startTime || [found, startTime].includes(UNKNOWN_START_TIME))
+  );
 }
 
 function readIdentity(path: string): ProcessIdentity | null {
   try {
-    const { pid, startTime = UNKNOWN } = JSON.parse(`${readInput(path)}`) as ProcessIdentity;
+    const { pid, startTime = UNKNOWN_START_TIME } = JSON.parse(
+      `${readInput(path)}`,
+    ) as ProcessIdentity;
     return Number.isInteger(pid) && typeof startTime === 'string' ? { pid, startTime } : null;
   } catch {
     return null;
@@ -100,7 +104,7 @@ function readIdentity(path: string): ProcessIdentity | null {
 }
 
 /** Matches the pid and the path in the command line of a NATS server, an orderer or a console. */
-const COMMAND_LINE =
+const COMMAND_LINE_PATTERN =
   /^ *(\d+) \S+ (?:--config|\S+ orderer --config|\S+ gateway --controls --dir) (\/.+?)(?: --port \d+)?$/gm;
 
 /** Finds one of this user's processes by its command line, for when its record is lost. */
@@ -111,7 +115,7 @@ export function findProcess(clusterDir: ClusterDirectory, name: string): Process
   if (!existsSync(own)) return null;
   const options = ['-ww', '-U', `${process.geteuid?.()}`, '-o', 'pid=', '-o', 'args='];
   const { stdout } = spawnSync('ps', options, { encoding: 'utf8', maxBuffer: Infinity });
-  for (const [, pid, path] of (stdout ?? '').matchAll(COMMAND_LINE)) {
+  for (const [, pid, path] of (stdout ?? '').matchAll(COMMAND_LINE_PATTERN)) {
     const status =
       existsSync(path!) && realpathSync(path!) === realpathSync(own) && statusOf(Number(pid));
     if (status) return { pid: Number(pid), startTime: status.startTime };
@@ -170,10 +174,10 @@ export interface StartedProcess extends ProcessIdentity {
 }
 
 /** The exit code of a shell that cannot find the executable. */
-const NOT_FOUND = 127;
+const NOT_FOUND_EXIT_CODE = 127;
 
 /** Records the shell's pid. `exec` then replaces the shell with the program under the same pid. */
-const RECORD_AND_START = `[ -e "$0" ] || printf '{"pid":%s}' $$ > "$0"; exec "$@"`;
+const LAUNCH_SCRIPT = `[ -e "$0" ] || printf '{"pid":%s}' $$ > "$0"; exec "$@"`;
 
 /** Starts a process in its own session and appends its output to `logs/<name>.log`. */
 export function launch(
@@ -183,14 +187,14 @@ export function launch(
   makeDirectory(dirname(clusterDir.log(name)));
   const log = openFile(clusterDir.log(name), 'a');
   makeDirectory(clusterDir.runDirectory);
-  const words = ['-c', RECORD_AND_START, clusterDir.run(name), command, ...parameters];
+  const words = ['-c', LAUNCH_SCRIPT, clusterDir.run(name), command, ...parameters];
   const child = spawn('/bin/sh', words, {
     detached: true,
     stdio: ['ignore', log, log],
     env: environment,
   });
   const ended = new Promise<number | null>((resolve) => {
-    child.once('exit', (exitCode) => resolve(exitCode === NOT_FOUND ? null : exitCode));
+    child.once('exit', (exitCode) => resolve(exitCode === NOT_FOUND_EXIT_CODE ? null : exitCode));
     child.once('error', () => resolve(null));
   });
   closeSync(log);

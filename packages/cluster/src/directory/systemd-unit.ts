@@ -8,7 +8,7 @@ import { existsSync } from 'node:fs';
 import { basename, resolve } from 'node:path';
 import { type Environment, readTextFile } from '@cairn/platform';
 
-const TIMEOUT_MS = 5_000;
+const SYSTEMCTL_TIMEOUT_MS = 5_000;
 
 export interface SystemdUnit {
   readonly name: string;
@@ -28,7 +28,7 @@ export function findSystemdUnit(configFile: string, shell: Environment): Systemd
   const name = `cairn@${instance}.service`;
   const { status, stdout } = spawnSync('systemctl', ['cat', '--no-pager', '--', name], {
     encoding: 'utf8',
-    timeout: TIMEOUT_MS,
+    timeout: SYSTEMCTL_TIMEOUT_MS,
     env: { ...shell },
   });
   if (status !== 0) return null;
@@ -90,19 +90,19 @@ function variablesIn(settings: Settings): Environment {
     credentials.reduce((text, [name, path = '']) => text.replace(`%d/${name}`, path), value);
   const given = settings('Environment').flatMap(wordsIn).map(sourceOf);
   return Object.fromEntries(
-    [...given, ...settings('EnvironmentFile').flatMap(linesOf)].map(pairOf),
+    [...given, ...settings('EnvironmentFile').flatMap(readEnvironmentFile)].map(parseAssignment),
   );
 }
 
 /** Reads the assignments in an environment file. A leading "-" marks the file as optional. */
-function linesOf(value: string): string[] {
+function readEnvironmentFile(value: string): string[] {
   const path = value.replace(/^-/, '');
   if (!existsSync(path)) return [];
   const lines = readTextFile(path).replace(/\\\n/g, '').split('\n');
   return lines.map((line) => line.trim()).filter((line) => /^[A-Za-z_]\w*=/.test(line));
 }
 
-function pairOf(assignment: string): [string, string] {
+function parseAssignment(assignment: string): [string, string] {
   const at = assignment.indexOf('=');
   const value = assignment.slice(at + 1).trim();
   return [assignment.slice(0, at), value.replace(/^(["'])(.*)\1$/, '$2')];

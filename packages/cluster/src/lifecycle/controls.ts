@@ -2,7 +2,7 @@
 import type { Client } from '@cairn/client';
 import type { Load, LocalControls, LocalOrdererProcess, ProcessAction } from '@cairn/gateway';
 import { requireClusterFile } from '../directory/cluster-file.ts';
-import { readControlsKey } from '../directory/keys.ts';
+import { ensureControlsKey } from '../directory/keys.ts';
 import type { ClusterDirectory } from '../directory/paths.ts';
 import { isPaused, runningProcess } from '../directory/processes.ts';
 import { launchOrderer } from './start.ts';
@@ -13,7 +13,7 @@ const LOAD_EVERY_MS = 50;
  * The demo load stops after this long without a request from the console, which polls every two
  * seconds.
  */
-const UNWATCHED_MS = 15_000;
+const UNWATCHED_LOAD_TIMEOUT_MS = 15_000;
 const SUBMIT_TIMEOUT_MS = 10_000;
 
 export class ClusterControls implements LocalControls {
@@ -28,7 +28,7 @@ export class ClusterControls implements LocalControls {
   #dueCount = 0;
 
   constructor(clusterDir: ClusterDirectory, client: Client) {
-    this.key = readControlsKey(clusterDir);
+    this.key = ensureControlsKey(clusterDir);
     this.#clusterDir = clusterDir;
     this.#client = client;
   }
@@ -60,7 +60,7 @@ export class ClusterControls implements LocalControls {
   }
 
   #send({ channel, perSecond }: Load): void {
-    if (performance.now() - this.#polledAtMs > UNWATCHED_MS) return this.setLoad(null);
+    if (performance.now() - this.#polledAtMs > UNWATCHED_LOAD_TIMEOUT_MS) return this.setLoad(null);
     this.#dueCount += (perSecond * LOAD_EVERY_MS) / 1000;
     for (; this.#dueCount >= 1; this.#dueCount--) {
       const payload = JSON.stringify({ from: 'alice', to: 'bob', amount: ++this.#sent });

@@ -29,10 +29,10 @@ import {
 import { type ClusterFile, readClusterFile, writeClusterFile } from '../directory/cluster-file.ts';
 import { isEdited, isRemovedHere, knownChannels, readGenesisConfig } from '../directory/genesis.ts';
 import {
+  ensureControlsKey,
   generateMissingKeys,
   generateSeed,
   generateSpareAdministrator,
-  readControlsKey,
   recordAdministrators,
   replacedKeyWarning,
 } from '../directory/keys.ts';
@@ -233,7 +233,7 @@ function ensureKeys(clusterDir: ClusterDirectory, orderers: readonly string[]) {
   // A key that exists is validated now, so that `cairn up` fails before it starts anything.
   if (existsSync(controlsKey) || existsSync(clusterDir.log(consoleName))) {
     if (!existsSync(controlsKey)) generated.push(controlsKey);
-    readControlsKey(clusterDir);
+    ensureControlsKey(clusterDir);
   }
   const warning = `The administrator's key ${seed} is missing. To change a channel, restore the file, or pass that key or the spare key with --sign-with.`;
   return { generated, warnings: isAbsent ? [warning] : [] };

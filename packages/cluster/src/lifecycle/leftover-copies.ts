@@ -27,7 +27,7 @@ export async function findStaleCopies(
 }
 
 /** To a leftover copy, the members that deleted the channel appear to have lost their data. */
-const symptoms: ReadonlySet<ProblemCode> = new Set<ProblemCode>([
+const leftoverCopySymptoms: ReadonlySet<ProblemCode> = new Set<ProblemCode>([
   'MAJORITY_LOST',
   'DATA_LOST',
   'NO_VOTE',
@@ -52,7 +52,7 @@ export async function explainRemovedChannels(
     }));
     return {
       ...each,
-      problems: [...causes, ...problems.filter(({ code }) => !symptoms.has(code))],
+      problems: [...causes, ...problems.filter(({ code }) => !leftoverCopySymptoms.has(code))],
     };
   };
   return { ...status, channels: await Promise.all(status.channels.map(explain)) };

@@ -17,7 +17,7 @@ export interface NatsDownload {
   readonly sha256?: string | undefined;
 }
 
-const VERSION = 'v2.15.3';
+const PINNED_VERSION = 'v2.15.3';
 
 const pinnedArchives: Readonly<Record<string, { readonly name: string; readonly sha256: string }>> =
   {
@@ -46,7 +46,7 @@ export function archiveFor(
   const address =
     url ??
     (release &&
-      `https://github.com/nats-io/nats-server/releases/download/${VERSION}/nats-server-${VERSION}-${release.name}.tar.gz`);
+      `https://github.com/nats-io/nats-server/releases/download/${PINNED_VERSION}/nats-server-${PINNED_VERSION}-${release.name}.tar.gz`);
   if (address === undefined || expected === undefined) return null;
   return { url: address, sha256: expected.toLowerCase() };
 }
@@ -108,20 +108,20 @@ function receiveThroughProxy(url: string): Buffer | null {
   return status === 0 && error === undefined ? stdout : null;
 }
 
-const BLOCK_BYTES = 512;
+const TAR_BLOCK_BYTES = 512;
 
-function programIn(tar: Buffer): Buffer | null {
-  for (let offset = 0; offset + BLOCK_BYTES <= tar.length; ) {
+function extractExecutable(tar: Buffer): Buffer | null {
+  for (let offset = 0; offset + TAR_BLOCK_BYTES <= tar.length; ) {
     const text = (start: number, length: number): string =>
       tar.toString('latin1', offset + start, offset + start + length).replace(/\0.*$/s, '');
     const size = Number.parseInt(text(124, 12), 8);
     if (!(size >= 0)) return null;
     const isFile = ['', '0'].includes(text(156, 1));
-    const start = offset + BLOCK_BYTES;
+    const start = offset + TAR_BLOCK_BYTES;
     if (isFile && /(^|\/)nats-server$/.test(text(0, 100))) {
       return start + size <= tar.length ? tar.subarray(start, start + size) : null;
     }
-    offset = start + Math.ceil(size / BLOCK_BYTES) * BLOCK_BYTES;
+    offset = start + Math.ceil(size / TAR_BLOCK_BYTES) * TAR_BLOCK_BYTES;
   }
   return null;
 }
@@ -145,7 +145,7 @@ export async function downloadNatsServer(
     if (found !== sha256) {
       throw new Error(`the archive's SHA-256 is ${found}, expected ${sha256}`);
     }
-    const program = programIn(gunzipSync(archive, { maxOutputLength: UNPACKED_BYTES_MAX }));
+    const program = extractExecutable(gunzipSync(archive, { maxOutputLength: UNPACKED_BYTES_MAX }));
     if (program === null) throw new Error('the archive does not contain nats-server');
     // A replaced file would keep its mode, which may not allow execution.
     removeFile(path);

@@ -42,7 +42,7 @@ export function findNatsServer(
  * otherwise collect garbage constantly (docs/internals/design-decisions.md). The user's value takes
  * precedence.
  */
-const GARBAGE_PERCENT = '1000';
+const GOGC_DEFAULT = '1000';
 
 /**
  * Determines the default for GOMAXPROCS. On a machine shared with orderers and clients, additional
@@ -55,7 +55,7 @@ export function natsServerEnvironment(
   cores = availableParallelism(),
 ): Record<string, string | undefined> {
   const threads = Math.max(1, Math.floor(cores / CORES_PER_THREAD));
-  return { GOGC: GARBAGE_PERCENT, GOMAXPROCS: String(threads), ...environment };
+  return { GOGC: GOGC_DEFAULT, GOMAXPROCS: String(threads), ...environment };
 }
 
 /** Runs a command with its output on standard error, so that the user sees progress. */

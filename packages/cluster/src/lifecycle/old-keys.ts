@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { orThrow, parseConfig } from '@cairn/ledger';
 import { readInput, seedIn } from '@cairn/platform';
 import { overwriteFile, removeFile } from '@cairn/platform/files';
-import { isForeignOutage, isOutside, isRemovedLedger } from '../channels/roles.ts';
+import { isForeignOutage, isOutsideChannel, isRemovedLedger } from '../channels/roles.ts';
 import { type ChannelState, type ConfirmedState, clientOf } from '../channels/state.ts';
 import type { Connection } from '../connection.ts';
 import { publicKeyOfSeed } from '../directory/keys.ts';
@@ -32,7 +32,8 @@ export async function destroyOldKey(
   const { clusterDir } = connection;
   const requests = states.map((state) => {
     if (state.kind === 'confirmed') return findUnprovedChanges(state, key, connection);
-    const isUnrelated = isForeignOutage(state, clusterDir) && isOutside(name, state, clusterDir);
+    const isUnrelated =
+      isForeignOutage(state, clusterDir) && isOutsideChannel(name, state, clusterDir);
     if (isUnrelated || isRemovedLedger(state, clusterDir)) return [];
     return [`possible changes of ${state.channel}, which has no leader`];
   });

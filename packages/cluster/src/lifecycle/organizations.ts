@@ -49,7 +49,7 @@ const claimsOf = ({ administrator, orderers, routes, ca }: OrganizationFile) =>
   ]);
 
 /** Stores the file of the organization `name`, or deletes it if `file` is null. */
-async function store(
+async function storeOrganizationFile(
   clusterDir: ClusterDirectory,
   name: string,
   file: OrganizationFile | null,
@@ -118,7 +118,7 @@ export function exportOrganization(
     const exportedAt = new Date(exportedMs).toISOString();
     const content = { name, exportedAt, prefix, administrator, orderers, routes, ca };
     const file = signOrganization(content, signer);
-    const change = await store(clusterDir, name, file);
+    const change = await storeOrganizationFile(clusterDir, name, file);
     writeFile(out, organizationText(file));
     return { file, ...change };
   });
@@ -162,7 +162,11 @@ export function addOrganization(
         `${path} was exported at ${file.exportedAt}, but you have already added a later file of ${name}, from ${before.exportedAt}.`,
       );
     }
-    return { file, isNew: before === undefined, ...(await store(clusterDir, name, file)) };
+    return {
+      file,
+      isNew: before === undefined,
+      ...(await storeOrganizationFile(clusterDir, name, file)),
+    };
   });
 }
 
@@ -177,4 +181,4 @@ export function requireAddedOrganization(clusterDir: ClusterDirectory, name: str
 }
 
 export const removeOrganization = (clusterDir: ClusterDirectory, name: string) =>
-  withProcessLock(clusterDir, () => store(clusterDir, name, null));
+  withProcessLock(clusterDir, () => storeOrganizationFile(clusterDir, name, null));

@@ -27,7 +27,7 @@ const roundSchema = z.object({
 type Round = z.output<typeof roundSchema>;
 
 /** Leaves enough time for a step that must be performed on another machine. */
-const RECENT_MS = 24 * 60 * 60 * 1000;
+const RESUME_WINDOW_MS = 24 * 60 * 60 * 1000;
 
 const pathOf = (clusterDir: ClusterDirectory): string =>
   join(clusterDir.keysDirectory, 'rotations.json');
@@ -87,7 +87,7 @@ export async function rotateAll(
   const halfDone = names.filter((name) => isHalfDone(clusterDir, name));
   const kept = readSavedRound(clusterDir, names);
   let left: readonly string[];
-  if (kept?.first === first && Math.abs(Date.now() - kept.savedAtMs) < RECENT_MS) {
+  if (kept?.first === first && Math.abs(Date.now() - kept.savedAtMs) < RESUME_WINDOW_MS) {
     note(
       'Resuming the unfinished rotation. If a key was stolen after it began, run this command again once all keys are rotated.',
     );

@@ -150,7 +150,7 @@ function throwFirst([failure]: readonly unknown[]): void {
 }
 
 const TRIES_MAX = 10;
-const TRY_AGAIN_MS = 2_000;
+const RETRY_DELAY_MS = 2_000;
 
 /**
  * Leaves all channels concurrently, so that no channel is without this orderer's vote for longer
@@ -173,7 +173,7 @@ async function leaveAll(
   // been busy only briefly.
   const isPartly = failures.length < channels.length;
   for (let tries = 0; isPartly && tries < TRIES_MAX && failures.some(isRejected); tries++) {
-    await sleep(TRY_AGAIN_MS);
+    await sleep(RETRY_DELAY_MS);
     failures = await leaveEach();
   }
   // Another orderer has stopped since the check. Nothing has changed yet, so cancel the rotation.

@@ -35,7 +35,7 @@ import { catchUpProgress, describeMissingConsent, surveyAllChannels } from './su
 const NATS_READY_TIMEOUT_MS = 15_000;
 const CONSOLE_READY_TIMEOUT_MS = 30_000;
 export const ORDERER_READY_TIMEOUT_MS = 60_000;
-const CHECK_REPORT_MS = 5_000;
+const CHECK_REPORT_INTERVAL_MS = 5_000;
 const POLL_MS = 50;
 
 /**
@@ -183,13 +183,13 @@ export async function startOrderer(
 ): Promise<StartedProcess> {
   const { operations } = requireOrderer(clusterDir, name);
   const started = await launchOrderer(clusterDir, name);
-  let reportAtMs = performance.now() + CHECK_REPORT_MS;
+  let reportAtMs = performance.now() + CHECK_REPORT_INTERVAL_MS;
   const look = async (): Promise<PollResult<StartedProcess>> => {
     const readiness = await fetchReadiness(operations);
     if (readiness !== null && isOpen(readiness)) return { result: started };
     if (readiness?.check !== undefined && performance.now() > reportAtMs) {
       progress(`${name}: ${readiness.problem}`);
-      reportAtMs = performance.now() + CHECK_REPORT_MS;
+      reportAtMs = performance.now() + CHECK_REPORT_INTERVAL_MS;
     }
     // The timeout restarts whenever the data file check has advanced.
     const held = readiness?.check?.doneBytes ?? 0;
@@ -249,7 +249,7 @@ export const waitForCatchUp = (
         const names = waiting.map(({ channel }) => channel).join(', ');
         return why === null ? { problem: `a leader of ${names}` } : { result: why };
       }
-      const stopped = channels.flatMap((survey) => stoppedIn(survey, name));
+      const stopped = channels.flatMap((survey) => findStoppedProblem(survey, name));
       const stuck = stopped.find(({ willRejoin }) => !willRejoin);
       if (stuck === undefined) stuckDeadlineMs = performance.now() + ELECTION_MS;
       else if (performance.now() > stuckDeadlineMs) {
@@ -275,7 +275,7 @@ export const waitForCatchUp = (
  * Returns the problem if the channel has stopped on the orderer. An orderer that has lost data
  * rejoins by itself only if the channel has a leader that lists it as a member.
  */
-function stoppedIn({ channel, answers }: ChannelAnswers, name: string) {
+function findStoppedProblem({ channel, answers }: ChannelAnswers, name: string) {
   const own = answers.find(({ orderer }) => orderer === name)?.info;
   if (own?.state !== 'stopped') return [];
   const { code = '', message = 'run "cairn status" for details.' } = own.problem ?? {};

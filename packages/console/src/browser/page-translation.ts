@@ -18,7 +18,7 @@ const isText = (child: Child): child is string | number | bigint =>
 const isNothing = (child: Child): boolean => child == null || typeof child === 'boolean';
 
 /** Elements that must not be translated, because they hold bytes, names, commands or user data. */
-const verbatim: ReadonlySet<unknown> = new Set(['code', 'pre']);
+const verbatimElements: ReadonlySet<unknown> = new Set(['code', 'pre']);
 
 /** Returns the combined text of the children, or null unless all of them are text. */
 function textIn(children: Child): string | null {
@@ -39,7 +39,7 @@ function replaceTextNodes(vnode: VNode): void {
     if (type === 'text') vnode.ref = (element: Element | null) => setText(element, text);
     else props.textContent = text;
   }
-  if (verbatim.has(type)) props.translate ??= false;
+  if (verbatimElements.has(type)) props.translate ??= false;
   // SVG does not render the HTML elements that a translator would insert into its text.
   if (type === 'svg') props.translate = 'no';
 }

@@ -3,10 +3,10 @@ import { URL_TIME_RULE } from '@cairn/ledger';
 import { navigate } from '../browser/navigation.ts';
 import { localIsoText } from '../text/text.ts';
 
-export const INVALID_TIME = `The time in this link must be ${URL_TIME_RULE}. Enter a date and time above.`;
+export const INVALID_TIME_MESSAGE = `The time in this link must be ${URL_TIME_RULE}. Enter a date and time above.`;
 
 /** Returns a submit handler that opens the URL for the value of the form's input. */
-export const openInput = (hrefOf: (value: string) => string) => (event: Event) => {
+export const createSubmitHandler = (hrefOf: (value: string) => string) => (event: Event) => {
   event.preventDefault();
   navigate(hrefOf((event.currentTarget as HTMLFormElement).querySelector('input')!.value.trim()));
 };
@@ -15,7 +15,9 @@ export const openInput = (hrefOf: (value: string) => string) => (event: Event) =
 export function TimeJump({ href, atMs }: { readonly href: string; readonly atMs: number | null }) {
   const initialMs = atMs ?? new Date().setHours(23, 59, 59, 0);
   return (
-    <form onSubmit={openInput((local) => `${href}?until=${new Date(local).toISOString()}`)}>
+    <form
+      onSubmit={createSubmitHandler((local) => `${href}?until=${new Date(local).toISOString()}`)}
+    >
       <label>
         <small>Date and time (your time zone)</small>
         <input

@@ -64,15 +64,15 @@ export function Author({ row, length }: { readonly row: Row; readonly length?: n
   return <code title={key}>{length ? `${key.slice(0, length)}…` : key}</code>;
 }
 
-const FIELDS_MAX = 8;
+const PREVIEW_FIELDS_MAX = 8;
 
 function PayloadPreview({ row: { id, text, fields = [] } }: { readonly row: Row }) {
   if (id === null) return <span class="bad">{text}</span>;
   if (fields.length === 0) return <code>{text}</code>;
-  const omitted = fields.length - FIELDS_MAX;
+  const omitted = fields.length - PREVIEW_FIELDS_MAX;
   return (
     <div class="json-fields">
-      {fields.slice(0, FIELDS_MAX).map(([name, value], at) => (
+      {fields.slice(0, PREVIEW_FIELDS_MAX).map(([name, value], at) => (
         <span key={at} translate={false}>
           <bdi class="quiet">{name}</bdi> <code dir="ltr">{value}</code>{' '}
         </span>

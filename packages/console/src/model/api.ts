@@ -54,14 +54,14 @@ export interface LocalCluster {
 export type ProcessState = 'running' | 'paused' | 'stopped';
 export type ProcessAction = 'start' | 'stop' | 'kill' | 'pause' | 'resume';
 
-const TOKEN = 'cairn-token';
+const TOKEN_STORAGE_KEY = 'cairn-token';
 
 /** Stores a token from `cairn user add --http` or from an identity provider. */
-export const setToken = (token: string): void => writeStored(TOKEN, token);
+export const setToken = (token: string): void => writeStored(TOKEN_STORAGE_KEY, token);
 
-export const forgetToken = (): void => removeStored(TOKEN);
+export const forgetToken = (): void => removeStored(TOKEN_STORAGE_KEY);
 
-export const hasToken = (): boolean => readStored(TOKEN) !== null;
+export const hasToken = (): boolean => readStored(TOKEN_STORAGE_KEY) !== null;
 
 /**
  * Longer than the gateway's own read timeout. A connection can die silently, for example when a
@@ -76,7 +76,7 @@ let readTimeoutMs = READ_TIMEOUT_MS;
 
 /** Sends a request and returns the response, whatever its status. */
 export async function request(path: string, init: RequestInit = {}): Promise<Response> {
-  const token = readStored(TOKEN);
+  const token = readStored(TOKEN_STORAGE_KEY);
   const headers = new Headers(init.headers);
   if (token !== null) headers.set('Authorization', `Bearer ${token}`);
   const late = new AbortController();
@@ -158,7 +158,10 @@ export async function blockRange({ channel, channelId }: Ledger, from: number, t
  * may contain the requested id without its quotes. Any other id in the reply is ignored, because
  * the gateway could otherwise substitute a different transaction.
  */
-export async function transactionPlace(channel: string, id: string): Promise<TransactionReply> {
+export async function findTransactionPosition(
+  channel: string,
+  id: string,
+): Promise<TransactionReply> {
   const path = `${channelPath(channel)}/transactions?id=${encodeURIComponent(id)}`;
   const reply = await json<TransactionReply>(path);
   return JSON.stringify(reply.id) === id ? reply : { ...reply, id };
@@ -197,7 +200,7 @@ export const newestVersion = async (ledger: Ledger, key: string): Promise<number
 export const transactionProof = async (channel: string, id: string): Promise<Blob> =>
   (await fetchOk(`${channelPath(channel)}/proof?id=${encodeURIComponent(id)}`)).blob();
 
-const CONTROLS = 'cairn-controls';
+const CONTROLS_STORAGE_KEY = 'cairn-controls';
 
 /**
  * The fragment of the URL that `cairn up` prints contains the key for the process controls. This
@@ -206,26 +209,26 @@ const CONTROLS = 'cairn-controls';
 export function storeControlsKey(): void {
   const key = location.hash.slice(1);
   if (key === '') return;
-  writeStored(CONTROLS, key);
+  writeStored(CONTROLS_STORAGE_KEY, key);
   history.replaceState(null, '', location.pathname + location.search);
 }
 
 const requestLocal = (path: string, method = 'POST'): Promise<LocalCluster> =>
   json(`${root}v1/local${path}`, {
     method,
-    headers: { 'Cairn-Controls': readStored(CONTROLS) ?? '' },
+    headers: { 'Cairn-Controls': readStored(CONTROLS_STORAGE_KEY) ?? '' },
   });
 
 /** Returns null if this page is not allowed to control a local cluster. */
 export async function localCluster(): Promise<LocalCluster | null> {
-  if (readStored(CONTROLS) === null) return null;
+  if (readStored(CONTROLS_STORAGE_KEY) === null) return null;
   try {
     return await requestLocal('', 'GET');
   } catch (error) {
     // The key is invalid or belongs to another cluster.
     const transient = ['SLOW', 'UNREACHABLE', 'AUTH_UNAVAILABLE', 'ISSUER_UNAVAILABLE'];
     const isRejected = error instanceof ApiError && !transient.includes(error.code);
-    if (isRejected) removeStored(CONTROLS);
+    if (isRejected) removeStored(CONTROLS_STORAGE_KEY);
     return null;
   }
 }

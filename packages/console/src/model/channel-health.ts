@@ -45,7 +45,7 @@ const tones: Readonly<Record<Code, Exclude<Tone, 'good'>>> = {
   TIME_AHEAD: 'warning',
 };
 
-const texts: Readonly<Record<string, string>> = {
+const problemTexts: Readonly<Record<string, string>> = {
   NO_ANSWER: 'no orderer responding',
   NO_QUORUM: 'no majority',
   NO_SPARE: 'cannot tolerate another failure',
@@ -53,7 +53,7 @@ const texts: Readonly<Record<string, string>> = {
 };
 
 const problemText = (code: string): string =>
-  texts[code] ?? code.toLowerCase().replaceAll('_', ' ');
+  problemTexts[code] ?? code.toLowerCase().replaceAll('_', ' ');
 
 export function channelHealth(status: Omit<ChannelStatus, keyof ChannelSummary>): ChannelHealth {
   const { voters, up, frozen } = status;
@@ -68,11 +68,11 @@ export function channelHealth(status: Omit<ChannelStatus, keyof ChannelSummary>)
   };
 }
 
-const order: readonly Tone[] = ['bad', 'warning', 'good'];
+const toneOrder: readonly Tone[] = ['bad', 'warning', 'good'];
 
 /** Sorts channels with problems first. */
 export const byTone = (one: ChannelHealth, other: ChannelHealth): number =>
-  order.indexOf(one.tone) - order.indexOf(other.tone);
+  toneOrder.indexOf(one.tone) - toneOrder.indexOf(other.tone);
 
 export function summaryOf(healths: readonly ChannelHealth[]): ChannelHealth {
   const count = (tone: Tone): number => healths.filter((health) => health.tone === tone).length;

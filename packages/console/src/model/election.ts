@@ -28,7 +28,7 @@ export interface Scene {
 type ObservedStep = LiveStep & { readonly orderer: string };
 
 /** Older steps are dropped, so that the replay does not fall behind during endless elections. */
-const STEPS_MAX = 300;
+const QUEUED_STEPS_MAX = 300;
 /** Steps of the same kind within this interval form one scene. */
 const SCENE_WINDOW_MS = 80;
 
@@ -48,7 +48,7 @@ export class Replay {
     if (steps.length === 0) return;
     const seen = steps.map((step) => ({ ...step, orderer }));
     const all = [...this.#steps, ...seen].sort((one, other) => one.atMs - other.atMs);
-    this.#steps = all.slice(-STEPS_MAX);
+    this.#steps = all.slice(-QUEUED_STEPS_MAX);
   }
 
   clear(): void {

@@ -22,7 +22,7 @@ const RETRY_DELAY_MS = 1_000;
 const LIVE_TIMEOUT_MS = 4_000;
 const LIVE_TIMEOUT_MAX_MS = 16_000;
 /** The gateway sends a comment every 5 s while there is no event. */
-const SILENT_MS = 8_000;
+const SILENCE_TIMEOUT_MS = 8_000;
 
 const parseEvent = (text: string): Readonly<Record<string, string>> =>
   Object.fromEntries(text.split('\n').map((line) => line.split(/: (.*)/, 2)));
@@ -76,7 +76,7 @@ async function* readEvents(response: Response): AsyncGenerator<Readonly<Record<s
   const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
   let rest = '';
   for (;;) {
-    const silence = setTimeout(() => void reader.cancel(), SILENT_MS);
+    const silence = setTimeout(() => void reader.cancel(), SILENCE_TIMEOUT_MS);
     const { done, value = '' } = await reader.read().finally(() => clearTimeout(silence));
     if (done) return;
     const texts = (rest + value).split('\n\n');

@@ -2,7 +2,12 @@
 
 import { blockHref, keyHref, searchHref, transactionHref } from '../browser/places.ts';
 import { countText, numberText } from '../text/text.ts';
-import { type ChannelInfo, type ChannelSummary, newestVersion, transactionPlace } from './api.ts';
+import {
+  type ChannelInfo,
+  type ChannelSummary,
+  findTransactionPosition,
+  newestVersion,
+} from './api.ts';
 import { headersFrom } from './event-stream.ts';
 
 const SEARCHED_BLOCKS = 2_000;
@@ -23,7 +28,7 @@ export async function findMatches(info: SearchedChannel, text: string): Promise<
   const { channel, height } = info;
   const number = /^(\d+|\d{1,3}(,\d{3})+)$/.test(text) ? Number(text.replaceAll(',', '')) : height;
   const [place, version, hashed] = await Promise.all([
-    /^[\x21-\x7e]{1,64}$/.test(text) ? transactionPlace(channel, text) : null,
+    /^[\x21-\x7e]{1,64}$/.test(text) ? findTransactionPosition(channel, text) : null,
     newestVersion(info, text),
     blockHash.test(text) ? findBlock(info, text.toLowerCase()) : null,
   ]);

@@ -44,16 +44,16 @@ export interface RecentEvent {
 }
 
 /** Only as many blocks as fit on the screen, because each one is fetched and verified. */
-const BLOCKS_MAX = Math.min(24, Math.max(12, Math.ceil(screen.width / 140)));
+const SHOWN_BLOCKS_MAX = Math.min(24, Math.max(12, Math.ceil(screen.width / 140)));
 /** The rate is computed over this many recent blocks, so that it adapts quickly. */
-const RATE_BLOCKS = 12;
+const RATE_WINDOW_BLOCKS = 12;
 const RECENT_EVENTS_MAX = 40;
 /** Above this rate, users cannot follow individual blocks, so the page does less work per block. */
 const LOW_RATE = 3;
 const REFRESH_INTERVAL_MS = 200;
 const BUSY_REFRESH_INTERVAL_MS = 500;
 /** Above this rate, not every block can be verified before it scrolls off the page. */
-const VERIFIED_RATE = 20;
+const VERIFY_ALL_RATE_MAX = 20;
 const BUSY_VERIFY_INTERVAL_MS = 500;
 const VERIFY_EVERY_MS = 20;
 const FETCH_AGAIN_AFTER_MS = 1_000;
@@ -61,10 +61,10 @@ const FETCH_AGAIN_AFTER_MS = 1_000;
  * After this much silence, an orderer is considered down, or the gateway unresponsive. Orderers
  * publish twice a second, and this page polls twice a second.
  */
-const SILENT_MS = 2_000;
+const SILENCE_TIMEOUT_MS = 2_000;
 /** Election steps are delayed this long, because steps from other orderers may be in transit. */
-const STEP_DELAY_MS = 800;
-const SCENE_MS = 900;
+const ELECTION_STEP_DELAY_MS = 800;
+const SCENE_DURATION_MS = 900;
 const CERTIFIED_POLL_MS = 2_000;
 /** Larger than the number of vote events in one response. */
 const KNOWN_VOTES_MAX = 1_000;
@@ -164,7 +164,7 @@ export class ChannelWatch {
     const heardAtMs = this.orderers.get(name)?.heardAtMs ?? this.#startedAtMs;
     // Measure the orderer's silence up to the gateway's last response, so that a slow gateway does
     // not make the orderer appear down.
-    return this.#respondedAtMs - heardAtMs < SILENT_MS;
+    return this.#respondedAtMs - heardAtMs < SILENCE_TIMEOUT_MS;
   }
 
   /** Returns `unknown` until a role has been received, and during an outage. */
@@ -220,11 +220,11 @@ export class ChannelWatch {
 
   /** The recent rate in blocks per second. It decays while no blocks arrive. */
   get rate(): number {
-    const recent = this.blocks.slice(-RATE_BLOCKS);
+    const recent = this.blocks.slice(-RATE_WINDOW_BLOCKS);
     const spanMs = (recent.at(-1)?.timestampMs ?? 0) - (recent[0]?.timestampMs ?? 0);
     if (spanMs <= 0) return 0;
     const usualMs = spanMs / (recent.length - 1);
-    const pauseMs = (this.ageMs ?? 0) > SILENT_MS + 2 * usualMs ? (this.ageMs ?? 0) : 0;
+    const pauseMs = (this.ageMs ?? 0) > SILENCE_TIMEOUT_MS + 2 * usualMs ? (this.ageMs ?? 0) : 0;
     return (1000 * (recent.length - 1)) / (spanMs + pauseMs);
   }
 
@@ -320,7 +320,7 @@ export class ChannelWatch {
     try {
       this.info = await channelInfo(this.info.channel);
       const newest = this.info.height - 1;
-      const first = Math.max(0, newest - BLOCKS_MAX + 1);
+      const first = Math.max(0, newest - SHOWN_BLOCKS_MAX + 1);
       for (let number = newest; showsBlocks && number >= first; number--) {
         if (this.blocks.some((block) => block.number === number)) continue;
         const { header } = await this.verification.check(number);
@@ -344,7 +344,7 @@ export class ChannelWatch {
   #addBlock(block: HeaderJson): void {
     const others = this.blocks.filter(({ number }) => number !== block.number);
     const blocks = [...others, block].sort((one, other) => one.number - other.number);
-    this.blocks = blocks.slice(-BLOCKS_MAX);
+    this.blocks = blocks.slice(-SHOWN_BLOCKS_MAX);
     const [first] = this.blocks;
     for (const number of this.proofs.keys()) {
       if (number < first!.number) this.proofs.delete(number);
@@ -361,7 +361,7 @@ export class ChannelWatch {
     if (next === undefined) return;
     this.#isVerifying = true;
     const { number, hash } = next;
-    let pauseMs = this.rate > VERIFIED_RATE ? BUSY_VERIFY_INTERVAL_MS : VERIFY_EVERY_MS;
+    let pauseMs = this.rate > VERIFY_ALL_RATE_MAX ? BUSY_VERIFY_INTERVAL_MS : VERIFY_EVERY_MS;
     try {
       const checked = await this.verification.check(number);
       const isOther = checked.header !== null && checked.header.hash !== hash;
@@ -382,9 +382,9 @@ export class ChannelWatch {
   /** Redraws on a timer, which also advances the election replay and reveals silent orderers. */
   #refresh(): void {
     const nowMs = performance.now();
-    if (nowMs - this.#respondedAtMs > SILENT_MS) this.outage ??= timedOut();
+    if (nowMs - this.#respondedAtMs > SILENCE_TIMEOUT_MS) this.outage ??= timedOut();
     if (nowMs >= this.#sceneUntilMs) {
-      const scene = this.#replay.next(this.#nowMs - STEP_DELAY_MS);
+      const scene = this.#replay.next(this.#nowMs - ELECTION_STEP_DELAY_MS);
       const hasText = scene !== null && scene.text !== '';
       this.scene = scene;
       for (const [name, role] of scene?.roles ?? []) this.#replayedRoles.set(name, role);
@@ -393,7 +393,7 @@ export class ChannelWatch {
         for (const [name, { role }] of this.orderers) this.#replayedRoles.set(name, role);
       }
       if (hasText) {
-        this.#sceneUntilMs = nowMs + SCENE_MS;
+        this.#sceneUntilMs = nowMs + SCENE_DURATION_MS;
         const recentEvent = { atMs: scene.atMs, text: scene.text };
         this.recentEvents = [recentEvent, ...this.recentEvents].slice(0, RECENT_EVENTS_MAX);
       }

@@ -51,14 +51,14 @@ const passedText: Readonly<Record<Check['name'], string>> = {
 };
 
 /** The genesis block has no predecessor and no signature. */
-const passedTextOfFirst: Readonly<Record<Check['name'], string>> = {
+const genesisPassedText: Readonly<Record<Check['name'], string>> = {
   ...passedText,
   signature: 'Its hash is the channel id, so it needs no signature.',
   link: 'It is the first block.',
 };
 
 function Verification({ checked }: { readonly checked: CheckedBlock }) {
-  const texts = checked.header?.number === 0 ? passedTextOfFirst : passedText;
+  const texts = checked.header?.number === 0 ? genesisPassedText : passedText;
   const isGood = faultIn(checked) === null;
   return (
     <section class="verification">
@@ -138,10 +138,10 @@ function Header({ watch, checked: { header, byteCount } }: CheckedProps) {
   );
 }
 
-const SHOWN_FIRST = 50;
+const INITIAL_ROWS = 50;
 
 function Transactions({ watch, checked }: CheckedProps) {
-  const [count, setCount] = useState(SHOWN_FIRST);
+  const [count, setCount] = useState(INITIAL_ROWS);
   const total = rowCountOf(checked);
   const block = checked.header?.number ?? 0;
   const rows = useMemo(
@@ -159,7 +159,7 @@ function Transactions({ watch, checked }: CheckedProps) {
       <p class="quiet">{countText(total, 'transaction')}, in ledger order.</p>
       <TransactionTable watch={watch} rows={rows} />
       {count < total && (
-        <button type="button" onClick={() => setCount(count + 4 * SHOWN_FIRST)}>
+        <button type="button" onClick={() => setCount(count + 4 * INITIAL_ROWS)}>
           Show more
         </button>
       )}

@@ -16,7 +16,7 @@ interface Height {
 }
 
 /** The placeholder for a user who cannot read the cluster status. */
-const NOT_KNOWN: ChannelHealth = { tone: 'good', text: '' };
+const UNKNOWN_HEALTH: ChannelHealth = { tone: 'good', text: '' };
 
 interface Row {
   readonly channel: ChannelSummary;
@@ -31,12 +31,12 @@ async function survey(): Promise<readonly (readonly [ChannelSummary, ChannelHeal
   } catch (error) {
     // A user with restricted access can list their channels but cannot read the cluster status.
     if (!(error instanceof ApiError) || error.code !== 'NOT_ALLOWED') throw error;
-    return (await listChannels()).map((channel) => [channel, NOT_KNOWN]);
+    return (await listChannels()).map((channel) => [channel, UNKNOWN_HEALTH]);
   }
 }
 
 export function ChannelsPage({ first }: { readonly first: readonly ChannelSummary[] }) {
-  const [rows, setRows] = useState(first.map((channel) => rowOf(channel, NOT_KNOWN, [])));
+  const [rows, setRows] = useState(first.map((channel) => rowOf(channel, UNKNOWN_HEALTH, [])));
   const [problem, setProblem] = useState<string | null>(null);
   usePolling(async () => {
     try {
@@ -47,7 +47,7 @@ export function ChannelsPage({ first }: { readonly first: readonly ChannelSummar
       setProblem((error as Error).message);
     }
   });
-  const isKnown = rows.some(({ health }) => health !== NOT_KNOWN);
+  const isKnown = rows.some(({ health }) => health !== UNKNOWN_HEALTH);
   const { tone, text } =
     problem === null ? summaryOf(rows.map(({ health }) => health)) : { tone: 'bad', text: problem };
   const sorted = rows.toSorted(
@@ -93,8 +93,8 @@ function rowOf(channel: ChannelSummary, health: ChannelHealth, before: readonly 
   return { channel, health, heights: [...recent, { atMs, height: channel.height }] };
 }
 
-const WIDTH = 120;
-const HEIGHT = 22;
+const SPARKLINE_WIDTH = 120;
+const SPARKLINE_HEIGHT = 22;
 
 /**
  * Returns blocks per second between two samples. The height can drop if a channel is re-created.
@@ -107,13 +107,18 @@ function Sparkline({ heights }: { readonly heights: readonly Height[] }) {
   const rates = heights.slice(1).map((height, at) => rateBetween(heights[at]!, height));
   const most = Math.max(1, ...rates);
   const points = rates.map((rate, at) => {
-    const x = WIDTH * (1 - (newest.atMs - heights[at + 1]!.atMs) / MINUTE_MS);
-    return `${x.toFixed(1)},${(HEIGHT - 2 - (rate / most) * (HEIGHT - 4)).toFixed(1)}`;
+    const x = SPARKLINE_WIDTH * (1 - (newest.atMs - heights[at + 1]!.atMs) / MINUTE_MS);
+    return `${x.toFixed(1)},${(SPARKLINE_HEIGHT - 2 - (rate / most) * (SPARKLINE_HEIGHT - 4)).toFixed(1)}`;
   });
   const average = rateBetween(heights[0]!, newest);
   return (
     <span class="sparkline">
-      <svg viewBox={`0 0 ${WIDTH} ${HEIGHT}`} width={WIDTH} height={HEIGHT} aria-hidden="true">
+      <svg
+        viewBox={`0 0 ${SPARKLINE_WIDTH} ${SPARKLINE_HEIGHT}`}
+        width={SPARKLINE_WIDTH}
+        height={SPARKLINE_HEIGHT}
+        aria-hidden="true"
+      >
         <polyline points={points.join(' ')} />
       </svg>
       {rates.length === 0 ? '…' : average.toFixed(average < 10 ? 1 : 0)}

@@ -18,21 +18,21 @@ import type { Arrow } from '../model/election.ts';
 import type { ChannelWatch, WatchProps } from '../model/watch.ts';
 import { numberText } from '../text/text.ts';
 
-const SIZE = 420;
-const CENTRE = SIZE / 2;
+const DIAGRAM_SIZE = 420;
+const CENTRE = DIAGRAM_SIZE / 2;
 const RING_RADIUS = 148;
 const NODE_RADIUS = 34;
 const LAG_RADIUS = NODE_RADIUS + 7;
 /** A lag of up to this many blocks is not shown, because some blocks are always in flight. */
-const LAG_SHOWN = 3;
-const LAG_LENGTH = 2 * Math.PI * LAG_RADIUS;
+const HIDDEN_LAG_BLOCKS_MAX = 3;
+const LAG_CIRCUMFERENCE = 2 * Math.PI * LAG_RADIUS;
 
 interface Point {
   readonly x: number;
   readonly y: number;
 }
 
-function placeOf(at: number, count: number): Point {
+function pointOnRing(at: number, count: number): Point {
   const angle = (2 * Math.PI * at) / count - Math.PI / 2;
   return { x: CENTRE + RING_RADIUS * Math.cos(angle), y: CENTRE + RING_RADIUS * Math.sin(angle) };
 }
@@ -78,10 +78,10 @@ function useControls(): Controls | null {
 
 function Ring({ watch }: WatchProps) {
   const names = watch.members.map(({ name }) => name);
-  const places = new Map(names.map((name, at) => [name, placeOf(at, names.length)]));
+  const places = new Map(names.map((name, at) => [name, pointOnRing(at, names.length)]));
   const { scene, leader, replayedLeader: shown } = watch;
   return (
-    <svg class="ring" viewBox={`0 0 ${SIZE} ${SIZE}`} aria-hidden="true">
+    <svg class="ring" viewBox={`0 0 ${DIAGRAM_SIZE} ${DIAGRAM_SIZE}`} aria-hidden="true">
       <circle class="orbit" cx={CENTRE} cy={CENTRE} r={RING_RADIUS} />
       <text class="term" x={CENTRE} y={CENTRE - 4}>
         term {watch.term}
@@ -114,7 +114,7 @@ function Orderer({ name, at, watch }: WatchProps & { readonly name: string; read
   const lag = Math.max(0, watch.height - (watch.orderers.get(name)?.height ?? 0));
   // Allow for extra lag at high block rates, because orderers report their heights up to half a
   // second apart.
-  const usualLag = LAG_SHOWN + watch.rate;
+  const usualLag = HIDDEN_LAG_BLOCKS_MAX + watch.rate;
   const isSilent = role === 'down' || role === 'unknown';
   const share = isSilent ? 0 : 1 / (1 + Math.max(0, lag - usualLag) / 20);
   return (
@@ -124,7 +124,7 @@ function Orderer({ name, at, watch }: WatchProps & { readonly name: string; read
         class="height"
         r={LAG_RADIUS}
         transform="rotate(-90)"
-        stroke-dasharray={`${share * LAG_LENGTH} ${LAG_LENGTH}`}
+        stroke-dasharray={`${share * LAG_CIRCUMFERENCE} ${LAG_CIRCUMFERENCE}`}
       />
       <circle class="body" r={NODE_RADIUS} />
       {role === 'leader' && (
@@ -160,7 +160,7 @@ function ArrowLine(props: { readonly arrow: Arrow; readonly places: ReadonlyMap<
   );
 }
 
-const actionsIn: Readonly<Record<ProcessState, readonly ProcessAction[]>> = {
+const actionsByState: Readonly<Record<ProcessState, readonly ProcessAction[]>> = {
   running: ['kill', 'stop', 'pause'],
   paused: ['resume', 'kill'],
   stopped: ['start'],
@@ -233,7 +233,7 @@ function ProcessButtons({ name, watch, controls }: ControlProps & { readonly nam
           anyway.
         </span>
       )}
-      {actionsIn[found?.state ?? 'stopped'].map((action) => (
+      {actionsByState[found?.state ?? 'stopped'].map((action) => (
         <button
           key={action}
           type="button"
@@ -247,7 +247,7 @@ function ProcessButtons({ name, watch, controls }: ControlProps & { readonly nam
   );
 }
 
-const LOADS = [10, 200, 2_000];
+const LOAD_RATES = [10, 200, 2_000];
 
 function LoadButtons({ watch, controls }: ControlProps) {
   const { channel } = watch.info;
@@ -262,7 +262,7 @@ function LoadButtons({ watch, controls }: ControlProps) {
     <div class="load">
       <span>Demo traffic</span>
       <span class="buttons">
-        {LOADS.map((perSecond) => (
+        {LOAD_RATES.map((perSecond) => (
           <button
             key={perSecond}
             type="button"

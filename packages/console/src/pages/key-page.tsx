@@ -2,7 +2,7 @@
 
 import { type KeyStart, keyHref } from '../browser/places.ts';
 import { useLoaded, WhenLoaded } from '../components/loading.tsx';
-import { INVALID_TIME, TimeJump } from '../components/time-jump.tsx';
+import { INVALID_TIME_MESSAGE, TimeJump } from '../components/time-jump.tsx';
 import { Pager, TransactionTable } from '../components/transaction-table.tsx';
 import { keyPage, newestVersion } from '../model/api.ts';
 import { PAGE_ROWS, type Row, rowAt } from '../model/transaction-rows.ts';
@@ -76,7 +76,11 @@ export function KeyPage(props: WatchProps & { readonly name: string; readonly st
               {top > 0 ? (
                 <TransactionTable watch={watch} rows={rows} />
               ) : (
-                <p>{atMs === null ? INVALID_TIME : 'The key had no versions yet at that time.'}</p>
+                <p>
+                  {atMs === null
+                    ? INVALID_TIME_MESSAGE
+                    : 'The key had no versions yet at that time.'}
+                </p>
               )}
               <Pager
                 newer={top < newest && keyHref(channel, name, top + PAGE_ROWS)}

@@ -7,7 +7,12 @@ import { Payload } from '../components/payload.tsx';
 import { SaveButton, SaveGenesis } from '../components/save-button.tsx';
 import { Time } from '../components/time.tsx';
 import { Author, TransactionTable } from '../components/transaction-table.tsx';
-import { type ChannelSummary, isKey, transactionPlace, transactionProof } from '../model/api.ts';
+import {
+  type ChannelSummary,
+  findTransactionPosition,
+  isKey,
+  transactionProof,
+} from '../model/api.ts';
 import { findMentions, PAGE_ROWS, type Row, rowAt } from '../model/transaction-rows.ts';
 import { isCertified, transactionIn } from '../model/verification.ts';
 import type { WatchProps } from '../model/watch.ts';
@@ -22,7 +27,7 @@ interface TransactionProps extends WatchProps {
 export function TransactionPage({ watch, id: requested, channels }: TransactionProps) {
   const { channel, channelId } = watch.info;
   const load = async () => {
-    const place = await transactionPlace(channel, requested);
+    const place = await findTransactionPosition(channel, requested);
     if (place.block === undefined || place.index === undefined) return { ...place, found: null };
     const checked = await watch.verification.checkCertified(place.block);
     const { fault, transaction } = transactionIn(checked, place.index, place.id);

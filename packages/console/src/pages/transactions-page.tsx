@@ -6,7 +6,7 @@
 import { navigate } from '../browser/navigation.ts';
 import { channelHref, keyHref, type ListStart, listHref } from '../browser/places.ts';
 import { useLoaded, WhenLoaded } from '../components/loading.tsx';
-import { INVALID_TIME, openInput, TimeJump } from '../components/time-jump.tsx';
+import { createSubmitHandler, INVALID_TIME_MESSAGE, TimeJump } from '../components/time-jump.tsx';
 import { Pager, TransactionTable } from '../components/transaction-table.tsx';
 import { firstBlockSince } from '../model/api.ts';
 import { PAGE_ROWS, type Row, readRows, rowCountOf } from '../model/transaction-rows.ts';
@@ -75,7 +75,7 @@ export function TransactionsPage({ watch, start }: WatchProps & { readonly start
           first === undefined || last === undefined ? (
             <p>
               {start.kind === 'invalid-time'
-                ? INVALID_TIME
+                ? INVALID_TIME_MESSAGE
                 : 'The channel did not exist yet at that time.'}
             </p>
           ) : (
@@ -97,7 +97,7 @@ function Filters({ channel, atMs }: { readonly channel: string; readonly atMs: n
   return (
     <div class="filters">
       <TimeJump href={channelHref(channel)} atMs={atMs} />
-      <form onSubmit={openInput((key) => keyHref(channel, key))}>
+      <form onSubmit={createSubmitHandler((key) => keyHref(channel, key))}>
         <label>
           <small>Key</small>
           <input required placeholder="account-7" spellcheck={false} />

@@ -42,7 +42,7 @@ export const PROOF_BYTES_MAX = 32 * 1024 * 1024;
 
 const FIRST_LINE = 'tlog-proof@v1';
 /** DOS commands such as `copy a+b c` append this end-of-file character. */
-const DOS_END = '\n\u001a';
+const DOS_END_OF_FILE = '\n\u001a';
 
 /**
  * Decodes a file that an editor or mail client may have re-encoded. Guessing the wrong encoding is
@@ -50,7 +50,7 @@ const DOS_END = '\n\u001a';
  */
 export function textIn(bytes: Uint8Array): string {
   const text = new TextDecoder(encodingOf(bytes)).decode(bytes);
-  return text.endsWith(DOS_END) ? text.slice(0, -1) : text;
+  return text.endsWith(DOS_END_OF_FILE) ? text.slice(0, -1) : text;
 }
 
 function encodingOf(bytes: Uint8Array): string {

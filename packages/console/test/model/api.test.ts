@@ -55,7 +55,7 @@ test.each([
   'a lookup of %s, to which the gateway replies with the id %s, returns the id %s',
   async (requested, id, expected) => {
     const { api } = await withReply({ id, state: 'committed', block: 1, index: 0 });
-    expect((await api.transactionPlace('mychannel', requested)).id).toBe(expected);
+    expect((await api.findTransactionPosition('mychannel', requested)).id).toBe(expected);
   },
 );
 

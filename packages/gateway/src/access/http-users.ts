@@ -42,7 +42,7 @@ type Files = ReturnType<typeof watchFiles>;
 
 const anonymous: Identity = { principal: null, access: fullAccess, expiresAtMs: null };
 
-const NO_TOKEN = 'This API requires a token: send "Authorization: Bearer TOKEN".';
+const NO_TOKEN_MESSAGE = 'This API requires a token: send "Authorization: Bearer TOKEN".';
 
 export class HttpUsers {
   readonly #files: Files | null;
@@ -151,7 +151,7 @@ export class HttpUsers {
     if (this.#byToken === 'open') return anonymous;
     if (this.#byToken === 'closed') return rejection('AUTH_UNAVAILABLE');
     const token = /^Bearer +([\w.~+/=-]+) *$/i.exec(authorization ?? '')?.[1];
-    if (token === undefined) return unauthenticated(NO_TOKEN);
+    if (token === undefined) return unauthenticated(NO_TOKEN_MESSAGE);
     const hash = createHash('sha256').update(token).digest('hex');
     const user = this.#byToken.get(hash);
     if (user !== undefined) {

@@ -9,7 +9,7 @@ import { findKeySetDefect, type KeySet, parseKeySet } from './key-set.ts';
 const REFRESH_EVERY_MS = 5 * 60_000;
 /** The pause after a failed refresh, and after a refresh that a caller's token caused. */
 const COOLDOWN_MS = 30_000;
-const KEYS_KEPT_MS = 24 * 3_600_000;
+const KEY_CACHE_LIFETIME_MS = 24 * 3_600_000;
 const FETCH_TIMEOUT_MS = 5_000;
 const KEY_SET_BYTES_MAX = 1024 * 1024;
 const UNMATCHED_TOKENS_MAX = 10_000;
@@ -44,7 +44,7 @@ export class IssuerKeys {
 
   /** Null without keys. The array stays the same for as long as the keys do. */
   get current(): KeySet | null {
-    const isFresh = performance.now() - this.#loadedAtMs < KEYS_KEPT_MS;
+    const isFresh = performance.now() - this.#loadedAtMs < KEY_CACHE_LIFETIME_MS;
     return isFresh && this.#keys?.set.length ? this.#keys.set : null;
   }
 

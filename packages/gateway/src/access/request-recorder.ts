@@ -13,9 +13,9 @@ import type { Route, RouteRequest } from '../route.ts';
 import type { AccessLogFile } from './access-log-file.ts';
 
 /** The operation of a request that matches no route. */
-const OTHER = 'other';
+const UNMATCHED_OPERATION = 'other';
 /** The status that nginx logs when the client disconnects. No client ever receives it. */
-export const CALLER_GONE = 499;
+export const CLIENT_CLOSED_STATUS = 499;
 /** These series start at zero, because `rate` cannot see the events that create a series. */
 const EXPECTED_STATUSES = [200, 401, 403, 429, 503];
 /** An oversized token is the usual cause of 431. */
@@ -84,7 +84,7 @@ export class RequestRecorder {
     if (this.#file === null || route.method !== 'POST') return undefined;
     const { address } = request.caller;
     const slot = this.#freeSlots.pop() ?? this.#pending.length;
-    this.#pending[slot] = { route, incoming, address, request, status: CALLER_GONE };
+    this.#pending[slot] = { route, incoming, address, request, status: CLIENT_CLOSED_STATUS };
     return slot;
   }
 
@@ -115,7 +115,7 @@ export class RequestRecorder {
 
   #record(finished: RecordedRequest): void {
     const { route, incoming, status } = finished;
-    const operation = route?.operationId ?? OTHER;
+    const operation = route?.operationId ?? UNMATCHED_OPERATION;
     const counts = getOrCreate(this.counts, operation, () => new Map<number, number>());
     counts.set(status, (counts.get(status) ?? 0) + 1);
     if (this.#file === null) return;
@@ -182,7 +182,7 @@ function lineOf(finished: RecordedRequest, operation: string): string {
 function outcomeOf({ duplicate, error }: Result, status: number, isWrite: boolean): string {
   if (isWrite && duplicate !== undefined) return duplicate ? 'duplicate' : 'committed';
   if (isDenied(status, error)) return 'denied';
-  const isInterrupted = status === CALLER_GONE || error?.code === 'INTERNAL';
+  const isInterrupted = status === CLIENT_CLOSED_STATUS || error?.code === 'INTERNAL';
   if (error?.code === 'OUTCOME_UNKNOWN' || (isWrite && isInterrupted)) return 'unknown';
   return error === undefined && status < 400 ? 'served' : 'rejected';
 }

@@ -13,7 +13,7 @@ import { badHeader, malformed } from '../requests/parameters.ts';
 import type { Route, RouteRequest } from '../route.ts';
 
 /** The response header that lists the query parameters that had no effect. */
-export const IGNORED_HEADER = 'Cairn-Ignored-Parameters';
+export const IGNORED_PARAMETERS_HEADER = 'Cairn-Ignored-Parameters';
 /** Proxies limit the size of response headers. */
 const IGNORED_CHARACTERS_MAX = 500;
 /** Some clients send `{}` or `null` as the body of every read. */
@@ -28,14 +28,14 @@ const RELEASED_ROUTES = `submitTransaction submitBatch appendToKey getKeyHistory
   getBlocks getCheckpoint getUpdate getHandover getBlockProof getTile followEvents watchChannel
   getLocalCluster actOnOrderer sendLoad`.split(/\s+/);
 
-const APPEND_ADVICE =
+const CONDITIONAL_APPEND_ADVICE =
   'To append conditionally, post to /v1/channels/{channel}/keys/{key}?after=VERSION.';
 const SIGNATURE_ADVICE =
   'To sign several transactions, give each its own "author" and "signature" fields in the body of /v1/channels/{channel}/atomic-batches.';
 
 /**
  * Throws if the request has a condition or filter that the route does not apply. Otherwise, returns
- * the value of `IGNORED_HEADER`, which is empty if the route knows all query parameters.
+ * the value of `IGNORED_PARAMETERS_HEADER`, which is empty if the route knows all query parameters.
  */
 export function checkIgnoredInput(route: Route, request: RouteRequest): string {
   for (const header of request.headerNames()) {
@@ -56,7 +56,7 @@ const queryParametersOf = ({ parameters = [] }: Route): string[] =>
 
 function adviceFor(route: Route): string {
   const listed = `Its query parameters are: ${queryParametersOf(route).join(', ') || 'none'}.`;
-  return route.method === 'GET' ? listed : `${listed} ${APPEND_ADVICE}`;
+  return route.method === 'GET' ? listed : `${listed} ${CONDITIONAL_APPEND_ADVICE}`;
 }
 
 function checkQuery(route: Route, request: RouteRequest, names: readonly string[]): string {

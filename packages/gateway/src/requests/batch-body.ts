@@ -5,7 +5,7 @@ import type { RouteRequest } from '../route.ts';
 import { registerSchema } from '../schemas.ts';
 import { findRepeatedField, type RepeatedField } from './repeated-field.ts';
 
-export const COUNT_MAX = 2_000;
+export const BATCH_ITEMS_MAX = 2_000;
 /**
  * Large enough for the largest transaction in base64. The limit is low because parsing a body
  * blocks the orderer that shares this process.
@@ -17,7 +17,7 @@ const MEMORY_FACTOR = 3;
 const FAULT_LENGTH_MAX = 200;
 
 /** Describes a value of the wrong type. zod's own message calls a missing value "undefined". */
-export const expected = (kind: string, ifMissing = 'is missing') => ({
+export const wrongTypeError = (kind: string, ifMissing = 'is missing') => ({
   error: ({ code, input }: z.core.$ZodRawIssue) => {
     if (code !== 'invalid_type') return undefined;
     const found = Array.isArray(input) ? 'array' : input === null ? 'null' : typeof input;
@@ -26,7 +26,7 @@ export const expected = (kind: string, ifMissing = 'is missing') => ({
 });
 
 const base64Schema = z
-  .string(expected('string'))
+  .string(wrongTypeError('string'))
   // Many encoders wrap lines. Spaces are not removed, because plain text could then pass as base64.
   .overwrite((text) => text.replace(/[\r\n]+/g, ''))
   .regex(
@@ -42,7 +42,7 @@ const base64Schema = z
 // Serializers such as Jackson and System.Text.Json write null for the unused field.
 export const payloadFields = {
   text: z
-    .string(expected('string'))
+    .string(wrongTypeError('string'))
     .refine(
       (text) => !/\p{Surrogate}/u.test(text),
       'has a lone surrogate, which cannot be encoded as UTF-8',
@@ -63,8 +63,8 @@ export const withOnePayload = <Schema extends z.ZodType<PayloadFields>>(schema: 
     });
 
 export const batchSchemaOf = <Item extends z.ZodType>(name: string, item: Item) => {
-  const transactions = z.array(item, expected('array')).min(1, 'is empty');
-  return registerSchema(name, z.strictObject({ transactions }, expected('object')));
+  const transactions = z.array(item, wrongTypeError('array')).min(1, 'is empty');
+  return registerSchema(name, z.strictObject({ transactions }, wrongTypeError('object')));
 };
 
 export const payloadOf = ({ text, payload }: PayloadFields): string | Uint8Array =>
@@ -80,7 +80,7 @@ export async function readBody(request: RouteRequest): Promise<Uint8Array> {
 }
 
 /** Without repeated names, a valid batch has at most 8 values per transaction. */
-const VALUES_MAX = 10 * COUNT_MAX;
+const JSON_VALUES_MAX = 10 * BATCH_ITEMS_MAX;
 /** zod describes every fault, which is slow, so validation stops after the first faulty chunk. */
 const CHUNK_ITEMS = 50;
 
@@ -117,8 +117,8 @@ const [QUOTE, BACKSLASH, COMMA, OPEN_ARRAY, CLOSE_ARRAY, OPEN_OBJECT, CLOSE_OBJE
   Buffer.from('"\\,[]{}');
 
 function checkCount(count: number): void {
-  if (count <= COUNT_MAX) return;
-  const message = `The request has ${count} transactions; at most ${COUNT_MAX} are allowed.`;
+  if (count <= BATCH_ITEMS_MAX) return;
+  const message = `The request has ${count} transactions; at most ${BATCH_ITEMS_MAX} are allowed.`;
   throw cairnError('BATCH_TOO_LARGE', { message });
 }
 
@@ -132,10 +132,10 @@ export function parseBody<Item>(
   const malformed = (message: string): CairnError =>
     cairnError('MALFORMED_REQUEST', { message: `${message} Example body: ${example}.` });
   const { values, items } = measureJson(body);
-  if (values > VALUES_MAX) {
+  if (values > JSON_VALUES_MAX) {
     checkCount(items);
     throw malformed(
-      `${source} repeats field names or has over ${VALUES_MAX} values. Specify each field once.`,
+      `${source} repeats field names or has over ${JSON_VALUES_MAX} values. Specify each field once.`,
     );
   }
   let text: string;

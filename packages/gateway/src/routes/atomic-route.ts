@@ -8,12 +8,12 @@ import { authorshipOf, contentTypes, headerNames } from '@cairn/transport';
 import { z } from 'zod';
 import {
   batchSchemaOf,
-  expected,
   parseBody,
   payloadFields,
   payloadOf,
   readBody,
   withOnePayload,
+  wrongTypeError,
 } from '../requests/batch-body.ts';
 import { badHeader, channelParameters, malformed } from '../requests/parameters.ts';
 import type { Route, RouteContext, RouteRequest } from '../route.ts';
@@ -21,22 +21,22 @@ import { receiptSchema, registerSchema, reply } from '../schemas.ts';
 import {
   idempotencyKeyOf,
   optionsOf,
-  relay,
   submissionHeaders,
   submissionStatuses,
+  submitOnChannel,
 } from './submit-route.ts';
 
 const EXAMPLE =
   '{"transactions":[{"id":"payment-17","text":"pay 5"},{"key":"account-7","after":11,"text":"-5"}]}';
 
 const optionalText = (description: string) =>
-  z.string(expected('string')).nullish().describe(description);
+  z.string(wrongTypeError('string')).nullish().describe(description);
 
 const itemFields = {
   id: optionalText('The transaction id. Specify either id, or key and after.'),
   key: optionalText('The key to append to.'),
   after: z
-    .int(expected('integer'))
+    .int(wrongTypeError('integer'))
     .min(0)
     .nullish()
     .describe('The newest version of the key, or 0.'),
@@ -47,7 +47,7 @@ const itemFields = {
 
 const itemSchema = registerSchema(
   'AtomicItem',
-  withOnePayload(z.strictObject(itemFields, expected('object'))).refine(
+  withOnePayload(z.strictObject(itemFields, wrongTypeError('object'))).refine(
     // The library checks this too, but its message shows its own item format.
     ({ id, key, after }) => (id == null ? key != null && after != null : (key ?? after) == null),
     { error: 'needs either "id", or "key" and "after"' },
@@ -93,7 +93,7 @@ async function submitAtomic(context: RouteContext, request: RouteRequest): Promi
   }
   const options = optionsOf(request);
   const send = (channel: ChannelClient) => channel.submitAtomic(items, options);
-  return await relay(context, request, options, ids[0], send);
+  return await submitOnChannel(context, request, options, ids[0], send);
 }
 
 /** Each item has its own signature. */

@@ -7,14 +7,14 @@ import { json, withHttpAdvice } from '@cairn/http';
 import { CairnError, contentTypes, ONE_DEADLINE, unknownBecauseOf } from '@cairn/transport';
 import { z } from 'zod';
 import {
+  BATCH_ITEMS_MAX,
   batchSchemaOf,
-  COUNT_MAX,
-  expected,
   parseBody,
   payloadFields,
   payloadOf,
   readBody,
   withOnePayload,
+  wrongTypeError,
 } from '../requests/batch-body.ts';
 import {
   channelParameters,
@@ -29,11 +29,14 @@ import { isInconclusive, traceHeaders, traceOf } from './submit-route.ts';
 const EXAMPLE = '{"transactions":[{"id":"payment-17","text":"pay 5 to alice"}]}';
 
 const idSchema = z.string(
-  expected('string', 'is missing: each transaction needs an id so that the request can be retried'),
+  wrongTypeError(
+    'string',
+    'is missing: each transaction needs an id so that the request can be retried',
+  ),
 );
 
 const transactionSchema = withOnePayload(
-  z.strictObject({ id: idSchema, ...payloadFields }, expected('object')),
+  z.strictObject({ id: idSchema, ...payloadFields }, wrongTypeError('object')),
 );
 
 const batchSchema = batchSchemaOf('Batch', transactionSchema);
@@ -76,7 +79,7 @@ export const batchRoute: Route = {
   method: 'POST',
   path: '/v1/channels/{channel}/batches',
   operationId: 'submitBatch',
-  summary: `Submit up to ${COUNT_MAX} transactions in order, each with its own outcome.`,
+  summary: `Submit up to ${BATCH_ITEMS_MAX} transactions in order, each with its own outcome.`,
   parameters: [...channelParameters, timeoutParameter, ...traceHeaders],
   body: '`{"transactions":[{"id":"payment-17","text":"pay 5 to alice"}]}`, at most 1 MiB. For binary data, send `payload` in base64 instead of `text`. Each transaction needs an id, which makes the request safe to retry.',
   bodyContent: { [contentTypes.json]: batchSchema },

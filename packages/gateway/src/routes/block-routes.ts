@@ -32,7 +32,7 @@ import { blockReplySchema, pageSchema } from '../schemas.ts';
 const IN_FLIGHT_BYTES = 4 * BLOCK_BYTES_MAX;
 
 /** The suggested delay before a client polls again for a block that does not exist yet. */
-const POLL_AFTER_MS = 1_000;
+const RETRY_AFTER_MS = 1_000;
 
 const blockNumber = z.int().min(0);
 
@@ -135,7 +135,7 @@ async function getBlock({ channels }: RouteContext, request: RouteRequest): Prom
 function retryIfMissing(error: unknown): never {
   if (!(error instanceof CairnError) || error.code !== 'BLOCK_NOT_FOUND') throw error;
   const rejection = error.refusal;
-  const retry = { retryable: true, retryAfterMs: POLL_AFTER_MS };
+  const retry = { retryable: true, retryAfterMs: RETRY_AFTER_MS };
   throw new CairnError({ ...rejection, error: { ...rejection.error, ...retry } });
 }
 

@@ -26,9 +26,9 @@ import {
   idempotencyKeyOf,
   optionsOf,
   readPayload,
-  relay,
   submissionHeaders,
   submissionStatuses,
+  submitOnChannel,
 } from './submit-route.ts';
 
 const IN_FLIGHT_BYTES = 4 * BLOCK_BYTES_MAX;
@@ -155,7 +155,7 @@ async function append(context: RouteContext, request: RouteRequest): Promise<Res
   const options = { ...optionsOf(request), after: parseAfter(request.query('after')) };
   const send = (channel: ChannelClient) =>
     channel.key(request.path('key')).append(payload, options);
-  return await relay(context, request, options, appendedIdOf(request), send);
+  return await submitOnChannel(context, request, options, appendedIdOf(request), send);
 }
 
 async function getHistory({ channels }: RouteContext, request: RouteRequest): Promise<Response> {

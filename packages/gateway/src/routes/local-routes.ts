@@ -32,8 +32,8 @@ export interface LocalControls {
   setLoad(load: Load | null): void;
 }
 
-const PER_SECOND_MAX = 5_000;
-const rateSchema = z.int().min(0).max(PER_SECOND_MAX);
+const LOAD_RATE_MAX = 5_000;
+const rateSchema = z.int().min(0).max(LOAD_RATE_MAX);
 
 const stateSchema = reply({
   orderers: z.array(
@@ -111,7 +111,7 @@ export function localRoutes(controls: LocalControls): readonly Route[] {
         const channel = request.query('channel') ?? '';
         const perSecond = Number(request.query('perSecond'));
         if (!isName(channel) || !rateSchema.safeParse(perSecond).success) {
-          throw malformed(`Specify a channel, and a perSecond value from 0 to ${PER_SECOND_MAX}.`);
+          throw malformed(`Specify a channel, and a perSecond value from 0 to ${LOAD_RATE_MAX}.`);
         }
         controls.setLoad(perSecond === 0 ? null : { channel, perSecond });
         return state();

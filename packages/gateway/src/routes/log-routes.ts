@@ -20,7 +20,7 @@ import type { Route, RouteContext, RouteParameter, RouteRequest } from '../route
 
 const textType = 'text/plain';
 
-const log = '/v1/channels/{channel}/log/{channelId}';
+const logPath = '/v1/channels/{channel}/log/{channelId}';
 
 const idText =
   'The hash of the genesis block. If the name belongs to a different ledger, the response is 404.';
@@ -38,7 +38,7 @@ const numberParameter = (name: string, description: string): RouteParameter =>
 
 const textRoute = ({ name, last, ...described }: TextResource): Route => ({
   method: 'GET',
-  path: last ? `${log}/${name}/{${last.name}}` : `${log}/${name}`,
+  path: last ? `${logPath}/${name}/{${last.name}}` : `${logPath}/${name}`,
   ...described,
   parameters: last ? [...logParameters, last] : logParameters,
   content: { [textType]: null },
@@ -84,7 +84,7 @@ export const logRoutes: readonly Route[] = [
   }),
   {
     method: 'GET',
-    path: `${log}/tile/{tile}`,
+    path: `${logPath}/tile/{tile}`,
     operationId: 'getTile',
     summary: 'Get a tile of Merkle tree hashes or block hashes.',
     parameters: [...logParameters, parameter('path', 'tile', tileText, z.string())],

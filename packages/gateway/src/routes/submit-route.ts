@@ -122,10 +122,11 @@ async function submit(context: RouteContext, request: RouteRequest): Promise<Res
       if (error instanceof CairnError) id ??= error.refusal.id;
       throw error;
     });
-  if (key === undefined || !isQuoted(key)) return await relay(context, request, options, key, send);
-  return await relay(context, request, options, key, send, async (channel) => {
+  if (key === undefined || !isQuoted(key))
+    return await submitOnChannel(context, request, options, key, send);
+  return await submitOnChannel(context, request, options, key, send, async (channel) => {
     id = (await resolveQuotedId(key, channel, request.reading)) ?? undefined;
-    if (id === undefined) throw badHeader(MALFORMED_KEY);
+    if (id === undefined) throw badHeader(MALFORMED_KEY_MESSAGE);
   });
 }
 
@@ -134,7 +135,7 @@ async function submit(context: RouteContext, request: RouteRequest): Promise<Res
  * caller chose the id and an outage prevents sending, the outcome is unknown, because an earlier
  * request with that id may have been ordered.
  */
-export async function relay(
+export async function submitOnChannel(
   context: RouteContext,
   request: RouteRequest,
   options: SubmitOptions,
@@ -179,7 +180,7 @@ export function traceOf(request: RouteRequest): SubmitOptions['trace'] {
 }
 
 /** The draft standard requires a value that starts with a quote to be a valid string. */
-const MALFORMED_KEY =
+const MALFORMED_KEY_MESSAGE =
   'Idempotency-Key begins with a quote but is not a valid quoted string: add the closing quote, and escape quotes and backslashes as \\" and \\\\.';
 
 function logTraced(

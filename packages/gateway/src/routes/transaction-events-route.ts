@@ -18,7 +18,7 @@ import { transactionFormat } from '../streams/transaction-events.ts';
 import { admitStream, lastEventIdQuery } from './stream-routes.ts';
 
 /** The hash lets the gateway reject a position of a re-created channel, or of a lost block. */
-const POSITION = /^(0|[1-9]\d{0,14}):([0-9a-f]{64})$/;
+const POSITION_PATTERN = /^(0|[1-9]\d{0,14}):([0-9a-f]{64})$/;
 
 export const transactionEventsRoute: Route = {
   method: 'GET',
@@ -41,7 +41,7 @@ export const transactionEventsRoute: Route = {
       'header',
       'Last-Event-ID',
       'The id of the last event processed, as `NUMBER:HASH`. The stream resumes after that block without gaps. If the channel does not contain that block, the response is 409.',
-      z.string().regex(POSITION).optional(),
+      z.string().regex(POSITION_PATTERN).optional(),
     ),
     lastEventIdQuery,
   ],
@@ -60,7 +60,7 @@ function parseStart({ header, query }: RouteRequest) {
   const eventId = header('Last-Event-ID') ?? query('lastEventId') ?? '';
   // EventSource reconnects with the original URL, so the position overrides `from`.
   if (eventId === '') return from;
-  const [, number, hash] = POSITION.exec(eventId) ?? [];
+  const [, number, hash] = POSITION_PATTERN.exec(eventId) ?? [];
   if (hash !== undefined) return { number: Number(number), hash };
   throw badHeader('Last-Event-ID must be the id of an event of this route, as NUMBER:HASH.');
 }
@@ -74,7 +74,7 @@ function streamTransactions(context: RouteContext, request: RouteRequest): Promi
   return admitStream(context, request, (stream) =>
     context.channels.use(parseChannel(request), async (channel) => {
       try {
-        const located = await locate(channel, start, request);
+        const located = await findStartPosition(channel, start, request);
         const events = new EventCursor(
           channel,
           transactionFormat(channel, keyPrefix),
@@ -95,7 +95,7 @@ const hasCode = (error: unknown, code: CairnError['code']): boolean =>
   error instanceof CairnError && error.code === code;
 
 /** Finds the block after which a stream starts. Opens no stream of blocks for a valid start. */
-async function locate(
+async function findStartPosition(
   channel: ChannelClient,
   start: ReturnType<typeof parseStart>,
   { caller, reading }: RouteRequest,

@@ -12,7 +12,7 @@ import { Prefetch } from './prefetch.ts';
 import type { StreamAccount } from './stream-memory.ts';
 
 /** Clients may assume that a connection is dead if it is silent for longer than this. */
-const COMMENT_EVERY_MS = 5_000;
+const KEEP_ALIVE_INTERVAL_MS = 5_000;
 const RECONNECT_AFTER_MS = 1_000;
 /** No further event is added to a write of this size. */
 export const CHUNK_CHARACTERS_MAX = 64 * 1024;
@@ -22,7 +22,7 @@ const PIECE_CHARACTERS_MAX = 128 * 1024;
  * Limits all streams together to 4,000 writes per second. A late round does not make up for lost
  * time, because a burst of writes would slow down a process that is already busy.
  */
-const ROUND_MS = 2;
+const WRITE_ROUND_MS = 2;
 const TURNS_PER_ROUND = 8;
 
 const waitingTurns: (() => void)[] = [];
@@ -33,7 +33,7 @@ let turnsLeft: number | null = null;
 function takeTurn(write: () => void): void {
   if (turnsLeft === null) {
     turnsLeft = TURNS_PER_ROUND;
-    void sleep(ROUND_MS).then(() => {
+    void sleep(WRITE_ROUND_MS).then(() => {
       turnsLeft = null;
       waitingTurns.splice(0, TURNS_PER_ROUND).forEach(takeTurn);
     });
@@ -51,7 +51,7 @@ export interface OpenStream {
 
 /** Waits for an event and for a turn, and returns all the events that are ready by then. */
 async function collectChunk(events: Prefetch<string>, signal: AbortSignal) {
-  const silence = setTimeout(events.interrupt, COMMENT_EVERY_MS);
+  const silence = setTimeout(events.interrupt, KEEP_ALIVE_INTERVAL_MS);
   let step = await events.next();
   clearTimeout(silence);
   let text = step === null && !signal.aborted ? ': nothing new\n\n' : '';

@@ -17,7 +17,7 @@ import { Prefetch } from './prefetch.ts';
 
 const STATE_BYTES_MAX = 64 * 1024;
 /** Holds more events than one election produces. A viewer that lags further loses the oldest. */
-const WAITING_MAX = 500;
+const QUEUED_EVENTS_MAX = 500;
 
 /** Events are batched and sent at most this often, because each chunk costs the browser time. */
 const CHUNK_INTERVAL_MS = 200;
@@ -100,7 +100,7 @@ export class LiveStates {
     const source = new Prefetch(blocks[Symbol.asyncIterator]());
     const leave = this.#join(channel, (events) => {
       waiting.push(...events);
-      if (waiting.length > WAITING_MAX) waiting.splice(0, waiting.length - WAITING_MAX);
+      if (waiting.length > QUEUED_EVENTS_MAX) waiting.splice(0, waiting.length - QUEUED_EVENTS_MAX);
       source.interrupt();
     });
     signal.addEventListener('abort', leave, { once: true });
@@ -178,7 +178,7 @@ export class LiveStates {
       const report = parseStateReport(message, this.#clock.monotonicMs());
       if (report === null) return;
       const isKept = ({ heardAtMs }: StateReport) => report.heardAtMs - heardAtMs < RETENTION_MS;
-      watched.recent = [...watched.recent.filter(isKept), report].slice(-WAITING_MAX);
+      watched.recent = [...watched.recent.filter(isKept), report].slice(-QUEUED_EVENTS_MAX);
       const events = eventsOf(report);
       for (const viewer of viewers) viewer(events);
     });

@@ -2,7 +2,7 @@ import { utf8 } from '@cairn/ledger';
 import fc from 'fast-check';
 import { afterEach, expect, test, vi } from 'vitest';
 import { z } from 'zod';
-import { COUNT_MAX, parseBody } from '../../src/requests/batch-body.ts';
+import { BATCH_ITEMS_MAX, parseBody } from '../../src/requests/batch-body.ts';
 import { parseAtomicBatch } from '../../src/routes/atomic-route.ts';
 
 afterEach(() => vi.restoreAllMocks());
@@ -26,8 +26,8 @@ test.each([
 
 test('the largest batch is accepted with every field, and keeps its order', () => {
   const unused = { key: null, after: null, payload: null, author: null, signature: null };
-  const ids = parse(itemsOf(COUNT_MAX, unused).join()).map((item) => 'id' in item && item.id);
-  expect(ids).toEqual(Array.from({ length: COUNT_MAX }, (_, at) => `id-${at}`));
+  const ids = parse(itemsOf(BATCH_ITEMS_MAX, unused).join()).map((item) => 'id' in item && item.id);
+  expect(ids).toEqual(Array.from({ length: BATCH_ITEMS_MAX }, (_, at) => `id-${at}`));
 });
 
 test('punctuation inside strings does not count toward the limit', () => {
@@ -35,8 +35,8 @@ test('punctuation inside strings does not count toward the limit', () => {
   expect(parse(itemsOf(2, { text }).join())).toMatchObject([{ payload: text }, { payload: text }]);
 });
 
-test.each([0, 49, 50, 1_234, COUNT_MAX - 1])('a fault in item %i is reported there', (at) => {
-  const items = itemsOf(COUNT_MAX);
+test.each([0, 49, 50, 1_234, BATCH_ITEMS_MAX - 1])('a fault in item %i is reported there', (at) => {
+  const items = itemsOf(BATCH_ITEMS_MAX);
   items[at] = '{"id":"a","text":1}';
   expect(() => parse(items.join())).toThrow(`transactions.${at}.text: must be a JSON string`);
 });

@@ -27,7 +27,7 @@ const ARCHIVE_PATH_PATTERN =
   /^\/(place|[0-9a-f]{64}\/(checkpoint|(handover|blocks|tile)(\/[0-9a-z]+)+(\.p\/\d+)?))$/;
 
 /** Matches the files that C2SP defines as text. All others are binary. */
-const TEXT = /\/(place|checkpoint|handover\/\d+)$/;
+const TEXT_FILE_PATTERN = /\/(place|checkpoint|handover\/\d+)$/;
 
 /** The query parameter that carries the nonce, and the response header that echoes it. */
 const NONCE_NAME = 'x-cairn-question';
@@ -65,7 +65,8 @@ export function archiveFiles(directory: string): Hono<ServerEnvironment> {
     headers.set(NONCE_NAME, NONCE_PATTERN.test(nonce) ? nonce : 'none');
     // Caches forward range requests only if the full response advertises range support.
     headers.set('Accept-Ranges', 'bytes');
-    if (found && TEXT.test(path)) headers.set('Content-Type', 'text/plain; charset=utf-8');
+    if (found && TEXT_FILE_PATTERN.test(path))
+      headers.set('Content-Type', 'text/plain; charset=utf-8');
     return response;
   });
   allowMethods(app, '*', ['GET']);

@@ -85,8 +85,8 @@ type Progress = (done: number, total: number) => void;
 const UNAVAILABLE_CODES: readonly string[] = ['ARCHIVE_UNREACHABLE', 'ARCHIVE_DAMAGED'];
 
 const TRIES_MAX = 8;
-const PAUSE_MS = 250;
-const STALLS_AFTER_MS = 5_000;
+const RETRY_DELAY_MS = 250;
+const STALL_TIMEOUT_MS = 5_000;
 
 export class Archiver {
   readonly #options: ArchiverOptions;
@@ -328,7 +328,7 @@ export class Archiver {
     const { channel, signal } = this.#options;
     for (let next = from; next <= to; next++) {
       try {
-        const range = { from: next, to, stallTimeoutMs: STALLS_AFTER_MS, signal };
+        const range = { from: next, to, stallTimeoutMs: STALL_TIMEOUT_MS, signal };
         for await (const block of channel.blocks(range)) {
           next += 1;
           yield block;
@@ -511,7 +511,7 @@ export class Archiver {
         const isTransient = error instanceof CairnError && error.retryable;
         if (!isTransient || tries >= TRIES_MAX) throw error;
       }
-      await delay(PAUSE_MS, undefined, { signal });
+      await delay(RETRY_DELAY_MS, undefined, { signal });
     }
   }
 }

@@ -31,7 +31,7 @@ import { notFound, verificationFailed } from '@cairn/toolkit';
 import { cairnError } from '@cairn/transport';
 import { ChainVerifier } from './chain-verifier.ts';
 import { checkHandover, parseHandover } from './handover.ts';
-import { type ArchiveSource, fetchFromArchive, MISSING, readSmallFile } from './source.ts';
+import { type ArchiveSource, fetchFromArchive, MISSING_REASON, readSmallFile } from './source.ts';
 
 export interface GivenGenesis {
   readonly bytes: Uint8Array;
@@ -94,7 +94,7 @@ async function certifiedCheckpoint(source: ArchiveSource, root: Root): Promise<S
   const note = await readSmallFile(source, 'checkpoint');
   if (note === null) {
     const why = source.whyMissing('checkpoint');
-    if (why !== MISSING) throw cairnError('BAD_REPLY', { message: `${name}: ${why}.` });
+    if (why !== MISSING_REASON) throw cairnError('BAD_REPLY', { message: `${name}: ${why}.` });
     throw notFound(
       `${name} is missing. Channel ${channel} has not been archived at this location.`,
     );

@@ -35,7 +35,7 @@ export interface ArchiveSource {
   wasDenied?(name: string): boolean;
 }
 
-export const MISSING = 'it is missing';
+export const MISSING_REASON = 'it is missing';
 
 const PIECE_BYTES = 256 * 1024;
 
@@ -43,7 +43,7 @@ export function directorySource(directory: string): ArchiveSource {
   const nameOf = (path: string): string => join(directory, path);
   return {
     nameOf,
-    whyMissing: () => MISSING,
+    whyMissing: () => MISSING_REASON,
     open: async (path) => {
       try {
         const file = await open(resolveLinks(nameOf(path)));
@@ -69,7 +69,7 @@ export function httpSource(address: string, signal: AbortSignal): ArchiveSource 
     wasDenied: (url) => notAllowed.has(url),
     whyMissing: (path) => {
       const text = notAllowed.get(nameOf(path));
-      return text === undefined ? MISSING : `${MISSING} or not readable: ${text}`;
+      return text === undefined ? MISSING_REASON : `${MISSING_REASON} or not readable: ${text}`;
     },
     open: async (path) => {
       const url = nameOf(path);
@@ -115,7 +115,7 @@ async function* filePieces(url: string, response: Response, noResponse: (cause: 
 }
 
 /** Exceeds the size of the proof of the largest config block. */
-const SMALL_BYTES_MAX = 1024 * 1024;
+const SMALL_FILE_BYTES_MAX = 1024 * 1024;
 
 /** Reads a whole file other than a block file. Returns null if it is missing or too large. */
 export async function readSmallFile(
@@ -123,7 +123,7 @@ export async function readSmallFile(
   path: string,
 ): Promise<Uint8Array | null> {
   const pieces = await source.open(path);
-  return pieces && (await readAtMost(pieces, SMALL_BYTES_MAX));
+  return pieces && (await readAtMost(pieces, SMALL_FILE_BYTES_MAX));
 }
 
 /**

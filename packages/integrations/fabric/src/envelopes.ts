@@ -32,14 +32,14 @@ export interface ReadEnvelope {
  * Returns true if the payload precedes the signature. Because decoding is strict, an envelope in
  * this field order is encoded exactly as Go would encode it.
  */
-const isInOrder = (bytes: Buffer): boolean => bytes[0] === PAYLOAD_TAG;
+const hasGoFieldOrder = (bytes: Buffer): boolean => bytes[0] === PAYLOAD_TAG;
 
 /**
  * Re-encodes an envelope in Go's field order, which is the only order that peers accept. Some
  * libraries write the signature first. Throws `MalformedMessage`.
  */
 export const withGoFieldOrder = (bytes: Buffer): Buffer =>
-  isInOrder(bytes) ? bytes : envelope.write(envelope.read(bytes));
+  hasGoFieldOrder(bytes) ? bytes : envelope.write(envelope.read(bytes));
 
 /** Decodes an envelope and its headers. Throws `MalformedMessage`. */
 export function readEnvelope(bytes: Buffer): ReadEnvelope {
@@ -50,7 +50,7 @@ export function readEnvelope(bytes: Buffer): ReadEnvelope {
     header !== undefined &&
     header.channelHeader.length > 0 &&
     header.signatureHeader.length > 0 &&
-    isInOrder(bytes);
+    hasGoFieldOrder(bytes);
   if (!isComplete)
     throw new MalformedMessage(
       'The envelope is incomplete, or its fields are not in canonical order.',

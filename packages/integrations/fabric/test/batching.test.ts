@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { Batcher, blockEndMs, cutDelayMs } from '../src/adapter/batching.ts';
+import { Batcher, cutDelayMs, cutTimeMs } from '../src/adapter/batching.ts';
 
 describe('the batcher', () => {
   let gathering: Batcher;
@@ -83,7 +83,7 @@ describe('a block is cut', () => {
         lastAtMs,
         pacedRate: null,
       };
-      const endMs = blockEndMs(block, batchTimeoutMs);
+      const endMs = cutTimeMs(block, batchTimeoutMs);
       if (endMs < lastAtMs + everyMs) return Math.max(lastAtMs, endMs);
     }
   }
@@ -96,7 +96,7 @@ describe('a block is cut', () => {
       lastAtMs: 400,
       pacedRate: null,
     };
-    expect(blockEndMs(block, 2_000)).toBeLessThanOrEqual(400);
+    expect(cutTimeMs(block, 2_000)).toBeLessThanOrEqual(400);
   });
 
   test('later as the load grows', () => {
@@ -116,7 +116,7 @@ describe('a block is cut', () => {
       lastAtMs: 100,
       pacedRate: null,
     };
-    expect(blockEndMs(block, 2_000)).toBe(225);
+    expect(cutTimeMs(block, 2_000)).toBe(225);
   });
 });
 
@@ -146,7 +146,7 @@ describe('a cut', () => {
   });
 
   test('is sent after a timeout if no further paced batch follows', () => {
-    expect(blockEndMs({ ...batch, pacedRate: 400 }, 2_000)).toBe(145);
-    expect(blockEndMs({ ...batch, pacedRate: 400 }, 100)).toBe(120);
+    expect(cutTimeMs({ ...batch, pacedRate: 400 }, 2_000)).toBe(145);
+    expect(cutTimeMs({ ...batch, pacedRate: 400 }, 100)).toBe(120);
   });
 });

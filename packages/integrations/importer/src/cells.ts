@@ -14,7 +14,7 @@ const SEPARATORS: readonly Separator[] = ['\t', ';', ','];
 const QUOTED = /"[^"]*(?:""[^"]*)*"/g;
 const cellPattern = (separator: Separator): RegExp =>
   new RegExp(`${separator}( *"[^"]*(?:""[^"]*)*" *(?=${separator}|$)|[^${separator}]*)`, 'g');
-const cellIn = { '\t': cellPattern('\t'), ';': cellPattern(';'), ',': cellPattern(',') };
+const cellPatterns = { '\t': cellPattern('\t'), ';': cellPattern(';'), ',': cellPattern(',') };
 
 /** Returns the most common cell count under this separator, and how many rows have that count. */
 function scoreSeparator(separator: Separator, rows: readonly string[]) {
@@ -45,7 +45,7 @@ export function separatorIn(rows: readonly string[]): Separator | null {
 export const rawCellsOf = (record: string, separator: Separator | null): string[] =>
   separator === null
     ? [record]
-    : [...`${separator}${record}`.matchAll(cellIn[separator])].map(([, cell]) => cell!);
+    : [...`${separator}${record}`.matchAll(cellPatterns[separator])].map(([, cell]) => cell!);
 
 export function unquote(cell: string): string {
   const text = cell.trim();
@@ -59,31 +59,31 @@ export const cellsOf = (record: string, separator: Separator | null): string[] =
 
 const INVISIBLE = /[\u00ad\u200b-\u200f\u2060-\u2064\ufeff]/g;
 /** Matches scientific notation with up to 15 digits. Longer numbers would lose precision. */
-const EXPONENT = /^[+-]?\d(?:[.,]\d{1,14})?[eE][+-]?\d{1,2}$/;
+const SCIENTIFIC_NUMBER = /^[+-]?\d(?:[.,]\d{1,14})?[eE][+-]?\d{1,2}$/;
 
 /**
  * Matches numbers such as 01067 and +49301234. A shorter number may be the fraction after a decimal
  * comma, where the leading zero matters: 12,05 differs from 12,5.
  */
-const WITH_LEADING_SIGNS = /^(?:\+\d{5,15}|0\d{4,14})$/;
+const NUMBER_WITH_LEADING_ZERO_OR_PLUS = /^(?:\+\d{5,15}|0\d{4,14})$/;
 
 /**
  * Matches 1,300.00, 1.300,00 and 1 300,00. A fraction is required, because otherwise the thousands
  * separator could be a decimal mark.
  */
-const GROUPED = /^[+-]?\d{1,3}(?:(?:,\d{3})+\.|(?:\.\d{3})+,|(?: \d{3})+[.,])\d+$/;
+const GROUPED_NUMBER = /^[+-]?\d{1,3}(?:(?:,\d{3})+\.|(?:\.\d{3})+,|(?: \d{3})+[.,])\d+$/;
 
 /**
  * Normalizes a number: 12.50 and 1.25E+01 become 12.5. 1.000 is unchanged, because its last three
  * digits may be thousands.
  */
 function normalizeNumber(text: string): string {
-  if (GROUPED.test(text)) return normalizeNumber(text.replace(/[ .,](?=.*[.,])/g, ''));
-  if (EXPONENT.test(text)) {
+  if (GROUPED_NUMBER.test(text)) return normalizeNumber(text.replace(/[ .,](?=.*[.,])/g, ''));
+  if (SCIENTIFIC_NUMBER.test(text)) {
     const number = String(Number(text.replace(',', '.')));
     return text.includes(',') ? number.replace('.', ',') : number;
   }
-  if (WITH_LEADING_SIGNS.test(text)) return String(Number(text));
+  if (NUMBER_WITH_LEADING_ZERO_OR_PLUS.test(text)) return String(Number(text));
   return /^[+-]?\d+[.,](?!\d{3}$)\d+$/.test(text) ? text.replace(/[.,]?0+$/, '') : text;
 }
 

@@ -16,10 +16,10 @@ import type { LineInput } from './line-input.ts';
 import { matchesColumnName } from './records.ts';
 
 /** Matches a column number, starting at 1. Any other value is a column name. */
-const POSITION = /^[1-9]\d{0,3}$/;
+const COLUMN_NUMBER = /^[1-9]\d{0,3}$/;
 
 export const headerNameIn = (column: string | undefined): string | undefined =>
-  column === undefined || POSITION.test(column) ? undefined : column;
+  column === undefined || COLUMN_NUMBER.test(column) ? undefined : column;
 
 /** Returns a record's value in the id column, or the reason why the record has no such value. */
 type Reader = (record: string) => string | { readonly fault: string };
@@ -55,7 +55,7 @@ const cellReader =
 function readerFor(column: string, { name, reader }: LineInput): Reader {
   const { sample, headerRows } = reader();
   const separator = separatorIn(sample);
-  if (POSITION.test(column)) return cellReader(Number(column) - 1, separator);
+  if (COLUMN_NUMBER.test(column)) return cellReader(Number(column) - 1, separator);
   if (isJson(sample[0] ?? '')) return (record) => propertyOf(record, column);
   // A row of units may follow the column names.
   const rows = sample.slice(0, headerRows).map((row) => cellsOf(row, separator));
@@ -86,7 +86,7 @@ const digitsOf = (text: string): string | null =>
   /^(\d{1,3}(?:[\s.,]\d{3})+|\d+)(?:[.,]00?)?$/.exec(text)?.[1]?.replace(/\D/g, '') ?? null;
 
 /** The number of significant digits that spreadsheets preserve. */
-const DIGITS_MAX = 15;
+const SPREADSHEET_DIGITS_MAX = 15;
 
 export class ColumnIds {
   readonly #read: Reader;
@@ -123,15 +123,15 @@ export class ColumnIds {
       else if (other === undefined) lineOf.set(id, record.number);
       else faults.push(`lines ${other} and ${record.number} both have "${text}"`);
       const value = Number(digitsOf(text) ?? Number.NaN);
-      if (value < (ids.#lowest?.value ?? 10 ** DIGITS_MAX)) {
+      if (value < (ids.#lowest?.value ?? 10 ** SPREADSHEET_DIGITS_MAX)) {
         ids.#lowest = { text, value, line: record.number };
       }
     }
     if (faults.length === 0) return ids;
-    const omitted = faults.length - SHOWN_MAX;
+    const omitted = faults.length - FAULTS_SHOWN_MAX;
     const more = omitted > 0 ? `, and ${formatCount(omitted, 'more error')}` : '';
     throw usageError(
-      `Nothing was submitted, because each record needs a unique id in column "${column}": ${faults.slice(0, SHOWN_MAX).join('; ')}${more}.`,
+      `Nothing was submitted, because each record needs a unique id in column "${column}": ${faults.slice(0, FAULTS_SHOWN_MAX).join('; ')}${more}.`,
     );
   }
 
@@ -142,7 +142,9 @@ export class ColumnIds {
   async rejectReformatted(channel: Transactions, options: LookupOptions): Promise<void> {
     if (this.#lowest === null) return;
     const { text, value, line } = this.#lowest;
-    const padded = Array.from({ length: DIGITS_MAX }, (_, at) => `${value}`.padStart(at + 1, '0'));
+    const padded = Array.from({ length: SPREADSHEET_DIGITS_MAX }, (_, at) =>
+      `${value}`.padStart(at + 1, '0'),
+    );
     const spellings = [...new Set([text, ...padded])];
     const lookups = spellings.map((each) => ({ id: this.#idFor(each), text: each }));
     for await (const known of filterKnown(channel, lookups, options)) {
@@ -170,4 +172,4 @@ export class ColumnIds {
   }
 }
 
-const SHOWN_MAX = 5;
+const FAULTS_SHOWN_MAX = 5;

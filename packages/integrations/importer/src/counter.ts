@@ -3,13 +3,13 @@
  * records.
  */
 
-const FIRST_SLOTS = 1024;
+const INITIAL_SLOTS = 1024;
 /** Each slot holds the two halves of the key and its count. */
 const SLOT_WORDS = 3;
 
 export class Counter {
-  #slots = FIRST_SLOTS;
-  #table = new Uint32Array(FIRST_SLOTS * SLOT_WORDS);
+  #slots = INITIAL_SLOTS;
+  #table = new Uint32Array(INITIAL_SLOTS * SLOT_WORDS);
   #used = 0;
 
   /**
@@ -18,17 +18,17 @@ export class Counter {
    */
   add(key: Buffer): number {
     if (2 * this.#used >= this.#slots) this.#grow();
-    const at = this.#placeOf(key.readUInt32LE(0), key.readUInt32LE(4));
+    const at = this.#slotOffsetOf(key.readUInt32LE(0), key.readUInt32LE(4));
     if (this.#table[at + 2] === 0) this.#used++;
     return ++this.#table[at + 2]!;
   }
 
   countOf(key: Buffer): number {
-    return this.#table[this.#placeOf(key.readUInt32LE(0), key.readUInt32LE(4)) + 2]!;
+    return this.#table[this.#slotOffsetOf(key.readUInt32LE(0), key.readUInt32LE(4)) + 2]!;
   }
 
   /** Returns the offset of the key's slot. A new key is written to a free slot. */
-  #placeOf(low: number, high: number): number {
+  #slotOffsetOf(low: number, high: number): number {
     const table = this.#table;
     for (let slot = low % this.#slots; ; slot = (slot + 1) % this.#slots) {
       const at = slot * SLOT_WORDS;
@@ -47,7 +47,7 @@ export class Counter {
     this.#table = new Uint32Array(this.#slots * SLOT_WORDS);
     for (let at = 0; at < old.length; at += SLOT_WORDS) {
       const count = old[at + 2]!;
-      if (count > 0) this.#table[this.#placeOf(old[at]!, old[at + 1]!) + 2] = count;
+      if (count > 0) this.#table[this.#slotOffsetOf(old[at]!, old[at + 1]!) + 2] = count;
     }
   }
 }

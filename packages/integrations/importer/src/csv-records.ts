@@ -7,23 +7,24 @@ import { malformed } from './input-error.ts';
  * Matches a quoted cell, in which quotes are doubled, or a cell that does not start with a quote.
  */
 const CELL = '(?:"[^"]*(?:""[^"]*)*"|(?!")[^,;\\t]*)';
-const COMPLETE = new RegExp(`^${CELL}(?:[,;\\t]${CELL})*$`);
-const OPEN = new RegExp(`^(?:${CELL}[,;\\t])*"[^"]*(?:""[^"]*)*$`);
+const COMPLETE_RECORD = new RegExp(`^${CELL}(?:[,;\\t]${CELL})*$`);
+const UNCLOSED_QUOTE = new RegExp(`^(?:${CELL}[,;\\t])*"[^"]*(?:""[^"]*)*$`);
 
 /** The parser state at the end of a line. `broken` means that text follows a closing quote. */
 type LineEnd = 'complete' | 'open' | 'broken';
 
 /** `isOpen` is true if the line starts inside a quoted cell. */
-function endOf(line: Uint8Array, isOpen: boolean): LineEnd {
+function stateAtLineEnd(line: Uint8Array, isOpen: boolean): LineEnd {
   // The regular expressions can fail on very long lines. Such a line exceeds the transaction size
   // limit and is rejected later anyway.
   if (line.length > TRANSACTION_BYTES_MAX) return 'complete';
   const text = `${isOpen ? '"' : ''}${Buffer.from(line).toString('latin1')}`;
-  if (!text.includes('"') || COMPLETE.test(text)) return 'complete';
-  return OPEN.test(text) ? 'open' : 'broken';
+  if (!text.includes('"') || COMPLETE_RECORD.test(text)) return 'complete';
+  return UNCLOSED_QUOTE.test(text) ? 'open' : 'broken';
 }
 
-export const endsInsideQuotes = (record: Uint8Array): boolean => endOf(record, false) === 'open';
+export const endsInsideQuotes = (record: Uint8Array): boolean =>
+  stateAtLineEnd(record, false) === 'open';
 
 /** A quote that is still open after this many lines is assumed not to start a cell. */
 const CELL_LINES_MAX = 1_000;
@@ -41,7 +42,7 @@ export class MultilineDetector {
 
   see(line: Line): void {
     const openedAt = this.#openedAt;
-    const end = endOf(line.bytes, openedAt !== null);
+    const end = stateAtLineEnd(line.bytes, openedAt !== null);
     this.#openedAt = null;
     if (openedAt === null) {
       if (end === 'open') this.#openedAt = line.number;
@@ -64,7 +65,7 @@ export async function* recordsOf(lines: AsyncIterable<Line>, source: string): As
   const invalidCsv = (why: string) =>
     malformed(source, 'CSV', `the record that starts on line ${number} ${why}`);
   for await (const line of lines) {
-    const end = endOf(line.bytes, open.length > 0);
+    const end = stateAtLineEnd(line.bytes, open.length > 0);
     if (open.length === 0) number = line.number;
     if (end === 'broken') throw invalidCsv('has text after a closing quote');
     open.push(line.bytes);

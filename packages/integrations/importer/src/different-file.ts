@@ -13,7 +13,7 @@ import type { ImportPlan } from './import-plan.ts';
 import type { LineInput } from './line-input.ts';
 
 /** A file that was only appended to starts with at least this many known records. */
-const KNOWN_PREFIX_MIN = 3;
+const KNOWN_LEADING_RECORDS_MIN = 3;
 
 /**
  * Throws a usage error if the input shares records with an earlier import, but appears to be a
@@ -34,7 +34,7 @@ export async function rejectDifferentFile(plan: ImportPlan, input: LineInput): P
     firstLine ||= number;
     isPrefix &&= known === total;
   }
-  if (known === 0 || 2 * known >= total || (isPrefix && known >= KNOWN_PREFIX_MIN)) return;
+  if (known === 0 || 2 * known >= total || (isPrefix && known >= KNOWN_LEADING_RECORDS_MIN)) return;
   throw usageError(
     `The ledger already has ${formatNumber(known)} of the ${formatNumber(input.recordCount)} records of ${input.name} (see line ${firstLine}), but they were submitted with records that this file does not have. Nothing was submitted. If this is a separate file, submit all its records with a new --id-prefix. If it is a newer version of an earlier file, add --newer-version to submit only the new records.`,
   );

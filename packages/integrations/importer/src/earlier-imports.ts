@@ -13,7 +13,7 @@ import { filterKnown, type LookupOptions, type Transactions } from './ledger-loo
 import { isBlank, type Rows, type Texts } from './records.ts';
 
 /** 20 hex digits are 80 bits. */
-const PREFIX_DIGITS = 20;
+const ID_PREFIX_DIGITS = 20;
 
 /** An import of the lines up to `lastLine`. */
 export interface EarlierImport {
@@ -21,12 +21,12 @@ export interface EarlierImport {
   readonly lastLine: number;
 }
 
-const prefixOf = (hash: Hash): string => hash.copy().digest('hex').slice(0, PREFIX_DIGITS);
+const idPrefixOf = (hash: Hash): string => hash.copy().digest('hex').slice(0, ID_PREFIX_DIGITS);
 
 const endsWithSpace = (bytes: Buffer): boolean => [0x20, 0x09, 0x0d].includes(bytes.at(-1) ?? 0);
 
 /** Hashes the text with one kind of line ending, as releases 0.2 and 0.3 did. */
-class SavedText {
+class RawTextHasher {
   readonly #hash = createHash('sha256');
   readonly #lineEnd: string;
   #hasLines = false;
@@ -43,17 +43,17 @@ class SavedText {
   }
 
   /** Returns the id prefix for a file that ends here, with a final line ending. */
-  withLineEnd(): string {
-    return prefixOf(this.#hash.copy().update(this.#lineEnd));
+  idPrefixWithLineEnd(): string {
+    return idPrefixOf(this.#hash.copy().update(this.#lineEnd));
   }
 
-  withoutLineEnd(): string {
-    return prefixOf(this.#hash);
+  idPrefixWithoutLineEnd(): string {
+    return idPrefixOf(this.#hash);
   }
 }
 
 /** Hashes the lines without trailing whitespace, as release 0.4 did. */
-class PlainLines {
+class TrimmedLinesHasher {
   readonly #hash = createHash('sha256');
   #lastLine = 1;
 
@@ -62,7 +62,7 @@ class PlainLines {
     while (endsWithSpace(kept)) kept = kept.subarray(0, -1);
     this.#hash.update('\n'.repeat(number - this.#lastLine)).update(kept);
     this.#lastLine = number;
-    return this.#hash.copy().update('\n').digest('hex').slice(0, PREFIX_DIGITS);
+    return this.#hash.copy().update('\n').digest('hex').slice(0, ID_PREFIX_DIGITS);
   }
 }
 
@@ -100,10 +100,10 @@ async function* lookupsFor(
   texts: Texts,
   firstLine: number,
 ): AsyncGenerator<Lookup, void, undefined> {
-  const plain = new PlainLines();
-  const lineFeeds = new SavedText('', '\n');
-  const returns = new SavedText('', '\r\n');
-  const marked = ['\n', '\r\n'].map((lineEnd) => new SavedText('\ufeff', lineEnd));
+  const plain = new TrimmedLinesHasher();
+  const lineFeeds = new RawTextHasher('', '\n');
+  const returns = new RawTextHasher('', '\r\n');
+  const marked = ['\n', '\r\n'].map((lineEnd) => new RawTextHasher('\ufeff', lineEnd));
   const fileHash = createHash('sha256');
   const samples = new Samples();
   let lastLine = 0;
@@ -123,14 +123,17 @@ async function* lookupsFor(
     samples.add(line);
     lastLine = line.number;
     if (lastLine < firstLine) continue;
-    for (const each of new Set([idPrefix, (hasReturns ? returns : lineFeeds).withLineEnd()]))
+    for (const each of new Set([
+      idPrefix,
+      (hasReturns ? returns : lineFeeds).idPrefixWithLineEnd(),
+    ]))
       yield { idPrefix: each, lastLine, id: lineId(each, firstLine) };
   }
-  for (const each of new Set([idPrefix, prefixOf(fileHash)]))
+  for (const each of new Set([idPrefix, idPrefixOf(fileHash)]))
     for (const sample of samples.lines)
       yield { idPrefix: each, lastLine, id: lineId(each, sample) };
   for (const text of [lineFeeds, returns, ...marked])
-    for (const each of [text.withoutLineEnd(), text.withLineEnd()])
+    for (const each of [text.idPrefixWithoutLineEnd(), text.idPrefixWithLineEnd()])
       yield { idPrefix: each, lastLine, id: lineId(each, firstLine) };
 }
 

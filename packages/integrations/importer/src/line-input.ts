@@ -55,9 +55,9 @@ export interface LineInput {
 
 const STANDARD_INPUT = 0;
 /** 10 bytes are 80 bits. */
-const PREFIX_BYTES = 10;
+const ID_PREFIX_BYTES = 10;
 
-const isTableName = (path: string): boolean => /^\.[ct]sv$/i.test(extname(path));
+const hasTableExtension = (path: string): boolean => /^\.[ct]sv$/i.test(extname(path));
 
 /** Converts the input to UTF-8. */
 async function* textOf(chunks: AsyncIterable<Buffer>, name: string) {
@@ -127,7 +127,7 @@ class Input {
 export async function openLines(path: string, options: LineOptions): Promise<LineInput> {
   const fd = path === '-' ? STANDARD_INPUT : readOrFail(path, openInput);
   const name = path === '-' ? 'Standard input' : path;
-  const source = { name, isTable: isTableName(path), columnName: options.columnName };
+  const source = { name, isTable: hasTableExtension(path), columnName: options.columnName };
   const input = new Input(source, options);
   const reader = () => input.reader;
   const stream = () => createReadStream('', { fd, autoClose: false });
@@ -135,7 +135,7 @@ export async function openLines(path: string, options: LineOptions): Promise<Lin
   const isVerbatim = options.records === 'lines' || options.records === 'json';
   const stat = fstatSync(fd);
   if (!stat.isFile()) {
-    const prefix = idPrefix ?? randomBytes(PREFIX_BYTES).toString('hex');
+    const prefix = idPrefix ?? randomBytes(ID_PREFIX_BYTES).toString('hex');
     const chunks = path === '-' ? process.stdin : stream();
     const records = () => withProgressInErrors(input.records(textOf(chunks, name), null), prefix);
     const unknown = { lineCount: null, recordCount: 0, texts: null };

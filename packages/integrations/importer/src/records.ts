@@ -52,16 +52,17 @@ export class AmbiguousInput extends Error {
 }
 
 /** Space, tab, and the end-of-file character that `copy a+b c` appends on Windows. */
-const BLANKS: readonly number[] = [0x20, 0x09, 0x1a];
+const BLANK_BYTES: readonly number[] = [0x20, 0x09, 0x1a];
 
 /** Returns whether a line is empty or contains only whitespace. */
-export const isBlank = ({ bytes }: Line): boolean => bytes.every((byte) => BLANKS.includes(byte));
+export const isBlank = ({ bytes }: Line): boolean =>
+  bytes.every((byte) => BLANK_BYTES.includes(byte));
 
 /**
  * Matches a row of empty cells, such as `,,,` or `"";" "`. Spreadsheets write these for rows that
  * were cleared or formatted.
  */
-const NO_CELL = /^[\s,;]*(?:"\s*"(?=[\s,;]|$)[\s,;]*)*$/;
+const EMPTY_ROW = /^[\s,;]*(?:"\s*"(?=[\s,;]|$)[\s,;]*)*$/;
 
 /** Header detection examines this much of the input. */
 const SAMPLE_BYTES = 64 * 1024;
@@ -198,7 +199,7 @@ export class RecordReader {
         left--;
         shape?.addHeader(row);
       } else if (isBlank(row)) continue;
-      else if (this.hasCells && NO_CELL.test(row.bytes.toString('utf8'))) this.emptyRows++;
+      else if (this.hasCells && EMPTY_ROW.test(row.bytes.toString('utf8'))) this.emptyRows++;
       else {
         this.#rejectZeroFilled(row);
         this.#rejectFault(row, shape?.faultOf(row) ?? null);

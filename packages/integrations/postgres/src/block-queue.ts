@@ -6,8 +6,8 @@ import { EventEmitter, once } from 'node:events';
 import type { VerifiedBlock } from '@cairn/client';
 
 /** The most bytes written in one database transaction. Larger transactions are no faster. */
-const TAKEN_BYTES_MAX = 4 * 2 ** 20;
-const WAITING_BYTES_MAX = 4 * TAKEN_BYTES_MAX;
+const BATCH_BYTES_MAX = 4 * 2 ** 20;
+const WAITING_BYTES_MAX = 4 * BATCH_BYTES_MAX;
 
 export class BlockQueue {
   readonly #blocks: VerifiedBlock[] = [];
@@ -27,7 +27,7 @@ export class BlockQueue {
     while (this.#blocks.length === 0 && !signal.aborted) await this.#change(signal);
     let [count, bytes] = [0, 0];
     for (const block of this.#blocks) {
-      if (count > 0 && bytes + block.bytes.length > TAKEN_BYTES_MAX) break;
+      if (count > 0 && bytes + block.bytes.length > BATCH_BYTES_MAX) break;
       [count, bytes] = [count + 1, bytes + block.bytes.length];
     }
     this.#bytes -= bytes;

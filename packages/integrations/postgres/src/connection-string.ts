@@ -11,7 +11,7 @@ import { PostgresError } from './errors.ts';
 export type Settings = Readonly<Record<string, string | undefined>>;
 
 /** The supported options that accept any value. */
-const FREE_OPTIONS = [
+const FREE_FORM_OPTIONS = [
   'host',
   'port',
   'dbname',
@@ -32,7 +32,7 @@ const FREE_OPTIONS = [
  * The supported values of each option. `ssl` and `no-verify` come from the `pg` library, and worked
  * in release 0.5.
  */
-const CHOICES: Readonly<Record<string, readonly string[]>> = {
+const OPTION_CHOICES: Readonly<Record<string, readonly string[]>> = {
   sslmode: ['disable', 'allow', 'prefer', 'require', 'verify-ca', 'verify-full', 'no-verify'],
   ssl: ['true', '1', '0', 'no-verify'],
   ssl_min_protocol_version: ['TLSv1.2', 'TLSv1.3'],
@@ -110,14 +110,14 @@ function pairsIn(text: string): string[][] {
 export function parseConnectionString(text: string, environment: Settings): Settings {
   const given: Settings = Object.fromEntries(pairsIn(text).filter(([, value]) => value !== ''));
   const settings = { ...given };
-  for (const name of [...FREE_OPTIONS, ...Object.keys(CHOICES)]) {
+  for (const name of [...FREE_FORM_OPTIONS, ...Object.keys(OPTION_CHOICES)]) {
     const variable = IRREGULAR_VARIABLES[name] ?? `PG${name.replaceAll('_', '').toUpperCase()}`;
     // libpq has no `ssl` option, so ignore PGSSL, which must be meant for another program.
     if (name !== 'ssl' && environment[variable]) settings[name] ??= environment[variable];
   }
   for (const [name, value = ''] of Object.entries(settings)) {
-    const choices = Object.hasOwn(CHOICES, name) ? CHOICES[name] : undefined;
-    const isFree = FREE_OPTIONS.includes(name) || !SECURITY_OPTION.test(name);
+    const choices = Object.hasOwn(OPTION_CHOICES, name) ? OPTION_CHOICES[name] : undefined;
+    const isFree = FREE_FORM_OPTIONS.includes(name) || !SECURITY_OPTION.test(name);
     if (choices?.includes(value) ?? isFree) continue;
     const advice = choices?.length ? `=${value}. Use one of: ${choices.join(', ')}` : '. Remove it';
     throw badConnectionString(`Cairn cannot honor the connection option ${name}${advice}.`);

@@ -40,7 +40,7 @@ const CERTIFIED_WAIT_MS = 2_000;
 /** The size of an author's key and signature. */
 const AUTHORSHIP_BYTES = 96;
 /** The size of the version, flags and id length fields. */
-const FIXED_BYTES = 3;
+const TRANSACTION_FIXED_BYTES = 3;
 
 /** The hash of a block is the SHA-256 of the byte 0x02 followed by the block's first 142 bytes. */
 const newestBlock = `
@@ -80,7 +80,7 @@ const findChangedTransaction = `${selectTransactions}
 EXCEPT SELECT ${COLUMNS} FROM "SCHEMA".transactions WHERE block = ANY($2::bigint[]) LIMIT 1`;
 
 /** Looks up each new row by id, because a scan of the outbox would visit all dead rows. */
-const deleteOrdered = `
+const deleteOrderedRows = `
 DELETE FROM "SCHEMA".outbox WHERE ctid = ANY(ARRAY(
   SELECT waiting.ctid FROM "SCHEMA".transactions AS ordered CROSS JOIN LATERAL (
     SELECT ctid FROM "SCHEMA".outbox
@@ -115,15 +115,21 @@ UPDATE "SCHEMA".ledger SET checkpoint = $2, bytes_max = coalesce($3, bytes_max) 
 AND ($4::bigint = 0 OR EXISTS (SELECT 1 FROM "SCHEMA".blocks WHERE number = $4::bigint - 1)) RETURNING 1`;
 
 /** Returns the latest stored block whose number is at most `upTo`, or null if there is none. */
-export async function newestPlace(database: Queries, upTo = 2 ** 53): Promise<Place | null> {
+export async function latestStoredPosition(
+  database: Queries,
+  upTo = 2 ** 53,
+): Promise<Place | null> {
   const [row] = await database.query(newestBlock, [upTo]);
   return row === undefined ? null : { number: Number(row.number), hash: String(row.hash) };
 }
 
 /** Returns the maximum combined size of a transaction's id and payload. */
-export async function bytesMaxOf(channel: ChannelClient, isSigned: boolean): Promise<number> {
+export async function transactionBytesMaxOf(
+  channel: ChannelClient,
+  isSigned: boolean,
+): Promise<number> {
   const { batch } = (await channel.configuration()).config;
-  return batch.maxTransactionBytes - FIXED_BYTES - (isSigned ? AUTHORSHIP_BYTES : 0);
+  return batch.maxTransactionBytes - TRANSACTION_FIXED_BYTES - (isSigned ? AUTHORSHIP_BYTES : 0);
 }
 
 export class BlockCopier {
@@ -139,7 +145,7 @@ export class BlockCopier {
   /** Copies blocks until the signal is aborted. */
   async run(signal: AbortSignal): Promise<void> {
     const { channel, database, onBlocks } = this.#options;
-    const place = await newestPlace(database);
+    const place = await latestStoredPosition(database);
     this.#handoversFrom = Number((await queryOne(database, nextHandover)).next);
     onBlocks(place === null ? 0 : place.number + 1);
     const queue = new BlockQueue();
@@ -171,7 +177,7 @@ export class BlockCopier {
     const proof = Buffer.from(await channel.readTree(`proof ${last.number}`, reading));
     const certificate = await certifyCopy(light, last, proof.toString(), this.#handoversFrom);
     const hasConfig = blocks.some(({ kind }) => kind === 'config');
-    const bytesMax = hasConfig ? await bytesMaxOf(channel, isSigned) : null;
+    const bytesMax = hasConfig ? await transactionBytesMaxOf(channel, isSigned) : null;
     try {
       await database.transaction((queries) => this.#commit(queries, blocks, certificate, bytesMax));
     } catch (error) {
@@ -211,7 +217,7 @@ async function insertRows(queries: Queries, blocks: readonly VerifiedBlock[]): P
   const transactionValues = [bytes, numbers, times, ...columns.map(arrayOf)];
   await queries.query(insertTransactions, transactionValues);
   const range = [blocks[0]!.number, blocks.at(-1)!.number];
-  await queries.query(deleteOrdered, range);
+  await queries.query(deleteOrderedRows, range);
   const { written, can_change } = await queryOne(queries, countWritten, range);
   const blocked = async (action: string): Promise<PostgresError> => {
     const message = `PostgreSQL silently ${action} for block ${range[0]} or later.`;
@@ -250,7 +256,8 @@ function computeOffsets(blocks: readonly VerifiedBlock[]) {
     lengths.push(kind === 'config' ? bytes.length : HEAD_BYTES);
     for (const [index, { id, payload, author }] of kind === 'data' ? transactions.entries() : []) {
       const end = start + payload.byteOffset - bytes.byteOffset + payload.length;
-      const before = FIXED_BYTES + id.length + (author === undefined ? 0 : AUTHORSHIP_BYTES);
+      const before =
+        TRANSACTION_FIXED_BYTES + id.length + (author === undefined ? 0 : AUTHORSHIP_BYTES);
       const row = [at + 1, index, end - payload.length - before, end - payload.length, end];
       for (const [column, value] of row.entries()) columns[column]!.push(value);
     }

@@ -31,15 +31,15 @@ const QUERY_TIMEOUT_MS = 120_000;
 /** A commit that waits for a missing synchronous replica is not subject to any server timeout. */
 const COMMIT_TIMEOUT_MS = 15_000;
 /** The interval at which the connector queries the server about a slow statement. */
-const WATCH_EVERY_MS = 2_000;
+const SLOW_QUERY_POLL_MS = 2_000;
 
 /**
  * With these limits, the server releases the locks of an unresponsive client before the client's
  * lease expires, and cancels a slow statement before the client times out.
  */
-const LIMITS = `SET LOCAL statement_timeout = '100s'; SET LOCAL idle_in_transaction_session_timeout = '8s';
+const SET_TIMEOUTS = `SET LOCAL statement_timeout = '100s'; SET LOCAL idle_in_transaction_session_timeout = '8s';
 SET LOCAL tcp_keepalives_idle = 5; SET LOCAL tcp_keepalives_interval = 1; SET LOCAL tcp_keepalives_count = 3`;
-const NO_LIMITS = `SET LOCAL statement_timeout = 0; SET LOCAL idle_in_transaction_session_timeout = '2min'`;
+const DISABLE_TIMEOUTS = `SET LOCAL statement_timeout = 0; SET LOCAL idle_in_transaction_session_timeout = '2min'`;
 
 /** `transaction_timeout` exists since PostgreSQL 17. The output settings preserve exact values. */
 const SETTINGS = `SET LOCAL lock_timeout = '5s'; SET LOCAL jit = off;
@@ -91,12 +91,12 @@ export class Database implements Queries {
     let cause: unknown = null;
     let watch: NodeJS.Timeout | undefined;
     const transact = async (client: pg.Client): Promise<T> => {
-      const begin = `BEGIN ISOLATION LEVEL ${mode}; ${isLong ? NO_LIMITS : LIMITS}; ${SETTINGS}`;
+      const begin = `BEGIN ISOLATION LEVEL ${mode}; ${isLong ? DISABLE_TIMEOUTS : SET_TIMEOUTS}; ${SETTINGS}`;
       const [session] = await this.#run(client, begin);
       const look = async (other: pg.Client): Promise<void> => {
         cause = (await this.#run(other, describeWait, [session?.pid]))[0]?.cause;
       };
-      watch = setInterval(() => this.#withClient(look).catch(() => {}), WATCH_EVERY_MS);
+      watch = setInterval(() => this.#withClient(look).catch(() => {}), SLOW_QUERY_POLL_MS);
       const timeoutMs = isLong ? 0 : QUERY_TIMEOUT_MS;
       const result = await work({
         query: (text, values) => this.#run(client, text, values, timeoutMs),

@@ -35,7 +35,7 @@ export class LeaseLost extends Error {}
  * insufficient disk space, memory or connections (53), locks (55006, 55P03), shutdowns and canceled
  * queries (57), system errors (58), and an expired snapshot (72).
  */
-const TRANSIENT_STATES = /^(08|23505blocks$|25|40|53|55006|55P03|57|58|72)/;
+const TRANSIENT_SQL_STATES = /^(08|23505blocks$|25|40|53|55006|55P03|57|58|72)/;
 
 /** Remedies, keyed by SQLSTATE followed by the table name, if the error has one. */
 const REMEDIES: Readonly<Record<string, string>> = {
@@ -48,7 +48,7 @@ const REMEDIES: Readonly<Record<string, string>> = {
   '53300': ' The connector needs up to 5 connections.',
 };
 
-const stateOf = (error: unknown): string => `${Object(error).code}${Object(error).table ?? ''}`;
+const sqlStateOf = (error: unknown): string => `${Object(error).code}${Object(error).table ?? ''}`;
 
 /** Returns the reason why the database is unreachable, or null for any other error. */
 function connectionFailureOf(error: unknown): NetworkFailure | null {
@@ -66,7 +66,7 @@ function connectionFailureOf(error: unknown): NetworkFailure | null {
 export function isTransient(error: unknown): boolean {
   if (error instanceof OperationalError) return error.exitCode === UNAVAILABLE;
   const { severity } = Object(error) as Record<string, unknown>;
-  if (severity !== undefined) return TRANSIENT_STATES.test(stateOf(error));
+  if (severity !== undefined) return TRANSIENT_SQL_STATES.test(sqlStateOf(error));
   return error instanceof LeaseLost || connectionFailureOf(error) !== null;
 }
 
@@ -86,7 +86,7 @@ export function toPostgresError(error: unknown): unknown {
   if (severity !== undefined) {
     // The remedies do not apply to an error inside a function, such as a user's trigger.
     const inside = /function \S+\(.*\)(?= line)/.exec(String(where));
-    const remedy = (inside ? null : REMEDIES[stateOf(error)]) ?? (hint ? ` ${hint}` : '');
+    const remedy = (inside ? null : REMEDIES[sqlStateOf(error)]) ?? (hint ? ` ${hint}` : '');
     const said = `PostgreSQL reported: ${message}${inside ? ` (in the ${inside})` : ''}.${remedy}`;
     return new PostgresError('DATABASE_REFUSED', said, isTransient(error) ? UNAVAILABLE : REJECTED);
   }

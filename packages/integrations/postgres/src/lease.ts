@@ -6,7 +6,7 @@ import type { Database } from './database.ts';
 import { LeaseLost } from './errors.ts';
 
 /** The lease duration, which bounds how soon a standby can take over from a killed instance. */
-const LEASE = "interval '10 seconds'";
+const LEASE_DURATION = "interval '10 seconds'";
 
 /**
  * Renewal commits synchronously, which also makes all earlier commits durable. Outbox rows that
@@ -18,7 +18,7 @@ WITH durable AS (
   SELECT set_config('synchronous_commit', CASE WHEN now IN ('off', 'local') THEN 'on' ELSE now END, true)
   FROM current_setting('synchronous_commit') AS now
 )
-UPDATE "SCHEMA".ledger SET lease_holder = $1, problem = $2, lease_until = clock_timestamp() + ${LEASE}
+UPDATE "SCHEMA".ledger SET lease_holder = $1, problem = $2, lease_until = clock_timestamp() + ${LEASE_DURATION}
 FROM durable WHERE lease_holder = $1 OR lease_until < clock_timestamp()
 RETURNING 1`;
 

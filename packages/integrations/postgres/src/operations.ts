@@ -62,7 +62,7 @@ export const postgresMetrics = Object.entries(metrics).map(([name, [help]]) => (
 const READ_EVERY_MS = 5_000;
 /** A reading is no longer reported as current once the next one has taken this long. */
 const STALE_AFTER_MS = 15_000;
-const STALE = `The status has been unavailable for over ${STALE_AFTER_MS / 1000} s: the database or the channel does not respond.`;
+const STALE_MESSAGE = `The status has been unavailable for over ${STALE_AFTER_MS / 1000} s: the database or the channel does not respond.`;
 
 const unknown = (problem: string): Reading => ({ status: null, behind: null, problem });
 
@@ -111,7 +111,7 @@ export async function startOperations(options: OperationsOptions): Promise<Runni
   void (async () => {
     while (!stop.signal.aborted) {
       const stale = setTimeout(() => {
-        reading = unknown(STALE);
+        reading = unknown(STALE_MESSAGE);
       }, STALE_AFTER_MS).unref();
       reading = await read(options);
       clearTimeout(stale);

@@ -28,19 +28,19 @@ export interface OutboxOptions extends Pick<CopyOptions, 'channel' | 'database' 
 }
 
 const POLL_MS = 100;
-const SWEEP_MS = 30_000;
+const SWEEP_INTERVAL_MS = 30_000;
 const OBSTACLE_PAUSE_MS = 1_000;
-const HORIZON_MS = 1_000;
+const HORIZON_SAMPLE_INTERVAL_MS = 1_000;
 /** The most rows and bytes in one read. They usually fit in one frame. */
-const ROWS_MAX = 1_200;
-const ROWS_BYTES_MAX = 520_000;
+const READ_ROWS_MAX = 1_200;
+const READ_BYTES_MAX = 520_000;
 /** The space reserved in a frame for each row's id and signature. */
 const ROW_OVERHEAD_BYTES = 200;
 /**
  * The maximum number of rows that have a receipt but are still in the outbox because their blocks
  * have not been copied. Such rows accumulate during the initial copy.
  */
-const ORDERED_MAX = 100_000;
+const ORDERED_ROWS_MAX = 100_000;
 
 /** Each range has its own LIMIT, so that a request never sorts a million pending rows. */
 const readRows = `
@@ -50,10 +50,10 @@ SELECT seq, position, id, payload, available FROM (
   FROM (
     SELECT row.* FROM unnest($1::bigint[], $2::bigint[]) AS range(low, high) CROSS JOIN LATERAL (
       SELECT seq, position, id, payload FROM "SCHEMA".outbox
-      WHERE position BETWEEN low AND high AND refused IS NULL ORDER BY position LIMIT ${ROWS_MAX}
-    ) AS row ORDER BY position LIMIT ${ROWS_MAX}
+      WHERE position BETWEEN low AND high AND refused IS NULL ORDER BY position LIMIT ${READ_ROWS_MAX}
+    ) AS row ORDER BY position LIMIT ${READ_ROWS_MAX}
   ) AS next
-) AS counted WHERE bytes <= ${ROWS_BYTES_MAX} OR position = first ORDER BY position`;
+) AS counted WHERE bytes <= ${READ_BYTES_MAX} OR position = first ORDER BY position`;
 
 /** The subquery ensures that the transaction id is assigned after the sequence is read. */
 const readHorizon = `
@@ -106,8 +106,8 @@ export class Outbox {
   /** Submits rows until the signal is aborted. */
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      if (this.#ordered.size > ORDERED_MAX) this.#forgetCopied();
-      const rows = this.#ordered.size > ORDERED_MAX ? [] : await this.#read();
+      if (this.#ordered.size > ORDERED_ROWS_MAX) this.#forgetCopied();
+      const rows = this.#ordered.size > ORDERED_ROWS_MAX ? [] : await this.#read();
       const open = rows.filter(({ seq }) => !this.#ordered.has(seq));
       const isDone = open.length === 0 || (await this.#order(open, signal));
       if (isDone) this.#options.onObstacle(null);
@@ -123,19 +123,19 @@ export class Outbox {
       await database.query(adoptUnnumbered);
       this.#cursor.sweep();
       this.#forgetCopied();
-      this.#sweepAtMs = nowMs + SWEEP_MS;
+      this.#sweepAtMs = nowMs + SWEEP_INTERVAL_MS;
     }
     if (nowMs >= this.#horizonAtMs) {
       const { last, own, oldest } = await queryOne(database, readHorizon);
       this.#cursor.observe({ last: Number(last), own: Number(own), oldest: Number(oldest) });
-      this.#horizonAtMs = nowMs + HORIZON_MS;
+      this.#horizonAtMs = nowMs + HORIZON_SAMPLE_INTERVAL_MS;
     }
     const { ranges } = this.#cursor;
     const bounds = [ranges.map(({ low }) => low), ranges.map(({ high }) => high)];
     const found = await database.query(readRows, bounds.map(arrayOf));
     const positions = found.map(({ position }) => Number(position));
     const available = Number(found[0]?.available ?? 0);
-    this.#cursor.read(positions, available === ROWS_MAX || available > found.length);
+    this.#cursor.read(positions, available === READ_ROWS_MAX || available > found.length);
     return found.map(parsePendingRow);
   }
 

@@ -7,7 +7,12 @@
 
 import { CairnError, type ChannelClient, type Place } from '@cairn/client';
 import { pause } from '@cairn/toolkit';
-import { BlockCopier, bytesMaxOf, type CopyOptions, newestPlace } from './copy.ts';
+import {
+  BlockCopier,
+  type CopyOptions,
+  latestStoredPosition,
+  transactionBytesMaxOf,
+} from './copy.ts';
 import type { Database } from './database.ts';
 import { isTransient, LeaseLost, PostgresError, toPostgresError } from './errors.ts';
 import { requireNoInterference } from './interference.ts';
@@ -33,7 +38,7 @@ const RETRY_MS = 1_000;
 /**
  * A failure counts as cleared if it does not recur for this long, which exceeds the lock timeout.
  */
-const RECOVERED_MS = 8_000;
+const RECOVERED_AFTER_MS = 8_000;
 
 /** Reports the current error of the database or the outbox, or null once that error has cleared. */
 type Report = (source: 'database' | 'outbox', error: Error | null) => void;
@@ -41,7 +46,7 @@ type Report = (source: 'database' | 'outbox', error: Error | null) => void;
 export async function runPostgres(options: RunOptions): Promise<void> {
   const { channel, database, signal, onWork, onProblem, isSigned } = options;
   const { channelId } = await channel.info({ signal });
-  const bytesMax = await bytesMaxOf(channel, isSigned);
+  const bytesMax = await transactionBytesMaxOf(channel, isSigned);
   const ledger = { channel: channel.name, channelId, bytesMax };
   const lease = new Lease(database);
   const errors: Record<string, Error | null> = {};
@@ -123,11 +128,11 @@ async function runWithLease(options: RunOptions, lease: Lease, report: Report): 
   });
   const keepLease = async (until: AbortSignal): Promise<void> => {
     while (!until.aborted) {
-      if (performance.now() - startMs > RECOVERED_MS) report('database', null);
+      if (performance.now() - startMs > RECOVERED_AFTER_MS) report('database', null);
       await lease.renew();
       await requireNoInterference(database, 'write');
       const known = height;
-      const newest = await newestPlace(database);
+      const newest = await latestStoredPosition(database);
       if ((newest?.number ?? -1) + 1 < known)
         throw new LeaseLost('The database was restored to an earlier state.');
       await pause(RENEW_EVERY_MS, until);
@@ -153,12 +158,12 @@ async function findLostBlocks(channel: ChannelClient, database: Database): Promi
   const height = await channel.height();
   const hasBlock = async ({ number, hash }: Place): Promise<boolean> =>
     number < height && (await channel.block(number)).hash === hash;
-  const newest = await newestPlace(database);
+  const newest = await latestStoredPosition(database);
   if (newest === null || (await hasBlock(newest))) return null;
   let kept = -1;
   let lost = newest.number;
   while (lost - kept > 1) {
-    const middle = await newestPlace(database, Math.floor((kept + lost) / 2));
+    const middle = await latestStoredPosition(database, Math.floor((kept + lost) / 2));
     if (middle === null || middle.number <= kept) break;
     if (await hasBlock(middle)) kept = middle.number;
     else lost = middle.number;

@@ -20,7 +20,7 @@ export interface TablesStatus {
 }
 
 /** A row that is older than this is reported as stuck, even if no instance has seen an error. */
-const STUCK_SECONDS = 30;
+const STUCK_AFTER_SECONDS = 30;
 
 /**
  * The counts are cast to float8, because `pg` returns a bigint as a string. Schema version 1 has no
@@ -44,7 +44,7 @@ async function problemOf(status: TablesStatus, database: Database): Promise<stri
   const { isWorking, problem, waitingSeconds } = status;
   const last = problem === null ? '' : ` Last error: ${problem}`;
   if (!isWorking) return `No instance of "cairn postgres" is active.${last}`;
-  if (problem !== null || waitingSeconds <= STUCK_SECONDS) return problem;
+  if (problem !== null || waitingSeconds <= STUCK_AFTER_SECONDS) return problem;
   return `The oldest outbox row has been waiting for ${Math.round(waitingSeconds)} s.${await describeAdditions(database)}`;
 }
 

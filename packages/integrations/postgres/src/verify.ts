@@ -43,8 +43,8 @@ export interface VerifyTablesOptions extends CopyAuditOptions {
   readonly onProgress: (blocks: number, all: number) => void;
 }
 
-const BLOCKS_READ = 1_000;
-const BYTES_READ = 8 * 2 ** 20;
+const BLOCKS_PER_READ = 1_000;
+const BYTES_PER_READ = 8 * 2 ** 20;
 /** Further faults would add no information and could exhaust memory. */
 const FAULTS_MAX = 1_000;
 const IDS_SHOWN = 20;
@@ -53,13 +53,14 @@ const IDS_SHOWN = 20;
  * The range of `bigint`. Rows outside the chain are read too, because a report's SELECT would show
  * them.
  */
-const NUMBER_MIN = -(2n ** 63n);
-const NUMBER_MAX = 2n ** 63n - 1n;
+const BIGINT_MIN = -(2n ** 63n);
+const BIGINT_MAX = 2n ** 63n - 1n;
 
 const readBlocks = `
-SELECT number, header FROM "SCHEMA".blocks WHERE number >= $1 ORDER BY number LIMIT ${BLOCKS_READ}`;
+SELECT number, header FROM "SCHEMA".blocks WHERE number >= $1 ORDER BY number LIMIT ${BLOCKS_PER_READ}`;
 
-const readNegative = 'SELECT number FROM "SCHEMA".blocks WHERE number < 0 ORDER BY number LIMIT 1';
+const readNegativeNumbers =
+  'SELECT number FROM "SCHEMA".blocks WHERE number < 0 ORDER BY number LIMIT 1';
 
 const readTransactions = `
 SELECT block, index, id, payload, author, author_signature AS signature,
@@ -121,10 +122,10 @@ class Audit {
     if (!this.#hasFunction) {
       this.#report(null, 'the function json_of was changed, so the data column cannot be verified');
     }
-    const [negative] = await this.#queries.query(readNegative);
+    const [negative] = await this.#queries.query(readNegativeNumbers);
     if (negative !== undefined)
       this.#report(Number(negative.number), 'the block number is negative');
-    for (const row of await this.#rows(NUMBER_MIN, -1)) this.#reportUnexpected(row);
+    for (const row of await this.#rows(BIGINT_MIN, -1)) this.#reportUnexpected(row);
     for (let blocks = await this.#read(); blocks.length > 0; blocks = await this.#read()) {
       for (const group of groupsOf(blocks)) {
         this.#options.signal.throwIfAborted();
@@ -219,7 +220,7 @@ class Audit {
   }
 
   async #end(certified: CertifiedCopy | null): Promise<void> {
-    for (const row of await this.#rows(this.#next, NUMBER_MAX)) this.#reportUnexpected(row);
+    for (const row of await this.#rows(this.#next, BIGINT_MAX)) this.#reportUnexpected(row);
     if (certified === null) return;
     const { blocks } = certified;
     if (this.#next < blocks) this.#reportMissing(this.#next, blocks - 1);
@@ -249,10 +250,10 @@ class Audit {
 /** Splits blocks into groups whose transactions fit in memory. */
 function groupsOf(blocks: readonly StoredBlock[]): StoredBlock[][] {
   const groups: StoredBlock[][] = [];
-  let bytes = BYTES_READ;
+  let bytes = BYTES_PER_READ;
   for (const block of blocks) {
     const bodyBytes = headerIn(block.head)?.bodyBytes ?? 0;
-    if (bytes + bodyBytes > BYTES_READ) {
+    if (bytes + bodyBytes > BYTES_PER_READ) {
       groups.push([]);
       bytes = 0;
     }

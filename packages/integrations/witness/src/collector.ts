@@ -28,7 +28,7 @@ import { nodeCrypto } from '@cairn/platform';
 import { writeFile } from '@cairn/platform/files';
 import { formatCount, listFileStems, readFileOrFail } from '@cairn/toolkit';
 import { OutsideWitness, type OutsideWitnessOptions, type Problem } from './outside-witness.ts';
-import { historyOf } from './witnessed-channel.ts';
+import { historyHashOf } from './witnessed-channel.ts';
 
 export interface CollectorEvent {
   readonly event: 'witnessProblem' | 'witnessRecovered' | 'previousOrigin' | 'damaged';
@@ -192,7 +192,7 @@ export class Collector {
     const witnessed = { ...verified, signatures };
     const note = formatNote(witnessed);
     if (this.#witnessed !== null && formatNote(this.#witnessed) === note) return true;
-    writeFile(join(directory, `${stem}-${historyOf(verified.origin)}${EXTENSION}`), note);
+    writeFile(join(directory, `${stem}-${historyHashOf(verified.origin)}${EXTENSION}`), note);
     this.#witnessed = witnessed;
     return true;
   }

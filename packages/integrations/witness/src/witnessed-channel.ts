@@ -122,7 +122,7 @@ export class WitnessedChannel {
     const checkpoint = parseCheckpoint(state.checkpoint);
     if (checkpoint instanceof LedgerError) throw damaged(`${path}: ${checkpoint.message}.`);
     if (origin !== undefined && origin !== checkpoint.origin) {
-      return await WitnessedChannel.open(options, `${files}-${historyOf(origin)}`);
+      return await WitnessedChannel.open(options, `${files}-${historyHashOf(origin)}`);
     }
     const opened = new WitnessedChannel(options, await openLight(state.light), files);
     opened.#stateText = text;
@@ -200,7 +200,7 @@ export class WitnessedChannel {
     // clients may know either set.
     const { certifiedTrust, trust } = this.#light;
     const cosigners = [...certifiedTrust.cosigners, ...trust.cosigners];
-    const lines = [...verifiedLines(cosigners, checkpoint), noteSignatureOf(nodeCrypto, own)];
+    const lines = [...verifiedSignatures(cosigners, checkpoint), noteSignatureOf(nodeCrypto, own)];
     const note = formatCheckpoint(checkpoint, lines);
     const text = `${JSON.stringify({ version: 1, light: this.#light.state, checkpoint: note })}\n`;
     this.#requireSoleWriter();
@@ -227,7 +227,7 @@ const filesOf = ({ directory, channel, channelId }: WitnessedChannelOptions): st
   join(directory, `${channel}-${channelId}`);
 
 /** Returns the last part of an origin: the hash of the block that begins its history. */
-export const historyOf = (origin: string): string => origin.slice(origin.lastIndexOf('/') + 1);
+export const historyHashOf = (origin: string): string => origin.slice(origin.lastIndexOf('/') + 1);
 
 const keysOf = ({ trust }: LightClient): string =>
   trust.cosigners
@@ -246,7 +246,7 @@ function requireLater(before: SignedCheckpoint, next: SignedCheckpoint): void {
  * Returns the valid signatures of the log and the voters. Drops any other lines, which a server
  * could have added.
  */
-function verifiedLines(
+function verifiedSignatures(
   cosigners: readonly Cosigner[],
   checkpoint: SignedCheckpoint,
 ): NoteSignature[] {

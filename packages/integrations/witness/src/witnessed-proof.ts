@@ -26,7 +26,7 @@ export interface WitnessedProofOptions {
   readonly timeoutMs: number;
 }
 
-const PAUSE_MS = 500;
+const POLL_INTERVAL_MS = 500;
 const RESPONSE_TIMEOUT_MS_MIN = 5_000;
 
 export async function proveWithWitness(options: WitnessedProofOptions): Promise<string> {
@@ -41,7 +41,7 @@ export async function proveWithWitness(options: WitnessedProofOptions): Promise<
   const finish = async (): Promise<string> => {
     // The first poll is not retried, so that a wrong address is reported immediately.
     const polling = hasPolled
-      ? retryOnCode('NO_ANSWER', remainingMs(), poll, { everyMs: PAUSE_MS })
+      ? retryOnCode('NO_ANSWER', remainingMs(), poll, { everyMs: POLL_INTERVAL_MS })
       : poll();
     hasPolled = true;
     const checkpoint = await polling;
@@ -50,7 +50,7 @@ export async function proveWithWitness(options: WitnessedProofOptions): Promise<
     return await addWitness(await prove(), checkpoint, fetch, nodeCrypto);
   };
   try {
-    return await retryOnCode('NOT_CERTIFIED', timeoutMs, finish, { everyMs: PAUSE_MS });
+    return await retryOnCode('NOT_CERTIFIED', timeoutMs, finish, { everyMs: POLL_INTERVAL_MS });
   } catch (error) {
     if (!(error instanceof CairnError) || error.code !== 'NOT_CERTIFIED') throw error;
     const message = `${error.message} Check ${base}/healthz, or raise --timeout-ms to cover the witness's --interval-ms.`;
@@ -79,14 +79,14 @@ async function readCheckpoint(address: string, timeoutMs: number): Promise<strin
   const body = Buffer.from(await response.arrayBuffer());
   const page = classifyBody(headers.get('content-type'), body);
   if (page !== null) throw unreadable('BAD_REPLY', page.text);
-  return signedByWitness(body.toString(), address);
+  return requireWitnessSignature(body.toString(), address);
 }
 
 /**
  * Throws unless a witness has signed the checkpoint. Checking that the checkpoint covers the block
  * is not enough, because any server can relay a checkpoint that only the voters have signed.
  */
-function signedByWitness(checkpoint: string, address: string): string {
+function requireWitnessSignature(checkpoint: string, address: string): string {
   const parsed = parseCheckpoint(checkpoint);
   const signatures = parsed instanceof LedgerError ? [] : parsed.signatures;
   if (signatures.some(({ name }) => !name.startsWith(RESERVED_NAME_PREFIX))) return checkpoint;

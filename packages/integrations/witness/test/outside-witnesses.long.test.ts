@@ -17,7 +17,7 @@ import { firstVoters, ModelChannel, repliesOf } from '@cairn/test/support/model-
 import { cairn } from '@cairn/test/support/session';
 import { until } from '@cairn/test/support/until';
 import { expect, test } from 'vitest';
-import { historyOf } from '../src/witnessed-channel.ts';
+import { historyHashOf } from '../src/witnessed-channel.ts';
 import { proveWithWitness } from '../src/witnessed-proof.ts';
 import { newChannel, originOf, startWitness } from './support.ts';
 
@@ -188,7 +188,7 @@ test('a checkpoint that cannot be saved is not served, and a damaged one is repl
   const witness = await start();
   await witness.signed(13);
   await witness.stop();
-  const name = `mychannel-${channel.channelId}-${historyOf(originOf(channel))}.cosigned`;
+  const name = `mychannel-${channel.channelId}-${historyHashOf(originOf(channel))}.cosigned`;
   const file = join(folder, 'witness', name);
   writeFileSync(file, Buffer.alloc(100));
   const restarted = await start();

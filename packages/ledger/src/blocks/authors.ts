@@ -11,7 +11,7 @@ import { attempt, LedgerError, orThrow } from '../errors.ts';
 import type { Hash } from '../names.ts';
 import { type Transaction, transactionSigningBytes } from './transaction.ts';
 
-const VERIFIERS_MAX = 10_000;
+const CACHED_VERIFIERS_MAX = 10_000;
 
 export interface SignedMessage {
   readonly author: Uint8Array;
@@ -48,7 +48,7 @@ export class AuthorVerifier {
     const known = this.#verifiers.get(key);
     if (known !== undefined) return known;
     const made = attempt(() => this.#crypto.createVerifier(publicKey));
-    if (this.#verifiers.size >= VERIFIERS_MAX) {
+    if (this.#verifiers.size >= CACHED_VERIFIERS_MAX) {
       this.#verifiers.clear();
       this.ordererVerifiers.clear();
     }

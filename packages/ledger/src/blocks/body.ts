@@ -19,7 +19,7 @@ import {
   type Transaction,
 } from './transaction.ts';
 
-const RESERVED_START = utf8(CONFIG_ID_PREFIX);
+const RESERVED_ID_PREFIX = utf8(CONFIG_ID_PREFIX);
 
 /** Offsets into the scanned buffer. The leaf slice of transaction i is [starts[i] - 1, ends[i]). */
 export interface BodyIndex extends BufferedIds {
@@ -116,10 +116,11 @@ export function transactionAt(body: BodyIndex, index: number): Transaction {
 }
 
 export function hasReservedId({ bytes, count, idStarts, idLengths }: BodyIndex): boolean {
-  const { length } = RESERVED_START;
+  const { length } = RESERVED_ID_PREFIX;
   for (let i = 0; i < count; i++) {
     if (idLengths[i]! < length) continue;
-    if (compareSlices(bytes, idStarts[i]!, length, RESERVED_START, 0, length) === 0) return true;
+    if (compareSlices(bytes, idStarts[i]!, length, RESERVED_ID_PREFIX, 0, length) === 0)
+      return true;
   }
   return false;
 }

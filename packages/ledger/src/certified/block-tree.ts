@@ -79,18 +79,18 @@ export function blockConsistency(
 }
 
 function rootOfRange(crypto: Crypto, read: ReadHashes, range: LeafRange): Hash {
-  return combineRoots(crypto, rootsOfComplete(crypto, read, range));
+  return combineRoots(crypto, completeSubtreeRoots(crypto, read, range));
 }
 
 /**
  * Returns the roots of the complete subtrees that cover a range, largest first. The range must
  * start on a subtree boundary. Every range that a proof uses does.
  */
-function rootsOfComplete(crypto: Crypto, read: ReadHashes, range: LeafRange): Hash[] {
+function completeSubtreeRoots(crypto: Crypto, read: ReadHashes, range: LeafRange): Hash[] {
   const roots: Hash[] = [];
   let { start } = range;
   while (start < range.end) {
-    const height = heightWithin(range.end - start);
+    const height = largestSubtreeHeight(range.end - start);
     roots.push(rootOfSubtree(crypto, read, start, height));
     start += 2 ** height;
   }
@@ -98,7 +98,7 @@ function rootsOfComplete(crypto: Crypto, read: ReadHashes, range: LeafRange): Ha
 }
 
 /** Height of the largest complete subtree of at most `count` >= 1 leaves. */
-function heightWithin(count: number): number {
+function largestSubtreeHeight(count: number): number {
   let height = 0;
   while (2 ** (height + 1) <= count) height++;
   return height;
@@ -124,7 +124,7 @@ export interface CompletedTile {
   readonly root: Hash;
 }
 
-const NOTHING: readonly CompletedTile[] = [];
+const NO_TILES: readonly CompletedTile[] = [];
 
 /**
  * The right edge of a growing tree, which is enough to append a block and compute the root.
@@ -143,7 +143,7 @@ export class Frontier {
   }
 
   static at(crypto: Crypto, read: ReadHashes, size: number): Frontier {
-    return new Frontier(size, rootsOfComplete(crypto, read, { start: 0, end: size }));
+    return new Frontier(size, completeSubtreeRoots(crypto, read, { start: 0, end: size }));
   }
 
   get size(): number {
@@ -153,7 +153,7 @@ export class Frontier {
   /** Appends the next block and returns the roots of the tiles that it completes, usually none. */
   append(crypto: Crypto, blockHash: Uint8Array): readonly CompletedTile[] {
     assert(this.#size < Number.MAX_SAFE_INTEGER, 'the tree size must be a safe integer');
-    let completed = NOTHING;
+    let completed = NO_TILES;
     let root = blockLeaf(crypto, blockHash);
     let index = this.#size;
     for (let height = 1; index % 2 === 1; height++) {

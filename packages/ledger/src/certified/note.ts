@@ -52,7 +52,7 @@ export interface NoteKey {
 }
 
 // Matches control characters other than line feed, and lone surrogates, which UTF-8 cannot encode.
-const FORBIDDEN = /[^\n -\ud7ff\ue000-\u{10ffff}]/u;
+const FORBIDDEN_CHARACTER = /[^\n -\ud7ff\ue000-\u{10ffff}]/u;
 const NAME = String.raw`[^\s\u0085+]+`;
 const NAME_PATTERN = new RegExp(`^${NAME}$`, 'u');
 const LINE_PATTERN = new RegExp(`^\u2014 (${NAME}) ([A-Za-z0-9+/]+=*)$`, 'u');
@@ -70,7 +70,8 @@ export function parseNote(note: string): SignedNote | LedgerError {
   if (note.length > NOTE_CHARACTERS_MAX) {
     return badNote(`it has over ${NOTE_CHARACTERS_MAX} characters`);
   }
-  if (FORBIDDEN.test(note)) return badNote('it contains a control character or invalid Unicode');
+  if (FORBIDDEN_CHARACTER.test(note))
+    return badNote('it contains a control character or invalid Unicode');
   const end = note.lastIndexOf('\n\n');
   if (end < 1) return badNote('no empty line separates the text from its signatures');
   if (!note.endsWith('\n')) return badNote('its last line is truncated');
@@ -104,13 +105,13 @@ export function base64In(text: string): Uint8Array | null {
 }
 
 /** The specification's limit, which is more than any proof needs. */
-const HASHES_MAX = 63;
+const PROOF_HASHES_MAX = 63;
 
 /** Parses one base64 hash per line. Returns null if a line is invalid or there are too many. */
 export function hashesIn(lines: readonly string[]): Hash[] | null {
-  const hashes = lines.slice(0, HASHES_MAX + 1).map(base64In);
+  const hashes = lines.slice(0, PROOF_HASHES_MAX + 1).map(base64In);
   const isHash = (bytes: Uint8Array | null): bytes is Hash => bytes?.length === HASH_BYTES;
-  return hashes.length <= HASHES_MAX && hashes.every(isHash) ? hashes : null;
+  return hashes.length <= PROOF_HASHES_MAX && hashes.every(isHash) ? hashes : null;
 }
 
 export function formatNote({ text, signatures }: SignedNote): string {

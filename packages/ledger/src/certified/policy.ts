@@ -49,9 +49,9 @@ export interface Policy {
 
 /** Bounds the work of checking keys and the depth of nested groups. */
 const DEFINITIONS_MAX = 1_000;
-const NONE: PolicyGroup = { label: 'none', threshold: 0, members: [] };
+const NO_QUORUM: PolicyGroup = { label: 'none', threshold: 0, members: [] };
 
-const forms = new Map<string, readonly [form: string, fieldsMin: number, fieldsMax: number]>([
+const lineForms = new Map<string, readonly [form: string, fieldsMin: number, fieldsMax: number]>([
   ['log', ['log KEY [URL]', 1, 2]],
   ['witness', ['witness NAME KEY [URL]', 2, 3]],
   ['group', ['group NAME all|any|NUMBER MEMBER...', 3, Number.POSITIVE_INFINITY]],
@@ -87,7 +87,7 @@ class PolicyParser {
   readonly witnesses: PolicyWitness[] = [];
   quorum: Policy['quorum'] | null = null;
   readonly #crypto: Crypto;
-  readonly #defined = new Map<string, Policy['quorum']>([[NONE.label, NONE]]);
+  readonly #defined = new Map<string, Policy['quorum']>([[NO_QUORUM.label, NO_QUORUM]]);
   readonly #grouped = new Set<string>();
 
   constructor(crypto: Crypto) {
@@ -101,7 +101,7 @@ class PolicyParser {
     }
     const [keyword = '#', ...fields] = content.match(/[^ \t]+/g) ?? [];
     if (keyword.startsWith('#')) return;
-    const [form, fieldsMin = 0, fieldsMax = 0] = forms.get(keyword) ?? [];
+    const [form, fieldsMin = 0, fieldsMax = 0] = lineForms.get(keyword) ?? [];
     if (!form) throw badLine(`expected log, witness, group or quorum, but got ${quoted(keyword)}`);
     if (fields.length < fieldsMin || fields.length > fieldsMax) {
       throw badLine(`expected "${form}" on one line, with nothing after it`);
@@ -141,7 +141,7 @@ class PolicyParser {
       throw badLine(`the threshold ${quoted(word)} must be all, any, or 1 to ${names.length}`);
     }
     const members = names.map((name) => {
-      if (name === NONE.label) throw badLine('"none" cannot be a member of a group');
+      if (name === NO_QUORUM.label) throw badLine('"none" cannot be a member of a group');
       if (this.#grouped.has(name)) throw badLine(`${quoted(name)} is already a member of a group`);
       this.#grouped.add(name);
       return this.#lookUp(name);

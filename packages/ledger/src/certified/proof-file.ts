@@ -43,8 +43,8 @@ import {
 const FIRST_LINE = 'c2sp.org/tlog-proof@v1';
 /** Allows for a 640 KiB transaction and a few hundred handovers (proofs of membership changes). */
 const CHARACTERS_MAX = 16 * 1024 * 1024;
-const OWN_NAMES = 'cairn/';
-const CHECK_BYTES = 4;
+const CAIRN_SIGNER_PREFIX = 'cairn/';
+const CHECKSUM_BYTES = 4;
 
 export interface TransactionContent {
   readonly kind: 'transaction';
@@ -76,7 +76,7 @@ export interface ParsedProof extends ProofFile {
 export function formatProof(crypto: Crypto, proof: ProofFile): string {
   const { number, inclusion, checkpoint, content } = proof;
   const data = encodeContent(content);
-  const check = checkOf(crypto, data, checkpoint);
+  const check = checksumOf(crypto, data, checkpoint);
   const extra = concatBytes(Uint8Array.of(kinds[content.kind]), check, data);
   const hashes = inclusion.map((hash) => `${toBase64(hash)}\n`).join('');
   return `${FIRST_LINE}\nextra ${toBase64(extra)}\nindex ${number}\n${hashes}\n${formatNote(checkpoint)}`;
@@ -120,9 +120,11 @@ function readProof(crypto: Crypto, text: string): ParsedProof {
   }
   const checkpoint = parseCheckpoint(tidy.slice(end + 2));
   if (checkpoint instanceof LedgerError) throw alteredProof(checkpoint.code, checkpoint.message);
-  const { take, u8 } = partsOf(base64In(extra.slice('extra '.length)) ?? new Uint8Array(0));
-  const [kind, check, rest] = [u8(), take(CHECK_BYTES), take()];
-  if (!equalBytes(check, checkOf(crypto, rest, checkpoint))) {
+  const { take, u8 } = createFieldReader(
+    base64In(extra.slice('extra '.length)) ?? new Uint8Array(0),
+  );
+  const [kind, check, rest] = [u8(), take(CHECKSUM_BYTES), take()];
+  if (!equalBytes(check, checksumOf(crypto, rest, checkpoint))) {
     throw badFile('its content and signatures do not match its checksum');
   }
   return { number: number as BlockNumber, inclusion, checkpoint, content: readContent(kind, rest) };
@@ -130,14 +132,14 @@ function readProof(crypto: Crypto, text: string): ParsedProof {
 
 const kinds = { transaction: 0x01, config: 0x02, header: 0x03 } as const;
 
-function checkOf(crypto: Crypto, data: Uint8Array, { signatures }: SignedNote): Uint8Array {
-  const own = signatures.filter(({ name }) => name.startsWith(OWN_NAMES));
+function checksumOf(crypto: Crypto, data: Uint8Array, { signatures }: SignedNote): Uint8Array {
+  const own = signatures.filter(({ name }) => name.startsWith(CAIRN_SIGNER_PREFIX));
   const lines = utf8(own.map(signatureLine).join(''));
-  return crypto.sha256(concatBytes(data, lines)).subarray(0, CHECK_BYTES);
+  return crypto.sha256(concatBytes(data, lines)).subarray(0, CHECKSUM_BYTES);
 }
 
 /** Reads consecutive fields. Calling `take` without a length returns the remaining bytes. */
-function partsOf(bytes: Uint8Array) {
+function createFieldReader(bytes: Uint8Array) {
   let at = 0;
   const take = (length = bytes.length - at): Uint8Array => {
     if (at + length > bytes.length) throw badFile('the data after `extra` is truncated');
@@ -172,7 +174,7 @@ function readContent(kind: number, bytes: Uint8Array): ProofContent {
 }
 
 function readTransactionContent(bytes: Uint8Array): TransactionContent {
-  const parts = partsOf(bytes);
+  const parts = createFieldReader(bytes);
   const header = parts.take(HEADER_BYTES);
   const position = parts.u32();
   const path = Array.from({ length: parts.u8() }, () => asHash(parts.take(HASH_BYTES)));

@@ -26,10 +26,10 @@ export function votingGroups(config: ChannelConfig): readonly (readonly Node[])[
 }
 
 export const hasMajority = (group: readonly Node[], cosignatures: Signers): boolean =>
-  signersIn(group, cosignatures) >= majorityOf(group.length);
+  countSigners(group, cosignatures) >= majorityOf(group.length);
 
 /** Counts how many of these nodes have signed. Two nodes with the same key count once. */
-export function signersIn(nodes: readonly Node[], cosignatures: Signers): number {
+export function countSigners(nodes: readonly Node[], cosignatures: Signers): number {
   const keys = [...new Set(nodes.map(({ key }) => key))].map((key) => orThrow(decodeKey(key)));
   return keys.filter((key) => cosignatures.some(({ publicKey }) => equalBytes(key, publicKey)))
     .length;

@@ -125,7 +125,7 @@ function check(text: string, options: ProofOptions): VerifiedProof {
   const { content, checkpoint } = proof;
   if (content.kind !== 'transaction') throw invalidProof('it proves a block, not a transaction');
   const { bytes, transaction } = transactionIn(content, options.transaction);
-  const place = placeOf(crypto, proof, content, bytes, first);
+  const place = verifiedPositionOf(crypto, proof, content, bytes, first);
   const certified = certify(options, first, content.handovers, checkpoint, transaction);
   const trusts = [first, state?.trust ?? first, certified.trust];
   const { id, payload, author } = transaction;
@@ -146,7 +146,7 @@ function check(text: string, options: ProofOptions): VerifiedProof {
 }
 
 /** Describes the trust assumption of a proof in human-readable form. */
-export function basisText({ restsOn }: Pick<VerifiedProof, 'restsOn'>): string {
+export function describeTrustBasis({ restsOn }: Pick<VerifiedProof, 'restsOn'>): string {
   if (restsOn === null)
     return 'the tree of your trusted state, and therefore on the source of that state';
   const { keys, voters, block } = restsOn;
@@ -168,7 +168,7 @@ function transactionIn({ transaction: bytes }: TransactionContent, given?: Trans
 
 type TransactionPosition = Pick<VerifiedProof, 'block' | 'index' | 'blockHash' | 'timestampMs'>;
 
-function placeOf(
+function verifiedPositionOf(
   crypto: Crypto,
   proof: ParsedProof,
   { header: bytes, position, path }: TransactionContent,

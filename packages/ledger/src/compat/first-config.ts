@@ -27,7 +27,7 @@ const text: Read<string> = (value, what) => {
 
 type FirstMember = Record<'id' | 'name' | 'role', unknown> & { readonly key: string };
 
-const documentIn = object({
+const readDocumentFields = object({
   version: anyValue,
   channel: anyValue,
   createdMs: anyValue,
@@ -43,9 +43,10 @@ const documentIn = object({
 });
 
 /** Names that are reserved now, but were valid in version 1. */
-const RESERVED_LATER = ['state', 'watch', 'configure', 'any'];
+const NAMES_RESERVED_LATER = ['state', 'watch', 'configure', 'any'];
 
-export const isFirstName = (text: string): boolean => isName(text) || RESERVED_LATER.includes(text);
+export const isFirstName = (text: string): boolean =>
+  isName(text) || NAMES_RESERVED_LATER.includes(text);
 
 /** Whether parsed JSON is a document of version 1, valid or not. */
 export const isFirstDocument = (value: unknown): value is Fields =>
@@ -53,7 +54,10 @@ export const isFirstDocument = (value: unknown): value is Fields =>
 
 /** Converts a document to the current format without validating it. Throws `CONFIG_FIELD`. */
 export function withCurrentFields(document: Fields): Fields {
-  const { version, members, nextMemberId, raft, ...others } = documentIn(document, 'configuration');
+  const { version, members, nextMemberId, raft, ...others } = readDocumentFields(
+    document,
+    'configuration',
+  );
   return {
     ...others,
     version: 2,

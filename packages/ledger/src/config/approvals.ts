@@ -87,23 +87,23 @@ export function nodeSigningBytes(channelId: Hash, { replaced, directory }: NewNo
   return new ByteWriter().put(NODE_DOMAIN).put(channelId).u32(replaced).u64(directory).finish();
 }
 
-export interface RecoveryPlace {
+export interface RecoveryTarget {
   readonly channelId: Hash;
   readonly previousHash: Hash;
   readonly orderer: string;
 }
 
-function recoverySigningBytes({ channelId, previousHash, orderer }: RecoveryPlace): Uint8Array {
+function recoverySigningBytes({ channelId, previousHash, orderer }: RecoveryTarget): Uint8Array {
   return concatBytes(RECOVERY_DOMAIN, channelId, previousHash, utf8(orderer));
 }
 
-export const approveRecovery = (signer: Signer, place: RecoveryPlace): Approval =>
+export const approveRecovery = (signer: Signer, place: RecoveryTarget): Approval =>
   approvalOf(signer, recoverySigningBytes(place));
 
 export function checkRecoveryApprovals(
   crypto: Crypto,
   settings: WithPolicies,
-  place: RecoveryPlace,
+  place: RecoveryTarget,
   approvals: readonly Approval[],
 ): LedgerError | null {
   const policies = policiesFor(settings, settings);

@@ -210,7 +210,7 @@ export function parseConfig(bytes: Uint8Array): ConfigDocument | LedgerError {
 /** Validates settings sent by an administrator, which need not be sorted or canonical. */
 export function readSettings(value: unknown): ChannelSettings | LedgerError {
   return attempt(() => {
-    const settings = settingsIn(withSortedLists(value), 'configuration');
+    const settings = readCheckedSettings(withSortedLists(value), 'configuration');
     const { length } = settingsText(settings);
     if (length <= SETTINGS_BYTES_MAX) return settings;
     throw new LedgerError(
@@ -272,7 +272,7 @@ const publicKey: Read<string> = (value, what) => {
 };
 
 const positive = integer(1, Number.MAX_SAFE_INTEGER);
-const adminsIn = object<AdminPolicy>({ keys: list(publicKey), required: positive });
+const readAdminPolicy = object<AdminPolicy>({ keys: list(publicKey), required: positive });
 
 function checkAdmins({ keys, required }: AdminPolicy): void {
   checkKeys(keys, 'administrator');
@@ -303,7 +303,7 @@ const settingsFields = (isAllowed: NameRule) => ({
   batch: readBatch,
   raft: readRaft,
   policies: object<Policies>({
-    admins: optional(withCheck(adminsIn, checkAdmins)),
+    admins: optional(withCheck(readAdminPolicy, checkAdmins)),
     // Check only the encoding, because validating hundreds of curve points would block an orderer
     // for a second. An invalid key never verifies a signature; see `AuthorVerifier`.
     writers: optional(withCheck(object<WriterPolicy>({ keys: list(encodedKey) }), checkWriters)),
@@ -327,11 +327,11 @@ function checkSettings({ members, batch }: ChannelSettings): void {
 /** The fields that administrators sign. */
 const settingReaders = settingsFields(isName) satisfies Record<keyof ChannelSettings, unknown>;
 
-const settingsIn = withCheck(object<ChannelSettings>(settingReaders), checkSettings);
+const readCheckedSettings = withCheck(object<ChannelSettings>(settingReaders), checkSettings);
 
 const nodeId = integer(1, U32_MAX);
 
-function configWith(isAllowed: NameRule): Read<ChannelConfig> {
+function createConfigReader(isAllowed: NameRule): Read<ChannelConfig> {
   const node = object<Node>({
     id: nodeId,
     name: nameReader(isAllowed),
@@ -355,8 +355,8 @@ const signature: Read<string> = (value) => {
   throw wrongField(`a signature must be ${SIGNATURE_BYTES} bytes in hex`);
 };
 
-const approvalIn = object<Approval>({ key: publicKey, signature });
-const approvalsIn = withCheck(list(approvalIn, 'approval'), (approvals) => {
+const readApproval = object<Approval>({ key: publicKey, signature });
+const readApprovalList = withCheck(list(readApproval, 'approval'), (approvals) => {
   const keys = approvals.map(({ key }) => key);
   const twice = findDuplicate(keys);
   if (twice !== undefined) throw wrongField(`${twice} has approved the change twice`);
@@ -364,17 +364,17 @@ const approvalsIn = withCheck(list(approvalIn, 'approval'), (approvals) => {
 });
 
 export const readApprovals = (value: unknown): readonly Approval[] | LedgerError =>
-  attempt(() => approvalsIn(withSortedLists(value), 'approvals'));
+  attempt(() => readApprovalList(withSortedLists(value), 'approvals'));
 
 export const signatureOf = ({ signature }: Approval): Uint8Array => fromHex(signature);
 
 const readDocument = object<Omit<ConfigDocument, 'isFirstVersion'>>({
-  approvals: approvalsIn,
-  config: configWith(isName),
+  approvals: readApprovalList,
+  config: createConfigReader(isName),
   recovered: optional(oneOf<true>(true)),
 });
 
-const firstConfigIn = configWith(isFirstName);
+const readFirstConfig = createConfigReader(isFirstName);
 
 /**
  * Reads a version 1 document. The result has no nodes for outgoing voters that are no longer
@@ -382,7 +382,7 @@ const firstConfigIn = configWith(isFirstName);
  */
 function readFirstDocument(value: Fields): ConfigDocument {
   const fields = withCurrentFields(value);
-  const config = firstConfigIn({ ...fields, outgoing: [] }, 'configuration');
+  const config = readFirstConfig({ ...fields, outgoing: [] }, 'configuration');
   const outgoing = list(nodeId)(fields.outgoing, 'outgoing');
   const isSorted = isAscending(outgoing) && outgoing.every((id) => id < config.nextNodeId);
   requireRule(isSorted, 'outgoing must be sorted, without duplicates, and below nextMemberId');

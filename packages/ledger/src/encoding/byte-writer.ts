@@ -7,14 +7,14 @@ import { viewOf, writeU32, writeU64 } from './bytes.ts';
 const INITIAL_BYTES = 256;
 
 /** Small writers share a pool, because a separate allocation costs more than writing a record. */
-const SHARED_BYTES = 32 * 1024;
-let shared = new Uint8Array(SHARED_BYTES);
+const POOL_BYTES = 32 * 1024;
+let shared = new Uint8Array(POOL_BYTES);
 let sharedUsed = 0;
 
 function allocate(count: number): Uint8Array {
-  if (count > SHARED_BYTES / 8) return new Uint8Array(count);
-  if (sharedUsed + count > SHARED_BYTES) {
-    shared = new Uint8Array(SHARED_BYTES);
+  if (count > POOL_BYTES / 8) return new Uint8Array(count);
+  if (sharedUsed + count > POOL_BYTES) {
+    shared = new Uint8Array(POOL_BYTES);
     sharedUsed = 0;
   }
   sharedUsed += count;

@@ -29,15 +29,15 @@ export function asBytes(value: unknown): Uint8Array | null {
 }
 
 /** Converts to the current realm, because the noble libraries reject Buffers from other realms. */
-export const ownBytes = (bytes: Uint8Array): Uint8Array => asBytes(bytes) ?? bytes;
+export const toCurrentRealm = (bytes: Uint8Array): Uint8Array => asBytes(bytes) ?? bytes;
 
-export const toHex = (bytes: Uint8Array): string => bytesToHex(ownBytes(bytes));
+export const toHex = (bytes: Uint8Array): string => bytesToHex(toCurrentRealm(bytes));
 
 export const concatBytes = (...parts: readonly Uint8Array[]): Uint8Array =>
-  joined(...parts.map(ownBytes));
+  joined(...parts.map(toCurrentRealm));
 
 export function utf8(text: string): Uint8Array {
-  return ownBytes(encoder.encode(text));
+  return toCurrentRealm(encoder.encode(text));
 }
 
 /** Returns null if the bytes are not valid UTF-8. */
@@ -128,7 +128,7 @@ export function fromHex(text: string): Uint8Array {
 }
 
 /** Creates an unpadded RFC 4648 codec with `width` bits per character. */
-export function digitsOf(alphabet: string, width: number) {
+export function createRadixCodec(alphabet: string, width: number) {
   const codes = utf8(alphabet);
   const mask = codes.length - 1;
   const values = new Map([...codes].map((code, value) => [code, value]));
@@ -168,7 +168,10 @@ export function digitsOf(alphabet: string, width: number) {
   };
 }
 
-const base64 = digitsOf('ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/', 6);
+const base64 = createRadixCodec(
+  'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/',
+  6,
+);
 
 /** Encodes as padded base64 (RFC 4648 section 4). */
 export const toBase64 = (bytes: Uint8Array): string =>

@@ -6,9 +6,9 @@
 
 import { LedgerError } from '../errors.ts';
 import { PUBLIC_KEY_BYTES, SEED_BYTES } from '../limits.ts';
-import { concatBytes, digitsOf } from './bytes.ts';
+import { concatBytes, createRadixCodec } from './bytes.ts';
 
-const base32 = digitsOf('ABCDEFGHIJKLMNOPQRSTUVWXYZ234567', 5);
+const base32 = createRadixCodec('ABCDEFGHIJKLMNOPQRSTUVWXYZ234567', 5);
 const PREFIX_USER = 20 << 3;
 const PREFIX_SEED = 18 << 3;
 /** A seed has two 5-bit prefixes: one marks it as a seed, the other gives the public key's type. */

@@ -16,8 +16,8 @@ const RANDOM_BYTES = 10;
 
 const DIGITS = utf8('0123456789abcdef');
 /** Layout: time, version and random bits, variant and random bits, random. Holds the last id. */
-const text = utf8('00000000-0000-7000-8000-000000000000');
-/** The timestamp currently written in `text`. */
+const uuidBuffer = utf8('00000000-0000-7000-8000-000000000000');
+/** The timestamp currently written in `uuidBuffer`. */
 let writtenMs = 0;
 
 /** Uses 74 bits of the 10 `randomBytes` at `start`. Throws `BAD_TIME` or `BAD_TX_ID`. */
@@ -31,7 +31,7 @@ export function txIdUuidV7(nowMs: number, randomBytes: Uint8Array, start = 0): T
   writeHex(19, 0x80 | (randomBytes[start + 2]! & 0x3f));
   writeHex(21, randomBytes[start + 3]!);
   for (let i = 4; i < RANDOM_BYTES; i++) writeHex(16 + 2 * i, randomBytes[start + i]!);
-  return readAscii(text, 0, text.length) as TxId;
+  return readAscii(uuidBuffer, 0, uuidBuffer.length) as TxId;
 }
 
 function writeTime(nowMs: number): void {
@@ -40,12 +40,12 @@ function writeTime(nowMs: number): void {
     throw new LedgerError('BAD_TIME', message);
   }
   const digits = utf8(nowMs.toString(16).padStart(12, '0'));
-  text.set(digits.subarray(0, 8), 0);
-  text.set(digits.subarray(8), 9);
+  uuidBuffer.set(digits.subarray(0, 8), 0);
+  uuidBuffer.set(digits.subarray(8), 9);
   writtenMs = nowMs;
 }
 
 function writeHex(offset: number, byte: number): void {
-  text[offset] = DIGITS[byte >>> 4]!;
-  text[offset + 1] = DIGITS[byte & 0x0f]!;
+  uuidBuffer[offset] = DIGITS[byte >>> 4]!;
+  uuidBuffer[offset + 1] = DIGITS[byte & 0x0f]!;
 }

@@ -1,13 +1,13 @@
 /** Helpers that shorten a payload for display without changing its apparent meaning. */
 
-const symbols: Readonly<Record<string, string>> = { '\t': '⇥', '\n': '↵', '\r': '⇤' };
+const separatorSymbols: Readonly<Record<string, string>> = { '\t': '⇥', '\n': '↵', '\r': '⇤' };
 
 /**
  * Puts text on one line by replacing separators with visible symbols. If they were replaced with
  * spaces, an empty column in a table would be invisible.
  */
 export const showSeparators = (text: string): string =>
-  text.replaceAll(/[\t\n\r]/g, (separator) => symbols[separator]!);
+  text.replaceAll(/[\t\n\r]/g, (separator) => separatorSymbols[separator]!);
 
 /** Includes the sign, the exponent, and decimal and thousands separators. */
 const NUMBER = /[-+−]?\p{Nd}(?:[.,'’_]?\p{Nd}|\s\d{3}|[eE][-+]?\d)*/gu;

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import {
+  countSigners,
   decodeKey,
   encodeKey,
   initialConfig,
@@ -8,7 +9,6 @@ import {
   orThrow,
   parseChannelName,
   parseOrdererName,
-  signersIn,
 } from '../../src/index.ts';
 
 const keyOf = (seed: number): string =>
@@ -33,7 +33,7 @@ const by = (...seeds: readonly number[]) =>
 describe('a majority', () => {
   test('counts each key once, even if several nodes share it or it signs twice', () => {
     const shared = config.nodes.map((node) => (node.id === 2 ? { ...node, key: keyOf(1) } : node));
-    expect(signersIn(shared, by(1, 1))).toBe(1);
+    expect(countSigners(shared, by(1, 1))).toBe(1);
     expect(isCertified({ ...config, nodes: shared }, by(1, 1))).toBe(false);
     expect(isCertified({ ...config, nodes: shared }, by(1, 3))).toBe(true);
     expect(isCertified(config, by(1, 1))).toBe(false);

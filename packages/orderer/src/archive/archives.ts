@@ -27,9 +27,9 @@ import {
 
 const BACKOFF_MS = 3_000;
 /** Number of files whose length tables are cached. */
-const FILES_MAX = 64;
+const CACHED_FILES_MAX = 64;
 /** Target transfer time of a response. The reader has to wait for the whole response. */
-const TRANSFER_MS = 200;
+const TARGET_TRANSFER_MS = 200;
 /** Any longer delay is attributed to the size of the response. */
 const ROUND_TRIP_MS_MAX = 500;
 const REQUEST_BYTES_MIN = 64 * 1024;
@@ -190,7 +190,7 @@ export class Archives {
       if ('cause' in bytes) return take(bytes);
       const ranges = blockRangesIn(bytes, TILE_WIDTH);
       if (ranges instanceof LedgerError) return take([]);
-      getOrCreate(this.#ranges, nameOf(file), () => ranges, FILES_MAX);
+      getOrCreate(this.#ranges, nameOf(file), () => ranges, CACHED_FILES_MAX);
       const blocks = position === 0 ? blocksIn(bytes, 0, ranges) : [];
       if (blocks.length > 0) take(blocks);
       else readBlocks(ranges);
@@ -217,7 +217,7 @@ export class Archives {
     this.#roundTripsMs.set(address, roundTripMs);
     // A response ends at a block boundary, so it rarely fills even the smallest request.
     if (bytes < REQUEST_BYTES_MIN / 2) return;
-    const targetMs = roundTripMs + TRANSFER_MS;
+    const targetMs = roundTripMs + TARGET_TRANSFER_MS;
     const isSlow = tookMs > targetMs;
     const fitting = isSlow ? Math.floor((bytes * targetMs) / tookMs) : this.#bytesMax * 2;
     this.#bytesMax = Math.min(ARCHIVE_READ_BYTES_MAX, Math.max(REQUEST_BYTES_MIN, fitting));

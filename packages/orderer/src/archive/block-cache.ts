@@ -19,10 +19,10 @@ const IDLE_AFTER_MS = 1_000;
  */
 const RETENTION_MS = 10_000;
 /** Maximum time that a reader waits for memory. */
-const WAIT_MS = 2_000;
+const MEMORY_WAIT_MS = 2_000;
 const TICK_MS = 100;
 /** Maximum number of waiting requests per user. */
-const WAITING_MAX = 1_000;
+const WAITERS_PER_USER_MAX = 1_000;
 
 /** Blocks that were fetched together. */
 export interface CacheEntry {
@@ -90,10 +90,10 @@ export class BlockCache {
    * Calls `begin` with true once memory is reserved, or with false if none becomes available in
    * time.
    */
-  takeWhenFree(user: string, bytes: number, begin: (isReserved: boolean) => void): void {
+  reserveWhenAvailable(user: string, bytes: number, begin: (isReserved: boolean) => void): void {
     if (this.#lanes.size === 0 && this.take(bytes)) return begin(true);
     const lane = this.#lanes.of(user);
-    if (lane.length === WAITING_MAX) return begin(false);
+    if (lane.length === WAITERS_PER_USER_MAX) return begin(false);
     lane.push({ bytes, begin, sinceMs: this.#clock.monotonicMs() });
     this.#tickSoon();
   }
@@ -151,7 +151,7 @@ export class BlockCache {
     }
     this.#serve();
     for (const [user, lane] of [...this.#lanes]) {
-      const late = lane.filter(({ sinceMs }) => nowMs - sinceMs >= WAIT_MS);
+      const late = lane.filter(({ sinceMs }) => nowMs - sinceMs >= MEMORY_WAIT_MS);
       lane.splice(0, late.length);
       this.#lanes.dropIfEmpty(user);
       for (const { begin } of late) begin(false);

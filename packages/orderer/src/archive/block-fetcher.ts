@@ -73,7 +73,7 @@ interface Request {
   why: FetchFailure;
 }
 
-const UNKNOWN: FetchFailure = { isLost: false, failure: null };
+const UNKNOWN_FAILURE: FetchFailure = { isLost: false, failure: null };
 
 export class BlockFetcher {
   readonly #options: BlockFetcherOptions;
@@ -132,16 +132,20 @@ export class BlockFetcher {
     if (this.find(number) !== null) return done(true);
     const known = this.#requests.get(number);
     if (known?.hasTriedArchives === true && !triesMembers) return done(false, known.why);
-    const request = known ?? { number, waiting: [], hasTriedArchives: false, why: UNKNOWN };
+    const request = known ?? { number, waiting: [], hasTriedArchives: false, why: UNKNOWN_FAILURE };
     const inTime = this.#withTimeout(waitMs, done, () => ({ ...request.why, isLost: false }));
     request.waiting.push({ triesMembers, done: inTime });
     if (known !== undefined) return;
     const bytesMax = this.#fetchBytesAt(number);
     this.#requests.set(number, request);
-    this.#options.cache.takeWhenFree(user, Archives.memoryBytesFor(bytesMax), (isReserved) => {
-      if (isReserved) this.#readArchives(request, bytesMax);
-      else this.#end(request, false);
-    });
+    this.#options.cache.reserveWhenAvailable(
+      user,
+      Archives.memoryBytesFor(bytesMax),
+      (isReserved) => {
+        if (isReserved) this.#readArchives(request, bytesMax);
+        else this.#end(request, false);
+      },
+    );
   }
 
   /** Wraps `done` so that it is called once: with the outcome, or with false after `waitMs`. */
@@ -176,7 +180,7 @@ export class BlockFetcher {
     const bytesMax = this.#fetchBytesAt(number);
     if (cache.hasWaiters || !cache.take(Archives.memoryBytesFor(bytesMax))) return;
     piece.markPrefetched();
-    const request = { number, waiting: [], hasTriedArchives: false, why: UNKNOWN };
+    const request = { number, waiting: [], hasTriedArchives: false, why: UNKNOWN_FAILURE };
     this.#requests.set(number, request);
     this.#readArchives(request, bytesMax);
   }

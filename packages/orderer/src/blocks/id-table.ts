@@ -23,7 +23,7 @@ export const POSITION_LIMIT = 8192;
 assert(TRANSACTIONS_MAX <= POSITION_LIMIT, 'every position must fit into a packed place');
 
 /** The exclusive upper bound for a seed, which is a non-negative integer. */
-export const SEEDS = 0x1_0000_0000;
+export const SEED_LIMIT = 0x1_0000_0000;
 const SLOTS_MIN = 64;
 
 export class IdTable {

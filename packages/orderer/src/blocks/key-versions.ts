@@ -15,14 +15,14 @@ import { assert } from '../errors.ts';
 import type { ChainRecord, ChannelBlocks } from './channel-blocks.ts';
 import type { TransactionLookup } from './transaction-lookup.ts';
 
-export interface VersionPlace {
+export interface VersionPosition {
   readonly version: number;
   readonly block: number;
   readonly index: number;
 }
 
 export interface LocatedVersions {
-  readonly places: readonly VersionPlace[];
+  readonly places: readonly VersionPosition[];
   /** True if the query's limit ended the list. */
   readonly isTruncated: boolean;
   /** True if the result depends on a missing version, which the leader may have committed. */
@@ -52,7 +52,7 @@ export class KeyVersions {
     let step = search.next();
     while (step.done !== true) step = search.next(this.#probe(key, step.value));
     const needsQuorumCheck = this.startsAtNewest(query);
-    const places: VersionPlace[] = [];
+    const places: VersionPosition[] = [];
     for (let version = step.value; version > after && version < before; ) {
       if (places.length === limit) return { places, isTruncated: true, needsQuorumCheck };
       const place = this.#transactions.placeOf(versionId(key, version));
@@ -85,7 +85,7 @@ export class KeyVersions {
   }
 
   /** Builds the entries for versions that share a block. */
-  prove(key: string, number: number, places: readonly VersionPlace[]): KeyReplyEntry[] {
+  prove(key: string, number: number, places: readonly VersionPosition[]): KeyReplyEntry[] {
     const { crypto } = this.#chain;
     const block = this.#blocks.blockToProve(number);
     const { timestampMs } = block.header;

@@ -9,9 +9,9 @@ import { damageIn } from './damage.ts';
 import { type NumberRange, NumberRanges } from './number-ranges.ts';
 
 /** A record is logged only while fewer than this many are damaged, so a gap cannot flood the log. */
-const LOGGED_MAX = 10;
+const LOGGED_RECORDS_MAX = 10;
 const OTHER_RECORDS_MAX = 100;
-const LISTED_MAX = 10;
+const LISTED_RECORDS_MAX = 10;
 
 export const describeBlocks = (range: NumberRange): string => describe('block', 'blocks', range);
 
@@ -46,7 +46,7 @@ export class KnownDamage {
     const name = number === undefined ? record : `${record} ${number}`;
     const ranges = record === 'block' ? this.blocks : record === 'entry' ? this.entries : null;
     const isNew = ranges && number !== undefined ? ranges.add(number) : this.#addOther(name);
-    if (isNew && this.count <= LOGGED_MAX) this.#log(damage.message);
+    if (isNew && this.count <= LOGGED_RECORDS_MAX) this.#log(damage.message);
     if (isNew || record === ID_INDEX) this.#found(record);
     return name;
   }
@@ -78,10 +78,12 @@ export class KnownDamage {
     if (this.count === 0) return null;
     const { blocks, entries } = this;
     const names = [
-      ...blocks.ranges.slice(0, LISTED_MAX).map(describeBlocks),
-      ...entries.ranges.slice(0, LISTED_MAX).map((range) => describe('entry', 'entries', range)),
+      ...blocks.ranges.slice(0, LISTED_RECORDS_MAX).map(describeBlocks),
+      ...entries.ranges
+        .slice(0, LISTED_RECORDS_MAX)
+        .map((range) => describe('entry', 'entries', range)),
       ...this.#others,
-    ].slice(0, LISTED_MAX);
+    ].slice(0, LISTED_RECORDS_MAX);
     const more = blocks.ranges.length + entries.ranges.length + this.#others.size - names.length;
     return `${names.join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
   }

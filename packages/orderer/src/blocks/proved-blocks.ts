@@ -8,7 +8,7 @@ import type { BlockCache } from '../archive/block-cache.ts';
 import type { Clock } from '../ports.ts';
 
 /** Hashing a smaller block costs little more than the request itself. */
-const BLOCK_BYTES_MIN = 4 * 1024;
+const CACHED_BLOCK_BYTES_MIN = 4 * 1024;
 /** Two hashes in the tree, and two offsets in the index of the body. */
 const BYTES_PER_TRANSACTION = 2 * HASH_BYTES + 8;
 
@@ -33,7 +33,7 @@ export class ProvedBlocks {
     const { number, transactionCount } = block.header;
     // The bytes can be a view that keeps a larger message or archive file in memory.
     const bytes = block.bytes.buffer.byteLength + transactionCount * BYTES_PER_TRANSACTION;
-    const isWanted = block.bytes.length >= BLOCK_BYTES_MIN && !this.#cache.hasWaiters;
+    const isWanted = block.bytes.length >= CACHED_BLOCK_BYTES_MIN && !this.#cache.hasWaiters;
     if (!isWanted || !this.#cache.take(bytes)) return block;
     const leave = () => void this.#entries.delete(number);
     const entry = { block, bytes, readAtMs: this.#clock.monotonicMs(), isSpare: true, leave };

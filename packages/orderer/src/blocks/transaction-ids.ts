@@ -9,7 +9,7 @@
 import type { BlockHeader, BlockNumber, BodyIndex } from '@cairn/ledger';
 import { IdTable, NO_PLACE, POSITION_LIMIT } from './id-table.ts';
 
-export interface TransactionPlace {
+export interface TransactionPosition {
   readonly block: BlockNumber;
   readonly index: number;
 }
@@ -48,7 +48,7 @@ export class TransactionIds {
   }
 
   /** Returns the position in the chain of the id at [start, start + length) of `bytes`. */
-  find(bytes: Uint8Array, start: number, length: number): TransactionPlace | undefined {
+  find(bytes: Uint8Array, start: number, length: number): TransactionPosition | undefined {
     if (this.#unread.size > 0) this.#readAll();
     const place = this.#places.find(bytes, start, length);
     if (place === NO_PLACE) return undefined;

@@ -53,8 +53,8 @@ export type Proof =
  * are busy.
  */
 const REPORTED_DELAY_MS_MIN = 5_000;
-const SIGNED_WITHIN_S = 120;
-const HANDOVER_AWAITED =
+const RECENT_SIGNATURE_AGE_S = 120;
+const HANDOVER_AWAITED_MESSAGE =
   'This orderer is still fetching the proofs of past membership changes from the other members. Retry.';
 
 export class Certification {
@@ -87,8 +87,8 @@ export class Certification {
       send: (head) => this.#sendToAll(head),
     });
     this.handovers = new Handovers(channel, this.#cosignatures, this.tree.read);
-    const needs = { channel, forks, tree: this.tree, cosignatures: this.#cosignatures };
-    this.contradictions = new Contradictions({ ...needs, distrust: () => this.#distrust() });
+    const deps = { channel, forks, tree: this.tree, cosignatures: this.#cosignatures };
+    this.contradictions = new Contradictions({ ...deps, distrust: () => this.#distrust() });
   }
 
   #sendToAll(head: SignedHead): void {
@@ -205,7 +205,7 @@ export class Certification {
    * handover) is stored.
    */
   mayPropose(next: ChannelConfig): boolean {
-    if (this.handovers.isOpen) return this.handovers.mayEnd;
+    if (this.handovers.isOpen) return this.handovers.mayCompleteChange;
     const needsHandover = leavingVoters(next).length > 0;
     if (!needsHandover || this.handovers.isForced || this.#isSigned) return true;
     this.#heldSinceMs ??= this.#channel.clock.monotonicMs();
@@ -214,7 +214,7 @@ export class Certification {
 
   /** Whether a membership change is waiting for signatures, either to start or to complete. */
   get isMembershipChangeHeld(): boolean {
-    return this.#heldSinceMs !== null || !this.handovers.mayEnd;
+    return this.#heldSinceMs !== null || !this.handovers.mayCompleteChange;
   }
 
   /** Whether recent signatures from a majority cover the latest config block. */
@@ -232,7 +232,7 @@ export class Certification {
    */
   get #signedSinceS(): number {
     const timeMs = this.#channel.time.nowMs;
-    return timeMs === null ? Number.POSITIVE_INFINITY : timeMs / 1_000 - SIGNED_WITHIN_S;
+    return timeMs === null ? Number.POSITIVE_INFINITY : timeMs / 1_000 - RECENT_SIGNATURE_AGE_S;
   }
 
   /**
@@ -313,7 +313,7 @@ export class Certification {
     const source = { crypto, read: this.tree.read, checkpoint };
     if (position !== null) {
       const handovers = this.handovers.chainTo(checkpoint, collected.found);
-      if (handovers === null) return { code: 'NOT_CERTIFIED', message: HANDOVER_AWAITED };
+      if (handovers === null) return { code: 'NOT_CERTIFIED', message: HANDOVER_AWAITED_MESSAGE };
       return { text: proveTransaction(source, block, position, handovers) };
     }
     return { text: kind === 'config' ? proveConfig(source, block) : proveHeader(source, block) };

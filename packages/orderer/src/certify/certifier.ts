@@ -25,7 +25,7 @@ interface CertifiedChannel {
   readonly certification: Certification;
 }
 
-export interface CertifierNeeds<Channel extends CertifiedChannel> {
+export interface CertifierDependencies<Channel extends CertifiedChannel> {
   readonly ordererName: string;
   channels(): readonly Channel[];
   monotonicMs(): number;
@@ -37,11 +37,11 @@ export interface CertifierNeeds<Channel extends CertifiedChannel> {
  * The pause between requests, and the delay before a request without a reply is retried. Both are
  * in 100 ms ticks.
  */
-const PAUSE_TICKS = 5;
-const POSTPONED_TICKS = 100;
+const REQUEST_PAUSE_TICKS = 5;
+const POSTPONED_RETRY_TICKS = 100;
 
 export class Certifier<Channel extends CertifiedChannel> {
-  readonly #needs: CertifierNeeds<Channel>;
+  readonly #deps: CertifierDependencies<Channel>;
   #isInvestigating = false;
   #isRequestPending = false;
   #pauseTicks = 0;
@@ -55,18 +55,18 @@ export class Certifier<Channel extends CertifiedChannel> {
   #turn = 0;
   /**
    * Handovers that none of the responding members had. They are skipped for up to
-   * `POSTPONED_TICKS`.
+   * `POSTPONED_RETRY_TICKS`.
    */
   readonly #postponed = new Set<string>();
   #ticks = 0;
 
-  constructor(needs: CertifierNeeds<Channel>) {
-    this.#needs = needs;
+  constructor(deps: CertifierDependencies<Channel>) {
+    this.#deps = deps;
   }
 
   /** Call this every 100 ms. It visits each channel only once, because there may be a thousand. */
   tick(): void {
-    const { channels, monotonicMs, guard } = this.#needs;
+    const { channels, monotonicMs, guard } = this.#deps;
     const nowMs = monotonicMs();
     for (const channel of channels()) {
       const { certification } = channel;
@@ -79,7 +79,7 @@ export class Certifier<Channel extends CertifiedChannel> {
 
   #investigate(channel: Channel): void {
     if (this.#isInvestigating) return;
-    const { fetch, guard } = this.#needs;
+    const { fetch, guard } = this.#deps;
     guard(channel, () =>
       channel.certification.contradictions.investigate((orderer, request, done) => {
         this.#isInvestigating = true;
@@ -93,14 +93,14 @@ export class Certifier<Channel extends CertifiedChannel> {
 
   /** Runs `work` unless the channel was closed while a request was in flight. */
   #guardOpen(channel: Channel, work: () => void): void {
-    if (this.#needs.channels().includes(channel)) this.#needs.guard(channel, work);
+    if (this.#deps.channels().includes(channel)) this.#deps.guard(channel, work);
   }
 
   #requestHandovers(): void {
-    if (this.#ticks++ % POSTPONED_TICKS === 0) this.#postponed.clear();
+    if (this.#ticks++ % POSTPONED_RETRY_TICKS === 0) this.#postponed.clear();
     if (this.#isRequestPending || this.#pauseTicks-- > 0) return;
-    this.#pauseTicks = PAUSE_TICKS;
-    const channels = this.#needs.channels();
+    this.#pauseTicks = REQUEST_PAUSE_TICKS;
+    const channels = this.#deps.channels();
     for (const channel of channels) {
       const { handovers } = channel.certification;
       const number = handovers.missing.find(
@@ -117,7 +117,7 @@ export class Certifier<Channel extends CertifiedChannel> {
 
   #request(channel: Channel, orderer: string, handover: number, done: FetchCallback): void {
     this.#isRequestPending = true;
-    this.#needs.fetch(orderer, channel.name, `handover ${handover}`, (result) => {
+    this.#deps.fetch(orderer, channel.name, `handover ${handover}`, (result) => {
       this.#isRequestPending = false;
       this.#guardOpen(channel, () => done(result));
     });
@@ -142,7 +142,7 @@ export class Certifier<Channel extends CertifiedChannel> {
     // Outgoing voters are not members any more, but may be the only ones that have the handover.
     const { members, nodes } = channel.config;
     const names = new Set([...nodes, ...members].map(({ name }) => name));
-    const others = [...names].filter((name) => name !== this.#needs.ordererName);
+    const others = [...names].filter((name) => name !== this.#deps.ordererName);
     const handover = `${channel.name}/${number}`;
     // Start a new search if a different handover is missing now. This orderer might have created
     // the previous one itself in the meantime.

@@ -25,7 +25,7 @@ import {
 import type { SubtreeRoot, TreeStore } from '@cairn/store';
 import { assert } from '../errors.ts';
 
-export interface ChannelTreeNeeds {
+export interface ChannelTreeDependencies {
   readonly crypto: Crypto;
   readonly stored: TreeStore;
   /**
@@ -39,7 +39,7 @@ export interface ChannelTreeNeeds {
 const BACKFILL_BATCH_SIZE = 4 * TILE_WIDTH;
 
 export class ChannelTree {
-  readonly #needs: ChannelTreeNeeds;
+  readonly #deps: ChannelTreeDependencies;
   /** Null until the stored subtrees have been read. */
   #frontier: Frontier | null = null;
   /** Number of applied blocks. The tree is smaller than this while it is being backfilled. */
@@ -54,8 +54,8 @@ export class ChannelTree {
   /** While true, stored hashes are ignored and the tree is recomputed from the blocks. */
   #isDistrusted = false;
 
-  constructor(needs: ChannelTreeNeeds, height: number) {
-    this.#needs = needs;
+  constructor(deps: ChannelTreeDependencies, height: number) {
+    this.#deps = deps;
     this.#height = height;
   }
 
@@ -82,18 +82,18 @@ export class ChannelTree {
   }
 
   #add(frontier: Frontier, hash: Hash): void {
-    const completed = frontier.append(this.#needs.crypto, hash);
+    const completed = frontier.append(this.#deps.crypto, hash);
     if (completed.length > 0) this.#roots = [...this.#roots, ...completed];
   }
 
   root(): Hash {
     assert(this.#frontier !== null && this.isComplete, 'an incomplete tree has no root');
-    return this.#frontier.root(this.#needs.crypto);
+    return this.#frontier.root(this.#deps.crypto);
   }
 
   /** Computes the root at a given size from stored hashes only. */
   storedRootAt(size: number): Hash {
-    return treeRoot(this.#needs.crypto, this.read, size);
+    return treeRoot(this.#deps.crypto, this.read, size);
   }
 
   /** Returns whether a subtree's stored root matches the hashes below it. */
@@ -128,20 +128,20 @@ export class ChannelTree {
 
   /** Reads hashes from one level of the tree, in the form that the ledger package expects. */
   readonly read: ReadHashes = (level, first, count) => {
-    if (level === 0) return blockLeaves(this.#needs.crypto, this.hashes(first, first + count));
+    if (level === 0) return blockLeaves(this.#deps.crypto, this.hashes(first, first + count));
     const roots = Array.from({ length: count }, (_, at) => this.#subtree(level, first + at));
     return concatBytes(...roots);
   };
 
   /** Returns the hashes of the applied blocks in [from, to). */
   hashes(from: number, to: number): Uint8Array[] {
-    const { stored, hashOf } = this.#needs;
+    const { stored, hashOf } = this.#deps;
     return stored.hashes(from, to).map((hash, at) => hash ?? hashOf(from + at));
   }
 
   #subtree(level: number, index: number): Uint8Array {
     const waiting = this.#roots.find((each) => each.level === level && each.index === index);
-    const known = waiting?.root ?? this.#needs.stored.root(level, index);
+    const known = waiting?.root ?? this.#deps.stored.root(level, index);
     if (known !== null) return known;
     // The stored root is damaged. Recompute it and write it with the next batch.
     const root = this.#computedRoot(level, index);
@@ -151,7 +151,7 @@ export class ChannelTree {
 
   #computedRoot(level: number, index: number): Hash {
     const below = this.read(level - 1, index * TILE_WIDTH, TILE_WIDTH);
-    return merkleRoot(this.#needs.crypto, below, TILE_WIDTH);
+    return merkleRoot(this.#deps.crypto, below, TILE_WIDTH);
   }
 
   // Backfill for data written by a release without a tree.
@@ -162,7 +162,7 @@ export class ChannelTree {
    * from the last write. Throws `RECORD_DAMAGED` if a block is damaged.
    */
   complete(isOver: (blocksRead: number) => boolean): void {
-    const { crypto, stored, hashOf } = this.#needs;
+    const { crypto, stored, hashOf } = this.#deps;
     const whole = this.#height - (this.#height % TILE_WIDTH);
     this.#frontier ??= Frontier.at(crypto, this.read, Math.min(stored.covered, whole));
     for (let blocksRead = 0; !this.isComplete && !this.#isWriting && !isOver(blocksRead); ) {
@@ -194,7 +194,7 @@ export class ChannelTree {
    * have a stored hash, or get one later.
    */
   #write(): void {
-    const { stored } = this.#needs;
+    const { stored } = this.#deps;
     const { committed } = stored;
     const hashes = this.#backfilled.filter(({ number }) => number <= committed);
     const roots = this.#rootsUpTo(committed);

@@ -31,7 +31,7 @@ import {
 import type { Head } from '../frames/index.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
 
-type ChannelFields = Pick<ChannelRecord, 'crypto' | 'orderer' | 'host'>;
+type ChannelRecordSubset = Pick<ChannelRecord, 'crypto' | 'orderer' | 'host'>;
 
 /** A tree size and root, signed by a voter. */
 export type SignedHead = Omit<Head, 'channelId'>;
@@ -66,7 +66,7 @@ const CHECKPOINTS_MAX = 64;
 const EARLY_HEADS_MAX = 32;
 
 export class CheckpointSignatures {
-  readonly #channel: ChannelFields;
+  readonly #channel: ChannelRecordSubset;
   readonly #contradicted: ContradictionCallback;
   /** Oldest first. */
   #collected: CollectedCheckpoint[] = [];
@@ -76,7 +76,7 @@ export class CheckpointSignatures {
   /** The `sinceMs` of the first uncertified checkpoint that was evicted. */
   #droppedSinceMs: number | null = null;
 
-  constructor(channel: ChannelFields, contradicted: ContradictionCallback) {
+  constructor(channel: ChannelRecordSubset, contradicted: ContradictionCallback) {
     this.#channel = channel;
     this.#contradicted = contradicted;
   }

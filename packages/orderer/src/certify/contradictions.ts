@@ -43,7 +43,7 @@ import type {
   SignedHead,
 } from './checkpoint-signatures.ts';
 
-type ChannelFields = Pick<
+type ChannelRecordSubset = Pick<
   ChannelRecord,
   'crypto' | 'store' | 'nodes' | 'clock' | 'blocks' | 'host' | 'counters'
 >;
@@ -63,8 +63,8 @@ export interface ForkSuspicions {
   suspect(conflict: Conflict): void;
 }
 
-export interface ContradictionsNeeds {
-  readonly channel: ChannelFields;
+export interface ContradictionsDependencies {
+  readonly channel: ChannelRecordSubset;
   readonly tree: ChannelTree;
   readonly cosignatures: CheckpointSignatures;
   readonly forks: ForkSuspicions;
@@ -72,34 +72,34 @@ export interface ContradictionsNeeds {
   distrust(): void;
 }
 
-const CONTRADICTION =
+const CONTRADICTION_MESSAGE =
   'Voters have signed contradictory blocks. To identify them, run `cairn verify --evidence` on the file in evidence/';
 
 /** Minimum time between investigations of different contradictions in a channel. */
-const SUSPECT_EVERY_MS = 10_000;
-const INVESTIGATE_EVERY_MS = 500;
-const INVESTIGATIONS_MAX = 20;
+const INVESTIGATION_COOLDOWN_MS = 10_000;
+const ATTEMPT_INTERVAL_MS = 500;
+const ATTEMPTS_MAX = 20;
 
 export class Contradictions {
-  readonly #needs: ContradictionsNeeds;
+  readonly #deps: ContradictionsDependencies;
   /** Only one contradiction is tracked at a time, because every new signature repeats it. */
   #current: Contradiction | null = null;
   #attempts = 0;
   #nextAtMs = Number.NEGATIVE_INFINITY;
   #fetch: (request: string, done: FetchCallback) => void = () => {};
 
-  constructor(needs: ContradictionsNeeds) {
-    this.#needs = needs;
+  constructor(deps: ContradictionsDependencies) {
+    this.#deps = deps;
   }
 
   suspect(from: string, head: SignedHead, own: CollectedCheckpoint): void {
-    if (this.#current !== null || this.#needs.channel.clock.monotonicMs() < this.#nextAtMs) return;
+    if (this.#current !== null || this.#deps.channel.clock.monotonicMs() < this.#nextAtMs) return;
     this.#current = { from, head, own };
     this.#attempts = 0;
   }
 
   isDue(nowMs: number): boolean {
-    return this.#current !== null && nowMs >= this.#nextAtMs && this.#needs.tree.isComplete;
+    return this.#current !== null && nowMs >= this.#nextAtMs && this.#deps.tree.isComplete;
   }
 
   /**
@@ -110,7 +110,7 @@ export class Contradictions {
     const { from, head } = this.#current!;
     this.#fetch = (request, done) => fetchFrom(from, request, done);
     this.#attempts += 1;
-    this.#nextAtMs = this.#needs.channel.clock.monotonicMs() + INVESTIGATE_EVERY_MS;
+    this.#nextAtMs = this.#deps.channel.clock.monotonicMs() + ATTEMPT_INTERVAL_MS;
     let level = 0;
     while (TILE_WIDTH ** (level + 1) < head.size) level += 1;
     this.#search(level, 0, false);
@@ -122,7 +122,7 @@ export class Contradictions {
    * of all voters on that side, whereas the head has only one.
    */
   #keepCheckpoints({ bytes }: FetchResult): void {
-    const { channel, cosignatures } = this.#needs;
+    const { channel, cosignatures } = this.#deps;
     const { crypto } = channel;
     const { own, head } = this.#current!;
     const update = parseUpdate(bytes === null ? '' : (utf8Decode(bytes) ?? ''));
@@ -144,9 +144,9 @@ export class Contradictions {
   }
 
   #keep(evidence: string): void {
-    const { counters, host } = this.#needs.channel;
+    const { counters, host } = this.#deps.channel;
     counters.evidence += 1;
-    host.logger.error({ code: 'CONTRADICTION' }, CONTRADICTION);
+    host.logger.error({ code: 'CONTRADICTION' }, CONTRADICTION_MESSAGE);
     host.keepContradiction(evidence);
   }
 
@@ -157,7 +157,7 @@ export class Contradictions {
     const signatures = own.cosigners
       .filter((each) => each.name === name)
       .map(({ verifier: { publicKey } }) =>
-        noteSignatureOf(this.#needs.channel.crypto, { name, publicKey, timeS, signature }),
+        noteSignatureOf(this.#deps.channel.crypto, { name, publicKey, timeS, signature }),
       );
     return { text: checkpointText({ ...own.checkpoint, root: head.root as Hash }), signatures };
   }
@@ -167,7 +167,7 @@ export class Contradictions {
    * tile differs.
    */
   #search(level: number, index: number, parentDiffers: boolean): void {
-    const { tree, channel } = this.#needs;
+    const { tree, channel } = this.#deps;
     const width = tileWidthAt(this.#current!.head.size, { level, index });
     const tile = { level, index, width };
     if (width === 0) return this.#searchRest(level, index * TILE_WIDTH);
@@ -187,7 +187,7 @@ export class Contradictions {
   #searchRest(level: number, first: number): void {
     if (level > 0) return this.#search(level - 1, first, false);
     const { size, root } = this.#current!.own.checkpoint;
-    this.#end(equalBytes(this.#needs.tree.storedRootAt(size), root));
+    this.#end(equalBytes(this.#deps.tree.storedRootAt(size), root));
   }
 
   /**
@@ -195,14 +195,15 @@ export class Contradictions {
    * signed a wrong root.
    */
   #end(isIntact: boolean): void {
-    if (!isIntact) this.#needs.distrust();
+    if (!isIntact) this.#deps.distrust();
     this.#done(true);
   }
 
   /** Ends an attempt. `isResolved` is false if the other orderer did not respond. */
   #done(isResolved: boolean): void {
-    if (isResolved) this.#nextAtMs = this.#needs.channel.clock.monotonicMs() + SUSPECT_EVERY_MS;
-    if (isResolved || this.#attempts === INVESTIGATIONS_MAX) this.#current = null;
+    if (isResolved)
+      this.#nextAtMs = this.#deps.channel.clock.monotonicMs() + INVESTIGATION_COOLDOWN_MS;
+    if (isResolved || this.#attempts === ATTEMPTS_MAX) this.#current = null;
   }
 
   /**
@@ -210,7 +211,7 @@ export class Contradictions {
    */
   #examine(number: number, isReadable: boolean): void {
     if (!isReadable) return this.#done(false);
-    const { tree, channel } = this.#needs;
+    const { tree, channel } = this.#deps;
     const own = channel.blocks.blockOf(number);
     const [stored] = tree.hashes(number, number + 1);
     if (!equalBytes(stored!, own.hash)) return this.#end(false);
@@ -224,7 +225,7 @@ export class Contradictions {
   }
 
   #compare(own: Block, bytes: Uint8Array): void {
-    const { crypto, nodes, store } = this.#needs.channel;
+    const { crypto, nodes, store } = this.#deps.channel;
     const { number } = own.header;
     const theirs = decodeBlock(crypto, bytes);
     if (theirs instanceof LedgerError || theirs.header.number !== number) return;
@@ -237,6 +238,6 @@ export class Contradictions {
       const text = formatTwoBlocks(crypto, proposer, [own.bytes, theirs.bytes]);
       if (!(judgeEvidence(crypto, text) instanceof LedgerError)) this.#keep(text);
     }
-    this.#needs.forks.suspect({ index: store.indexOfBlock(number)!, block: theirs.bytes });
+    this.#deps.forks.suspect({ index: store.indexOfBlock(number)!, block: theirs.bytes });
   }
 }

@@ -24,7 +24,8 @@
  *         | (`Certification.mayPropose`)                |
  *   open  | the block with the new voters is `applied`  | the outgoing voters sign it (`#create`)
  *   made  | the handover is on this disk (`isStored`)   | the leader polls new voters (`confirm`)
- *   kept  | a majority of new voters has it (`mayEnd`)  | the leader proposes the final block
+ *   kept  | a majority of new voters has it             | the leader proposes the final block
+ *         | (`mayCompleteChange`)                       |
  *   ended | the block without `outgoing` is `applied`   | members that lack it fetch it (`missing`)
  *   lost  | no member has it or can create it (`lost`)  | readers skip it (`from`)
  */
@@ -59,7 +60,7 @@ import { orNull } from '../errors.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
 import type { CheckpointSignatures } from './checkpoint-signatures.ts';
 
-type ChannelFields = Pick<
+type ChannelRecordSubset = Pick<
   ChannelRecord,
   'crypto' | 'store' | 'log' | 'configs' | 'clock' | 'blocks' | 'orderer' | 'host' | 'recoveries'
 >;
@@ -85,7 +86,7 @@ const RETRY_INTERVAL_MS = 1_000;
 /** After this delay, the handover for the current change is requested from other members. */
 const REQUEST_AFTER_MS = 1_000;
 /** How long a forced change still waits for signatures that may be on their way. */
-const FORCED_WAIT_MS = 2_000;
+const FORCED_CHANGE_WAIT_MS = 2_000;
 const NO_NUMBERS: readonly number[] = [];
 
 /**
@@ -98,7 +99,7 @@ function canStillSign({ before }: MembershipChange, config: ChannelConfig): bool
 }
 
 export class Handovers {
-  readonly #channel: ChannelFields;
+  readonly #channel: ChannelRecordSubset;
   readonly #cosignatures: CheckpointSignatures;
   readonly #read: ReadHashes;
   /** The channel's membership changes, oldest first. */
@@ -127,7 +128,7 @@ export class Handovers {
   #isWriting = false;
   #genesis: Trust | null = null;
 
-  constructor(channel: ChannelFields, cosignatures: CheckpointSignatures, read: ReadHashes) {
+  constructor(channel: ChannelRecordSubset, cosignatures: CheckpointSignatures, read: ReadHashes) {
     this.#channel = channel;
     this.#cosignatures = cosignatures;
     this.#read = read;
@@ -236,7 +237,7 @@ export class Handovers {
     if (name === this.#channel.orderer.ordererName || this.isHeldBy(id)) return false;
     // Do not query a voter that is leaving: its copy is not needed, and it might be down.
     const isLeaving = this.#current?.before.some((voter) => voter.id === id) === true;
-    return votes ? !this.mayEnd : !isLeaving;
+    return votes ? !this.mayCompleteChange : !isLeaving;
   }
 
   /** Whether this orderer has stored the current change's handover, or no change is in progress. */
@@ -244,10 +245,11 @@ export class Handovers {
     return this.#current === null || this.#stored.has(this.#current.number);
   }
 
-  get mayEnd(): boolean {
+  get mayCompleteChange(): boolean {
     if (this.#current === null) return true;
     const { number, after, sinceMs } = this.#current;
-    if (this.isForced && this.#channel.clock.monotonicMs() - sinceMs >= FORCED_WAIT_MS) return true;
+    if (this.isForced && this.#channel.clock.monotonicMs() - sinceMs >= FORCED_CHANGE_WAIT_MS)
+      return true;
     const { ordererName } = this.#channel.orderer;
     const keepers = after.filter(({ id, name }) => name === ordererName || this.#confirmed.has(id));
     const kept = keepers.length;
@@ -275,7 +277,7 @@ export class Handovers {
     if (collected === null) return;
     const checkpoint = this.#cosignatures.signedCheckpointOf(collected);
     const source = { crypto, read: this.#read, checkpoint };
-    this.#keep(number, utf8(proveConfig(source, blocks.blockOf(number))));
+    this.#storeHandover(number, utf8(proveConfig(source, blocks.blockOf(number))));
   }
 
   /**
@@ -287,7 +289,7 @@ export class Handovers {
     return number <= this.#channel.store.tree.committed;
   }
 
-  #keep(number: number, text: Uint8Array): void {
+  #storeHandover(number: number, text: Uint8Array): void {
     this.#isWriting = true;
     this.#channel.store.tree.keepHandover(number, text, () => {
       this.#isWriting = false;
@@ -392,7 +394,7 @@ export class Handovers {
     const before = leavingVoters(orThrow(configOf(block)));
     const signed = cosignaturesOf(crypto, proof.checkpoint, cosignersAmong(crypto, before));
     if (signed instanceof LedgerError || !hasMajority(before, signed)) return false;
-    this.#keep(number, Uint8Array.from(bytes));
+    this.#storeHandover(number, Uint8Array.from(bytes));
     return true;
   }
 }

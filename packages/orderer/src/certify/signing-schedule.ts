@@ -31,12 +31,12 @@ import type {
   SignedHead,
 } from './checkpoint-signatures.ts';
 
-type ChannelFields = Pick<
+type ChannelRecordSubset = Pick<
   ChannelRecord,
   'channelId' | 'log' | 'clock' | 'raft' | 'orderer' | 'host' | 'time' | 'recoveries'
 >;
 
-export interface ScheduleNeeds {
+export interface SigningScheduleDependencies {
   readonly tree: ChannelTree;
   readonly cosignatures: CheckpointSignatures;
   /** Sends a signed head to all other members, or requests their heads. */
@@ -47,21 +47,21 @@ export interface ScheduleNeeds {
  * Every multiple of this size (a complete tile) is signed. Time windows alone are not enough,
  * because a leader could stop advancing the block timestamps.
  */
-const SIGNED_MULTIPLE = 256;
+const SIGN_EVERY_BLOCKS = 256;
 /**
  * An orderer that lags by more than this does not sign the intermediate tree sizes while it catches
  * up. A healthy follower lags by one and a half round trips plus the disk writes, and must stay
  * well below this limit, or a busy channel would not be certified.
  */
-const LAG_MS_MAX = 3_000;
-const RENEW_MS = 60_000;
+const SIGNING_LAG_MS_MAX = 3_000;
+const SIGNATURE_RENEWAL_MS = 60_000;
 /** A signed tree head with time 0 is a request for the receiver's own tree head. */
 const HEAD_REQUEST = { size: 0, root: new Uint8Array(32), time: 0, signature: new Uint8Array(64) };
 /** The delay between requests doubles, because thousands of channels may be waiting together. */
 const REQUEST_DELAY_MS = 100;
 const REQUEST_DELAY_MS_MAX = 1_000;
 /** How long a channel stays expedited. While readers keep waiting, it is renewed halfway. */
-const EXPEDITED_MS = 2_000;
+const EXPEDITED_DURATION_MS = 2_000;
 
 /** A checkpoint, and the state of the chain after its last block. */
 interface Candidate {
@@ -70,8 +70,8 @@ interface Candidate {
 }
 
 export class SigningSchedule {
-  readonly #channel: ChannelFields;
-  readonly #needs: ScheduleNeeds;
+  readonly #channel: ChannelRecordSubset;
+  readonly #deps: SigningScheduleDependencies;
   /** Hash of the block that starts the history: the genesis block or the latest recovery block. */
   #history: Hash;
   #timer: Cancellable | null = null;
@@ -91,9 +91,9 @@ export class SigningSchedule {
   #requestDelayMs = REQUEST_DELAY_MS;
   #isEnded = false;
 
-  constructor(channel: ChannelFields, needs: ScheduleNeeds) {
+  constructor(channel: ChannelRecordSubset, deps: SigningScheduleDependencies) {
     this.#channel = channel;
-    this.#needs = needs;
+    this.#deps = deps;
     this.#history = channel.recoveries.at(-1)?.hash ?? channel.channelId;
     this.#logEndAtStart = channel.log.newest;
   }
@@ -107,7 +107,7 @@ export class SigningSchedule {
     const { log, host } = this.#channel;
     const { number, timestampMs, config } = log.base.state;
     const isDue =
-      this.#pace.startsWindow(timestampMs, previousMs) || (number + 1) % SIGNED_MULTIPLE === 0;
+      this.#pace.startsWindow(timestampMs, previousMs) || (number + 1) % SIGN_EVERY_BLOCKS === 0;
     const isConfig = config.number === number;
     const mustSign = isConfig || (isDue && !this.#isBehind(timestampMs));
     if (mustSign && this.#sign()) return;
@@ -128,14 +128,14 @@ export class SigningSchedule {
   expedite(): void {
     const nowMs = this.#channel.clock.monotonicMs();
     if (nowMs < this.#expediteOthersAtMs || this.#isEnded) return;
-    this.#expediteOthersAtMs = nowMs + EXPEDITED_MS / 2;
-    this.#needs.send(HEAD_REQUEST);
+    this.#expediteOthersAtMs = nowMs + EXPEDITED_DURATION_MS / 2;
+    this.#deps.send(HEAD_REQUEST);
     this.expediteLocally();
   }
 
   expediteLocally(): void {
     if (this.#isEnded) return;
-    this.#expeditedUntilMs = this.#channel.clock.monotonicMs() + EXPEDITED_MS;
+    this.#expeditedUntilMs = this.#channel.clock.monotonicMs() + EXPEDITED_DURATION_MS;
     if (this.#skipped !== null) this.#sign(this.#skipped);
     if (this.#timer === null) return;
     // The timer may have been set for a routine window.
@@ -150,7 +150,7 @@ export class SigningSchedule {
 
   #isBehind(timestampMs: number): boolean {
     const timeMs = this.#channel.time.nowMs;
-    return timeMs === null || timeMs - timestampMs > LAG_MS_MAX;
+    return timeMs === null || timeMs - timestampMs > SIGNING_LAG_MS_MAX;
   }
 
   #signSoon(): void {
@@ -175,13 +175,13 @@ export class SigningSchedule {
 
   /** Whether a checkpoint exists for the current height. */
   get #isSigned(): boolean {
-    const { newest } = this.#needs.cosignatures;
+    const { newest } = this.#deps.cosignatures;
     return newest?.checkpoint.size === this.#channel.log.height;
   }
 
   /** Returns the checkpoint of all applied blocks, or null if the tree is incomplete. */
   #candidate(): Candidate | null {
-    const { tree } = this.#needs;
+    const { tree } = this.#deps;
     if (!tree.isComplete) return null;
     const { state } = this.#channel.log.base;
     const origin = formatOrigin({ channel: state.config.config.channel, history: this.#history });
@@ -193,7 +193,7 @@ export class SigningSchedule {
     this.#skipped = null;
     if (candidate === null) return false;
     const { checkpoint, state } = candidate;
-    const { cosignatures } = this.#needs;
+    const { cosignatures } = this.#deps;
     const nowMs = this.#channel.clock.monotonicMs();
     const collected = this.#isSigned
       ? cosignatures.newest!
@@ -207,7 +207,7 @@ export class SigningSchedule {
 
   #cosign(collected: CollectedCheckpoint): void {
     const { clock, time } = this.#channel;
-    const { cosignatures, send } = this.#needs;
+    const { cosignatures, send } = this.#deps;
     const timeMs = time.nowMs;
     if (timeMs === null || !this.#mayBegin() || !cosignatures.isCosigner(collected)) return;
     this.#signedAtMs = clock.monotonicMs();
@@ -235,14 +235,14 @@ export class SigningSchedule {
   }
 
   tick(nowMs: number): void {
-    const { cosignatures, send } = this.#needs;
+    const { cosignatures, send } = this.#deps;
     const { newest } = cosignatures;
     if (newest === null || !this.#isSigned) {
       this.#sign();
       return;
     }
     const isMissing = cosignatures.isCosigner(newest) && cosignatures.ownHeadOf(newest) === null;
-    if (isMissing || nowMs - this.#signedAtMs >= RENEW_MS) this.#cosign(newest);
+    if (isMissing || nowMs - this.#signedAtMs >= SIGNATURE_RENEWAL_MS) this.#cosign(newest);
     const hasMajority = cosignatures.hasMajority(newest);
     if (!hasMajority && nowMs >= this.#requestAtMs) {
       send(HEAD_REQUEST);
@@ -250,13 +250,13 @@ export class SigningSchedule {
       this.#requestDelayMs = Math.min(REQUEST_DELAY_MS_MAX, 2 * this.#requestDelayMs);
     }
     if (isMissing) this.#dueAtMs = nowMs + REQUEST_DELAY_MS;
-    else this.#dueAtMs = hasMajority ? nowMs + RENEW_MS : this.#requestAtMs;
+    else this.#dueAtMs = hasMajority ? nowMs + SIGNATURE_RENEWAL_MS : this.#requestAtMs;
   }
 
   /** This orderer's latest signed head, for members that request it, or null if there is none. */
   get newest(): SignedHead | null {
-    const { newest } = this.#needs.cosignatures;
-    return newest && this.#needs.cosignatures.ownHeadOf(newest);
+    const { newest } = this.#deps.cosignatures;
+    return newest && this.#deps.cosignatures.ownHeadOf(newest);
   }
 
   end(): void {

@@ -5,7 +5,7 @@
 import { NO_MEMBER, type RaftEvent, type RaftStanding } from '@cairn/raft';
 import type { ChannelRecord } from '../state/channel-record.ts';
 
-type ChannelFields = Pick<
+type ChannelRecordSubset = Pick<
   ChannelRecord,
   'clock' | 'raft' | 'host' | 'random' | 'leader' | 'peers' | 'quiescence' | 'state'
 >;
@@ -13,14 +13,14 @@ type ChannelFields = Pick<
 /** A drained orderer campaigns only after this many election timeouts without a leader. */
 const DRAINED_DELAY_ELECTIONS = 4;
 /** After the leader's process exits, each voter campaigns at a random time within this window. */
-const EARLY_CAMPAIGN_MS = 100;
+const EARLY_CAMPAIGN_WINDOW_MS = 100;
 /**
  * Number of early campaigns after the leader exits, before falling back to the election timeout.
  */
-const EARLY_ROUNDS = 5;
+const EARLY_CAMPAIGNS_MAX = 5;
 
 export class Campaigns {
-  readonly #channel: ChannelFields;
+  readonly #channel: ChannelRecordSubset;
   #heardLeaderAtMs: number;
   #isStalled = false;
   /** Whether this orderer is drained and is still waiting for another voter to win the election. */
@@ -29,7 +29,7 @@ export class Campaigns {
   /** How this orderer last voted on a rival since the leader exited. */
   #lastVote: 'granted' | 'rejected' | null = null;
 
-  constructor(channel: ChannelFields) {
+  constructor(channel: ChannelRecordSubset) {
     this.#channel = channel;
     this.#heardLeaderAtMs = channel.clock.monotonicMs();
   }
@@ -57,13 +57,13 @@ export class Campaigns {
   #campaignSoon(former: Pick<RaftStanding, 'leader' | 'term'>, round: number): void {
     const { host, clock, random, raft } = this.#channel;
     const { term } = raft;
-    const pauseMs = round === 0 ? 0 : EARLY_CAMPAIGN_MS;
-    clock.after(pauseMs + random.below(EARLY_CAMPAIGN_MS), () => {
+    const pauseMs = round === 0 ? 0 : EARLY_CAMPAIGN_WINDOW_MS;
+    clock.after(pauseMs + random.below(EARLY_CAMPAIGN_WINDOW_MS), () => {
       const { leader } = raft;
       // The former leader may have restarted and been re-elected in a later term.
       const isFormer = leader === former.leader && raft.term === former.term;
       const isLed = leader !== NO_MEMBER && !isFormer;
-      if (isLed || round === EARLY_ROUNDS || this.#channel.state !== 'active') return;
+      if (isLed || round === EARLY_CAMPAIGNS_MAX || this.#channel.state !== 'active') return;
       // A newer term shows that another candidate has started an election.
       if (raft.term === term && !this.#isElectionUnderway) {
         this.#isDue = true;

@@ -18,7 +18,7 @@ import type { CommitNotice, CommittedPoint } from '../frames/index.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
 import type { ChannelProblem } from '../state/problem.ts';
 
-type ChannelFields = Pick<
+type ChannelRecordSubset = Pick<
   ChannelRecord,
   'store' | 'log' | 'clock' | 'link' | 'raft' | 'blocks' | 'host'
 >;
@@ -27,12 +27,12 @@ type ChannelFields = Pick<
 const QUERY_INTERVAL_MS = 200;
 
 export class ForkWatch {
-  readonly #channel: ChannelFields;
+  readonly #channel: ChannelRecordSubset;
   readonly #contradicting = new Set<MemberId>();
   #conflict: Conflict | null = null;
   #queriedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(channel: ChannelFields) {
+  constructor(channel: ChannelRecordSubset) {
     this.#channel = channel;
   }
 

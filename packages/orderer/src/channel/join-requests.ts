@@ -27,7 +27,7 @@ import {
 import type { MemberId } from '@cairn/raft';
 import type { ChannelRecord } from '../state/channel-record.ts';
 
-type ChannelFields = Pick<ChannelRecord, 'channelId' | 'crypto' | 'log' | 'peers'>;
+type ChannelRecordSubset = Pick<ChannelRecord, 'channelId' | 'crypto' | 'log' | 'peers'>;
 
 /**
  * A request to add a data directory as a node. `replaced` is the node it replaces, or 0 for none.
@@ -45,10 +45,10 @@ interface ApprovedNode {
 
 /** The leader's pending join requests, at most one per member. */
 export class JoiningNodes {
-  readonly #channel: ChannelFields;
+  readonly #channel: ChannelRecordSubset;
   readonly #byName = new Map<string, ApprovedNode>();
 
-  constructor(channel: ChannelFields) {
+  constructor(channel: ChannelRecordSubset) {
     this.#channel = channel;
   }
 

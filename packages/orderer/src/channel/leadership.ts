@@ -3,7 +3,7 @@ import { type MemberId, NO_MEMBER, type RaftStatus } from '@cairn/raft';
 import type { ChannelRecord } from '../state/channel-record.ts';
 import type { Membership } from './membership.ts';
 
-type ChannelFields = Pick<
+type ChannelRecordSubset = Pick<
   ChannelRecord,
   'damage' | 'clock' | 'link' | 'raft' | 'host' | 'leader' | 'peers' | 'quiescence' | 'state'
 >;
@@ -11,14 +11,14 @@ type ChannelFields = Pick<
 /**
  * Minimum interval between leadership transfers caused by damaged data, a full disk or draining.
  */
-const TRANSFER_EVERY_MS = 10_000;
+const TRANSFER_COOLDOWN_MS = 10_000;
 /**
  * A voter that is at most this many entries behind can catch up and take over almost immediately.
  */
-const CAUGHT_UP_ENTRIES = 16;
+const CAUGHT_UP_LAG_ENTRIES = 16;
 
 export class Leadership {
-  readonly #channel: ChannelFields;
+  readonly #channel: ChannelRecordSubset;
   readonly #membership: Membership;
   #nextTransferAtMs = 0;
   #nextDrainTransferAtMs = 0;
@@ -26,7 +26,7 @@ export class Leadership {
   /** How often this orderer has transferred leadership to each voter while its data was damaged. */
   readonly #damageTransfers = new Map<MemberId, number>();
 
-  constructor(channel: ChannelFields, membership: Membership) {
+  constructor(channel: ChannelRecordSubset, membership: Membership) {
     this.#channel = channel;
     this.#membership = membership;
   }
@@ -51,7 +51,7 @@ export class Leadership {
     const { host, clock } = this.#channel;
     const nowMs = clock.monotonicMs();
     if (!this.#channel.leader.isSelf || nowMs < this.#nextTransferAtMs) return;
-    this.#nextTransferAtMs = nowMs + TRANSFER_EVERY_MS;
+    this.#nextTransferAtMs = nowMs + TRANSFER_COOLDOWN_MS;
     this.#isTransferDue = true;
     host.markDirty();
   }
@@ -116,7 +116,7 @@ export class Leadership {
     if (state !== 'active' || transferee !== NO_MEMBER || conf.outgoing.length > 0) return null;
     const able = status.progress.filter(({ id, match }) => {
       const { burden, leads } = this.#successor(id);
-      const hasCaughtUp = match + CAUGHT_UP_ENTRIES >= last && peers.isActive(id);
+      const hasCaughtUp = match + CAUGHT_UP_LAG_ENTRIES >= last && peers.isActive(id);
       return burden === successorPenalties.none && leads <= leadsMax && hasCaughtUp;
     });
     const progress = able.map(({ id }) => ({ id, match: last, active: true }));
@@ -136,7 +136,7 @@ export class Leadership {
   transferWhileDrained(): void {
     const nowMs = this.#channel.clock.monotonicMs();
     if (!this.#channel.leader.isSelf || nowMs < this.#nextDrainTransferAtMs) return;
-    if (this.transferToCaughtUp()) this.#nextDrainTransferAtMs = nowMs + TRANSFER_EVERY_MS;
+    if (this.transferToCaughtUp()) this.#nextDrainTransferAtMs = nowMs + TRANSFER_COOLDOWN_MS;
   }
 
   /**

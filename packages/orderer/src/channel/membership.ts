@@ -17,7 +17,7 @@ import { type ChannelRecord, type Identity, ownNodeIn } from '../state/channel-r
 
 import { isDataLost } from '../state/problem.ts';
 
-type ChannelFields = Pick<
+type ChannelRecordSubset = Pick<
   ChannelRecord,
   | 'log'
   | 'nodes'
@@ -40,15 +40,15 @@ export const UNLISTED_NODE_ID = toMemberId(0xffff_ffff);
  * How long after startup this orderer waits to hear that it was removed. By then, any member that
  * knows of a removal will have responded to this orderer's vote request.
  */
-const CONFIRMED_AFTER_MS = 300;
+const REMOVAL_NOTICE_WAIT_MS = 300;
 
 export class Membership {
-  readonly #channel: ChannelFields;
+  readonly #channel: ChannelRecordSubset;
   #idInFrames: number;
   #isConfirmed = false;
   #isOutdated = false;
 
-  constructor(channel: ChannelFields) {
+  constructor(channel: ChannelRecordSubset) {
     this.#channel = channel;
     this.#idInFrames = ownNodeIn(channel.log.config, channel.orderer) ?? 0;
   }
@@ -126,7 +126,7 @@ export class Membership {
   /**
    * Whether this orderer may serve reads on the subjects that all members share. It might have been
    * removed while it was down, so after startup it waits until it knows a leader or
-   * `CONFIRMED_AFTER_MS` has passed.
+   * `REMOVAL_NOTICE_WAIT_MS` has passed.
    */
   get isConfirmed(): boolean {
     return this.#isConfirmed && !this.#isOutdated;
@@ -182,7 +182,7 @@ export class Membership {
     const { clock, log } = this.#channel;
     // While block 0 is the only block, no member can have been removed.
     if (log.height === 1) this.#confirm();
-    else clock.after(CONFIRMED_AFTER_MS, () => this.#confirm());
+    else clock.after(REMOVAL_NOTICE_WAIT_MS, () => this.#confirm());
   }
 
   #confirm(): void {

@@ -25,7 +25,7 @@ import { AuthorSignatures } from '../blocks/author-signatures.ts';
 import { ChainLog, logReader } from '../blocks/chain-log.ts';
 import { ChannelBlocks } from '../blocks/channel-blocks.ts';
 import { decodeStored } from '../blocks/damage.ts';
-import { SEEDS } from '../blocks/id-table.ts';
+import { SEED_LIMIT } from '../blocks/id-table.ts';
 import { IndexBacklog } from '../blocks/index-backlog.ts';
 import { KeyVersions } from '../blocks/key-versions.ts';
 import { KnownDamage } from '../blocks/known-damage.ts';
@@ -60,7 +60,7 @@ export type ChannelContext = Pick<
 export function openChannel(context: ChannelContext): Channel {
   const { store, orderer, host, link, clock, random } = context;
   const { crypto } = host;
-  const idSeed = random.below(SEEDS);
+  const idSeed = random.below(SEED_LIMIT);
   const channelId = store.channelId as Hash;
   const authors = new AuthorSignatures(crypto, channelId, host.verifySignatures);
   const { log, ids, backlog, configs, raftInit } = recover(context, authors, idSeed);

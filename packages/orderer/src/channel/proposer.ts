@@ -37,12 +37,12 @@ import { countReason } from '../telemetry.ts';
 import type { JoiningNodes } from './join-requests.ts';
 import type { Replica } from './replica.ts';
 
-type ChannelFields = Pick<
+type ChannelRecordSubset = Pick<
   ChannelRecord,
   'channelId' | 'crypto' | 'log' | 'clock' | 'raft' | 'host' | 'time' | 'counters'
 >;
 
-export interface ProposerNeeds {
+export interface ProposerDependencies {
   readonly submissions: Submissions;
   readonly replica: Replica;
   readonly joining: JoiningNodes;
@@ -53,7 +53,7 @@ export interface ProposerNeeds {
  * A node within this many entries of the commit index can be promoted, because it will receive the
  * remaining entries almost immediately.
  */
-const CAUGHT_UP_ENTRIES = 16;
+const CAUGHT_UP_LAG_ENTRIES = 16;
 
 /** Interval at which a leader checks whether it has clock readings from the other voters. */
 const CLOCK_POLL_MS = 2;
@@ -66,23 +66,23 @@ export const LINGER_TIMEOUT_MS_MIN = 1_000;
 type AcceptedProposal = Extract<ProposeResult, { ok: true }>;
 
 export class Proposer {
-  readonly #channel: ChannelFields;
-  readonly #needs: ProposerNeeds;
+  readonly #channel: ChannelRecordSubset;
+  readonly #deps: ProposerDependencies;
   #timer: Cancellable | null = null;
   /** No data block is cut while this timer runs. */
   #linger: Cancellable | null = null;
   /** The latest configuration known to need no further membership change. */
   #settledConfig: ConfigAt | null = null;
 
-  constructor(channel: ChannelFields, needs: ProposerNeeds) {
+  constructor(channel: ChannelRecordSubset, deps: ProposerDependencies) {
     this.#channel = channel;
-    this.#needs = needs;
+    this.#deps = deps;
   }
 
   /** Whether there may be anything to propose besides queued transactions. Read on every tick. */
   get isPending(): boolean {
     const { config } = this.#channel.log.newest.state;
-    if (config === this.#settledConfig) return this.#needs.joining.hasRequests;
+    if (config === this.#settledConfig) return this.#deps.joining.hasRequests;
     if (!this.#isFenced && nextNodes(config.config, () => true) === null)
       this.#settledConfig = config;
     return true;
@@ -115,7 +115,7 @@ export class Proposer {
    */
   #proposeNodes(): boolean {
     const { log } = this.#channel;
-    const { joining, certification } = this.#needs;
+    const { joining, certification } = this.#deps;
     const { config } = log;
     if (log.configAt === this.#settledConfig && !joining.hasRequests) return false;
     const request = config.outgoing.length > 0 ? null : joining.next();
@@ -132,7 +132,7 @@ export class Proposer {
   #hasCaughtUp({ id }: Node): boolean {
     const { raft } = this.#channel;
     const progress = raft.status.progress.find((each) => each.id === id);
-    return progress?.active === true && progress.match + CAUGHT_UP_ENTRIES >= raft.commit;
+    return progress?.active === true && progress.match + CAUGHT_UP_LAG_ENTRIES >= raft.commit;
   }
 
   /**
@@ -140,7 +140,7 @@ export class Proposer {
    * requests are open, so it never delays a request without the hint, and never extends the wait.
    */
   lingerIfIdle(): void {
-    if (this.#needs.submissions.openRequests > 0) return;
+    if (this.#deps.submissions.openRequests > 0) return;
     const { host, clock } = this.#channel;
     this.#linger ??= clock.after(LINGER_MS, () => {
       this.#linger = null;
@@ -167,7 +167,7 @@ export class Proposer {
 
   #mayCut(): boolean {
     const { log, host, clock } = this.#channel;
-    const { submissions } = this.#needs;
+    const { submissions } = this.#deps;
     const { queue } = submissions;
     if (queue.count === 0 || this.#linger !== null) return false;
     const situation = {
@@ -204,7 +204,7 @@ export class Proposer {
    */
   #cut(): boolean {
     const { log, host, clock, counters } = this.#channel;
-    const { submissions } = this.#needs;
+    const { submissions } = this.#deps;
     const { queue } = submissions;
     const nowMs = clock.monotonicMs();
     const waitedMs = nowMs - (queue.oldestAtMs ?? nowMs);
@@ -268,7 +268,7 @@ export class Proposer {
       return null;
     }
     const { index, term } = result;
-    this.#needs.replica.append(log.entryAfter(log.newest, { index, term, kind }, block));
+    this.#deps.replica.append(log.entryAfter(log.newest, { index, term, kind }, block));
     const text = `Created block [${number}], there are ${inFlight} blocks in flight`;
     host.logger.info({ term: raft.term }, text);
     return result;

@@ -2,15 +2,15 @@
 import { type MemberId, majorityOf } from '@cairn/raft';
 import type { ChannelRecord } from '../state/channel-record.ts';
 
-type ChannelFields = Pick<
+type ChannelRecordSubset = Pick<
   ChannelRecord,
   'log' | 'damage' | 'link' | 'raft' | 'host' | 'leader' | 'peers'
 >;
 
 export class QuorumHealth {
-  readonly #channel: ChannelFields;
+  readonly #channel: ChannelRecordSubset;
 
-  constructor(channel: ChannelFields) {
+  constructor(channel: ChannelRecordSubset) {
     this.#channel = channel;
   }
 

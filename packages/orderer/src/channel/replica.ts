@@ -29,7 +29,7 @@ import { assert } from '../errors.ts';
 import { type ChannelRecord, ownNodeIn } from '../state/channel-record.ts';
 import { countReason } from '../telemetry.ts';
 
-type ChannelFields = Pick<
+type ChannelRecordSubset = Pick<
   ChannelRecord,
   'store' | 'log' | 'ids' | 'clock' | 'link' | 'raft' | 'orderer' | 'host' | 'counters'
 >;
@@ -42,7 +42,7 @@ type ChannelFields = Pick<
 type Finding = Extract<AppendVerdict, { readonly kind: 'conflict' | 'violation' }> | null;
 
 export class Replica {
-  readonly #channel: ChannelFields;
+  readonly #channel: ChannelRecordSubset;
   #commitOnDisk: Index;
   /** Sequence numbers of the latest issued write and the latest durable write. */
   #issuedSeq = 0;
@@ -51,7 +51,7 @@ export class Replica {
   /** Messages that are held back until the write with the given sequence number is durable. */
   readonly #held: { readonly seq: number; readonly messages: readonly Message[] }[] = [];
 
-  constructor(channel: ChannelFields) {
+  constructor(channel: ChannelRecordSubset) {
     this.#channel = channel;
     // The channel was just opened, so Raft's commit index is the one on disk.
     this.#commitOnDisk = channel.raft.commit;

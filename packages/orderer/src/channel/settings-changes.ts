@@ -43,7 +43,7 @@ import type { ChannelRecord } from '../state/channel-record.ts';
 import { sentenceOf } from '../submissions/reply-writer.ts';
 import type { Proposer } from './proposer.ts';
 
-type ChannelFields = Pick<
+type ChannelRecordSubset = Pick<
   ChannelRecord,
   'channelId' | 'crypto' | 'log' | 'configs' | 'link' | 'peers'
 >;
@@ -75,7 +75,7 @@ type SettingsBlock = Pick<ConfigAt, 'number' | 'settledBy'>;
 type ReplyToChange = (outcome: ChangeOutcome) => void;
 
 export class SettingsChanges {
-  readonly #channel: ChannelFields;
+  readonly #channel: ChannelRecordSubset;
   readonly #certification: Certification;
   readonly #proposer: Proposer;
   /** The blocks that changed the settings, keyed by the hash that administrators signed. */
@@ -84,7 +84,7 @@ export class SettingsChanges {
   #settled: ConfigAt | null = null;
   #awaited: { readonly change: string; readonly reply: ReplyToChange } | null = null;
 
-  constructor(channel: ChannelFields, certification: Certification, proposer: Proposer) {
+  constructor(channel: ChannelRecordSubset, certification: Certification, proposer: Proposer) {
     this.#channel = channel;
     this.#certification = certification;
     this.#proposer = proposer;

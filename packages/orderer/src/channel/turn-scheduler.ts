@@ -7,7 +7,7 @@
  *
  * Some writes can wait, such as a commit index that makes a block visible to readers. A commit of
  * only such writes delays any urgent write that arrives before the sync. Once that has happened,
- * they are held for up to `HOLD_MS` to share the next commit, until they have waited in vain.
+ * they are held for up to `WRITE_HOLD_MS` to share the next commit, until they have waited in vain.
  *
  * Invariant: writes reach the disk in the order in which they were issued, and a channel's
  * `persisted` is called only for writes that are on disk.
@@ -25,7 +25,7 @@ import type { Channel } from './channel.ts';
 /** Longer than the usual gap between two transactions under normal load. */
 const IDLE_AFTER_MS = 5_000;
 /** Covers the time from a receipt until the next block of a caller on the same network. */
-export const HOLD_MS = 3;
+export const WRITE_HOLD_MS = 3;
 
 interface IssuedWrite {
   readonly channel: Channel;
@@ -159,7 +159,7 @@ export class TurnScheduler {
     }
     const canWait = issued.every((each) => each.canWait);
     if (canWait && this.#expectsUrgentWrite) {
-      this.#hold ??= this.#options.clock.after(HOLD_MS, this.#endHold);
+      this.#hold ??= this.#options.clock.after(WRITE_HOLD_MS, this.#endHold);
       return;
     }
     this.#hold?.cancel();

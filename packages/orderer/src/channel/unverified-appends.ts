@@ -26,15 +26,15 @@ import type { AppendMessage } from '../blocks/chain-log.ts';
 import { orNull } from '../errors.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
 
-type ChannelFields = Pick<ChannelRecord, 'crypto' | 'log' | 'raft' | 'authors'>;
+type ChannelRecordSubset = Pick<ChannelRecord, 'crypto' | 'log' | 'raft' | 'authors'>;
 
 /** The number of non-empty appends that a leader sends without an acknowledgment. */
-const WAITING_MAX = 64;
+const WAITING_APPENDS_MAX = 64;
 /** Shorter appends are verified inline, which avoids the latency of a worker thread. */
 const OFFLOAD_ENTRIES_MIN = 32;
 
 /** All channels share one queue of signatures, so one channel's catch-up must not fill it. */
-const SUBMITTED_MAX = 4_096;
+const SUBMITTED_SIGNATURES_MAX = 4_096;
 
 interface SignedBlock {
   readonly bytes: Uint8Array;
@@ -44,7 +44,7 @@ interface SignedBlock {
 }
 
 export class UnverifiedAppends {
-  readonly #channel: ChannelFields;
+  readonly #channel: ChannelRecordSubset;
   /** Non-empty appends, oldest first. */
   readonly #waiting: AppendMessage[] = [];
   /** Waiting appends whose signatures have not been passed to the threads yet. */
@@ -62,7 +62,7 @@ export class UnverifiedAppends {
    */
   #config: ChannelConfig | null = null;
 
-  constructor(channel: ChannelFields) {
+  constructor(channel: ChannelRecordSubset) {
     this.#channel = channel;
   }
 
@@ -82,7 +82,7 @@ export class UnverifiedAppends {
     if (this.#waiting.some((other) => isDuplicateOf(message, other))) return true;
     const blocks = this.#signedBlocksIn(message);
     if (isFirst && blocks.length === 0) return false;
-    if (this.#waiting.length === WAITING_MAX) return true;
+    if (this.#waiting.length === WAITING_APPENDS_MAX) return true;
     this.#waiting.push(message);
     this.#last = null;
     this.#unsubmitted.push({ message, blocks });
@@ -91,7 +91,7 @@ export class UnverifiedAppends {
   }
 
   #submit(step: (message: AppendMessage) => void): void {
-    while (this.#unsubmitted.length > 0 && this.#submittedCount < SUBMITTED_MAX) {
+    while (this.#unsubmitted.length > 0 && this.#submittedCount < SUBMITTED_SIGNATURES_MAX) {
       const { message, blocks } = this.#unsubmitted.shift()!;
       const signatures = blocks.flatMap(({ signed }) => signed);
       this.#submittedCount += signatures.length;

@@ -18,7 +18,7 @@ export function readBlocksMax(request: ServiceRequest): number | null {
   return /^[1-9][0-9]{0,8}$/.test(text) ? Math.min(Number(text), BATCH_BLOCKS_MAX) : null;
 }
 
-export const BAD_BLOCKS_MAX = `${headerNames.blocksMax} must be a positive integer.`;
+export const BAD_BLOCKS_MAX_MESSAGE = `${headerNames.blocksMax} must be a positive integer.`;
 
 /** Appends visible blocks to `firstBytes`, which is block `first`, up to `blocksMax` in total. */
 export function fillBatch(

@@ -14,7 +14,7 @@ const REPLY_BYTES_MAX = 1024 * 1024;
 const HISTORY_BLOCKS_MAX = 1_024;
 const READ_BYTES_MAX = 16 * 1024 * 1024;
 
-export const BAD_HISTORY_FROM = `${headerNames.historyFrom} must be a block number. It requires a request for canonical bytes without ${headerNames.blocksMax}.`;
+export const BAD_HISTORY_FROM_MESSAGE = `${headerNames.historyFrom} must be a block number. It requires a request for canonical bytes without ${headerNames.blocksMax}.`;
 
 /** Returns the lowest block that the reader wants, null for none, or NaN for an invalid header. */
 export function readHistoryFrom(request: ServiceRequest): number | null {

@@ -31,7 +31,7 @@ const USAGE =
 
 /** Maximum number of new keys in one change. Validating a key takes most of a millisecond. */
 const NEW_KEYS_MAX = 32;
-const LEVELS_MAX = 100;
+const JSON_DEPTH_MAX = 100;
 
 export function handleConfigure(channel: Channel, request: ServiceRequest): void {
   const { identity } = channel;
@@ -59,7 +59,7 @@ function isTooDeep(text: string): boolean {
   let depth = 0;
   for (const [bracket] of text.matchAll(/[[\]{}]/g)) {
     depth += bracket === '[' || bracket === '{' ? 1 : -1;
-    if (depth > LEVELS_MAX) return true;
+    if (depth > JSON_DEPTH_MAX) return true;
   }
   return false;
 }

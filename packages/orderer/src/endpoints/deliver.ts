@@ -31,7 +31,12 @@ import {
 import { z } from 'zod';
 import { blockReply, encodeHeaderReply } from '../blocks/block-json.ts';
 import type { Channel } from '../channel/channel.ts';
-import { BAD_BLOCKS_MAX, fillBatch, HEADER_BYTES_MAX, readBlocksMax } from './block-batch.ts';
+import {
+  BAD_BLOCKS_MAX_MESSAGE,
+  fillBatch,
+  HEADER_BYTES_MAX,
+  readBlocksMax,
+} from './block-batch.ts';
 import { fetchMissing, PRUNED_BLOCK_WAIT_MS } from './block-reads.ts';
 import { type EndpointContext, senderOf } from './context.ts';
 import { respondRejection } from './replies.ts';
@@ -52,7 +57,7 @@ const PACED_WINDOW_MS = 2_000;
 export const HEARTBEAT_MS = 2_000;
 export const ACKNOWLEDGEMENT_TIMEOUT_MS = 30_000;
 /** Longer than an election, so that an ordinary leader change ends no stream. */
-export const LEADERLESS_MS = 3_000;
+export const LEADERLESS_TIMEOUT_MS = 3_000;
 
 const positionSchema = z.union([z.enum(['oldest', 'newest', 'next']), z.int().min(0)]);
 
@@ -102,11 +107,11 @@ function numberOf(value: z.output<typeof positionSchema>, height: number): numbe
 
 const USAGE =
   'deliver takes JSON {"start": "oldest" | "newest" | "next" | number, "stop"?: the same, "content"?: "block" | "header" | "bytes"}.';
-const NEWEST_UNKNOWN =
+const NEWEST_UNKNOWN_MESSAGE =
   'The newest block is unknown because no leader is reachable. Retry, or start at a block number.';
-const MAY_BE_BEHIND =
+const MAY_BE_BEHIND_MESSAGE =
   'This orderer cannot reach a leader, so it may be missing newer blocks. Resume at the next block.';
-const STALLED =
+const STALLED_MESSAGE =
   'This orderer is stalled, so it may be missing newer blocks. Resume at the next block.';
 
 interface StreamReader {
@@ -143,13 +148,13 @@ export class DeliverEndpoint {
     const user = senderOf(request);
     const blocksMax = readBlocksMax(request);
     if (parsed === null) return this.#reject(request, 'MALFORMED_REQUEST', USAGE);
-    if (blocksMax === null) return this.#reject(request, 'BAD_HEADER', BAD_BLOCKS_MAX);
+    if (blocksMax === null) return this.#reject(request, 'BAD_HEADER', BAD_BLOCKS_MAX_MESSAGE);
     if (reply === null) return;
     const isPaced = request.header(headerNames.paced) === 'true';
     const reader = { user, reply, isPaced, blocksMax: parsed.content === 'bytes' ? blocksMax : 1 };
     if (!refersToNewest(parsed)) return this.#begin(request, reader, parsed, channel.height);
     queryLeader(request, user, (leaderState) => {
-      if (leaderState === null) this.#reject(request, 'NO_LEADER', NEWEST_UNKNOWN);
+      if (leaderState === null) this.#reject(request, 'NO_LEADER', NEWEST_UNKNOWN_MESSAGE);
       else this.#begin(request, reader, parsed, leaderState.height);
     });
   }
@@ -282,7 +287,7 @@ class DeliverStream {
       context.guard(() => this.#acknowledge(message)),
     );
     this.#stopFollowing = channel.visible.follow(() => this.send());
-    this.#timer = clock.after(HEARTBEAT_MS, () => this.#beat());
+    this.#timer = clock.after(HEARTBEAT_MS, () => this.#sendHeartbeat());
   }
 
   /**
@@ -393,19 +398,20 @@ class DeliverStream {
     const { visible, leader, peers, campaigns, isLeader } = this.#context.channel;
     const isWaiting = !this.#isOver && this.#next >= visible.height;
     if (!isWaiting) return false;
-    if (leader.isMissingFor(LEADERLESS_MS, peers)) this.end('NO_LEADER', MAY_BE_BEHIND);
-    else if (campaigns.isStalled && !isLeader) this.end('NO_ANSWER', STALLED);
+    if (leader.isMissingFor(LEADERLESS_TIMEOUT_MS, peers))
+      this.end('NO_LEADER', MAY_BE_BEHIND_MESSAGE);
+    else if (campaigns.isStalled && !isLeader) this.end('NO_ANSWER', STALLED_MESSAGE);
     return !this.#open;
   }
 
-  #beat(): void {
+  #sendHeartbeat(): void {
     if (this.endIfBehind()) return;
     const nowMs = this.#context.clock.monotonicMs();
     if (nowMs - this.#lastAckAtMs >= ACKNOWLEDGEMENT_TIMEOUT_MS) return this.#close();
     if (nowMs - this.#lastSentAtMs >= HEARTBEAT_MS / 2 && this.#mayContinue()) {
       this.#publish(NO_BYTES, { [headerNames.status]: '100' });
     }
-    this.#timer = this.#context.clock.after(HEARTBEAT_MS, () => this.#beat());
+    this.#timer = this.#context.clock.after(HEARTBEAT_MS, () => this.#sendHeartbeat());
   }
 
   /** Ends the stream early, with an empty message that carries the error's status and headers. */

@@ -20,9 +20,9 @@ import {
 } from '@cairn/transport';
 import { blockReply } from '../blocks/block-json.ts';
 import type { Channel } from '../channel/channel.ts';
-import { BAD_BLOCKS_MAX, fillBatch, readBlocksMax } from './block-batch.ts';
+import { BAD_BLOCKS_MAX_MESSAGE, fillBatch, readBlocksMax } from './block-batch.ts';
 import { respondWhenVisible } from './block-reads.ts';
-import { BAD_HISTORY_FROM, historyOf, readHistoryFrom } from './config-history.ts';
+import { BAD_HISTORY_FROM_MESSAGE, historyOf, readHistoryFrom } from './config-history.ts';
 import { type EndpointContext, type PendingRead, senderOf } from './context.ts';
 import { KeyRead } from './key-reads.ts';
 import { respondJson, respondRejection } from './replies.ts';
@@ -33,9 +33,9 @@ import { handleTreeRead, treeReadOf, usageOfTreeRead } from './tree-reads.ts';
 const TRANSACTION_PREFIX = 'transaction ';
 
 /** Makes an orderer that is addressed by name confirm the block's number with a quorum check. */
-const CONFIRMED = /^confirmed (newest|config)$/;
+const CONFIRMED_FETCH_PATTERN = /^confirmed (newest|config)$/;
 
-const NEWEST_UNKNOWN =
+const NEWEST_UNKNOWN_MESSAGE =
   'The newest block is unknown because no leader is reachable. Retry, fetch a block by its number, or ask one orderer by name.';
 
 /**
@@ -62,7 +62,7 @@ export function handleFetch(
   const { channel } = context;
   const { identity, visible } = channel;
   const body = utf8Decode(request.payload)?.trim() ?? '';
-  const confirmedName = CONFIRMED.exec(body)?.[1];
+  const confirmedName = CONFIRMED_FETCH_PATTERN.exec(body)?.[1];
   const text = confirmedName ?? body;
   if (text.startsWith(TRANSACTION_PREFIX)) {
     return handleTransaction(context, request, text.slice(TRANSACTION_PREFIX.length));
@@ -83,12 +83,12 @@ export function handleFetch(
   }
   const blocksMax = readBlocksMax(request);
   if (blocksMax === null) {
-    return respondRejection(request, identity, 'BAD_HEADER', { message: BAD_BLOCKS_MAX });
+    return respondRejection(request, identity, 'BAD_HEADER', { message: BAD_BLOCKS_MAX_MESSAGE });
   }
   const wantsBytes = accepts(request.header(headerNames.accept), contentTypes.bytes);
   const historyFrom = readHistoryFrom(request);
   if (historyFrom !== null && (Number.isNaN(historyFrom) || !wantsBytes || blocksMax > 1)) {
-    return respondRejection(request, identity, 'BAD_HEADER', { message: BAD_HISTORY_FROM });
+    return respondRejection(request, identity, 'BAD_HEADER', { message: BAD_HISTORY_FROM_MESSAGE });
   }
   // Treat a forwarded request like one sent to any orderer. Orderers of release 0.3 forward a
   // request if their own copy of the block is damaged.
@@ -108,7 +108,7 @@ export function handleFetch(
   if (isLocal || !['newest', 'config'].includes(text)) return respond(number);
   context.queryLeader(request, user, (known) => {
     if (known !== null) respond(text === 'newest' ? known.height - 1 : known.configNumber);
-    else respondRejection(request, identity, 'NO_LEADER', { message: NEWEST_UNKNOWN });
+    else respondRejection(request, identity, 'NO_LEADER', { message: NEWEST_UNKNOWN_MESSAGE });
   });
 }
 

@@ -23,7 +23,7 @@ const ENTRY_OVERHEAD_BYTES = 1_400;
 /** A page is truncated after this time, well before the client library's first attempt expires. */
 const PAGE_MS_MAX = 250;
 
-const NO_LEADER =
+const NO_LEADER_MESSAGE =
   'No leader is available to confirm which version of the key is the newest. Retry the request.';
 const LAGGING_MESSAGE =
   'This orderer is still catching up with the leader. Retry to reach another orderer.';
@@ -60,7 +60,7 @@ export class KeyRead {
       else this.#read({ places: known, isTruncated: true, needsQuorumCheck: false });
     };
     queryLeader(request, user, (leaderState) => {
-      if (leaderState === null) return giveUp('NO_LEADER', NO_LEADER);
+      if (leaderState === null) return giveUp('NO_LEADER', NO_LEADER_MESSAGE);
       whenCaughtUp(this.#reader, leaderState.height, () => {
         if (channel.height < leaderState.height) giveUp('NO_ANSWER', LAGGING_MESSAGE);
         else this.#retryAfterFetch(() => this.#readConfirmed(leaderState.height));

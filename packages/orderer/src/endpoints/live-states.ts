@@ -19,7 +19,7 @@ import type { Channel } from '../channel/channel.ts';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
 import { stateOf } from './info.ts';
 
-type OrdererFields = Pick<OrdererRecord, 'ordererName' | 'ports' | 'subjects' | 'channel'>;
+type OrdererRecordSubset = Pick<OrdererRecord, 'ordererName' | 'ports' | 'subjects' | 'channel'>;
 
 interface WatchedChannel {
   untilMs: number;
@@ -36,14 +36,14 @@ interface WatchedChannel {
  * Maximum number of steps per message. An election has a few per member. The oldest are dropped
  * first.
  */
-const STEPS_MAX = 200;
+const STEPS_PER_MESSAGE_MAX = 200;
 
 export class LiveStates {
-  readonly #orderer: OrdererFields;
+  readonly #orderer: OrdererRecordSubset;
   readonly #watched = new Map<string, WatchedChannel>();
   readonly #subscription: Subscription;
 
-  constructor(orderer: OrdererFields) {
+  constructor(orderer: OrdererRecordSubset) {
     this.#orderer = orderer;
     const { ports, subjects } = orderer;
     const watch = subjects.watch('*');
@@ -67,7 +67,7 @@ export class LiveStates {
     if (steps === undefined) return;
     const step = stepOf(channel, event, this.#orderer.ports.clock.wallMs());
     if (step === null) return;
-    if (steps.length === STEPS_MAX) steps.shift();
+    if (steps.length === STEPS_PER_MESSAGE_MAX) steps.shift();
     steps.push(step);
   }
 

@@ -17,7 +17,7 @@ import {
 import type { Ports } from '../ports.ts';
 
 /** A challenge is issued for this long, and then accepted for as long again. */
-export const CHALLENGE_MS = 30_000;
+export const CHALLENGE_ROTATION_MS = 30_000;
 
 interface Challenge {
   readonly value: string;
@@ -41,7 +41,8 @@ export class Operators {
   issueChallenge(): string {
     const nowMs = this.#ports.clock.monotonicMs();
     const [current] = this.#challenges;
-    if (current !== undefined && nowMs - current.createdMs < CHALLENGE_MS) return current.value;
+    if (current !== undefined && nowMs - current.createdMs < CHALLENGE_ROTATION_MS)
+      return current.value;
     const value = toHex(this.#ports.random.bytes(CHALLENGE_BYTES));
     const next = { value, createdMs: nowMs, usedNonces: new Set<string>() };
     this.#challenges = [next, ...this.#challenges.slice(0, 1)];
@@ -59,7 +60,7 @@ export class Operators {
     const nonce = request.header(headerNames.nonce) ?? '';
     const issued = this.#challenges.find(({ value }) => value === challenge);
     const nowMs = this.#ports.clock.monotonicMs();
-    if (issued === undefined || nowMs - issued.createdMs >= 2 * CHALLENGE_MS) {
+    if (issued === undefined || nowMs - issued.createdMs >= 2 * CHALLENGE_ROTATION_MS) {
       return 'The challenge has expired.';
     }
     const { subject, payload } = request;

@@ -47,7 +47,7 @@ import { forAllSenders } from './context.ts';
 import type { Operators } from './operators.ts';
 import { respondRejection } from './replies.ts';
 
-type OrdererFields = JoiningOrderer &
+type OrdererRecordSubset = JoiningOrderer &
   Pick<OrdererRecord, 'site' | 'version' | 'ports' | 'subjects'>;
 
 export type BackupOutcome = { readonly path: string } | { readonly fault: string };
@@ -60,7 +60,7 @@ export interface Backups {
 }
 
 interface AdminContext {
-  readonly orderer: OrdererFields;
+  readonly orderer: OrdererRecordSubset;
   readonly operators: Operators | undefined;
   readonly peers: Peers;
   readonly consent: Consent;

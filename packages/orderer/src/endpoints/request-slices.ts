@@ -23,7 +23,7 @@ export const SLICE_MS = 10;
  */
 const PAUSE_TURNS = 16;
 /** Maximum number of rejections that get a reply in one event loop iteration. */
-const REJECTIONS_MAX = 50;
+const REJECTIONS_PER_TURN_MAX = 50;
 export const WAITING_REQUESTS_MAX = 20_000;
 export const WAITING_REQUEST_BYTES_MAX = 32 * 1024 * 1024;
 
@@ -75,7 +75,7 @@ export class RequestSlices {
    */
   maySendRejection(): boolean {
     this.#rejections += 1;
-    return this.#rejections <= REJECTIONS_MAX;
+    return this.#rejections <= REJECTIONS_PER_TURN_MAX;
   }
 
   /**
@@ -153,7 +153,7 @@ export class RequestSlices {
       this.#serve(user, lane);
       nowMs = this.#clock.monotonicMs();
       lane.servedMs += nowMs - startedAtMs;
-      if (nowMs >= this.#endsAtMs) return this.#pauseHeaviest();
+      if (nowMs >= this.#endsAtMs) return this.#pauseHeaviestUser();
     }
   };
 
@@ -161,7 +161,7 @@ export class RequestSlices {
    * Pauses the heaviest user rather than the most recent one, whose request might have been slow
    * only because the CPU was busy.
    */
-  #pauseHeaviest(): void {
+  #pauseHeaviestUser(): void {
     let heaviest: Lane | null = null;
     for (const lane of this.#lanes.values()) {
       if (heaviest === null || lane.servedMs > heaviest.servedMs) heaviest = lane;

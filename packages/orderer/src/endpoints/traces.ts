@@ -26,14 +26,14 @@ import type { Logger } from '../telemetry.ts';
 type Notify = (channel: Channel, notice: TraceNotice) => void;
 
 /** How long a member waits for the block that a notice refers to. */
-const WAIT_MS = 10_000;
+const BLOCK_WAIT_MS = 10_000;
 /**
  * Maximum number of awaited blocks across all channels, so that a flood of notices cannot exhaust
  * memory.
  */
-const WAITING_MAX = 1_000;
+const AWAITED_BLOCKS_MAX = 1_000;
 /** Maximum number of notices logged per second, so that a flood cannot fill the log. */
-const NOTICES_MAX = 100;
+const NOTICES_PER_SECOND_MAX = 100;
 
 /** Called with a request's outcome, or with the error code if the whole request was rejected. */
 export type ReplyTracer = (outcome: readonly Part[] | ErrorCode) => void;
@@ -70,9 +70,9 @@ export class Traces {
 
   /** Handles the leader's notice that a block contains a traced transaction. */
   receive(channel: Channel, { block, trace }: TraceNotice): void {
-    if (this.#waiting >= WAITING_MAX || this.#isFlooded()) return;
+    if (this.#waiting >= AWAITED_BLOCKS_MAX || this.#isFlooded()) return;
     this.#waiting += 1;
-    const rejection = channel.visible.whenVisible(block, WAIT_MS, (isHere) => {
+    const rejection = channel.visible.whenVisible(block, BLOCK_WAIT_MS, (isHere) => {
       this.#waiting -= 1;
       const ending = isHere ? '' : ', which this orderer does not have yet';
       const text = `Block [${block}] contains a traced transaction${ending}`;
@@ -86,7 +86,7 @@ export class Traces {
     const second = Math.floor(this.#clock.monotonicMs() / 1_000);
     this.#noticesInSecond = second === this.#second ? this.#noticesInSecond + 1 : 1;
     this.#second = second;
-    return this.#noticesInSecond > NOTICES_MAX;
+    return this.#noticesInSecond > NOTICES_PER_SECOND_MAX;
   }
 
   #write(channel: Channel, trace: Trace, fields: Readonly<Record<string, unknown>>, text: string) {

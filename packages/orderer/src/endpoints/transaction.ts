@@ -19,7 +19,7 @@ import { respondJson, respondRejection, TOO_MANY_WAITING_MESSAGE } from './repli
  * This wait plus the query to the leader must be shorter than the client library's per-attempt
  * timeout.
  */
-const WAIT_MS = 1_000;
+const CATCH_UP_WAIT_MS = 1_000;
 
 type WaitingRead = Pick<PendingRead, 'context' | 'request' | 'user'>;
 
@@ -37,7 +37,7 @@ export function handleTransaction(
   const reply = transactionReply(channel, id);
   if (reply.state === 'committed') return respondJson(request, channel.identity, reply);
   queryLeader(request, user, (leaderState) => {
-    if (leaderState === null) return reject('NO_LEADER', NO_LEADER);
+    if (leaderState === null) return reject('NO_LEADER', NO_LEADER_MESSAGE);
     whenCaughtUp({ context, request, user }, leaderState.logHeight, () => {
       if (channel.height < leaderState.height) reject('NO_ANSWER', LAGGING_MESSAGE);
       else respondJson(request, channel.identity, transactionReply(channel, id));
@@ -53,12 +53,12 @@ export function whenCaughtUp(read: WaitingRead, height: number, done: () => void
   const { channel, slices } = context;
   if (channel.height >= height) return done();
   const later = () => slices.resume(user, () => respondOrFetch(context, request, null, done));
-  const rejection = channel.visible.whenVisible(height - 1, WAIT_MS, later, user);
+  const rejection = channel.visible.whenVisible(height - 1, CATCH_UP_WAIT_MS, later, user);
   if (rejection !== null)
     respondRejection(request, channel.identity, rejection, { message: TOO_MANY_WAITING_MESSAGE });
 }
 
-const NO_LEADER =
+const NO_LEADER_MESSAGE =
   'This orderer does not have the transaction, and no leader is available to confirm that it is up to date. Try again.';
 const LAGGING_MESSAGE =
   'This orderer does not have the transaction, but it is behind the leader. Try another orderer.';

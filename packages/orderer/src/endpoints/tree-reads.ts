@@ -43,7 +43,7 @@ export function treeReadOf(text: string): TreeRead | null {
   return { kind: 'proof', block: number, position: second === undefined ? null : Number(second) };
 }
 
-const forms: readonly (readonly [start: RegExp, message: string])[] = [
+const usageHints: readonly (readonly [start: RegExp, message: string])[] = [
   [/^(?:proof|handover)\b/, 'A proof or a handover needs the number of a block, such as 5.'],
   [/^update\b/, 'An update needs the number of blocks of the older checkpoint, such as 5.'],
   [/^tile\b/, 'The path of a tile is written as in C2SP tlog-tiles, such as 0/x001/234.'],
@@ -51,7 +51,7 @@ const forms: readonly (readonly [start: RegExp, message: string])[] = [
 
 /** Returns a usage hint for a malformed tree request. */
 export const usageOfTreeRead = (text: string): string | undefined =>
-  forms.find(([start]) => start.test(text))?.[1];
+  usageHints.find(([start]) => start.test(text))?.[1];
 
 export function handleTreeRead(pending: PendingRead, read: TreeRead): void {
   const { context, request } = pending;

@@ -18,7 +18,7 @@ import { type ChannelProblem, problemOf } from '../state/problem.ts';
 import { forAllSenders } from './context.ts';
 import { respondRejection } from './replies.ts';
 
-type OrdererFields = Pick<
+type OrdererRecordSubset = Pick<
   OrdererRecord,
   'ordererName' | 'version' | 'ports' | 'subjects' | 'store'
 >;
@@ -30,10 +30,10 @@ interface UnopenedChannel {
 }
 
 export class UnopenedChannels {
-  readonly #orderer: OrdererFields;
+  readonly #orderer: OrdererRecordSubset;
   readonly #byName = new Map<string, UnopenedChannel>();
 
-  constructor(orderer: OrdererFields) {
+  constructor(orderer: OrdererRecordSubset) {
     this.#orderer = orderer;
   }
 

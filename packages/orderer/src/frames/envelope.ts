@@ -33,7 +33,7 @@ const kinds = [
 
 export type FrameKind = (typeof kinds)[number];
 
-const byteOf = Object.fromEntries(kinds.map((kind, at) => [kind, at + 1])) as Readonly<
+const kindCodes = Object.fromEntries(kinds.map((kind, at) => [kind, at + 1])) as Readonly<
   Record<FrameKind, number>
 >;
 
@@ -89,7 +89,7 @@ export function frameWriter(
       `a frame can list at most ${frameMembersMax} members, not ${members.length}`,
     );
   }
-  const writer = new FrameWriter().u8(frameVersion).u8(byteOf[kind]).u8(0).u8(members.length);
+  const writer = new FrameWriter().u8(frameVersion).u8(kindCodes[kind]).u8(0).u8(members.length);
   writer.u32(node).u64(directory).put(channelId);
   for (const member of members) writer.u32(member);
   return writer;
@@ -102,13 +102,14 @@ export function envelopeBytesOf(frame: Uint8Array): number {
 /** Like `frameWriter`, but for a fragment of `frame`. Its envelope differs only in the kind. */
 export function fragmentWriter(frame: Uint8Array): FrameWriter {
   const afterKind = frame.subarray(kindAt + 1, envelopeBytesOf(frame));
-  return new FrameWriter().put(frame.subarray(0, kindAt)).u8(byteOf.fragment).put(afterKind);
+  return new FrameWriter().put(frame.subarray(0, kindAt)).u8(kindCodes.fragment).put(afterKind);
 }
 
 /** Returns the kind of a frame that was written locally or whose envelope has been validated. */
 export const kindOf = (frame: Uint8Array): FrameKind => kinds[frame[kindAt]! - 1]!;
 
-export const isHeartbeatFrame = (frame: Uint8Array): boolean => frame[kindAt] === byteOf.heartbeats;
+export const isHeartbeatFrame = (frame: Uint8Array): boolean =>
+  frame[kindAt] === kindCodes.heartbeats;
 
 /** Marks the envelope to indicate that MACs follow the body. */
 export function markAuthenticated(frame: Uint8Array, version: number): void {

@@ -31,9 +31,9 @@ import {
 } from './envelope.ts';
 import { sealBytes } from './raft-messages.ts';
 
-const startBytes = 4 + 4 + sealBytes;
+const startMarkBytes = 4 + 4 + sealBytes;
 /** Offset of the first heartbeat's channel id. */
-const firstHeartbeatAt = envelopeBytes + 1 + 8 + 2 + 2 * startBytes + 2;
+const firstHeartbeatAt = envelopeBytes + 1 + 8 + 2 + 2 * startMarkBytes + 2;
 
 const belowDiskReserveFlag = 1;
 const requestsClockFlag = 2;
@@ -44,7 +44,7 @@ const beatsMax = 0xffff;
 const leadsMax = 0xffff;
 /** Initial buffer size, enough for about thirty channels. */
 const initialBufferBytes = 2048;
-const nothing: readonly Uint8Array[] = [];
+const noFrames: readonly Uint8Array[] = [];
 
 export interface StartMark {
   /**
@@ -134,7 +134,7 @@ export class HeartbeatFrameWriter {
    */
   take(senderNow: () => SenderState): readonly Uint8Array[] {
     // This runs at the end of every processing pass, and usually there is nothing to send.
-    if (this.#frames.length === 0) return nothing;
+    if (this.#frames.length === 0) return noFrames;
     const frames = this.#frames;
     this.#frames = [];
     const sender = senderNow();

@@ -24,17 +24,17 @@ import {
   readU64,
   utf8,
 } from '@cairn/ledger';
-import { isPieces, type Payload, type Pieces, whole } from '@cairn/transport';
+import { isPieces, joinPieces, type Payload, type Pieces } from '@cairn/transport';
 import type { FrameFault } from './bytes.ts';
 import { envelopeBytesOf, envelopeOf, kindOf, macBytes, markAuthenticated } from './envelope.ts';
 import { entryHeaderBytes } from './raft-messages.ts';
 
 const hashBytes = 32;
 const padBytes = 64;
-const numbersBytes = 4 + 8;
+const frameNumbersBytes = 4 + 8;
 const greetingBytes = 8 + 8;
 /** Term, previous index and term, commit index, and number of entries. */
-const appendBytes = 4 * 8 + 4;
+const appendHeaderBytes = 4 * 8 + 4;
 
 /** HMAC-SHA256 with a fixed key, for 32-byte messages. */
 export class MacKey {
@@ -100,7 +100,7 @@ export interface Greeting {
 
 /** Returns the maximum number of bytes that authentication adds to a frame. */
 export const macTrailerBytes = (receivers: number): number =>
-  greetingBytes + numbersBytes + receivers * macBytes;
+  greetingBytes + frameNumbersBytes + receivers * macBytes;
 
 /**
  * Appends the MACs without copying large pieces. `keys` must be in the order of the frame's
@@ -142,7 +142,7 @@ export class AuthenticatedFrame implements FrameNumbers, Greeting {
     this.#bytes = bytes;
     this.#macsAt = macsAt;
     this.frame = bytes.subarray(0, frameBytes);
-    const numbersAt = macsAt - numbersBytes;
+    const numbersAt = macsAt - frameNumbersBytes;
     this.start = readU32(bytes, numbersAt);
     this.count = readU64(bytes, numbersAt + 4);
     const isGreeting = frameBytes < numbersAt;
@@ -180,7 +180,7 @@ export function readMacs(bytes: Uint8Array): AuthenticatedFrame | FrameFault {
   if (typeof envelope === 'string') return envelope;
   const { kind, receivers } = envelope;
   const macsAt = bytes.length - receivers * macBytes;
-  const frameBytes = macsAt - numbersBytes - (kind === 'heartbeats' ? greetingBytes : 0);
+  const frameBytes = macsAt - frameNumbersBytes - (kind === 'heartbeats' ? greetingBytes : 0);
   if (frameBytes < envelopeBytesOf(bytes)) return 'truncated';
   const parsed = new AuthenticatedFrame(bytes, macsAt, frameBytes);
   const { count, challenge, response } = parsed;
@@ -196,7 +196,7 @@ const digest = new Uint8Array(hashBytes);
  */
 function digestInto(crypto: Crypto, pieces: Pieces): boolean {
   const isAppend = kindOf(pieces[0]!) === 'append';
-  const covered = isAppend ? withoutBodies(pieces) : whole(pieces);
+  const covered = isAppend ? withoutBodies(pieces) : joinPieces(pieces);
   if (covered === null) return false;
   crypto.sha256Into(covered, digest, 0);
   return true;
@@ -230,7 +230,7 @@ function withoutBodies(pieces: Pieces): Uint8Array | null {
     }
     return true;
   };
-  if (!pass(envelopeBytesOf(pieces[0]!) + appendBytes, true)) return null;
+  if (!pass(envelopeBytesOf(pieces[0]!) + appendHeaderBytes, true)) return null;
   for (let entries = newestU32; entries > 0; entries--) {
     if (!pass(entryHeaderBytes, true)) return null;
     const length = newestU32;

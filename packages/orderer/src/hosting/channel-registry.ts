@@ -17,7 +17,7 @@ import { HostedChannel, type SharedComponents } from './hosted-channel.ts';
 import { applyDrainState } from './leader-transfers.ts';
 
 /** Grace period for pending work when the orderer stops and before a channel is deleted. */
-export const OPEN_WORK_MS = 500;
+export const PENDING_WORK_GRACE_MS = 500;
 const POLL_MS = 5;
 
 export class ChannelRegistry {
@@ -107,7 +107,7 @@ export class ChannelRegistry {
     peers.remove(channel);
     ticker.remove(channel);
     pruner.remove(channel);
-    ports.clock.after(OPEN_WORK_MS, () => {
+    ports.clock.after(PENDING_WORK_GRACE_MS, () => {
       const isWritten = (): boolean => !turns.isWriting(channel);
       waitUntil(ports.clock, isWritten, Number.POSITIVE_INFINITY, () => {
         if (this.isStopping) return;

@@ -15,16 +15,16 @@ import type { Leadership } from '../channel/leadership.ts';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
 import type { Logger } from '../telemetry.ts';
 
-type OrdererFields = Pick<
+type OrdererRecordSubset = Pick<
   OrdererRecord,
   'ordererName' | 'ports' | 'turns' | 'logOf' | 'channels' | 'channel' | 'spread'
 >;
 
 const TICK_MS = 100;
-const PAUSE_MS = 2_000;
+const REBALANCE_PAUSE_MS = 2_000;
 /** One second, which is longer than a move to another NATS server takes. */
 const UNREACHABLE_TICKS = 10;
-const TENURE_MS_MIN = 5_000;
+const LEADER_TENURE_MS_MIN = 5_000;
 /**
  * The minimum imbalance. If a difference of one triggered a transfer, the other orderer would hand
  * the channel back.
@@ -32,9 +32,9 @@ const TENURE_MS_MIN = 5_000;
 const IMBALANCE_MIN = 2;
 
 /** Far longer than a write to a healthy disk, but short compared with client timeouts. */
-export const STALLED_MS = 1_000;
+export const DISK_STALL_MS = 1_000;
 
-const DISK_STALLED =
+const DISK_STALLED_MESSAGE =
   'The disk is not responding: this orderer will not lead until the disk recovers';
 
 /**
@@ -56,12 +56,12 @@ export class StallWatch {
     const isNewWrite = writingMs === 0 || writingMs < this.#writingMs;
     this.#writingMs = writingMs;
     this.#observedMs = isNewWrite ? 0 : Math.min(writingMs, this.#observedMs + TICK_MS);
-    return this.#observedMs >= STALLED_MS;
+    return this.#observedMs >= DISK_STALL_MS;
   }
 }
 
 export class LeaderTransfers {
-  readonly #orderer: OrdererFields;
+  readonly #orderer: OrdererRecordSubset;
   readonly #logger: Logger;
   readonly #stallWatch = new StallWatch();
   #isStalled = false;
@@ -69,7 +69,7 @@ export class LeaderTransfers {
   #nextRebalanceAtMs = 0;
   #isStopping = false;
 
-  constructor(orderer: OrdererFields) {
+  constructor(orderer: OrdererRecordSubset) {
     this.#orderer = orderer;
     this.#logger = orderer.logOf(null);
   }
@@ -97,20 +97,21 @@ export class LeaderTransfers {
   }
 
   #applyDrainState(): void {
-    this.#each((channel) => applyDrainState(channel, this.#orderer.spread.actsDrained));
+    this.#forEachChannel((channel) => applyDrainState(channel, this.#orderer.spread.actsDrained));
   }
 
   #watchDisk(): void {
     const wasStalled = this.#isStalled;
     const isStalled = this.#stallWatch.isStalled(this.#orderer.turns.writingMs);
     this.#isStalled = isStalled;
-    if (isStalled && !wasStalled) this.#logger.warn({}, DISK_STALLED);
+    if (isStalled && !wasStalled) this.#logger.warn({}, DISK_STALLED_MESSAGE);
     if (wasStalled && !isStalled) this.#logger.info({}, 'The disk is responding again');
-    if (isStalled || wasStalled) this.#each((channel) => applyDiskStall(channel, isStalled));
+    if (isStalled || wasStalled)
+      this.#forEachChannel((channel) => applyDiskStall(channel, isStalled));
   }
 
   /** Runs `work` for every channel. An error stops only the channel in which it occurs. */
-  #each(work: (channel: Channel) => void): void {
+  #forEachChannel(work: (channel: Channel) => void): void {
     for (const channel of this.#orderer.channels()) this.#orderer.turns.guard(channel, work);
   }
 
@@ -127,10 +128,10 @@ export class LeaderTransfers {
     const leadsMax = spread.leads - IMBALANCE_MIN;
     const nowMs = ports.clock.monotonicMs();
     if (nowMs < this.#nextRebalanceAtMs || !spread.hasPeerLeadingAtMost(leadsMax)) return;
-    this.#nextRebalanceAtMs = nowMs + PAUSE_MS + ports.random.below(PAUSE_MS);
+    this.#nextRebalanceAtMs = nowMs + REBALANCE_PAUSE_MS + ports.random.below(REBALANCE_PAUSE_MS);
     const ledMs = ({ leader }: Channel): number => leader.knownForMs ?? 0;
     this.#ledChannels()
-      .filter((channel) => ledMs(channel) >= TENURE_MS_MIN)
+      .filter((channel) => ledMs(channel) >= LEADER_TENURE_MS_MIN)
       .sort((left, right) => ledMs(right) - ledMs(left))
       .some((channel) =>
         this.#attempt(channel, (leadership) => leadership.transferToCaughtUp(leadsMax)),

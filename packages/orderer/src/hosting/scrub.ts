@@ -15,7 +15,7 @@ export interface ScrubbedChannel {
   scrub(from?: ScrubPosition): Generator<ScrubStep, void>;
 }
 
-export interface ScrubNeeds<Channel> {
+export interface ScrubDependencies<Channel> {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly pacer: Pick<Pacer, 'run' | 'nextTick'>;
   readonly store: Pick<Store, 'scrubPosition' | 'storeScrubPosition'>;
@@ -37,40 +37,40 @@ const RECORD_BYTES_MIN = 32;
 /** A scrub that was delayed makes up for at most this much time. */
 const CATCH_UP_MS_MAX = 1_000;
 /** The position of a pass that lasts longer than this is stored at this interval. */
-const STORE_POSITION_MS = 5 * 60_000;
+const SAVE_POSITION_INTERVAL_MS = 5 * 60_000;
 
 export class Scrub<Channel extends ScrubbedChannel> {
-  readonly #needs: ScrubNeeds<Channel>;
+  readonly #deps: ScrubDependencies<Channel>;
   /** When the next record is due. */
   #dueAtMs: number;
   #passStartMs: number;
   #storeAtMs = 0;
 
-  constructor(needs: ScrubNeeds<Channel>) {
-    this.#needs = needs;
-    this.#dueAtMs = needs.clock.monotonicMs();
+  constructor(deps: ScrubDependencies<Channel>) {
+    this.#deps = deps;
+    this.#dueAtMs = deps.clock.monotonicMs();
     this.#passStartMs = this.#dueAtMs;
   }
 
   /** The time since a pass was last completed, or since this process started. */
   get ageMs(): number {
-    return this.#needs.clock.monotonicMs() - this.#passStartMs;
+    return this.#deps.clock.monotonicMs() - this.#passStartMs;
   }
 
   /** Starts scrubbing, at the position that the previous process stored. */
   start(): void {
     // The task guards each record separately, so that it outlives a channel that fails.
-    this.#needs.pacer.run(this.#run(), (work) => {
+    this.#deps.pacer.run(this.#run(), (work) => {
       work();
       return true;
     });
   }
 
   *#run(): Task {
-    const { clock, pacer, store, channels } = this.#needs;
+    const { clock, pacer, store, channels } = this.#deps;
     for (let stored = store.scrubPosition(); ; stored = null) {
       yield pacer.nextTick;
-      this.#storeAtMs = clock.monotonicMs() + STORE_POSITION_MS;
+      this.#storeAtMs = clock.monotonicMs() + SAVE_POSITION_INTERVAL_MS;
       const names = channels().map(({ name }) => name);
       const first = stored === null ? 0 : Math.max(0, names.indexOf(stored.channel));
       for (const name of names.slice(first)) {
@@ -81,8 +81,8 @@ export class Scrub<Channel extends ScrubbedChannel> {
   }
 
   *#scrubChannel(name: string, from: ScrubPosition | undefined): Task {
-    const { clock, pacer, disk } = this.#needs;
-    const channel = this.#needs.channel(name);
+    const { clock, pacer, disk } = this.#deps;
+    const channel = this.#deps.channel(name);
     if (channel === undefined) return;
     const steps = channel.scrub(from);
     const durationMsOf = scheduleFor(disk.diskBytes());
@@ -93,18 +93,18 @@ export class Scrub<Channel extends ScrubbedChannel> {
       if (step === null) return;
       const nowMs = clock.monotonicMs();
       this.#dueAtMs = Math.max(this.#dueAtMs, nowMs - CATCH_UP_MS_MAX) + durationMsOf(step.bytes);
-      if (nowMs < this.#storeAtMs || this.#needs.diskReserve.isSpent) continue;
-      this.#storeAtMs = nowMs + STORE_POSITION_MS;
-      this.#needs.store.storeScrubPosition(name, step.position);
+      if (nowMs < this.#storeAtMs || this.#deps.diskReserve.isSpent) continue;
+      this.#storeAtMs = nowMs + SAVE_POSITION_INTERVAL_MS;
+      this.#deps.store.storeScrubPosition(name, step.position);
     }
   }
 
   /** Returns null at the end of the channel, or if the channel was closed or the read failed. */
   #readNext(channel: Channel, steps: Generator<ScrubStep, void>): ScrubStep | null {
     // The records of a channel that this orderer has left are being deleted, and are not damaged.
-    if (this.#needs.channel(channel.name) !== channel) return null;
+    if (this.#deps.channel(channel.name) !== channel) return null;
     let step: ScrubStep | null = null;
-    this.#needs.guard(channel, () => {
+    this.#deps.guard(channel, () => {
       step = steps.next().value ?? null;
       if (step?.damage) channel.damage.note(step.damage);
     });

@@ -63,7 +63,7 @@ interface Bucket {
   readonly channels: Map<Quiescence, Channel>;
 }
 
-export interface TickerNeeds {
+export interface TickerDependencies {
   readonly clock: Clock;
   onTick(channel: Channel): void;
   /**
@@ -76,7 +76,7 @@ export interface TickerNeeds {
 }
 
 export class Ticker {
-  readonly #needs: TickerNeeds;
+  readonly #deps: TickerDependencies;
   readonly #originMs: number;
   readonly #buckets = new Map<string, Bucket>();
   #beats: PeriodicTask[] = [];
@@ -84,14 +84,14 @@ export class Ticker {
   #armed: ArmedTimer | null = null;
   #added = 0;
 
-  constructor(needs: TickerNeeds) {
-    this.#needs = needs;
-    this.#originMs = needs.clock.monotonicMs();
+  constructor(deps: TickerDependencies) {
+    this.#deps = deps;
+    this.#originMs = deps.clock.monotonicMs();
     this.#begin({
       everyMs: TASK_INTERVAL_MS,
       dueAtMs: this.#originMs + TASK_INTERVAL_MS,
       quietSteps: () => IDLE_SLEEP_MS_MAX / TASK_INTERVAL_MS - 1,
-      work: (lateMs, steps) => needs.onTime(lateMs, steps),
+      work: (lateMs, steps) => deps.onTime(lateMs, steps),
     });
   }
 
@@ -114,7 +114,7 @@ export class Ticker {
         for (let step = 0; step < steps; step++) this.#tick(bucket);
       },
     };
-    skipTo(beat, this.#needs.clock.monotonicMs());
+    skipTo(beat, this.#deps.clock.monotonicMs());
     this.#begin(beat);
   }
 
@@ -148,7 +148,7 @@ export class Ticker {
     this.#armed?.timer.cancel();
     this.#armed = null;
     if (this.#beats.length === 0) return;
-    const { clock, isIdle } = this.#needs;
+    const { clock, isIdle } = this.#deps;
     const firstMs = Math.min(...this.#beats.map(({ dueAtMs }) => dueAtMs));
     const atMs = isIdle() ? Math.min(...this.#beats.map(nextWakeAtMs)) : firstMs;
     const delayMs = Math.max(0, atMs - clock.monotonicMs());
@@ -161,7 +161,7 @@ export class Ticker {
    */
   #wake(): void {
     if (this.#armed?.isSleep !== true) return;
-    const nowMs = this.#needs.clock.monotonicMs();
+    const nowMs = this.#deps.clock.monotonicMs();
     for (const beat of this.#beats) skipTo(beat, nowMs);
     this.#arm();
   }
@@ -169,7 +169,7 @@ export class Ticker {
   #beat(atMs: number): void {
     // A cancelled timer may already have been queued to fire.
     if (this.#armed?.atMs !== atMs) return;
-    const nowMs = this.#needs.clock.monotonicMs();
+    const nowMs = this.#deps.clock.monotonicMs();
     const untilMs = this.#armed.isSleep ? atMs + COALESCE_WINDOW_MS : Number.NEGATIVE_INFINITY;
     const callbacks = this.#beats.flatMap((beat) => {
       const { dueAtMs, everyMs, work } = beat;
@@ -184,7 +184,7 @@ export class Ticker {
     });
     // Rearm only after the callbacks have run, because they determine which tick is needed next.
     this.#armed = null;
-    this.#needs.clock.soon(() => {
+    this.#deps.clock.soon(() => {
       for (const work of callbacks) work();
       this.#arm();
     });
@@ -193,7 +193,7 @@ export class Ticker {
   #tick({ count, channels }: Bucket): void {
     count.ticks += 1;
     for (const quiescence of channels.keys()) {
-      if (quiescence.isDue) this.#needs.onTick(channels.get(quiescence)!);
+      if (quiescence.isDue) this.#deps.onTick(channels.get(quiescence)!);
     }
   }
 }

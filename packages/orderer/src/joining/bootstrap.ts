@@ -40,9 +40,9 @@ import { orNull } from '../errors.ts';
 import type { FetchResult } from '../fetch-result.ts';
 import { type Identity, ownNodeIn } from '../state/channel-record.ts';
 import { sentenceOf } from '../submissions/reply-writer.ts';
-import { InvitedChannels, type InvitedNeeds } from './invited-channels.ts';
+import { InvitedChannels, type InvitedChannelsDependencies } from './invited-channels.ts';
 
-export interface ChannelBootstrapNeeds extends InvitedNeeds {
+export interface ChannelBootstrapDependencies extends InvitedChannelsDependencies {
   /**
    * When this orderer lost data, or null if it never did. Channels created before this time might
    * have existed here, so they must not be bootstrapped again.
@@ -78,25 +78,25 @@ export type StepOutcome = JoinReply | StepRejection;
 const ignore = (): void => {};
 
 export class ChannelBootstrap {
-  readonly #needs: ChannelBootstrapNeeds;
+  readonly #deps: ChannelBootstrapDependencies;
   /** Maps each channel with a step in progress to the steps queued behind it. */
   readonly #busy = new Map<string, (() => void)[]>();
   readonly #invited: InvitedChannels;
   /** The copies that are closed, but whose withdrawal is not durable yet. */
   readonly #withdrawing = new Set<ChannelPlace>();
 
-  constructor(needs: ChannelBootstrapNeeds) {
-    this.#needs = needs;
-    this.#invited = new InvitedChannels(needs);
+  constructor(deps: ChannelBootstrapDependencies) {
+    this.#deps = deps;
+    this.#invited = new InvitedChannels(deps);
   }
 
   get preparedNames(): string[] {
-    return [...this.#needs.store.prepared().keys()];
+    return [...this.#deps.store.prepared().keys()];
   }
 
   #statusOf(channel: string): JoinReply {
-    const { store, identity } = this.#needs;
-    const open = this.#needs.channel(channel);
+    const { store, identity } = this.#deps;
+    const open = this.#deps.channel(channel);
     const { ordererName: orderer, publicKey: key, directory } = identity;
     const left = store.left().filter(({ name }) => name === channel);
     const known = {
@@ -109,7 +109,7 @@ export class ChannelBootstrap {
       removed: open?.membership.isChannelRemoved === true,
       storedHeight: store.storedHeight(channel),
       left: left.map(({ channelId }) => toHex(channelId)),
-      ...(this.#needs.hasOperators && { hasOperators: true }),
+      ...(this.#deps.hasOperators && { hasOperators: true }),
     };
     const active = store.channels().find(({ name }) => name === channel);
     if (active !== undefined) {
@@ -137,7 +137,7 @@ export class ChannelBootstrap {
    * channel with the same name concurrently, one of them is rejected.
    */
   prepare(bytes: Uint8Array, instead: string | null, done: (outcome: StepOutcome) => void): void {
-    const { crypto, identity, store, dataLostMs } = this.#needs;
+    const { crypto, identity, store, dataLostMs } = this.#deps;
     const genesis = decodeGenesis(crypto, bytes);
     if (genesis instanceof LedgerError) {
       return done({ code: 'MALFORMED_REQUEST', message: sentenceOf(genesis.message) });
@@ -167,16 +167,16 @@ export class ChannelBootstrap {
    */
   begin(name: string, channelId: string, done: (outcome: StepOutcome) => void): void {
     this.step(name, done, (end) => {
-      const prepared = this.#needs.store.prepared().get(name);
+      const prepared = this.#deps.store.prepared().get(name);
       const respond = (): void => end(this.#statusOf(name));
       if (prepared === undefined || !equalBytes(prepared.channelId, fromHex(channelId))) respond();
-      else this.#needs.begin(this.#genesisOf(prepared), respond);
+      else this.#deps.begin(this.#genesisOf(prepared), respond);
     });
   }
 
   /** Deletes the local copy of a channel, unless the channel still needs this orderer's blocks. */
   leave(name: string, ended: EndedLedger | null, done: (outcome: StepOutcome) => void): void {
-    const { store, consent, end: stop } = this.#needs;
+    const { store, consent, end: stop } = this.#deps;
     this.step(name, done, (end) => {
       const prepared = store.prepared().get(name);
       // A channel that is only prepared has cast no vote here, so no member depends on it.
@@ -186,7 +186,7 @@ export class ChannelBootstrap {
       }
       const held = store.channels().find((place) => place.name === name);
       if (held === undefined) return end(this.#statusOf(name));
-      const message = whyNeeded(this.#needs, held, ended);
+      const message = whyNeeded(this.#deps, held, ended);
       if (message !== null) return end({ code: 'STILL_A_MEMBER', message });
       stop(name, () => store.leaveChannel(held.channelId, () => end(this.#statusOf(name))));
     });
@@ -197,7 +197,7 @@ export class ChannelBootstrap {
    * then has a new identity. This needs no other member, and deletes nothing.
    */
   rebuild(place: ChannelPlace, done: () => void): void {
-    const { store, crypto, end, open } = this.#needs;
+    const { store, crypto, end, open } = this.#deps;
     const { name, channelId } = place;
     // A lower commit index would let a leader overwrite the blocks of a fork.
     if (store.isForked(place)) return;
@@ -217,7 +217,7 @@ export class ChannelBootstrap {
    * That proves nothing about the other blocks, so the store keeps each one until it is replaced.
    */
   renew(name: string, leader: string): void {
-    const { store, end: stop, problemOf } = this.#needs;
+    const { store, end: stop, problemOf } = this.#deps;
     this.step<void>(name, ignore, (finish) => {
       const held = store.channels().find((place) => place.name === name);
       // No other member has the blocks of a fork, so only an operator may discard them.
@@ -226,7 +226,7 @@ export class ChannelBootstrap {
       if (problemOf(name) === 'DATA_OLDER_THAN_ACKNOWLEDGED') {
         return this.renumber(name, channelId, null, () => finish());
       }
-      this.#needs.fetch(leader, name, `${PRUNING_PROBE_BLOCK}`, (reply) => {
+      this.#deps.fetch(leader, name, `${PRUNING_PROBE_BLOCK}`, (reply) => {
         if (!this.#canServeAllBlocks(reply)) return finish();
         stop(name, () =>
           store.replaceChannel(channelId, () => {
@@ -245,7 +245,7 @@ export class ChannelBootstrap {
    */
   #canServeAllBlocks(reply: FetchResult): boolean {
     if (reply.kind === 'rejected') return reply.code === 'BLOCK_NOT_FOUND';
-    const block = reply.bytes && orNull(decodeBlock(this.#needs.crypto, reply.bytes));
+    const block = reply.bytes && orNull(decodeBlock(this.#deps.crypto, reply.bytes));
     return block?.header.number === PRUNING_PROBE_BLOCK;
   }
 
@@ -259,7 +259,7 @@ export class ChannelBootstrap {
     updateFor: ((renumbered: ChannelStore) => ChannelUpdate) | null,
     done: (damage: StepRejection | null) => void,
   ): void {
-    const { store, end, open } = this.#needs;
+    const { store, end, open } = this.#deps;
     const reopen = (damage: StepRejection | null): void => {
       open(channelId);
       done(damage);
@@ -287,7 +287,7 @@ export class ChannelBootstrap {
     from: Pick<Member, 'key'> & { readonly name: string },
     channelId: Uint8Array,
   ): void {
-    for (const prepared of this.#needs.store.prepared().values()) {
+    for (const prepared of this.#deps.store.prepared().values()) {
       if (!equalBytes(prepared.channelId, channelId)) continue;
       const { members } = this.#genesisOf(prepared).config;
       if (members.some(({ name, key }) => name === from.name && key === from.key)) {
@@ -302,7 +302,7 @@ export class ChannelBootstrap {
    * follow. A withdrawn copy resumes instead, like a member that was down.
    */
   expect(channel: string, channelId: string, done: (outcome: StepOutcome) => void): void {
-    const { store, consent, open } = this.#needs;
+    const { store, consent, open } = this.#deps;
     const withdrawn = () =>
       consent.withdrawn.find((place) => isSameLedger(place, channel, channelId));
     // An invitation that is being verified needs the announcement before its step ends.
@@ -319,7 +319,7 @@ export class ChannelBootstrap {
 
   /** Stops serving a channel until `expect` is called. Needs no leader, and deletes no block. */
   withdraw(channel: string, channelId: string, done: (outcome: StepOutcome) => void): void {
-    const { store, consent, identity, hasOperators, problemOf, end: stop } = this.#needs;
+    const { store, consent, identity, hasOperators, problemOf, end: stop } = this.#deps;
     // Otherwise, any administrator login could stop a channel without the channel's approvals.
     if (!hasOperators) {
       const message = `${identity.ordererName} has no "operators" setting, so it cannot withdraw from ${channel}. Use "cairn member remove" or "cairn channel remove".`;
@@ -349,14 +349,14 @@ export class ChannelBootstrap {
    * stopped like the other channels, and would later resume with votes that it has forgotten.
    */
   voidWithdrawnVotes(): void {
-    for (const held of [...this.#needs.consent.withdrawn, ...this.#withdrawing])
+    for (const held of [...this.#deps.consent.withdrawn, ...this.#withdrawing])
       this.#voidVotes(held);
   }
 
   #voidVotes(held: ChannelPlace): void {
     this.step<void>(held.name, ignore, (finish) => {
       // An earlier step may have renumbered or deleted the copy.
-      if (!this.#needs.store.channels().includes(held)) return finish();
+      if (!this.#deps.store.channels().includes(held)) return finish();
       this.renumber(held.name, held.channelId, null, () => finish());
     });
   }
@@ -366,7 +366,7 @@ export class ChannelBootstrap {
    * true if no local information suggests that the sender is not `orderer`.
    */
   invited(orderer: string, channel: string, channelId: Uint8Array, isCredible: boolean): void {
-    const { store, consent, begin } = this.#needs;
+    const { store, consent, begin } = this.#deps;
     if (!this.#invited.hasRoomFor(orderer)) return;
     const isHeld =
       store.prepared().has(channel) || store.channels().some(({ name }) => name === channel);
@@ -379,7 +379,7 @@ export class ChannelBootstrap {
   }
 
   #genesisOf({ genesis }: ChannelToCreate): Genesis {
-    return orThrow(decodeGenesis(this.#needs.crypto, genesis));
+    return orThrow(decodeGenesis(this.#deps.crypto, genesis));
   }
 
   /**
@@ -412,10 +412,10 @@ export class ChannelBootstrap {
  */
 const PRUNING_PROBE_BLOCK = 128;
 
-const WITHDRAWN =
+const WITHDRAWN_MESSAGE =
   'This orderer has withdrawn from the channel, so it is not known whether the other members still need its data. To delete the data anyway, run "cairn member leave" with --force.';
 
-const UNOPENED =
+const UNOPENED_MESSAGE =
   'The channel cannot be opened on this orderer, so it is not known whether the other members still need its data. Keep its data directory, and read CairnDataDamaged in docs/operations/alerts.md.';
 
 export function channelToCreateOf({ block, config }: Genesis): ChannelToCreate {
@@ -476,25 +476,27 @@ function channelExistsRejection({ orderer, channel, state, channelId }: JoinRepl
  * An operator needs no approvals, because they would also be valid for removing the real channel.
  */
 function whyNeeded(
-  needs: InvitedNeeds,
+  deps: InvitedChannelsDependencies,
   held: ChannelPlace,
   ended: EndedLedger | null,
 ): string | null {
   const { name } = held;
-  if (needs.store.isWithdrawn(held)) {
-    return needs.hasOperators && ended?.channelId === toHex(held.channelId) ? null : WITHDRAWN;
+  if (deps.store.isWithdrawn(held)) {
+    return deps.hasOperators && ended?.channelId === toHex(held.channelId)
+      ? null
+      : WITHDRAWN_MESSAGE;
   }
-  const channel = needs.channel(name);
-  if (channel === undefined) return UNOPENED;
+  const channel = deps.channel(name);
+  if (channel === undefined) return UNOPENED_MESSAGE;
   const { identity, channelId, quorum, configAt, membership } = channel;
   if (ended === null || membership.whyNeeded === null) return membership.whyNeeded;
   if (identity.channelId !== ended.channelId)
     return `This orderer holds a different channel named ${name}.`;
   if (quorum.isResponding)
     return `A majority of the voters of ${name} is still responding. Remove the channel through them instead.`;
-  if (needs.hasOperators) return null;
+  if (deps.hasOperators) return null;
   const config = { ...configAt.config, removed: true as const };
   const { approvals } = ended;
-  const unapproved = checkApprovals(needs.crypto, channelId, configAt, { config, approvals });
+  const unapproved = checkApprovals(deps.crypto, channelId, configAt, { config, approvals });
   return unapproved === null ? null : sentenceOf(unapproved.message);
 }

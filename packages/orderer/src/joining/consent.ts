@@ -11,9 +11,9 @@ import type { ChannelPlace, Store } from '@cairn/store';
 import type { ConsentState } from '@cairn/transport';
 import type { Clock } from '../ports.ts';
 
-const ANNOUNCED_MAX = 1_000;
+const ANNOUNCED_CHANNELS_MAX = 1_000;
 /** Anyone on the network can send invitations, so their number is limited. */
-const DECLINED_MAX = 16;
+const DECLINED_INVITATIONS_MAX = 16;
 /** A leader repeats its invitation every second. */
 const DECLINED_EXPIRY_MS = 10_000;
 
@@ -38,7 +38,7 @@ export class Consent {
   }
 
   announce(channel: string, channelId: string): void {
-    if (this.#announced.size === ANNOUNCED_MAX) this.#announced.clear();
+    if (this.#announced.size === ANNOUNCED_CHANNELS_MAX) this.#announced.clear();
     this.#announced.set(channelId, channel);
     this.#declinedAtMs.delete(channel);
   }
@@ -58,7 +58,10 @@ export class Consent {
   admit(channel: string, channelId: Uint8Array): boolean {
     if (this.#allows(channel, channelId)) return true;
     const { awaited } = this;
-    if (this.#hasOperators && (awaited.length < DECLINED_MAX || awaited.includes(channel))) {
+    if (
+      this.#hasOperators &&
+      (awaited.length < DECLINED_INVITATIONS_MAX || awaited.includes(channel))
+    ) {
       this.#declinedAtMs.set(channel, this.#clock.monotonicMs());
     }
     return false;

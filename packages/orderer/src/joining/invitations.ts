@@ -28,7 +28,7 @@ const INVITATION_INTERVAL_TICKS = 10;
  * cannot trigger a rejoin.
  */
 const INVITATIONS_TO_REJOIN = 5;
-const PAUSE_MS_MAX = 3_000;
+const INVITATION_GAP_MS_MAX = 3_000;
 
 interface InvitationSeries {
   readonly from: string;
@@ -123,7 +123,7 @@ export class Invitations {
     if (!isDataLost(problemOf(channel))) return;
     const atMs = ports.clock.monotonicMs();
     const before = this.#invited.get(channel);
-    const isNext = before?.from === from && atMs - before.atMs <= PAUSE_MS_MAX;
+    const isNext = before?.from === from && atMs - before.atMs <= INVITATION_GAP_MS_MAX;
     const count = isNext ? before.count + 1 : 1;
     this.#invited.set(channel, { from, atMs, count });
     if (count < INVITATIONS_TO_REJOIN) return;

@@ -31,9 +31,9 @@ import type { Consent } from './consent.ts';
  * The maximum number of pending invitations from any one orderer. An invitation is pending until
  * the channel's configuration lists this data directory.
  */
-export const INVITED_MAX = 16;
+export const PENDING_INVITATIONS_MAX = 16;
 
-export interface InvitedNeeds {
+export interface InvitedChannelsDependencies {
   readonly store: Store;
   readonly crypto: Crypto;
   readonly identity: Identity;
@@ -53,16 +53,16 @@ interface Invitation {
 }
 
 export class InvitedChannels {
-  readonly #needs: InvitedNeeds;
+  readonly #deps: InvitedChannelsDependencies;
   /** Maps each channel to the orderer whose invitation is being checked or was accepted. */
   readonly #invitedBy = new Map<string, string>();
 
-  constructor(needs: InvitedNeeds) {
-    this.#needs = needs;
+  constructor(deps: InvitedChannelsDependencies) {
+    this.#deps = deps;
   }
 
   hasRoomFor(orderer: string): boolean {
-    return this.#countPending(orderer) < INVITED_MAX;
+    return this.#countPending(orderer) < PENDING_INVITATIONS_MAX;
   }
 
   /**
@@ -73,7 +73,7 @@ export class InvitedChannels {
     let count = 0;
     for (const [channel, by] of this.#invitedBy) {
       if (by !== orderer) continue;
-      const isNamed = this.#needs.channel(channel)?.membership.isNamed === true;
+      const isNamed = this.#deps.channel(channel)?.membership.isNamed === true;
       if (isNamed) this.#invitedBy.delete(channel);
       else count += 1;
     }
@@ -83,7 +83,7 @@ export class InvitedChannels {
   /** Calls `done` with the channel's genesis block, or with null if the invitation is rejected. */
   verify(invitation: Invitation, done: (genesis: Genesis | null) => void): void {
     const { orderer, channel, channelId, isCredible } = invitation;
-    const { store, crypto, hasOperators, consent, fetch } = this.#needs;
+    const { store, crypto, hasOperators, consent, fetch } = this.#deps;
     const reject = (): void => {
       this.#invitedBy.delete(channel);
       done(null);
@@ -102,7 +102,7 @@ export class InvitedChannels {
 
   /** Checks whether a voter other than the claimed leader `from` lists this orderer as a member. */
   #confirm(from: Invitation, accept: () => void, reject: () => void): void {
-    const { ordererName, publicKey } = this.#needs.identity;
+    const { ordererName, publicKey } = this.#deps.identity;
     this.#configFrom(from, (claimed) => {
       const others = (claimed === null ? [] : votersOf(claimed))
         .map(({ name }) => name as string)
@@ -118,7 +118,7 @@ export class InvitedChannels {
 
   /** Fetches another orderer's latest configuration, without verifying its signatures. */
   #configFrom(from: Invitation, done: (config: ChannelConfig | null) => void): void {
-    const { crypto, fetch } = this.#needs;
+    const { crypto, fetch } = this.#deps;
     const { orderer, channel, channelId } = from;
     fetch(orderer, channel, 'config', ({ bytes }) => {
       const block = bytes && orNull(decodeBlock(crypto, bytes));

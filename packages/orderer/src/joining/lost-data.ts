@@ -23,7 +23,7 @@ import type { JoiningOrderer, NoticeSender } from './joining-orderer.ts';
  * This limit exceeds the number of voters in a channel. It is needed because an orderer can claim
  * any node id.
  */
-const NODES_MAX = 64;
+const TRACKED_NODES_MAX = 64;
 const REMEDY =
   'This orderer neither votes nor acknowledges until it rejoins as a new node, which happens automatically if a majority of the members is up';
 
@@ -60,7 +60,7 @@ export class LostData {
     const none = (): LatestAcknowledgement => {
       return { directory, member: from, term: 0, index: 0, seal: new Uint8Array(sealBytes) };
     };
-    const newest = getOrCreate(members, from, none, NODES_MAX);
+    const newest = getOrCreate(members, from, none, TRACKED_NODES_MAX);
     if (term < newest.term || (term === newest.term && index < newest.index)) return;
     newest.directory = directory;
     newest.term = term;

@@ -73,7 +73,7 @@ interface Continuation {
  * with the same index and term to be identical, so reusing one of those terms would hide the
  * difference between the abandoned entries and the new ones.
  */
-const TERM_GAP = 1_000_000;
+const RECOVERY_TERM_INCREMENT = 1_000_000;
 
 type Done = (outcome: RecoverReply | StepRejection) => void;
 
@@ -171,7 +171,7 @@ function continuationOf(survivor: Survivor, channel: Channel): Continuation {
   const { crypto, signer, ordererName } = survivor;
   const { newest } = channel.log;
   const { state } = newest;
-  const term = (channel.term + TERM_GAP) as Term;
+  const term = (channel.term + RECOVERY_TERM_INCREMENT) as Term;
   const { config } = state.config;
   if (config.outgoing.length === 0) return { newest, term, blocks: [], state };
   const proposer = formerNodeOf(config, ordererName);

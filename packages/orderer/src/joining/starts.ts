@@ -36,7 +36,7 @@ interface StartingPeer {
   hasStoredStart: boolean;
 }
 
-export interface StartsNeeds<Peer> {
+export interface StartsDependencies<Peer> {
   readonly seal: AcknowledgementSeal;
   /**
    * Sends another orderer a heartbeat frame immediately, to confirm that its start record is stored
@@ -55,8 +55,8 @@ export interface StartsNeeds<Peer> {
  * The delay until the start count is first raised, and the interval between later raises, in 100 ms
  * ticks.
  */
-const FIRST_RAISE_TICKS = 600;
-const RAISE_TICKS = 3_000;
+const FIRST_COUNT_RAISE_TICKS = 600;
+const COUNT_RAISE_INTERVAL_TICKS = 3_000;
 /**
  * The amount by which the start count is raised. It is large enough that a stale copy cannot reach
  * the original's count by being restarted a few times.
@@ -68,7 +68,7 @@ const NO_CHANNEL = new Uint8Array(32);
 
 export class Starts<Peer extends StartingPeer> {
   readonly #store: Store;
-  readonly #needs: StartsNeeds<Peer>;
+  readonly #deps: StartsDependencies<Peer>;
   readonly #nonce: number;
   /** This orderer's current start record, or `NO_START` until the record is on disk. */
   #own: StartMark = NO_START;
@@ -86,9 +86,9 @@ export class Starts<Peer extends StartingPeer> {
    */
   readonly #storedThisTick = new Set<Peer>();
 
-  constructor({ store, ports }: { store: Store; ports: Ports }, needs: StartsNeeds<Peer>) {
+  constructor({ store, ports }: { store: Store; ports: Ports }, deps: StartsDependencies<Peer>) {
     this.#store = store;
-    this.#needs = needs;
+    this.#deps = deps;
     this.#nonce = 1 + ports.random.below(NONCE_LIMIT - 1);
   }
 
@@ -96,14 +96,14 @@ export class Starts<Peer extends StartingPeer> {
    * Increments the start count. Calls `done` once the new count is on disk and can be announced.
    */
   begin(done: () => void): void {
-    this.#raise(1, done);
+    this.#raiseCount(1, done);
   }
 
-  #raise(by: number, done: () => void): void {
+  #raiseCount(by: number, done: () => void): void {
     this.#store.countStarts(by, (starts) => {
       const { directory } = this.#store;
       const at = { directory, member: this.#nonce, term: starts, index: 0 };
-      const seal = Uint8Array.from(this.#needs.seal.of(NO_CHANNEL, at));
+      const seal = Uint8Array.from(this.#deps.seal.of(NO_CHANNEL, at));
       this.#own = { starts, nonce: this.#nonce, seal };
       done();
     });
@@ -113,8 +113,9 @@ export class Starts<Peer extends StartingPeer> {
     this.#ticks += 1;
     this.#storedThisTick.clear();
     this.#clearOutdatedIfRejoined();
-    const sinceFirst = this.#ticks - FIRST_RAISE_TICKS;
-    if (sinceFirst >= 0 && sinceFirst % RAISE_TICKS === 0) this.#raise(START_COUNT_STEP, () => {});
+    const sinceFirst = this.#ticks - FIRST_COUNT_RAISE_TICKS;
+    if (sinceFirst >= 0 && sinceFirst % COUNT_RAISE_INTERVAL_TICKS === 0)
+      this.#raiseCount(START_COUNT_STEP, () => {});
   }
 
   /**
@@ -126,12 +127,12 @@ export class Starts<Peer extends StartingPeer> {
     const { byStarts, numbers } = this.#outdated;
     if (this.#store.channels().some(({ directory }) => numbers.has(directory))) return;
     this.#outdated = null;
-    this.#raise(byStarts + 1 - this.#own.starts, () => {});
+    this.#raiseCount(byStarts + 1 - this.#own.starts, () => {});
   }
 
   /** Call this after taking a backup, so that the backup is recognized as older. */
   raise(done: () => void): void {
-    this.#raise(START_COUNT_STEP, done);
+    this.#raiseCount(START_COUNT_STEP, done);
   }
 
   /**
@@ -165,14 +166,14 @@ export class Starts<Peer extends StartingPeer> {
     if (nonce === this.#nonce) {
       if (from.hasStoredStart) return;
       from.hasStoredStart = true;
-      this.#needs.startStoredBy(from);
+      this.#deps.startStoredBy(from);
     } else if (starts >= this.#own.starts) {
       const at = { directory: this.#store.directory, member: nonce, term: starts, index: 0 };
       // Ignore a start record that lacks this orderer's own keyed hash, because it could be forged.
-      if (this.#hasPromised || !this.#needs.seal.isOwn(NO_CHANNEL, { ...at, seal })) return;
+      if (this.#hasPromised || !this.#deps.seal.isOwn(NO_CHANNEL, { ...at, seal })) return;
       const numbers = new Set(this.#store.channels().map(({ directory }) => directory));
       this.#outdated = { byStarts: starts, numbers };
-      this.#needs.outdated();
+      this.#deps.outdated();
     }
   }
 
@@ -185,7 +186,7 @@ export class Starts<Peer extends StartingPeer> {
     this.#store.peerStarts.record(from.name, start, () => {
       // If the peer has restarted, confirm its start record immediately. If it has only raised its
       // count, the confirmation can wait for the next frame.
-      if (start.nonce !== newest?.nonce) this.#needs.confirmStart(from);
+      if (start.nonce !== newest?.nonce) this.#deps.confirmStart(from);
     });
   }
 

@@ -17,7 +17,7 @@ const STATISTICS: Readonly<Record<string, (lags: RecordableHistogram) => number>
   p90: (lags) => lags.percentile(90),
   p99: (lags) => lags.percentile(99),
 };
-const NANOSECONDS = 1e9;
+const NANOSECONDS_PER_SECOND = 1e9;
 /** An interval so long that the library's timer never fires. */
 const NEVER_MS = 2 ** 31 - 1;
 const SAMPLE_EVERY_MS = 100;
@@ -59,7 +59,7 @@ export class EventLoopLag {
             shown = this.#lags;
             this.#lags = createHistogram();
           }
-          gauge.set(shown.count === 0 ? 0 : read(shown) / NANOSECONDS);
+          gauge.set(shown.count === 0 ? 0 : read(shown) / NANOSECONDS_PER_SECOND);
         },
       });
     }

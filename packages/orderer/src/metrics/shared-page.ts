@@ -8,7 +8,7 @@
  */
 import { setImmediate, setTimeout } from 'node:timers/promises';
 
-const PAUSE_FACTOR = 9;
+const RENDER_PAUSE_FACTOR = 9;
 const PAGE_PAUSE_MS_MAX = 1_000;
 
 export class SharedPage {
@@ -33,7 +33,7 @@ export class SharedPage {
     const startedAtMs = performance.now();
     const page = this.#render();
     const pause = () => {
-      const pauseMs = PAUSE_FACTOR * (performance.now() - startedAtMs);
+      const pauseMs = RENDER_PAUSE_FACTOR * (performance.now() - startedAtMs);
       return setTimeout(Math.min(pauseMs, PAGE_PAUSE_MS_MAX), undefined, { ref: false });
     };
     this.#pause = page.then(pause, pause);

@@ -129,10 +129,10 @@ const shortSecondsBuckets = [
   0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 5, 30,
 ];
 const transactionsBuckets = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000];
-const kibibytes = [1, 4, 16, 32, 64, 128, 256, 384, 512, 640];
+const kibibyteBuckets = [1, 4, 16, 32, 64, 128, 256, 384, 512, 640];
 
 /** Values of `cairn_channel_status`. */
-const states = { stopping: 0, active: 1, failed: 3 } as const;
+const channelStatusValues = { stopping: 0, active: 1, failed: 3 } as const;
 
 export const metricTable = {
   cairn_raft_is_leader: perChannel('1 if this orderer leads the channel, else 0.', ({ channel }) =>
@@ -225,7 +225,7 @@ export const metricTable = {
   ),
   cairn_ledger_block_bytes: histogram(
     'Size in bytes of each block cut by this orderer as the leader.',
-    kibibytes.map((count) => count * 1024),
+    kibibyteBuckets.map((count) => count * 1024),
   ),
   cairn_ledger_block_fill_seconds: histogram(
     'Time from the first transaction of a block until the block is cut.',
@@ -374,7 +374,7 @@ export const metricTable = {
   cairn_transport_dropped_total: reading(
     ['reason'],
     'Messages dropped or rejected, by reason.',
-    dropped,
+    droppedFrameSamples,
   ),
   cairn_transport_connected: perOrderer('1 while connected to NATS.', ({ bus, orderer }) =>
     bus.connected && orderer.connected ? 1 : 0,
@@ -419,8 +419,8 @@ export const metricTable = {
   ),
   cairn_channel_status: perHeldChannel(
     '0 inactive, 1 active, 2 onboarding, 3 failed.',
-    ({ channel }) => states[channel.state],
-    states.failed,
+    ({ channel }) => channelStatusValues[channel.state],
+    channelStatusValues.failed,
   ),
   cairn_channel_awaiting_consent: perOrderer(
     'Number of channels whose leaders are inviting this orderer, but that its owner has not joined.',
@@ -522,7 +522,7 @@ function withZeros<Reason extends string>(
 }
 
 /** `notSent` is omitted, because the bus counts the same messages under a more specific reason. */
-function dropped({ orderer, busDropped }: Source): readonly Sample[] {
+function droppedFrameSamples({ orderer, busDropped }: Source): readonly Sample[] {
   const counts = withZeros<string>(busDropped, [...dropReasons, ...linkDropReasons]);
   for (const [reason, value] of orderer.traffic.dropped) {
     if (reason !== 'notSent') countReason(counts, reason, value);

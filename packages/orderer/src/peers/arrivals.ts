@@ -31,7 +31,7 @@ export type Arrival =
   | 'unproven';
 
 /** Size of the replay window. One counter covers all receivers, and NATS may reorder frames. */
-const WINDOW = 1_024;
+const REPLAY_WINDOW_FRAMES = 1_024;
 
 export class Arrivals {
   readonly #random: Pick<Random, 'bytes'>;
@@ -44,8 +44,8 @@ export class Arrivals {
   /** Whether the `#unproven` process was already running when this process started. */
   #wasRunning = false;
   #newest = 0;
-  /** A bitmap of the frames seen in the window, indexed by the frame counter modulo `WINDOW`. */
-  readonly #seen = new Uint32Array(WINDOW / 32);
+  /** A bitmap of the frames seen, indexed by the frame counter modulo `REPLAY_WINDOW_FRAMES`. */
+  readonly #seen = new Uint32Array(REPLAY_WINDOW_FRAMES / 32);
   #challenge: number;
   #response = 0;
 
@@ -94,9 +94,9 @@ export class Arrivals {
   }
 
   #isFirst(count: number): boolean {
-    if (count <= this.#newest - WINDOW) return false;
+    if (count <= this.#newest - REPLAY_WINDOW_FRAMES) return false;
     if (count > this.#newest) {
-      if (count - this.#newest >= WINDOW) this.#seen.fill(0);
+      if (count - this.#newest >= REPLAY_WINDOW_FRAMES) this.#seen.fill(0);
       else for (let each = this.#newest + 1; each < count; each++) this.#mark(each, false);
       this.#newest = count;
     } else if (this.#isSeen(count)) return false;
@@ -105,12 +105,12 @@ export class Arrivals {
   }
 
   #isSeen(count: number): boolean {
-    const at = count % WINDOW;
+    const at = count % REPLAY_WINDOW_FRAMES;
     return (this.#seen[at >>> 5]! & (1 << (at & 31))) !== 0;
   }
 
   #mark(count: number, isSeen: boolean): void {
-    const at = count % WINDOW;
+    const at = count % REPLAY_WINDOW_FRAMES;
     if (isSeen) this.#seen[at >>> 5]! |= 1 << (at & 31);
     else this.#seen[at >>> 5]! &= ~(1 << (at & 31));
   }

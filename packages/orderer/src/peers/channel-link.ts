@@ -15,12 +15,15 @@ import type { Peers } from './peers.ts';
  * Raft starts with a sixteenth of this limit and adapts from there. The limit cannot be much lower:
  * at 4 MiB, a member fails to catch up while the others receive 70 MB/s.
  */
-const ALL_CHANNELS_BYTES = 16 * 1024 * 1024;
+const CATCH_UP_BYTES_MAX = 16 * 1024 * 1024;
 /** The minimum share of one channel. With less, catching up would take too many round trips. */
-const CHANNEL_BYTES_MIN = 16 * 1024;
+const CATCH_UP_BYTES_PER_CHANNEL_MIN = 16 * 1024;
 
 export function catchUpBytesOf(channels: number): number {
-  return Math.max(CHANNEL_BYTES_MIN, Math.floor(ALL_CHANNELS_BYTES / Math.max(1, channels)));
+  return Math.max(
+    CATCH_UP_BYTES_PER_CHANNEL_MIN,
+    Math.floor(CATCH_UP_BYTES_MAX / Math.max(1, channels)),
+  );
 }
 
 /** `channel` is a getter function, because the link must exist before the channel can be opened. */

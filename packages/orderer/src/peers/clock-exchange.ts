@@ -12,20 +12,20 @@ import type { OrdererRecord } from './orderer-record.ts';
 import type { Peer } from './peer.ts';
 import type { PeerTable } from './peer-table.ts';
 
-type OrdererFields = Pick<OrdererRecord, 'turns' | 'channels' | 'ports'>;
+type OrdererRecordSubset = Pick<OrdererRecord, 'turns' | 'channels' | 'ports'>;
 
 const EXCHANGE_INTERVAL_TICKS = 10;
-const OFFER_EVERY_TICKS = 100;
+const VERSION_OFFER_INTERVAL_TICKS = 100;
 
 export class ClockExchange {
-  readonly #orderer: OrdererFields;
+  readonly #orderer: OrdererRecordSubset;
   readonly #table: PeerTable;
   readonly #heartbeats: HeartbeatSender;
   /** Orderers whose clock was requested since the last round. */
   readonly #requested = new Set<Peer>();
   #ticks = 0;
 
-  constructor(orderer: OrdererFields, table: PeerTable, heartbeats: HeartbeatSender) {
+  constructor(orderer: OrdererRecordSubset, table: PeerTable, heartbeats: HeartbeatSender) {
     this.#orderer = orderer;
     this.#table = table;
     this.#heartbeats = heartbeats;
@@ -60,7 +60,7 @@ export class ClockExchange {
       peer.silentSeconds = this.#orderer.ports.memberBus.connected ? peer.silentSeconds + 1 : 0;
       const isKnown = peer.clock.wallMs !== null;
       if (!isKnown || !reached.has(peer)) this.#send(peer, !isKnown);
-      if (this.#ticks % OFFER_EVERY_TICKS === 0) this.#heartbeats.offerNewest(peer);
+      if (this.#ticks % VERSION_OFFER_INTERVAL_TICKS === 0) this.#heartbeats.offerNewest(peer);
     }
   }
 

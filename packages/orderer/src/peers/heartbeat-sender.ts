@@ -17,12 +17,15 @@ import type { Peer } from './peer.ts';
 import type { PeerVersions } from './peer-versions.ts';
 import type { Publisher } from './publisher.ts';
 
-type OrdererFields = Pick<OrdererRecord, 'ports' | 'store' | 'turns' | 'diskReserve' | 'spread'>;
+type OrdererRecordSubset = Pick<
+  OrdererRecord,
+  'ports' | 'store' | 'turns' | 'diskReserve' | 'spread'
+>;
 
 /** Maximum number of challenges sent to one orderer per tick. */
-const GREETINGS_MAX = 5;
+const GREETINGS_PER_TICK_MAX = 5;
 
-export interface HeartbeatSenderNeeds {
+export interface HeartbeatSenderDependencies {
   readonly versions: PeerVersions;
   readonly starts: Pick<Starts<Peer>, 'marksFor'>;
 }
@@ -33,9 +36,9 @@ interface PendingFrame {
 }
 
 export class HeartbeatSender {
-  readonly #orderer: OrdererFields;
+  readonly #orderer: OrdererRecordSubset;
   readonly #publisher: Publisher;
-  readonly #needs: HeartbeatSenderNeeds;
+  readonly #deps: HeartbeatSenderDependencies;
   /**
    * Keyed by receiver. The key also includes the number that identifies the channel's data (its
    * directory number), if that differs from the store's number.
@@ -46,10 +49,14 @@ export class HeartbeatSender {
   /** Number of challenges sent to each orderer in this tick. */
   readonly #greeted = new Map<Peer, number>();
 
-  constructor(orderer: OrdererFields, publisher: Publisher, needs: HeartbeatSenderNeeds) {
+  constructor(
+    orderer: OrdererRecordSubset,
+    publisher: Publisher,
+    deps: HeartbeatSenderDependencies,
+  ) {
     this.#orderer = orderer;
     this.#publisher = publisher;
-    this.#needs = needs;
+    this.#deps = deps;
   }
 
   /** Adds a heartbeat that the next `flush` sends. */
@@ -73,7 +80,7 @@ export class HeartbeatSender {
    * version.
    */
   offerNewest(to: Peer): void {
-    const { versions } = this.#needs;
+    const { versions } = this.#deps;
     if (versions.versionFor(to) !== versions.newest) this.#greet(to, versions.newest);
   }
 
@@ -83,7 +90,7 @@ export class HeartbeatSender {
    */
   sendChallenge(to: Peer, version: FrameVersion): void {
     const count = this.#greeted.get(to) ?? 0;
-    if (count < GREETINGS_MAX) {
+    if (count < GREETINGS_PER_TICK_MAX) {
       this.#greeted.set(to, count + 1);
       this.#greet(to, version);
     }
@@ -132,7 +139,7 @@ export class HeartbeatSender {
       isBelowDiskReserve: diskReserve.isLow,
       leads: spread.leads,
       isDrained: spread.actsDrained,
-      ...this.#needs.starts.marksFor(to),
+      ...this.#deps.starts.marksFor(to),
     };
   }
 }

@@ -17,7 +17,7 @@ import { equalBytes, readU32 } from '@cairn/ledger';
 import type { Index, MemberId, Message, Term } from '@cairn/raft';
 import {
   type BusMessage,
-  MEMBERS,
+  MEMBERS_TOKEN,
   type PeerAddress,
   type RaftAddress,
   type Subscription,
@@ -54,7 +54,7 @@ import type { PeerTable } from './peer-table.ts';
 import type { PeerVersions } from './peer-versions.ts';
 import type { Probes } from './probes.ts';
 
-type OrdererFields = Pick<
+type OrdererRecordSubset = Pick<
   OrdererRecord,
   | 'ordererName'
   | 'ports'
@@ -85,7 +85,7 @@ interface CheckedFrame {
 type Rejection = LinkDropReason | null;
 
 /** The components that react to incoming messages. */
-export interface InboundNeeds {
+export interface InboundDependencies {
   readonly versions: PeerVersions;
   readonly table: PeerTable;
   readonly clocks: Pick<ClockExchange, 'received'>;
@@ -98,21 +98,21 @@ export interface InboundNeeds {
 }
 
 /** A frame can hold at most this many heartbeats, plus four for each open channel. */
-const HEARTBEATS_MAX = 1024;
-const REASSEMBLY = { frameBytesMax: 2 * 1024 * 1024, partialFramesMax: 16, ageTicksMax: 50 };
+const FRAME_HEARTBEATS_MAX = 1024;
+const REASSEMBLY_LIMITS = { frameBytesMax: 2 * 1024 * 1024, partialFramesMax: 16, ageTicksMax: 50 };
 
 export class Inbound {
-  readonly #orderer: OrdererFields;
-  readonly #needs: InboundNeeds;
+  readonly #orderer: OrdererRecordSubset;
+  readonly #deps: InboundDependencies;
   readonly #byName = new Map<string, Channel>();
   /** Channels by the first four bytes of their id. One frame may require a thousand lookups. */
   readonly #byIdPrefix = new Map<number, readonly Channel[]>();
-  readonly #reassembler = createReassembler(REASSEMBLY);
+  readonly #reassembler = createReassembler(REASSEMBLY_LIMITS);
   readonly #subscriptions: readonly Subscription[];
 
-  constructor(orderer: OrdererFields, needs: InboundNeeds) {
+  constructor(orderer: OrdererRecordSubset, deps: InboundDependencies) {
     this.#orderer = orderer;
-    this.#needs = needs;
+    this.#deps = deps;
     const { ports, subjects, ordererName } = orderer;
     const receive = (message: BusMessage): void => this.#drop(this.#receive(message));
     this.#subscriptions = [
@@ -166,7 +166,7 @@ export class Inbound {
     channel?: Channel,
   ): CheckedFrame | Rejection {
     const { ordererName } = this.#orderer;
-    const isForSeveral = to === MEMBERS;
+    const isForSeveral = to === MEMBERS_TOKEN;
     if (!isForSeveral && to !== ordererName) return 'otherReceiver';
     // Some buses also deliver a multicast message to its sender.
     if (from === ordererName) return isForSeveral ? null : 'ownName';
@@ -180,7 +180,7 @@ export class Inbound {
       if (typeof frame !== 'string' && !channel.membership.isRecipientOf(frame)) return null;
     }
     if (checked === 'badCode' || checked === 'notMember')
-      this.#needs.newerConfigs.unauthenticated(from);
+      this.#deps.newerConfigs.unauthenticated(from);
     return checked;
   }
 
@@ -190,7 +190,7 @@ export class Inbound {
    */
   #check(from: string, payload: Uint8Array, peers: readonly Peer[]): CheckedFrame | LinkDropReason {
     const { crypto } = this.#orderer;
-    const { versions, outbound } = this.#needs;
+    const { versions, outbound } = this.#deps;
     const version = versions.versionOf(from, payload);
     if (version === null) return 'unknownVersion';
     if (peers.length === 0) return 'notMember';
@@ -212,7 +212,7 @@ export class Inbound {
 
   /** Decodes a frame without authenticating it. The result may be used only as a hint. */
   #decodeUnauthenticated(from: string, payload: Uint8Array): Frame | LinkDropReason {
-    const version = this.#needs.versions.versionOf(from, payload);
+    const version = this.#deps.versions.versionOf(from, payload);
     if (version === null) return 'unknownVersion';
     const authenticated = readMacs(payload);
     return typeof authenticated === 'string'
@@ -229,12 +229,12 @@ export class Inbound {
         ? this.#receiveUnopened(address, payload)
         : this.#receiveIn(channel, address, payload);
     // Multicast messages also reach orderers outside the channel. That is not an error.
-    const isForeign = address.to === MEMBERS && channel?.membership.isCurrent !== true;
+    const isForeign = address.to === MEMBERS_TOKEN && channel?.membership.isCurrent !== true;
     return isForeign ? null : rejection;
   }
 
   #receiveIn(channel: Channel, address: RaftAddress, payload: Uint8Array): Rejection {
-    const { table, invitations } = this.#needs;
+    const { table, invitations } = this.#deps;
     const { membership } = channel;
     const peer = table.of(channel, address.from);
     const checked = this.#open(address, payload, peer === null ? [] : [peer], channel);
@@ -264,8 +264,8 @@ export class Inbound {
    * for a newer configuration.
    */
   #isFormerMember(channel: Channel, peer: Peer): boolean {
-    if (this.#needs.table.isListed(channel, peer)) return false;
-    this.#needs.newerConfigs.unauthenticated(peer.name);
+    if (this.#deps.table.isListed(channel, peer)) return false;
+    this.#deps.newerConfigs.unauthenticated(peer.name);
     return true;
   }
 
@@ -279,8 +279,8 @@ export class Inbound {
     const { store, bootstrap } = this.#orderer;
     const { channel, from, to } = address;
     // Ignore multicast frames of channels that this orderer is not in.
-    if (to === MEMBERS) return null;
-    const peers = this.#needs.table.named(from);
+    if (to === MEMBERS_TOKEN) return null;
+    const peers = this.#deps.table.named(from);
     const isHeld =
       store.prepared().has(channel) || store.channels().some(({ name }) => name === channel);
     if (isHeld) {
@@ -311,7 +311,7 @@ export class Inbound {
   #receiveInvitation({ channel, from }: RaftAddress, peer: Peer | null, frame: Frame): void {
     const { channelId } = frame;
     const { bootstrap, store } = this.#orderer;
-    const { table, newerConfigs, invitations } = this.#needs;
+    const { table, newerConfigs, invitations } = this.#deps;
     const held = store.channels().find(({ name }) => name === channel);
     if (held === undefined) {
       const isCredible = peer !== null || table.named(from).length === 0;
@@ -344,7 +344,7 @@ export class Inbound {
     traffic.count(message.type, 'in', length);
     const rejection = this.#deliver(channel, message);
     if (rejection === null && seal !== null && isAcknowledgement(message)) {
-      this.#needs.lostData.acknowledged(channel, message, { directory: frame.directory, seal });
+      this.#deps.lostData.acknowledged(channel, message, { directory: frame.directory, seal });
     }
     return rejection;
   }
@@ -353,7 +353,7 @@ export class Inbound {
     const notice = decodeMemberNotice(frame);
     if (typeof notice === 'string') return notice;
     this.#orderer.traffic.count('notice', 'in', frame.bytes.length);
-    const { lostData, invitations } = this.#needs;
+    const { lostData, invitations } = this.#deps;
     switch (notice.kind) {
       case 'acknowledged':
         lostData.receiveProof(channel, notice);
@@ -379,9 +379,9 @@ export class Inbound {
   #deliver(channel: Channel, message: Message): Rejection {
     const fault = channel.faultOf(message);
     if (fault !== null) return fault;
-    this.#needs.lostData.checkMessage(channel, message);
+    this.#deps.lostData.checkMessage(channel, message);
     this.#guard(channel, () => channel.receive(message));
-    if (message.type === 'vote' && message.pre) this.#needs.probes.suspectLeader();
+    if (message.type === 'vote' && message.pre) this.#deps.probes.suspectLeader();
     this.#orderer.catchUp.received(channel, message);
     return null;
   }
@@ -392,11 +392,11 @@ export class Inbound {
     if (payload.length === 0) return null;
     const address = this.#orderer.subjects.parseHeartbeat(subject);
     if (address === null) return 'badSubject';
-    const checked = this.#open(address, payload, this.#needs.table.named(address.from));
+    const checked = this.#open(address, payload, this.#deps.table.named(address.from));
     if (checked === null || typeof checked === 'string') return checked;
     const { frame, peer } = checked;
     if (frame.kind === 'heads') return this.#receiveHeads(peer, frame);
-    const state = decodeHeartbeats(frame, HEARTBEATS_MAX + 4 * this.#byName.size);
+    const state = decodeHeartbeats(frame, FRAME_HEARTBEATS_MAX + 4 * this.#byName.size);
     if (typeof state === 'string') return state;
     this.#orderer.traffic.count('heartbeat', 'in', payload.length);
     this.#receiveState(checked, state);
@@ -409,7 +409,7 @@ export class Inbound {
   /** Records the state that the sender reports about itself. */
   #receiveState({ peer: from, version, bytes, first }: CheckedFrame, state: HeartbeatFrame): void {
     const { diskReserve, spread } = this.#orderer;
-    const { versions, starts, outbound, clocks } = this.#needs;
+    const { versions, starts, outbound, clocks } = this.#deps;
     versions.heard(from, version, bytes, state.own.nonce);
     diskReserve.heard(from.id, state.isBelowDiskReserve);
     spread.heard(from.id, state);
@@ -426,7 +426,7 @@ export class Inbound {
     for (const head of heads) {
       const channel = this.#channelOf(head.channelId);
       if (channel === undefined) this.#drop('unknownChannel');
-      else if (this.#needs.table.of(channel, sender.name) !== sender) this.#drop('badCode');
+      else if (this.#deps.table.of(channel, sender.name) !== sender) this.#drop('badCode');
       else this.#guard(channel, () => channel.certification.receive(sender.name, head));
     }
     return null;
@@ -441,7 +441,7 @@ export class Inbound {
     }
     // The frame was authenticated with one key, but this channel might list a different key for the
     // sender's name.
-    if (this.#needs.table.of(channel, sender.name) !== sender) return 'badCode';
+    if (this.#deps.table.of(channel, sender.name) !== sender) return 'badCode';
     const { membership } = channel;
     if (membership.isFutureNode(node) && this.#isFormerMember(channel, sender)) return 'notMember';
     const from = membership.senderOf({ name: sender.name, node, directory });
@@ -453,7 +453,7 @@ export class Inbound {
     if (heartbeat.type === 'heartbeat') {
       const type = 'heartbeatResponse';
       const reply = { type, channelId, node: membership.idInFrames, term, probe } as const;
-      this.#needs.outbound.heartbeats.add(sender, channel, reply);
+      this.#deps.outbound.heartbeats.add(sender, channel, reply);
       this.#orderer.turns.endSoon();
     }
     return null;

@@ -23,19 +23,19 @@ import type { Channel } from '../channel/channel.ts';
 import { orNull } from '../errors.ts';
 import type { Fetch } from '../fetch-result.ts';
 import type { OrdererRecord } from './orderer-record.ts';
-import { ORDERERS_MAX, type PeerTable } from './peer-table.ts';
+import { CACHED_NAMES_MAX, type PeerTable } from './peer-table.ts';
 
-type OrdererFields = Pick<OrdererRecord, 'crypto' | 'store' | 'turns' | 'channels'>;
+type OrdererRecordSubset = Pick<OrdererRecord, 'crypto' | 'store' | 'turns' | 'channels'>;
 
 /** Minimum interval between queries to the same orderer, in 100 ms ticks. */
-const PAUSE_TICKS = 10;
+const QUERY_PAUSE_TICKS = 10;
 /** Bounds the bytes that this orderer processes if another orderer serves forged blocks. */
-const PATH_BYTES_MAX = 32 * 1024 * 1024;
+const CONFIG_WALK_BYTES_MAX = 32 * 1024 * 1024;
 
 type ChannelRef = Pick<ChannelPlace, 'name' | 'channelId'>;
 
 export class NewerConfigs {
-  readonly #orderer: OrdererFields;
+  readonly #orderer: OrdererRecordSubset;
   readonly #table: PeerTable;
   readonly #fetch: Fetch;
   /** Ticks remaining until each orderer may be queried again. */
@@ -43,7 +43,7 @@ export class NewerConfigs {
   readonly #waiting = new Set<string>();
   #isRequestPending = false;
 
-  constructor(orderer: OrdererFields, table: PeerTable, fetch: Fetch) {
+  constructor(orderer: OrdererRecordSubset, table: PeerTable, fetch: Fetch) {
     this.#orderer = orderer;
     this.#table = table;
     this.#fetch = fetch;
@@ -52,8 +52,8 @@ export class NewerConfigs {
   /** Called when no locally known key of an orderer authenticates its frame. */
   unauthenticated(orderer: string): void {
     const count = this.#pauses.size + this.#waiting.size;
-    if (this.#pauses.has(orderer) || count >= ORDERERS_MAX) return;
-    this.#pauses.set(orderer, PAUSE_TICKS);
+    if (this.#pauses.has(orderer) || count >= CACHED_NAMES_MAX) return;
+    this.#pauses.set(orderer, QUERY_PAUSE_TICKS);
     this.#waiting.add(orderer);
     this.#queryNext();
   }
@@ -129,7 +129,7 @@ export class NewerConfigs {
           return done();
         if (block.header.number === 0 && !equalBytes(block.hash, channelId)) return done();
         pathBytes += 'body' in block ? bytes!.length : 0;
-        if (pathBytes > PATH_BYTES_MAX) done();
+        if (pathBytes > CONFIG_WALK_BYTES_MAX) done();
         else take(block);
       });
     fetch('config', (newest) => {

@@ -40,7 +40,7 @@ import type { PeerTable } from './peer-table.ts';
 import type { PeerVersions } from './peer-versions.ts';
 import { Publisher } from './publisher.ts';
 
-type OrdererFields = Pick<
+type OrdererRecordSubset = Pick<
   OrdererRecord,
   | 'ordererName'
   | 'ports'
@@ -53,7 +53,7 @@ type OrdererFields = Pick<
   | 'spread'
 >;
 
-export interface OutboundNeeds {
+export interface OutboundDependencies {
   readonly versions: PeerVersions;
   readonly table: PeerTable;
   readonly starts: Pick<Starts<Peer>, 'marksFor' | 'mayPromise'>;
@@ -62,8 +62,8 @@ export interface OutboundNeeds {
 
 export class Outbound {
   readonly heartbeats: HeartbeatSender;
-  readonly #orderer: OrdererFields;
-  readonly #needs: OutboundNeeds;
+  readonly #orderer: OrdererRecordSubset;
+  readonly #deps: OutboundDependencies;
   readonly #publisher: Publisher;
   readonly #appends: Appends;
   readonly #heldVotes: HeldVotes;
@@ -72,12 +72,12 @@ export class Outbound {
   /** Notices sent in this tick. */
   readonly #notified = new Set<string>();
 
-  constructor(orderer: OrdererFields, needs: OutboundNeeds) {
+  constructor(orderer: OrdererRecordSubset, deps: OutboundDependencies) {
     this.#orderer = orderer;
-    this.#needs = needs;
+    this.#deps = deps;
     const { clock, memberBus } = orderer.ports;
-    this.#publisher = new Publisher(orderer, needs.versions);
-    this.heartbeats = new HeartbeatSender(orderer, this.#publisher, needs);
+    this.#publisher = new Publisher(orderer, deps.versions);
+    this.heartbeats = new HeartbeatSender(orderer, this.#publisher, deps);
     this.#heldVotes = new HeldVotes(clock);
     this.#appends = new Appends(clock, (late) => {
       for (const append of late) this.#publishAppend(append);
@@ -106,7 +106,7 @@ export class Outbound {
     { channelId, directory }: FrameOrigin,
     { from: member, term, index }: AcceptedAppend,
   ): Uint8Array {
-    return this.#needs.seal.of(channelId, { directory, member, term, index });
+    return this.#deps.seal.of(channelId, { directory, member, term, index });
   }
 
   /**
@@ -114,7 +114,7 @@ export class Outbound {
    */
   #peerOf(channel: Channel, member: MemberId): Peer | null {
     const name = channel.nodes.nameOf(member);
-    const peer = name === null ? null : this.#needs.table.of(channel, name);
+    const peer = name === null ? null : this.#deps.table.of(channel, name);
     if (peer === null) this.#orderer.traffic.drop('unknownMember');
     return peer;
   }
@@ -124,7 +124,7 @@ export class Outbound {
    * completed the handshake would drop votes, which Raft does not retransmit.
    */
   #mustWait(to: Peer, message: Message): boolean {
-    if (isPromise(message) && !this.#needs.starts.mayPromise(to)) return true;
+    if (isPromise(message) && !this.#deps.starts.mayPromise(to)) return true;
     return isVote(message) && to.state === 'silent';
   }
 
@@ -150,7 +150,7 @@ export class Outbound {
 
   /** Queues a tree head. The next `flush` sends it together with those of other channels. */
   addHead(channel: Channel, to: string, head: Head): void {
-    const peer = this.#needs.table.of(channel, to);
+    const peer = this.#deps.table.of(channel, to);
     if (peer !== null) getOrCreate(this.#heads, peer, () => []).push(head);
   }
 
@@ -159,7 +159,7 @@ export class Outbound {
    * cannot cause a flood of notices.
    */
   notify(channel: Channel, to: string, notice: MemberNotice): void {
-    const peer = this.#needs.table.of(channel, to);
+    const peer = this.#deps.table.of(channel, to);
     if (peer === null || !this.#isFirst(channel, to, notice.kind)) return;
     this.#publisher.toMember(
       peer,
@@ -198,7 +198,7 @@ export class Outbound {
   }
 
   #othersIn(channel: Channel): readonly Peer[] {
-    return this.#needs.table.othersIn(channel, channel.config.members);
+    return this.#deps.table.othersIn(channel, channel.config.members);
   }
 
   tick(): void {
@@ -222,7 +222,7 @@ export class Outbound {
     // A multicast frame also reaches members that it is not addressed to, so all members must be
     // able to read it.
     const version =
-      members.length === 1 ? null : this.#needs.versions.versionForAll(this.#othersIn(channel));
+      members.length === 1 ? null : this.#deps.versions.versionForAll(this.#othersIn(channel));
     const frame = version === null ? encodeRaftMessage(origin, message) : null;
     for (let at = 0; at < members.length; at += frameMembersMax) {
       const group = members.slice(at, at + frameMembersMax);

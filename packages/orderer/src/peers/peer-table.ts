@@ -17,7 +17,7 @@ import { orNull } from '../errors.ts';
 import type { OrdererRecord } from './orderer-record.ts';
 import { Peer, peerIdOf } from './peer.ts';
 
-type PeerTableNeeds = Pick<
+type OrdererRecordSubset = Pick<
   OrdererRecord,
   'ordererName' | 'crypto' | 'signer' | 'ports' | 'store' | 'channels'
 >;
@@ -43,10 +43,10 @@ const LIST_CACHE_TICKS = 10;
  * This limit exceeds the number of orderers in a cluster. It bounds memory if clients publish under
  * many names.
  */
-export const ORDERERS_MAX = 1_000;
+export const CACHED_NAMES_MAX = 1_000;
 
 export class PeerTable {
-  readonly #orderer: PeerTableNeeds;
+  readonly #orderer: OrdererRecordSubset;
   readonly #byId = new Map<string, Peer>();
   readonly #byChannel = new WeakMap<Channel, ChannelPeers>();
   /** The peers with each name, across all channels. */
@@ -55,7 +55,7 @@ export class PeerTable {
   readonly #learned = new Map<string, LearnedConfig>();
   #ticks = 0;
 
-  constructor(orderer: PeerTableNeeds) {
+  constructor(orderer: OrdererRecordSubset) {
     this.#orderer = orderer;
   }
 
@@ -114,7 +114,7 @@ export class PeerTable {
 
   /** Returns the peers with this name across all local channels. There is usually just one. */
   named(name: string): readonly Peer[] {
-    return getOrCreate(this.#byName, name, () => this.#listed(name), ORDERERS_MAX);
+    return getOrCreate(this.#byName, name, () => this.#listed(name), CACHED_NAMES_MAX);
   }
 
   #listed(name: string): readonly Peer[] {

@@ -14,7 +14,7 @@ import type { ChannelSettings, Member } from '@cairn/ledger';
 import type { Payload } from '@cairn/transport';
 import type { FrameVersion, IncompatibleOrderer, OtherReleases, Release } from '../release.ts';
 import { type Peer, peerIdOf } from './peer.ts';
-import { ORDERERS_MAX } from './peer-table.ts';
+import { CACHED_NAMES_MAX } from './peer-table.ts';
 
 interface Advertised {
   /** The random number that identifies the peer's current process (`starts.ts`). */
@@ -33,7 +33,7 @@ interface IncompatiblePeer {
 
 /** In 100 ms ticks. Every orderer sends a heartbeat frame at least once a second. */
 const INCOMPATIBLE_EXPIRY_TICKS = 30;
-const FORGOTTEN_TICKS = 100;
+const FORGET_INCOMPATIBLE_TICKS = 100;
 
 export class PeerVersions implements OtherReleases {
   readonly #release: Release;
@@ -84,7 +84,7 @@ export class PeerVersions implements OtherReleases {
     if (before !== undefined) {
       before.atTick = this.#ticks;
       before.version = Math.min(before.version, version);
-    } else if (this.#incompatible.size < ORDERERS_MAX) {
+    } else if (this.#incompatible.size < CACHED_NAMES_MAX) {
       this.#incompatible.set(from, { version, sinceTick: this.#ticks, atTick: this.#ticks });
     }
   }
@@ -125,7 +125,7 @@ export class PeerVersions implements OtherReleases {
     this.#ticks += 1;
     if (this.#incompatible.size === 0) return;
     for (const [name, { atTick }] of this.#incompatible) {
-      if (this.#ticks - atTick > FORGOTTEN_TICKS) this.#incompatible.delete(name);
+      if (this.#ticks - atTick > FORGET_INCOMPATIBLE_TICKS) this.#incompatible.delete(name);
     }
   }
 

@@ -25,7 +25,7 @@ import { PeerClock } from './peer-clock.ts';
 
 export type PeerState = 'silent' | 'open' | 'bound';
 
-interface PeerNeeds {
+interface PeerDependencies {
   readonly crypto: Crypto;
   readonly signer: KeyPair;
   readonly ports: Pick<Ports, 'clock' | 'random'>;
@@ -51,17 +51,17 @@ export class Peer {
   silentSeconds = 0;
   /** How long the latest `fetch` request to the peer took until its reply or its timeout. */
   lastFetchMs = 0;
-  readonly #needs: PeerNeeds;
+  readonly #deps: PeerDependencies;
   #macKeys: MacKeys | null = null;
 
-  constructor(name: string, key: string, needs: PeerNeeds) {
+  constructor(name: string, key: string, deps: PeerDependencies) {
     this.name = name;
     this.key = key;
     this.id = peerIdOf(name, key);
     this.publicKey = orThrow(decodeKey(key));
-    this.arrivals = new Arrivals(needs.ports.random);
-    this.clock = new PeerClock(needs.ports.clock);
-    this.#needs = needs;
+    this.arrivals = new Arrivals(deps.ports.random);
+    this.clock = new PeerClock(deps.ports.clock);
+    this.#deps = deps;
   }
 
   get state(): PeerState {
@@ -79,7 +79,7 @@ export class Peer {
 
   /** Derived lazily, because key agreement is expensive. */
   get #keys(): MacKeys {
-    const { crypto, signer } = this.#needs;
+    const { crypto, signer } = this.#deps;
     this.#macKeys ??= macKeysOf(crypto, signer, this.publicKey);
     return this.#macKeys;
   }

@@ -14,37 +14,37 @@
 import type { Cancellable } from '@cairn/platform';
 import type { OrdererRecord } from './orderer-record.ts';
 
-type OrdererFields = Pick<
+type OrdererRecordSubset = Pick<
   OrdererRecord,
   'ordererName' | 'ports' | 'subjects' | 'turns' | 'channels'
 >;
 
 /** Number of ticks after connecting during which no probes are sent. */
-const CONNECTED_TICKS = 10;
+const CONNECT_GRACE_TICKS = 10;
 const NO_RESPONDERS_REQUIRED = 2;
 const REPROBE_MS = 30;
 /** An idle orderer probes on every fourth tick, until a probe gets "no responders". */
-const IDLE_TICKS = 4;
+const IDLE_PROBE_INTERVAL_TICKS = 4;
 const LEADER_REFRESH_TICKS = 10;
 /**
  * "No responders" arrives immediately, so if a probe is still pending after this time, the orderer
  * is running.
  */
-const REPLY_TICKS = 10;
+const REPLY_WAIT_TICKS = 10;
 /**
  * Probes are cancelled before this timeout, because a timer firing would needlessly wake an idle
  * process.
  */
-const TIMEOUT_MS = 60_000;
+const PROBE_TIMEOUT_MS = 60_000;
 
 /**
  * An empty payload is too short to be a frame, so the receiver drops it. Only the server's reply
  * matters.
  */
-export const PROBE: Uint8Array = new Uint8Array(0);
+export const PROBE_PAYLOAD: Uint8Array = new Uint8Array(0);
 
 export class Probes {
-  readonly #orderer: OrdererFields;
+  readonly #orderer: OrdererRecordSubset;
   /** Number of consecutive "no responders" replies, by orderer name. */
   readonly #noResponderCounts = new Map<string, number>();
   #connectedTicks = 0;
@@ -58,7 +58,7 @@ export class Probes {
   /** Pending probes, oldest first. */
   readonly #open: { readonly untilTick: number; readonly request: Cancellable }[] = [];
 
-  constructor(orderer: OrdererFields) {
+  constructor(orderer: OrdererRecordSubset) {
     this.#orderer = orderer;
   }
 
@@ -75,8 +75,8 @@ export class Probes {
       this.#open.shift()!.request.cancel();
     }
     this.#connectedTicks = ports.memberBus.connected ? this.#connectedTicks + 1 : 0;
-    if (this.#connectedTicks <= CONNECTED_TICKS) return this.#noResponderCounts.clear();
-    const isDue = this.#noResponderCounts.size > 0 || this.#ticks % IDLE_TICKS === 0;
+    if (this.#connectedTicks <= CONNECT_GRACE_TICKS) return this.#noResponderCounts.clear();
+    const isDue = this.#noResponderCounts.size > 0 || this.#ticks % IDLE_PROBE_INTERVAL_TICKS === 0;
     if (isDue || !turns.isIdle) this.#probeLeaders();
   }
 
@@ -86,7 +86,7 @@ export class Probes {
    * leader has exited.
    */
   suspectLeader(): void {
-    if (this.#hasProbedOnSuspicion || this.#connectedTicks <= CONNECTED_TICKS) return;
+    if (this.#hasProbedOnSuspicion || this.#connectedTicks <= CONNECT_GRACE_TICKS) return;
     this.#hasProbedOnSuspicion = true;
     this.#probeLeaders();
   }
@@ -106,14 +106,14 @@ export class Probes {
     // The count continues only if the server replies "no responders" again.
     this.#noResponderCounts.delete(name);
     const subject = subjects.heartbeat({ to: name, from });
-    const options = { timeoutMs: TIMEOUT_MS };
-    const request = ports.memberBus.request(subject, PROBE, options, ({ kind }) => {
+    const options = { timeoutMs: PROBE_TIMEOUT_MS };
+    const request = ports.memberBus.request(subject, PROBE_PAYLOAD, options, ({ kind }) => {
       if (kind !== 'noResponders') return;
       this.#noResponderCounts.set(name, before + 1);
       if (before + 1 === NO_RESPONDERS_REQUIRED) this.#reportExit(name);
       else if (before === 0) ports.clock.after(REPROBE_MS, () => this.#probe(name));
     });
-    this.#open.push({ untilTick: this.#ticks + REPLY_TICKS, request });
+    this.#open.push({ untilTick: this.#ticks + REPLY_WAIT_TICKS, request });
   }
 
   #reportExit(name: string): void {

@@ -3,7 +3,7 @@
  * for each receiver. A channel's frame that exceeds the message size limit is sent in fragments.
  */
 import { readU32 } from '@cairn/ledger';
-import { bytesIn, type Payload, whole } from '@cairn/transport';
+import { bytesIn, joinPieces, type Payload } from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
 import { addMacs, macTrailerBytes, splitFrame } from '../frames/index.ts';
 import type { FrameVersion } from '../release.ts';
@@ -12,7 +12,7 @@ import type { Peer } from './peer.ts';
 import type { PeerVersions } from './peer-versions.ts';
 import type { TrafficKind } from './traffic.ts';
 
-type OrdererFields = Pick<
+type OrdererRecordSubset = Pick<
   OrdererRecord,
   'ordererName' | 'ports' | 'subjects' | 'traffic' | 'crypto'
 >;
@@ -25,7 +25,7 @@ interface Route {
 }
 
 export class Publisher {
-  readonly #orderer: OrdererFields;
+  readonly #orderer: OrdererRecordSubset;
   readonly #versions: PeerVersions;
   /** The random id of this process, included in its frames. */
   readonly #start: number;
@@ -33,7 +33,7 @@ export class Publisher {
   /** Number of authenticated frames sent. */
   #count = 0;
 
-  constructor(orderer: OrdererFields, versions: PeerVersions) {
+  constructor(orderer: OrdererRecordSubset, versions: PeerVersions) {
     this.#orderer = orderer;
     this.#versions = versions;
     this.#start = readU32(orderer.ports.random.bytes(4), 0);
@@ -82,7 +82,7 @@ export class Publisher {
   #publish(route: Route, kind: TrafficKind, frame: Payload): void {
     const bytesMax = this.frameBytesMax(route.receivers.length);
     if (bytesIn(frame) <= bytesMax) return this.#publishOne(route, kind, frame);
-    for (const part of splitFrame(whole(frame), this.#nextFrameId++, bytesMax)) {
+    for (const part of splitFrame(joinPieces(frame), this.#nextFrameId++, bytesMax)) {
       this.#publishOne(route, kind, part);
     }
   }

@@ -40,7 +40,7 @@ import type { Logger } from '../telemetry.ts';
 import { ArchivedCopy, type MissingBlock } from './archived-copy.ts';
 import {
   type BlocksToRead,
-  type ReadBackNeeds,
+  type ReadBackDependencies,
   type ReadOutcome,
   readArchive,
   readBack,
@@ -48,7 +48,7 @@ import {
 
 export type PruningSettings = ArchiveSettings & { readonly keepMs: number };
 
-export interface ChannelPrunerNeeds extends ReadBackNeeds {
+export interface ChannelPrunerDependencies extends ReadBackDependencies {
   readonly random: Random;
   readonly settings: PruningSettings;
   readonly logger: Logger;
@@ -72,11 +72,11 @@ interface PruneBlocker {
 
 export const HOUR_MS = 3_600_000;
 /** Retry interval for reading a checkpoint, checking a missing block, and a failed prune. */
-const TRY_AGAIN_MS = 60_000;
+const RETRY_INTERVAL_MS = 60_000;
 const CHECKPOINT_BYTES_MAX = 64 * 1024;
 
 export class ChannelPruner {
-  readonly #needs: ChannelPrunerNeeds;
+  readonly #deps: ChannelPrunerDependencies;
   readonly #channel: Channel;
   readonly #store: ChannelStore;
   readonly #copies: readonly ArchivedCopy[];
@@ -86,11 +86,11 @@ export class ChannelPruner {
   #nextLogAtMs = Number.NEGATIVE_INFINITY;
   #blocked: (PruneBlocker & { readonly sinceMs: number }) | null = null;
 
-  constructor(needs: ChannelPrunerNeeds, channel: Channel, store: ChannelStore) {
-    this.#needs = needs;
+  constructor(deps: ChannelPrunerDependencies, channel: Channel, store: ChannelStore) {
+    this.#deps = deps;
     this.#channel = channel;
     this.#store = store;
-    const { addresses, durableAfterMs = HOUR_MS } = needs.settings;
+    const { addresses, durableAfterMs = HOUR_MS } = deps.settings;
     this.#copies = addresses.map((address) => new ArchivedCopy(address, durableAfterMs));
     const { missingInArchive } = store;
     if (missingInArchive === null) return;
@@ -125,7 +125,7 @@ export class ChannelPruner {
 
   /** How long pruning has been blocked, or 0 if it is not blocked. */
   get blockedMs(): number {
-    return this.#blocked === null ? 0 : this.#needs.clock.monotonicMs() - this.#blocked.sinceMs;
+    return this.#blocked === null ? 0 : this.#deps.clock.monotonicMs() - this.#blocked.sinceMs;
   }
 
   /** The archive files that are known to be missing or damaged. */
@@ -137,12 +137,12 @@ export class ChannelPruner {
 
   /** Returns the next task to run, or null if nothing is due. */
   next(): Task | null {
-    const { clock, whyUnreachable } = this.#needs;
+    const { clock, whyUnreachable } = this.#deps;
     const nowMs = clock.monotonicMs();
     const due = this.#copies.find(
       (copy) => this.#isDue(copy, nowMs) && whyUnreachable(copy.address) === null,
     );
-    if (due !== undefined) return this.#visit(due);
+    if (due !== undefined) return this.#checkArchive(due);
     const blocker = this.#findBlocker();
     this.#blocked = blocker && { ...blocker, sinceMs: this.#blocked?.sinceMs ?? nowMs };
     if (nowMs < this.#nextPruneAtMs || !this.#canPrune()) return null;
@@ -153,9 +153,9 @@ export class ChannelPruner {
     const { address, height, hasDiverged, checkedAtMs, retryAtMs, visitAtMs } = copy;
     if (retryAtMs > nowMs) return false;
     if (visitAtMs <= nowMs) return true;
-    if (checkedAtMs + TRY_AGAIN_MS > nowMs) return false;
+    if (checkedAtMs + RETRY_INTERVAL_MS > nowMs) return false;
     const canHaveMore = this.#channel.certification.height >= height + TILE_WIDTH;
-    const isSilent = this.#needs.heardAtMs(address) + TRY_AGAIN_MS <= nowMs;
+    const isSilent = this.#deps.heardAtMs(address) + RETRY_INTERVAL_MS <= nowMs;
     return canHaveMore || isSilent || hasDiverged;
   }
 
@@ -179,7 +179,7 @@ export class ChannelPruner {
 
   /** Returns whether the next 256 blocks are older than `keepMs`, certified and indexed. */
   #isNextBatchPrunable(): boolean {
-    const { keepMs } = this.#needs.settings;
+    const { keepMs } = this.#deps.settings;
     const { problem, certification, blocks, time, damage } = this.#channel;
     const { kept, tree } = this.#store;
     const to = kept + TILE_WIDTH;
@@ -206,7 +206,7 @@ export class ChannelPruner {
     const faulty = this.#copies.find(isKnown);
     if (faulty !== undefined) return this.#blockerOf(faulty);
     for (const { address, unreadable } of this.#copies) {
-      const why = unreadable ?? this.#needs.whyUnreachable(address);
+      const why = unreadable ?? this.#deps.whyUnreachable(address);
       if (why === null) continue;
       const what = unreadable === null ? address : this.#fileOf(address, null);
       return { message: `${what} cannot be read: ${why.text}.`, clause: describeCause(why.cause) };
@@ -261,8 +261,8 @@ export class ChannelPruner {
    * Reads an archive's checkpoint. Once an hour, also spot-checks one block, because the archive
    * might hold the only copy of the pruned blocks.
    */
-  *#visit(copy: ArchivedCopy): Task {
-    const { clock, random, settings } = this.#needs;
+  *#checkArchive(copy: ArchivedCopy): Task {
+    const { clock, random, settings } = this.#deps;
     const response = yield* this.#readCheckpoint(copy);
     if ('cause' in response && response.cause !== 'missing')
       return this.#recordUnreadable(copy, response);
@@ -285,7 +285,7 @@ export class ChannelPruner {
    * but is never sufficient grounds for pruning.
    */
   *#readCheckpoint(copy: ArchivedCopy): Task<ArchiveResponse> {
-    const { archive, random } = this.#needs;
+    const { archive, random } = this.#deps;
     const path = `${this.#channel.identity.channelId}/checkpoint`;
     const range = { address: copy.address, path, from: 0, to: CHECKPOINT_BYTES_MAX };
     const response = yield* readArchive(archive, { ...range, nonce: newNonce(random) });
@@ -310,9 +310,9 @@ export class ChannelPruner {
   *#readBack(copy: ArchivedCopy, from: number, to: number): Task<number | null> {
     const { address, acceptsNonce } = copy;
     const { channelId } = this.#channel.identity;
-    const nonce = acceptsNonce ? newNonce(this.#needs.random) : null;
+    const nonce = acceptsNonce ? newNonce(this.#deps.random) : null;
     const isBlock: BlocksToRead['isBlock'] = (number, bytes) => this.#isBlock(number, bytes);
-    const found = yield* readBack(this.#needs, { address, channelId, from, to, nonce, isBlock });
+    const found = yield* readBack(this.#deps, { address, channelId, from, to, nonce, isBlock });
     const isProved = acceptsNonce || found.bytes === undefined;
     const outcome = isProved ? found : { failure: networkFailure('unasked') };
     this.#recordOutcome(copy, outcome, from);
@@ -336,15 +336,15 @@ export class ChannelPruner {
   #recordOutcome(copy: ArchivedCopy, { lacks, failure }: ReadOutcome, from: number): void {
     const { address, missing } = copy;
     if (failure !== undefined) {
-      this.#visitSoon(copy);
+      this.#checkArchiveSoon(copy);
       if (isFileFailure(failure)) this.#recordFailure(copy, lacks ?? from, failure);
-      else this.#needs.onUnreachable(address, failure);
+      else this.#deps.onUnreachable(address, failure);
       return;
     }
     if (missing?.block !== from) return;
     copy.missing = null;
     const text = `${this.#fileOf(address, missing.block)} has block ${missing.block} again`;
-    this.#needs.logger.info({}, text);
+    this.#deps.logger.info({}, text);
     if (this.#copies.every((each) => each.missing === null)) this.#persistMissing(null);
   }
 
@@ -358,7 +358,7 @@ export class ChannelPruner {
       copy.missing = { block, why, isLost };
       if (isKnown) return;
       const text = `Pruning is suspended: ${this.#describeFailure(copy.address, copy.missing)}`;
-      this.#needs.logger.error({ file: this.#fileOf(copy.address, block) }, text);
+      this.#deps.logger.error({ file: this.#fileOf(copy.address, block) }, text);
     };
     const isHere = !this.#store.isPruned(block);
     if (isHere || !isMissingOrDamaged(why)) report(false);
@@ -367,18 +367,18 @@ export class ChannelPruner {
 
   /** Records that the archive's checkpoint could not be read. */
   #recordUnreadable(copy: ArchivedCopy, why: NetworkFailure): void {
-    this.#visitSoon(copy);
-    if (!isFileFailure(why)) return this.#needs.onUnreachable(copy.address, why);
+    this.#checkArchiveSoon(copy);
+    if (!isFileFailure(why)) return this.#deps.onUnreachable(copy.address, why);
     const before = copy.unreadable;
     copy.unreadable = why;
     if (before?.text === why.text) return;
     const file = this.#fileOf(copy.address, null);
     const text = `Pruning is paused: ${file} cannot be read: ${why.text}`;
-    this.#needs.logger.warn({ file }, text);
+    this.#deps.logger.warn({ file }, text);
   }
 
-  #visitSoon(copy: ArchivedCopy): void {
-    const soonMs = this.#needs.clock.monotonicMs() + TRY_AGAIN_MS;
+  #checkArchiveSoon(copy: ArchivedCopy): void {
+    const soonMs = this.#deps.clock.monotonicMs() + RETRY_INTERVAL_MS;
     copy.visitAtMs = Math.min(copy.visitAtMs, soonMs);
     copy.retryAtMs = soonMs;
   }
@@ -394,9 +394,9 @@ export class ChannelPruner {
   }
 
   *#verifyAndPrune(): Task {
-    const { clock, settings, left } = this.#needs;
+    const { clock, settings, left } = this.#deps;
     const { kept } = this.#store;
-    this.#nextPruneAtMs = clock.monotonicMs() + TRY_AGAIN_MS;
+    this.#nextPruneAtMs = clock.monotonicMs() + RETRY_INTERVAL_MS;
     if (!this.#isTreeIntact()) return;
     let bytes = 0;
     for (const copy of this.#copies) {
@@ -417,7 +417,7 @@ export class ChannelPruner {
    * Logs progress at most once an hour, because a large channel is pruned in thousands of batches.
    */
   #logProgress(): void {
-    const { clock, logger } = this.#needs;
+    const { clock, logger } = this.#deps;
     const nowMs = clock.monotonicMs();
     if (nowMs < this.#nextLogAtMs) return;
     this.#nextLogAtMs = nowMs + HOUR_MS;

@@ -13,15 +13,19 @@ import type { OrdererRecord } from '../peers/orderer-record.ts';
 import type { Archive, ArchiveSettings } from '../ports.ts';
 import type { Pacer } from '../resources/pacer.ts';
 import type { Task } from '../resources/task.ts';
-import { ChannelPruner, type ChannelPrunerNeeds, type PruningSettings } from './channel-pruner.ts';
+import {
+  ChannelPruner,
+  type ChannelPrunerDependencies,
+  type PruningSettings,
+} from './channel-pruner.ts';
 
-type OrdererFields = Pick<OrdererRecord, 'diskGrowth' | 'ports' | 'turns' | 'logOf'>;
+type OrdererRecordSubset = Pick<OrdererRecord, 'diskGrowth' | 'ports' | 'turns' | 'logOf'>;
 
 const SCAN_INTERVAL_MS = 1_000;
-const BACKOFF_MS = 60_000;
+const ARCHIVE_BACKOFF_MS = 60_000;
 
 export class Pruner {
-  readonly #orderer: OrdererFields;
+  readonly #orderer: OrdererRecordSubset;
   readonly #pacer: Pick<Pacer, 'run'>;
   readonly #settings: ArchiveSettings | undefined;
   readonly #channels = new Map<Channel, ChannelPruner>();
@@ -32,7 +36,7 @@ export class Pruner {
   #scannedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(
-    orderer: OrdererFields,
+    orderer: OrdererRecordSubset,
     pacer: Pick<Pacer, 'run'>,
     settings: ArchiveSettings | undefined,
   ) {
@@ -46,8 +50,8 @@ export class Pruner {
     const { archive } = this.#orderer.ports;
     const { keepMs = null, addresses = [] } = this.#settings ?? {};
     if (archive === undefined || keepMs === null || addresses.length === 0) return;
-    const needs = this.#needsOf(channel, archive, { ...this.#settings, addresses, keepMs });
-    this.#channels.set(channel, new ChannelPruner(needs, channel, store));
+    const deps = this.#dependenciesOf(channel, archive, { ...this.#settings, addresses, keepMs });
+    this.#channels.set(channel, new ChannelPruner(deps, channel, store));
   }
 
   remove(channel: Channel): void {
@@ -106,7 +110,11 @@ export class Pruner {
     if (isComplete) this.#begin();
   }
 
-  #needsOf(channel: Channel, archive: Archive, settings: PruningSettings): ChannelPrunerNeeds {
+  #dependenciesOf(
+    channel: Channel,
+    archive: Archive,
+    settings: PruningSettings,
+  ): ChannelPrunerDependencies {
     const { ports, diskGrowth, logOf } = this.#orderer;
     const { clock, random } = ports;
     return {
@@ -135,7 +143,7 @@ export class Pruner {
           const text = `Pruning is paused: ${address} cannot be read: ${why.text}`;
           logOf(channel.name).warn({ address }, text);
         }
-        this.#backoffs.set(address, { untilMs: clock.monotonicMs() + BACKOFF_MS, why });
+        this.#backoffs.set(address, { untilMs: clock.monotonicMs() + ARCHIVE_BACKOFF_MS, why });
       },
     };
   }

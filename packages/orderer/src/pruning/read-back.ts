@@ -18,7 +18,7 @@ import { archivedFileOf, isFileFailure } from '../archive/archives.ts';
 import type { Archive, ArchiveRead, ArchiveResponse, Clock } from '../ports.ts';
 import { resultOf, sleep, type Task } from '../resources/task.ts';
 
-export interface ReadBackNeeds {
+export interface ReadBackDependencies {
   readonly archive: Archive;
   readonly clock: Pick<Clock, 'after' | 'monotonicMs'>;
 }
@@ -63,14 +63,14 @@ const PAUSE_MS_MAX = 400;
  * Reads are retried so that one slow response among hundreds does not mark an archive as
  * unreachable.
  */
-const TRIES = 3;
-const TRY_AGAIN_MS = 1_000;
+const ATTEMPTS_MAX = 3;
+const RETRY_DELAY_MS = 1_000;
 
 export const readArchive = (archive: Archive, request: ArchiveRead): Task<ArchiveResponse> =>
   resultOf((done) => archive.read(request, done));
 
 export function* readBack(
-  { archive, clock }: ReadBackNeeds,
+  { archive, clock }: ReadBackDependencies,
   { address, channelId, from, to, nonce, isBlock }: BlocksToRead,
 ): Task<ReadOutcome> {
   const path = archivedFileOf(channelId, from);
@@ -82,8 +82,8 @@ export function* readBack(
       if (!('cause' in response))
         return response.length >= end - start ? response : damagedAt(number);
       if (response.cause === 'missing') return { lacks: number, failure: response };
-      if (isFileFailure(response) || tries === TRIES) return { failure: response };
-      yield sleep(clock, TRY_AGAIN_MS);
+      if (isFileFailure(response) || tries === ATTEMPTS_MAX) return { failure: response };
+      yield sleep(clock, RETRY_DELAY_MS);
     }
   }
   const lengths = yield* read({ start: 0, end: BLOCK_LENGTHS_BYTES }, from);

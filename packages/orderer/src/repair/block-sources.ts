@@ -13,7 +13,7 @@ import { resultOf, type Task } from '../resources/task.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
 import type { ChannelLink } from '../state/orderer-services.ts';
 
-type ChannelFields = Pick<
+type ChannelRecordSubset = Pick<
   ChannelRecord,
   'channelId' | 'crypto' | 'store' | 'log' | 'link' | 'blocks' | 'orderer' | 'host'
 >;
@@ -32,7 +32,7 @@ export interface BlockSource {
   fetchTile?(path: `tile/${string}`): Task<Uint8Array | null>;
 }
 
-export function sourcesOf(channel: ChannelFields): BlockSource[] {
+export function sourcesOf(channel: ChannelRecordSubset): BlockSource[] {
   const { log, orderer } = channel;
   const others = log.config.members.filter(({ name }) => name !== orderer.ordererName);
   const members = others.map(({ name }) => memberSource(channel.link, name));
@@ -40,7 +40,7 @@ export function sourcesOf(channel: ChannelFields): BlockSource[] {
 }
 
 /** A block whose checksum record is damaged may itself be intact, and be the only copy. */
-const localSource = ({ store }: ChannelFields): BlockSource => ({
+const localSource = ({ store }: ChannelRecordSubset): BlockSource => ({
   name: 'this disk',
   *fetch(numbers) {
     const copies = new Map<number, Uint8Array>();
@@ -116,7 +116,7 @@ function splitBlocks(reply: Uint8Array | null, countMax: number): Uint8Array[] {
   return blocks;
 }
 
-function archiveSource({ host, crypto, blocks, channelId }: ChannelFields): BlockSource {
+function archiveSource({ host, crypto, blocks, channelId }: ChannelRecordSubset): BlockSource {
   const wanted = {
     channelId: toHex(channelId),
     bytesMax: ARCHIVE_READ_BYTES,

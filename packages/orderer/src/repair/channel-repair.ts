@@ -23,7 +23,7 @@ import { IndexRebuild } from './index-rebuild.ts';
 import { RepairPass } from './repair-pass.ts';
 
 const RETRY_MS = 10_000;
-const STORE_POSITION_MS = 10_000;
+const SAVE_POSITION_INTERVAL_MS = 10_000;
 
 export class ChannelRepair {
   readonly #channel: ChannelRecord;
@@ -125,14 +125,14 @@ export class ChannelRepair {
 
   *#readRecords(mark: UnverifiedMark): Task {
     const { damage, store, host, clock } = this.#channel;
-    let storeAtMs = clock.monotonicMs() + STORE_POSITION_MS;
+    let storeAtMs = clock.monotonicMs() + SAVE_POSITION_INTERVAL_MS;
     for (const { position, damage: error } of store.scrub(mark)) {
       if (error !== null) damage.note(error);
       if (position.part === SCRUB_PARTS.blocks) this.#checkedBlocks = position.number + 1;
       if (position.number > (mark.lastBlock ?? Number.POSITIVE_INFINITY)) break;
       // After a restart, the check must find any known damage again.
       if (this.#hasChecked && damage.count === 0 && clock.monotonicMs() >= storeAtMs) {
-        storeAtMs = clock.monotonicMs() + STORE_POSITION_MS;
+        storeAtMs = clock.monotonicMs() + SAVE_POSITION_INTERVAL_MS;
         this.#setMark(position);
       }
       yield;

@@ -22,7 +22,7 @@ import { prunedBlockIn } from '../blocks/damage.ts';
 import { resultOf, sleep, type Task } from '../resources/task.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
 
-type ChannelFields = Pick<
+type ChannelRecordSubset = Pick<
   ChannelRecord,
   'crypto' | 'store' | 'damage' | 'fetcher' | 'clock' | 'blocks' | 'host'
 >;
@@ -34,14 +34,14 @@ const RETRY_MS = 2_000;
 const LOG_EVERY_MS = 30_000;
 
 export class IndexRebuild {
-  readonly #channel: ChannelFields;
+  readonly #channel: ChannelRecordSubset;
   #isRunning = false;
   #waitingFor: string | null = null;
   /** The hashes of the 256 pruned blocks from `first` on, which are read together. */
   #pruned = { first: -1, hashes: [] as readonly (Uint8Array | null)[] };
   #loggedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(channel: ChannelFields) {
+  constructor(channel: ChannelRecordSubset) {
     this.#channel = channel;
   }
 

@@ -30,7 +30,7 @@ import type { Task } from '../resources/task.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
 import { type BlockSource, type Copies, sourcesOf } from './block-sources.ts';
 
-type ChannelFields = Pick<
+type ChannelRecordSubset = Pick<
   ChannelRecord,
   | 'channelId'
   | 'crypto'
@@ -54,7 +54,7 @@ const descending = ({ first, last }: NumberRange, countMax: number): number[] =>
 
 export class RepairPass {
   hasRepaired = false;
-  readonly #channel: ChannelFields;
+  readonly #channel: ChannelRecordSubset;
   /** The latest useful source comes first. A source that does not respond is not tried again. */
   #sources: readonly BlockSource[];
   /** The blocks from this number on have had their turn. */
@@ -63,7 +63,7 @@ export class RepairPass {
   /** The subtree that was requested last. It has no hashes if no member supplied them. */
   #tile = { index: -1, hashes: [] as readonly Uint8Array[] };
 
-  constructor(channel: ChannelFields) {
+  constructor(channel: ChannelRecordSubset) {
     this.#channel = channel;
     this.#sources = sourcesOf(channel);
     this.#end = channel.store.committed + 1;

@@ -14,7 +14,7 @@ import type { Clock } from '../ports.ts';
 /** With fewer busy channels, the orderer has time to spare, and a pause would only add latency. */
 const BUSY_CHANNELS_MIN = 4;
 /** A channel is busy for this long after a commit during which it had several open requests. */
-const BUSY_MS = 50;
+const BUSY_WINDOW_MS = 50;
 /** About the CPU time of one block, so that a pause is short compared with the work it can save. */
 const PAUSE_MS_PER_CHANNEL = 0.6;
 export const PAUSE_MS_MAX = 10;
@@ -22,7 +22,7 @@ export const PAUSE_MS_MAX = 10;
  * A channel takes part in pauses for this long after it was last busy. A lone caller never waits,
  * because no other request would join its block.
  */
-const CONCURRENT_MS = 1_000;
+const PAUSE_ELIGIBILITY_MS = 1_000;
 
 export interface PausedChannel {
   markDirty(): void;
@@ -52,7 +52,7 @@ export class BatchPause {
       this.#busy.add(channel);
     }
     for (const each of this.#busy) {
-      if (nowMs - this.#concurrentAtMs.get(each)! <= BUSY_MS) break;
+      if (nowMs - this.#concurrentAtMs.get(each)! <= BUSY_WINDOW_MS) break;
       this.#busy.delete(each);
     }
     if (this.#waiting === null && this.#busy.size >= BUSY_CHANNELS_MIN) this.#begin();
@@ -62,7 +62,7 @@ export class BatchPause {
   admit(channel: PausedChannel): boolean {
     if (this.#released.delete(channel) || this.#waiting === null) return true;
     const concurrentAtMs = this.#concurrentAtMs.get(channel) ?? Number.NEGATIVE_INFINITY;
-    if (this.#clock.monotonicMs() - concurrentAtMs > CONCURRENT_MS) return true;
+    if (this.#clock.monotonicMs() - concurrentAtMs > PAUSE_ELIGIBILITY_MS) return true;
     this.#waiting.add(channel);
     return false;
   }

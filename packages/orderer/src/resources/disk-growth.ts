@@ -12,7 +12,7 @@
 import type { Disk, Store } from '@cairn/store';
 import type { Clock } from '../ports.ts';
 
-export interface DiskGrowthNeeds {
+export interface DiskGrowthDependencies {
   readonly clock: Pick<Clock, 'monotonicMs' | 'wallMs'>;
   readonly store: Pick<Store, 'growth' | 'storeGrowth'>;
   readonly disk: Pick<Disk, 'diskBytes' | 'reusableBytes'>;
@@ -20,13 +20,13 @@ export interface DiskGrowthNeeds {
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
-const HOURS_MAX = 7 * 24;
+const HISTORY_HOURS_MAX = 7 * 24;
 /** A shorter observation period is not enough to extrapolate to a day. */
 const OBSERVATION_MS_MIN = HOUR_MS;
 const STORE_EVERY_MS = 600_000;
 
 export class DiskGrowth {
-  readonly #needs: DiskGrowthNeeds;
+  readonly #deps: DiskGrowthDependencies;
   /** The size of the data file before the first block was counted. */
   readonly #emptyBytes: number;
   /** The bytes of committed blocks, keyed by hours since the Unix epoch. */
@@ -40,16 +40,16 @@ export class DiskGrowth {
   #storedAtMs: number;
   #isStored = true;
 
-  constructor(needs: DiskGrowthNeeds) {
-    this.#needs = needs;
-    const stored = needs.store.growth();
-    this.#emptyBytes = stored?.emptyBytes ?? needs.disk.diskBytes();
+  constructor(deps: DiskGrowthDependencies) {
+    this.#deps = deps;
+    const stored = deps.store.growth();
+    this.#emptyBytes = stored?.emptyBytes ?? deps.disk.diskBytes();
     this.#hours = new Map(stored?.hours ?? []);
     this.#blockBytes = stored?.blockBytes ?? 0;
     this.#prunedHours = new Map(stored?.leftHours ?? []);
     this.#prunedBytes = stored?.leftBytes ?? 0;
     this.#sinceMs = stored?.sinceMs ?? Number.MAX_SAFE_INTEGER;
-    this.#storedAtMs = needs.clock.monotonicMs();
+    this.#storedAtMs = deps.clock.monotonicMs();
   }
 
   /** Counts a committed block. Its timestamp may be ahead of this orderer's clock. */
@@ -72,8 +72,8 @@ export class DiskGrowth {
    * recent. It is null during the first hour.
    */
   get bytesPerDay(): number | null {
-    const nowMs = this.#needs.clock.wallMs();
-    const oldestHour = Math.floor(nowMs / HOUR_MS) - HOURS_MAX + 1;
+    const nowMs = this.#deps.clock.wallMs();
+    const oldestHour = Math.floor(nowMs / HOUR_MS) - HISTORY_HOURS_MAX + 1;
     const elapsedMs = nowMs - Math.max(this.#sinceMs, oldestHour * HOUR_MS);
     if (elapsedMs < OBSERVATION_MS_MIN) return null;
     const addedBytes = countedSince(this.#hours, oldestHour) * this.#overhead;
@@ -82,14 +82,14 @@ export class DiskGrowth {
   }
 
   tick(): void {
-    if (this.#needs.clock.monotonicMs() - this.#storedAtMs >= STORE_EVERY_MS) this.store();
+    if (this.#deps.clock.monotonicMs() - this.#storedAtMs >= STORE_EVERY_MS) this.store();
   }
 
   store(): void {
-    this.#storedAtMs = this.#needs.clock.monotonicMs();
+    this.#storedAtMs = this.#deps.clock.monotonicMs();
     if (this.#isStored) return;
     this.#isStored = true;
-    this.#needs.store.storeGrowth({
+    this.#deps.store.storeGrowth({
       emptyBytes: this.#emptyBytes,
       blockBytes: this.#blockBytes,
       sinceMs: this.#sinceMs,
@@ -101,7 +101,7 @@ export class DiskGrowth {
 
   /** The ratio of disk usage to block bytes, calculated as if nothing had been pruned. */
   get #overhead(): number {
-    const { disk } = this.#needs;
+    const { disk } = this.#deps;
     const usedBytes = disk.diskBytes() - disk.reusableBytes() + this.#prunedBytes;
     return Math.max(1, (usedBytes - this.#emptyBytes) / this.#blockBytes);
   }
@@ -110,7 +110,7 @@ export class DiskGrowth {
 function count(hours: Map<number, number>, timestampMs: number, bytes: number): void {
   const hour = Math.floor(timestampMs / HOUR_MS);
   hours.set(hour, (hours.get(hour) ?? 0) + bytes);
-  if (hours.size > HOURS_MAX) hours.delete(Math.min(...hours.keys()));
+  if (hours.size > HISTORY_HOURS_MAX) hours.delete(Math.min(...hours.keys()));
 }
 
 function countedSince(hours: ReadonlyMap<number, number>, oldestHour: number): number {

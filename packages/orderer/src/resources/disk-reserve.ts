@@ -19,7 +19,7 @@
 import type { Clock } from '../ports.ts';
 import type { Logger } from '../telemetry.ts';
 
-export interface DiskReserveNeeds {
+export interface DiskReserveDependencies {
   readonly reserveBytes: number;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   /** Returns the free space on the file system. */
@@ -36,14 +36,14 @@ export type DiskState = 'free' | 'low' | 'spent';
 
 /** At 200 MB/s, writes consume less than half of the smallest sensible reserve in this interval. */
 const POLL_INTERVAL_MS = 100;
-const SPENT_SHARE = 0.5;
-const ON_DISK_SHARE = 0.25;
+const RESERVE_SPENT_SHARE = 0.5;
+const RESERVE_ON_DISK_SHARE_MIN = 0.25;
 const RECOVERY_SHARE = 1.25;
 /** Less growth proves nothing, because one large block may not fit where later blocks do. */
 const GROWTH_SHARE = 1 / 16;
 
 export class DiskReserve {
-  readonly #needs: DiskReserveNeeds;
+  readonly #deps: DiskReserveDependencies;
   /** The names of other orderers that are below their reserve. */
   readonly #lowPeers = new Set<string>();
   #polledAtMs = Number.NEGATIVE_INFINITY;
@@ -54,8 +54,8 @@ export class DiskReserve {
   /** The size of the file when the current measurement began, and the fewest free bytes since. */
   #measured = { diskBytes: 0, unusedBytes: 0 };
 
-  constructor(needs: DiskReserveNeeds) {
-    this.#needs = needs;
+  constructor(deps: DiskReserveDependencies) {
+    this.#deps = deps;
   }
 
   get isLow(): boolean {
@@ -91,28 +91,29 @@ export class DiskReserve {
 
   #pollState(): DiskState {
     const before = this.#state;
-    const nowMs = this.#needs.clock.monotonicMs();
+    const nowMs = this.#deps.clock.monotonicMs();
     if (nowMs - this.#polledAtMs < POLL_INTERVAL_MS) return before;
     this.#polledAtMs = nowMs;
-    const { reserveBytes } = this.#needs;
-    const onDisk = this.#needs.freeBytes();
-    const isShort = isBelow(onDisk, reserveBytes * ON_DISK_SHARE, before === 'spent');
+    const { reserveBytes } = this.#deps;
+    const onDisk = this.#deps.freeBytes();
+    const isShort = isBelow(onDisk, reserveBytes * RESERVE_ON_DISK_SHARE_MIN, before === 'spent');
     const reusableBytes = this.#measureReusableBytes();
     const freeBytes = isShort ? onDisk : onDisk + reusableBytes;
     this.#roomBytes = Math.max(0, freeBytes - reserveBytes);
-    if (isBelow(freeBytes, reserveBytes * SPENT_SHARE, before === 'spent')) this.#state = 'spent';
+    if (isBelow(freeBytes, reserveBytes * RESERVE_SPENT_SHARE, before === 'spent'))
+      this.#state = 'spent';
     else this.#state = isBelow(freeBytes, reserveBytes, before !== 'free') ? 'low' : 'free';
-    if (this.#state !== before) this.#needs.changed?.(this.#state, freeBytes);
+    if (this.#state !== before) this.#deps.changed?.(this.#state, freeBytes);
     return this.#state;
   }
 
   #measureReusableBytes(): number {
-    const unusedBytes = this.#needs.reusableBytes();
+    const unusedBytes = this.#deps.reusableBytes();
     const measured = this.#measured;
     // A closed disk reports no free pages, and cannot report its size.
-    const diskBytes = unusedBytes === 0 ? measured.diskBytes : this.#needs.diskBytes();
+    const diskBytes = unusedBytes === 0 ? measured.diskBytes : this.#deps.diskBytes();
     measured.unusedBytes = Math.min(measured.unusedBytes, unusedBytes);
-    if (diskBytes - measured.diskBytes > this.#needs.reserveBytes * GROWTH_SHARE) {
+    if (diskBytes - measured.diskBytes > this.#deps.reserveBytes * GROWTH_SHARE) {
       this.#strandedBytes = measured.unusedBytes;
       this.#measured = { diskBytes, unusedBytes };
     }

@@ -12,7 +12,7 @@ export interface OrdererLoad {
 /**
  * All reports are dropped when this limit is reached. Every orderer reports again within a second.
  */
-const ORDERERS_MAX = 1_000;
+const TRACKED_ORDERERS_MAX = 1_000;
 const NO_LOAD: OrdererLoad = { leads: 0, isDrained: false };
 
 export class LeaderSpread {
@@ -41,7 +41,7 @@ export class LeaderSpread {
   heard(orderer: string, { leads, isDrained }: OrdererLoad): void {
     const before = this.#others.get(orderer);
     if (before?.leads === leads && before.isDrained === isDrained) return;
-    if (this.#others.size >= ORDERERS_MAX) this.#others.clear();
+    if (this.#others.size >= TRACKED_ORDERERS_MAX) this.#others.clear();
     this.#others.set(orderer, { leads, isDrained });
   }
 

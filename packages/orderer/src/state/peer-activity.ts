@@ -26,7 +26,7 @@ export interface RaftGroup {
  * This limit exceeds the number of voters in any channel. It bounds memory if an orderer sends
  * frames under many node ids.
  */
-const MEMBERS_MAX = 64;
+const TRACKED_MEMBERS_MAX = 64;
 /**
  * A member that is behind and acknowledges nothing for this many election timeouts is not
  * replicating: either its disk is stalled or the blocks are not reaching it.
@@ -50,7 +50,7 @@ export class PeerActivity {
 
   received(member: MemberId, nowMs: number): void {
     let at = this.#members.indexOf(member);
-    if (at < 0 && this.#members.length === MEMBERS_MAX) this.#members.length = 0;
+    if (at < 0 && this.#members.length === TRACKED_MEMBERS_MAX) this.#members.length = 0;
     if (at < 0) at = this.#members.push(member) - 1;
     if (!this.isActive(member)) this.#acknowledgedAtMs[at] = nowMs;
     this.#activeAtMs[at] = nowMs;

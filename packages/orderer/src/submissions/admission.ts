@@ -44,7 +44,7 @@ export const rejectionOf = ({ code, message }: LedgerError) => ({
   message: sentenceOf(message),
 });
 
-const CODE_OF_C = 'c'.charCodeAt(0);
+const RESERVED_ID_FIRST_BYTE = 'c'.charCodeAt(0);
 
 /** Returns the problem with a transaction's encoding or id, or null if it is well-formed. */
 export function faultIn(request: SubmitRequest, position: number): Problem | null {
@@ -63,7 +63,7 @@ export function faultIn(request: SubmitRequest, position: number): Problem | nul
 
 /** Checks the first letter before decoding the id. That is cheap and rules out most ids. */
 function isReserved(request: SubmitRequest, position: number): boolean {
-  if (request.bytes[request.idStartOf(position)] !== CODE_OF_C) return false;
+  if (request.bytes[request.idStartOf(position)] !== RESERVED_ID_FIRST_BYTE) return false;
   return isReservedId(request.idOf(position));
 }
 

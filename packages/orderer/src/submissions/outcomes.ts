@@ -40,7 +40,7 @@ import { countReason } from '../telemetry.ts';
 import { type EncodedRejection, encodeRejection } from './reply-writer.ts';
 import type { SubmitRequest, TransactionRef, Waiter } from './request.ts';
 
-type ChannelFields = Pick<ChannelRecord, 'leader' | 'quorumChecks' | 'counters'>;
+type ChannelRecordSubset = Pick<ChannelRecord, 'leader' | 'quorumChecks' | 'counters'>;
 
 function finalityOf({ request, id }: TransactionRef, code: SubmissionCode): Finality {
   return id === undefined || request.hasNewId ? 'always' : trueOfId(code);
@@ -63,7 +63,7 @@ export interface TransactionRejection {
 }
 
 export class Outcomes {
-  readonly #channel: ChannelFields;
+  readonly #channel: ChannelRecordSubset;
   readonly #unconfirmedMax: number;
   #unconfirmed = 0;
   /**
@@ -75,7 +75,7 @@ export class Outcomes {
    * `unconfirmedMax` bounds the rejections that wait for a quorum check, because a leader that has
    * lost its quorum never completes one.
    */
-  constructor(channel: ChannelFields, unconfirmedMax: number) {
+  constructor(channel: ChannelRecordSubset, unconfirmedMax: number) {
     this.#channel = channel;
     this.#unconfirmedMax = unconfirmedMax;
   }

@@ -76,10 +76,10 @@ const REJECTED = 2;
 const ENDED = 3;
 
 /**
- * If less than 1/FRAME_SHARE of a frame is queued, the queued part is copied, so that a few
- * transactions do not keep the whole frame in memory.
+ * If less than 1/COPY_THRESHOLD_DIVISOR of a frame is queued, the queued part is copied, so that a
+ * few transactions do not keep the whole frame in memory.
  */
-const FRAME_SHARE = 4;
+const COPY_THRESHOLD_DIVISOR = 4;
 
 export class SubmitRequest {
   readonly user: string;
@@ -310,7 +310,7 @@ export class SubmitRequest {
     const isQueued = (at: number): boolean => this.#states[at] === OPEN;
     let bytes = 0;
     for (let at = 0; at < count; at++) if (isQueued(at)) bytes += this.sizeOf(at);
-    if (bytes * FRAME_SHARE >= this.#bytes.buffer.byteLength) return;
+    if (bytes * COPY_THRESHOLD_DIVISOR >= this.#bytes.buffer.byteLength) return;
     const parts: Uint8Array[] = [];
     const bounds = new Uint32Array(count + 1);
     for (let at = 0; at < count; at++) {

@@ -17,13 +17,13 @@ import type { ChannelRecord } from '../state/channel-record.ts';
 import { faultIn } from './admission.ts';
 import type { SubmitRequest } from './request.ts';
 
-type ChannelFields = Pick<ChannelRecord, 'log' | 'clock' | 'host' | 'authors'>;
+type ChannelRecordSubset = Pick<ChannelRecord, 'log' | 'clock' | 'host' | 'authors'>;
 
 /**
  * Maximum wait for verification. This wait plus the time that ordering takes is about equal to the
  * clients' timeout. Rejecting sooner would add load, because clients resend the whole request.
  */
-const WAIT_MS_MAX = 1_000;
+const VERIFICATION_WAIT_MS_MAX = 1_000;
 
 interface Lane {
   readonly requests: SubmitRequest[];
@@ -41,7 +41,7 @@ export interface Admission {
 }
 
 export class UnverifiedRequests {
-  readonly #channel: ChannelFields;
+  readonly #channel: ChannelRecordSubset;
   readonly #admission: Admission;
   readonly #waiting = new Lanes<Lane>(
     () => ({ requests: [], transactions: 0 }),
@@ -54,7 +54,7 @@ export class UnverifiedRequests {
   readonly #ids = new Map<string, number>();
   readonly #work = new WorkLimit();
 
-  constructor(channel: ChannelFields, admission: Admission) {
+  constructor(channel: ChannelRecordSubset, admission: Admission) {
     this.#channel = channel;
     this.#admission = admission;
     this.#transactions = new SoftQuota(channel.host.limits.queue.transactionsMax);
@@ -76,7 +76,7 @@ export class UnverifiedRequests {
     const isLate =
       !isRepeated &&
       !this.has(request.idOf(first)) &&
-      this.#work.durationMsOf(ahead * this.#waiting.size) > WAIT_MS_MAX;
+      this.#work.durationMsOf(ahead * this.#waiting.size) > VERIFICATION_WAIT_MS_MAX;
     if (isLate || !this.#transactions.take(user, count))
       return this.#transactions.rejectionFor(user);
     this.#requests.add(request);
@@ -194,7 +194,9 @@ export class UnverifiedRequests {
     for (const [user, lane] of this.#waiting) {
       const { requests } = lane;
       const code = this.#transactions.rejectionFor(user);
-      const first = requests.findIndex(({ receivedAtMs }) => nowMs - receivedAtMs <= WAIT_MS_MAX);
+      const first = requests.findIndex(
+        ({ receivedAtMs }) => nowMs - receivedAtMs <= VERIFICATION_WAIT_MS_MAX,
+      );
       const taken = this.#takeFrom(lane, 0, first < 0 ? requests.length : first);
       this.#waiting.dropIfEmpty(user);
       for (const request of taken) late.push([request, code]);

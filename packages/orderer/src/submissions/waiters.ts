@@ -19,7 +19,7 @@ import type { SubmitRequest, Waiter } from './request.ts';
 /** The location of a known id. `batched` means queued as an item of an atomic batch. */
 export type IdLocation = LookupResult | { readonly kind: 'queued' } | { readonly kind: 'batched' };
 
-export interface WaitersNeeds {
+export interface WaitersDependencies {
   readonly crypto: Crypto;
   readonly outcomes: Outcomes;
   /** Looks up an id. Returns null if it is neither queued nor in a block. */
@@ -30,15 +30,15 @@ export interface WaitersNeeds {
 
 export class Waiters {
   readonly #countMax: number;
-  readonly #needs: WaitersNeeds;
+  readonly #deps: WaitersDependencies;
   /** Waiters by id. Completed waiters remain until the next sweep. */
   readonly #byId = new Map<string, Waiter[]>();
   /** Counts the waiters that were open at the last sweep, plus all that were added since. */
   #shares: SoftQuota;
 
-  constructor(countMax: number, needs: WaitersNeeds) {
+  constructor(countMax: number, deps: WaitersDependencies) {
     this.#countMax = countMax;
-    this.#needs = needs;
+    this.#deps = deps;
     this.#shares = new SoftQuota(countMax);
   }
 
@@ -69,13 +69,13 @@ export class Waiters {
     let inBlock = 0;
     for (const { request, from, to } of runs) {
       if (request.isAtomic && request.open) {
-        this.#needs.outcomes.reject(request.refTo(0), 'OUTCOME_UNKNOWN');
+        this.#deps.outcomes.reject(request.refTo(0), 'OUTCOME_UNKNOWN');
       }
       for (let position = from; position < to; position++, inBlock++) {
         const id = idAt(block.body, inBlock);
         for (const waiter of this.joined(id)) waiter.at = at;
         if (!request.isOpen(position)) continue;
-        const leafMark = leafMarkIn(this.#needs.crypto, block, inBlock);
+        const leafMark = leafMarkIn(this.#deps.crypto, block, inBlock);
         this.add({ request, position, id, leafMark, isDuplicate: false, at });
       }
     }
@@ -87,7 +87,7 @@ export class Waiters {
    */
   committed(index: Index, term: Term, block: Block | null, nowMs: number): void {
     if (this.#byId.size === 0) return;
-    const { crypto, outcomes, settled } = this.#needs;
+    const { crypto, outcomes, settled } = this.#deps;
     const ids = block === null ? [] : idsOf(block.body);
     for (const [position, id] of ids.entries()) {
       const waiters = this.#byId.get(id);
@@ -109,7 +109,7 @@ export class Waiters {
 
   /** Looks the id up again, because the client may have resubmitted it in the meantime. */
   #handleReplacedEntry(waiter: Waiter): void {
-    const { outcomes, find } = this.#needs;
+    const { outcomes, find } = this.#deps;
     const found = find(utf8(waiter.id));
     if (found === null) {
       const message = 'Another block replaced the proposed one. Submit again.';

@@ -65,7 +65,7 @@ test('users that wait for cache memory are served round-robin, or fail after two
   const tenants = fill();
   const began: string[] = [];
   const wait = (user: string) =>
-    cache.takeWhenFree(user, STEP, (isReserved) => began.push(`${user} ${isReserved}`));
+    cache.reserveWhenAvailable(user, STEP, (isReserved) => began.push(`${user} ${isReserved}`));
   for (const user of ['a', 'a', 'a', 'b']) wait(user);
   for (const each of tenants) each.readAtMs = Number.POSITIVE_INFINITY;
   for (const each of tenants.slice(0, 3)) each.isSpare = true;

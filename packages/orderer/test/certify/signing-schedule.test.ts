@@ -1,6 +1,9 @@
 /** Tests which tree sizes a voter signs while its routine windows are long. */
 import { expect, test } from 'vitest';
-import { type ScheduleNeeds, SigningSchedule } from '../../src/certify/signing-schedule.ts';
+import {
+  SigningSchedule,
+  type SigningScheduleDependencies,
+} from '../../src/certify/signing-schedule.ts';
 import { createSigningPaces } from '../../src/resources/signing-pace.ts';
 import type { ChannelRecord } from '../../src/state/channel-record.ts';
 import { MemoryCluster } from '../support/memory-cluster.ts';
@@ -36,8 +39,8 @@ function startVoter(foundNumber = 0) {
   };
   const signed: number[] = [];
   const send = ({ size }: { size: number }) => size > 0 && signed.push(size);
-  const needs = { tree, cosignatures, send } as unknown as ScheduleNeeds;
-  const schedule = new SigningSchedule(channel as unknown as ChannelRecord, needs);
+  const deps = { tree, cosignatures, send } as unknown as SigningScheduleDependencies;
+  const schedule = new SigningSchedule(channel as unknown as ChannelRecord, deps);
   const apply = (...timestampsMs: number[]): void => {
     for (const timestampMs of timestampsMs) {
       const previous = log.base.state;

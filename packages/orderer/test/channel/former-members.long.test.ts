@@ -1,7 +1,7 @@
 /** A removed orderer keeps its signing key, which must no longer influence the channel. */
 import type { Index, MemberId, Term } from '@cairn/raft';
 import { frameIn } from '@cairn/test/support/forged-frames';
-import { whole } from '@cairn/transport';
+import { joinPieces } from '@cairn/transport';
 import { describe, expect, test, vi } from 'vitest';
 import {
   encodeMemberNotice,
@@ -80,7 +80,9 @@ describe.each([
     const { cluster, notify } = leaderless();
     const publish = vi.spyOn(cluster.node(victim).bus!, 'publish');
     notify(from, { kind: 'invitation', replaced: 99 });
-    const sent = publish.mock.calls.map(([, payload]) => (frameIn(whole(payload)) as Frame).kind);
+    const sent = publish.mock.calls.map(
+      ([, payload]) => (frameIn(joinPieces(payload)) as Frame).kind,
+    );
     expect(sent.includes('joinRequest')).toBe(isAccepted);
   });
 });

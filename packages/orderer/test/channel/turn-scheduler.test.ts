@@ -4,9 +4,9 @@ import { World } from '@cairn/test/support/world';
 import { expect, test, vi } from 'vitest';
 import type { Channel } from '../../src/channel/channel.ts';
 import {
-  HOLD_MS,
   TurnScheduler,
   type TurnSchedulerOptions,
+  WRITE_HOLD_MS,
 } from '../../src/channel/turn-scheduler.ts';
 import { silentStoreObserver } from '../../src/telemetry.ts';
 
@@ -96,7 +96,7 @@ test('a write waits in vain only once, and later writes do not extend its wait',
   const { writeAt, commitsFrom } = startContendedScheduler();
   for (const atMs of [10, 11, 20]) writeAt(atMs, 'can wait');
   expect(commitsFrom(10)).toEqual([
-    [10 + HOLD_MS, 2],
+    [10 + WRITE_HOLD_MS, 2],
     [20, 1],
   ]);
 });
@@ -109,5 +109,5 @@ test('a shutdown waits until a held write is on disk', () => {
     endedAtMs = world.nowMs;
   });
   world.runFor(100);
-  expect(endedAtMs).toBe(10 + HOLD_MS + COMMIT_MS);
+  expect(endedAtMs).toBe(10 + WRITE_HOLD_MS + COMMIT_MS);
 });

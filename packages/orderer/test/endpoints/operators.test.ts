@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { encodeKey, toBase64, toHex } from '@cairn/ledger';
 import { type Bus, headerNames } from '@cairn/transport';
 import { describe, expect, test, vi } from 'vitest';
-import { CHALLENGE_MS } from '../../src/endpoints/operators.ts';
+import { CHALLENGE_ROTATION_MS } from '../../src/endpoints/operators.ts';
 import { MemoryCluster, subjects } from '../support/memory-cluster.ts';
 import {
   type AdminRequest,
@@ -157,7 +157,7 @@ describe.each(Object.entries(situations))('%s', (_, create) => {
     const later = sign(cluster, request);
     // Stop the channel's timers, which would make the next minute slow to simulate.
     cluster.kill('orderer2');
-    cluster.world.runFor(2 * CHALLENGE_MS);
+    cluster.world.runFor(2 * CHALLENGE_ROTATION_MS);
     reject(later, 'has expired');
   });
 });
@@ -167,7 +167,7 @@ test('a signature is still accepted, once, after its challenge has been replaced
   const request = { orderer, verb: 'drain', body: {} };
   const [used, unused] = [sign(cluster, request), sign(cluster, request)];
   expect(send(cluster, request, used).status).toBe(200);
-  cluster.world.runFor(CHALLENGE_MS);
+  cluster.world.runFor(CHALLENGE_ROTATION_MS);
   const challenge = challengeOf(cluster, orderer);
   expect(challenge).not.toBe(used[headerNames.challenge]);
   expectRejected(cluster, request, used, 'already been used');

@@ -5,7 +5,7 @@ import { BODY_OFFSET } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import type { Entry, Index, MemberId, Term } from '@cairn/raft';
 import { encodeHeartbeatFrames } from '@cairn/test/support/heartbeat-frames';
-import { type Payload, whole } from '@cairn/transport';
+import { joinPieces, type Payload } from '@cairn/transport';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
@@ -60,7 +60,7 @@ function appendOf(lengths: readonly number[], members: readonly number[] = []): 
 }
 
 const coded = (frame: Payload, ...keys: MacKeys[]): Uint8Array =>
-  whole(
+  joinPieces(
     addMacs(
       nodeCrypto,
       frame,
@@ -102,10 +102,12 @@ describe('a frame with MACs', () => {
   test('round-trips with its sequence numbers', () => {
     for (const frame of [heartbeats(), appendOf([300, 40_000, 0, 100]), appendOf([])]) {
       const read = readMacs(coded(frame, toBob)) as AuthenticatedFrame;
-      const isGreeting = whole(frame)[1] === 8;
+      const isGreeting = joinPieces(frame)[1] === 8;
       expect(read).toMatchObject({ start: numbers.start, count: numbers.count });
       expect([read.challenge, read.response]).toEqual(isGreeting ? [8, 9] : [0, 0]);
-      expect(Buffer.from(read.frame.subarray(3))).toEqual(Buffer.from(whole(frame).subarray(3)));
+      expect(Buffer.from(read.frame.subarray(3))).toEqual(
+        Buffer.from(joinPieces(frame).subarray(3)),
+      );
       expect(openFrame(read.frame)).not.toBeTypeOf('string');
     }
   });
@@ -123,13 +125,13 @@ describe('a frame with MACs', () => {
   test('does not depend on how it is split into pieces', () => {
     const large = appendOf([300, 40_000, 50_000, 100]);
     expect(large.length).toBeGreaterThan(1);
-    expect(Buffer.from(coded(large, toBob))).toEqual(Buffer.from(coded(whole(large), toBob)));
+    expect(Buffer.from(coded(large, toBob))).toEqual(Buffer.from(coded(joinPieces(large), toBob)));
   });
 
   test('is rejected if any bit outside the block bodies changes', () => {
     const lengths = [300, 250];
-    const frames = [heartbeats(), whole(appendOf(lengths)), whole(appendOf([], [2]))];
-    frames.push(...splitFrame(whole(appendOf([2_000])), 4, 1_000));
+    const frames = [heartbeats(), joinPieces(appendOf(lengths)), joinPieces(appendOf([], [2]))];
+    frames.push(...splitFrame(joinPieces(appendOf([2_000])), 4, 1_000));
     for (const frame of frames) {
       const bytes = coded(frame, toBob);
       const bodies = new Set<number>();

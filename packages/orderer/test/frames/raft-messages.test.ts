@@ -1,5 +1,5 @@
 import type { Entry, Index, MemberId, Message, Term } from '@cairn/raft';
-import { whole } from '@cairn/transport';
+import { joinPieces } from '@cairn/transport';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { envelopeBytes, type Frame } from '../../src/frames/envelope.ts';
@@ -13,7 +13,7 @@ import {
 import { address, changedAt, channelId, directory, message, node } from './arbitraries.ts';
 
 const wholeFrame = (...given: Parameters<typeof encodeRaftMessage>): Uint8Array =>
-  whole(encodeRaftMessage(...given));
+  joinPieces(encodeRaftMessage(...given));
 
 /** Returns the decoded message, or the first error. */
 function decode(bytes: Uint8Array) {
@@ -150,7 +150,7 @@ test('references a large block without copying it, and merges small ones into on
   const pieces = encodeRaftMessage(origin, sent);
   expect(pieces.map(({ length }) => length > 30_000)).toEqual([false, true, false, true, false]);
   expect(pieces[1]).toBe(large);
-  expect(entriesIn(whole(pieces)).map(({ data }) => hex(data))).toEqual(
+  expect(entriesIn(joinPieces(pieces)).map(({ data }) => hex(data))).toEqual(
     [large, small, large, small].map(hex),
   );
   expect(encodeRaftMessage(origin, appendOf([entry(42, small)]))).toHaveLength(1);

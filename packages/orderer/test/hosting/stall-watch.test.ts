@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { STALLED_MS, StallWatch } from '../../src/hosting/leader-transfers.ts';
+import { DISK_STALL_MS, StallWatch } from '../../src/hosting/leader-transfers.ts';
 
 function watching(writingMs: readonly number[]): boolean[] {
   const watch = new StallWatch();
@@ -8,7 +8,7 @@ function watching(writingMs: readonly number[]): boolean[] {
 
 test('a disk is stalled once a write has been pending for ten ticks, until it finishes', () => {
   const punctual = Array.from({ length: 10 }, (_, tick) => 100 * tick);
-  const stalled = watching([...punctual, STALLED_MS, STALLED_MS + 100, 0, 100]);
+  const stalled = watching([...punctual, DISK_STALL_MS, DISK_STALL_MS + 100, 0, 100]);
   expect(stalled).toEqual([...punctual.map(() => false), true, true, false, false]);
 });
 

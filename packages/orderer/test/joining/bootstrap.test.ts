@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { toFetchResult } from '../../src/fetch-result.ts';
 import { ChannelBootstrap } from '../../src/joining/bootstrap.ts';
 import { Consent } from '../../src/joining/consent.ts';
-import { INVITED_MAX } from '../../src/joining/invited-channels.ts';
+import { PENDING_INVITATIONS_MAX } from '../../src/joining/invited-channels.ts';
 import { MemoryCluster, subjects } from '../support/memory-cluster.ts';
 
 /** Starts three orderers without a channel, and returns helpers for their `join` endpoint. */
@@ -162,15 +162,15 @@ function invited(
 }
 
 test('one orderer can make another join only a limited number of channels that do not list it yet', () => {
-  const names = Array.from({ length: INVITED_MAX + 4 }, (_, at) => `channel-${at}`);
+  const names = Array.from({ length: PENDING_INVITATIONS_MAX + 4 }, (_, at) => `channel-${at}`);
   const { invite, begun, named } = invited(names, ['orderer1', 'orderer2']);
   for (const name of names) invite('orderer1', name);
-  expect(begun).toEqual(names.slice(0, INVITED_MAX));
+  expect(begun).toEqual(names.slice(0, PENDING_INVITATIONS_MAX));
   invite('orderer2', names.at(-1)!);
-  expect(begun).toHaveLength(INVITED_MAX + 1);
+  expect(begun).toHaveLength(PENDING_INVITATIONS_MAX + 1);
   named.add(names[0]!);
   invite('orderer1', names.at(-2)!);
-  expect(begun).toHaveLength(INVITED_MAX + 2);
+  expect(begun).toHaveLength(PENDING_INVITATIONS_MAX + 2);
 });
 
 describe('a channel that only one orderer has', () => {

@@ -7,7 +7,7 @@ import { nodeCrypto } from '@cairn/platform';
 import type { Index, MemberId, Term } from '@cairn/raft';
 import { frameIn } from '@cairn/test/support/forged-frames';
 import { encodeHeartbeatFrames } from '@cairn/test/support/heartbeat-frames';
-import { subjectsOf, whole } from '@cairn/transport';
+import { joinPieces, subjectsOf } from '@cairn/transport';
 import { describe, expect, test, vi } from 'vitest';
 import type { CatchUp } from '../../src/channel/catch-up.ts';
 import type { Channel } from '../../src/channel/channel.ts';
@@ -34,7 +34,7 @@ import type { LeaderSpread } from '../../src/resources/leader-spread.ts';
 import { MemoryCluster, subjects } from '../support/memory-cluster.ts';
 
 const wholeFrame = (...given: Parameters<typeof encodeRaftMessage>): Uint8Array =>
-  whole(encodeRaftMessage(...given));
+  joinPieces(encodeRaftMessage(...given));
 
 const wholeGroup = (
   origin: FrameOrigin,

@@ -1,4 +1,4 @@
-import { medianClock, spanText } from '@cairn/transport';
+import { formatDuration, medianClock } from '@cairn/transport';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { PeerClock } from '../../src/peers/peer-clock.ts';
@@ -114,5 +114,5 @@ test.each([
   [-7_200_000, '2 hours'],
   [400 * DAY_MS, '400 days'],
 ])('a span of %d ms is formatted as %s', (ms, text) => {
-  expect(spanText(ms)).toBe(text);
+  expect(formatDuration(ms)).toBe(text);
 });

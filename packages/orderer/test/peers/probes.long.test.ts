@@ -5,7 +5,7 @@
 import type { Bus } from '@cairn/transport';
 import { beforeEach, describe, expect, test } from 'vitest';
 import type { OrdererRecord } from '../../src/peers/orderer-record.ts';
-import { PROBE, Probes } from '../../src/peers/probes.ts';
+import { PROBE_PAYLOAD, Probes } from '../../src/peers/probes.ts';
 import { MemoryCluster, subjects } from '../support/memory-cluster.ts';
 
 /** The shortest election timeout. */
@@ -72,7 +72,7 @@ describe('probes', () => {
         return bus.connected;
       },
       request: (subject, payload, _options, done) => {
-        expect(payload).toBe(PROBE);
+        expect(payload).toBe(PROBE_PAYLOAD);
         sent.push(subject);
         done({ kind: replies[sent.length - 1] ?? 'noResponders' });
         return { cancel: () => {} };

@@ -4,16 +4,16 @@
  */
 
 /** DOS commands such as `copy a+b c` end a text with this character. */
-const DOS_END = '\u001a';
+const DOS_END_OF_FILE = '\u001a';
 
 /**
  * Matches a Markdown code fence that was copied along with the text. Removing it preserves line
  * numbers.
  */
-const FENCED = /^(\s*)(`{3,}|~{3,})[^\n`]*(\n(?:.*\n)*)\2\s*$/;
+const CODE_FENCE = /^(\s*)(`{3,}|~{3,})[^\n`]*(\n(?:.*\n)*)\2\s*$/;
 
 /** The line endings of `text` must be line feeds. */
 export function withoutCopyArtifacts(text: string): string {
-  const content = text.endsWith(DOS_END) ? text.slice(0, -1) : text;
-  return content.replace(FENCED, '$1$3');
+  const content = text.endsWith(DOS_END_OF_FILE) ? text.slice(0, -1) : text;
+  return content.replace(CODE_FENCE, '$1$3');
 }

@@ -6,17 +6,17 @@
  * unambiguous. Valid JSON is parsed unchanged.
  */
 
-const GAP = String.raw`[\s\u200b-\u200f\u2060\ufeff]`;
+const WHITESPACE = String.raw`[\s\u200b-\u200f\u2060\ufeff]`;
 /** Matches string literals, which are preserved, and the nonstandard syntax between them. */
-const parts = new RegExp(
-  String.raw`"(?:[^"\\\n]|\\.)*"|“([^"“”\\\n]*)”|//[^\n]*|/\*[\s\S]*?\*/|#[^\n]*|${GAP}+`,
+const tokenPattern = new RegExp(
+  String.raw`"(?:[^"\\\n]|\\.)*"|“([^"“”\\\n]*)”|//[^\n]*|/\*[\s\S]*?\*/|#[^\n]*|${WHITESPACE}+`,
   'g',
 );
 const extraCommas = /"(?:[^"\\\n]|\\.)*"|,(?=\s*[\]}])/g;
 
 /** Converts to standard JSON, preserving line breaks so that error positions match the file. */
 export function toStandardJson(text: string): string {
-  const plain = text.replace(parts, (part, quoted?: string) => {
+  const plain = text.replace(tokenPattern, (part, quoted?: string) => {
     if (part.startsWith('"')) return part;
     return quoted === undefined ? part.replace(/[^\n]/g, ' ') : JSON.stringify(quoted);
   });

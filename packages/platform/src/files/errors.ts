@@ -42,7 +42,7 @@ export const systemReason = (error: unknown): string =>
   systemReasons[errnoOf(error)] ?? (error as Error).message;
 
 /** Adds the path to a system error, because errors from a file descriptor do not include it. */
-export function explain(verb: string, path: string, error: unknown): unknown {
+export function toFileError(verb: string, path: string, error: unknown): unknown {
   if (!(error instanceof Error && 'syscall' in error)) return error;
   return new FileError(`Cannot ${verb} ${path}: ${systemReason(error)}.`, { cause: error });
 }
@@ -51,15 +51,15 @@ export function attempt<Result>(verb: string, path: string, work: () => Result):
   try {
     return work();
   } catch (error) {
-    throw explain(verb, path, error);
+    throw toFileError(verb, path, error);
   }
 }
 
-const UNSUPPORTED = ['ENOSYS', 'ENOTSUP', 'EOPNOTSUPP', 'EINVAL'];
+const UNSUPPORTED_CODES = ['ENOSYS', 'ENOTSUP', 'EOPNOTSUPP', 'EINVAL'];
 
 /** Mounted object storage cannot sync directories. Any other sync error may mean lost data. */
 export function ignoreUnsupported(error: unknown): void {
-  if (!UNSUPPORTED.includes(errnoOf(error))) throw error;
+  if (!UNSUPPORTED_CODES.includes(errnoOf(error))) throw error;
 }
 
 /**
@@ -67,4 +67,5 @@ export function ignoreUnsupported(error: unknown): void {
  * so it is safe to write under its final name.
  */
 export const isRenameUnsupported = (error: unknown): boolean =>
-  systemErrorOf(error).syscall === 'rename' && [...UNSUPPORTED, 'EPERM'].includes(errnoOf(error));
+  systemErrorOf(error).syscall === 'rename' &&
+  [...UNSUPPORTED_CODES, 'EPERM'].includes(errnoOf(error));

@@ -6,7 +6,13 @@ import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { isWindows } from '../system.ts';
-import { errnoOf, explain, FileError, ignoreUnsupported, isRenameUnsupported } from './errors.ts';
+import {
+  errnoOf,
+  FileError,
+  ignoreUnsupported,
+  isRenameUnsupported,
+  toFileError,
+} from './errors.ts';
 import { needsPinning, pathOfDescriptor, pinEntry, resolveLinks } from './links.ts';
 import { copyAttributes, createEntry, openFile } from './open.ts';
 import { makeDirectory, namesIn, syncPath } from './write.ts';
@@ -26,11 +32,11 @@ async function withEntry(verb: string, path: string, work: (pinned: string) => P
     const entry = pinEntry(path);
     await work(entry.path).finally(entry.release);
   } catch (error) {
-    throw explain(verb, path, error);
+    throw toFileError(verb, path, error);
   }
 }
 
-async function fill(descriptor: number, gather: () => Promise<Chunks>): Promise<void> {
+async function writeChunks(descriptor: number, gather: () => Promise<Chunks>): Promise<void> {
   try {
     for await (const chunk of await gather()) await promisify(fs.writeFile)(descriptor, chunk);
     await promisify(fs.fsync)(descriptor).catch(ignoreUnsupported);
@@ -59,7 +65,10 @@ export async function writeLargeFile(
     if (directoriesWithoutRename.has(directory)) return await overwrite(path, gather, mode);
     const partial = `${pinned}.${randomUUID()}${PARTIAL_SUFFIX}`;
     try {
-      await fill(createEntry(partial, mode, await stat(target).catch(() => undefined)), gather);
+      await writeChunks(
+        createEntry(partial, mode, await stat(target).catch(() => undefined)),
+        gather,
+      );
       await rename(partial, pinned);
     } catch (error) {
       await unlink(partial).catch(() => {});
@@ -74,7 +83,7 @@ export async function writeLargeFile(
 /** Gathers the content first, because the old file may be the last copy if that fails. */
 async function overwrite(path: string, gather: () => Promise<Chunks>, mode: number): Promise<void> {
   const chunks = await gather();
-  await fill(truncate(path, mode), async () => chunks);
+  await writeChunks(truncate(path, mode), async () => chunks);
 }
 
 function truncate(path: string, mode: number): number {
@@ -144,7 +153,7 @@ export async function cloneFile(from: string, to: string, onSynced: (bytes: numb
     copyAttributes(descriptors[0]!, created);
     syncPath(dirname(to));
   } catch (error) {
-    throw explain('write', to, error);
+    throw toFileError('write', to, error);
   } finally {
     for (const descriptor of descriptors) fs.closeSync(descriptor);
   }

@@ -30,13 +30,14 @@ export const O_PATH = 0o10_000_000;
 export const isRoot = (): boolean => process.geteuid?.() === 0;
 
 /** Returns whether a user other than root can replace root's entries in the directory. */
-function isShared(directory: string): boolean {
+function isWritableByOthers(directory: string): boolean {
   const { uid, mode } = statSync(directory);
   return uid !== 0 || ((mode & WRITABLE_BY_OTHERS) !== 0 && (mode & STICKY) === 0);
 }
 
 const hasSharedPart = (directory: string): boolean =>
-  isShared(directory) || (dirname(directory) !== directory && hasSharedPart(dirname(directory)));
+  isWritableByOthers(directory) ||
+  (dirname(directory) !== directory && hasSharedPart(dirname(directory)));
 
 /** Returns whether root must access this resolved directory through a file descriptor. */
 export const needsPinning = (directory: string): boolean =>
@@ -57,7 +58,7 @@ function mayFollow(directory: string, link: Stats, target: Stats | undefined): b
   const { uid, mode } = statSync(directory);
   const controller = uid || ((mode & WRITABLE_BY_OTHERS) === 0 ? 0 : link.uid);
   // In a user namespace, /proc appears to belong to another user.
-  if ((controller === 0 && !isShared(directory)) || directory === '/proc') return true;
+  if ((controller === 0 && !isWritableByOthers(directory)) || directory === '/proc') return true;
   // Allow only links to directories, because a data directory can be a link to another disk.
   // Following such a link is safe if root created it, or if the target belongs to the user who
   // controls the link and could therefore already modify the target.

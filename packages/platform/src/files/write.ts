@@ -68,7 +68,7 @@ function syncEntry(path: string): void {
 }
 
 /** Writes all the content and closes the file. Unlike `writeSync`, resumes after a short write. */
-function fill(descriptor: number, content: Content, isSynced = true): void {
+function writeAndClose(descriptor: number, content: Content, isSynced = true): void {
   withDescriptor(descriptor, () => {
     writeFileSync(descriptor, content);
     if (isSynced) syncDescriptor(descriptor);
@@ -111,7 +111,7 @@ function writeStream(path: string, content: Content): void {
   // overwrite this one. A pipe is reopened, because its descriptor may be non-blocking.
   const isOwnFile = statSync(target).isFile() && dirname(target) === resolveLinks('/dev/fd');
   if (isOwnFile) writeFileSync(Number(basename(target)), content);
-  else fill(openFile(path, 'a'), content, false);
+  else writeAndClose(openFile(path, 'a'), content, false);
 }
 
 /**
@@ -133,7 +133,7 @@ export function writeOutput(path: string, content: Content): void {
   } catch (error) {
     const isFixed = ['EBUSY', 'EROFS', 'EACCES'].includes(errnoOf(error));
     if (!isFixed || !existsSync(path) || isStream(path)) throw error;
-    attempt('write', path, () => fill(openFile(path, 'w'), content));
+    attempt('write', path, () => writeAndClose(openFile(path, 'w'), content));
   }
 }
 
@@ -148,7 +148,7 @@ function replaceFile(path: string, content: Content, options: WriteOptions): voi
       const temporary = `${pinned}.${process.pid}-${randomBytes(4).toString('hex')}.tmp`;
       removeStaleTemporaries(pinned);
       try {
-        fill(createEntry(temporary, mode, model), content, isSynced);
+        writeAndClose(createEntry(temporary, mode, model), content, isSynced);
         renameSync(temporary, pinned);
       } catch (error) {
         rmSync(temporary, { force: true });
@@ -158,7 +158,7 @@ function replaceFile(path: string, content: Content, options: WriteOptions): voi
     try {
       withEntry(target, replace);
     } catch (error) {
-      if (isRenameUnsupported(error)) fill(openFile(path, 'w', mode), content, isSynced);
+      if (isRenameUnsupported(error)) writeAndClose(openFile(path, 'w', mode), content, isSynced);
       // A process in another container cannot see this process's pid, and may have deleted the
       // temporary file as stale. Write the file again.
       else if (errnoOf(error) === 'ENOENT') withEntry(target, replace);
@@ -202,7 +202,7 @@ export function namesIn(directory: string): readonly string[] {
 export function createFile(path: string, content: Content): void {
   makeDirectory(dirname(path));
   try {
-    attempt('write', path, () => fill(openFile(path, 'wx'), content));
+    attempt('write', path, () => writeAndClose(openFile(path, 'wx'), content));
   } catch (error) {
     if (errnoOf(error) !== 'EEXIST') throw error;
   }

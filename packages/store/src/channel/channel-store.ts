@@ -48,13 +48,17 @@ import { HASH_KEY_BYTES } from '../id-index/hash.ts';
 import { IdIndex, type IndexResources } from '../id-index/id-index.ts';
 import { NO_LEGACY_INDEX } from '../id-index/manifest.ts';
 import type { IndexUpdate } from '../id-index/update.ts';
-import { readUnverified, type UnverifiedMark, unverifiedFrom } from '../recovery/unverified.ts';
+import {
+  readUnverified,
+  type UnverifiedMark,
+  unverifiedMarkOperation,
+} from '../recovery/unverified.ts';
 import type {
   ChannelPlace,
   ChannelState,
   ChannelUpdate,
   ChannelView,
-  EntryPlace,
+  EntryMetadata,
   IndexBatch,
   IndexedTransaction,
   StoredBlock,
@@ -194,7 +198,7 @@ export class StoredChannel implements ChannelPlace {
   }
 
   /** Returns null if the index is outside [first, last]. */
-  entryAt(index: Index): EntryPlace | null {
+  entryAt(index: Index): EntryMetadata | null {
     const within = index >= this.#durable.first && index <= this.#readableLast();
     return within ? this.#placeAt(index) : null;
   }
@@ -362,7 +366,7 @@ export class StoredChannel implements ChannelPlace {
   }
 
   markUnverified(mark: UnverifiedMark | null, done: () => void): void {
-    this.#disk.commit([unverifiedFrom(this.slot, mark)], done);
+    this.#disk.commit([unverifiedMarkOperation(this.slot, mark)], done);
   }
 
   /**
@@ -521,7 +525,7 @@ export class StoredChannel implements ChannelPlace {
     return this.#pending.every(({ readableNumber }) => number <= readableNumber);
   }
 
-  #placeAt(index: Index): EntryPlace {
+  #placeAt(index: Index): EntryMetadata {
     const { term, kind, newestNumber } = this.#entryAt(index);
     return { index, term, kind, number: kind === 'noop' ? null : newestNumber };
   }

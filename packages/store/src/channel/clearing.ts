@@ -5,7 +5,7 @@ import { readU64, writeU64 } from '@cairn/ledger';
 import { type Disk, type DiskOperation, remove } from '../disk.ts';
 import { KEY_SUFFIX_OFFSET, slotRange, TABLES } from '../format/keys.ts';
 
-const BATCH_NUMBERS = 256;
+const BATCH_NUMBERED_KEYS = 256;
 /**
  * Deleting a large value reads it from disk and delays other writes, so batches are limited by
  * size.
@@ -19,7 +19,7 @@ export function removalsIn(disk: Disk, slot: number): DiskOperation[] {
   const [first] = disk.range({ from: start, to, limit: 1 });
   if (first === undefined) return [];
   const { key: from, value } = first;
-  const count = Math.min(BATCH_NUMBERS, Math.ceil(BATCH_BYTES / Math.max(1, value.length)));
+  const count = Math.min(BATCH_NUMBERED_KEYS, Math.ceil(BATCH_BYTES / Math.max(1, value.length)));
   const table = from[KEY_SUFFIX_OFFSET - 1]!;
   // A damaged key can have any length and number.
   const isNumbered =

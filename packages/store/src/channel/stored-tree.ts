@@ -159,7 +159,7 @@ export const PRUNE_BATCH_BLOCKS = 256;
 export const nextPruneBoundary = (number: number): number =>
   number - (number % PRUNE_BATCH_BLOCKS) + PRUNE_BATCH_BLOCKS;
 /** The placeholder for a hash that was lost with a damaged record. */
-const NONE = new Uint8Array(HASH_BYTES);
+const LOST_HASH = new Uint8Array(HASH_BYTES);
 
 /** The blocks [first, end) whose hashes are in one record. */
 interface Part {
@@ -206,11 +206,11 @@ class PrunedHashes {
     const form = hashesBetween(from - first, Math.min(to, end) - first);
     const hashes = readIntact(this.#disk, key, form);
     if (hashes === null) return Array.from({ length: Math.min(to, end) - from }, () => null);
-    return hashes.map((hash) => (equalBytes(hash, NONE) ? null : hash));
+    return hashes.map((hash) => (equalBytes(hash, LOST_HASH) ? null : hash));
   }
 
   #stored({ first, end }: Part): Uint8Array[] {
-    return this.from(first, end).map((hash) => hash ?? NONE);
+    return this.from(first, end).map((hash) => hash ?? LOST_HASH);
   }
 
   /**

@@ -31,9 +31,9 @@ import { isFirstFormat } from './first-release-format.ts';
 import { type LegacyPage, legacyPageOf } from './id-table.ts';
 import { memorySpill, type Spill, sampleBounds, sortedRecords } from './sorted-records.ts';
 
-const STEP_IDS = 20_000;
+const IDS_PER_STEP = 20_000;
 /** Index pages that are sorted together: 256 MiB, which hold about four million UUIDs. */
-const SORTED_PAGES = 65_536;
+const PAGES_PER_SORT = 65_536;
 /**
  * The space needed per byte of new records: one byte for sorting, and two for half-full legacy
  * pages.
@@ -63,7 +63,7 @@ export async function downgradeData(
   let fail: (error: StoreError) => void = () => {};
   const disk = await openLmdbDisk({ directory, fatal: (error) => fail(error) });
   try {
-    const steps = downgradeSteps(disk, SORTED_PAGES, fileSpill(directory));
+    const steps = downgradeSteps(disk, PAGES_PER_SORT, fileSpill(directory));
     for (const { operations, converted, total } of steps) {
       await new Promise<void>((resolve, reject) => {
         fail = reject;
@@ -103,7 +103,7 @@ function fileSpill(directory: string): Spill {
 
 export function* downgradeSteps(
   disk: Disk,
-  sortedPages = SORTED_PAGES,
+  sortedPages = PAGES_PER_SORT,
   spill = memorySpill(),
 ): Generator<DowngradeStep, void> {
   if (isFirstFormat(disk)) return;
@@ -174,7 +174,7 @@ function* inSteps(sorted: Iterable<Uint8Array>): Generator<RecordsById, void> {
   for (const record of sorted) {
     const id = idOfRecord(record, 0);
     if (!records.has(id)) records.set(id, record);
-    if (records.size < STEP_IDS) continue;
+    if (records.size < IDS_PER_STEP) continue;
     yield records;
     records = new Map();
   }

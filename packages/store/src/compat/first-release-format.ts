@@ -46,7 +46,7 @@ import {
 export const FIRST_FORMAT = 1;
 
 /** Table `I` of format 1. */
-const MEMBER_DIRECTORIES = 0x49;
+const MEMBER_DIRECTORIES_TABLE = 0x49;
 const GENESIS_INDEX = 1;
 
 /** The channel state record of format 1, including its snapshot fields. */
@@ -94,7 +94,7 @@ export function migrationOf(disk: Disk, { known, fresh }: DirectoryNumbers): Dis
       const directory = state?.last === GENESIS_INDEX ? fresh : known;
       replace(key, CODECS.channel, { ...channel, directory, isLeft: false });
     }
-    for (const { key, value } of readAllIn(disk, tableRange(slot, MEMBER_DIRECTORIES))) {
+    for (const { key, value } of readAllIn(disk, tableRange(slot, MEMBER_DIRECTORIES_TABLE))) {
       operations.push({ type: 'put', key: formerKey(key), value }, remove(key));
     }
   }

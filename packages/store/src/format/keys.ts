@@ -72,17 +72,17 @@ export const formerKey = (key: Uint8Array): Uint8Array =>
   new ByteWriter().u8(FORMER).put(key).finish();
 
 /** Returns the range of all keys with the prefix `from`, whose last byte must not be 255. */
-function startingWith(from: Uint8Array): { from: Uint8Array; to: Uint8Array } {
+function prefixRange(from: Uint8Array): { from: Uint8Array; to: Uint8Array } {
   const to = Uint8Array.from(from);
   to[to.length - 1]! += 1;
   return { from, to };
 }
 
-export const formerRange = () => startingWith(Uint8Array.of(FORMER));
-export const preparedRange = () => startingWith(Uint8Array.of(PREPARED));
-export const withdrawnRange = () => startingWith(Uint8Array.of(WITHDRAWN));
+export const formerRange = () => prefixRange(Uint8Array.of(FORMER));
+export const preparedRange = () => prefixRange(Uint8Array.of(PREPARED));
+export const withdrawnRange = () => prefixRange(Uint8Array.of(WITHDRAWN));
 export const tableRange = (slot: number, table: number) =>
-  startingWith(keyIn(slot, table, KEY_SUFFIX_OFFSET));
+  prefixRange(keyIn(slot, table, KEY_SUFFIX_OFFSET));
 
 /** Blocks and pre-migration copies are the only records that do not end with their own checksum. */
 export const hasOwnChecksum = (key: Uint8Array): boolean =>

@@ -7,7 +7,7 @@ import { readU64 } from '@cairn/ledger';
 import type { Index } from '@cairn/raft';
 import { type Disk, type DiskOperation, type DiskRange, type DiskRecord, remove } from '../disk.ts';
 import { damagedRecord } from '../errors.ts';
-import type { ChannelPlace, ChannelState, ConfigBlockPlace } from '../types.ts';
+import type { ChannelPlace, ChannelState, ConfigBlockPosition } from '../types.ts';
 import {
   KEY_SUFFIX_OFFSET,
   numberedKey,
@@ -90,7 +90,7 @@ export function readChannelState(disk: Disk, place: ChannelPlace): ChannelState 
   return { ...core, terms, configBlocks };
 }
 
-function readConfigBlocks(disk: Disk, place: ChannelPlace): ConfigBlockPlace[] {
+function readConfigBlocks(disk: Disk, place: ChannelPlace): ConfigBlockPosition[] {
   return readAllIn(disk, tableRange(place.slot, TABLES.configBlock)).map(({ key, value }) => {
     const index = open(key, value, CODECS.configBlock);
     if (index === null) throw damagedRecord(place, 'list of config blocks', null, 'checksum');

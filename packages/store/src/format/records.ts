@@ -292,19 +292,19 @@ const { write: writeGrowth, read: readGrowth } = fields<Omit<GrowthRecord, keyof
   sinceMs: u64(),
   hours: hourBytes,
 });
-const leftGrowth = fields<PrunedGrowth>({ leftBytes: u64(), leftHours: hourBytes });
+const prunedGrowth = fields<PrunedGrowth>({ leftBytes: u64(), leftHours: hourBytes });
 
 /** The pruning statistics come last, where releases without pruning ignore them. */
 const growth: Codec<GrowthRecord> = {
   write(record, value) {
     writeGrowth(record, value);
     const { leftBytes = 0, leftHours = [] } = value;
-    if (leftBytes > 0) leftGrowth.write(record, { leftBytes, leftHours });
+    if (leftBytes > 0) prunedGrowth.write(record, { leftBytes, leftHours });
   },
   read(payload) {
     const rest = readGrowth(payload);
     const hasLeft = payload.remaining > CHECKSUM_BYTES;
-    return { ...rest, ...(hasLeft ? leftGrowth.read(payload) : { leftBytes: 0, leftHours: [] }) };
+    return { ...rest, ...(hasLeft ? prunedGrowth.read(payload) : { leftBytes: 0, leftHours: [] }) };
   },
 };
 

@@ -22,7 +22,7 @@ export type ScrubRead = readonly [ScrubPosition, () => number];
 
 export const SCRUB_START: ScrubPosition = { part: 0, number: 0 };
 
-export const scrubForm = fields({ channel: text, part: u32, number: u64(), id: text });
+export const scrubPositionCodec = fields({ channel: text, part: u32, number: u64(), id: text });
 
 /**
  * Returns the number of the first record in a part of the store that a scrub resuming at `from` has

@@ -142,14 +142,14 @@ const manifestFields = {
   migration,
   rollbackBytes: u64(),
 };
-const completeForm = fields<Omit<Manifest, 'rebuild'>>(manifestFields);
+const completeCodec = fields<Omit<Manifest, 'rebuild'>>(manifestFields);
 const searchable = fields<Searchable>({
   greatestId: optionalId,
   runs: list(run),
   migration,
   greatestLegacyId: optionalId,
 });
-const rebuildingForm = fields<Manifest>({
+const rebuildingCodec = fields<Manifest>({
   ...manifestFields,
   rebuild: nullable(
     fields<Rebuild>({
@@ -167,8 +167,8 @@ const rebuildingKey = (slot: number): Uint8Array => Uint8Array.of(...manifestKey
 
 export function putManifest(slot: number, manifest: Manifest): DiskOperation {
   const key = manifestKey(slot);
-  if (manifest.rebuild === null) return put(key, completeForm, manifest);
-  return { ...put(rebuildingKey(slot), rebuildingForm, manifest), key };
+  if (manifest.rebuild === null) return put(key, completeCodec, manifest);
+  return { ...put(rebuildingKey(slot), rebuildingCodec, manifest), key };
 }
 
 export const NO_LEGACY_INDEX: LegacyIndex = { mark: -1, count: 0, greatestId: null };
@@ -200,10 +200,10 @@ export function readManifest(
 ): Manifest {
   const { slot, kept, committed } = channel;
   const record = disk.get(manifestKey(slot));
-  const stored = open(manifestKey(slot), record, completeForm);
+  const stored = open(manifestKey(slot), record, completeCodec);
   const found =
     stored === null
-      ? open(rebuildingKey(slot), record, rebuildingForm)
+      ? open(rebuildingKey(slot), record, rebuildingCodec)
       : reconcileManifest({ ...stored, rebuild: null }, legacy);
   if (found !== null && found.mark + 1 >= kept) return found;
   const nextPage = endOf(disk, slot, TABLES.indexPage);

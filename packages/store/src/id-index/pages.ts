@@ -16,8 +16,8 @@ import { numberedKey, type TABLES } from '../format/keys.ts';
 import { CHECKSUM_BYTES, hasValidChecksum, LEAF_BYTES } from '../format/records.ts';
 import type { ChannelPlace, IndexedTransaction, IndexSource } from '../types.ts';
 
-const PLACE_BYTES = 8 + 4;
-const RECORD_FIXED_BYTES = 1 + PLACE_BYTES + LEAF_BYTES;
+const POSITION_BYTES = 8 + 4;
+const RECORD_FIXED_BYTES = 1 + POSITION_BYTES + LEAF_BYTES;
 const ID_BYTES_MAX = 64;
 const LEAF_HASH_BYTES = 32;
 /**
@@ -73,7 +73,7 @@ export function findRecord(
 ): IndexedTransaction | null {
   for (let at = 0; at < records.length; at = recordEnd(records, at)) {
     if (compareSlices(records, at + 1, records[at]!, id, start, length) !== 0) continue;
-    const leaf = at + 1 + length + PLACE_BYTES;
+    const leaf = at + 1 + length + POSITION_BYTES;
     return {
       block: blockOfRecord(records, at),
       index: readU32(records, leaf - 4),
@@ -137,7 +137,7 @@ function writeRecord(
   const place = at + 1 + length;
   writeU64(target, place, block);
   writeU32(target, place + 8, position);
-  const leaf = place + PLACE_BYTES;
+  const leaf = place + POSITION_BYTES;
   const from = position * LEAF_HASH_BYTES;
   for (let i = 0; i < LEAF_BYTES; i += 1) target[leaf + i] = leaves[from + i]!;
   return leaf + LEAF_BYTES;

@@ -31,7 +31,7 @@ const ENTRIES_PER_BLOCK = 16;
 const BLOCKS_PER_SEGMENT = 60;
 export const SEGMENT_ENTRIES = BLOCKS_PER_SEGMENT * ENTRIES_PER_BLOCK;
 export const SEGMENT_FILTER_BYTES = BLOCKS_PER_SEGMENT * FILTER_BLOCK_BYTES;
-const TWO_32 = 0x1_0000_0000;
+const TWO_POW_32 = 0x1_0000_0000;
 
 /** One odd multiplier for each 32-bit lane of a filter block, as in Apache Parquet's filters. */
 const SALTS = Int32Array.from([
@@ -47,7 +47,7 @@ export const filterBytesIn = (run: Run): number => blocksIn(run) * FILTER_BLOCK_
  * every run.
  */
 export const blockOfHash = (high: number, blocks: number): number =>
-  Math.floor(((high >>> 0) / TWO_32) * blocks);
+  Math.floor(((high >>> 0) / TWO_POW_32) * blocks);
 
 export const segmentOfBlock = (block: number): number => Math.floor(block / BLOCKS_PER_SEGMENT);
 
@@ -79,7 +79,7 @@ export const viewOf = (bytes: Uint8Array): DataView =>
 export const highAt = (entries: DataView, at: number): number => entries.getInt32(at);
 export const lowAt = (entries: DataView, at: number): number => entries.getInt32(at + 4) >>> 8;
 export const pageAt = (entries: DataView, at: number): number =>
-  entries.getUint8(at + 7) * TWO_32 + entries.getUint32(at + 8);
+  entries.getUint8(at + 7) * TWO_POW_32 + entries.getUint32(at + 8);
 
 /** The records of one page, and the page number that their entries refer to. */
 export interface NumberedPage {
@@ -102,7 +102,7 @@ export function entriesOf(
   const entries = viewOf(target);
   let end = 0;
   for (const { number, records } of pages) {
-    const pageHigh = Math.floor(number / TWO_32);
+    const pageHigh = Math.floor(number / TWO_POW_32);
     for (let at = 0; at < records.length; at = recordEnd(records, at)) {
       if (blockOfRecord(records, at) > lastBlock) continue;
       hash.compute(records, at + 1, records[at]!);

@@ -52,7 +52,7 @@ import {
   viewOf,
 } from './runs.ts';
 
-const FAN_IN = 8;
+const MERGE_FAN_IN = 8;
 /** The size of a step. With a cold cache, each segment and each legacy page costs a disk read. */
 export const STEP_SEGMENTS = 32;
 const STEP_LEGACY_PAGES = 128;
@@ -169,7 +169,10 @@ export class IndexUpdate {
    * tier, so this rate keeps up with any load, and spreads the cost evenly over the batches.
    */
   maintain(newIds: number, quarantine: Quarantine, isSpaceLow: () => boolean): void {
-    const segmentsMax = Math.max(STEP_SEGMENTS, Math.ceil((FAN_IN * newIds) / SEGMENT_ENTRIES));
+    const segmentsMax = Math.max(
+      STEP_SEGMENTS,
+      Math.ceil((MERGE_FAN_IN * newIds) / SEGMENT_ENTRIES),
+    );
     // Each segment has two records. Removing twice as many records as a step writes lets the
     // removal catch up after a merge.
     this.#removeGarbage(4 * segmentsMax);
@@ -232,7 +235,7 @@ export class IndexUpdate {
     }
     for (const { inputs } of merges) tiers.delete(tierOf(inputs[0]!));
     for (const inputs of tiers.values()) {
-      if (inputs.length < FAN_IN) continue;
+      if (inputs.length < MERGE_FAN_IN) continue;
       const output = this.#allocateRun(inputs.reduce((sum, { count }) => sum + count, 0));
       const merge = { inputs, output, segments: 0, entries: 0 };
       this.#change({ merges: [...this.manifest.merges, merge] });
@@ -315,7 +318,7 @@ export const idsIn = (sources: readonly IndexSource[]): number =>
   sources.reduce((sum, { ids }) => sum + ids.count, 0);
 
 /** The runs of a tier differ in size by less than a factor of eight, the fan-in. */
-const tierOf = ({ count }: Run): number => count.toString(FAN_IN).length;
+const tierOf = ({ count }: Run): number => count.toString(MERGE_FAN_IN).length;
 
 /** Rethrows every error that does not report damaged data. */
 function noteDamage(quarantine: Quarantine, error: unknown): void {

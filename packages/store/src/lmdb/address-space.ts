@@ -33,16 +33,16 @@ function largestGapIn(maps: string): number {
 }
 
 /** The address space assumed on systems that do not report it. 64-bit systems have 128 TiB. */
-const ASSUMED_BYTES = 32 * 1024 ** 4;
+const ASSUMED_ADDRESS_SPACE_BYTES = 32 * 1024 ** 4;
 
 function availableAddressSpace(): number {
-  if (!isLinux()) return ASSUMED_BYTES;
+  if (!isLinux()) return ASSUMED_ADDRESS_SPACE_BYTES;
   const read = (name: string): string => readFileSync(`/proc/self/${name}`, 'utf8');
   try {
     return mappableBytes({ limits: read('limits'), status: read('status'), maps: read('maps') });
   } catch {
     // A container may hide `/proc/self`.
-    return ASSUMED_BYTES;
+    return ASSUMED_ADDRESS_SPACE_BYTES;
   }
 }
 

@@ -11,7 +11,7 @@ import { createRequire } from 'node:module';
 import { openSafeFiles } from '@cairn/platform/files';
 import { LMDB_FILE_ACCESS, lmdbOptions } from './lmdb-file.ts';
 
-const COPIED = 'copied';
+const COPIED_MESSAGE = 'copied';
 
 /**
  * Inline JavaScript, so that the child runs the same from sources, builds and bundles. Its standard
@@ -20,12 +20,12 @@ const COPIED = 'copied';
  * The child reports its result on standard output, and always ends by killing itself. A normal exit
  * waits for a running copy, and can deadlock with V8's compiler threads (nodejs/node#54918).
  */
-const PROGRAM = `
+const CHILD_SOURCE = `
 const { lmdbPath, from, to, options } = JSON.parse(process.argv[1]);
 const end = () => process.kill(process.pid, 'SIGKILL');
 process.stdin.on('close', end).resume();
 (async () => require(lmdbPath).open(from, options).backup(to, true))()
-  .then(() => '${COPIED}', (error) => error.message)
+  .then(() => '${COPIED_MESSAGE}', (error) => error.message)
   .then((result) => process.stdout.write(result, end));`;
 
 export interface CopyRequest {
@@ -44,7 +44,7 @@ export async function copyInChildProcess({ from, to, mapBytes, signal }: CopyReq
   const files = openSafeFiles(from, LMDB_FILE_ACCESS);
   try {
     const input = { lmdbPath, from: files.directory, to, options: lmdbOptions(mapBytes, true) };
-    const child = spawn(process.execPath, ['--eval', PROGRAM, JSON.stringify(input)], {
+    const child = spawn(process.execPath, ['--eval', CHILD_SOURCE, JSON.stringify(input)], {
       stdio: ['pipe', 'pipe', 'ignore'],
       // The parent's options may load instrumentation, or open a debugger port.
       env: { ...process.env, NODE_OPTIONS: '' },
@@ -58,7 +58,7 @@ export async function copyInChildProcess({ from, to, mapBytes, signal }: CopyReq
       signal.removeEventListener('abort', kill),
     );
     signal.throwIfAborted();
-    if (result === COPIED) return;
+    if (result === COPIED_MESSAGE) return;
     throw new Error(result || `the copying process exited with ${signalName ?? exitCode}`);
   } finally {
     files.close();

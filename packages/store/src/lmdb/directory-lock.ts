@@ -25,7 +25,7 @@ import { DATA_FILE, LMDB_FILES, loadLmdb } from './lmdb-file.ts';
 import { checkBeforeOpening } from './startup-check.ts';
 
 const LOCK_DIRECTORY = 'lock';
-const HOLDER = 'holder';
+const HOLDER_KEY = 'holder';
 
 type LockFile = Database<string, string>;
 
@@ -119,9 +119,9 @@ function register(file: LockFile): { done(): void } | null {
 function tryAcquire(file: LockFile): number | null {
   return file.transactionSync(() => {
     file.readerCheck();
-    const holder = Number(file.get(HOLDER) ?? 0);
+    const holder = Number(file.get(HOLDER_KEY) ?? 0);
     if (holder !== process.pid && isListed(file, holder)) return holder;
-    file.putSync(HOLDER, `${process.pid}`);
+    file.putSync(HOLDER_KEY, `${process.pid}`);
     return null;
   });
 }

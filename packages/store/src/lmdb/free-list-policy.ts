@@ -29,7 +29,7 @@ const ENTRY_BYTES = 8;
 const PERIOD_TRANSACTIONS = 256;
 const SAMPLE_TRANSACTIONS = 16;
 /** Pruning counts as stopped after this many transactions without it. */
-const PAUSE_TRANSACTIONS = 16_384;
+const PRUNING_IDLE_TRANSACTIONS = 16_384;
 const SMALL_TRANSACTIONS = 4;
 
 export class FreeListPolicy {
@@ -60,7 +60,7 @@ export class FreeListPolicy {
       if (operation.type === 'remove') this.#deletedAt = now;
       else if (operation.value.length > this.#pageBytes) this.#largeAt = now;
     }
-    if (now - Math.min(this.#deletedAt, this.#largeAt) > PAUSE_TRANSACTIONS)
+    if (now - Math.min(this.#deletedAt, this.#largeAt) > PRUNING_IDLE_TRANSACTIONS)
       this.limits = SMALL_LIMITS;
     else if (now % SAMPLE_TRANSACTIONS === 0) this.#sample(now % PERIOD_TRANSACTIONS === 0);
   }

@@ -67,12 +67,12 @@ import { removeUnfinished } from './unfinished.ts';
 import { causeOf, startWriteTimeout, writeFailedError, writeStalledError } from './write-errors.ts';
 
 const TRANSACTION_BYTES_MAX = 16 * 1024 * 1024;
-const EXTENSION_BYTES = 16 * 1024 * 1024;
+const FILE_EXTENSION_BYTES = 16 * 1024 * 1024;
 const PAGES_PER_OPERATION = 4;
 const PAGES_PER_TRANSACTION = 1024;
 /** V8 keeps typed arrays up to this size in its own heap. */
-const HEAP_BYTES_MAX = 64;
-const STOPPING = 'the orderer is stopping';
+const ON_HEAP_ARRAY_BYTES_MAX = 64;
+const STOPPING_REASON = 'the orderer is stopping';
 
 export interface LmdbDiskOptions extends StartupCheckOptions {
   /** The data directory. It is created if it is missing, unless `readOnly` is set. */
@@ -293,7 +293,7 @@ class LmdbDisk implements FileDisk {
 
   #copySnapshot(to: string, signal: AbortSignal | undefined): Promise<void> {
     const { directory: from, limit } = this.#options;
-    if (!this.isOpen) throw new Error(STOPPING);
+    if (!this.isOpen) throw new Error(STOPPING_REASON);
     // The child opens both files by name. With a new lock file, its snapshot would be overwritten.
     for (const name of LMDB_FILES) statSync(join(from, name));
     this.#checkSameFile();
@@ -316,7 +316,7 @@ class LmdbDisk implements FileDisk {
    * page, and `checkDataFile` requires both.
    */
   async #writeOnce(directory: string): Promise<void> {
-    const mapBytes = fileBytesIn(directory) + 2 * EXTENSION_BYTES;
+    const mapBytes = fileBytesIn(directory) + 2 * FILE_EXTENSION_BYTES;
     const open = await lmdbOpener(directory, mapBytes, false);
     await new Promise<void>((done, fatal) => {
       const options = { ...this.#options, marker: null, directory, fatal };
@@ -332,7 +332,7 @@ class LmdbDisk implements FileDisk {
   async close(): Promise<void> {
     if (this.#state !== 'open') return;
     this.#state = 'closing';
-    for (const cancel of this.#copies.keys()) cancel.abort(new Error(STOPPING));
+    for (const cancel of this.#copies.keys()) cancel.abort(new Error(STOPPING_REASON));
     if (this.#copies.size > 0) await Promise.allSettled(this.#copies.values());
     if (this.#running && !this.#hasFailed()) await new Promise<void>((idle) => (this.#idle = idle));
     if (this.#hasFailed()) return;
@@ -452,7 +452,8 @@ class LmdbDisk implements FileDisk {
     if (this.#pagesMax * pageBytes <= this.#fileBytes) return;
     this.#pagesMax = this.#database.env.info().lastPageNumber + 1 + newPages;
     if (this.#pagesMax * pageBytes <= this.#fileBytes) return;
-    const bytes = Math.ceil((this.#pagesMax * pageBytes) / EXTENSION_BYTES) * EXTENSION_BYTES;
+    const bytes =
+      Math.ceil((this.#pagesMax * pageBytes) / FILE_EXTENSION_BYTES) * FILE_EXTENSION_BYTES;
     // The copying process of an earlier run may have died after this run opened the file.
     this.#database.readerCheck();
     ftruncateSync(this.#file, bytes);
@@ -470,6 +471,6 @@ function directoryRemovedError(path: string, cause?: unknown): StoreError {
  * because accessing their `buffer` would move them off the V8 heap.
  */
 function plainBytes(bytes: Uint8Array): Uint8Array {
-  if (bytes.length <= HEAP_BYTES_MAX) return new Uint8Array(bytes);
+  if (bytes.length <= ON_HEAP_ARRAY_BYTES_MAX) return new Uint8Array(bytes);
   return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

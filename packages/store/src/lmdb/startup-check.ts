@@ -26,15 +26,15 @@ export const ALWAYS_CHECKED_TREE_BYTES = 64 * 1024 * 1024;
 /** Large values up to this total size are checked whenever the trees are. */
 export const ALWAYS_CHECKED_VALUE_BYTES = 256 * 1024 * 1024;
 /** A crash within this time after recovering from a crash counts as a repeated crash. */
-export const REPEATED_CRASH_MS = 600_000;
+export const REPEATED_CRASH_WINDOW_MS = 600_000;
 
 /** This file exists while an orderer has the directory open, and remains after a crash. */
 const MARKER_FILE = 'open';
 /**
- * The marker file contains this text for `REPEATED_CRASH_MS` after a restart that follows a crash.
- * At other times, the file is empty.
+ * The marker file contains this text for `REPEATED_CRASH_WINDOW_MS` after a restart that follows a
+ * crash. At other times, the file is empty.
  */
-const RECOVERING = 'recovering\n';
+const RECOVERING_MARKER = 'recovering\n';
 
 export interface StartupCheckOptions {
   readonly directory: string;
@@ -70,7 +70,7 @@ export interface OpenMarker {
 export function createOpenMarker(directory: string): OpenMarker {
   const path = join(directory, MARKER_FILE);
   const isRecovering = existsSync(path);
-  writeFile(path, isRecovering ? RECOVERING : '', { mode: 0o600 });
+  writeFile(path, isRecovering ? RECOVERING_MARKER : '', { mode: 0o600 });
   const endRecovery = (): void => {
     try {
       writeFile(path, '', { mode: 0o600 });
@@ -78,7 +78,9 @@ export function createOpenMarker(directory: string): OpenMarker {
       // If the marker cannot be reset, the check after the next crash is merely more thorough.
     }
   };
-  const timer = isRecovering ? setTimeout(endRecovery, REPEATED_CRASH_MS).unref() : undefined;
+  const timer = isRecovering
+    ? setTimeout(endRecovery, REPEATED_CRASH_WINDOW_MS).unref()
+    : undefined;
   return {
     close: (isClean) => {
       clearTimeout(timer);

@@ -9,7 +9,7 @@ import { basename, join } from 'node:path';
 import { errnoOf, namesIn, removeTree } from '@cairn/platform/files';
 
 /** The subdirectory in which a running orderer writes its backups. */
-export const BACKUPS = 'backups';
+export const BACKUPS_DIRECTORY = 'backups';
 
 /** Matches the working copies of a restore, a salvage and a downgrade. */
 const isWorkingCopy = (path: string): boolean =>
@@ -25,7 +25,7 @@ export const isUnfinishedBackup = (path: string): boolean =>
 
 export async function removeUnfinished(directory: string): Promise<void> {
   const pathsIn = (folder: string) => namesIn(folder).map((name) => join(folder, name));
-  const backups = pathsIn(join(directory, BACKUPS)).filter(isUnfinishedBackup);
+  const backups = pathsIn(join(directory, BACKUPS_DIRECTORY)).filter(isUnfinishedBackup);
   for (const path of [...pathsIn(directory).filter(isWorkingCopy), ...backups]) {
     await removeTree(path).catch((error: unknown) => {
       // Ignore file system errors. For example, root refuses to follow a `backups` link that

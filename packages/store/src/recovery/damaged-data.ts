@@ -33,7 +33,7 @@ export interface DataSetAside {
   readonly isRenumbered: boolean;
 }
 
-const NAME = /^damaged-(\d+)\.mdb$/;
+const DAMAGED_FILE_PATTERN = /^damaged-(\d+)\.mdb$/;
 
 export interface DataDirectoryPorts {
   wallMs(): number;
@@ -99,7 +99,9 @@ function tryLink(target: string, path: string): boolean {
  * contains no such file.
  */
 export function dataSetAsideMs(directory: string): number | null {
-  const times = readdirSync(directory).flatMap((name) => NAME.exec(name)?.[1] ?? []);
+  const times = readdirSync(directory).flatMap(
+    (name) => DAMAGED_FILE_PATTERN.exec(name)?.[1] ?? [],
+  );
   return times.length === 0 ? null : Math.max(...times.map(Number));
 }
 

@@ -21,7 +21,7 @@ import { DATA_FILE } from '../lmdb/lmdb-file.ts';
 import { removeUnfinished } from '../lmdb/unfinished.ts';
 import { Store } from '../store.ts';
 import { type Salvage, salvageRecords } from './salvage.ts';
-import { allUnverified, unverifiedFrom } from './unverified.ts';
+import { markAllUnverified, unverifiedMarkOperation } from './unverified.ts';
 import { attempt, verifyStore } from './verify.ts';
 
 type OnProgress = (fraction: number) => void;
@@ -84,8 +84,8 @@ export async function restoreData(options: RestoreOptions): Promise<Restored> {
       throw new StoreError('DATA_FILE_DAMAGED', message, { path: from, record: LOST_RECORDS });
     }
     // The orderer checks a channel again only to find the damage that it must repair.
-    const verified = [...intactSlots].map((slot) => unverifiedFrom(slot, null));
-    await changeData(unfinished, (disk) => [...allUnverified(disk), ...verified]);
+    const verified = [...intactSlots].map((slot) => unverifiedMarkOperation(slot, null));
+    await changeData(unfinished, (disk) => [...markAllUnverified(disk), ...verified]);
     await renumberData(unfinished, directoryId);
     const damagedIndexes = await checkIndexes(unfinished, directoryId, stage(0.9, 1));
     if (replacedName !== null && existsSync(target)) movePath(target, join(to, replacedName));
@@ -128,8 +128,8 @@ async function salvageAfter(error: unknown, from: string, directory: string): Pr
   return salvage;
 }
 
-const LISTED_MAX = 20;
-const PROGRESS_BLOCKS = 1_024;
+const LISTED_RANGES_MAX = 20;
+const BLOCKS_PER_PROGRESS_REPORT = 1_024;
 
 type DamagedRange = StoreErrorDetails & { last?: number };
 
@@ -143,7 +143,7 @@ async function checkRecords(directory: string, onProgress: OnProgress) {
     const range = ranges.at(-1) ?? {};
     const isNext = number !== undefined && number - 1 === (range.last ?? range.number);
     if (isNext && range.channel === channel && range.record === record) range.last = number;
-    else if (ranges.length < LISTED_MAX) ranges.push({ ...details });
+    else if (ranges.length < LISTED_RANGES_MAX) ranges.push({ ...details });
     else unlisted += 1;
   };
   await withLmdbDisk({ directory, fatal, readOnly: true, fullCheck: false }, (disk) => {
@@ -158,7 +158,7 @@ async function checkRecords(directory: string, onProgress: OnProgress) {
         intactSlots.delete(current.slot);
         note(finding.error.details);
       } else if (finding.type === 'block' || finding.type === 'elsewhere') {
-        if (finding.number % PROGRESS_BLOCKS !== 0) continue;
+        if (finding.number % BLOCKS_PER_PROGRESS_REPORT !== 0) continue;
         onProgress((current.slot + finding.number / current.height) / channelCount);
       }
     }

@@ -41,7 +41,7 @@ import {
 } from '../lmdb/data-file.ts';
 import { BIG_DATA_FLAG, keyOf, type Leaf, liveNodesOf, readLeaves } from '../lmdb/data-pages.ts';
 import { type LmdbDiskOptions, withLmdbDisk } from '../lmdb/lmdb-disk.ts';
-import { allUnverified } from './unverified.ts';
+import { markAllUnverified } from './unverified.ts';
 
 const BATCH_BYTES = 16 * 1024 * 1024;
 /** No record is this large, so a greater length is damaged. */
@@ -93,7 +93,7 @@ async function copyTree(path: string, file: FileHandle, meta: Meta, options: Lmd
     const rebuilt = rebuiltStoreRecord(disk);
     if (rebuilt.length > 0) await commitDurably(disk, rebuilt);
     if (readStoreRecord(currentFormatView(disk)) === null) return null;
-    await commitDurably(disk, allUnverified(disk));
+    await commitDurably(disk, markAllUnverified(disk));
     return isCurrent && !copy.hasTwoVersions && rebuilt.length === 0;
   });
 }

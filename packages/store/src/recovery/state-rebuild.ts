@@ -42,7 +42,7 @@ import { CODECS, put, readIntact } from '../format/records.ts';
 import { SCRUB_START } from '../format/scrub-position.ts';
 import { manifestKey, NO_LEGACY_INDEX } from '../id-index/manifest.ts';
 import type { ChannelPlace, ChannelState } from '../types.ts';
-import { unverifiedFrom } from './unverified.ts';
+import { unverifiedMarkOperation } from './unverified.ts';
 import { attempt } from './verify.ts';
 
 /** Returns the writes that rebuild the state, or null if it is intact or cannot be derived. */
@@ -91,7 +91,7 @@ function derive(disk: Disk, place: ChannelPlace, crypto: Crypto): DiskOperation[
     ...configBlocks.map(({ number, index }) => putConfigBlock(slot, number, index)),
     put(termsKey, CODECS.terms, terms),
     putState(slot, stateAt(commit)),
-    unverifiedFrom(slot, SCRUB_START),
+    unverifiedMarkOperation(slot, SCRUB_START),
   ];
   for (let index = commit; index <= last; index++) {
     operations.push(put(numberedKey(slot, TABLES.log, index), CODECS.log, entryFrom(log, index)));

@@ -20,31 +20,33 @@ export interface UnverifiedMark extends ScrubPosition {
  * A position among the blocks has no `id`, so that field holds `lastBlock`. Release 0.8 ignores it
  * there, and checks all later blocks too.
  */
-const form = fields({ part: u32, number: u64(), id: text });
+const markCodec = fields({ part: u32, number: u64(), id: text });
 
 /** Returns null if the channel is not marked. A damaged mark restarts the check. */
 export function readUnverified(disk: Disk, slot: number): UnverifiedMark | null {
   const key = singletonKey(slot, TABLES.unverified);
   const record = disk.get(key);
   if (record === undefined) return null;
-  const position = open(key, record, form) ?? SCRUB_START;
+  const position = open(key, record, markCodec) ?? SCRUB_START;
   const { part, number, id } = position;
   return part === SCRUB_PARTS.blocks && id ? { part, number, lastBlock: Number(id) } : position;
 }
 
 /** Returns the write that marks a channel, or removes its mark if `mark` is null. */
-export function unverifiedFrom(slot: number, mark: UnverifiedMark | null): DiskOperation {
+export function unverifiedMarkOperation(slot: number, mark: UnverifiedMark | null): DiskOperation {
   const key = singletonKey(slot, TABLES.unverified);
-  return mark === null ? remove(key) : put(key, form, { id: `${mark.lastBlock ?? ''}`, ...mark });
+  return mark === null
+    ? remove(key)
+    : put(key, markCodec, { id: `${mark.lastBlock ?? ''}`, ...mark });
 }
 
 /**
  * Returns the writes that mark every channel of a salvaged or restored store. An empty slot stays
  * empty, because that is how the store recognizes a channel that the orderer has left.
  */
-export function allUnverified(disk: Disk): DiskOperation[] {
+export function markAllUnverified(disk: Disk): DiskOperation[] {
   const { channelCount = 0 } = readStoreRecord(currentFormatView(disk)) ?? {};
   return Array.from({ length: channelCount }, (_, slot) => slot)
     .filter((slot) => hasRecords(disk, slotRange(slot)))
-    .map((slot) => unverifiedFrom(slot, SCRUB_START));
+    .map((slot) => unverifiedMarkOperation(slot, SCRUB_START));
 }

@@ -7,7 +7,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { numberedKey, slotRange, TABLES } from '../../src/format/keys.ts';
 import { type DiskOperation, downgradeData, openLmdbDisk, restoreData } from '../../src/index.ts';
 import { changeData } from '../../src/lmdb/lmdb-disk.ts';
-import { allUnverified } from '../../src/recovery/unverified.ts';
+import { markAllUnverified } from '../../src/recovery/unverified.ts';
 import { nextWrite, openStore } from '../support/fixture.ts';
 
 let folder: string;
@@ -55,7 +55,7 @@ async function openRestored() {
 }
 
 test('an intact backup is checked with progress reports, and is not marked for another check', async () => {
-  await changeData(from, allUnverified);
+  await changeData(from, markAllUnverified);
   const fractions: number[] = [];
   const onProgress = (fraction: number) => fractions.push(fraction);
   await restoreData({

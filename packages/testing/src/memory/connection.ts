@@ -17,6 +17,7 @@ import {
   formatHeaders,
   type HeaderRecord,
   headerBytesOf,
+  joinPieces,
   type Payload,
   type PublishOptions,
   RequestMux,
@@ -24,7 +25,6 @@ import {
   type SubjectPermissions,
   type Subscription,
   startService,
-  whole,
 } from '@cairn/transport';
 import { matchesSubject } from './subject-table.ts';
 
@@ -126,7 +126,7 @@ export class MemoryConnection implements MemoryBus, BusCore {
     }
     if (this.mayPublish(subject)) {
       const headerBlock = encodeHeaders(options.headers);
-      const copy = new Uint8Array(whole(payload));
+      const copy = new Uint8Array(joinPieces(payload));
       this.router.route(this, { subject, payload: copy, reply, headerBlock });
     } else {
       this.options.onError?.(`permissions violation: publish to ${subject}`);

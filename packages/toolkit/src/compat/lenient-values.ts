@@ -16,7 +16,7 @@ const REPAIRS_MAX = 50;
  * Detects ambiguous numbers such as 512.000, which means 512,000 in many locales. Other digits
  * after the point do not form an integer, so the schema rejects them anyway.
  */
-export const isGrouped = (text: string): boolean => /^[1-9]\d{0,2}\.000$/.test(text);
+export const isGroupedNumber = (text: string): boolean => /^[1-9]\d{0,2}\.000$/.test(text);
 
 /** Returns the normalized forms of `text`, closest to the original first. */
 function spellingsOf(text: string): unknown[] {
@@ -25,7 +25,7 @@ function spellingsOf(text: string): unknown[] {
   const typed: unknown[] = [];
   if (/^(true|yes|on)$/.test(lower)) typed.push(true);
   if (/^(false|no|off)$/.test(lower)) typed.push(false);
-  if (/^-?\d+(\.\d+)?$/.test(plain) && !isGrouped(plain)) typed.push(Number(plain));
+  if (/^-?\d+(\.\d+)?$/.test(plain) && !isGroupedNumber(plain)) typed.push(Number(plain));
   return [plain, ...typed, lower, plain.toUpperCase()];
 }
 

@@ -2,7 +2,7 @@
 import type { z } from 'zod';
 
 /** User-facing descriptions of YAML types, keyed by the schema's type name. */
-const kinds: Readonly<Record<string, string>> = {
+const typeDescriptions: Readonly<Record<string, string>> = {
   array: 'a list, such as [one, two]',
   boolean: 'true or false',
   number: 'a number',
@@ -17,15 +17,15 @@ export type PlaceOf = (path: readonly PropertyKey[]) => string | undefined;
 const alternatives = new Intl.ListFormat('en', { type: 'disjunction' });
 
 /** For a failed union, returns the issue of the alternative that came closest to matching. */
-function nearest(issue: z.core.$ZodIssue): z.core.$ZodIssue {
+function closestUnionIssue(issue: z.core.$ZodIssue): z.core.$ZodIssue {
   if (issue.code !== 'invalid_union' || issue.message !== 'Invalid input') return issue;
   const firsts = issue.errors.flatMap(([first]) => first ?? []);
   const [closest] = firsts.toSorted((left, right) => right.path.length - left.path.length);
   if (closest === undefined) return issue;
-  return nearest({ ...closest, path: [...issue.path, ...closest.path] });
+  return closestUnionIssue({ ...closest, path: [...issue.path, ...closest.path] });
 }
 
-const EMPTY_IN_YAML =
+const EMPTY_VALUE_MESSAGE =
   ': set a value (quoted if it begins with #), or delete the line if the setting is not needed';
 
 function describeIssue(issue: z.core.$ZodIssue, ifEmpty: string): string {
@@ -41,7 +41,7 @@ function describeIssue(issue: z.core.$ZodIssue, ifEmpty: string): string {
   if (issue.code === 'invalid_type' && issue.message.startsWith('Invalid input')) {
     if (issue.message.endsWith('received undefined')) return `"${path}" is missing`;
     if (issue.message.endsWith('received null')) return `"${path}" is empty${ifEmpty}`;
-    const kind = kinds[issue.expected];
+    const kind = typeDescriptions[issue.expected];
     if (kind !== undefined) return `"${path}" must be ${kind}`;
   }
   return `"${path}" ${issue.message.replace(/^[A-Z]/, (c) => c.toLowerCase())}`;
@@ -55,9 +55,9 @@ export function describeIssues(
   source: string,
   issues: readonly z.core.$ZodIssue[],
   placeOf: PlaceOf,
-  ifEmpty = EMPTY_IN_YAML,
+  ifEmpty = EMPTY_VALUE_MESSAGE,
 ): string {
-  const faults = issues.map(nearest).map((issue) => {
+  const faults = issues.map(closestUnionIssue).map((issue) => {
     const [key] = issue.code === 'unrecognized_keys' ? issue.keys : [];
     const place = placeOf(key === undefined ? issue.path : [...issue.path, key]);
     return `${place === undefined ? '' : `${place}: `}${describeIssue(issue, ifEmpty)}`;

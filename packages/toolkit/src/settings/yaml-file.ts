@@ -11,7 +11,7 @@ import {
   YAMLParseError,
 } from 'yaml';
 import type { z } from 'zod';
-import { isGrouped } from '../compat/lenient-values.ts';
+import { isGroupedNumber } from '../compat/lenient-values.ts';
 import { withPlainIndents, withPlainSpaces } from '../compat/yaml-whitespace.ts';
 import { describeIssues, type PlaceOf } from './issues.ts';
 import { validateSettings } from './validate.ts';
@@ -125,6 +125,6 @@ function findAmbiguity({ value, comment, source = '' }: Scalar): string | null {
   if (typeof value === 'string' && /^[^\s#!]/.test(comment ?? '')) {
     return 'YAML treats " #" as the start of a comment. Quote the value, or add a space after the # if it is a comment.';
   }
-  if (!isGrouped(source)) return null;
+  if (!isGroupedNumber(source)) return null;
   return `${source} can mean ${value} or ${source.replace('.', '')}. Write the number without the period.`;
 }

@@ -10,13 +10,13 @@ import { utf8 } from '@cairn/ledger';
 import type { BusMessage } from '../bus.ts';
 import { parseJson } from '../protocol/reply-checks.ts';
 
-const BYTES_MAX = 1024;
+const ACKNOWLEDGEMENT_BYTES_MAX = 1024;
 
 /** Checked first, to avoid parsing every reply. */
 const prefixes = ['{"stream":', '{"error":{'].map(utf8);
 
 export function isPublishAcknowledgement({ payload }: BusMessage): boolean {
-  if (payload.length > BYTES_MAX) return false;
+  if (payload.length > ACKNOWLEDGEMENT_BYTES_MAX) return false;
   if (!prefixes.some((prefix) => prefix.every((byte, at) => payload[at] === byte))) return false;
   const value = parseJson(new TextDecoder().decode(payload));
   const { stream, seq, status } = Object(value) as Record<string, unknown>;

@@ -11,7 +11,7 @@
 
 import type { Cancellable } from '@cairn/platform/clock';
 import type { Bus, BusMessage, RequestOptions, RequestOutcome, Subscription } from '../bus.ts';
-import { deniedRequest } from '../protocol/permissions.ts';
+import { explainDeniedRequest } from '../protocol/permissions.ts';
 import { headerNames } from '../protocol/subjects.ts';
 import { type ArrivalGate, rejectionMessage } from './arrival-gate.ts';
 import { isPublishAcknowledgement } from './publish-acknowledgements.ts';
@@ -78,7 +78,7 @@ export class RequestMux {
 
   /** Fails the open requests to this subject with `NOT_ALLOWED`, because no reply can arrive. */
   notAllowed(subject: string): void {
-    const { payload, headers } = rejectionMessage('NOT_ALLOWED', deniedRequest(subject));
+    const { payload, headers } = rejectionMessage('NOT_ALLOWED', explainDeniedRequest(subject));
     for (const [token, request] of [...this.#pending]) {
       if (request.subject !== subject) continue;
       const header = (name: string) => headers[name];

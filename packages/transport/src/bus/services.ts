@@ -41,8 +41,8 @@ export const REQUEST_BYTES_MAX = 1024;
 const ERROR_LENGTH_MAX = 512;
 
 /** `processing_time` is in nanoseconds. */
-const NO_REQUESTS = { num_requests: 0, num_errors: 0, last_error: '', processing_time: 0 };
-type Statistics = typeof NO_REQUESTS;
+const EMPTY_STATISTICS = { num_requests: 0, num_errors: 0, last_error: '', processing_time: 0 };
+type Statistics = typeof EMPTY_STATISTICS;
 
 interface RunningEndpoint {
   readonly endpoint: ServiceEndpoint;
@@ -56,7 +56,7 @@ export function startService(
   { version, metadata, description, endpoints }: ServiceDefinition,
 ): Subscription {
   const started = new Date(core.nowMs()).toISOString();
-  const running = endpoints.map((endpoint) => ({ endpoint, statistics: { ...NO_REQUESTS } }));
+  const running = endpoints.map((endpoint) => ({ endpoint, statistics: { ...EMPTY_STATISTICS } }));
   const describe = (verb: Verb) => ({
     type: `io.nats.micro.v1.${verb.toLowerCase()}_response`,
     name: serviceName,

@@ -12,7 +12,7 @@ const SUFFIX = 'block|number|version|time|timestamp|date|ms|at|id|key|by|order|s
  * Returns a predicate that matches any of the patterns in any case, with any punctuation, and with
  * common qualifiers. For example, `since` also matches `SINCE`, `since_ms` and `filter[since]`.
  */
-function spellingsOf(...patterns: readonly string[]): (name: string) => boolean {
+function createNameMatcher(...patterns: readonly string[]): (name: string) => boolean {
   const pattern = new RegExp(`^(${PREFIX})?(${patterns.join('|')})(${SUFFIX}){0,2}$`);
   return (name) => pattern.test(name.toLowerCase().replaceAll(/[^a-z\d]/g, ''));
 }
@@ -21,20 +21,20 @@ function spellingsOf(...patterns: readonly string[]): (name: string) => boolean 
  * Matches the names of the conditions and filters that Cairn's own APIs define. An endpoint must
  * apply or reject each of them, and never ignore one.
  */
-export const isConditionName = spellingsOf(
+export const isConditionName = createNameMatcher(
   'from|to|since|until|after|before|start|stop|end|limit|reverse',
   'newest|oldest|key|id|(tx|transaction|event|channel)id|idempotency',
   'expect(ed)?|if(none)?match|ifversion|settledby|certified|dryrun',
 );
 
 /** Matches further names that a caller might use to make a write conditional. */
-export const isVersionName = spellingsOf(
+export const isVersionName = createNameMatcher(
   '(current|previous|prev|base)?(version|revision)',
   '(if|expect(ed)?)(height|seq(uence)?|(not)?exists|absent)',
 );
 
 /** Matches further names that a caller might use to filter, sort or page a list. */
-export const isListOptionName = spellingsOf(
+export const isListOptionName = createNameMatcher(
   'date|offset|skip|count|page|cursor|kind|prefix|author|block',
   'version|channel|filter|latest|last|order|sort|direction|reversed?',
   'desc(ending)?|backwards?|timestamp[gl]te?',
@@ -42,7 +42,7 @@ export const isListOptionName = spellingsOf(
 );
 
 /** Excludes names that have other uses as headers, such as `From`, `X-Key` and `X-Version`. */
-const isConditionInAnyHeader = spellingsOf('after|since|until|expected|ifversion|dryrun');
+const isConditionInAnyHeader = createNameMatcher('after|since|until|expected|ifversion|dryrun');
 
 /** Returns true for a condition or filter in a header, including those of NATS JetStream. */
 export function isConditionHeader(name: string): boolean {
@@ -52,4 +52,4 @@ export function isConditionHeader(name: string): boolean {
 }
 
 /** Matches the spellings of the headers that carry a transaction id over HTTP and over NATS. */
-export const isIdHeader = spellingsOf('x?idempotencykey', 'natsmsgid');
+export const isIdHeader = createNameMatcher('x?idempotencykey', 'natsmsgid');

@@ -44,7 +44,7 @@ export type DialFailure =
 const connectTimeoutMsDefault = 5000;
 const retryDelayMs = 150;
 /** On a busy machine, a handshake can exceed the client's and the server's timeouts. */
-const slowTimeoutMs = 15_000;
+const slowHandshakeTimeoutMs = 15_000;
 
 /**
  * Retries until connected. Throws `NO_NATS` after the timeout, and throws immediately for errors
@@ -64,7 +64,7 @@ export async function dialUntilConnected<T>(
     } catch (error) {
       const failure = failureOf(error);
       const isSlow = failure.kind === 'unreachable' && failure.isSlow === true;
-      const patienceMs = isSlow ? Math.max(timeoutMs, slowTimeoutMs) : timeoutMs;
+      const patienceMs = isSlow ? Math.max(timeoutMs, slowHandshakeTimeoutMs) : timeoutMs;
       const isFinal =
         failure.kind !== 'unreachable' || performance.now() + retryDelayMs > startMs + patienceMs;
       const final = connectError(options, failure, error);

@@ -35,7 +35,7 @@ export const protocolOf = (connection: object): NatsProtocol =>
 const separateWriteBytesMin = 32 * 1024;
 /** The largest `max_payload`. It caps preallocation, whatever size a message announces. */
 const messageBytesMax = 64 * 1024 * 1024;
-const readingMsMax = 10;
+const readSliceMsMax = 10;
 /** Half of the `ping_interval` in Cairn's server configurations. */
 const keepAliveMs = 500;
 
@@ -62,7 +62,7 @@ export function useSocketDirectly(
 }
 
 /** Enables the discovery of other cluster servers, which is disabled while first connecting. */
-export function followCluster({ options, info, servers, transport }: NatsProtocol): void {
+export function enableServerDiscovery({ options, info, servers, transport }: NatsProtocol): void {
   options.ignoreClusterUpdates = false;
   const isEncrypted = transport.isEncrypted();
   servers.update(info!, isEncrypted);
@@ -154,7 +154,7 @@ export function patchNatsLibrary(protocol: NatsProtocol): void {
 
 /**
  * Node.js reads a socket up to 32 times in a row and handles the messages in between, so a flood
- * can block timers for a second. This pauses the socket after `readingMsMax`, until other events
+ * can block timers for a second. This pauses the socket after `readSliceMsMax`, until other events
  * have been handled.
  */
 function createReadLimiter(protocol: NatsProtocol): () => void {
@@ -169,7 +169,7 @@ function createReadLimiter(protocol: NatsProtocol): () => void {
     if (startedAtMs === null) {
       startedAtMs = performance.now();
       setImmediate(end);
-    } else if (paused === null && performance.now() - startedAtMs > readingMsMax) {
+    } else if (paused === null && performance.now() - startedAtMs > readSliceMsMax) {
       paused = protocol.transport.socket?.pause() ?? null;
     }
   };

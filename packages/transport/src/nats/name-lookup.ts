@@ -12,7 +12,7 @@ import { getOrCreate } from '@cairn/platform';
  * A lookup's result is cached for this many times as long as the lookup took, so results from a
  * fast resolver expire quickly.
  */
-const REUSE_FACTOR = 5;
+const CACHE_DURATION_FACTOR = 5;
 
 const lookups = new Map<string, Promise<LookupAddress[]>>();
 
@@ -21,7 +21,8 @@ export function lookUp(host: string): Promise<LookupAddress[]> {
     const startMs = performance.now();
     const addresses = promisify(dns.lookup)(host, { all: true, hints: dns.ADDRCONFIG });
     const forget = () => lookups.delete(host);
-    const keep = () => setTimeout(forget, REUSE_FACTOR * (performance.now() - startMs)).unref();
+    const keep = () =>
+      setTimeout(forget, CACHE_DURATION_FACTOR * (performance.now() - startMs)).unref();
     addresses.then(keep, forget);
     return addresses;
   });

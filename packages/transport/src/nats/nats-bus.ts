@@ -64,7 +64,7 @@ import {
 import type { NatsCredentials } from './credentials.ts';
 import { dialingOptions, moveToAnotherServer, moveToServer } from './dialing.ts';
 import {
-  followCluster,
+  enableServerDiscovery,
   type NatsProtocol,
   patchNatsLibrary,
   protocolOf,
@@ -133,7 +133,7 @@ async function dial(options: ConnectionOptions): Promise<NatsConnection> {
     // and never report a rejected login.
     const connection = await connect({ ...options, ignoreClusterUpdates: true });
     const protocol = protocolOf(connection);
-    followCluster(protocol);
+    enableServerDiscovery(protocol);
     // A short timeout lets a reconnection skip a dead server sooner.
     const isSlow = performance.now() - startMs > handshakeTimeoutMs / 2;
     protocol.options.timeout = isSlow ? slowHandshakeTimeoutMs : handshakeTimeoutMs;

@@ -33,14 +33,16 @@ export function tlsOptionsOf(servers: readonly string[], tls: NatsTls = {}): Tls
   };
 }
 
-const END_TIMEOUT_MS = 500;
+const SOCKET_END_TIMEOUT_MS = 500;
 
 /**
  * Lets the server finish a probe's TLS handshake, because the server logs an error if the handshake
  * is interrupted.
  */
 export const endGracefully = (socket: Socket): Promise<void> =>
-  finished(socket.end().resume(), { signal: AbortSignal.timeout(END_TIMEOUT_MS) }).catch(() => {});
+  finished(socket.end().resume(), { signal: AbortSignal.timeout(SOCKET_END_TIMEOUT_MS) }).catch(
+    () => {},
+  );
 
 /** The host in an address, without scheme, login and port. */
 export const hostOf = (server: string): string =>

@@ -1,7 +1,7 @@
 /** The median of clocks that may be wrong or unknown. */
 
 /** Clocks and block timestamps that are off by more than this are reported. */
-export const CLOCK_OFF_MS_MAX = 10_000;
+export const CLOCK_SKEW_MS_MAX = 10_000;
 
 /** Returns the lower median. An unknown clock (null) counts as the earliest time. */
 export function medianClock(clocksMs: readonly (number | null)[]): number | null {
@@ -12,7 +12,7 @@ export function medianClock(clocksMs: readonly (number | null)[]): number | null
 }
 
 /** Formats a duration, for example as `400 days`, `3 hours` or `11.0 s`. */
-export function spanText(ms: number): string {
+export function formatDuration(ms: number): string {
   const seconds = Math.abs(ms) / 1_000;
   if (seconds < 120) return `${seconds.toFixed(1)} s`;
   const units = [

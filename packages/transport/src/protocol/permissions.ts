@@ -10,7 +10,7 @@
  * wildcards overlap the denied subjects.
  */
 
-import { ANY_ORDERER, EVERY_USER, MEMBERS, userIn } from './subjects.ts';
+import { ANY_ORDERER, EVERY_USER, MEMBERS_TOKEN, userIn } from './subjects.ts';
 
 export interface SubjectPermissions {
   readonly publish: readonly string[];
@@ -54,7 +54,7 @@ export const fullAccess: UserAccess = { maySubmit: true, channels: null };
 const submitVerbs: readonly string[] = ['submit', 'batch'];
 
 /** Explains in Cairn's terms why NATS denied a request to this subject. */
-export function deniedRequest(subject: string): string {
+export function explainDeniedRequest(subject: string): string {
   const [, channel = '', verb = ''] = subject.split('.');
   const user = userIn(subject);
   const who = user === null ? 'This login' : `The user ${user}`;
@@ -65,7 +65,7 @@ export function deniedRequest(subject: string): string {
 }
 
 /** Returns the subjects that a user may publish requests on, with and without its user token. */
-function requestsOf(prefix: string, user: string, access = fullAccess): readonly string[] {
+function requestSubjectsOf(prefix: string, user: string, access = fullAccess): readonly string[] {
   const isAllowed = (verb: string): boolean => access.maySubmit || !submitVerbs.includes(verb);
   const verbs = clientVerbs.filter(isAllowed);
   const named = namedClientVerbs.filter(isAllowed);
@@ -77,7 +77,7 @@ function requestsOf(prefix: string, user: string, access = fullAccess): readonly
 }
 
 /** Returns the subjects on which an orderer receives requests, by name or as any orderer. */
-function requestsTo(prefix: string, orderer: string): readonly string[] {
+function requestSubjectsTo(prefix: string, orderer: string): readonly string[] {
   return [
     ...clientVerbs.map((verb) => `${prefix}.*.${verb}`),
     ...namedClientVerbs.map((verb) => `${prefix}.*.${verb}.${orderer}`),
@@ -95,20 +95,20 @@ export function ordererPermissions(prefix: string, orderer: string): SubjectPerm
       `${prefix}.*.events`,
       `${prefix}.*.state.${orderer}`,
       `${prefix}.*.watch`,
-      ...requestsOf(prefix, orderer),
+      ...requestSubjectsOf(prefix, orderer),
       '_INBOX.>',
       '$SRV.>',
     ],
     subscribe: [
       `${prefix}.*.raft.${orderer}.*`,
-      `${prefix}.*.raft.${MEMBERS}.*`,
+      `${prefix}.*.raft.${MEMBERS_TOKEN}.*`,
       `${prefix}.heartbeat.${orderer}.*`,
       `${prefix}.admin.${orderer}.*`,
       `${prefix}.*.configure`,
       `${prefix}.*.events`,
       `${prefix}.*.state.*`,
       `${prefix}.*.watch`,
-      ...requestsTo(prefix, orderer),
+      ...requestSubjectsTo(prefix, orderer),
       `${inboxPrefixOf(orderer)}.>`,
       '$SRV.>',
     ],
@@ -124,8 +124,8 @@ export function clientPermissions(
 ): SubjectPermissions {
   const readable = readableChannels(access);
   const discovery = readable === null ? ['$SRV.>'] : [];
-  const reads = requestsOf(prefix, user, { maySubmit: false, channels: readable });
-  const requests = new Set([...requestsOf(prefix, user, access), ...reads]);
+  const reads = requestSubjectsOf(prefix, user, { maySubmit: false, channels: readable });
+  const requests = new Set([...requestSubjectsOf(prefix, user, access), ...reads]);
   const onChannels = (verb: string): string[] =>
     (readable ?? ['*']).map((channel) => `${prefix}.${channel}.${verb}`);
   return {

@@ -14,7 +14,7 @@ export const isSubjectPrefix = (prefix: string): boolean => /^[A-Za-z0-9_-]{1,64
 export const defaultSubjectPrefix = 'cairn';
 
 /** Reserved tokens in the orderer position: several recipients, or any orderer that can reply. */
-export const MEMBERS = 'members';
+export const MEMBERS_TOKEN = 'members';
 export const ANY_ORDERER = 'any';
 
 export const EVERY_USER = '*';
@@ -145,9 +145,9 @@ export function subjectsOf(prefix: string = defaultSubjectPrefix, user: string |
     raft: ({ channel, to, from }: RaftAddress) => `${prefix}.${channel}.raft.${to}.${from}`,
     /** Carries a channel's Raft frames to several members at once. Each frame lists recipients. */
     raftToMembers: (channel: string, from: string) =>
-      `${prefix}.${channel}.raft.${MEMBERS}.${from}`,
+      `${prefix}.${channel}.raft.${MEMBERS_TOKEN}.${from}`,
     /** The subscription for `raftToMembers` frames from any sender. */
-    raftForMembers: (channel: string) => `${prefix}.${channel}.raft.${MEMBERS}.*`,
+    raftForMembers: (channel: string) => `${prefix}.${channel}.raft.${MEMBERS_TOKEN}.*`,
     /** The subscription for a channel's Raft frames to one orderer, from any sender. */
     raftFor: (channel: string, to: string) => `${prefix}.${channel}.raft.${to}.*`,
     heartbeat: ({ to, from }: PeerAddress) => `${prefix}.heartbeat.${to}.${from}`,
@@ -157,7 +157,7 @@ export function subjectsOf(prefix: string = defaultSubjectPrefix, user: string |
     parseRaft: memoize(([first, channel, verb, to, from, ...rest]): RaftAddress | null => {
       if (first !== prefix || verb !== 'raft' || rest.length > 0) return null;
       if (!isNameToken(channel) || !isNameToken(from)) return null;
-      return to === MEMBERS || isNameToken(to) ? { channel, to, from } : null;
+      return to === MEMBERS_TOKEN || isNameToken(to) ? { channel, to, from } : null;
     }),
     parseHeartbeat: memoize(([first, verb, to, from, ...rest]): PeerAddress | null => {
       if (first !== prefix || verb !== 'heartbeat' || rest.length > 0) return null;

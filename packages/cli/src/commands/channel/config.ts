@@ -10,7 +10,6 @@ import {
   differencesOf,
   ELECTION_WAIT_MS,
   formatChangeFile,
-  howToSign,
   type KnownState,
   keyOf,
   loadSigners,
@@ -24,6 +23,7 @@ import {
   requireEnoughApprovals,
   type SentChange,
   signApprovals,
+  signingAdvice,
   validApprovals,
   warnAboutChange,
   withNumericSettings,
@@ -132,7 +132,8 @@ export async function applyConfig(input: ChannelInput, session: CommandSession):
       if (!isNotApproved(error)) throw error;
       const sign = `"cairn channel config sign -f ${input.file}"`;
       // Organizations do not share their seeds.
-      const how = organizationOf(session.clusterDir) === null ? `${howToSign}, or have` : 'Have';
+      const how =
+        organizationOf(session.clusterDir) === null ? `${signingAdvice}, or have` : 'Have';
       const message = `${error.message} ${how} each administrator run ${sign} first.`;
       throw cairnError('NOT_APPROVED', { channel, message });
     }),

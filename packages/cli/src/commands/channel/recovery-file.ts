@@ -6,10 +6,10 @@
 import {
   formatRecoveryFile,
   mergeApprovals,
-  placeOf,
   planRecoveryFromFile,
   type RecoveryFile,
   recoverChannel,
+  recoveryTargetOf,
   requireApprovals,
 } from '@cairn/cluster';
 import { approveRecovery } from '@cairn/ledger';
@@ -34,7 +34,7 @@ export const runRecoveryStep = (
     const plan = await planRecoveryFromFile(file, request, force, connection);
     const { channel, chosen, abandoned } = plan;
     const signers = step === 'sign' ? requireSigners(input, session) : [];
-    const own = signers.map((signer) => approveRecovery(signer, placeOf(chosen)));
+    const own = signers.map((signer) => approveRecovery(signer, recoveryTargetOf(chosen)));
     const signed = mergeApprovals(request.approvals, own);
     const review = await reviewRecovery(plan, signed, connection);
     const fields = { recovery: request.recovery, abandoned };

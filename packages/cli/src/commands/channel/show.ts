@@ -9,7 +9,7 @@ import type { Result, Session } from '../../framework/command.ts';
 import { withConnection } from '../../framework/connection.ts';
 import { withTypedCommands } from '../../framework/typed-commands.ts';
 import { showChannelState } from '../../show-state.ts';
-import { columns, factTable, noChannels } from '../../terminal/present.ts';
+import { columns, describeNoChannels, factTable } from '../../terminal/present.ts';
 import { paint } from '../../terminal/terminal.ts';
 import { certificateOf } from '../../verify/channel.ts';
 import { statusOf } from '../status.ts';
@@ -25,7 +25,7 @@ export const listChannels = (input: ChannelInput, session: Session): Promise<Res
     const summaries = channels.map(({ channel, channelId, leader, height, members }) => {
       return { channel, channelId, leader, height, members: namesOf(members) };
     });
-    const text = channels.length === 0 ? noChannels(orderers) : columns(rowsOf(channels));
+    const text = channels.length === 0 ? describeNoChannels(orderers) : columns(rowsOf(channels));
     return { json: { channels: summaries }, text };
   });
 

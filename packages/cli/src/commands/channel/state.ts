@@ -40,7 +40,7 @@ export async function findCurrentState(connection: Connection, name: string) {
     known !== null &&
     (cluster !== null || (await client.channel(name).info()).channelId === known.channelId);
   const channel = client.channel(name, isOwn ? { genesis: known.bytes } : {});
-  const before = isOwn ? stateBefore(clusterDir, name, known.channelId) : null;
+  const before = isOwn ? readSavedState(clusterDir, name, known.channelId) : null;
   // After a start or a recovery, the voters need a moment to sign the first checkpoint.
   const found = await retryOnCode('NOT_CERTIFIED', patient.timeoutMs, () =>
     channel.findState(before),
@@ -53,7 +53,11 @@ export async function findCurrentState(connection: Connection, name: string) {
  * Returns the saved trusted state. Returns null if a shell redirect has just truncated the state
  * file, or if the file belongs to an earlier ledger with the same name.
  */
-function stateBefore(clusterDir: ClusterDirectory, name: string, channelId: string): string | null {
+function readSavedState(
+  clusterDir: ClusterDirectory,
+  name: string,
+  channelId: string,
+): string | null {
   const file = clusterDir.state(name);
   const text = existsSync(file) ? readTextOrFail(file).trim() : '';
   if (!text.includes(channelId)) return null;

@@ -15,7 +15,7 @@ import { serializedIdentity } from '../configuration/values.ts';
 import { configurationIn, readStartRecord } from '../derivation.ts';
 import { InvalidConfiguration, Rejected, require, withErrorContext } from '../errors.ts';
 import { block } from '../messages.ts';
-import { orderOf } from '../x509/ecdsa.ts';
+import { curveOrderOf } from '../x509/ecdsa.ts';
 import { isEd25519, sign } from '../x509/signatures.ts';
 import { BlockStore } from './block-store.ts';
 import { type CopyOptions, copyBlocks } from './copy.ts';
@@ -39,7 +39,7 @@ export interface AdapterOptions {
 /** Creates a signer for a member of an orderer organization from a PEM certificate and key. */
 export function createSigner(mspId: string, certificate: Buffer, key: Buffer): BlockSigner {
   const privateKey = createPrivateKey(key);
-  const hasCurve = isEd25519(privateKey) || orderOf(privateKey) !== undefined;
+  const hasCurve = isEd25519(privateKey) || curveOrderOf(privateKey) !== undefined;
   require(hasCurve, 'The orderer key must be a P-256, P-384 or Ed25519 key.');
   return {
     creator: serializedIdentity.write({ mspId, certificate }),

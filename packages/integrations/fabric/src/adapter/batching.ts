@@ -16,12 +16,12 @@ export const DELAY_MS_MAX = 100;
 const BATCH_BYTES_MAX = 2 ** 19;
 
 /** A block with a single transaction is cut this long after the previous block. */
-const BLOCK_PAUSE_MS = 50;
+const SINGLE_TRANSACTION_CUT_MS = 50;
 /**
  * After this long without a transaction, clients are probably waiting for the block. The value
  * exceeds the longest batching delay of any adapter.
  */
-const QUIET_MS = DELAY_MS_MAX + 25;
+const IDLE_CUT_MS = DELAY_MS_MAX + 25;
 /** A cut that is due this soon is sent with the batch, because ordering it separately is no faster. */
 const EARLY_CUT_MS = 10;
 /** A paced batch is followed by its cut after this delay, so that other adapters' batches go first. */
@@ -90,11 +90,11 @@ export interface OpenBlock {
  * the block interval grow with the load but converge at a constant load: 0.25 s at 100 transactions
  * per second, and 1 s at 400. Paced batches bring their own cuts, so only the timeouts apply to them.
  */
-export function blockEndMs(block: OpenBlock, batchTimeoutMs: number): number {
+export function cutTimeMs(block: OpenBlock, batchTimeoutMs: number): number {
   const { transactions, previousAtMs, firstAtMs, lastAtMs, pacedRate } = block;
-  const timeoutAtMs = Math.min(lastAtMs + QUIET_MS, firstAtMs + batchTimeoutMs);
+  const timeoutAtMs = Math.min(lastAtMs + IDLE_CUT_MS, firstAtMs + batchTimeoutMs);
   if (pacedRate !== null) return timeoutAtMs;
-  return Math.min(timeoutAtMs, previousAtMs + BLOCK_PAUSE_MS * Math.sqrt(transactions));
+  return Math.min(timeoutAtMs, previousAtMs + SINGLE_TRANSACTION_CUT_MS * Math.sqrt(transactions));
 }
 
 /**
@@ -105,9 +105,9 @@ export function blockEndMs(block: OpenBlock, batchTimeoutMs: number): number {
 export function cutDelayMs(block: OpenBlock, batchTimeoutMs: number): number | null {
   const { previousAtMs, lastAtMs, pacedRate } = block;
   if (pacedRate === null) {
-    return blockEndMs(block, batchTimeoutMs) <= lastAtMs + EARLY_CUT_MS ? 0 : null;
+    return cutTimeMs(block, batchTimeoutMs) <= lastAtMs + EARLY_CUT_MS ? 0 : null;
   }
-  // The interval to which `blockEndMs` converges at this rate without pacing.
-  const intervalMs = (BLOCK_PAUSE_MS ** 2 * pacedRate) / 1_000;
+  // The interval to which `cutTimeMs` converges at this rate without pacing.
+  const intervalMs = (SINGLE_TRANSACTION_CUT_MS ** 2 * pacedRate) / 1_000;
   return previousAtMs + intervalMs <= lastAtMs + DELAY_MS_MAX ? PACED_CUT_DELAY_MS : null;
 }

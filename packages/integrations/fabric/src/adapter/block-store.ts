@@ -38,16 +38,16 @@ export interface StoredBlock {
  * An index entry contains the offset, length, CRC-32, latest config block number and Cairn
  * position.
  */
-const ENTRY_BYTES = 64;
+const INDEX_ENTRY_BYTES = 64;
 /** Peers that are up to date read the latest blocks repeatedly. Each block can be megabytes. */
-const CACHED_MAX = 8;
+const CACHED_BLOCKS_MAX = 8;
 
 export class DamagedBlock extends Error {
   override name = 'DamagedBlock';
 }
 
 /** Holds the number of base blocks. Stores of release 0.6 and earlier do not have this file. */
-const BASE_FILE = 'base-height';
+const BASE_HEIGHT_FILE = 'base-height';
 
 export class BlockStore {
   /**
@@ -68,9 +68,9 @@ export class BlockStore {
     this.#directory = directory;
     this.#data = new AppendOnlyFile(join(directory, 'blocks'));
     this.#index = new AppendOnlyFile(join(directory, 'index'));
-    const base = join(directory, BASE_FILE);
+    const base = join(directory, BASE_HEIGHT_FILE);
     this.#baseHeight = (existsSync(base) && Number(`${readInput(base)}`)) || 0;
-    this.#height = this.#intactHeight(Math.floor(this.#index.size / ENTRY_BYTES));
+    this.#height = this.#intactHeight(Math.floor(this.#index.size / INDEX_ENTRY_BYTES));
     const last = this.#height === 0 ? null : this.#entry(this.#height - 1);
     this.#end = last?.place ? last.offset + last.length : this.#data.size;
   }
@@ -113,7 +113,7 @@ export class BlockStore {
 
   append(block: StoredBlock): void {
     const { bytes, lastConfig, place } = block;
-    const entry = Buffer.alloc(ENTRY_BYTES);
+    const entry = Buffer.alloc(INDEX_ENTRY_BYTES);
     entry.writeBigUInt64BE(BigInt(this.#end), 0);
     entry.writeUInt32BE(bytes.length, 8);
     entry.writeUInt32BE(crc32(bytes), 12);
@@ -124,7 +124,7 @@ export class BlockStore {
       entry.write(place.previousHash, 32, 'hex');
     }
     if (this.#needsTruncation) {
-      this.#index.truncate(this.#height * ENTRY_BYTES);
+      this.#index.truncate(this.#height * INDEX_ENTRY_BYTES);
       this.#data.truncate(this.#end);
     }
     // On a full disk, either of the two writes may be partial.
@@ -133,7 +133,7 @@ export class BlockStore {
     this.#index.append(entry);
     this.#needsTruncation = false;
     this.#cache.set(this.#height, block);
-    this.#cache.delete(this.#height - CACHED_MAX);
+    this.#cache.delete(this.#height - CACHED_BLOCKS_MAX);
     this.#height++;
     this.#end += bytes.length;
   }
@@ -172,7 +172,7 @@ export class BlockStore {
     this.#data.sync();
     this.#index.sync();
     if (this.#height < this.baseHeight || this.placeAfter(this.#height - 1) !== null) return;
-    writeFile(join(this.#directory, BASE_FILE), `${this.#height}\n`);
+    writeFile(join(this.#directory, BASE_HEIGHT_FILE), `${this.#height}\n`);
     this.#baseHeight = this.#height;
   }
 
@@ -196,8 +196,8 @@ export class BlockStore {
   }
 
   #entry(number: number) {
-    const entry = Buffer.alloc(ENTRY_BYTES);
-    readSync(this.#index.descriptor, entry, 0, ENTRY_BYTES, number * ENTRY_BYTES);
+    const entry = Buffer.alloc(INDEX_ENTRY_BYTES);
+    readSync(this.#index.descriptor, entry, 0, INDEX_ENTRY_BYTES, number * INDEX_ENTRY_BYTES);
     const [block, index] = [entry.readUIntBE(22, 6), entry.readUInt32BE(28)];
     return {
       offset: Number(entry.readBigUInt64BE(0)),

@@ -36,7 +36,7 @@ export interface CopyOptions {
 }
 
 /** The header type of a Deliver request. */
-const SEEK = 5n;
+const SEEK_HEADER_TYPE = 5n;
 const BLOCK_BYTES_MAX = 128 * 2 ** 20;
 const SILENCE_MS_MAX = 60_000;
 
@@ -51,7 +51,7 @@ function requestFor(options: CopyOptions, start: number): Buffer {
     errorResponse: seekModes.bestEffort,
   });
   const tlsCertificateHash = sha256(fromPem(tls.cert));
-  return signEnvelope(signer, { type: SEEK, channelId, tlsCertificateHash }, data);
+  return signEnvelope(signer, { type: SEEK_HEADER_TYPE, channelId, tlsCertificateHash }, data);
 }
 
 /** Explains a TLS name mismatch. Orderer certificates usually list only a host name. */

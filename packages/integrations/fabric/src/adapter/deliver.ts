@@ -9,7 +9,7 @@ import type { FollowedChannel } from './followed-channel.ts';
 import type { Call } from './grpc.ts';
 import { type DeliverService, denialOf, expiryOf, type Status, statuses } from './requests.ts';
 
-const TIME_WINDOW_MS = 15 * 60_000;
+const REQUEST_CLOCK_SKEW_MS_MAX = 15 * 60_000;
 
 /** The extra labels exist because peers export the same metrics and can send filtered blocks. */
 const labelsOf = (channel: string) => ({ channel, filtered: 'false', data_type: 'block' });
@@ -54,7 +54,7 @@ async function handle(options: DeliverService, call: Call, message: Buffer): Pro
 function requireFresh(options: DeliverService, { certificateHash }: Call, message: Buffer): void {
   const { timestamp, tlsCertificateHash } = headerOf(message);
   const distanceMs = Math.abs(Number(timestamp?.seconds ?? 0n) * 1_000 - Date.now());
-  if (distanceMs > TIME_WINDOW_MS)
+  if (distanceMs > REQUEST_CLOCK_SKEW_MS_MAX)
     throw new UnsupportedInput(
       'The request timestamp differs from the server time by more than 15 minutes.',
     );
@@ -77,7 +77,7 @@ function numberAt(position: SeekPosition, height: number): number | null {
  * Returns the number of the last block to send, or null if a specified end precedes the start.
  * `newest` may precede the start, in which case the stream never ends.
  */
-function endOf(start: SeekPosition, stop: SeekPosition, first: number, height: number) {
+function lastBlockOf(start: SeekPosition, stop: SeekPosition, first: number, height: number) {
   const { specified, oldest, newest } = stop;
   if (specified !== undefined) return specified.number < BigInt(first) ? null : specified.number;
   if (oldest !== undefined || (newest !== undefined && start.newest !== undefined)) {
@@ -109,7 +109,7 @@ async function sendBlocks(
   if (start === undefined || stop === undefined) return 'BAD_REQUEST';
   const first = numberAt(start, channel.height);
   if (first === null) return 'NOT_FOUND';
-  const last = endOf(start, stop, first, channel.height);
+  const last = lastBlockOf(start, stop, first, channel.height);
   if (last === null) return 'BAD_REQUEST';
   for (let number = first; ; number++) {
     while (number >= channel.height) {

@@ -35,7 +35,7 @@ import {
 import { type ReadEnvelope, readEnvelope } from '../envelopes.ts';
 import { Rejected, UnsupportedInput } from '../errors.ts';
 import { block } from '../messages.ts';
-import { Batcher, blockEndMs, cutDelayMs, DELAY_MS_MAX } from './batching.ts';
+import { Batcher, cutDelayMs, cutTimeMs, DELAY_MS_MAX } from './batching.ts';
 import type { BlockStore, CairnPosition } from './block-store.ts';
 import { requireBlockSigner } from './identity.ts';
 import type { Log } from './log.ts';
@@ -71,7 +71,7 @@ const CUT_RETRY_MS = 500;
 const DISCONNECT_GRACE_MS = 3_000;
 const RETRY_MS = 1_000;
 
-const UNKNOWN = 'The outcome of the transaction is unknown. Submit it again.';
+const UNKNOWN_OUTCOME_MESSAGE = 'The outcome of the transaction is unknown. Submit it again.';
 
 /** The outcome of a transaction is unknown. A later retry or another adapter can determine it. */
 export class ContactLost extends Error {
@@ -82,10 +82,10 @@ export class ContactLost extends Error {
 export type Outcome = string | null;
 
 /** The position of a transaction in the Cairn channel. */
-type Place = Partial<Pick<CairnPosition, 'block' | 'index'>>;
+type TransactionPosition = Partial<Pick<CairnPosition, 'block' | 'index'>>;
 
 /** A transaction that this adapter has received but not yet responded to. */
-interface Order {
+interface PendingTransaction {
   readonly bytes: Buffer;
   readonly read: ReadEnvelope | undefined;
   /** Set when derivation reaches the transaction with this id. */
@@ -97,7 +97,7 @@ export class FollowedChannel {
   readonly #stop = new AbortController();
   /** Aborting this controller restarts the Cairn block stream from the store's last block. */
   #round = new AbortController();
-  readonly #orders = new Map<string, Order>();
+  readonly #orders = new Map<string, PendingTransaction>();
   readonly #batcher = new Batcher((count) => this.#cutAfterBatch(count));
   readonly #pacer = new Pacer();
   #state: Derivation | null = null;
@@ -184,18 +184,18 @@ export class FollowedChannel {
    * result of `readEnvelope(bytes)`, if available.
    */
   async order(id: string, bytes: Buffer, read?: ReadEnvelope): Promise<Outcome> {
-    const order: Order = { bytes, read, outcome: undefined };
+    const order: PendingTransaction = { bytes, read, outcome: undefined };
     const others = this.#orders.size;
     this.#orders.set(id, order);
     try {
       const isPaced = this.#pacedRate !== null;
-      const { block: number = 0, index = 0 } = await new Promise<Place>((resolve) =>
+      const { block: number = 0, index = 0 } = await new Promise<TransactionPosition>((resolve) =>
         this.#batcher.add(bytes.length, others, isPaced, () =>
           resolve(this.#submit(id, bytes, isPaced)),
         ),
       );
       while (order.outcome === undefined && this.#cairnHeight <= number) {
-        if (!this.isServing) throw new ContactLost(UNKNOWN);
+        if (!this.isServing) throw new ContactLost(UNKNOWN_OUTCOME_MESSAGE);
         await this.changed();
       }
       const { outcome } = order;
@@ -205,7 +205,7 @@ export class FollowedChannel {
     }
   }
 
-  #submit(id: string, bytes: Buffer, isPaced: boolean): Promise<Place> {
+  #submit(id: string, bytes: Buffer, isPaced: boolean): Promise<TransactionPosition> {
     const { orders } = this.#options;
     // The other adapters' batches and the cut follow within milliseconds, and can share one block.
     const options = { id, [LINGER]: isPaced };
@@ -213,7 +213,7 @@ export class FollowedChannel {
       if (!(error instanceof CairnError) || error.code !== 'ID_CONFLICT') throw error;
       // The transaction that Cairn already ordered under this id wins, even if its bytes differ.
       const found = await orders.transaction(id);
-      if (found.state !== 'committed') throw new ContactLost(UNKNOWN);
+      if (found.state !== 'committed') throw new ContactLost(UNKNOWN_OUTCOME_MESSAGE);
       return found;
     });
   }
@@ -413,7 +413,7 @@ export class FollowedChannel {
       transactions: state.pending.length,
       pacedRate: this.#pacedRate,
     };
-    const leftMs = blockEndMs(block, state.configuration.batchTimeoutMs) - performance.now();
+    const leftMs = cutTimeMs(block, state.configuration.batchTimeoutMs) - performance.now();
     this.#cut = setTimeout(() => this.#submitCut(0), Math.max(0, leftMs));
   }
 

@@ -4,7 +4,7 @@ import type { ChannelConfiguration } from '../configuration/channel.ts';
 import { serializedIdentity } from '../configuration/values.ts';
 import { require, withErrorContext } from '../errors.ts';
 
-const POLICY = '/Channel/Orderer/BlockValidation';
+const BLOCK_VALIDATION_POLICY = '/Channel/Orderer/BlockValidation';
 
 /** Throws `Rejected` unless `signer` may sign the blocks that follow `configuration`. */
 export function requireBlockSigner(configuration: ChannelConfiguration, signer: BlockSigner): void {
@@ -13,7 +13,8 @@ export function requireBlockSigner(configuration: ChannelConfiguration, signer: 
   withErrorContext(fault, () => {
     const identity = configuration.identify(signer.creator);
     const isAccepted =
-      identity !== null && configuration.policies.find(POLICY)?.([identity]) === true;
-    require(isAccepted, `It does not satisfy ${POLICY}. Check the certificate and the MSP id.`);
+      identity !== null &&
+      configuration.policies.find(BLOCK_VALIDATION_POLICY)?.([identity]) === true;
+    require(isAccepted, `It does not satisfy ${BLOCK_VALIDATION_POLICY}. Check the certificate and the MSP id.`);
   });
 }

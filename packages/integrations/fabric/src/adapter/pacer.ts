@@ -10,13 +10,13 @@
  */
 
 /** Below this many transactions per second, Fabric blocks are cut more often than batches are sent. */
-const RATE_MIN = 30;
+const PACING_RATE_MIN = 30;
 /** The share of a rate that is still considered the same load, given random arrivals. */
 const SAME_LOAD_SHARE = 0.6;
 /** Pacing is retried after this long. It also pauses this often, to measure the unpaced rate. */
 const RETEST_SECONDS = 30;
 /** After this long without a transaction, the load has ended. */
-const IDLE_MS = 250;
+const IDLE_AFTER_MS = 250;
 
 export class Pacer {
   /** The number of transactions in the last complete second. */
@@ -30,7 +30,7 @@ export class Pacer {
   #lastAtMs = 0;
 
   get isPacing(): boolean {
-    return this.#isOn && performance.now() - this.#lastAtMs < IDLE_MS;
+    return this.#isOn && performance.now() - this.#lastAtMs < IDLE_AFTER_MS;
   }
 
   /** Counts a transaction that any adapter has submitted. `timestampMs` is that of its Cairn block. */
@@ -49,7 +49,7 @@ export class Pacer {
       this.#suspendedUntil = second + RETEST_SECONDS;
     }
     this.#unpacedRate = this.#isOn ? 0 : this.rate;
-    const isBusy = this.rate >= (this.#isOn ? SAME_LOAD_SHARE : 1) * RATE_MIN;
+    const isBusy = this.rate >= (this.#isOn ? SAME_LOAD_SHARE : 1) * PACING_RATE_MIN;
     this.#isOn = isBusy && second >= this.#suspendedUntil && second % RETEST_SECONDS !== 0;
   }
 }

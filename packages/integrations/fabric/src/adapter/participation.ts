@@ -10,7 +10,7 @@ import { type Adapter, ChannelExists } from './adapter.ts';
 import type { FollowedChannel } from './followed-channel.ts';
 import type { TlsFiles } from './grpc.ts';
 
-const ROOT = '/participation/v1/channels';
+const BASE_PATH = '/participation/v1/channels';
 const BODY_BYTES_MAX = 2 ** 20;
 
 interface Reply {
@@ -27,7 +27,7 @@ const failed = (status: number, error: string, allow?: string): Reply => ({
 
 const infoOf = (name: string, { height, failure, isServing }: FollowedChannel): object => ({
   name,
-  url: `${ROOT}/${name}`,
+  url: `${BASE_PATH}/${name}`,
   consensusRelation: 'consenter',
   status: failure !== null ? 'failed' : isServing ? 'active' : 'onboarding',
   height,
@@ -42,7 +42,7 @@ async function join(adapter: Adapter, request: IncomingMessage): Promise<Reply> 
   if (!(part instanceof Blob)) return failed(400, 'The form has no config-block part.');
   try {
     const name = await adapter.join(Buffer.from(await part.arrayBuffer()));
-    const headers = { Location: `${ROOT}/${name}` };
+    const headers = { Location: `${BASE_PATH}/${name}` };
     return { status: 201, body: infoOf(name, adapter.channels.get(name)!), headers };
   } catch (error) {
     if (error instanceof ChannelExists) {
@@ -58,14 +58,18 @@ async function join(adapter: Adapter, request: IncomingMessage): Promise<Reply> 
 async function handle(adapter: Adapter, request: IncomingMessage): Promise<Reply> {
   const { method } = request;
   const [url = ''] = (request.url ?? '').split('?');
-  if (url === ROOT) {
+  if (url === BASE_PATH) {
     if (method === 'POST') return join(adapter, request);
     if (method !== 'GET') return failed(405, `invalid request method: ${method}`, 'GET, POST');
-    const channels = [...adapter.channels.keys()].map((name) => ({ name, url: `${ROOT}/${name}` }));
+    const channels = [...adapter.channels.keys()].map((name) => ({
+      name,
+      url: `${BASE_PATH}/${name}`,
+    }));
     const body = { systemChannel: null, channels: channels.length ? channels : null };
     return { status: 200, body };
   }
-  const [, name] = /^\/([^/]+)$/.exec(url.startsWith(ROOT) ? url.slice(ROOT.length) : '') ?? [];
+  const [, name] =
+    /^\/([^/]+)$/.exec(url.startsWith(BASE_PATH) ? url.slice(BASE_PATH.length) : '') ?? [];
   if (name === undefined) return failed(404, 'Not found.');
   const channel = adapter.channels.get(name);
   if (method !== 'GET' && method !== 'DELETE') {

@@ -38,8 +38,8 @@ const capabilities = {
   Application: { needed: ['V2_0', 'V2_5'], included: /^V(1_1|1_2|1_3|1_4_2|2_0|2_5)$/ },
 } as const;
 
-const IDENTITIES_KEPT_MAX = 1_000;
-const KEPT_IDENTITY_BYTES_MAX = 8_192;
+const CACHED_IDENTITIES_MAX = 1_000;
+const CACHED_IDENTITY_BYTES_MAX = 8_192;
 
 type ValuesOf<S> = { readonly [K in keyof S]?: S[K] extends Codec<infer T> ? T : never };
 
@@ -166,8 +166,8 @@ export class ChannelConfiguration implements Features {
     if (known !== undefined) return known;
     const { mspId, certificate } = serializedIdentity.read(creator);
     const identity = this.#organizations.get(mspId)?.msp.identify(certificate) ?? null;
-    if (this.#identities.size >= IDENTITIES_KEPT_MAX) this.#identities.clear();
-    if (key.length <= KEPT_IDENTITY_BYTES_MAX) this.#identities.set(key, identity);
+    if (this.#identities.size >= CACHED_IDENTITIES_MAX) this.#identities.clear();
+    if (key.length <= CACHED_IDENTITY_BYTES_MAX) this.#identities.set(key, identity);
     return identity;
   }
 

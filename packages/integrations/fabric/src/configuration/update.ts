@@ -41,7 +41,7 @@ type Kind = 'group' | 'value' | 'policy';
 const keyOf = (kind: Kind, path: readonly string[], name: string): string =>
   `${kind} /${[...path, name].join('/')}`;
 
-const ROOT = 'Channel';
+const ROOT_GROUP = 'Channel';
 
 /** Returns all elements of a configuration, keyed by kind and path. */
 function elementsOf(root: ConfigGroup | undefined): Map<string, LocatedElement> {
@@ -57,7 +57,7 @@ function elementsOf(root: ConfigGroup | undefined): Map<string, LocatedElement> 
   };
   if (root !== undefined) {
     requireNames(root);
-    visit(root, [], ROOT);
+    visit(root, [], ROOT_GROUP);
   }
   return found;
 }
@@ -139,7 +139,7 @@ export function applyUpdate(current: ChannelConfiguration, envelope: Envelope): 
     })),
   );
   for (const change of changes) requireChange(current, change, existing.get(change[0]), signers);
-  const group = rebuild(new Map([...existing, ...changes]), [], ROOT);
+  const group = rebuild(new Map([...existing, ...changes]), [], ROOT_GROUP);
   return config.write({ sequence: current.config.sequence + 1n, group });
 }
 

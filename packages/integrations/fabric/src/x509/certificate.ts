@@ -18,7 +18,7 @@ import {
   tags,
   write,
 } from './der.ts';
-import { encodeLowS, orderOf, readSignature } from './ecdsa.ts';
+import { curveOrderOf, encodeLowS, readSignature } from './ecdsa.ts';
 import { isEd25519, isSigned, requireRegularPoint } from './signatures.ts';
 
 /** The features that depend on the capabilities of a channel. */
@@ -155,7 +155,7 @@ function readPublicKey(info: Buffer, { isV3 }: Features): KeyObject {
   const isPoint = isCurve && algorithm.isAtEnd && bitsIn(parts.next(tags.bitString)).bytes[0] === 4;
   try {
     const key = isPoint ? createPublicKey({ key: info, format: 'der', type: 'spki' }) : null;
-    if (key !== null && orderOf(key) !== undefined) return key;
+    if (key !== null && curveOrderOf(key) !== undefined) return key;
   } catch {} // OpenSSL rejected the key, for example because the point is not on the curve.
   throw new UnsupportedInput(`Certificates must have P-256 or P-384 keys. ${ED25519_HINT}`);
 }
@@ -288,7 +288,7 @@ export function isSignedBy({ tbs, hash, signature }: Signed, { publicKey }: Cert
   if (isEd25519(publicKey) !== (hash === null)) return false;
   if (hash === null) return isSigned(tbs, signature, publicKey);
   return (
-    readSignature(signature).s < orderOf(publicKey)! && verify(hash, tbs, publicKey, signature)
+    readSignature(signature).s < curveOrderOf(publicKey)! && verify(hash, tbs, publicKey, signature)
   );
 }
 
@@ -296,7 +296,7 @@ export function isSignedBy({ tbs, hash, signature }: Signed, { publicKey }: Cert
  * Returns the certificate with a low-S signature, the form in which Fabric compares certificates.
  */
 export function withLowS(certificate: Certificate, { publicKey }: Certificate): Certificate {
-  const signature = encodeLowS(readSignature(certificate.signature), orderOf(publicKey)!);
+  const signature = encodeLowS(readSignature(certificate.signature), curveOrderOf(publicKey)!);
   if (signature.equals(certificate.signature)) return certificate;
   const bits = write(tags.bitString, Buffer.of(0), signature);
   const raw = write(tags.sequence, certificate.tbs, certificate.algorithm, bits);

@@ -19,7 +19,7 @@ export type Chain = readonly [Certificate, ...Certificate[]];
  * Go gives up after this many signature checks for one certificate. Beyond this limit, its result
  * depends on the order in which it tries CAs, so such a certificate is rejected as unsupported.
  */
-const SIGNATURES_MAX = 100;
+const SIGNATURE_CHECKS_MAX = 100;
 
 /** The object identifiers of the TLS extended key usages. */
 export const purposes = { server: '1.3.6.1.5.5.7.3.1', client: '1.3.6.1.5.5.7.3.2' } as const;
@@ -54,7 +54,7 @@ export function chainsOf(
         subject.equals(candidate.subject) && publicKey.equals(candidate.publicKey),
     );
     if (isInChain) return false;
-    if (++signatures > SIGNATURES_MAX)
+    if (++signatures > SIGNATURE_CHECKS_MAX)
       throw new UnsupportedInput('Too many CA certificates have the same subject.');
     const { basicConstraints, maySignCertificates } = candidate;
     if (basicConstraints?.isAuthority !== true || !maySignCertificates) return false;

@@ -8,14 +8,14 @@ import { createSign, type KeyObject, verify } from 'node:crypto';
 import { elementsOf, integerIn, MalformedDer, tags, write, writeInteger } from './der.ts';
 
 /** The group orders of the curves that Fabric identities may use, keyed by OpenSSL curve name. */
-const orders: Readonly<Record<string, bigint>> = {
+const curveOrders: Readonly<Record<string, bigint>> = {
   prime256v1: 0xffffffff00000000ffffffffffffffffbce6faada7179e84f3b9cac2fc632551n,
   secp384r1:
     0xffffffffffffffffffffffffffffffffffffffffffffffffc7634d81f4372ddf581a0db248b0a77aecec196accc52973n,
 };
 
-export const orderOf = (key: KeyObject): bigint | undefined =>
-  orders[key.asymmetricKeyDetails?.namedCurve ?? ''];
+export const curveOrderOf = (key: KeyObject): bigint | undefined =>
+  curveOrders[key.asymmetricKeyDetails?.namedCurve ?? ''];
 
 interface Signature {
   readonly r: bigint;
@@ -44,9 +44,9 @@ export function encodeLowS({ r, s }: Signature, order: bigint): Buffer {
  */
 export function isSigned(data: Buffer, signature: Buffer, key: KeyObject): boolean {
   const { s } = readSignature(signature);
-  return s <= orderOf(key)! / 2n && verify('sha256', data, key, signature);
+  return s <= curveOrderOf(key)! / 2n && verify('sha256', data, key, signature);
 }
 
 export function sign(data: Buffer, key: KeyObject): Buffer {
-  return encodeLowS(readSignature(createSign('sha256').update(data).sign(key)), orderOf(key)!);
+  return encodeLowS(readSignature(createSign('sha256').update(data).sign(key)), curveOrderOf(key)!);
 }
