@@ -53,7 +53,14 @@ test.each([
   const log = { info: () => {}, warn: () => {}, error: () => {} };
   const sent: number[] = [];
   await serve(
-    { channels: new Map(), lost, signer, metrics: await Metrics.create(), log },
+    {
+      channels: new Map(),
+      lost,
+      signer,
+      needsCertificates: false,
+      metrics: await Metrics.create(),
+      log,
+    },
     {
       messages: messages(),
       send: async (message) => void sent.push(response.read(message).status),
