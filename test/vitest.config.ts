@@ -59,13 +59,22 @@ const modules: TestProjectInlineConfiguration =
 // From Node.js 22 on, the workers and their child processes share compiled code.
 process.env.NODE_COMPILE_CACHE ??= join(root, 'node_modules', '.cache', 'node');
 
+/** Tests allocate many short-lived objects and buffers, and all cores are already busy. */
+const engineFlags = [
+  '--max-semi-space-size=32',
+  '--no-parallel-scavenge',
+  // Without this flag, every 64 MiB of new buffers triggers a collection of the whole heap.
+  ...(Number.parseInt(process.versions.node, 10) >= 24
+    ? ['--external-memory-accounted-in-global-limit']
+    : []),
+];
+
 export default defineConfig({
   root,
   test: {
     setupFiles: ['test/runner/setup.ts'],
     server: { deps: { external: [/\/dist\/.*\.js$/] } },
-    // Tests allocate many short-lived objects, and all cores are already busy.
-    execArgv: ['--max-semi-space-size=32', '--no-parallel-scavenge'],
+    execArgv: engineFlags,
     env: {
       // The temporary directory is behind a symbolic link on macOS, and tests compare paths.
       TMPDIR: realpathSync(tmpdir()),
