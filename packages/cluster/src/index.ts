@@ -1,12 +1,12 @@
 /** Manages a local cluster: its directory, processes, users, keys and channel configuration. */
 
 export * from './channels/administration.ts';
+export * from './channels/apply-change-file.ts';
 export * from './channels/approvals.ts';
 export * from './channels/change.ts';
 export * from './channels/change-file.ts';
 export * from './channels/create.ts';
 export * from './channels/differences.ts';
-export * from './channels/file-changes.ts';
 export * from './channels/member-changes.ts';
 export * from './channels/members.ts';
 export * from './channels/numeric-settings.ts';

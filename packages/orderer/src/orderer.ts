@@ -157,14 +157,14 @@ export class Orderer {
       diskReserve: this.#record.diskReserve,
       channels: () => this.channels,
       channel: (name) => this.channel(name),
-      guard: (channel, work) => this.#record.turns.guard(channel, work),
+      runOrFail: (channel, work) => this.#record.turns.runOrFail(channel, work),
     });
     this.#certifier = new Certifier({
       ordererName: this.name,
       fetch: (...request) => this.#shared.peers.fetch(...request),
       channels: () => this.channels,
       monotonicMs: () => ports.clock.monotonicMs(),
-      guard: (channel, work) => this.#record.turns.guard(channel, work),
+      runOrFail: (channel, work) => this.#record.turns.runOrFail(channel, work),
     });
   }
 
@@ -271,7 +271,7 @@ export class Orderer {
       ticker: new Ticker({
         clock,
         isIdle: () => turns.isIdle,
-        onTick: (channel) => turns.guard(channel, () => channel.tick()),
+        onTick: (channel) => turns.runOrFail(channel, () => channel.tick()),
         onTime: (lateMs, steps) => this.#tick(lateMs, steps),
       }),
       endpointServices: {

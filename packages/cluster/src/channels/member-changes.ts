@@ -5,7 +5,7 @@ import { describeFailure, notFound, rejected, usageError } from '@cairn/toolkit'
 import { sortedByName } from '../directory/user-lists.ts';
 import { type Administration, forEachConcurrently } from './administration.ts';
 import { type ChangeInput, finishChange, type SentChange, sendChange } from './change.ts';
-import { describeKeyMismatches, resolveMember } from './members.ts';
+import { announceToNewMember, describeKeyMismatches } from './members.ts';
 import { addedMembers } from './plan.ts';
 import { isForeignOutage, isRemovedLedger } from './roles.ts';
 import { type ConfirmedState, readAllChannelStates, requireConfirmed } from './state.ts';
@@ -82,7 +82,7 @@ export async function changeMembers(
 ): Promise<SentChange> {
   const role = input.learner ? 'learner' : 'voter';
   const added = await Promise.all(
-    change.joining.map((name) => resolveMember(name, role, state, context)),
+    change.joining.map((name) => announceToNewMember(name, role, state, context)),
   );
   const edit = (settings: ChannelSettings) => ({
     ...settings,

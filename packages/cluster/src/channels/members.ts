@@ -56,7 +56,7 @@ function trustedKeyOf(clusterDir: ClusterDirectory, name: string): string | null
  * Returns a new member with its key, and announces the channel to the orderer. Another
  * organization's orderer learns of the channel from its owner instead.
  */
-export async function resolveMember(
+export async function announceToNewMember(
   name: string,
   role: MemberRole,
   state: ConfirmedState,

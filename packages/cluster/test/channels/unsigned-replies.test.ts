@@ -11,7 +11,7 @@ import { cairnError, headerNames, rejection, subjectsOf } from '@cairn/transport
 import { expect, onTestFinished, test } from 'vitest';
 import { loadSigners } from '../../src/channels/approvals.ts';
 import { sendChange } from '../../src/channels/change.ts';
-import { resolveMember } from '../../src/channels/members.ts';
+import { announceToNewMember } from '../../src/channels/members.ts';
 import { deleteCopies } from '../../src/channels/stale-copies.ts';
 import { readConfirmedState } from '../../src/channels/state.ts';
 import { createConnection } from '../../src/connection.ts';
@@ -109,7 +109,7 @@ test('an organization deletes a stale copy without signing a removal', async () 
 test('a new member that runs from the cluster directory must report its own key', async () => {
   const { clusterDir, connection, reportedKey } = scriptedCluster();
   const state = await readConfirmedState('mychannel', connection);
-  const resolve = () => resolveMember('orderer1', 'voter', state, connection);
+  const resolve = () => announceToNewMember('orderer1', 'voter', state, connection);
   const configure = (name: string) =>
     write(
       clusterDir.ordererFile('orderer1'),
@@ -129,7 +129,7 @@ test('an organization neither adds nor contacts an orderer that no organization 
   const state = await readConfirmedState('mychannel', connection);
   joinOrganization();
   write(clusterDir.administrators, `${publicKeyOf(clusterDir.signingSeed('admin'))}\n`);
-  await expect(resolveMember('orderer1', 'voter', state, connection)).rejects.toThrow(
+  await expect(announceToNewMember('orderer1', 'voter', state, connection)).rejects.toThrow(
     'No organization file lists orderer1',
   );
   expect(requests).toEqual([]);

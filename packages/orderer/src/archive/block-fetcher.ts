@@ -38,7 +38,7 @@ export interface BlockFetcherOptions {
   /** Requests a block's bytes from a member. */
   fetchFromMember(name: string, number: number, done: FetchCallback): void;
   /** Runs a response handler, so that an error in it stops only this channel. */
-  guard(work: () => void): void;
+  runOrFail(work: () => void): void;
 }
 
 export interface Reader {
@@ -158,7 +158,9 @@ export class BlockFetcher {
       timer = null;
       done(...outcome);
     };
-    timer = this.#options.clock.after(waitMs, () => this.#options.guard(() => end(false, why())));
+    timer = this.#options.clock.after(waitMs, () =>
+      this.#options.runOrFail(() => end(false, why())),
+    );
     return end;
   }
 
@@ -199,11 +201,11 @@ export class BlockFetcher {
   }
 
   #readArchives(request: Request, bytesMax: number): void {
-    const { archives, cache, isBlock, guard } = this.#options;
+    const { archives, cache, isBlock, runOrFail } = this.#options;
     const { number } = request;
     const isFirst = (bytes: Uint8Array) => isBlock(number, bytes);
     archives.read({ channelId: this.#channelId, number, bytesMax, isFirst }, (found) =>
-      guard(() => {
+      runOrFail(() => {
         const piece = found.blocks && this.#keep(number, found.blocks, bytesMax);
         cache.release(Archives.memoryBytesFor(bytesMax), piece);
         if (found.blocks !== null) return this.#end(request, true);
@@ -219,7 +221,7 @@ export class BlockFetcher {
   }
 
   #fetchFromMember(request: Request, member: string, next: () => void): void {
-    const { cache, fetchFromMember, isBlock, guard } = this.#options;
+    const { cache, fetchFromMember, isBlock, runOrFail } = this.#options;
     const { number, waiting } = request;
     const bytesMax = Archives.memoryBytesFor(0);
     if (waiting.length === 0) return this.#end(request, false);
@@ -228,7 +230,7 @@ export class BlockFetcher {
       return this.#end(request, false);
     }
     fetchFromMember(member, number, (result) =>
-      guard(() => {
+      runOrFail(() => {
         const { bytes } = result;
         const isVerified = bytes !== null && isBlock(number, bytes);
         // Copy the bytes, because the message may be a view of a larger buffer.

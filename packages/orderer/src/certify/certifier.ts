@@ -30,7 +30,7 @@ export interface CertifierDependencies<Channel extends CertifiedChannel> {
   channels(): readonly Channel[];
   monotonicMs(): number;
   readonly fetch: Fetch;
-  guard(channel: Channel, work: () => void): void;
+  runOrFail(channel: Channel, work: () => void): void;
 }
 
 /**
@@ -66,11 +66,11 @@ export class Certifier<Channel extends CertifiedChannel> {
 
   /** Call this every 100 ms. It visits each channel only once, because there may be a thousand. */
   tick(): void {
-    const { channels, monotonicMs, guard } = this.#deps;
+    const { channels, monotonicMs, runOrFail } = this.#deps;
     const nowMs = monotonicMs();
     for (const channel of channels()) {
       const { certification } = channel;
-      if (certification.isDue(nowMs)) guard(channel, () => certification.tick(nowMs));
+      if (certification.isDue(nowMs)) runOrFail(channel, () => certification.tick(nowMs));
       if (certification.contradictions.isDue(nowMs)) this.#investigate(channel);
       if (!certification.tree.isStored) certification.completeSoon();
     }
@@ -79,21 +79,21 @@ export class Certifier<Channel extends CertifiedChannel> {
 
   #investigate(channel: Channel): void {
     if (this.#isInvestigating) return;
-    const { fetch, guard } = this.#deps;
-    guard(channel, () =>
+    const { fetch, runOrFail } = this.#deps;
+    runOrFail(channel, () =>
       channel.certification.contradictions.investigate((orderer, request, done) => {
         this.#isInvestigating = true;
         fetch(orderer, channel.name, request, (result) => {
           this.#isInvestigating = false;
-          this.#guardOpen(channel, () => done(result));
+          this.#runIfOpen(channel, () => done(result));
         });
       }),
     );
   }
 
   /** Runs `work` unless the channel was closed while a request was in flight. */
-  #guardOpen(channel: Channel, work: () => void): void {
-    if (this.#deps.channels().includes(channel)) this.#deps.guard(channel, work);
+  #runIfOpen(channel: Channel, work: () => void): void {
+    if (this.#deps.channels().includes(channel)) this.#deps.runOrFail(channel, work);
   }
 
   #requestHandovers(): void {
@@ -119,7 +119,7 @@ export class Certifier<Channel extends CertifiedChannel> {
     this.#isRequestPending = true;
     this.#deps.fetch(orderer, channel.name, `handover ${handover}`, (result) => {
       this.#isRequestPending = false;
-      this.#guardOpen(channel, () => done(result));
+      this.#runIfOpen(channel, () => done(result));
     });
   }
 

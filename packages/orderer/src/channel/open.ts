@@ -73,7 +73,7 @@ export function openChannel(context: ChannelContext): Channel {
     clock,
     cache: host.cache,
     archives: host.archives,
-    guard: host.guard,
+    runOrFail: host.runOrFail,
     fetchFromMember: link.fetchBlock,
     isBlock: (number, bytes) => channel.blocks.isBlock(number, bytes),
     members: () =>

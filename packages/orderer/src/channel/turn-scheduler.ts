@@ -121,7 +121,7 @@ export class TurnScheduler {
   }
 
   /** Runs `work` for a channel. If it throws, only that channel fails, and this returns false. */
-  guard(channel: Channel, work: (channel: Channel) => void): boolean {
+  runOrFail(channel: Channel, work: (channel: Channel) => void): boolean {
     this.#options.onStep?.();
     try {
       work(channel);
@@ -139,7 +139,7 @@ export class TurnScheduler {
     for (let at = 0; at < this.#dirty.length; at++) {
       const channel = this.#dirty[at]!;
       channel.isDue = false;
-      this.guard(channel, () => channel.runTurn());
+      this.runOrFail(channel, () => channel.runTurn());
     }
     if (this.#dirty.length > 0) {
       this.#dirty = [];
@@ -195,7 +195,7 @@ export class TurnScheduler {
     const faulty = new Set<Channel>();
     for (const write of mergedByChannel(issued)) {
       const { channel } = issued.find((each) => each.write.channel === write.channel)!;
-      if (!this.guard(channel, () => this.#options.store.check(write))) faulty.add(channel);
+      if (!this.runOrFail(channel, () => this.#options.store.check(write))) faulty.add(channel);
     }
     if (faulty.size === 0) throw error;
     this.#issued = [...issued.filter(({ channel }) => !faulty.has(channel)), ...this.#issued];
@@ -205,7 +205,7 @@ export class TurnScheduler {
   #report(issued: readonly IssuedWrite[]): void {
     this.#running = true;
     for (const { channel, write } of issued) {
-      if (write.index !== null) this.guard(channel, () => channel.indexed());
+      if (write.index !== null) this.runOrFail(channel, () => channel.indexed());
     }
     // Find each channel's last write, and the last hard state among its writes.
     const newest = new Map<Channel, { readonly seq: number; readonly hard: HardState | null }>();
@@ -213,7 +213,7 @@ export class TurnScheduler {
       newest.set(channel, { seq, hard: write.hard ?? newest.get(channel)?.hard ?? null });
     }
     for (const [channel, { seq, hard }] of newest) {
-      this.guard(channel, () => channel.persisted(seq, hard));
+      this.runOrFail(channel, () => channel.persisted(seq, hard));
     }
     this.#running = false;
   }

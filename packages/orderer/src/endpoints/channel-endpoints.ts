@@ -104,10 +104,10 @@ export class ChannelEndpoints {
    * enqueuing stops the channel on this orderer, because its state may be partially updated.
    */
   #submission(read: typeof readBatch): Pick<ServiceEndpoint, 'payloadBytesMax' | 'handle'> {
-    const { channel, guard } = this.#context;
+    const { channel, runOrFail } = this.#context;
     const handle: Handle = (request) => {
       const admit = read(this.#context, request);
-      if (admit === null || guard(admit)) return;
+      if (admit === null || runOrFail(admit)) return;
       respondRejection(request, channel.identity, 'INTERNAL');
     };
     // `read` rejects oversized requests itself, with a message that includes the limit.

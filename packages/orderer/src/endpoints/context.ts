@@ -42,7 +42,7 @@ export interface EndpointServices {
 export interface ChannelServices extends EndpointServices {
   readonly channel: Channel;
   /** Runs `work`. If it throws, the channel fails on this orderer and this returns false. */
-  readonly guard: (work: () => void) => boolean;
+  readonly runOrFail: (work: () => void) => boolean;
   /**
    * Reports a read error other than damaged data. Such an error is a bug and fails only that
    * request.

@@ -284,7 +284,7 @@ class DeliverStream {
     this.#lastSentAtMs = this.#lastAckAtMs;
     this.#inbox = bus.createInbox();
     this.#acknowledgements = bus.subscribe(`${this.#inbox}.*`, (message) =>
-      context.guard(() => this.#acknowledge(message)),
+      context.runOrFail(() => this.#acknowledge(message)),
     );
     this.#stopFollowing = channel.visible.follow(() => this.send());
     this.#timer = clock.after(HEARTBEAT_MS, () => this.#sendHeartbeat());
@@ -299,7 +299,7 @@ class DeliverStream {
     this.#isDue = true;
     this.#context.slices.resume(this.#reader.user, () => {
       this.#isDue = false;
-      if (this.#context.guard(() => this.#sendNext())) this.send();
+      if (this.#context.runOrFail(() => this.#sendNext())) this.send();
     });
   }
 

@@ -87,9 +87,9 @@ export class ChannelRegistry {
     this.#channels = [...this.#channels, channel];
     peers.add(channel);
     ticker.add(channel, channel.config.raft.tickMs);
-    if (spread.actsDrained) turns.guard(channel, () => applyDrainState(channel, true));
+    if (spread.actsDrained) turns.runOrFail(channel, () => applyDrainState(channel, true));
     pruner.add(channel, store);
-    turns.guard(channel, () => channel.start());
+    turns.runOrFail(channel, () => channel.start());
   }
 
   /**

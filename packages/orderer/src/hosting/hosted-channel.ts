@@ -46,7 +46,7 @@ export class HostedChannel {
     this.endpoints = new ChannelEndpoints({
       ...shared.endpointServices,
       channel: this.channel,
-      guard: host.guard,
+      runOrFail: host.runOrFail,
       readFailed: (error) => {
         const { code, message } = problemOf(error);
         host.logger.error({ code }, message);
@@ -69,20 +69,20 @@ export class HostedChannel {
 
   #createHost(name: string, orderer: OrdererRecord, shared: SharedComponents): ChannelHost {
     const { turns, telemetry, ports, subjects } = orderer;
-    const guard = (work: () => void): boolean => turns.guard(this.channel, work);
+    const runOrFail = (work: () => void): boolean => turns.runOrFail(this.channel, work);
     return {
       ...servicesOf(orderer),
       logger: orderer.logOf(name),
       observer: telemetry.channelObserver?.(name) ?? silentChannelObserver,
-      guard,
+      runOrFail,
       markDirty: () => turns.markDirty(this.channel),
       write: (seq, write, canWait) => turns.issue(this.channel, seq, write, canWait),
       ticksChanged: (tickMs) => shared.ticker.retime(this.channel, tickMs),
       runInBackground: (task, ended) =>
-        shared.pacer.run(task, (work) => !this.#hasEnded && guard(work), ended),
+        shared.pacer.run(task, (work) => !this.#hasEnded && runOrFail(work), ended),
       verifySignatures: (signed, done) =>
         shared.signatures.verify(signed, (isValid) => {
-          guard(() => done(isValid));
+          runOrFail(() => done(isValid));
           turns.markDirty(this.channel);
         }),
       knownCommit: () => orderer.catchUp.knownCommit(this.channel),

@@ -112,7 +112,7 @@ export class LeaderTransfers {
 
   /** Runs `work` for every channel. An error stops only the channel in which it occurs. */
   #forEachChannel(work: (channel: Channel) => void): void {
-    for (const channel of this.#orderer.channels()) this.#orderer.turns.guard(channel, work);
+    for (const channel of this.#orderer.channels()) this.#orderer.turns.runOrFail(channel, work);
   }
 
   #ledChannels(): readonly Channel[] {
@@ -141,7 +141,7 @@ export class LeaderTransfers {
   /** Returns the result of `action`. If it throws, the channel fails and the result is null. */
   #attempt<Result>(channel: Channel, action: (leadership: Leadership) => Result): Result | null {
     let result: Result | null = null;
-    this.#orderer.turns.guard(channel, ({ leadership }) => {
+    this.#orderer.turns.runOrFail(channel, ({ leadership }) => {
       result = action(leadership);
     });
     return result;

@@ -23,7 +23,7 @@ export interface ScrubDependencies<Channel> {
   readonly diskReserve: Pick<DiskReserve, 'isSpent'>;
   channels(): readonly Channel[];
   channel(name: string): Channel | undefined;
-  guard(channel: Channel, work: () => void): boolean;
+  runOrFail(channel: Channel, work: () => void): boolean;
 }
 
 const DAY_SECONDS = 24 * 60 * 60;
@@ -59,7 +59,7 @@ export class Scrub<Channel extends ScrubbedChannel> {
 
   /** Starts scrubbing, at the position that the previous process stored. */
   start(): void {
-    // The task guards each record separately, so that it outlives a channel that fails.
+    // Each record is read in its own `runOrFail`, so that the task outlives a channel that fails.
     this.#deps.pacer.run(this.#run(), (work) => {
       work();
       return true;
@@ -104,7 +104,7 @@ export class Scrub<Channel extends ScrubbedChannel> {
     // The records of a channel that this orderer has left are being deleted, and are not damaged.
     if (this.#deps.channel(channel.name) !== channel) return null;
     let step: ScrubStep | null = null;
-    this.#deps.guard(channel, () => {
+    this.#deps.runOrFail(channel, () => {
       step = steps.next().value ?? null;
       if (step?.damage) channel.damage.note(step.damage);
     });

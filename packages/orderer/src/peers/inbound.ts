@@ -153,8 +153,8 @@ export class Inbound {
   }
 
   /** Runs `work`. If it throws, only that channel fails. */
-  #guard(channel: Channel, work: () => void): null {
-    this.#orderer.turns.guard(channel, work);
+  #runOrFail(channel: Channel, work: () => void): null {
+    this.#orderer.turns.runOrFail(channel, work);
     return null;
   }
 
@@ -329,7 +329,7 @@ export class Inbound {
       const notice = decodeCommitNotice(frame);
       if (typeof notice === 'string') return notice;
       traffic.count('commit', 'in', length);
-      return this.#guard(channel, () => channel.receiveCommitNotice(from, notice));
+      return this.#runOrFail(channel, () => channel.receiveCommitNotice(from, notice));
     }
     if (frame.kind === 'trace') {
       const notice = decodeTraceNotice(frame);
@@ -362,11 +362,11 @@ export class Inbound {
         invitations.received(channel, from, notice.replaced);
         break;
       case 'removed':
-        this.#guard(channel, () => channel.receiveRemoval(from, notice.block));
+        this.#runOrFail(channel, () => channel.receiveRemoval(from, notice.block));
         break;
       case 'joinRequest': {
         const request = { ...notice, directory: frame.directory };
-        this.#guard(channel, () => channel.receiveJoinRequest(from, request));
+        this.#runOrFail(channel, () => channel.receiveJoinRequest(from, request));
         break;
       }
       default:
@@ -380,7 +380,7 @@ export class Inbound {
     const fault = channel.faultOf(message);
     if (fault !== null) return fault;
     this.#deps.lostData.checkMessage(channel, message);
-    this.#guard(channel, () => channel.receive(message));
+    this.#runOrFail(channel, () => channel.receive(message));
     if (message.type === 'vote' && message.pre) this.#deps.probes.suspectLeader();
     this.#orderer.catchUp.received(channel, message);
     return null;
@@ -427,7 +427,7 @@ export class Inbound {
       const channel = this.#channelOf(head.channelId);
       if (channel === undefined) this.#drop('unknownChannel');
       else if (this.#deps.table.of(channel, sender.name) !== sender) this.#drop('badCode');
-      else this.#guard(channel, () => channel.certification.receive(sender.name, head));
+      else this.#runOrFail(channel, () => channel.certification.receive(sender.name, head));
     }
     return null;
   }

@@ -98,7 +98,7 @@ export class NewerConfigs {
     // its hash is the channel id.
     if (channel === undefined) return this.#walk(orderer, place, null, next);
     let known: ChainState | null = null;
-    this.#orderer.turns.guard(channel, () => {
+    this.#orderer.turns.runOrFail(channel, () => {
       known = this.#stateOf(channel);
     });
     if (known === null) next();

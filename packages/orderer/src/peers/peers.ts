@@ -3,7 +3,7 @@
  *
  * `inbound.ts` and `outbound.ts` route frames to and from channels. Each of the other modules in
  * this folder handles one concern, such as detecting a lost data directory. Work on a channel runs
- * inside `TurnScheduler.guard`, so a fault stops only that channel.
+ * inside `TurnScheduler.runOrFail`, so a fault stops only that channel.
  */
 
 import { utf8 } from '@cairn/ledger';

@@ -119,7 +119,8 @@ export class Probes {
   #reportExit(name: string): void {
     const { channels, turns } = this.#orderer;
     for (const channel of channels()) {
-      if (channel.leaderName === name) turns.guard(channel, () => channel.campaigns.leaderExited());
+      if (channel.leaderName === name)
+        turns.runOrFail(channel, () => channel.campaigns.leaderExited());
     }
   }
 }

@@ -91,13 +91,15 @@ export class Pruner {
 
   #begin(): void {
     for (const [channel, pruner] of this.#channels) {
-      const guard = (work: () => void): boolean =>
-        this.#channels.has(channel) && this.#orderer.turns.guard(channel, work);
+      const runOrFail = (work: () => void): boolean =>
+        this.#channels.has(channel) && this.#orderer.turns.runOrFail(channel, work);
       let task = null as Task | null;
-      guard(() => (task = pruner.next()));
+      runOrFail(() => (task = pruner.next()));
       if (task === null) continue;
       this.#busy = channel;
-      return this.#pacer.run(task, guard, (isComplete) => this.#ended(channel, pruner, isComplete));
+      return this.#pacer.run(task, runOrFail, (isComplete) =>
+        this.#ended(channel, pruner, isComplete),
+      );
     }
   }
 

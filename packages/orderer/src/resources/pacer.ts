@@ -17,11 +17,11 @@ const PAUSE_MS_MIN = 1;
 const PAUSE_MS_MAX = 400;
 
 /** Runs `work`. Returns false if it threw or did not run, which abandons the task. */
-export type Guard = (work: () => void) => boolean;
+export type RunOrFail = (work: () => void) => boolean;
 
 interface Job {
   readonly task: Task;
-  readonly guard: Guard;
+  readonly runOrFail: RunOrFail;
   readonly ended: (isComplete: boolean) => void;
 }
 
@@ -39,8 +39,8 @@ export class Pacer {
   }
 
   /** Queues a task. It never starts within this call. */
-  run(task: Task, guard: Guard, ended: Job['ended'] = () => {}): void {
-    this.#enqueue({ task, guard, ended });
+  run(task: Task, runOrFail: RunOrFail, ended: Job['ended'] = () => {}): void {
+    this.#enqueue({ task, runOrFail, ended });
   }
 
   /** Waits for the orderer's next tick. Unlike a timer, this costs an idle process no wake-up. */
@@ -86,7 +86,7 @@ export class Pacer {
   /** Runs a task until it ends, waits, or has used up the slice. */
   #advance(job: Job, hasTime: () => boolean): void {
     let isComplete = false;
-    const isAlive = job.guard(() => {
+    const isAlive = job.runOrFail(() => {
       let next = job.task.next();
       while (next.done !== true && next.value === undefined && hasTime()) next = job.task.next();
       if (next.done === true) isComplete = true;

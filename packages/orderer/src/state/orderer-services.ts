@@ -90,7 +90,7 @@ export interface ChannelHost extends OrdererServices {
   readonly logger: Logger;
   readonly observer: ChannelObserver;
   /** Runs `work`. If it throws, the channel fails on this orderer and this returns false. */
-  guard(work: () => void): boolean;
+  runOrFail(work: () => void): boolean;
   /** Passes a task to the `Pacer`. The task is abandoned if it throws, or if the channel ends. */
   runInBackground(task: Task, ended?: (isComplete: boolean) => void): void;
   /**

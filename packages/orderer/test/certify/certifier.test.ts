@@ -45,7 +45,7 @@ test('a voter-change proof that is missing on every member does not delay reques
       queried.push(`${channel} ${request}`);
       done(toFetchResult(new Uint8Array()));
     },
-    guard: (_channel, work) => work(),
+    runOrFail: (_channel, work) => work(),
   });
   for (let ticks = 0; ticks < 50; ticks++) certifier.tick();
   expect(queried).toEqual(['first handover 5', 'second handover 7']);
@@ -62,7 +62,7 @@ test('a node that is down does not delay the promotion of nodes in other channel
       queried.push(channel);
       done(toFetchResult(null));
     },
-    guard: (_channel, work) => work(),
+    runOrFail: (_channel, work) => work(),
   });
   for (let ticks = 0; ticks < 24; ticks++) certifier.tick();
   expect(queried).toEqual(['first', 'second', 'first', 'second']);
@@ -93,7 +93,7 @@ describe('a missing proof of a voter change', () => {
         const reply = replies[orderer]!;
         done(toFetchResult(reply && utf8(JSON.stringify(reply))));
       },
-      guard: (_channel, work) => work(),
+      runOrFail: (_channel, work) => work(),
     });
     for (let ticks = 0; ticks < 30; ticks++) certifier.tick();
     return said;
@@ -131,7 +131,7 @@ describe('a missing proof of a voter change', () => {
         if (queried.length === 2) missing[0] = 7;
         done(toFetchResult(utf8(JSON.stringify(none))));
       },
-      guard: (_channel, work) => work(),
+      runOrFail: (_channel, work) => work(),
     });
     for (let ticks = 0; ticks < 28; ticks++) certifier.tick();
     expect(queried.slice(0, 5)).toEqual([

@@ -31,7 +31,7 @@ function start(channels: readonly ScrubbedChannel[], diskBytes = 0, disk = newDi
     diskReserve: { isSpent: false },
     channels: () => channels,
     channel: (name) => channels.find((each) => each.name === name),
-    guard: (_, work) => runUnguarded(work),
+    runOrFail: (_, work) => runUnguarded(work),
   });
   scrub.start();
   return { clock, scrub };

@@ -140,7 +140,8 @@ function astray() {
     catchUp: { received: vi.fn() } as Partial<CatchUp> as CatchUp,
     turns: {
       isIdle: false,
-      guard: (channel: Channel, work: (channel: Channel) => void) => work(channel) === undefined,
+      runOrFail: (channel: Channel, work: (channel: Channel) => void) =>
+        work(channel) === undefined,
       endSoon: vi.fn(),
     },
     bootstrap: {

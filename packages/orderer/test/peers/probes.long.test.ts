@@ -91,7 +91,7 @@ describe('probes', () => {
       ordererName: 'orderer1',
       channels: () => channels,
       ports: { memberBus, clock: { after } },
-      turns: { isIdle, guard: (_: unknown, work: () => void) => work() },
+      turns: { isIdle, runOrFail: (_: unknown, work: () => void) => work() },
     } as unknown as OrdererRecord);
     /** A probe that had no responders is repeated before the next tick. */
     const tick = (count: number): void => {

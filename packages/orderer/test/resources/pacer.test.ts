@@ -43,7 +43,7 @@ test.each([
   expect(steps).toBe(2 * SLICE_STEPS_MAX);
 });
 
-test('a task is abandoned once its guard fails, and the other tasks continue', () => {
+test('a task is abandoned once its channel fails, and the other tasks continue', () => {
   const clock = new PacedClock();
   const [resumed, ended] = [vi.fn(), vi.fn()];
   function* wait(name: string): Task {

@@ -133,7 +133,7 @@ export class StoredChannel implements ChannelPlace {
   readonly index: IdIndex;
   readonly #disk: Disk;
   readonly #ports: ChannelPorts;
-  /** The first block that has not been pruned. Always a multiple of 256. */
+  /** No block from here on is pruned, but see `isPruned` for earlier ones. A multiple of 256. */
   kept = 0;
   /** The first log entry that has a record. Earlier entries are derived from the list of terms. */
   firstEntry = 1 as Index;
