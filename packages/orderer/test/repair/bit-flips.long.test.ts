@@ -18,6 +18,8 @@ const isFull = process.env.CAIRN_CAMPAIGN === 'full';
 const TIMEOUT_MS = isFull ? 7_200_000 : 300_000;
 /** A checksum treats all bytes of a value alike, so long values are flipped only at both ends. */
 const VALUE_EDGE_BYTES = 24;
+/** With 10 bits, trial 11 makes the member discard its copy while it is being read. */
+const SAMPLED_TRIALS = [0, 1, 2, 3, 11];
 const batch = { maxTransactions: 1 };
 const root = temporaryFolder(afterAll);
 
@@ -92,7 +94,9 @@ test(
   'a member fully recovers from 1, 10 or 100 random bit flips',
   () =>
     run(threeVoters(), (regions) =>
-      [1, 10, 100].flatMap((count) => randomBits(regions, count, isFull ? 100 : 5)),
+      [1, 10, 100].flatMap((count) =>
+        randomBits(regions, count, 100).filter((_, at) => isFull || SAMPLED_TRIALS.includes(at)),
+      ),
     ),
   TIMEOUT_MS,
 );

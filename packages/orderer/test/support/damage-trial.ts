@@ -214,6 +214,9 @@ function expectNoFalseReply({ hashes, receipts }: Scenario, cluster: MemoryClust
   cluster.request(subjects.infoFrom(CHANNEL, VICTIM), '');
   const fetch = (request: string) => cluster.request(subjects.fetchFrom(CHANNEL, VICTIM), request);
   for (const request of ['newest', 'config', 'checkpoint', 'tile/entries/000']) fetch(request);
+  // A request by name is served from local state. A copy that was discarded has no vote, and lacks
+  // blocks until it has caught up.
+  const isReplaced = cluster.channelOf(VICTIM)?.membership.lacksVote === true;
   const numbers = [0, ...new Set(receipts.values())];
   const blocks = numbers.map((number) => fetch(`${number}`));
   const submissions = [...receipts].map(([id, block]) => {
@@ -227,7 +230,7 @@ function expectNoFalseReply({ hashes, receipts }: Scenario, cluster: MemoryClust
     if (reply.status === 200) expect(reply.json).toMatchObject({ block, duplicate: true });
   }
   blocks.forEach(({ status, json }, at) => {
-    expect(json?.error?.code).not.toBe('BLOCK_NOT_FOUND');
+    if (!isReplaced) expect(json?.error?.code).not.toBe('BLOCK_NOT_FOUND');
     if (status === 200) expect(json.block.hash).toBe(hashes[numbers[at]!]);
   });
   return blocks.filter(({ status }) => status !== 200).length;
