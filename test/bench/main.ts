@@ -7,7 +7,7 @@ import { consumersBench } from './consumers/consumers.ts';
 import { fabricPeerBench } from './fabric/commits.ts';
 import { fabricBench } from './fabric/fabric.ts';
 import { keysBench } from './keys/keys.ts';
-import { mixedBench } from './mixed.ts';
+import { mixedBench } from './mixed/mixed.ts';
 import { describeFlags, UsageError } from './options.ts';
 import { peersBench } from './peers.ts';
 import { postgresBench } from './postgres.ts';

@@ -1,6 +1,7 @@
 /**
  * Runs an orderer that prunes blocks sooner than any setting allows. Takes the path of the
  * configuration file, the URL of the archive, a built checkout and the retention in milliseconds.
+ * The retention also replaces the hour that an orderer waits before it trusts an archived file.
  */
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -11,7 +12,8 @@ const load = (file: string) =>
 const { runOrderer }: typeof import('@cairn/daemon') = await load('index.js');
 const { loadOrdererConfig }: typeof import('@cairn/daemon/config') = await load('config.js');
 const config = loadOrdererConfig(configFile!, { CAIRN_ARCHIVE: archive, CAIRN_KEEP: '1h' });
-await runOrderer(config, {
-  pruning: { keepMs: Number(keepMs), durableAfterMs: 1_000 },
+const running = await runOrderer(config, {
+  pruning: { keepMs: Number(keepMs), durableAfterMs: Number(keepMs) },
   fatal: () => process.exit(1),
 });
+process.once('SIGTERM', () => void running.stop().then(() => process.exit(0)));
