@@ -41,7 +41,7 @@ export class Updates {
     const { pin, ports, writer } = this.ledger;
     checkUpdate(pin.channel, options, decide);
     const { id, keys } = options;
-    const author = writer.beginUpdate(options) ?? undefined;
+    const author = writer.checkAndGetAuthor(options) ?? undefined;
     const deadline = Deadline.perCall(ports, options);
     // A batch runs in the async context of whichever call started it.
     const context = new AsyncResource('CairnUpdate');

@@ -47,19 +47,19 @@ export const asBuffer = ({ buffer, byteOffset, length }: Uint8Array): Uint8Array
 
 type LazyField = 'signature' | 'bytes' | 'transactions';
 
-const READ_FIELD = Symbol('read');
+const LAZY_FIELD_READER = Symbol('read');
 const ENUMERABLE = { enumerable: true, configurable: true };
 const dataProperty = (value: unknown) => ({ value, writable: true, ...ENUMERABLE });
 
 interface LazyFields {
-  readonly [READ_FIELD]?: (name: LazyField) => unknown;
+  readonly [LAZY_FIELD_READER]?: (name: LazyField) => unknown;
 }
 
 const getterOf = (name: LazyField) => ({
   ...ENUMERABLE,
   get(this: LazyFields & { readonly toJSON: LazyFields }) {
     // A copy of the block's named properties has no symbols, but it does have `toJSON`.
-    return (this[READ_FIELD] ?? this.toJSON[READ_FIELD])!(name);
+    return (this[LAZY_FIELD_READER] ?? this.toJSON[LAZY_FIELD_READER])!(name);
   },
   set(this: object, value: unknown) {
     Object.defineProperty(this, name, dataProperty(value));
@@ -109,10 +109,10 @@ export function createVerifiedBlock(
   fields.certified = certified;
   expose('bytes');
   Object.defineProperty(fields, 'transactions', GETTERS.transactions);
-  toJSON[READ_FIELD] = read;
+  toJSON[LAZY_FIELD_READER] = read;
   fields.toJSON = toJSON;
   // A Proxy may wrap a function only if the property is configurable.
-  Object.defineProperty(fields, READ_FIELD, { value: read, configurable: true });
+  Object.defineProperty(fields, LAZY_FIELD_READER, { value: read, configurable: true });
   return fields as VerifiedBlock;
 }
 

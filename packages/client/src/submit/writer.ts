@@ -150,7 +150,7 @@ export class ChannelWriter {
   }
 
   /** Makes the checks with which a submission begins, and returns the author of the call. */
-  beginUpdate(options: UpdateOptions): Signer | null {
+  checkAndGetAuthor(options: UpdateOptions): Signer | null {
     const { unresolvedIds, pin } = this.#options;
     this.#audit.report();
     throwIfAborted(options.signal);

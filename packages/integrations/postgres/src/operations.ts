@@ -66,7 +66,7 @@ const STALE_MESSAGE = `The status has been unavailable for over ${STALE_AFTER_MS
 
 const unknown = (problem: string): Reading => ({ status: null, behind: null, problem });
 
-async function read({ database, client }: OperationsOptions): Promise<Reading> {
+async function readSyncStatus({ database, client }: OperationsOptions): Promise<Reading> {
   let status: TablesStatus | null = null;
   try {
     status = await tablesStatus(database);
@@ -113,7 +113,7 @@ export async function startOperations(options: OperationsOptions): Promise<Runni
       const stale = setTimeout(() => {
         reading = unknown(STALE_MESSAGE);
       }, STALE_AFTER_MS).unref();
-      reading = await read(options);
+      reading = await readSyncStatus(options);
       clearTimeout(stale);
       await pause(READ_EVERY_MS, stop.signal);
     }

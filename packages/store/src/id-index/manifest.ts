@@ -163,12 +163,12 @@ const rebuildingCodec = fields<Manifest>({
 
 export const manifestKey = (slot: number): Uint8Array => singletonKey(slot, TABLES.indexManifest);
 
-const rebuildingKey = (slot: number): Uint8Array => Uint8Array.of(...manifestKey(slot), 1);
+const rebuildChecksumKey = (slot: number): Uint8Array => Uint8Array.of(...manifestKey(slot), 1);
 
 export function putManifest(slot: number, manifest: Manifest): DiskOperation {
   const key = manifestKey(slot);
   if (manifest.rebuild === null) return put(key, completeCodec, manifest);
-  return { ...put(rebuildingKey(slot), rebuildingCodec, manifest), key };
+  return { ...put(rebuildChecksumKey(slot), rebuildingCodec, manifest), key };
 }
 
 export const NO_LEGACY_INDEX: LegacyIndex = { mark: -1, count: 0, greatestId: null };
@@ -203,7 +203,7 @@ export function readManifest(
   const stored = open(manifestKey(slot), record, completeCodec);
   const found =
     stored === null
-      ? open(rebuildingKey(slot), record, rebuildingCodec)
+      ? open(rebuildChecksumKey(slot), record, rebuildingCodec)
       : reconcileManifest({ ...stored, rebuild: null }, legacy);
   if (found !== null && found.mark + 1 >= kept) return found;
   const nextPage = endOf(disk, slot, TABLES.indexPage);
