@@ -54,6 +54,8 @@ test('on 32 channels with two callers each, the callers share blocks', () => {
   const cluster = new MeteredCluster(32);
   const callers = cluster.names.flatMap((name) => startPair(cluster, name));
   const costs = cluster.costsOf(() => cluster.world.runFor(300));
+  // CPU time is free here, as on a host with spare cores. Without any pause, 2,911 calls complete.
+  expect(callers.flat().length).toBeGreaterThan(3_300);
   expect(callers.flat().length / costs.blocks).toBeGreaterThan(1.8);
   expect(costs.commits).toBeLessThan(0.5);
   expect(costs.frames).toBeLessThan(4.6);

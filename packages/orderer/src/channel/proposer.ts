@@ -181,7 +181,8 @@ export class Proposer {
     const cutInMs = decideBatch(situation, batch, host.limits.pipeline);
     if (cutInMs > 0 && Number.isFinite(cutInMs)) this.#wakeIn(cutInMs);
     if (cutInMs !== 0 || !this.#hasTimestamp()) return false;
-    return !canPostpone(situation, batch, PAUSE_MS_MAX) || host.batchPause.admit(host);
+    if (!canPostpone(situation, batch, PAUSE_MS_MAX)) return true;
+    return host.batchPause.admit(host, submissions.openRequests);
   }
 
   #hasTimestamp(): boolean {

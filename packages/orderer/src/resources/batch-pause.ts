@@ -3,11 +3,13 @@
  *
  * A block has a high fixed cost. If a leader cuts the next block as soon as the previous one commits,
  * the callers that it has just replied to miss that block, so a channel's callers keep taking turns
- * in small blocks. After a commit, the leader therefore waits briefly for those callers. All
- * channels share the pause, so their next blocks also share a socket write and a disk commit.
+ * in small blocks. After a commit, the leader therefore waits briefly for those callers. A channel
+ * stops waiting once it has as many open requests as before, because a longer wait would only leave
+ * spare cores idle. The other channels share the end of the pause, so their next blocks also share a
+ * socket write and a disk commit.
  *
- * Invariant: Only a timer ends a pause, and a block waits for at most one pause. No channel ever
- * waits for another channel's commit, so a slow or distant channel cannot hold up the others.
+ * Invariant: A timer ends each pause, and a block waits for at most one pause. No channel ever waits
+ * for another channel's commit, so a slow or distant channel cannot hold up the others.
  */
 import type { Clock } from '../ports.ts';
 
@@ -28,10 +30,15 @@ export interface PausedChannel {
   markDirty(): void;
 }
 
+interface ConcurrentCommit {
+  readonly atMs: number;
+  readonly openRequests: number;
+}
+
 export class BatchPause {
   readonly #clock: Pick<Clock, 'monotonicMs' | 'after'>;
-  /** When each channel last committed a block while it had several open requests. */
-  readonly #concurrentAtMs = new WeakMap<PausedChannel, number>();
+  /** Each channel's latest commit during which it had several open requests. */
+  readonly #concurrentCommits = new WeakMap<PausedChannel, ConcurrentCommit>();
   /** The busy channels, least recently busy first. */
   readonly #busy = new Set<PausedChannel>();
   /** The channels that are waiting for the pause to end, or null if there is no pause. */
@@ -47,24 +54,30 @@ export class BatchPause {
   committed(channel: PausedChannel, openRequests: number): void {
     const nowMs = this.#clock.monotonicMs();
     if (openRequests > 1) {
-      this.#concurrentAtMs.set(channel, nowMs);
+      this.#concurrentCommits.set(channel, { atMs: nowMs, openRequests });
       this.#busy.delete(channel);
       this.#busy.add(channel);
     }
     for (const each of this.#busy) {
-      if (nowMs - this.#concurrentAtMs.get(each)! <= BUSY_WINDOW_MS) break;
+      if (nowMs - this.#concurrentCommits.get(each)!.atMs <= BUSY_WINDOW_MS) break;
       this.#busy.delete(each);
     }
     if (this.#waiting === null && this.#busy.size >= BUSY_CHANNELS_MIN) this.#begin();
   }
 
   /** Returns whether a channel may cut a partial block. If not, it is marked dirty once it may. */
-  admit(channel: PausedChannel): boolean {
+  admit(channel: PausedChannel, openRequests: number): boolean {
     if (this.#released.delete(channel) || this.#waiting === null) return true;
-    const concurrentAtMs = this.#concurrentAtMs.get(channel) ?? Number.NEGATIVE_INFINITY;
-    if (this.#clock.monotonicMs() - concurrentAtMs > PAUSE_ELIGIBILITY_MS) return true;
-    this.#waiting.add(channel);
-    return false;
+    const mustWait = this.#expectsMoreRequests(channel, openRequests);
+    if (mustWait) this.#waiting.add(channel);
+    else this.#waiting.delete(channel);
+    return !mustWait;
+  }
+
+  #expectsMoreRequests(channel: PausedChannel, openRequests: number): boolean {
+    const commit = this.#concurrentCommits.get(channel);
+    if (commit === undefined || openRequests >= commit.openRequests) return false;
+    return this.#clock.monotonicMs() - commit.atMs <= PAUSE_ELIGIBILITY_MS;
   }
 
   #begin(): void {

@@ -20,7 +20,7 @@ test.each([
 ])('after %i channels commit with %i open requests each, admission is %s', (count, open, is) => {
   const { pause, first, commitAll } = setUp(count);
   commitAll(open);
-  expect(pause.admit(first)).toBe(is);
+  expect(pause.admit(first, 1)).toBe(is);
 });
 
 test('commits that are far apart cause no pause', () => {
@@ -28,7 +28,7 @@ test('commits that are far apart cause no pause', () => {
   for (const channel of channels) {
     world.runFor(20);
     pause.committed(channel, 2);
-    expect(pause.admit(channel)).toBe(true);
+    expect(pause.admit(channel, 1)).toBe(true);
   }
 });
 
@@ -37,7 +37,7 @@ test('a lone caller does not wait while other channels do', () => {
   const lone = { markDirty: vi.fn() };
   commitAll(2);
   pause.committed(lone, 1);
-  expect(pause.admit(lone)).toBe(true);
+  expect(pause.admit(lone, 1)).toBe(true);
 });
 
 test('a block waits for one pause, even if the next pause begins before it is cut', () => {
@@ -45,9 +45,18 @@ test('a block waits for one pause, even if the next pause begins before it is cu
   commitAll(2);
   world.runFor(PAUSE_MS_MAX);
   commitAll(2);
-  expect(pause.admit(first)).toBe(false);
+  expect(pause.admit(first, 1)).toBe(false);
   world.runFor(PAUSE_MS_MAX);
   expect(first.markDirty).toHaveBeenCalledTimes(1);
   commitAll(2);
-  expect([pause.admit(first), pause.admit(first)]).toEqual([true, false]);
+  expect([pause.admit(first, 1), pause.admit(first, 1)]).toEqual([true, false]);
+});
+
+test('a channel stops waiting once its callers are back, and still waits after its next commit', () => {
+  const { world, pause, first, commitAll } = setUp(8);
+  commitAll(3);
+  expect([1, 2, 3].map((open) => pause.admit(first, open))).toEqual([false, false, true]);
+  world.runFor(PAUSE_MS_MAX);
+  commitAll(3);
+  expect(pause.admit(first, 1)).toBe(false);
 });
