@@ -29,6 +29,8 @@ export interface BackupRequest {
 export async function backUp(request: BackupRequest, context: Administration): Promise<string> {
   const { orderer, to } = request;
   const { signal, onWarning } = context.observer;
+  // An unusable target must fail before the orderer spends time and space on a copy.
+  if (to !== undefined) makeDirectory(to);
   const continuesIn = (place: string) =>
     `Interrupting does not cancel a backup that has started: ${orderer} continues, and leaves it in ${place}. Move or delete it when it is complete.`;
   let leftover = continuesIn('the "backups" folder of its data directory');
@@ -46,7 +48,7 @@ export async function backUp(request: BackupRequest, context: Administration): P
     // The orderer chose this path, so make sure that it is a backup before moving it.
     if (hasDataFile(path)) return await moveDirectory(path, to);
     throw rejected(
-      `${orderer} wrote the backup to ${path} on its own machine, so it cannot be moved from here. Copy it with a tool such as rsync.`,
+      `${orderer} wrote the backup to ${path}, which does not exist here. If the orderer runs on another machine, copy the backup with a tool such as rsync. Otherwise, a concurrent command shared this backup and moved it, so run this command again.`,
     );
   } finally {
     signal.removeEventListener('abort', warn);
@@ -56,7 +58,6 @@ export async function backUp(request: BackupRequest, context: Administration): P
 /** An orderer writes outside its data directory only to an empty directory that already exists. */
 async function requestBackupIn(folder: string, request: BackupRequest, connection: Connection) {
   const offered = join(folder, `${newBackupName()}${PARTIAL_SUFFIX}`);
-  makeDirectory(folder);
   await removeStaleBackups(folder);
   makeDirectory(offered, 0o700);
   try {
