@@ -96,7 +96,7 @@ function exportsOf(path) {
     ...modules.flatMap(([, place]) => exportsOf(posix.join(posix.dirname(path), place))),
     ...lists.flatMap(([, areTypes, names]) =>
       Array.from(
-        names.matchAll(/(\/\*\*.*\*\/\s*)?(type )?(\w+)/g),
+        names.matchAll(/(\/\*\*.*\*\/\s*)?(type )?(?:\w+ as )?(\w+)/g),
         ([, comment = '', isType, name]) => ({
           name,
           comment,
