@@ -90,7 +90,7 @@ function componentSchemas(): Json {
   // Without these properties, languages that have no union types would generate an empty class for
   // an outcome.
   const status = { type: 'integer' };
-  const properties = { ...named.Receipt?.properties, ...named.Rejection?.properties, status };
+  const properties = { ...named.Receipt?.properties, ...named.Refusal?.properties, status };
   const fields = { type: 'object', properties, required: ['status'] };
   return { ...named, Outcome: { allOf: [fields, named.Outcome] } };
 }

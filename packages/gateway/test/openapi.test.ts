@@ -24,6 +24,12 @@ test('only the batch outcome uses anyOf, because anyOf becomes an empty class in
   expect(nodes.filter((node) => 'anyOf' in node)).toEqual([{ anyOf }]);
 });
 
+test('a batch outcome lists the fields of both receipts and rejections', () => {
+  const { schemas } = Object(openapiOf(routes, '0.0.0')).components;
+  const [fields] = schemas.Outcome.allOf;
+  expect(Object.keys(fields.properties)).toEqual(expect.arrayContaining(['block', 'error']));
+});
+
 test('an atomic batch documents its items and conflicts', () => {
   const { schemas } = Object(openapiOf(routes, '0.0.0')).components;
   const fields = ['id', 'key', 'after', 'text', 'payload', 'author', 'signature'];
