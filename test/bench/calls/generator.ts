@@ -26,7 +26,7 @@ const isObserved = ({ certified, consumer }: Load): boolean => certified || cons
 const latenciesOf = (reports: readonly CallerReport[]): Float64Array =>
   Float64Array.from(reports.flatMap((report) => report.latenciesMs));
 
-/** Starts as many processes as any of the loads needs. */
+/** Starts enough caller processes for the load that uses the most. */
 export async function startCallers(
   workspace: Workspace,
   plan: ClientPlan,

@@ -56,7 +56,7 @@ function expectToGoOn(cluster: MemoryCluster, name: string): void {
   expect(problem.message).toMatch(/^Damaged on this disk: block 2\./);
   expect(cluster.channelOf(name, 'another').damage.count).toBe(0);
   const { height } = cluster.channelOf(name);
-  expect(cluster.call(subjects.submit('mychannel'), 'goes on').status).toBe(200);
+  expect(cluster.call(subjects.submit('mychannel'), 'resumed').status).toBe(200);
   cluster.awaitHeight(height + 1);
 }
 

@@ -98,7 +98,7 @@ describe('the proof of a voter change (handover)', () => {
     changeMembers(cluster, (members) => members.filter(({ name }) => name !== first));
     cluster.world.runFor(60_000);
     expect(channel.config.outgoing).toHaveLength(3);
-    expect(cluster.call(submit, 'goes on').status).toBe(200);
+    expect(cluster.call(submit, 'resumed').status).toBe(200);
     isLost = false;
     expect(cluster.world.runUntil(() => channel.config.outgoing.length === 0, 2_000)).toBe(true);
     for (const name of [leader, second!]) {

@@ -64,7 +64,7 @@ function expectStopped({ cluster, alone, others }: Fork): void {
   const shared = Array.from({ length: 12 }, () => hashAt(cluster, subjects.fetch(CHANNEL)));
   expect(new Set(shared)).toEqual(new Set([majority]));
   expect(hashAt(cluster, subjects.fetchFrom(CHANNEL, alone))).not.toBe(majority);
-  expect(cluster.call(subjects.submit(CHANNEL), 'goes on').status).toBe(200);
+  expect(cluster.call(subjects.submit(CHANNEL), 'resumed').status).toBe(200);
   const { error } = cluster.call(subjects.submitTo(CHANNEL, alone), 'refused').json;
   expect(error.code).toBe('CHANNEL_FORKED');
 }
