@@ -3,7 +3,6 @@
  *
  *   npm test                             run all tests except the long ones
  *   npm test -- --long                   run only the files named *.long.test.ts
- *   npm test -- --long --rerun           rerun each failed long file once, alone, and report it
  *   npm test -- packages/raft            run the files whose path contains this text
  *   npm test -- -t 'a part of a name'    run the tests whose name contains this text
  *   npm test -- --install                first install missing tools with apt and micromamba (implied by CI=true)
@@ -30,9 +29,8 @@ const startMs = performance.now();
 const say = (line) => process.stdout.write(`${line}\n`);
 
 const text = { type: 'string' };
-const ownFlags = ['--long', '--rerun', '--install'];
+const ownFlags = ['--long', '--install'];
 const isLong = process.argv.includes('--long');
-const mayRerun = process.argv.includes('--rerun');
 const words = process.argv.slice(2).filter((word) => !ownFlags.includes(word));
 const vitestOptions = {
   testNamePattern: { type: 'string', short: 't' },
@@ -40,19 +38,12 @@ const vitestOptions = {
   bail: text,
   testTimeout: text,
   maxWorkers: text,
-  exclude: text,
   shard: text,
 };
 
 /** Parses the arguments before anything is built or installed. */
 function parseWords() {
   if (process.argv.includes('--help')) printHelp('test/run.js');
-  if (mayRerun && !isLong) {
-    process.stderr.write(
-      '--rerun requires --long, because quick tests must pass the first time.\n',
-    );
-    process.exit(2);
-  }
   try {
     return parseArgs({ args: words, options: vitestOptions, allowPositionals: true });
   } catch (error) {
@@ -133,17 +124,6 @@ async function runVitest(natsServer, selection, parameters) {
   return { files, exitCode };
 }
 
-/** Reruns the failed files one at a time, and replaces their results. */
-async function rerunFailed(natsServer, files) {
-  const names = files.filter(hasFailed).map(({ name }) => name);
-  say(`\n── Rerunning ${names.length} failed files, one at a time`);
-  const { testNamePattern } = values;
-  const filter = testNamePattern === undefined ? [] : ['--testNamePattern', testNamePattern];
-  const second = await runVitest(natsServer, 'long', [...names, '--maxWorkers', '1', ...filter]);
-  const wasRerun = ({ name }) => second.files.some((file) => file.name === name);
-  return { ...second, files: [...files.filter((file) => !wasRerun(file)), ...second.files] };
-}
-
 function reportSkipped(files, missingTools) {
   const skipped = testsIn(files).filter(({ status }) => status !== 'passed' && status !== 'failed');
   if (skipped.length === 0 && missingTools.length === 0) return;
@@ -163,14 +143,12 @@ function reportSlowest(files) {
 }
 
 /**
- * Names every file that failed, including those that passed when they were rerun. The start of the
- * error is repeated, because CI systems often keep only the end of the output.
+ * Names every file that failed. The start of the error is repeated, because CI systems often keep
+ * only the end of the output.
  */
-function reportFailed(firstFiles, finalFiles) {
-  for (const { name, evidence } of firstFiles.filter(hasFailed)) {
-    const isFlaky = !finalFiles.some((file) => file.name === name && hasFailed(file));
-    const verdict = isFlaky ? 'FLAKY (passed when rerun)' : 'FAILED';
-    say(`\n${verdict}: ${relative(checkout, name)}\n  logs: ${relative(checkout, evidence)}`);
+function reportFailed(files) {
+  for (const { name, evidence } of files.filter(hasFailed)) {
+    say(`\nFAILED: ${relative(checkout, name)}\n  logs: ${relative(checkout, evidence)}`);
     const errors = readFileSync(join(evidence, 'failures.txt'), 'utf8');
     say(errors.slice(0, SHOWN_ERROR_CHARACTERS_MAX).replace(/^/gm, '  '));
   }
@@ -200,12 +178,11 @@ if (missingTools.length > 0 && !mayInstall) say('Use --install to install missin
 say('\n── Tests');
 // Explicitly selected files and tests run even if they are long.
 const isSelection = positionals.length > 0 || values.testNamePattern !== undefined;
-const first = await runVitest(natsServer, isLong ? 'long' : isSelection ? 'all' : 'quick', words);
-const { files, exitCode } =
-  mayRerun && first.files.some(hasFailed) ? await rerunFailed(natsServer, first.files) : first;
+const selection = isLong ? 'long' : isSelection ? 'all' : 'quick';
+const { files, exitCode } = await runVitest(natsServer, selection, words);
 if (isLong && !isSelection) reportSlowest(files);
 reportSkipped(files, missingTools);
-reportFailed(first.files, files);
+reportFailed(files);
 say(`\n${((performance.now() - startMs) / 1000).toFixed(0)} s in total`);
 const failed = countFailures(files);
 const passed = testsIn(files).filter(({ status }) => status === 'passed').length;
