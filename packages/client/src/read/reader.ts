@@ -255,8 +255,9 @@ export class ChannelReader {
     const { crypto, pin } = this.#options;
     const read = this.#withRecoveryCheck(createKeyReplyParser(crypto, pin, query));
     const payload = utf8(formatKeyQuery(query));
-    const request = { payload, headers: pinHeaders(pin), read, detour: this.#detour('key') };
-    return this.#readVerified('key', deadline, async () => {
+    const kind = query.limit === 1 ? 'key' : 'history';
+    const request = { payload, headers: pinHeaders(pin), read, detour: this.#detour(kind) };
+    return this.#readVerified(kind, deadline, async () => {
       const page = await this.#request(this.#source('fetch'), request, deadline);
       return { ...page, entries: await this.verifier.verifyExcerpts(page.entries, deadline) };
     });

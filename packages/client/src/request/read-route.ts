@@ -20,7 +20,15 @@ const DETOUR_DURATION_FACTOR = 100;
 const SLOW_REPLY_MS_MAX = 300;
 const LEADER_LOOKUP_INTERVAL_MS = 250;
 
-export type ReadKind = 'info' | 'transaction' | 'key' | 'block' | 'newest' | 'tile' | 'proof';
+export type ReadKind =
+  | 'info'
+  | 'transaction'
+  | 'key'
+  | 'history'
+  | 'block'
+  | 'newest'
+  | 'tile'
+  | 'proof';
 
 interface Latency {
   /** The latency of the fastest recent replies. It falls immediately, and rises gradually. */
@@ -65,7 +73,8 @@ export class ReadRoute {
   noteReply(kind: ReadKind, target: string | null, tookMs: number): void {
     const latency = getOrCreate(this.#latencies, kind, () => ({ usualMs: tookMs, score: 0 }));
     latency.usualMs = Math.min(tookMs, latency.usualMs * 1.1 + 0.1);
-    if (target !== this.targetOf(kind)) return;
+    // The time for a page of a key's history depends on the blocks that the orderer must hash.
+    if (kind === 'history' || target !== this.targetOf(kind)) return;
     const toleratedMs = target === null ? 0 : this.#detour!.savedMs;
     const isSlow = tookMs > 2 * latency.usualMs + JITTER_MS + toleratedMs;
     latency.score = Math.max(0, latency.score + (isSlow ? SLOW_REPLY_SCORE : -1));
