@@ -42,8 +42,12 @@ import { newestVersionsOf, type UpdateReads } from './update-reads.ts';
 
 export const BATCH_CALLS_MAX = 100;
 const CONFLICT_DELAY_MS = { first: 4, max: 64 };
-/** A reserved key is idle until the next attempt arrives, so a younger batch simply retries. */
-const RESERVE_KEYS_AFTER_MS = 100;
+/**
+ * A reserved key is idle until the next attempt arrives, so a younger batch simply retries. A few
+ * nearby clients must be able to take turns within this time, or every batch would reserve.
+ */
+const RESERVE_KEYS_AFTER_MS = 250;
+const ATTEMPT_MS_MIN = 100;
 
 export interface UpdateLedger {
   readonly ports: RequestPorts;
@@ -109,7 +113,7 @@ export class UpdateBatch {
     this.#firstHeight ??= ledger.pin.height;
     if (!this.#isOverdue) return null;
     // An attempt is a read and a submission. The reservation ends early when the attempt arrives.
-    const attemptMs = Math.max(RESERVE_KEYS_AFTER_MS, 2 * reads.latencyMs, this.#lastAttemptMs);
+    const attemptMs = Math.max(ATTEMPT_MS_MIN, 2 * reads.latencyMs, this.#lastAttemptMs);
     return reservationHeaders({ height: this.#firstHeight, durationMs: 2 * attemptMs });
   }
 
