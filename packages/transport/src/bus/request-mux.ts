@@ -35,9 +35,11 @@ export interface CoreSubscription extends Subscription {
 
 interface PendingRequest {
   readonly subject: string;
-  readonly done: (outcome: RequestOutcome) => void;
+  done: (outcome: RequestOutcome) => void;
   readonly timer: Cancellable;
 }
+
+const ignoreOutcome = (): void => {};
 
 export class RequestMux {
   readonly #core: BusCore;
@@ -58,9 +60,7 @@ export class RequestMux {
     const token = this.#core.createToken();
     const timer = this.#core.setTimer(timeoutMs, () => this.#settle(token, { kind: 'timeout' }));
     this.#pending.set(token, { subject, done, timer });
-    const cancel = (): void => {
-      if (this.#pending.delete(token)) timer.cancel();
-    };
+    const cancel = (): void => void this.#remove(token);
     try {
       const reply = `${this.#inbox}.${token}`;
       const sent = this.#core.publish(subject, payload, headers ? { reply, headers } : { reply });
@@ -99,11 +99,21 @@ export class RequestMux {
   }
 
   #settle(token: string, outcome: RequestOutcome): void {
+    const done = this.#remove(token);
+    if (done !== null) this.#core.gate.run(done, outcome);
+  }
+
+  /** Returns the request's callback, or null if the request has already ended. */
+  #remove(token: string): PendingRequest['done'] | null {
     const request = this.#pending.get(token);
-    if (request === undefined) return;
+    if (request === undefined) return null;
     this.#pending.delete(token);
     request.timer.cancel();
-    this.#core.gate.run(request.done, outcome);
+    const { done } = request;
+    // A long-lived Map can retain deleted entries until the next full garbage collection, and the
+    // callback refers to the entire call, including its result.
+    request.done = ignoreOutcome;
+    return done;
   }
 }
 
