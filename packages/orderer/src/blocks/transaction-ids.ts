@@ -25,9 +25,9 @@ export class TransactionIds {
   readonly #bodies = new Map<number, BodyIndex>();
   /**
    * Blocks not yet added to `#places`. A follower rarely looks up an id, so most of its blocks stay
-   * here.
+   * here. A Set would keep removed blocks alive until the next full garbage collection.
    */
-  readonly #unread = new Set<BlockOfIds>();
+  #unread: BlockOfIds[] = [];
 
   /** `seed` is the secret hash seed. See `IdTable`. */
   constructor(seed: number) {
@@ -39,17 +39,21 @@ export class TransactionIds {
   }
 
   add(block: BlockOfIds): void {
-    if (block.header.kind === 'data') this.#unread.add(block);
+    if (block.header.kind === 'data') this.#unread.push(block);
   }
 
   /** Removes a block's ids after the block has been truncated or indexed. */
   remove(block: BlockOfIds): void {
-    if (!this.#unread.delete(block)) this.#forget(block);
+    const at = this.#unread.indexOf(block);
+    // Blocks are indexed oldest first, and `shift` does not move the other elements.
+    if (at === 0) this.#unread.shift();
+    else if (at > 0) this.#unread.splice(at, 1);
+    else this.#forget(block);
   }
 
   /** Returns the position in the chain of the id at [start, start + length) of `bytes`. */
   find(bytes: Uint8Array, start: number, length: number): TransactionPosition | undefined {
-    if (this.#unread.size > 0) this.#readAll();
+    if (this.#unread.length > 0) this.#readAll();
     const place = this.#places.find(bytes, start, length);
     if (place === NO_PLACE) return undefined;
     const index = place % POSITION_LIMIT;
@@ -64,7 +68,7 @@ export class TransactionIds {
         this.#places.set(body.bytes, body.idStarts[at]!, body.idLengths[at]!, base + at);
       }
     }
-    this.#unread.clear();
+    this.#unread = [];
   }
 
   #forget({ header, body }: BlockOfIds): void {
