@@ -255,7 +255,8 @@ export class ChannelReader {
     const { crypto, pin } = this.#options;
     const read = this.#withRecoveryCheck(createKeyReplyParser(crypto, pin, query));
     const payload = utf8(formatKeyQuery(query));
-    const kind = query.limit === 1 ? 'key' : 'history';
+    const isSearch = query.since !== undefined || query.until !== undefined;
+    const kind = query.limit === 1 && !isSearch ? 'key' : 'history';
     const request = { payload, headers: pinHeaders(pin), read, detour: this.#detour(kind) };
     return this.#readVerified(kind, deadline, async () => {
       const page = await this.#request(this.#source('fetch'), request, deadline);
@@ -439,7 +440,7 @@ export class ChannelReader {
       ...pinHeaders(pin),
     };
     const payload = utf8(String(number));
-    const request = { payload, headers, read, isKnown: true, detour: this.#detour('block') };
+    const request = { payload, headers, read, isKnown: true, detour: this.#detour('history') };
     return this.#request(this.#source('fetch'), request, Deadline.perStep(this.#ports));
   }
 

@@ -73,7 +73,7 @@ export class ReadRoute {
   noteReply(kind: ReadKind, target: string | null, tookMs: number): void {
     const latency = getOrCreate(this.#latencies, kind, () => ({ usualMs: tookMs, score: 0 }));
     latency.usualMs = Math.min(tookMs, latency.usualMs * 1.1 + 0.1);
-    // The time for a page of a key's history depends on the blocks that the orderer must hash.
+    // The time for a page of history depends on how many blocks the orderer must read and hash.
     if (kind === 'history' || target !== this.targetOf(kind)) return;
     const toleratedMs = target === null ? 0 : this.#detour!.savedMs;
     const isSlow = tookMs > 2 * latency.usualMs + JITTER_MS + toleratedMs;
