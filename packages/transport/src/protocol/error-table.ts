@@ -286,7 +286,7 @@ const errorTable = {
     status: 429,
     retryAfterMs: 1000,
     trueOfId: 'confirmed leader',
-    meaning: 'This user has used up its fair share while other users are waiting.',
+    meaning: 'This user or client address has used up its fair share.',
     whatToDo: 'Wait retryAfterMs, then retry under the same id. Each user has its own share.',
   },
   NOT_LEADER: {
