@@ -93,7 +93,7 @@ export function blockView(block: ShownBlock, shownMax: number, width: number): s
     .map(({ id, payload }, i) => [paint('dim', String(i)), clip(id, 40), preview(payload)]);
   const rest = transactions.length - lines.length;
   const more =
-    rest > 0 ? paint('dim', `and ${rest} more; use --json or --out to get all of them`) : '';
+    rest > 0 ? paint('dim', `\nand ${rest} more; use --json or --out to get all of them`) : '';
   return `${heading}${columns(lines)}${more}`;
 }
 

@@ -1,7 +1,14 @@
-import type { TxId } from '@cairn/ledger';
+import { stripVTControlCharacters } from 'node:util';
+import type { HeaderJson, TxId } from '@cairn/ledger';
 import { formatCount, formatNumber } from '@cairn/toolkit';
 import { describe, expect, test } from 'vitest';
-import { clip, columns, payloadPreview, transactionView } from '../../src/terminal/present.ts';
+import {
+  blockView,
+  clip,
+  columns,
+  payloadPreview,
+  transactionView,
+} from '../../src/terminal/present.ts';
 
 describe('a payload', () => {
   test('that is text is shown as text on one line', () => {
@@ -20,6 +27,13 @@ describe('a payload', () => {
     expect(payloadPreview(Buffer.from('x'.repeat(1000)), 10)).toBe(`${'x'.repeat(10)} …`);
     expect(payloadPreview(Buffer.from('balance:196379'), 10)).toBe('balance: …');
   });
+});
+
+test('the count of omitted transactions has its own line', () => {
+  const header = { hash: '', previousHash: '', transactionsRoot: '', timestamp: '', channelId: '' };
+  const transactions = ['a', 'b'].map((id) => ({ id: id as TxId, payload: Buffer.from('paid') }));
+  const view = blockView({ ...(header as HeaderJson), transactions }, 1, 80);
+  expect(stripVTControlCharacters(view)).toMatch(/paid\nand 1 more; /);
 });
 
 test('columns line up without borders', () => {
