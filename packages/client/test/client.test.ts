@@ -75,6 +75,7 @@ describe('invalid arguments from untyped code', () => {
     ['submitMany', [[], { concurrency: 'all' }], /concurrency of submitMany must be a whole/],
     ['block', ['latest'], /^BAD_NUMBER: "latest" is not a block number/],
     ['block', ['7'], /^BAD_NUMBER: "7" is not/],
+    ['block', [Number.NaN], /^BAD_NUMBER: NaN is not/],
     ['follow', [{ from: 'latest' }], /from of follow must be a block number or one of/],
     ['blocks', [{ to: 'next' }], /to of blocks must be a block number or one of newest/],
     ['transaction', [17], /^BAD_ID: An id must be a string/],

@@ -517,10 +517,13 @@ function requireBytes(message: BusMessage): Uint8Array {
 
 const blockNames: readonly unknown[] = ['newest', 'oldest', 'config'];
 
+function showBlockName(name: unknown): string {
+  if (typeof name === 'number') return String(name);
+  return typeof name === 'string' ? JSON.stringify(name) : kindOf(name);
+}
+
 export function checkBlockName(name: BlockName): void {
   if (typeof name === 'number' ? isCount(name) : blockNames.includes(name)) return;
-  const shown =
-    typeof name === 'object' || typeof name === 'bigint' ? kindOf(name) : JSON.stringify(name);
-  const message = `${shown} is not a block number. Request newest, oldest, config or a whole number from 0.`;
+  const message = `${showBlockName(name)} is not a block number. Request newest, oldest, config or a whole number from 0.`;
   throw cairnError('BAD_NUMBER', { message });
 }
