@@ -139,7 +139,7 @@ const members: Section = {
       queries: [
         [votersUp, 'up'],
         [neededOf(clusterSize), 'needed'],
-        [clusterSize, 'of'],
+        [clusterSize, 'all voters'],
       ],
       steps: true,
     }),
