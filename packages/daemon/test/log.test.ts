@@ -134,12 +134,12 @@ describe('a log', () => {
   test('is rotated at its size limit, so that two files hold the latest lines', async () => {
     const limits = { level: 'info', file: file(), fileBytesMax: 65_536 } as const;
     const log = createLog({ name: 'orderer1', log: limits });
-    for (let line = 0; line < 3000; line++) {
-      log.channelLog(null).info({}, `${line}`);
-      if (line % 100 === 0) await new Promise((resolve) => setTimeout(resolve, 1));
-    }
     const kept = () => [...linesIn(`${file()}.1`), ...lines()].map(({ msg }) => Number(msg));
-    await until('the last line is written', () => kept().at(-1) === 2999);
+    for (let line = 0; line < 3000; line++) {
+      log.channelLog(null).warn({}, `${line}`);
+      // Lines that are still pending at a rotation go to the old file, so keep their number small.
+      if (line % 200 === 199) await until('the lines are written', () => kept().at(-1) === line);
+    }
     const numbers = kept();
     expect(numbers).toEqual(numbers.map((_, i) => numbers[0]! + i));
     expect(numbers.length).toBeGreaterThan(500);
