@@ -106,9 +106,11 @@ class Campaign {
 
   get #progress(): string {
     const { seeds, failures } = this.#summary.totals;
+    const counts = `${seeds} of ${this.#options.seeds} seeds, ${failures.length} failed`;
+    if (seeds === this.#seedsBefore) return counts;
     const perSeedMs = (Date.now() - this.#startedAtMs) / (seeds - this.#seedsBefore);
     const minutes = Math.ceil((perSeedMs * (this.#until - this.#next)) / 60_000);
-    return `${seeds} of ${this.#options.seeds} seeds, ${failures.length} failed, ${minutes} min to go`;
+    return `${counts}, ${minutes} min to go`;
   }
 
   #saveTotals(): void {
