@@ -45,7 +45,7 @@ export class TransactionIds {
   /** Removes a block's ids after the block has been truncated or indexed. */
   remove(block: BlockOfIds): void {
     const at = this.#unread.indexOf(block);
-    // Blocks are indexed oldest first, and `shift` does not move the other elements.
+    // Blocks are indexed oldest first. V8 shifts an array of a few thousand blocks without copying.
     if (at === 0) this.#unread.shift();
     else if (at > 0) this.#unread.splice(at, 1);
     else this.#forget(block);
