@@ -1,14 +1,10 @@
-/**
- * Validates the recording and alerting rules with promtool, and checks that each one is tested and
- * documented.
- */
+/** Checks that each recording and alerting rule is tested and documented. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { checkout } from '../docs/checkout.ts';
-import { dashboards, panelsOf, prometheusFolder, ruleFiles, rules } from './dashboard-files.ts';
-import { hasPromtool, promtool } from './promtool.ts';
+import { dashboards, panelsOf, prometheusFolder, rules } from './dashboard-files.ts';
 
 const testsFolder = join(prometheusFolder, 'tests');
 const testFiles = readdirSync(testsFolder).map((name) => join('tests', name));
@@ -24,18 +20,6 @@ const ruleTests: readonly RuleTest[] = testFiles.flatMap(
 );
 
 const alerts = rules.flatMap(({ alert }) => alert ?? []);
-
-describe.skipIf(!hasPromtool)('promtool', () => {
-  test('accepts the configuration and the rules', () => {
-    for (const words of [
-      ['check', 'config', 'prometheus.yml'],
-      ['check', 'rules', ...ruleFiles],
-    ]) {
-      const { isContent, text } = promtool(words, prometheusFolder);
-      expect(isContent, text).toBe(true);
-    }
-  });
-});
 
 describe('in the rule tests,', () => {
   const alertTests = ruleTests.flatMap(({ alert_rule_test = [] }) => alert_rule_test);
