@@ -360,6 +360,8 @@ export const CODECS = {
   missingInArchive: u64(),
   /** Only the presence of this record matters. */
   withdrawn: fields<Record<never, never>>({}),
+  /** Only the presence of this record matters. Releases up to 0.9 ignore it. */
+  removed: fields<Record<never, never>>({}),
   /** The block number at which the channel forked. */
   fork: u64(),
   subtree: bytes(HASH_BYTES),
