@@ -19,6 +19,7 @@ const partTitles: Readonly<Record<string, string>> = {
   raft: 'Consensus',
   ledger: 'Blocks and transactions',
   submit: 'Submissions',
+  read: 'Reads',
   store: 'Disk',
   index: 'Id index',
   archive: 'Archives',

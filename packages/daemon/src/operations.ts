@@ -50,7 +50,7 @@ export function operationsApp(options: OperationsOptions): Hono<ServerEnvironmen
   const { ordererName, state, metrics, log } = options;
   const startupMessage = (): string => state.check?.message ?? STARTING_MESSAGE;
   const app = new Hono<ServerEnvironment>();
-  const metricsPage = new SharedPage(() => metrics.text());
+  const metricsPage = new SharedPage(() => metrics.render());
   app.get('/livez', () => json(200, { live: true }));
   app.get('/readyz', ({ req }) => {
     const { running, check } = state;

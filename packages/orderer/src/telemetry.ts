@@ -14,6 +14,7 @@ export interface ChannelObserver {
   /** Time from submission to commit, for `count` transactions of one request. */
   submitted(seconds: number, count: number): void;
   blockCut(transactions: number, bytes: number, fillSeconds: number): void;
+  fetched(seconds: number): void;
 }
 
 export interface StoreObserver {
@@ -22,7 +23,11 @@ export interface StoreObserver {
 
 const ignore = (): void => {};
 
-export const silentChannelObserver: ChannelObserver = { submitted: ignore, blockCut: ignore };
+export const silentChannelObserver: ChannelObserver = {
+  submitted: ignore,
+  blockCut: ignore,
+  fetched: ignore,
+};
 export const silentStoreObserver: StoreObserver = { persisted: ignore };
 
 export type ReasonCounts<Reason extends string> = Map<Reason, number>;
@@ -66,6 +71,26 @@ export const linkDropReasons = [
 /** `notSent` means that the bus rejected the frame. The bus counts the specific reason itself. */
 export type LinkDropReason = (typeof linkDropReasons)[number] | 'notSent';
 
+export const readKinds = ['fetch', 'deliver'] as const;
+export type ReadKind = (typeof readKinds)[number];
+
+export const readResults = ['ok', 'not_found', 'rejected', 'failed'] as const;
+
+/** Classifies the status of a reply. A throttled request was valid, so it counts as failed. */
+export function readResultOf(status: number): (typeof readResults)[number] {
+  if (status < 400) return 'ok';
+  if (status === 404) return 'not_found';
+  return status === 429 || status >= 500 ? 'failed' : 'rejected';
+}
+
+const newReadCounters = () => ({
+  requests: { ok: 0, not_found: 0, rejected: 0, failed: 0 },
+  blocks: 0,
+  bytes: 0,
+});
+
+export type ReadCounters = ReturnType<typeof newReadCounters>;
+
 /** Creates one channel's counters, which increase monotonically from process start. */
 export const newChannelCounters = () => ({
   leaderChanges: 0,
@@ -82,6 +107,9 @@ export const newChannelCounters = () => ({
   clockSkewed: 0,
   evidence: 0,
   blocksRepaired: 0,
+  reads: { fetch: newReadCounters(), deliver: newReadCounters() },
+  streamsOpened: 0,
+  streamsClosed: 0,
 });
 
 export type ChannelCounters = ReturnType<typeof newChannelCounters>;

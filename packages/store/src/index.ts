@@ -14,6 +14,7 @@ export { assert, damagedRecord, ID_INDEX, StoreError, type StoreErrorCode } from
 export { FORMAT_VERSION, FORMAT_VERSION_CUT, FORMAT_VERSION_RUNS } from './format/records.ts';
 export { SCRUB_PARTS, SCRUB_START, type ScrubPosition } from './format/scrub-position.ts';
 export type { IndexStatistics } from './id-index/id-index.ts';
+export { lastBackupMs, recordBackup } from './last-backup.ts';
 export { type FileDisk, openLmdbDisk, withLmdbDisk } from './lmdb/lmdb-disk.ts';
 export { DATA_FILE } from './lmdb/lmdb-file.ts';
 export { BACKUPS_DIRECTORY, isUnfinishedBackup, newBackupName } from './lmdb/unfinished.ts';

@@ -43,6 +43,7 @@ export function respondWhenVisible(
   const { context, request, user, waitMs } = pending;
   const { channel, slices } = context;
   const respond = (): void => respondOrFetch(context, request, pending, sendBlock);
+  if (number >= channel.height) request.skipLatency();
   let hasWaited = false;
   const done = (isVisible: boolean): void => {
     if (!isVisible) rejectMissing(pending, number);

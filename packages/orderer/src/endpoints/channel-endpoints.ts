@@ -23,7 +23,7 @@ import {
   type Subjects,
   type Subscription,
 } from '@cairn/transport';
-import { countReason } from '../telemetry.ts';
+import { countReason, type ReadKind } from '../telemetry.ts';
 import { respondOrFetch } from './block-reads.ts';
 import { handleConfigure } from './configure.ts';
 import { type ChannelServices, type EndpointContext, forAllSenders, senderOf } from './context.ts';
@@ -31,6 +31,7 @@ import { DeliverEndpoint } from './deliver.ts';
 import { handleFetch } from './fetch.ts';
 import { handleInfo, handleInfoHere } from './info.ts';
 import { LinearizableReads } from './linearizable-reads.ts';
+import { ReadRequest } from './read-request.ts';
 import { respondRejection } from './replies.ts';
 import { readBatch, readSubmit } from './submit.ts';
 import { handleTransaction } from './transaction.ts';
@@ -69,7 +70,10 @@ export class ChannelEndpoints {
   /**
    * Handles a request in its sender's time slice. An error fails only the request that caused it.
    */
-  #receive(request: ServiceRequest, handle: Handle): void {
+  #receive<Request extends ServiceRequest>(
+    request: Request,
+    handle: (request: Request) => void,
+  ): void {
     const { channel, slices } = this.#context;
     const work = (): void =>
       respondOrFetch(this.#context, request, null, () => {
@@ -81,6 +85,15 @@ export class ChannelEndpoints {
     if (slices.run(senderOf(request), request.payload, work)) return;
     countReason(channel.counters.rejected, 'THROTTLED');
     if (slices.maySendRejection()) respondRejection(request, channel.identity, 'THROTTLED');
+    else if (request instanceof ReadRequest) request.countResult(429);
+  }
+
+  #handler(handle: Handle): Handle {
+    return (request) => this.#receive(request, handle);
+  }
+
+  #readHandler(kind: ReadKind, handle: (request: ReadRequest) => void): Handle {
+    return (request) => this.#receive(new ReadRequest(request, kind, this.#context), handle);
   }
 
   /** Rejects the request and returns false if it specifies a different channel id. */
@@ -111,7 +124,7 @@ export class ChannelEndpoints {
       respondRejection(request, channel.identity, 'INTERNAL');
     };
     // `read` rejects oversized requests itself, with a message that includes the limit.
-    return { payloadBytesMax: Number.POSITIVE_INFINITY, handle };
+    return { payloadBytesMax: Number.POSITIVE_INFINITY, handle: this.#handler(handle) };
   }
 
   /**
@@ -139,11 +152,14 @@ export class ChannelEndpoints {
    */
   #sharedEndpoints(subjects: Subjects): ServiceEndpoint[] {
     const { name } = this.#context.channel;
-    const fetch: Handle = (request) =>
-      handleFetch(this.#context, request, () => this.#reasonToRedirect);
-    const transaction: Handle = (request) => handleTransaction(this.#context, request);
-    const deliver: Handle = (request) => this.#deliver.handle(request);
-    const info: Handle = (request) => handleInfo(this.#context, request);
+    const fetch = this.#readHandler('fetch', (request) =>
+      handleFetch(this.#context, request, () => this.#reasonToRedirect),
+    );
+    const transaction = this.#readHandler('fetch', (request) =>
+      handleTransaction(this.#context, request),
+    );
+    const deliver = this.#readHandler('deliver', (request) => this.#deliver.handle(request));
+    const info = this.#handler((request) => handleInfo(this.#context, request));
     return [
       { name: 'fetch', subject: subjects.fetch(name), handle: fetch },
       { name: 'info', subject: subjects.info(name), handle: info },
@@ -155,8 +171,10 @@ export class ChannelEndpoints {
   #ownEndpoints(subjects: Subjects): ServiceEndpoint[] {
     const { channel, ordererName } = this.#context;
     const { name } = channel;
-    const fetch: Handle = (request) => handleFetch(this.#context, request, null);
-    const info: Handle = (request) => handleInfoHere(this.#context, request);
+    const fetch = this.#readHandler('fetch', (request) =>
+      handleFetch(this.#context, request, null),
+    );
+    const info = this.#handler((request) => handleInfoHere(this.#context, request));
     const [submit, batch] = [this.#submission(readSubmit), this.#submission(readBatch)];
     return [
       { name: 'fetch-here', subject: subjects.fetchFrom(name, ordererName), handle: fetch },
@@ -173,7 +191,7 @@ export class ChannelEndpoints {
       name: 'configure',
       subject: subjects.configure(name),
       payloadBytesMax: CONFIGURE_BYTES_MAX,
-      handle: (request) => handleConfigure(channel, request),
+      handle: this.#handler((request) => handleConfigure(channel, request)),
     };
     return [
       // Only administrators use `configure`, and they do not use per-user subjects.
@@ -192,10 +210,7 @@ export class ChannelEndpoints {
       version,
       description,
       metadata: { channel: channel.name, orderer },
-      endpoints: forAllSenders(subjects, endpointsOn).map((endpoint) => ({
-        ...endpoint,
-        handle: (request) => this.#receive(request, endpoint.handle),
-      })),
+      endpoints: forAllSenders(subjects, endpointsOn),
     });
   }
 

@@ -15,6 +15,8 @@ import {
 } from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
 import type { Clock } from '../ports.ts';
+import type { ChannelObserver } from '../telemetry.ts';
+import type { ReadRequest } from './read-request.ts';
 import type { RequestSlices } from './request-slices.ts';
 import type { Traces } from './traces.ts';
 
@@ -41,6 +43,7 @@ export interface EndpointServices {
 /** The services that the orderer provides to one channel's endpoints. */
 export interface ChannelServices extends EndpointServices {
   readonly channel: Channel;
+  readonly observer: ChannelObserver;
   /** Runs `work`. If it throws, the channel fails on this orderer and this returns false. */
   readonly runOrFail: (work: () => void) => boolean;
   /**
@@ -86,7 +89,7 @@ export interface Reader {
 /** A `fetch` request, and how long it may wait for its block. */
 export interface PendingRead extends Reader {
   readonly context: EndpointContext;
-  readonly request: ServiceRequest;
+  readonly request: ReadRequest;
   readonly waitMs: number;
   /**
    * Returns why clients must use another orderer for new blocks, or null if this orderer still

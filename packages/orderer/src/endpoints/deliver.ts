@@ -31,6 +31,7 @@ import {
 import { z } from 'zod';
 import { blockReply, encodeHeaderReply } from '../blocks/block-json.ts';
 import type { Channel } from '../channel/channel.ts';
+import { readResultOf } from '../telemetry.ts';
 import {
   BAD_BLOCKS_MAX_MESSAGE,
   fillBatch,
@@ -179,7 +180,7 @@ export class DeliverEndpoint {
 
   #open(request: ServiceRequest, reader: StreamReader, range: DeliverRange): void {
     const { user } = reader;
-    const { streams } = this.#context;
+    const { streams, channel } = this.#context;
     if (!streams.take(user)) {
       const message = 'Too many open streams on this orderer. Close some, or use another orderer.';
       return this.#reject(request, streams.rejectionFor(user), message);
@@ -190,10 +191,12 @@ export class DeliverEndpoint {
       ended: () => {
         if (!this.#streams.delete(stream)) return;
         streams.giveBack(user);
+        channel.counters.streamsClosed += 1;
         if (this.#streams.size === 0) this.#newest = null;
       },
     });
     this.#streams.add(stream);
+    channel.counters.streamsOpened += 1;
     if (!stream.endIfBehind()) stream.send();
   }
 
@@ -338,6 +341,9 @@ class DeliverStream {
     if (payload.length + HEADER_BYTES_MAX > this.#context.bus.payloadBytesMax) {
       return this.end('REPLY_TOO_LARGE');
     }
+    const counters = this.#context.channel.counters.reads.deliver;
+    counters.blocks += count;
+    counters.bytes += payload.length;
     const type = content === 'bytes' ? contentTypes.bytes : contentTypes.json;
     this.#publish(payload, {
       [headerNames.block]: String(number),
@@ -367,6 +373,7 @@ class DeliverStream {
 
   #publish(payload: Uint8Array, headers: HeaderRecord): void {
     const { bus, clock } = this.#context;
+    this.#countIfFirst(200);
     this.#sequence += 1;
     this.#context.unacknowledged.take(this.#reader.user);
     const [bytes, atMs] = [payload.length, clock.monotonicMs()];
@@ -377,6 +384,15 @@ class DeliverStream {
       reply: `${this.#inbox}.${this.#sequence}`,
       headers: { ...headers, [headerNames.sequence]: String(this.#sequence) },
     });
+  }
+
+  /**
+   * The first message decides the request's result. A reader resumes after a later error, so a
+   * lasting error is counted with the reader's next stream.
+   */
+  #countIfFirst(status: number): void {
+    if (this.#sequence > 0) return;
+    this.#context.channel.counters.reads.deliver.requests[readResultOf(status)] += 1;
   }
 
   #acknowledge(message: BusMessage): void {
@@ -425,6 +441,7 @@ class DeliverStream {
   }
 
   #endWith(status: number, headers: HeaderRecord = {}): void {
+    this.#countIfFirst(status);
     this.#context.bus.publish(this.#reader.reply, NO_BYTES, {
       headers: {
         [headerNames.status]: String(status),

@@ -15,7 +15,6 @@ import {
   isKeyQuery,
   KEY_QUERY_USAGE,
   parseKeyQuery,
-  type ServiceRequest,
   waitMsOf,
 } from '@cairn/transport';
 import { blockReply } from '../blocks/block-json.ts';
@@ -25,6 +24,7 @@ import { respondWhenVisible } from './block-reads.ts';
 import { BAD_HISTORY_FROM_MESSAGE, historyOf, readHistoryFrom } from './config-history.ts';
 import { type EndpointContext, type PendingRead, senderOf } from './context.ts';
 import { KeyRead } from './key-reads.ts';
+import type { ReadRequest } from './read-request.ts';
 import { respondJson, respondRejection } from './replies.ts';
 import { handleTransaction } from './transaction.ts';
 import { handleTreeRead, treeReadOf, usageOfTreeRead } from './tree-reads.ts';
@@ -56,7 +56,7 @@ function blockNumberOf(channel: Channel, text: string): number | null {
  */
 export function handleFetch(
   context: EndpointContext,
-  request: ServiceRequest,
+  request: ReadRequest,
   whyLeft: PendingRead['whyLeft'] | null,
 ): void {
   const { channel } = context;
@@ -102,6 +102,7 @@ export function handleFetch(
     respondWhenVisible(pending, known, () => {
       if (wantsBytes) return respondBytes(pending, known, blocksMax, historyFrom);
       const reply = blockReply(visible.with(known).blockOf(known), context.channel.naming);
+      request.blockCount = 1;
       respondJson(request, identity, reply);
     });
   const isLocal = whyLeft === null && confirmedName === undefined;
@@ -122,6 +123,7 @@ function respondBytes(
   const { payload, count } = fillBatch(context, number, visible.bytesOf(number), blocksMax);
   const history = historyFrom === null ? [] : historyOf(context, payload, historyFrom);
   const headers = { [headerNames.contentType]: contentTypes.bytes };
+  request.blockCount = count;
   if (count > 1) request.respond(payload, { ...headers, [headerNames.blockCount]: `${count}` });
   else if (history.length > 0) {
     const reply = concatBytes(payload, ...history);

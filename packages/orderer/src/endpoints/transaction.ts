@@ -21,7 +21,7 @@ import { respondJson, respondRejection, TOO_MANY_WAITING_MESSAGE } from './repli
  */
 const CATCH_UP_WAIT_MS = 1_000;
 
-type WaitingRead = Pick<PendingRead, 'context' | 'request' | 'user'>;
+type WaitingRead = Pick<PendingRead, 'context' | 'user'> & { readonly request: ServiceRequest };
 
 export function handleTransaction(
   context: EndpointContext,

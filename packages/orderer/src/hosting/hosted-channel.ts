@@ -46,6 +46,7 @@ export class HostedChannel {
     this.endpoints = new ChannelEndpoints({
       ...shared.endpointServices,
       channel: this.channel,
+      observer: host.observer,
       runOrFail: host.runOrFail,
       readFailed: (error) => {
         const { code, message } = problemOf(error);

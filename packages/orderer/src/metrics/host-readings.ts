@@ -1,8 +1,9 @@
 /**
- * Metrics about the process's environment: free space on the data disk, and the expiry times of the
- * NATS credentials and certificates.
+ * Metrics about the process's environment: free space on the data disk, the last backup, and the
+ * expiry times of the NATS credentials and certificates.
  */
 import { freeBytesAt } from '@cairn/platform/free-space';
+import { lastBackupMs } from '@cairn/store';
 import {
   certificateFileExpiresMs,
   credentialsExpireMs,
@@ -16,6 +17,8 @@ import {
 
 export interface HostReadings {
   diskFreeBytes(): number;
+  /** Unix time, or null if the data directory has never been backed up. */
+  lastBackupMs?(): number | null;
   /** The size that the data file cannot exceed, however large the disk is. */
   readonly fileLimitBytes?: number;
   /** The `host:port` of the NATS server to which the orderer returns. */
@@ -47,6 +50,7 @@ export function createHostReadings(
   const served = servedCertificates(nats);
   return {
     diskFreeBytes: () => freeBytesAt(directory),
+    lastBackupMs: () => lastBackupMs(directory),
     fileLimitBytes,
     preferredServer: nats.servers[0] && parseServer(withoutSecrets(nats.servers[0])).address,
     credentialsExpireSeconds: credentialsExpireMs(credentials) / 1000,

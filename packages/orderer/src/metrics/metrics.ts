@@ -3,18 +3,22 @@
  *
  * The core keeps plain counters, which are read at scrape time. Only distributions are recorded as
  * events happen, in histograms that accept a whole request or block in one call. All Cairn-specific
- * metrics are defined in `metrics/table.ts`.
+ * metrics are defined in `metrics/table.ts`. prom-client renders the metrics of the process, and
+ * `channel-series.ts` those of the channels.
  */
 
+import { setImmediate } from 'node:timers/promises';
 import { getOrCreate } from '@cairn/platform';
 import type { Bus, DropReason } from '@cairn/transport';
 import { type Metric, Registry } from 'prom-client';
 import { assert } from '../errors.ts';
 import type { Orderer } from '../orderer.ts';
 import type { ChannelObserver, ReasonCounts, StoreObserver } from '../telemetry.ts';
+import { type ChannelMetric, ChannelSeries } from './channel-series.ts';
 import { EventLoopLag } from './event-loop-lag.ts';
 import type { HostReadings } from './host-readings.ts';
 import type { HttpReadings } from './http-table.ts';
+import type { Source } from './rows.ts';
 import {
   type HistogramName,
   type MetricName,
@@ -22,19 +26,11 @@ import {
   metricNames,
   metricTable,
   metricType,
-  type Source,
 } from './table.ts';
 import { type Sample, WeightedHistogram } from './weighted-histogram.ts';
 
-const NO_SHARED_LABELS = {};
-
-/** Without `sharedLabels`, the registry creates a `WeakMap` entry for every sample of a scrape. */
-const withSharedLabels = ({ metricName, labels, value }: Sample) => ({
-  metricName,
-  labels,
-  value,
-  sharedLabels: NO_SHARED_LABELS,
-});
+/** A commit takes several event loop iterations, and a scrape adds one slice to each of them. */
+const SLICE_MS = 2;
 
 export class Metrics {
   readonly busDropped: ReasonCounts<DropReason> = new Map();
@@ -42,13 +38,13 @@ export class Metrics {
   readonly eventLoopLag = new EventLoopLag();
   readonly #registry = new Registry();
   readonly #histograms = new Map<MetricName, Map<string, WeightedHistogram>>();
-  #read: () => Source | null = () => null;
+  readonly #channelSeries: ChannelSeries;
   #source: Source | null = null;
   #readHttp: (() => HttpReadings) | null = null;
 
   /** A process that is not an orderer passes the names that it exports. */
   constructor(names = metricNames) {
-    for (const name of names) this.#register(name);
+    this.#channelSeries = new ChannelSeries(names.flatMap((name) => this.#define(name) ?? []));
     this.eventLoopLag.register(this.#registry);
     const persisted = this.#histogram('cairn_store_persist_seconds', '');
     this.storeObserver = { persisted: (seconds) => persisted.observe(seconds) };
@@ -63,7 +59,9 @@ export class Metrics {
     const transactions = this.#histogram('cairn_ledger_block_transactions', channel);
     const bytes = this.#histogram('cairn_ledger_block_bytes', channel);
     const fillSeconds = this.#histogram('cairn_ledger_block_fill_seconds', channel);
+    const fetchSeconds = this.#histogram('cairn_read_fetch_seconds', channel);
     return {
+      fetched: (seconds) => fetchSeconds.observe(seconds),
       submitted: (seconds, count) => submitSeconds.observe(seconds, count),
       blockCut: (count, byteCount, seconds) => {
         transactions.observe(count);
@@ -78,44 +76,64 @@ export class Metrics {
   }
 
   watch(orderer: Orderer, bus: Bus, surroundings: HostReadings): void {
-    const channelsNow = () =>
-      orderer.channels.map((channel) => ({
-        channel,
-        status: channel.status,
-        pruner: orderer.prunerOf(channel),
-        blocksBehind: orderer.blocksBehind(channel),
-      }));
-    const { busDropped } = this;
-    this.#read = () => ({ orderer, bus, surroundings, busDropped, channels: channelsNow() });
+    this.#source = { orderer, bus, surroundings, busDropped: this.busDropped };
   }
 
   watchHttp(read: () => HttpReadings): void {
     this.#readHttp = read;
   }
 
-  /** Returns all metrics in the Prometheus text format. */
+  /** Renders all metrics in the Prometheus text format, in short slices of the event loop. */
+  async render(): Promise<Buffer<ArrayBuffer>> {
+    const steps = this.#renderPage(Buffer.from(await this.#registry.metrics()));
+    for (;;) {
+      await setImmediate();
+      const endsAtMs = performance.now() + SLICE_MS;
+      do {
+        const step = steps.next();
+        if (step.done) return step.value;
+      } while (performance.now() < endsAtMs);
+    }
+  }
+
   async text(): Promise<string> {
-    this.#source = this.#read();
-    return this.#registry.metrics();
+    return (await this.render()).toString();
   }
 
-  /** Registers a minimal metric object. The registry uses only a metric's name and values. */
-  #register(name: MetricName): void {
+  *#renderPage(ofProcess: Uint8Array): Generator<void, Buffer<ArrayBuffer>> {
+    const ofChannels = this.#source ? yield* this.#channelSeries.render(this.#source.orderer) : [];
+    const parts = [ofProcess, ...ofChannels];
+    const page = Buffer.allocUnsafe(parts.reduce((bytes, part) => bytes + part.length, 0));
+    let offset = 0;
+    for (const part of parts) {
+      page.set(part, offset);
+      offset += part.length;
+      yield;
+    }
+    return page;
+  }
+
+  /** Registers a metric of the process with prom-client, or returns a metric of the channels. */
+  #define(name: MetricName): ChannelMetric | null {
     const row: MetricRow = metricTable[name];
-    const valuesOf = (): readonly Sample[] => {
-      if ('readHttp' in row) return this.#readHttp === null ? [] : row.readHttp(this.#readHttp());
-      if (!('read' in row)) return this.#histogramValues(name);
-      return this.#source === null ? [] : row.read(this.#source);
+    const { help, labels } = row;
+    const type = metricType(name);
+    const register = (read: () => readonly Sample[]): null => {
+      // The registry uses only a metric's name and values.
+      const get = async () => ({ name, help, type, values: read() });
+      this.#registry.registerMetric({ name, get } as unknown as Metric);
+      return null;
     };
-    const head = { name, help: row.help, type: metricType(name) };
-    const get = async () => ({ ...head, values: valuesOf().map(withSharedLabels) });
-    this.#registry.registerMetric({ name, get } as unknown as Metric);
+    if ('readHttp' in row)
+      return register(() => (this.#readHttp ? row.readHttp(this.#readHttp()) : []));
+    if ('read' in row) return register(() => (this.#source ? row.read(this.#source) : []));
+    if (labels.length === 0) return register(() => this.#histogramsOf(name).get('')!.samples(name));
+    const head = Buffer.from(`\n# HELP ${name} ${help}\n# TYPE ${name} ${type}\n`);
+    return { name, labels, head, values: 'buckets' in row ? this.#histogramsOf(name) : row };
   }
 
-  #histogramValues(name: MetricName): readonly Sample[] {
-    return Array.from(this.#histograms.get(name) ?? [], ([channel, histogram]) =>
-      histogram.samples(name, channel === '' ? {} : { channel }),
-    ).flat();
+  #histogramsOf(name: MetricName): Map<string, WeightedHistogram> {
+    return getOrCreate(this.#histograms, name, () => new Map<string, WeightedHistogram>());
   }
 
   /** Returns a channel's histogram, or the process-wide one if `channel` is the empty string. */
@@ -125,7 +143,6 @@ export class Metrics {
       (labels.length === 0) === (channel === ''),
       `${name} must have the labels listed in the metric table`,
     );
-    const series = getOrCreate(this.#histograms, name, () => new Map<string, WeightedHistogram>());
-    return getOrCreate(series, channel, () => new WeightedHistogram(buckets));
+    return getOrCreate(this.#histogramsOf(name), channel, () => new WeightedHistogram(buckets));
   }
 }

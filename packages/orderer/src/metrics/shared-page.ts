@@ -1,6 +1,6 @@
 /**
  * Shares one rendered metrics page between concurrent scrapes. With many channels, rendering is
- * slow and blocks the event loop.
+ * expensive.
  *
  * Each rendering is followed by a pause of nine times its duration, up to one second, so scrapes
  * normally use at most about a tenth of the process's time. A scrape that arrives during the pause
@@ -11,21 +11,21 @@ import { setImmediate, setTimeout } from 'node:timers/promises';
 const RENDER_PAUSE_FACTOR = 9;
 const PAGE_PAUSE_MS_MAX = 1_000;
 
-export class SharedPage {
-  readonly #render: () => Promise<string>;
-  #next: Promise<string> | null = null;
+export class SharedPage<Page> {
+  readonly #render: () => Promise<Page>;
+  #next: Promise<Page> | null = null;
   #pause: Promise<unknown> = Promise.resolve();
 
-  constructor(render: () => Promise<string>) {
+  constructor(render: () => Promise<Page>) {
     this.#render = render;
   }
 
-  text(): Promise<string> {
+  text(): Promise<Page> {
     this.#next ??= this.#renderNext();
     return this.#next;
   }
 
-  async #renderNext(): Promise<string> {
+  async #renderNext(): Promise<Page> {
     await this.#pause;
     // Let scrapes that arrived together share the page.
     await setImmediate();

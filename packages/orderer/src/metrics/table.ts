@@ -3,114 +3,47 @@
  * reference page are generated from this table.
  *
  * Names have the form `cairn_<part>_<what>_<unit>`. Only counters end in `_total`, and no label
- * contains an id. Gauges and counters are read from the core at scrape time and never cached, so
- * they cannot disagree with the orderer's state. The core records histograms directly.
+ * contains an id. Gauges and counters are read from the core at scrape time, so they cannot
+ * disagree with the orderer's state. The core records histograms directly.
  */
 
 import { version } from '@cairn/platform/version';
-import { proposalRejections, type RaftStatus } from '@cairn/raft';
-import {
-  type Bus,
-  type DropReason,
-  diskDaysLeft,
-  dropReasons,
-  submissionCodes,
-} from '@cairn/transport';
-import type { Channel } from '../channel/channel.ts';
-import type { Orderer } from '../orderer.ts';
+import { proposalRejections } from '@cairn/raft';
+import { diskDaysLeft, dropReasons, submissionCodes } from '@cairn/transport';
 import type { TrafficCount } from '../peers/traffic.ts';
-import type { ChannelPruner } from '../pruning/channel-pruner.ts';
-import { countReason, linkDropReasons, type ReasonCounts, verifyReasons } from '../telemetry.ts';
-import type { HostReadings } from './host-readings.ts';
+import {
+  countReason,
+  linkDropReasons,
+  readKinds,
+  readResults,
+  verifyReasons,
+} from '../telemetry.ts';
 import { httpMetricTable } from './http-table.ts';
+import {
+  type ChannelRow,
+  type ChannelSnapshot,
+  type HistogramRow,
+  histogram,
+  type OrdererRow,
+  perArchivedChannel,
+  perChannel,
+  perChannelAndLabel,
+  perChannelAndReason,
+  perChannelSeries,
+  perHeldChannel,
+  perOrderer,
+  reading,
+  type Source,
+} from './rows.ts';
 import type { Sample } from './weighted-histogram.ts';
 
-interface ChannelSnapshot {
-  readonly channel: Channel;
-  /** Undefined if pruning is disabled. */
-  readonly pruner: ChannelPruner | undefined;
-  readonly status: RaftStatus;
-  readonly blocksBehind: number;
-}
-
-/** Captured in one event loop iteration, so that all values in a scrape are consistent. */
-export interface Source {
-  readonly orderer: Orderer;
-  readonly bus: Pick<Bus, 'connected'>;
-  readonly surroundings: HostReadings;
-  readonly busDropped: ReasonCounts<DropReason>;
-  readonly channels: readonly ChannelSnapshot[];
-}
-
-interface Row {
-  readonly labels: readonly string[];
-  /** One line, shown by Prometheus as HELP. */
-  readonly help: string;
-}
-
-interface Reading extends Row {
-  read(source: Source): readonly Sample[];
-}
-
-interface Histogram extends Row {
-  /** Upper bounds. */
-  readonly buckets: readonly number[];
-}
-
 export type MetricRow =
-  | Reading
-  | Histogram
+  | OrdererRow
+  | ChannelRow
+  | HistogramRow
   | (typeof httpMetricTable)[keyof typeof httpMetricTable];
 
-const reading = (labels: readonly string[], help: string, read: Reading['read']): Reading => ({
-  labels,
-  help,
-  read,
-});
-
-const perOrderer = (help: string, read: (source: Source) => number): Reading =>
-  reading([], help, (source) => [{ labels: {}, value: read(source) }]);
-
-const ofChannel = (channel: string, value: number): Sample => ({ labels: { channel }, value });
-
-const perChannel = (help: string, read: (snapshot: ChannelSnapshot) => number): Reading =>
-  reading(['channel'], help, ({ channels }) =>
-    channels.map((each) => ofChannel(each.channel.name, read(each))),
-  );
-
-/** Like `perChannel`, but also reports a fixed value for channels that are too damaged to open. */
-const perHeldChannel = (
-  help: string,
-  read: (snapshot: ChannelSnapshot) => number,
-  unopened: number,
-): Reading =>
-  reading(['channel'], help, (source) => [
-    ...perChannel(help, read).read(source),
-    ...source.orderer.unopened.map((name) => ofChannel(name, unopened)),
-  ]);
-
-const perChannelAndLabel = (
-  label: string,
-  help: string,
-  read: (snapshot: ChannelSnapshot) => Iterable<readonly [string, number]>,
-): Reading =>
-  reading(['channel', label], help, ({ channels }) =>
-    channels.flatMap((each) =>
-      Array.from(read(each), ([text, value]) => ({
-        labels: { channel: each.channel.name, [label]: text },
-        value,
-      })),
-    ),
-  );
-
-const perArchivedChannel = (help: string, read: (pruner: ChannelPruner) => number): Reading =>
-  reading(['channel'], help, ({ channels }) =>
-    channels.flatMap(({ channel, pruner }) =>
-      pruner === undefined ? [] : ofChannel(channel.name, read(pruner)),
-    ),
-  );
-
-const perKindAndDirection = (help: string, read: (count: TrafficCount) => number): Reading =>
+const perKindAndDirection = (help: string, read: (count: TrafficCount) => number): OrdererRow =>
   reading(['kind', 'direction'], help, ({ orderer }) =>
     orderer.traffic.counts.map((count) => ({
       labels: { kind: count.kind, direction: count.direction },
@@ -118,16 +51,11 @@ const perKindAndDirection = (help: string, read: (count: TrafficCount) => number
     })),
   );
 
-const histogram = (help: string, buckets: readonly number[]): Histogram => ({
-  labels: ['channel'],
-  help,
-  buckets,
-});
-
 const secondsBuckets = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30];
 const shortSecondsBuckets = [
   0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 5, 30,
 ];
+const fetchSecondsBuckets = [0.001, 0.005, 0.025, 0.1, 0.5, 2.5];
 const transactionsBuckets = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000];
 const kibibyteBuckets = [1, 4, 16, 32, 64, 128, 256, 384, 512, 640];
 
@@ -198,10 +126,11 @@ export const metricTable = {
       ['config', counters.proposalsConfig],
     ],
   ),
-  cairn_raft_proposals_failed_total: perChannelAndLabel(
+  cairn_raft_proposals_failed_total: perChannelAndReason(
     'reason',
     'Proposals that Raft rejected. Their transactions are requeued for the next attempt.',
-    ({ channel }) => withZeros(channel.counters.proposalsFailed, proposalRejections),
+    proposalRejections,
+    ({ channel }) => channel.counters.proposalsFailed,
   ),
   cairn_ledger_height: perChannel(
     'Number of committed blocks (the latest block number plus 1).',
@@ -231,10 +160,11 @@ export const metricTable = {
     'Time from the first transaction of a block until the block is cut.',
     shortSecondsBuckets,
   ),
-  cairn_ledger_verify_failures_total: perChannelAndLabel(
+  cairn_ledger_verify_failures_total: perChannelAndReason(
     'reason',
     'Blocks from other orderers that failed verification, by reason.',
-    ({ channel }) => withZeros(channel.counters.verifyFailures, verifyReasons),
+    verifyReasons,
+    ({ channel }) => channel.counters.verifyFailures,
   ),
   cairn_ledger_certified_height: perChannel(
     'Number of blocks certified by the signatures of a majority of voters, as far as this orderer knows.',
@@ -264,10 +194,11 @@ export const metricTable = {
     'Time from arrival to commit of each transaction ordered by this orderer as the leader.',
     secondsBuckets,
   ),
-  cairn_submit_refused_total: perChannelAndLabel(
+  cairn_submit_refused_total: perChannelAndReason(
     'code',
     'Transactions rejected by this orderer, by error code.',
-    ({ channel }) => withZeros(channel.counters.rejected, submissionCodes),
+    submissionCodes,
+    ({ channel }) => channel.counters.rejected,
   ),
   cairn_submit_queue_transactions: perChannel(
     'Transactions admitted but not yet in a block.',
@@ -277,10 +208,36 @@ export const metricTable = {
     'Bytes of the transactions admitted but not yet in a block.',
     ({ channel }) => channel.submissions.queue.bytes,
   ),
+  cairn_read_requests_total: perChannelSeries(
+    ['kind', 'result'],
+    'Read requests from clients. The kind is fetch (a block, key, proof or transaction) or deliver (a stream, counted at its first message). The result is ok, not_found, rejected (an invalid request) or failed (status 429 or 5xx).',
+    ({ channel: { counters } }, emit) => {
+      for (const kind of readKinds) {
+        for (const result of readResults) emit(counters.reads[kind].requests[result], kind, result);
+      }
+    },
+  ),
+  cairn_read_blocks_total: perChannelAndLabel(
+    'kind',
+    'Blocks and block headers sent to clients, by kind (fetch, deliver).',
+    ({ channel }) => readKinds.map((kind) => [kind, channel.counters.reads[kind].blocks] as const),
+  ),
+  cairn_read_bytes_total: perChannel(
+    'Payload bytes sent to clients in successful fetches and in streams.',
+    ({ channel: { counters } }) => counters.reads.fetch.bytes + counters.reads.deliver.bytes,
+  ),
+  cairn_read_streams: perChannel(
+    'Open block streams.',
+    ({ channel: { counters } }) => counters.streamsOpened - counters.streamsClosed,
+  ),
+  cairn_read_fetch_seconds: histogram(
+    'Time from arrival to reply of each successful fetch, except those that wait for a future block.',
+    fetchSecondsBuckets,
+  ),
   cairn_store_persist_seconds: {
     labels: [],
     help: 'Duration of one disk transaction for all channels, including the sync.',
-    buckets: shortSecondsBuckets,
+    buckets: [...shortSecondsBuckets, 2, 10].sort((left, right) => left - right),
   },
   cairn_store_disk_bytes: perOrderer('Size of the data files.', ({ orderer }) => orderer.diskBytes),
   cairn_store_disk_free_bytes: perOrderer(
@@ -302,6 +259,10 @@ export const metricTable = {
   cairn_store_disk_left_days: perOrderer(
     'Days until free space falls to limits.diskReserveBytes at the growth rate of the last seven days, or NaN if unknown.',
     ({ orderer }) => diskDaysLeft(orderer.diskOutlook) ?? Number.NaN,
+  ),
+  cairn_store_last_backup_timestamp_seconds: perOrderer(
+    'Unix time of the last successful backup of this data directory, or 0 if none is recorded.',
+    ({ surroundings }) => (surroundings.lastBackupMs?.() ?? 0) / 1000,
   ),
   cairn_store_damaged_records: perHeldChannel(
     'Damaged records that were found on this disk and are not repaired yet.',
@@ -449,7 +410,7 @@ export const metricTable = {
 export type MetricName = keyof typeof metricTable;
 
 export type HistogramName = {
-  [Name in MetricName]: (typeof metricTable)[Name] extends Histogram ? Name : never;
+  [Name in MetricName]: (typeof metricTable)[Name] extends HistogramRow ? Name : never;
 }[MetricName];
 
 export const metricNames = Object.keys(metricTable) as readonly MetricName[];
@@ -509,21 +470,10 @@ function followerLags({ channel, status }: ChannelSnapshot): ReadonlyMap<string,
   return lags;
 }
 
-/**
- * Returns the counts with a zero for every reason that has not occurred. A counter that first
- * appears with its first event hides that event from `rate` and `increase`, so an alert would miss
- * a rare event.
- */
-function withZeros<Reason extends string>(
-  counts: ReasonCounts<Reason>,
-  reasons: readonly Reason[],
-): ReasonCounts<Reason> {
-  return new Map([...reasons.map((reason): [Reason, number] => [reason, 0]), ...counts]);
-}
-
 /** `notSent` is omitted, because the bus counts the same messages under a more specific reason. */
 function droppedFrameSamples({ orderer, busDropped }: Source): readonly Sample[] {
-  const counts = withZeros<string>(busDropped, [...dropReasons, ...linkDropReasons]);
+  const zeros = [...dropReasons, ...linkDropReasons].map((reason) => [reason, 0] as const);
+  const counts = new Map<string, number>([...zeros, ...busDropped]);
   for (const [reason, value] of orderer.traffic.dropped) {
     if (reason !== 'notSent') countReason(counts, reason, value);
   }

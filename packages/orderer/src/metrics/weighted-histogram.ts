@@ -37,17 +37,21 @@ export class WeightedHistogram {
     this.#count += weight;
   }
 
-  samples(name: string, labels: Readonly<Record<string, string>>): Sample[] {
+  get count(): number {
+    return this.#count;
+  }
+
+  samples(name: string): Sample[] {
     let below = 0;
     const buckets = this.#weights.map((weight, at) => {
       below += weight;
       const le = this.#bounds[at] ?? '+Inf';
-      return { metricName: `${name}_bucket`, labels: { le, ...labels }, value: below };
+      return { metricName: `${name}_bucket`, labels: { le }, value: below };
     });
     return [
       ...buckets,
-      { metricName: `${name}_sum`, labels, value: this.#sum },
-      { metricName: `${name}_count`, labels, value: this.#count },
+      { metricName: `${name}_sum`, labels: {}, value: this.#sum },
+      { metricName: `${name}_count`, labels: {}, value: this.#count },
     ];
   }
 }

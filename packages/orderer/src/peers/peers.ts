@@ -137,6 +137,7 @@ export class Peers {
     const { ports, subjects } = this.#orderer;
     const headers = {
       [headerNames.accept]: contentTypes.bytes,
+      [headerNames.peer]: 'true',
       ...(blocksMax > 1 && { [headerNames.blocksMax]: `${blocksMax}` }),
     };
     const open = this.#orderer.channel(channel);

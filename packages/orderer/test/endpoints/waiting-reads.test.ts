@@ -3,7 +3,9 @@ import { beforeEach, expect, test } from 'vitest';
 import { WAITING_READS_MAX } from '../../src/blocks/visible.ts';
 import type { EndpointContext } from '../../src/endpoints/context.ts';
 import { handleFetch } from '../../src/endpoints/fetch.ts';
+import { ReadRequest } from '../../src/endpoints/read-request.ts';
 import { RequestSlices } from '../../src/endpoints/request-slices.ts';
+import { silentChannelObserver } from '../../src/telemetry.ts';
 import { MemoryCluster, type Reply, subjects } from '../support/memory-cluster.ts';
 
 let cluster: MemoryCluster;
@@ -22,11 +24,17 @@ function fetchNext(subject: string, headers: Record<string, string> = {}): Reply
 test('a request that waits for a block does not retain its message, and is served in the requested format', () => {
   const channel = cluster.channelOf('orderer1');
   const bus = cluster.broker.connect({ name: 'reads' });
-  const slices = new RequestSlices(cluster.world.clockOf(() => true));
+  const clock = cluster.world.clockOf(() => true);
+  const slices = new RequestSlices(clock);
   const context = { channel, bus, subjects, ordererName: 'orderer1', slices };
   const taken: ServiceRequest[] = [];
   const handle = (request: ServiceRequest) => {
-    handleFetch(context as unknown as EndpointContext, request, () => null);
+    const read = new ReadRequest(request, 'fetch', {
+      channel,
+      clock,
+      observer: silentChannelObserver,
+    });
+    handleFetch(context as unknown as EndpointContext, read, () => null);
     taken.push(request);
   };
   const endpoints = [{ name: 'fetch', subject: 'reads', handle }];

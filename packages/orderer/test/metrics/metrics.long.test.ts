@@ -81,7 +81,7 @@ describe('the table of metrics', () => {
     for (const name of metricNames) {
       const { labels, help } = metricTable[name];
       expect(name).toMatch(
-        /^cairn_(raft|ledger|submit|store|index|archive|transport|http|channel|build)_[a-z_]+$/,
+        /^cairn_(raft|ledger|submit|read|store|index|archive|transport|http|channel|build)_[a-z_]+$/,
       );
       if (metricType(name) === 'histogram') expect(name).toMatch(/_(seconds|bytes|transactions)$/);
       for (const label of labels) expect(label).not.toMatch(/id$/);

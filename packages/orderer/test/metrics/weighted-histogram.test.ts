@@ -8,7 +8,7 @@ const BOUNDS = [0.1, 1, 2.5, 10];
 function ours(observations: readonly (readonly [number, number])[]) {
   const histogram = new WeightedHistogram(BOUNDS);
   for (const [value, weight] of observations) histogram.observe(value, weight);
-  return histogram.samples('h', {}).map(({ metricName, labels, value }) => ({
+  return histogram.samples('h').map(({ metricName, labels, value }) => ({
     metricName,
     labels,
     value,

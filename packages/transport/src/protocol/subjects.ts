@@ -70,6 +70,8 @@ export const headerNames = {
   peerSilence: 'Cairn-Peer-Silence',
   /** The orderers that forwarded the request because their copy of the data is damaged. */
   damagedOn: 'Cairn-Damaged-On',
+  /** Marks a fetch from another orderer, which the read metrics omit. It grants nothing. */
+  peer: 'Cairn-Peer',
   traceparent: 'traceparent',
   tracestate: 'tracestate',
 } as const;

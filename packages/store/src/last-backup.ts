@@ -1,0 +1,33 @@
+/**
+ * Records when a data directory was last backed up. The time is kept beside the data file, so that
+ * it survives restarts, covers offline backups, and is not copied into the backup.
+ */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { FileError, writeFile } from '@cairn/platform/files';
+import { DATA_FILE } from './lmdb/lmdb-file.ts';
+
+const LAST_BACKUP_FILE = 'last-backup';
+
+export function recordBackup(directory: string, atMs = Date.now()): void {
+  try {
+    writeFile(join(directory, LAST_BACKUP_FILE), `${new Date(atMs).toISOString()}\n`, {
+      like: join(directory, DATA_FILE),
+      unsyncedBecause: 'a lost time only makes the next backup look overdue',
+    });
+  } catch (error) {
+    // A backup of a full or read-only volume is still a good backup.
+    if (!(error instanceof FileError)) throw error;
+  }
+}
+
+/** Returns the time of the last backup in Unix milliseconds, or null if none is recorded. */
+export function lastBackupMs(directory: string): number | null {
+  try {
+    const text = readFileSync(join(directory, LAST_BACKUP_FILE), 'utf8').trim();
+    const time = new Date(text);
+    return time.toJSON() === text ? time.getTime() : null;
+  } catch {
+    return null;
+  }
+}
