@@ -49,7 +49,10 @@ const ATTEMPTS_MAX = 3;
 /** NATS picks one of two ledgers with the same name at random, and the wrong one does nothing. */
 const PINNED_ATTEMPTS_MAX = 12;
 
-/** The gateway cannot tell a remote channel that was removed from one whose members are down. */
+/** No orderer replies unless the channel was removed, so this wait delays the report of an outage. */
+const REMOVAL_WAIT_MS = 750;
+
+/** The gateway is not notified when a remote channel is removed. */
 const IDLE_CHANNEL_TIMEOUT_MS = 3_600_000;
 /** Ids outlive their clients, because a known id shows that a silent channel exists. */
 const KNOWN_IDS_MAX = 10_000;
@@ -133,15 +136,24 @@ export class Channels {
   }
 
   async #discover({ name, channelId }: ChannelSelector, timeoutMs: number): Promise<string> {
-    // The client caches a channel for each id, so it must not be given a caller's unconfirmed id.
-    const info = await this.#client.info(name, { timeoutMs }).catch((error: unknown) => {
+    const info = await this.#client.info(name, { timeoutMs }).catch(async (error: unknown) => {
       const isMissing = error instanceof CairnError && error.code === 'CHANNEL_NOT_FOUND';
       if (!isMissing || channelId === null) throw error;
+      await this.#rejectIfRemoved(name, channelId, Math.min(timeoutMs, REMOVAL_WAIT_MS));
       const message = `No orderer serves channel ${name} now: its members are down, or it was removed. See \`cairn status\`.`;
       throw cairnError('NO_ANSWER', { channel: name, message });
     });
     this.#cache(name, info.channelId);
     return info.channelId;
+  }
+
+  async #rejectIfRemoved(name: string, channelId: string, timeoutMs: number): Promise<void> {
+    const channel = this.#client.channel(name, { channelId });
+    // The client caches a channel for each id, so it must not keep a caller's unconfirmed id.
+    if (!this.#expiresAtMs.has(channel)) this.#client.release(channel);
+    await channel.info({ timeoutMs }).catch((error: unknown) => {
+      if (!(error instanceof CairnError) || error.code === 'CHANNEL_REMOVED') throw error;
+    });
   }
 
   #cache(name: string, channelId: string): void {

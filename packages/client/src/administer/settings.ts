@@ -22,6 +22,7 @@ import type { Author, ConfigureOptions } from '../options.ts';
 import type { ChannelPin } from '../pin.ts';
 import type { ChannelReader, ReaderOptions } from '../read/reader.ts';
 import { Deadline } from '../request/deadline.ts';
+import { checkRemoval } from '../request/removal.ts';
 import { badReply, fieldsIn } from '../request/replies.ts';
 import { type RequestPorts, requestWithRetries } from '../request/retry.ts';
 import { signerOf } from '../submit/signing.ts';
@@ -85,7 +86,9 @@ export async function configure(
       pin,
       subject: subjects.configure(channel),
       payload: utf8(JSON.stringify(request)),
-      unserved: () => rejection('NO_LEADER', { channel, leader: null, message }),
+      unserved: () =>
+        checkRemoval(ports, subjects, pin) ??
+        rejection('NO_LEADER', { channel, leader: null, message }),
       resendMs: RESEND_AFTER_MS,
       read: (reply) => outcomeIn(reply, pin),
     },

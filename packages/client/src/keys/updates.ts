@@ -6,7 +6,7 @@
  * - A call that waits for a key holds all its keys, so later calls cannot starve it.
  */
 import { AsyncResource } from 'node:async_hooks';
-import { CairnError, cairnError } from '@cairn/transport';
+import { CairnError, cairnError, unknownBecauseOf } from '@cairn/transport';
 import { Deadline } from '../request/deadline.ts';
 import { checkUpdate, type Decide, type UpdateOptions, type UpdateReceipt } from './decision.ts';
 import { BATCH_CALLS_MAX, UpdateBatch, type UpdateLedger } from './update-batch.ts';
@@ -131,6 +131,8 @@ function outcomeUnknown(channel: string, call: UpdateCall, error: CairnError): C
   const isOvertaken = lastConflict !== null && last.code === 'NO_ANSWER';
   const reason = isOvertaken ? lastConflict : last;
   const cause = reason.refusal.error.cause ?? reason.code;
+  if (cause === 'CHANNEL_REMOVED' && !error.retryable)
+    return new CairnError(unknownBecauseOf(error.refusal, channel, id));
   let message = `The update ${id} may or may not be committed (${cause}). Repeating it with the same id is always safe.`;
   if (isOvertaken)
     message += ' Another client changed its keys first, and no retry finished in time.';

@@ -47,4 +47,6 @@ export function requireEventId(payload: Uint8Array | string): string {
 export const isOutage = (error: unknown): error is CairnError =>
   error instanceof CairnError &&
   (error.retryable ||
+    // A rejection with an id comes from a leader that has looked the id up.
+    (error.code === 'CHANNEL_REMOVED' && error.refusal.id === undefined) ||
     ['OUTCOME_UNKNOWN', 'CHANNEL_NOT_FOUND', 'CLIENT_CLOSED'].includes(error.code));

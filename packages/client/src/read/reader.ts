@@ -243,7 +243,10 @@ export class ChannelReader {
       const message = `An id must be a string, not ${kindOf(id)}.`;
       throw cairnError('BAD_ID', { channel, message });
     }
-    const source = { subject: subjects.transaction(channel), unserved: () => notServed(pin) };
+    const source = {
+      subject: subjects.transaction(channel),
+      unserved: () => notServed(this.#ports, subjects, pin),
+    };
     const { height } = pin;
     const read = this.#withRecoveryCheck((message) => transactionReplyIn(message, pin, id, height));
     const detour = this.#detour('transaction');
@@ -495,7 +498,10 @@ export class ChannelReader {
   #source(verb: 'fetch' | 'info', orderer?: string): Source {
     const { channel, subjects, pin } = this.#options;
     if (orderer === undefined) {
-      return { subject: subjects[verb](channel), unserved: () => notServed(pin) };
+      return {
+        subject: subjects[verb](channel),
+        unserved: () => notServed(this.#ports, subjects, pin),
+      };
     }
     if (!isName(orderer)) {
       const message = `${JSON.stringify(orderer)} is not the name of an orderer.`;

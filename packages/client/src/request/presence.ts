@@ -11,6 +11,7 @@ import type { Cancellable } from '@cairn/platform/clock';
 import { type Rejection, type RequestOutcome, rejection, type Subjects } from '@cairn/transport';
 import type { ChannelPin } from '../pin.ts';
 import { type DiscoveryPorts, joinDiscovery, probe, STALE_READ_HEADERS } from './discovery.ts';
+import { checkRemoval } from './removal.ts';
 
 /** Only "no responders" is evidence, and NATS reports that within one round trip. */
 const PROBE_TIMEOUT_MS = 1_000;
@@ -20,7 +21,7 @@ type AbsenceCallback = (rejection: Rejection) => void;
 
 /**
  * Returns a function that reports `NO_LEADER` if an orderer serves or may serve the channel, and
- * `CHANNEL_NOT_FOUND` otherwise.
+ * otherwise `CHANNEL_REMOVED` or `CHANNEL_NOT_FOUND`.
  */
 export function createPresenceCheck(ports: DiscoveryPorts, subjects: Subjects, pin: ChannelPin) {
   const waiting: AbsenceCallback[] = [];
@@ -29,7 +30,9 @@ export function createPresenceCheck(ports: DiscoveryPorts, subjects: Subjects, p
   };
   const probed = ({ kind }: RequestOutcome): void => {
     const isGone = kind === 'noResponders';
-    if (!isGone || pin.served) settleAll(noLeader(pin.channel, isGone));
+    const removal = isGone ? checkRemoval(ports, subjects, pin) : null;
+    if (removal !== null) settleAll(removal);
+    else if (!isGone || pin.served) settleAll(noLeader(pin.channel, isGone));
     else explainAbsence(ports, pin, settleAll);
   };
   return (done: AbsenceCallback): void => {
@@ -67,8 +70,8 @@ export function explainAbsence(
  * Returns the error to report when a subject that all of the channel's orderers subscribe to has no
  * responders.
  */
-export const notServed = ({ channel, served }: ChannelPin): Rejection =>
-  served ? noReply(channel) : noSuchChannel(channel);
+export const notServed = (ports: DiscoveryPorts, subjects: Subjects, pin: ChannelPin): Rejection =>
+  checkRemoval(ports, subjects, pin) ?? (pin.served ? noReply : noSuchChannel)(pin.channel);
 
 export function noReply(channel: string): Rejection {
   const message = `No orderer of channel ${channel} answers; if this persists, see \`cairn status\`.`;

@@ -27,6 +27,7 @@ import {
 import { type ChannelPin, pinHeaders } from '../pin.ts';
 import { BATCH_BLOCKS_MAX, splitBatch } from '../read/block-batch.ts';
 import { probe, STALE_READ_HEADERS } from '../request/discovery.ts';
+import { checkRemoval } from '../request/removal.ts';
 import { notConnected, type RequestPorts } from '../request/retry.ts';
 import { type ProbedStream, SenderProbes } from './sender-probes.ts';
 
@@ -233,7 +234,7 @@ export class Delivery {
     const status = message.header(headerNames.status);
     const number = message.header(headerNames.block);
     if (status !== '100' && number === undefined)
-      return this.close(rejectionOf(message, this.next));
+      return this.close(rejectionOf(message, this.next, this.#source));
     if (!this.isServed) this.#watchSender(senderOf(message));
     this.#listen(SILENCE_TIMEOUT_MS);
     this.#probeSenderAfter(FIRST_PROBE_DELAY_MS);
@@ -310,14 +311,15 @@ function senderOf({ reply }: BusMessage): string | null {
 const CHANNEL_REMOVED_STATUS = String(errorRow('CHANNEL_REMOVED').status);
 
 /** Explains the last message of a stream to a consumer that still needs block `next`. */
-function rejectionOf(message: BusMessage, next: number): Rejection {
+function rejectionOf(message: BusMessage, next: number, source: StreamSource): Rejection {
   const status = message.header(headerNames.status);
   if (status === '200') return interrupted(`ended before block ${next}`);
   const value = jsonIn(message);
   if (isRejection(value)) return value;
   const sentence = message.header(headerNames.error);
   if (sentence === undefined && status === '503') {
-    return noReply('No orderer is currently serving the channel.');
+    const removal = checkRemoval(source.ports, source.subjects, source.pin);
+    return removal ?? noReply('No orderer is currently serving the channel.');
   }
   if (status === CHANNEL_REMOVED_STATUS) return rejection('CHANNEL_REMOVED', { message: sentence });
   const code = message.header(headerNames.refusal) ?? '';

@@ -340,16 +340,18 @@ export class FrameSender {
   /**
    * Returns the results for a frame whose channel no orderer serves. The orderers may only be down,
    * so an id that the application chose has an unknown outcome: an earlier submission with that id
-   * may be on their disks.
+   * may be on their disks. Likewise, a deleted channel cannot be searched for an id that was sent.
    */
   #resultsIfUnserved(open: readonly Pending[], result: Rejection): AttemptResults {
-    if (result.error.code !== 'CHANNEL_NOT_FOUND') {
+    const isRemoved = result.error.code === 'CHANNEL_REMOVED';
+    if (!isRemoved && result.error.code !== 'CHANNEL_NOT_FOUND') {
       return repeatResult(open, { kind: 'obstacle', rejection: result });
     }
     const channel = this.#channel;
     return open.map((pending): AttemptResult => {
-      if (pending.hasNewId) return { kind: 'obstacle', rejection: result };
-      this.#deps.settle(pending, unknownBecauseOf(result, channel, pending.id));
+      const isUnknown = !pending.hasNewId || (isRemoved && pending.mayBeOrdered);
+      if (isUnknown && !pending.settled)
+        this.#deps.settle(pending, unknownBecauseOf(result, channel, pending.id));
       return { kind: 'obstacle', rejection: result };
     });
   }

@@ -257,7 +257,9 @@ async function waitUntilRemovalKnown(
     holders.add(name);
     if (reply.removed) return false;
     // A member that was still waiting for its invitation never learns of the removal.
-    const copy = await readOwnCopy(reply, context).catch(nullOnCairnError('NOT_FOUNDED'));
+    const copy = await readOwnCopy(reply, context)
+      .catch(nullOnCairnError('NOT_FOUNDED'))
+      .catch(nullOnCairnError('CHANNEL_REMOVED'));
     return copy !== null && copy.info.leader !== null;
   };
   let late: readonly string[] = config.members.map(({ name }) => name);

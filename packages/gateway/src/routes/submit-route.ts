@@ -105,6 +105,7 @@ function requirePayload(payload: Uint8Array | null): Uint8Array {
 
 /** Returns true for an error that says nothing about earlier submissions with the same id. */
 export function isInconclusive(error: CairnError, channel: string): boolean {
+  if (error.code === 'CHANNEL_REMOVED') return error.refusal.id === undefined;
   // The channel's orderers may be down and still have an earlier submission on disk.
   return error.retryable || (error.code === 'CHANNEL_NOT_FOUND' && isName(channel));
 }

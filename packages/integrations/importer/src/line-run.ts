@@ -161,6 +161,7 @@ function throwIfFatal(outcome: Outcome): void {
   const isFatal =
     [401, 403, 404, 410].includes(status) ||
     error.code === 'CHANNEL_MISMATCH' ||
-    error.cause === 'CHANNEL_NOT_FOUND';
+    error.cause === 'CHANNEL_NOT_FOUND' ||
+    (error.cause === 'CHANNEL_REMOVED' && !error.retryable);
   if (isFatal) throw new CairnError(outcome);
 }

@@ -1,0 +1,39 @@
+/**
+ * Distinguishes a removed channel from an outage, when the channel's subjects have no responders.
+ *
+ * Only an orderer that committed the removal replies to the query, and silence proves nothing. No
+ * call therefore waits for the reply: calls keep retrying, and their next attempt finds it.
+ */
+import { getOrCreate } from '@cairn/platform';
+import { type Rejection, type RequestOutcome, rejectionIn, type Subjects } from '@cairn/transport';
+import { type ChannelPin, pinHeaders } from '../pin.ts';
+import { type DiscoveryPorts, probe } from './discovery.ts';
+
+const QUERY_INTERVAL_MS = 1_000;
+const QUERY_TIMEOUT_MS = 5_000;
+
+const queries = new WeakMap<ChannelPin, { nextAtMs: number; removal: Rejection | null }>();
+
+/**
+ * Returns `CHANNEL_REMOVED` if an orderer has reported the removal of the pinned ledger, and otherwise
+ * queries the orderers. Call it only after "no responders", so that a false report cannot stop a
+ * running channel, and a new channel with the same name is still found.
+ */
+export function checkRemoval(
+  { bus, clock }: DiscoveryPorts,
+  subjects: Subjects,
+  pin: ChannelPin,
+): Rejection | null {
+  if (pin.channelId === null) return null;
+  const nowMs = clock.monotonicMs();
+  const query = getOrCreate(queries, pin, () => ({ nextAtMs: nowMs, removal: null }));
+  if (query.removal !== null || nowMs < query.nextAtMs) return query.removal;
+  query.nextAtMs = nowMs + QUERY_INTERVAL_MS;
+  const received = (outcome: RequestOutcome): void => {
+    const reply = outcome.kind === 'reply' ? rejectionIn(outcome.message) : null;
+    if (reply?.error.code === 'CHANNEL_REMOVED' && reply.channelId === pin.channelId)
+      query.removal = reply;
+  };
+  probe(bus, subjects.watch(pin.channel), QUERY_TIMEOUT_MS, received, pinHeaders(pin));
+  return null;
+}
