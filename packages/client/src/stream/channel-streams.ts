@@ -22,6 +22,9 @@ import { type Check, type StreamRange, streamBlocks } from './stream.ts';
 
 type Extent = Awaited<ReturnType<ChannelReader['extent']>>;
 
+/** Starting early can replay the whole ledger, which one more leader change should not cause. */
+const LEADER_TIME_ATTEMPTS_MAX = 3;
+
 /** The monotonic time and the known height when an iteration began. */
 interface IterationStart {
   readonly atMs: number;
@@ -119,8 +122,10 @@ export class ChannelStreams {
     const earliest = known.isConfirmed ? Math.max(1, began.height, known.kept) : known.height;
     if (height <= earliest) return height;
     const deadline = this.#leaderDeadline(range);
-    const leaderNowMs = await this.reader.leaderTimeMs(deadline);
-    if (leaderNowMs === null) return known.height;
+    let leaderNowMs: number | null = null;
+    for (let attempt = 0; leaderNowMs === null && attempt < LEADER_TIME_ATTEMPTS_MAX; attempt++)
+      leaderNowMs = await this.reader.leaderTimeMs(deadline);
+    if (leaderNowMs === null) return earliest;
     const beganMs = leaderNowMs - (this.ports.clock.monotonicMs() - began.atMs);
     const isNew = async (back: number): Promise<boolean> => {
       const { term, timestampMs } = await this.reader.knownBlock(height - back, deadline);

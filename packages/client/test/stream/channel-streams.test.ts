@@ -68,6 +68,29 @@ test.each([
   },
 );
 
+test.each([
+  ['exactly', 'once', 1, 3],
+  ['early', 'every time', Number.POSITIVE_INFINITY, 1],
+])(
+  "a retried follow starts %s if the leader's time is missing %s",
+  async (_, __, failures, number) => {
+    const world = stage();
+    const ledger = sampleChannel(CHANNEL, world.time.wallMs() - 3);
+    const first = world.client.channel(CHANNEL).follow().next();
+    await world.time.pass(2_000);
+    for (let count = 0; count < 5; count++) ledger.addData(['x']);
+    serveInfo(world, ledger);
+    serveFetch(world, ledger);
+    serveDeliver(world, ledger);
+    let requests = 0;
+    world.ordererBus.subscribe(subjects.infoFrom(CHANNEL, 'orderer1'), ({ reply }) => {
+      const headers = { [headerNames.timeMs]: String(world.time.wallMs()) };
+      world.ordererBus.publish(reply!, utf8('{}'), ++requests > failures ? { headers } : {});
+    });
+    expect(await settled(world, first)).toMatchObject({ value: { number } });
+  },
+);
+
 test('followTransactions starts and resumes at the oldest kept block without the archive', async () => {
   const world = stage();
   const ledger = sampleChannel();
