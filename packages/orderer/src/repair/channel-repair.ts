@@ -30,7 +30,8 @@ export class ChannelRepair {
   readonly #indexRebuild: IndexRebuild;
   /** The mark that is on disk or about to be written, or null if there is none. */
   #mark: UnverifiedMark | null;
-  #isMarkQueued = false;
+  /** A write is `postponed` while the disk is full. */
+  #markWrite: 'issued' | 'queued' | 'postponed' = 'issued';
   /** The mark with which the channel was opened, until the channel is healthy. */
   #initialMark: UnverifiedMark | null;
   /** Whether a full check has started since the channel was last healthy. */
@@ -143,8 +144,9 @@ export class ChannelRepair {
     this.#markDamage();
   }
 
-  /** Removes the mark if the data is healthy. */
+  /** Retries a postponed write of the mark, and removes the mark if the data is healthy. */
   settle(): void {
+    if (this.#markWrite === 'postponed') this.#queueMarkWrite();
     if (this.#mark === null || this.state !== 'healthy') return;
     if (this.#hasChecked) this.#channel.host.logger.info({}, VERIFIED_MESSAGE);
     this.#hasChecked = false;
@@ -155,14 +157,19 @@ export class ChannelRepair {
   #setMark(mark: UnverifiedMark | null): void {
     if (isSameMark(mark, this.#mark)) return;
     this.#mark = mark;
-    if (!this.#isMarkQueued) this.#channel.host.runInBackground(this.#writeMark());
-    this.#isMarkQueued = true;
+    this.#queueMarkWrite();
+  }
+
+  #queueMarkWrite(): void {
+    if (this.#markWrite === 'queued') return;
+    this.#markWrite = 'queued';
+    this.#channel.host.runInBackground(this.#writeMark());
   }
 
   *#writeMark(): Task {
     const { store, host } = this.#channel;
-    this.#isMarkQueued = false;
-    if (!host.diskReserve.isSpent) yield (resume) => store.markUnverified(this.#mark, resume);
+    this.#markWrite = host.diskReserve.isSpent ? 'postponed' : 'issued';
+    if (this.#markWrite === 'issued') yield (resume) => store.markUnverified(this.#mark, resume);
   }
 
   /** Whether `step` has work to do. */

@@ -190,6 +190,20 @@ test('damage that a read has found is still reported after a restart', () => {
   expect(problem().message).toMatch(/^Damaged on this disk: block 400\./);
 });
 
+test('damage that is found while the disk is full is recorded once there is space', () => {
+  for (const { name } of cluster.nodes) lose(name, 'B', 400, 400);
+  cluster.freeBytes.set(VICTIM, 0);
+  cluster.world.runFor(200);
+  read(400);
+  cluster.world.runFor(2_000);
+  expect(storeOf().unverified).toBeNull();
+  cluster.freeBytes.clear();
+  cluster.world.runFor(2_000);
+  restart();
+  cluster.world.runFor(100);
+  expect(problem().message).toMatch(/^Damaged on this disk: block 400\./);
+});
+
 test('a restart checks only the blocks that are known to be damaged, until other damage appears', () => {
   for (const name of OTHERS) lose(name, 'B', 100, 120);
   salvage(VICTIM, 'B', 5, 300);
