@@ -19,6 +19,7 @@
 
 import { type Crypto, equalBytes, HASH_BYTES, readU32, toHex } from '@cairn/ledger';
 import type { HardState, Index, MemberId, Term } from '@cairn/raft';
+import { Announcements } from './announcements.ts';
 import { type ChannelStore, StoredChannel } from './channel/channel-store.ts';
 import { removalsIn } from './channel/clearing.ts';
 import { IndexMaintenance } from './channel/index-maintenance.ts';
@@ -107,6 +108,7 @@ export interface ChannelWrite extends ChannelUpdate {
 
 export class Store {
   readonly peerStarts: PeerStarts;
+  readonly announcements: Announcements;
   readonly #disk: Disk;
   readonly #places: ChannelPlace[];
   readonly #channels: StoredChannel[] = [];
@@ -161,6 +163,7 @@ export class Store {
       if (operations.length > 0) disk.commit(operations, () => {});
     });
     this.peerStarts = new PeerStarts(disk);
+    this.announcements = new Announcements(disk);
     const { places, left, unreadable } = readCatalog(disk, this.#record);
     this.#places = places;
     for (const place of left) this.#addLeft(place);
@@ -459,6 +462,7 @@ export class Store {
       putChannel(place, false),
       ...operationsFor(place.slot, null, state, genesisUpdate(genesis), -1),
       ...(this.#prepared.has(name) ? [remove(preparedKey(name))] : []),
+      ...this.announcements.removalsFor(channelId),
     ];
     this.#disk.commit(operations, () => {
       this.#creating.delete(place);

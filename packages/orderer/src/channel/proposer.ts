@@ -39,7 +39,7 @@ import type { Replica } from './replica.ts';
 
 type ChannelRecordSubset = Pick<
   ChannelRecord,
-  'channelId' | 'crypto' | 'log' | 'clock' | 'raft' | 'host' | 'time' | 'counters'
+  'channelId' | 'crypto' | 'log' | 'clock' | 'raft' | 'host' | 'time' | 'counters' | 'link'
 >;
 
 export interface ProposerDependencies {
@@ -54,6 +54,8 @@ export interface ProposerDependencies {
  * remaining entries almost immediately.
  */
 const CAUGHT_UP_LAG_ENTRIES = 16;
+/** Every node starts with this entry, so having it does not show that replication works. */
+const GENESIS_INDEX = 1;
 
 /** Interval at which a leader checks whether it has clock readings from the other voters. */
 const CLOCK_POLL_MS = 2;
@@ -123,16 +125,21 @@ export class Proposer {
       return this.proposeConfig(request.config, [request.approval]);
     }
     const isReady = (node: Node) =>
-      this.#hasCaughtUp(node) && certification.handovers.isHeldBy(node.id);
+      this.#canVote(node) && certification.handovers.isHeldBy(node.id);
     const next = nextNodes(config, isReady);
     return next !== null && certification.mayPropose(next) && this.proposeConfig(next);
   }
 
-  /** Returns whether the node lags by no more entries than are normally in flight to a follower. */
-  #hasCaughtUp({ id }: Node): boolean {
-    const { raft } = this.#channel;
+  /**
+   * Returns whether the node stores entries, has space for more, and lags by no more entries than are
+   * normally in flight. Any other node would enlarge the quorum without helping to reach it.
+   */
+  #canVote({ id }: Node): boolean {
+    const { raft, host, link } = this.#channel;
     const progress = raft.status.progress.find((each) => each.id === id);
-    return progress?.active === true && progress.match + CAUGHT_UP_LAG_ENTRIES >= raft.commit;
+    if (progress?.active !== true || progress.match <= GENESIS_INDEX) return false;
+    if (host.diskReserve.isLowAt(link.peerIdOf(progress.id))) return false;
+    return progress.match + CAUGHT_UP_LAG_ENTRIES >= raft.commit;
   }
 
   /**

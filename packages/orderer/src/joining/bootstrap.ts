@@ -308,11 +308,12 @@ export class ChannelBootstrap {
     // An invitation that is being verified needs the announcement before its step ends.
     if (withdrawn() === undefined) consent.announce(channel, channelId);
     this.step(channel, done, (end) => {
+      const respond = (): void => end(this.#statusOf(channel));
       const held = withdrawn();
-      if (held === undefined) return end(this.#statusOf(channel));
+      if (held === undefined) return consent.storeAnnouncement(channel, channelId, respond);
       store.setWithdrawn(held, false, () => {
         open(held.channelId);
-        end(this.#statusOf(channel));
+        respond();
       });
     });
   }

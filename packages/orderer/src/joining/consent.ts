@@ -6,7 +6,7 @@
  * a pin survives the loss of the data directory. A withdrawal is stored with the channel's data, and
  * overrides a pin.
  */
-import { equalBytes, toHex } from '@cairn/ledger';
+import { equalBytes, fromHex, toHex } from '@cairn/ledger';
 import type { ChannelPlace, Store } from '@cairn/store';
 import type { ConsentState } from '@cairn/transport';
 import type { Clock } from '../ports.ts';
@@ -43,9 +43,23 @@ export class Consent {
     this.#declinedAtMs.delete(channel);
   }
 
+  /**
+   * Makes an announcement survive a restart, because a channel with one voter has no second voter to
+   * confirm the invitation. With `operators`, only a pin records consent durably.
+   */
+  storeAnnouncement(channel: string, channelId: string, done: () => void): void {
+    const isHeld = this.#store.channels().some(({ name }) => name === channel);
+    if (this.#hasOperators || isHeld || this.#isStored(fromHex(channelId))) done();
+    else this.#store.announcements.add(fromHex(channelId), done);
+  }
+
+  #isStored(channelId: Uint8Array): boolean {
+    return !this.#hasOperators && this.#store.announcements.has(channelId);
+  }
+
   /** Returns whether the channel was announced. An announcement is valid for one join. */
   takeAnnouncement(channelId: string): boolean {
-    return this.#announced.delete(channelId);
+    return this.#announced.delete(channelId) || this.#isStored(fromHex(channelId));
   }
 
   /** Forgets the announcement. With `operators`, also ignores the pin until the next start. */

@@ -134,6 +134,7 @@ function invited(
     channels: () => [],
     left: () => [],
     storedHeight: () => 0,
+    announcements: { has: () => false, add: (_: Uint8Array, done: () => void) => done() },
     hasLeft: () => hasLeft,
     isReplacing: () => false,
   } as never;

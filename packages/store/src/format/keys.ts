@@ -10,6 +10,7 @@
  *   0x06 | key                        a copy of a record from before the data was migrated
  *   0x07                              the position of the scrub
  *   0x08 | slot u32                   marks a channel whose owner has withdrawn its consent
+ *   0x09 | channel id                 marks a channel that this orderer is about to join
  *   0x10 | slot u32 | table u8 | ...  a channel's records, by table
  */
 
@@ -24,6 +25,7 @@ const PEER = 0x05;
 const FORMER = 0x06;
 const SCRUB = 0x07;
 const WITHDRAWN = 0x08;
+const ANNOUNCEMENT = 0x09;
 const RECORDS = 0x10;
 
 /** Each table is identified by one letter, which also determines its order on disk. */
@@ -61,6 +63,9 @@ export const channelKey = (slot: number): Uint8Array =>
 
 export const withdrawnKey = (slot: number): Uint8Array =>
   new ByteWriter().u8(WITHDRAWN).u32(slot).finish();
+
+export const announcementKey = (channelId: Uint8Array): Uint8Array =>
+  new ByteWriter().u8(ANNOUNCEMENT).put(channelId).finish();
 
 export const preparedKey = (name: string): Uint8Array =>
   new ByteWriter().u8(PREPARED).ascii(name).finish();
