@@ -18,9 +18,10 @@
  * path, and the event loop never waits for a write.
  */
 
-import { closeSync, fstatSync, ftruncateSync, statfsSync, statSync } from 'node:fs';
+import { closeSync, fstatSync, fsync, ftruncateSync, statfsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
+import { promisify } from 'node:util';
 import {
   makeDirectory,
   movePath,
@@ -32,6 +33,7 @@ import {
 } from '@cairn/platform/files';
 import { freeBytesAt } from '@cairn/platform/free-space';
 import type { FolderLock } from '@cairn/platform/lock';
+import { isLinux } from '@cairn/platform/system';
 import {
   checkedBytes,
   type Disk,
@@ -403,6 +405,9 @@ class LmdbDisk implements FileDisk {
         else this.#database.remove(operation.key);
       }
     });
+    // LMDB writes the meta page with O_DSYNC. On macOS, that leaves it in the drive's cache, which
+    // only F_FULLFSYNC flushes (see Apple's fsync(2)). Node.js implements `fsync` with that call.
+    if (!isLinux()) await promisify(fsync)(this.#file);
   }
 
   /** From a fresh turn of the event loop, closing an idle database lets no other code run. */

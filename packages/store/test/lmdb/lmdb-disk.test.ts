@@ -1,6 +1,8 @@
-import { mkdirSync, rmSync } from 'node:fs';
+import fs, { mkdirSync, rmSync } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { temporaryFolder } from '@cairn/test/support/folder';
-import { afterAll, expect, test } from 'vitest';
+import { pretendPlatform } from '@cairn/test/support/pretend-platform';
+import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
 import { type DiskOperation, openLmdbDisk, type StoreError } from '../../src/index.ts';
 
 const directory = temporaryFolder(afterAll);
@@ -52,4 +54,30 @@ test('space from removed records is reused, and the file keeps its size', async 
   expect(disk.reusableBytes()).toBeLessThan(2 * recordBytes);
   expect(disk.diskBytes()).toBeLessThan(before * 1.1);
   await disk.close();
+});
+
+test("on macOS, a commit is done only after the drive's cache is flushed, and a failed flush is fatal", async () => {
+  const [fatal, done] = [vi.fn(), vi.fn()];
+  const disk = await openLmdbDisk({ directory: `${directory}/macos`, mapBytes: 2 ** 30, fatal });
+  pretendPlatform('darwin');
+  const fsync = vi.spyOn(fs, 'fsync');
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    fsync.mockRestore();
+    syncBuiltinESMExports();
+  });
+  const commitUntilFlush = (key: Uint8Array) =>
+    new Promise<fs.NoParamCallback>((resolve) => {
+      fsync.mockImplementationOnce((_, finish) => resolve(finish));
+      disk.commit([{ type: 'put', key, value: key }], done);
+    });
+
+  const finishFirst = await commitUntilFlush(Uint8Array.of(1));
+  expect(disk.get(Uint8Array.of(1)), 'the meta page is written before the flush').toBeDefined();
+  expect(done).not.toHaveBeenCalled();
+  finishFirst(null);
+  const finishSecond = await commitUntilFlush(Uint8Array.of(2));
+  finishSecond(new Error('EIO'));
+  await expect.poll(() => fatal).toHaveBeenCalledOnce();
+  expect(done).toHaveBeenCalledOnce();
 });
