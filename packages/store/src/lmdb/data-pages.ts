@@ -37,6 +37,7 @@ const NODE_BYTES = 8;
 const BRANCH = 0x01;
 const LEAF = 0x02;
 const OVERFLOW = 0x04;
+type PageType = typeof BRANCH | typeof LEAF;
 /** The flag of a node whose value is stored in overflow pages. */
 export const BIG_DATA_FLAG = 0x01;
 const OVERFLOW_REFERENCE_BYTES = 24;
@@ -100,7 +101,9 @@ export async function findDamagedPage(
 
 /**
  * Reads every leaf that can be reached, and returns whether all of them are known to be current.
- * Outdated copies of a page are in the free list, so an intact free list and I3 prove that.
+ * Outdated copies of a page are in the free list, so an intact free list and I3 exclude pointers to
+ * them. A lost or misdirected write instead leaves outdated content in a live page, which shows in
+ * the page's number (I1) or in the number of records (I4).
  */
 export const readLeaves = (file: FileHandle, meta: Meta, options: LeafOptions): Promise<boolean> =>
   new PageChecker(file, meta, options).salvage();
@@ -168,6 +171,8 @@ class PageChecker {
   readonly #totalPages: number;
   #checkedPages = 0;
   #isCurrent = true;
+  /** Whether a salvage has found a page whose records cannot be counted. */
+  #hasMalformedPage = false;
   /** The end of each record in the current page, by the offset at which the record starts. */
   readonly #recordEnds: Uint32Array;
 
@@ -200,8 +205,9 @@ class PageChecker {
       if (!(error instanceof PageDamage)) throw error;
       this.#isCurrent = false;
     });
-    await this.#salvageLevel(emptyTree(data), rootsOf(data), Math.min(data.depth, DEPTH_MAX));
-    return this.#isCurrent;
+    const tree = emptyTree(data);
+    await this.#salvageLevel(tree, rootsOf(data), Math.min(data.depth, DEPTH_MAX));
+    return this.#isCurrent && (this.#hasMalformedPage || tree.entries === data.entries);
   }
 
   /** `depth` comes from the meta page, and decides only if a page's own type is damaged. */
@@ -221,6 +227,7 @@ class PageChecker {
         const flags = u16(page, 18);
         const type = flags === BRANCH || (flags !== LEAF && depth > 1) ? BRANCH : LEAF;
         const isValid = passesChecks(() => this.#checkPage(tree, page, reference, type, []));
+        if (!isValid) this.#classifyInvalid(tree, page, reference.number, type);
         this.#checkedPages += 1;
         // Either this reference or the other one is wrong, so the page must fit this position.
         if (disputed.has(reference) && !isValid) return;
@@ -230,6 +237,16 @@ class PageChecker {
       await this.#options.salvageLeaves?.(leaves);
       if (children.length > 0) await this.#salvageLevel(tree, children, depth - 1);
     }
+  }
+
+  /** Distinguishes a damaged page from an intact one that does not belong at its position. */
+  #classifyInvalid(tree: Tree, page: Buffer, number: number, type: PageType): void {
+    const claimed = { number: u64(page, 0), from: null, to: null };
+    const isIntact =
+      claimed.number <= this.#meta.lastPage &&
+      passesChecks(() => this.#checkPage(tree, page, claimed, type, []));
+    if (!isIntact) this.#hasMalformedPage = true;
+    else if (claimed.number !== number) this.#isCurrent = false;
   }
 
   #readsValuesOf({ isFreeList }: TreeMeta): boolean {
@@ -260,7 +277,7 @@ class PageChecker {
     tree: Tree,
     page: Buffer,
     { number, from, to }: PageReference,
-    type: typeof BRANCH | typeof LEAF,
+    type: PageType,
     values: ValueReference[],
   ): void {
     check(this.#checkHeader(page, number) === type, number, 'has the wrong page type');

@@ -8,8 +8,9 @@
  * - the older meta page, which `newestMeta` excludes;
  * - a freed page, which `readLeaves` finds in the free list;
  * - the unused space of a leaf, which `liveNodesOf` excludes;
- * - a page whose last write the disk lost. This leaves two versions of a record, or a state that is
- *   older than the log, which `readChannelState` rejects.
+ * - a page whose last write the disk lost. `readLeaves` detects a changed number of records. Other
+ *   traces are two versions of a record, and a state that is older than the log, which
+ *   `readChannelState` rejects.
  *
  * If one of these cannot be excluded, the records are still copied, and the result says so.
  */

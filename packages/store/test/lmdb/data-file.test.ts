@@ -29,9 +29,10 @@ const remove = (key: string): DiskOperation => ({ type: 'remove', key: Buffer.fr
 
 /** The length that the header requires, and the actual length. */
 function lengths(file: string): { needed: number; bytes: number } {
-  const header = readFileSync(file).subarray(0, 8192);
-  const lastPages = [0, 4096].map((page) => Number(header.readBigUInt64LE(page + 144)));
-  return { needed: (Math.max(...lastPages) + 1) * 4096, bytes: statSync(file).size };
+  const header = readFileSync(file);
+  const pageBytes = header.readUInt32LE(48);
+  const lastPages = [0, pageBytes].map((page) => Number(header.readBigUInt64LE(page + 144)));
+  return { needed: (Math.max(...lastPages) + 1) * pageBytes, bytes: statSync(file).size };
 }
 
 describe('opening read-only', () => {

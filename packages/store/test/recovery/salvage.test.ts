@@ -12,13 +12,16 @@ import { afterAll, describe, expect, test, vi } from 'vitest';
 import { dataSetAsideMs, openDataDirectory, openLmdbDisk } from '../../src/index.ts';
 import type { DataSetAside } from '../../src/recovery/damaged-data.ts';
 import { blockBytes, firstWrong, nextWrite, openStore } from '../support/fixture.ts';
+import { createDataFile, PAGE_SIZES } from '../support/page-sizes.ts';
 
 const BLOCKS = 25;
 const RENUMBERED = { isSalvaged: true, isRenumbered: true };
 const root = temporaryFolder(afterAll);
 
-async function createLedger(name: string) {
-  const directory = join(root, name);
+/** The page size decides which records share a page, so it must not depend on the machine. */
+async function createLedger(name: string, pageBytes = 4_096) {
+  const directory = join(root, `${name} ${pageBytes}`);
+  await createDataFile(directory, pageBytes);
   const disk = await openLmdbDisk({ directory, fatal });
   const channel = await openStore(disk);
   for (let number = 1; number < BLOCKS; number += 1) {
@@ -218,6 +221,42 @@ describe('a damaged data file', () => {
     expect(setAside).toMatchObject([{ isSalvaged: false }]);
     expect(readFileSync(setAside[0]!.path).equals(file)).toBe(true);
   });
+});
+
+describe.each(PAGE_SIZES)('a data file with pages of %i bytes', (pageBytes) => {
+  test('opens intact, and so does its backup', async () => {
+    const { directory, file } = await createLedger('intact', pageBytes);
+    expect(file.readUInt32LE(48)).toBe(pageBytes);
+    const disk = await openLmdbDisk({ directory, fatal, fullCheck: true });
+    await disk.copyTo(`${directory} backup`);
+    await disk.close();
+    for (const each of [directory, `${directory} backup`]) {
+      expect(await reopen(each)).toEqual({ setAside: [], fault: null });
+    }
+  });
+
+  test('keeps its records and its identity after a bit flip in a page flag', async () => {
+    const { directory, path, startOf } = await createLedger('flag', pageBytes);
+    flipBits(path, [(startOf('header of leaf page') + 18) * 8 + 6]);
+    expect(await reopen(directory)).toMatchObject({
+      setAside: [{ isRenumbered: false }],
+      fault: null,
+    });
+  });
+
+  test.each(['lost', 'misdirected'])(
+    'gets a new identity if a %s write left an outdated vote',
+    async (kind) => {
+      const ledger = await createLedger(kind, pageBytes);
+      const { directory, path, file, startOf } = ledger;
+      const number = Math.floor(startOf('node of S') / pageBytes);
+      previousState(ledger).page.copy(file, number * pageBytes);
+      // After a lost write, a page has its own number and the content of its previous use.
+      if (kind === 'lost') file.writeBigUInt64LE(BigInt(number), number * pageBytes);
+      writeFileSync(path, file);
+      expect((await reopen(directory)).setAside).toMatchObject([RENUMBERED]);
+    },
+  );
 });
 
 test('repeated crashes do not replace an intact data file', async () => {
