@@ -278,7 +278,8 @@ export const ordererMutants: readonly Mutant[] = [
     does: 'peer clocks are stored as offsets from the local wall clock, which can jump',
     file: 'packages/orderer/src/peers/peer.ts',
     find: 'new PeerClock(deps.ports.clock)',
-    replace: 'new PeerClock({ monotonicMs: () => deps.ports.clock.wallMs() })',
+    replace:
+      'new PeerClock({ monotonicMs: () => deps.ports.clock.wallMs(), wallMs: () => deps.ports.clock.wallMs() })',
     expects: ['I-25'],
     profile: 'clocks',
   },

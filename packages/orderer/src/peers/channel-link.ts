@@ -38,6 +38,7 @@ export function createLink(
     versions,
     peerIdOf: (node) => table.idOf(channel(), channel().nodes.nameOf(node) ?? ''),
     wallMsOf: (name) => table.of(channel(), name)?.clock.wallMs ?? null,
+    isClockInDoubt: (name) => table.of(channel(), name)?.clock.isInDoubt ?? false,
     send(message) {
       outbound.send(channel(), message);
       turns.endSoon();

@@ -7,6 +7,10 @@
  *
  * Invariant: a single frame never moves the estimate far, because the frame may have been delayed
  * in a queue. A real clock change is adopted after `JUMP_CONFIRMATION_MS`.
+ *
+ * The exception is a suspended machine, whose monotonic clock stops. After it wakes, the local wall
+ * clock appears to have jumped forward, and only the peer can show which of the two clocks is right.
+ * If the peer's clock has made the same jump, one frame is enough.
  */
 import type { Clock } from '../ports.ts';
 
@@ -17,9 +21,13 @@ const TOLERANCE_MS = 1_000;
  * takes to drain the frames that queue up while this process is paused.
  */
 const JUMP_CONFIRMATION_MS = 2_000;
+/** A shorter suspension leaves block timestamps within their guaranteed accuracy. */
+const SUSPENSION_MS_MIN = 5_000;
+
+type LocalClock = Pick<Clock, 'monotonicMs' | 'wallMs'>;
 
 export class PeerClock {
-  readonly #clock: Pick<Clock, 'monotonicMs'>;
+  readonly #clock: LocalClock;
   /**
    * The peer's wall clock minus the local monotonic clock. Network delays can only lower this
    * offset, so the maximum is kept.
@@ -27,8 +35,12 @@ export class PeerClock {
   #offsetMs: number | null = null;
   /** The candidate offset after an apparent clock jump, or null if recent frames show no jump. */
   #jump: { offsetMs: number; readonly sinceMs: number } | null = null;
+  /** The local wall clock minus the monotonic clock when a frame last confirmed the estimate. */
+  #localOffsetMs: number | null = null;
+  /** When the first frame arrived after the estimate came into doubt. */
+  #doubtedSinceMs: number | null = null;
 
-  constructor(clock: Pick<Clock, 'monotonicMs'>) {
+  constructor(clock: LocalClock) {
     this.#clock = clock;
   }
 
@@ -37,23 +49,43 @@ export class PeerClock {
     return this.#offsetMs === null ? null : this.#offsetMs + this.#clock.monotonicMs();
   }
 
+  /** Whether this machine may have been suspended since a frame last confirmed the estimate. */
+  get isInDoubt(): boolean {
+    return this.#localJumpMs >= SUSPENSION_MS_MIN;
+  }
+
   /** Records a frame that the peer sent when its clock read `wallMs`. */
   received(wallMs: number): void {
     const nowMs = this.#clock.monotonicMs();
     const offsetMs = wallMs - nowMs;
     const jump = this.#jump;
     this.#offsetMs ??= offsetMs;
+    if (this.isInDoubt) {
+      if (isNear(offsetMs, this.#offsetMs + this.#localJumpMs)) return this.#confirm(offsetMs);
+      this.#doubtedSinceMs ??= nowMs;
+      // A frame that matches the old estimate so soon may have been sent before the suspension.
+      if (nowMs - this.#doubtedSinceMs < TOLERANCE_MS && isNear(offsetMs, this.#offsetMs)) return;
+    }
     if (isNear(offsetMs, this.#offsetMs)) {
-      this.#offsetMs = Math.max(this.#offsetMs, offsetMs);
-      this.#jump = null;
+      this.#confirm(Math.max(this.#offsetMs, offsetMs));
     } else if (jump === null || !isNear(offsetMs, jump.offsetMs)) {
       this.#jump = { offsetMs, sinceMs: nowMs };
     } else {
       jump.offsetMs = Math.max(jump.offsetMs, offsetMs);
-      if (nowMs - jump.sinceMs < JUMP_CONFIRMATION_MS) return;
-      this.#offsetMs = jump.offsetMs;
-      this.#jump = null;
+      if (nowMs - jump.sinceMs >= JUMP_CONFIRMATION_MS) this.#confirm(jump.offsetMs);
     }
+  }
+
+  get #localJumpMs(): number {
+    if (this.#localOffsetMs === null) return 0;
+    return this.#clock.wallMs() - this.#clock.monotonicMs() - this.#localOffsetMs;
+  }
+
+  #confirm(offsetMs: number): void {
+    this.#offsetMs = offsetMs;
+    this.#localOffsetMs = this.#clock.wallMs() - this.#clock.monotonicMs();
+    this.#jump = null;
+    this.#doubtedSinceMs = null;
   }
 }
 

@@ -58,14 +58,25 @@ export class ChannelTime {
 
   /**
    * The timestamp for a new block, or null if the leader must wait. The leader always waits for the
-   * clocks of a majority. For up to one election timeout after its election, it also waits for the
-   * clocks of the other active voters.
+   * clocks of a majority, and does so again after its machine may have been suspended. For up to one
+   * election timeout after its election, it also waits for the clocks of the other active voters.
    */
   get blockTimestampMs(): number | null {
+    if (!this.#voterSets.every((ids) => this.#hasConfirmedMajority(ids))) return null;
     const leadsForMs = this.#channel.clock.monotonicMs() - this.#leadsSinceMs;
     const isNew = leadsForMs < this.#peers.electionTimeoutMs;
     const awaitsClock = (id: MemberId) => this.#clockOf(id) === null && this.#peers.isActive(id);
     return isNew && this.#voterSets.some((ids) => ids.some(awaitsClock)) ? null : this.nowMs;
+  }
+
+  #hasConfirmedMajority(ids: readonly MemberId[]): boolean {
+    const { link, raft, nodes } = this.#channel;
+    const confirmed = ids.filter((id) => {
+      if (id === raft.id) return true;
+      const name = nodes.nameOf(id);
+      return name !== null && link.wallMsOf(name) !== null && !link.isClockInDoubt(name);
+    });
+    return confirmed.length > ids.length / 2;
   }
 
   #clockOf(id: MemberId): number | null {

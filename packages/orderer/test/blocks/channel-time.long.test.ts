@@ -70,6 +70,18 @@ describe('the block timestamp', () => {
     expect(channel.time.aheadMs).toBeLessThan(1_000);
   });
 
+  test.each([0, 1])(
+    'is correct as soon as a suspended cluster wakes, with %d stopped orderers',
+    (stopped) => {
+      const cluster = started(3);
+      cluster.world.runFor(2_000);
+      const followers = cluster.nodes.filter(({ name }) => name !== cluster.awaitLeader());
+      for (const { name } of followers.slice(0, stopped)) cluster.kill(name);
+      for (const { name } of cluster.nodes) cluster.clockAheadMs.set(name, DAY_MS);
+      expect(Math.abs(offAfter(cluster) - DAY_MS)).toBeLessThan(1_000);
+    },
+  );
+
   test('follows the clock of a single orderer', () => {
     const cluster = started(1, { orderer1: 5_000 });
     expect(offAfter(cluster)).toBeGreaterThan(4_000);

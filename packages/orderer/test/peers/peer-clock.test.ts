@@ -8,8 +8,9 @@ const DAY_MS = 86_400_000;
 
 describe("a peer's clock", () => {
   const started = () => {
-    const time = { ms: 1_000 };
-    return { time, clock: new PeerClock({ monotonicMs: () => time.ms }) };
+    const time = { ms: 1_000, jumpedMs: 0 };
+    const wallMs = () => WALL_MS + time.ms + time.jumpedMs;
+    return { time, clock: new PeerClock({ monotonicMs: () => time.ms, wallMs }) };
   };
 
   test('is known from its first frame, and keeps running between frames', () => {
@@ -29,6 +30,26 @@ describe("a peer's clock", () => {
       clock.received(WALL_MS + ms + sinceMs);
     }
     expect(clock.wallMs).toBe(WALL_MS + ms + 2_200);
+  });
+
+  test('is in doubt after a suspension, until the first frame that was sent after it', () => {
+    const { time, clock } = started();
+    clock.received(WALL_MS);
+    time.jumpedMs = DAY_MS;
+    clock.received(WALL_MS + 1);
+    expect(clock.isInDoubt).toBe(true);
+    clock.received(WALL_MS + DAY_MS);
+    expect(clock).toMatchObject({ isInDoubt: false, wallMs: WALL_MS + DAY_MS });
+  });
+
+  test('is confirmed within a second if only the local clock has jumped', () => {
+    const { time, clock } = started();
+    clock.received(WALL_MS);
+    time.jumpedMs = DAY_MS;
+    clock.received(WALL_MS);
+    time.ms += 1_000;
+    clock.received(WALL_MS + 1_000);
+    expect(clock).toMatchObject({ isInDoubt: false, wallMs: WALL_MS + 1_000 });
   });
 
   test('is not affected by isolated outliers', () => {
