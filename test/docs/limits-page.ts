@@ -150,7 +150,7 @@ const sections: readonly Section[] = [
         limits: [
           [
             'CONNECTIONS_MAX',
-            'Maximum number of connections per HTTP listener. One IP address can use at most half.',
+            'Maximum number of connections per HTTP listener. One IP address can use at most half. On Linux, all listeners together also stay about 128 below the limit on open files.',
           ],
           [
             'REQUESTS_MAX',

@@ -38,6 +38,7 @@ export async function serveGateway(
     ...listener,
     certificate,
     onRejected: (rejection) => recorder.rejected(rejection),
+    onWarning: (message) => log.warn({}, `REST API: ${message}`),
   }).catch(async (error: unknown) => {
     await close();
     throw error;

@@ -18,6 +18,7 @@ import {
   REQUEST_HEADER_BYTES_MAX,
   throttled,
 } from './callers.ts';
+import { FileBudget } from './file-budget.ts';
 import { MemoryQuota } from './memory-quota.ts';
 
 /** The shutdown deadline for in-flight requests, needed for clients that never read. */
@@ -27,6 +28,8 @@ const IDLE_GRACE_MS = 250;
 
 /** A response is abandoned if the client reads none of it for this long. */
 const UNREAD_TIMEOUT_MS = 30_000;
+
+const WARNING_INTERVAL_MS = 60_000;
 
 /** A request that was rejected before it reached the application. */
 export interface EarlyRejection {
@@ -39,7 +42,10 @@ export interface EarlyRejection {
 
 export interface ConnectionOptions {
   readonly onRejected: (rejection: EarlyRejection) => void;
+  /** Receives a warning while the limit on open files causes connections to be refused. */
+  readonly onWarning?: (message: string) => void;
   readonly callerLimits?: CallerLimits;
+  readonly fileBudget?: FileBudget;
   readonly idleTimeoutMs: number;
   /** While this returns true, responses tell clients to close the connection and go elsewhere. */
   readonly isStopping?: () => boolean;
@@ -62,11 +68,13 @@ export class Connections {
   readonly #connections: HardQuota;
   readonly #requests: HardQuota;
   readonly #memory: MemoryQuota;
+  readonly #files: FileBudget;
   readonly #options: ConnectionOptions;
   readonly #open = new Map<Socket, Connection>();
   /** Connections before the end of their TLS handshake, by their endpoints. */
   readonly #handshakes = new Map<string, Connection>();
   #isClosing = false;
+  #warnedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(server: Server, options: ConnectionOptions) {
     const { callerLimits = limitsDefault, idleTimeoutMs } = options;
@@ -75,6 +83,7 @@ export class Connections {
     this.#connections = new HardQuota(callerLimits.connections);
     this.#requests = new HardQuota(callerLimits.requests);
     this.#memory = new MemoryQuota(callerLimits.memoryBytes);
+    this.#files = options.fileBudget ?? FileBudget.ofProcess();
     server.on('connection', (socket: Socket) => this.#connected(socket));
     server.prependListener('secureConnection', (socket: Socket) => this.#secured(socket));
     server.on('clientError', (error: NodeJS.ErrnoException, socket: Socket) => {
@@ -89,10 +98,13 @@ export class Connections {
   #connected(socket: Socket): void {
     const address = socket.remoteAddress ?? '';
     const name = callerAddressOf(address);
-    if (!this.#connections.take(name)) {
+    const hasFile = this.#files.admits(this.#open.size + this.#handshakes.size);
+    if (!hasFile) this.#warnOfFileLimit();
+    if (!hasFile || !this.#connections.take(name)) {
       socket.destroy();
       return;
     }
+    this.#files.take();
     const requests = new Map<ServerResponse, () => void>();
     const closed = new AbortController();
     const disconnect = (): void => void connection.socket.destroy();
@@ -106,10 +118,19 @@ export class Connections {
         this.#handshakes.delete(endpoints);
       }
       this.#connections.giveBack(name);
+      this.#files.giveBack();
       closed.abort('The client closed the connection.');
       // Pipelined requests that are still pending never get their own `close` event.
       for (const end of requests.values()) end();
     });
+  }
+
+  #warnOfFileLimit(): void {
+    if (performance.now() - this.#warnedAtMs < WARNING_INTERVAL_MS) return;
+    this.#warnedAtMs = performance.now();
+    this.#options.onWarning?.(
+      `Refusing new connections, because this process is limited to ${this.#files.filesMax} open files. Raise the limit (ulimit -n, or LimitNOFILE= in the systemd unit), and restart the process.`,
+    );
   }
 
   /** Node.js has no public link from a TLS socket to its TCP socket, but they share endpoints. */
