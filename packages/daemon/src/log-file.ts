@@ -8,15 +8,8 @@
 
 import { fstatSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { isStream, makeDirectory, movePath, openFile } from '@cairn/platform/files';
-import pino from 'pino';
-
-/** The buffer limit for lines that the file or pipe has not accepted. Further lines are dropped. */
-const WAITING_BYTES_MAX = 8 * 1024 * 1024;
-
-const STANDARD_OUTPUT = 1;
-
-type Destination = ReturnType<typeof pino.destination>;
+import { isStream, makeDirectory, movePath, openFile, withDescriptor } from '@cairn/platform/files';
+import { flushLogs, LogWriter } from './log-writer.ts';
 
 export interface LogFile {
   /** Writes one or more complete lines. */
@@ -29,51 +22,36 @@ export interface LogFile {
   flush(): void;
 }
 
-/** Creates a destination that closes `descriptor` when it ends, unless that is standard output. */
-function destinationOn(descriptor: number): Destination {
-  const options = { dest: descriptor, sync: false, maxLength: WAITING_BYTES_MAX };
-  const destination = pino.destination(options);
-  // A full log disk drops lines, but must not stop the orderer.
-  destination.on('error', () => {});
-  return destination;
-}
-
 /** Standard output is never reopened, because its reader handles rotation. */
 export function standardOutput(): LogFile {
-  const destination = destinationOn(STANDARD_OUTPUT);
-  const flush = () => destination.flushSync();
-  return { write: (lines) => void destination.write(lines), reopen: () => {}, flush };
+  // The first use of `process.stdout` makes a pipe nonblocking.
+  const writer = new LogWriter(process.stdout.fd);
+  return { write: (lines) => writer.write(lines), reopen: () => {}, flush: flushLogs };
 }
 
-function flushUnlessClosed(destination: Destination): void {
-  try {
-    destination.flushSync();
-  } catch {
-    // The destination is being closed, which happens only after its last line.
-  }
+/** Waits for the reader of a named pipe, but returns a descriptor whose writes never wait for it. */
+function openForAppending(file: string): number {
+  makeDirectory(dirname(file));
+  const descriptor = openFile(file, 'a');
+  if (!fstatSync(descriptor).isFIFO()) return descriptor;
+  return withDescriptor(descriptor, () => openFile(file, 'a-nonblocking'));
 }
 
 export function openLogFile(file: string, bytesMax: number): LogFile {
   let size = 0;
-  /** Old destinations that are still writing their last lines. */
-  const closing = new Set<Destination>();
-  const begin = (): Destination => {
-    // Open the file synchronously, unlike pino, because the process may exit after its first line.
-    makeDirectory(dirname(file));
-    const descriptor = openFile(file, 'a');
+  const begin = (): LogWriter => {
+    const descriptor = openForAppending(file);
     size = fstatSync(descriptor).size;
-    const destination = destinationOn(descriptor);
-    destination.on('write', (bytes: number) => {
+    const writer = new LogWriter(descriptor, (bytes) => {
+      if (writer !== current) return;
       size += bytes;
-      if (size >= bytesMax && destination === current) rotate();
+      if (size >= bytesMax) rotate();
     });
-    return destination;
+    return writer;
   };
   const reopen = (): void => {
     const old = current;
     current = begin();
-    closing.add(old);
-    old.once('close', () => closing.delete(old));
     old.end();
   };
   const rotate = (): void => {
@@ -90,12 +68,5 @@ export function openLogFile(file: string, bytesMax: number): LogFile {
     }
   };
   let current = begin();
-  return {
-    write: (lines) => void current.write(lines),
-    reopen,
-    flush: () => {
-      for (const old of closing) flushUnlessClosed(old);
-      current.flushSync();
-    },
-  };
+  return { write: (lines) => current.write(lines), reopen, flush: flushLogs };
 }

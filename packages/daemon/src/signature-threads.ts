@@ -6,7 +6,7 @@
  * Invariants:
  * - Every call completes, in call order, because followers step Raft in the callback.
  * - If a thread exits, it is replaced and its messages are verified again.
- * - No thread starts before the first call.
+ * - No thread starts before the first call, and all but one exit when they are idle.
  */
 import type { KeyObject } from 'node:crypto';
 import { availableParallelism } from 'node:os';
@@ -42,6 +42,8 @@ interface Task {
 
 interface Thread {
   readonly worker: Worker;
+  /** Restarted whenever the thread finishes a batch. */
+  readonly idleTimer: NodeJS.Timeout;
   tasks: readonly Task[];
 }
 
@@ -58,6 +60,9 @@ const BATCH_SIZE = 32;
 const BACKLOG_THRESHOLD = 1_024;
 const BACKLOG_BATCH_SIZE = 512;
 const CACHED_KEYS_MAX = 1_000;
+/** Each thread has its own heap, and a single event loop has to supply all of them with work. */
+const THREADS_MAX = 8;
+const IDLE_EXIT_MS = 30_000;
 
 /** Inline JavaScript, so that the worker runs the same from sources, builds and bundles. */
 const WORKER_SOURCE = `
@@ -117,8 +122,8 @@ export class SignatureThreads implements Signatures {
     threadsMax?: number,
     { program = WORKER_SOURCE, findSodium = sodiumPath }: ThreadCode = {},
   ) {
-    this.#threadsMax = threadsMax ?? Math.max(1, availableParallelism() - 1);
-    this.#backlogThreadsMax = threadsMax ?? availableParallelism();
+    this.#threadsMax = Math.min(THREADS_MAX, threadsMax ?? Math.max(1, availableParallelism() - 1));
+    this.#backlogThreadsMax = Math.min(THREADS_MAX, threadsMax ?? availableParallelism());
     this.#program = program;
     this.#findSodium = findSodium;
   }
@@ -184,11 +189,13 @@ export class SignatureThreads implements Signatures {
     const workerData = this.#findSodium();
     const worker = new Worker(this.#program, { eval: true, execArgv: [], workerData });
     worker.unref();
-    const thread: Thread = { worker, tasks: [] };
+    const idleTimer = setTimeout(() => this.#retire(thread), IDLE_EXIT_MS).unref();
+    const thread: Thread = { worker, idleTimer, tasks: [] };
     this.#threads.add(thread);
     worker.on('message', (isValid: readonly boolean[]) => {
       const { tasks } = thread;
       thread.tasks = [];
+      idleTimer.refresh();
       for (const [at, task] of tasks.entries()) this.#end(task, isValid[at] === true);
       this.#work();
       this.#deliverResults();
@@ -199,7 +206,15 @@ export class SignatureThreads implements Signatures {
     return thread;
   }
 
+  /** The last thread stays, so that an occasional call does not wait for a thread to start. */
+  #retire(thread: Thread): void {
+    if (thread.tasks.length > 0 || this.#threads.size === 1) return;
+    this.#threads.delete(thread);
+    void thread.worker.terminate();
+  }
+
   #replace(thread: Thread): void {
+    clearTimeout(thread.idleTimer);
     this.#threads.delete(thread);
     if (this.#isClosed) return;
     // Verify the failed thread's last batch on this thread.
