@@ -112,6 +112,7 @@ function showNextSteps(
     `cairn prove payment-17 -c ${channel} --out payment-17.tlog-proof${dir}`,
     'prove to anyone, offline, that it is in the ledger',
   );
+  show(`npm run watch${dir && ` --${dir}`}`, "open the channel's dashboard");
   show(`cairn orderer stop ${leader}${dir}`, 'stop the leader; another takes over');
   show(
     `cairn status --watch${dir}`,
@@ -178,7 +179,8 @@ export const tourCommand = defineCommand({
     }
     heading(session, `Starting NATS and orderers in ${clusterDir.directory}`);
     const progress = (step: string): void => terminal.print(`  ${step}`);
-    const up = await bringUp(clusterDir, input, { foreground: true, signal, progress });
+    const spec = { ...input, avoidsBusyDefaults: true };
+    const up = await bringUp(clusterDir, spec, { foreground: true, signal, progress });
     for (const note of problemNotes(up)) terminal.note(note);
     /** Stops the cluster, unless some of its processes were running before this command started. */
     const stopAll = async (): Promise<void> => {

@@ -77,6 +77,28 @@ async function freePort(taken: ReadonlySet<number>): Promise<number> {
   );
 }
 
+const REPLACEMENTS: Readonly<Record<keyof PortBases, string>> = {
+  natsPort: 'another port for NATS',
+  httpPort: 'other ports for the REST API',
+  operationsPort: 'other ports for metrics and probes',
+};
+
+/** Selects free ports in place of each default range that is in use. Given bases are kept. */
+export async function avoidBusyDefaults(given: PortBases, ordererCount: number) {
+  const bases: { -readonly [Option in keyof PortBases]: PortBases[Option] } = { ...given };
+  const warnings: string[] = [];
+  for (const option of ['natsPort', 'httpPort', 'operationsPort'] as const) {
+    const [first, last] = option === 'natsPort' ? [0, 0] : [1, ordererCount];
+    for (let offset = first; offset <= last && bases[option] === undefined; offset++) {
+      const port = defaultPortBases[option] + offset;
+      if (await isFree(port)) continue;
+      bases[option] = 0;
+      warnings.push(`Port ${port} is in use, so this cluster uses ${REPLACEMENTS[option]}.`);
+    }
+  }
+  return { bases, warnings };
+}
+
 /**
  * Keeps the recorded ports unless a base is given, so that addresses stay stable across restarts.
  */

@@ -46,6 +46,7 @@ import {
   consoleName,
 } from '../directory/paths.ts';
 import {
+  avoidBusyDefaults,
   type ClusterPorts,
   choosePorts,
   type PortBases,
@@ -65,12 +66,14 @@ export interface ClusterSpec extends PortBases {
   readonly channelsDir?: string | undefined;
   readonly prefix?: string | undefined;
   readonly organization?: string | undefined;
+  /** Lets a new cluster use free ports if the default ones are in use. */
+  readonly avoidsBusyDefaults?: boolean;
 }
 
 export interface InitReport {
   readonly cluster: ClusterFile;
   readonly keysMade: number;
-  /** Describes the keys and lists that were missing from an existing directory. */
+  /** Describes replaced default ports, and the keys and lists that an existing directory lacked. */
   readonly warnings: readonly string[];
   readonly channelsEdited: readonly string[];
   /**
@@ -96,13 +99,19 @@ export const prepareCluster = (
     const organization = chooseOrganization(clusterDir, spec);
     const byDefault = organization === null ? ORDERERS_DEFAULT : 1;
     const ordererCount = spec.orderers ?? present?.orderers.length ?? byDefault;
-    const ports = await choosePorts(spec, ordererCount, present);
+    const { bases, warnings } =
+      spec.avoidsBusyDefaults && present === null
+        ? await avoidBusyDefaults(spec, ordererCount)
+        : { bases: spec, warnings: [] };
+    const ports = await choosePorts(bases, ordererCount, present);
     if (mustBeFree) await requireFreePorts(ports);
     if (organization !== null) {
       writeIfDifferent(clusterDir.ownOrganization, `${JSON.stringify({ name: organization })}\n`);
     }
     const directory = channelsDirectory(clusterDir, spec);
-    return initialise(clusterDir, { channelsDirectory: directory, ports, prefix: spec.prefix });
+    const options = { channelsDirectory: directory, ports, prefix: spec.prefix };
+    const report = initialise(clusterDir, options);
+    return { ...report, warnings: [...warnings, ...report.warnings] };
   });
 
 /** Returns the directory's organization. The names of existing keys and logins cannot change. */
