@@ -1,11 +1,12 @@
 /**
- * `npm test` prepares the machine, builds, runs the tests, and reports which were skipped and why.
+ * `npm test` builds Cairn and runs the tests. Only the long tests need programs other than Node.js
+ * and nats-server.
  *
  *   npm test                             run all tests except the long ones
  *   npm test -- --long                   run only the files named *.long.test.ts
  *   npm test -- packages/raft            run the files whose path contains this text
  *   npm test -- -t 'a part of a name'    run the tests whose name contains this text
- *   npm test -- --install                first install missing tools with apt and micromamba (implied by CI=true)
+ *   npm test -- --long --install         first install their programs with apt and micromamba (implied by CI=true)
  *   npm test -- --bail 1                 pass flags to vitest (see "vitestOptions" in test/run.js)
  *
  * The errors of a failed file, and the logs of the processes that it started, are kept in
@@ -14,12 +15,13 @@
  */
 import { spawn, spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { join, relative } from 'node:path';
+import { delimiter, join, relative } from 'node:path';
 import { parseArgs } from 'node:util';
 import { checkout, checkTypes } from '../deploy/local/build.js';
 import { exitOnUsageError, printHelp } from '../deploy/local/help.js';
+import { linkBasePrograms } from './runner/base-programs.js';
 import { countFailures, hasFailed, keepEvidence, readResults, testsIn } from './runner/report.js';
-import { env, findMissingTools, mayInstall } from './runner/tools.js';
+import { findMissingTools, mayInstall } from './runner/tools.js';
 
 const SHOWN_ERROR_CHARACTERS_MAX = 1_000;
 const SHOWN_SLOW_FILES = 20;
@@ -103,9 +105,17 @@ async function runVitest(natsServer, selection, parameters) {
     ...(parameters.some((word) => word.startsWith('--maxWorkers')) ? [] : [workers]),
     ...parameters,
   ];
+  const programs = join(directory, 'bin');
+  const PATH = selection === 'quick' ? linkBasePrograms(programs) : process.env.PATH;
   const child = spawn(process.execPath, command, {
     cwd: checkout,
-    env: { ...env, NATS_SERVER_BIN: natsServer, CAIRN_TESTS: selection, TEST_LOGS_ROOT: logs },
+    env: {
+      ...process.env,
+      PATH,
+      NATS_SERVER_BIN: natsServer,
+      CAIRN_TESTS: selection,
+      TEST_LOGS_ROOT: logs,
+    },
     // The IPC channel lets vitest detect that this process has exited for any reason
     // (vitest.config.ts).
     stdio: ['inherit', 'inherit', 'inherit', 'ipc'],
@@ -120,6 +130,7 @@ async function runVitest(natsServer, selection, parameters) {
     file.evidence = join(directory, name);
     keepEvidence(file, join(logs, name), file.evidence);
   }
+  rmSync(programs, { recursive: true, force: true });
   rmSync(logs, { recursive: true, force: true, maxRetries: 5 });
   return { files, exitCode };
 }
@@ -171,7 +182,9 @@ if (isLong) checkTypes('packages/testing', 'grafana');
 say('\n── Set-up');
 const natsServer = await prepareNats();
 say(`nats-server: ${natsServer}`);
-const missingTools = await findMissingTools(isLong);
+// Debian installs servers in /usr/sbin, which is only on root's PATH.
+process.env.PATH += `${delimiter}/usr/sbin`;
+const missingTools = isLong || process.argv.includes('--install') ? await findMissingTools() : [];
 for (const sentence of missingTools) say(`SKIPPING: ${sentence}`);
 if (missingTools.length > 0 && !mayInstall) say('Use --install to install missing tools.');
 
@@ -181,9 +194,10 @@ const isSelection = positionals.length > 0 || values.testNamePattern !== undefin
 const selection = isLong ? 'long' : isSelection ? 'all' : 'quick';
 const { files, exitCode } = await runVitest(natsServer, selection, words);
 if (isLong && !isSelection) reportSlowest(files);
-reportSkipped(files, missingTools);
+if (isLong) reportSkipped(files, missingTools);
 reportFailed(files);
-say(`\n${((performance.now() - startMs) / 1000).toFixed(0)} s in total`);
+const seconds = ((performance.now() - startMs) / 1000).toFixed(0);
+say(`\n${seconds} s in total`);
 const failed = countFailures(files);
 const passed = testsIn(files).filter(({ status }) => status === 'passed').length;
 finish(passed, failed, failed > 0 ? 1 : exitCode);

@@ -14,7 +14,7 @@ import { builtModules } from './runner/built-modules.ts';
 // processes.
 process.on('disconnect', () => {
   // A worker whose test is in an endless loop would never notice that this process has exited.
-  spawnSync('pkill', ['-KILL', '-P', String(process.pid)]);
+  spawnSync('/usr/bin/pkill', ['-KILL', '-P', String(process.pid)]);
   process.kill(process.pid, 'SIGKILL');
 });
 process.channel?.unref();

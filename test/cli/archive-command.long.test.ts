@@ -40,6 +40,7 @@ import { startGuarded } from '../support/guarded-process.ts';
 import { listenDuringTest } from '../support/listen.ts';
 import { firstVoters, ModelChannel, repliesOf } from '../support/model-channel.ts';
 import { startNatsServer, type TestNatsServer } from '../support/nats-server.ts';
+import { hasProgram } from '../support/programs.ts';
 import { serveScriptedChannel } from '../support/scripted-channel.ts';
 import { until } from '../support/until.ts';
 
@@ -259,9 +260,7 @@ test.each([
   },
 );
 
-const hasBuckets =
-  existsSync('/dev/fuse') &&
-  ['rclone', 'fusermount3'].every((each) => spawnSync(each, ['--version']).error === undefined);
+const hasBuckets = existsSync('/dev/fuse') && hasProgram('rclone') && hasProgram('fusermount3');
 
 test.skipIf(!hasBuckets)(
   'a mounted bucket that allows only sequential writes gets a complete archive',

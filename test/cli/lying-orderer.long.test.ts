@@ -3,6 +3,7 @@
  * gateway in front of the console and the witness verifies nothing, because the console and the
  * witness verify the data themselves.
  */
+
 import { execFile } from 'node:child_process';
 import { existsSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -20,12 +21,13 @@ import { cairnHere, cairnProgram, environmentWithoutSettings } from '../support/
 import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-directory.ts';
 import { firstVoters, ModelChannel, repliesOf } from '../support/model-channel.ts';
 import { startNatsServer, type TestNatsServer } from '../support/nats-server.ts';
+import { hasProgram } from '../support/programs.ts';
 import { type Story, serveScriptedChannel } from '../support/scripted-channel.ts';
 import { canTrace, checkSyncs, traceOptions } from '../support/sync-trace.ts';
 import { until } from '../support/until.ts';
 
 const program = '/usr/bin/chromium';
-const hasChromium = existsSync(program);
+const hasChromium = hasProgram('chromium');
 if (!hasChromium)
   process.stderr.write(`SKIPPED: console of lying-orderer.long.test.ts needs ${program}\n`);
 

@@ -1,9 +1,10 @@
 /** Runs the programs in `docs/languages` with Debian's Python and Go, regardless of `PATH`. */
+
 import { execFile } from 'node:child_process';
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { checkout } from '../docs/checkout.ts';
+import { hasProgram } from '../support/programs.ts';
 
 export const run = promisify(execFile);
 
@@ -14,12 +15,9 @@ const GO = '/usr/bin/go';
 export const exampleAt = (name: string): string => join(checkout, 'docs', 'languages', name);
 
 /** Whether Python and PyNaCl are installed. */
-export const hasPython = await run(PYTHON, ['-c', 'import nacl']).then(
-  () => true,
-  () => false,
-);
+export const hasPython = hasProgram('Python with PyNaCl');
 
-export const hasGo = existsSync(GO);
+export const hasGo = hasProgram('Go');
 
 export const runPython = (example: string, words: readonly string[]) =>
   run(PYTHON, [exampleAt(example), ...words]);

@@ -3,6 +3,7 @@
  * clocks is wrong, and ordering must continue regardless. These tests are skipped without
  * `faketime`.
  */
+
 import { spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,6 +11,7 @@ import type { Client } from '@cairn/client';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { makeCluster, type TestCluster } from '../support/cluster.ts';
 import { cairnHere } from '../support/command.ts';
+import { hasProgram } from '../support/programs.ts';
 import { until } from '../support/until.ts';
 
 const OFF_MS_MAX = 10_000;
@@ -20,7 +22,7 @@ const preload = /^LD_PRELOAD=(.+)$/m.exec(
   spawnSync('faketime', ['-f', '+0', 'env'], { encoding: 'utf8', timeout: 30_000 }).stdout ?? '',
 )?.[1];
 
-describe.skipIf(preload === undefined).sequential('orderers with wrong clocks', () => {
+describe.skipIf(!hasProgram('faketime')).sequential('orderers with wrong clocks', () => {
   let cluster: TestCluster;
   let client: Client;
 

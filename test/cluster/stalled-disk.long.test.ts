@@ -2,6 +2,7 @@
  * Stalls the leader's disk with a preloaded library that blocks `fdatasync`. Another orderer must
  * take over quickly, and the process must exit after 30 s although its write never finishes.
  */
+
 import { spawnSync } from 'node:child_process';
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,10 +10,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { makeCluster, type TestCluster } from '../support/cluster.ts';
+import { hasProgram } from '../support/programs.ts';
 
 const SIGKILLED = 128 + 9;
 const source = fileURLToPath(new URL('../support/stalling-disk.c', import.meta.url));
-const hasCompiler = spawnSync('gcc', ['--version'], { timeout: 30_000 }).status === 0;
+const hasCompiler = hasProgram('gcc');
 
 describe.skipIf(!hasCompiler || process.platform !== 'linux')('a stalled disk', () => {
   let cluster: TestCluster;

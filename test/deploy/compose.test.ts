@@ -1,5 +1,4 @@
-import { spawnSync } from 'node:child_process';
-import { cpSync, existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { loadOrdererConfig, ordererSettings } from '@cairn/daemon/config';
 import { inboxPrefixOf } from '@cairn/transport';
@@ -12,21 +11,8 @@ import { composeFile, composeServices } from './support/compose.ts';
 const services = composeServices();
 const folder = join(checkout, 'deploy', 'compose');
 const ordererNames = ['orderer1', 'orderer2', 'orderer3', 'orderer4', 'orderer5'];
-const limit = { timeout: 60_000 };
-const hasPromtool = spawnSync('promtool', ['--version'], limit).status === 0;
-const hasDockerCompose = spawnSync('docker-compose', ['version'], limit).status === 0;
 
 describe('the compose file', () => {
-  test.skipIf(!hasDockerCompose)('is accepted by docker-compose', () => {
-    const parameters = ['--file', composeFile, 'config', '--quiet'];
-    const { status, stderr } = spawnSync('docker-compose', parameters, {
-      encoding: 'utf8',
-      ...limit,
-    });
-    expect(stderr).toBe('');
-    expect(status).toBe(0);
-  });
-
   test('has three NATS servers, five orderers, Prometheus and Grafana', () => {
     expect(Object.keys(services).sort()).toEqual(
       [
@@ -144,27 +130,11 @@ describe('the compose file', () => {
     expect(named).toEqual(ordererNames.map((name) => ({ [name]: [`${name}:9100`] })));
   });
 
-  test.skipIf(!hasPromtool)(
-    'gives Prometheus a configuration that is valid inside its container',
-    () => {
-      const laidOut = makeGuardedDirectory('cairn-prometheus-');
-      try {
-        cpSync(join(checkout, 'deploy', 'prometheus'), laidOut.path, { recursive: true });
-        cpSync(join(folder, 'targets'), join(laidOut.path, 'targets'), { recursive: true });
-        const parameters = ['check', 'config', join(laidOut.path, 'prometheus.yml')];
-        const { status, stdout, stderr } = spawnSync('promtool', parameters, {
-          encoding: 'utf8',
-          ...limit,
-        });
-        expect(status, stdout + stderr).toBe(0);
-      } finally {
-        void laidOut.remove();
-      }
-      const mounts = services.prometheus?.volumes ?? [];
-      expect(mounts).toContain('../prometheus:/etc/prometheus:ro');
-      expect(mounts).toContain('./targets:/etc/prometheus/targets:ro');
-    },
-  );
+  test("mounts Prometheus's configuration and targets", () => {
+    const mounts = services.prometheus?.volumes ?? [];
+    expect(mounts).toContain('../prometheus:/etc/prometheus:ro');
+    expect(mounts).toContain('./targets:/etc/prometheus/targets:ro');
+  });
 
   test("mounts Grafana's dashboards where its provisioning expects them", () => {
     const mounts = services.grafana?.volumes ?? [];

@@ -1,27 +1,13 @@
-import { execFileSync, spawnSync } from 'node:child_process';
-import {
-  chmodSync,
-  cpSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { chmodSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { loadOrdererConfig, type OrdererConfig } from '@cairn/daemon/config';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { checkout } from '../docs/checkout.ts';
-import { cairnHere } from '../support/command.ts';
 import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-directory.ts';
 import { kustomize, podOf } from './support/kustomize.ts';
 import { faultsOf, type Manifest, manifestsIn } from './support/manifests.ts';
+import { overlays, prepareOverlay } from './support/overlays.ts';
 
-const kubectl = spawnSync('kubectl', ['version', '--client'], {
-  encoding: 'utf8',
-  timeout: 30_000,
-});
-const hasKubectl = /^Kustomize Version: v[5-9]/m.test(kubectl.stdout ?? '');
 const source = (path: string): Manifest[] =>
   manifestsIn(readFileSync(join(checkout, 'deploy', 'kubernetes', path), 'utf8'));
 
@@ -80,55 +66,15 @@ describe('the source manifests', () => {
   });
 });
 
-/**
- * Sorts the manifests, and removes name hashes and base64 line breaks, which differ between tools.
- */
-function comparable(manifests: readonly Manifest[]): unknown[] {
-  const text = (manifest: Manifest): string =>
-    JSON.stringify(manifest, (_key, value) =>
-      typeof value === 'string' && /^[A-Za-z0-9+/=\n]+$/.test(value)
-        ? value.replaceAll('\n', '')
-        : value,
-    ).replace(
-      /("(?:orderer-configuration|orderer-keys|administrator-key|channels|nats-users|nats-routes|nats-configuration))-[a-z0-9]{10}"/g,
-      '$1"',
-    );
-  return manifests
-    .map((manifest) => JSON.parse(text(manifest)) as Manifest)
-    .toSorted((left, right) => nameOf(left).localeCompare(nameOf(right)));
-}
-
-const nameOf = ({ kind, metadata }: Manifest): string => `${kind}/${metadata.name}`;
-
-describe.each([
-  ['development', 3],
-  ['production', 5],
-])('the overlay %s', (overlay, count) => {
+describe.each(overlays)('the overlay %s', (overlay, count) => {
   let directory: GuardedDirectory;
   let manifests: Manifest[];
 
   beforeAll(async () => {
     directory = makeGuardedDirectory('cairn-kubernetes-');
-    for (const folder of ['deploy', 'grafana']) {
-      const filter = (path: string): boolean => !/node_modules|dist|[\\/]cluster$/.test(path);
-      cpSync(join(checkout, folder), join(directory.path, folder), { recursive: true, filter });
-    }
-    const place = join(directory.path, 'deploy', 'kubernetes', 'overlays', overlay);
-    const channels = join(checkout, 'channels');
-    const words = ['init', '--dir', join(place, 'cluster'), '--orderers', `${count}`];
-    expect((await cairnHere([...words, '--channels-dir', channels])).exitCode).toBe(0);
-    manifests = kustomize(place);
+    manifests = kustomize(await prepareOverlay(directory.path, overlay, count));
   });
   afterAll(() => directory?.remove());
-
-  test.skipIf(!hasKubectl)('matches the output of kubectl', () => {
-    const place = join(directory.path, 'deploy', 'kubernetes', 'overlays', overlay);
-    const text = execFileSync('kubectl', ['kustomize', place], {
-      encoding: 'utf8',
-      timeout: 60_000,
-    });
-    expect(comparable(manifests)).toEqual(comparable(manifestsIn(text)));
-  });
 
   /** Kustomize appends a hash to the names of generated resources. */
   const find = (kind: string, name: string): Manifest => {

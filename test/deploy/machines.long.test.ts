@@ -2,16 +2,17 @@
  * Runs the manual's commands for self-managed machines: three machines with an orderer and a NATS
  * server each, and one for the administrator.
  */
-import { spawnSync } from 'node:child_process';
+
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { checkout } from '../docs/checkout.ts';
+import { hasProgram } from '../support/programs.ts';
 import { until } from '../support/until.ts';
 import { type Machines, startMachines, whyNoMachines } from './support/machines.ts';
 
 const obstacle = whyNoMachines();
-const hasPrometheus = spawnSync('prometheus', ['--version']).status === 0;
+const hasPrometheus = hasProgram('Prometheus');
 const orderers = ['orderer1', 'orderer2', 'orderer3'];
 const administrator = 'administrator';
 

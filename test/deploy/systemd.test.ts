@@ -12,7 +12,6 @@ const folder = join(checkout, 'deploy', 'systemd');
 const unitFile = join(folder, 'cairn@.service');
 const units = [unitFile, join(folder, 'nats-server.service')];
 const unit = readFileSync(unitFile, 'utf8');
-const hasSystemd = spawnSync('systemd-analyze', ['--version'], { timeout: 30_000 }).status === 0;
 
 let directory: GuardedDirectory;
 beforeAll(() => {
@@ -20,42 +19,9 @@ beforeAll(() => {
 });
 afterAll(() => directory?.remove());
 
-function analyze(...parameters: string[]) {
-  const settings = { encoding: 'utf8' as const };
-  const { status, stdout, stderr } = spawnSync('systemd-analyze', parameters, settings);
-  return { status, output: stdout + stderr };
-}
-
 /** Returns every value of a key, in order. */
 const valuesOf = (key: string): string[] =>
   [...unit.matchAll(new RegExp(`^${key}=(.*)$`, 'gm'))].map(([, value = '']) => value);
-
-describe.skipIf(!hasSystemd)('a unit', () => {
-  test.each(units)('is accepted by systemd without warnings: %s', (file) => {
-    expect(analyze('verify', file)).toEqual({ status: 0, output: '' });
-  });
-
-  test('with an unknown directive is reported by systemd, which shows that the check works', () => {
-    const changed = join(directory.path, 'cairn@.service');
-    writeFileSync(changed, unit.replace('NoNewPrivileges', 'NoMorePrivileges'));
-    expect(analyze('verify', changed).output).toMatch(/Unknown key .*NoMorePrivileges/);
-  });
-
-  test.each(units)('is sandboxed: systemd rates the exposure of %s below 2 of 10', (file) => {
-    const { status, output } = analyze('security', '--offline=true', '--threshold=20', file);
-    expect(status, output).toBe(0);
-  });
-
-  test('runs as a user that sysusers.conf creates', () => {
-    const users = join(folder, 'sysusers.conf');
-    const made = spawnSync('systemd-sysusers', ['--dry-run', users], {
-      encoding: 'utf8',
-      timeout: 30_000,
-    });
-    expect(made.status, made.stderr).toBe(0);
-    expect(readFileSync(users, 'utf8')).toMatch(new RegExp(`^u ${valuesOf('User')[0]} `, 'm'));
-  });
-});
 
 test.each([...units, join(checkout, 'docs', 'operations', 'deploy.md')])(
   '%s requires systemd 251, which introduced the specifier for the credentials directory',

@@ -184,7 +184,7 @@ export const elsewhere: readonly Elsewhere[] = [
   },
   { where: 'test/cli/local-cluster.long.test.ts', commands: [/^cairn bench /, /^nats /] },
   { where: 'test/cli/oidc.long.test.ts', commands: [/client_credentials/] },
-  { where: 'test/cli/proofs.test.ts', commands: [/languages\/proof|--policy/] },
+  { where: 'test/cli/proofs.long.test.ts', commands: [/languages\/proof|--policy/] },
   { where: 'test/cli/languages.long.test.ts', commands: [/languages\/(cairn|submit)/] },
   { where: 'test/cluster/killed-consumers.long.test.ts', commands: [/languages\/follow/] },
   { where: 'test/cluster/ordered-import.long.test.ts', commands: [/ ordered-import\.long$/] },

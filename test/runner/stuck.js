@@ -34,7 +34,7 @@ function endRun(file) {
 function descendantsOf(ancestor) {
   const { stdout } = spawnSync('ps', ['-eo', 'pid,ppid,etime,args'], { encoding: 'utf8' });
   const known = new Set([ancestor]);
-  return stdout.split('\n').flatMap((line) => {
+  return (stdout ?? '').split('\n').flatMap((line) => {
     const [pid, parent] = line.trim().split(/ +/, 2).map(Number);
     if (!known.has(parent) || line.includes('ps -eo')) return [];
     known.add(pid);

@@ -1,11 +1,13 @@
 /** Bundles the verification library for a browser, as an application would. */
-import { existsSync, writeFileSync } from 'node:fs';
+
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as esbuild from 'esbuild';
 import * as vite from 'vite';
+import { hasProgram } from './programs.ts';
 
 export const chromiumProgram = '/usr/bin/chromium';
-export const hasChromium = existsSync(chromiumProgram);
+export const hasChromium = hasProgram('chromium');
 
 const SOURCE = `import * as cairn from '@cairn/client/verification';\nglobalThis.cairn = cairn;\n`;
 

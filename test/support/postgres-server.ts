@@ -4,6 +4,7 @@
  *
  * Both refuse to run as root, so they run as `nobody` if the tests run as root.
  */
+
 import { execFileSync, spawnSync } from 'node:child_process';
 import {
   chmodSync,
@@ -18,6 +19,7 @@ import { join } from 'node:path';
 import { makeGuardedDirectory } from './guarded-directory.ts';
 import { type GuardedProcess, startGuarded } from './guarded-process.ts';
 import { findFreePorts, freePorts } from './ports.ts';
+import { hasProgram } from './programs.ts';
 import { until } from './until.ts';
 
 const isRoot = process.getuid?.() === 0;
@@ -27,6 +29,7 @@ const LOCK_TIMEOUT_MS = 20_000;
 
 /** Returns the binary directory from `POSTGRES_BIN`, or of Debian's latest version, or null. */
 export function findPostgres(): string | null {
+  if (!hasProgram('PostgreSQL')) return null;
   const named = process.env.POSTGRES_BIN;
   if (named) return named;
   const versions = existsSync(debian)
@@ -36,8 +39,7 @@ export function findPostgres(): string | null {
   return folders.find((folder) => existsSync(join(folder, 'initdb'))) ?? null;
 }
 
-export const hasPgBouncer = (): boolean =>
-  spawnSync('pgbouncer', ['--version'], { stdio: 'ignore' }).status === 0;
+export const hasPgBouncer = (): boolean => hasProgram('pgbouncer');
 
 export interface PostgresOptions {
   /** The directory of the PostgreSQL binaries. */

@@ -1,8 +1,11 @@
 /** Analyzes a process's system calls to find the changes that a power failure could undo. */
+
 import { spawnSync } from 'node:child_process';
 import { dirname } from 'node:path';
+import { hasProgram } from './programs.ts';
 
-export const canTrace = spawnSync('strace', ['-qq', '-o', '/dev/null', 'true']).status === 0;
+export const canTrace =
+  hasProgram('strace') && spawnSync('strace', ['-qq', '-o', '/dev/null', 'true']).status === 0;
 
 const CALLS =
   '/^(open(at)?|p?writev?(64)?|ftruncate|copy_file_range|f(data)?sync|(rename|mkdir|(un|sym)?link)(at2?)?|rmdir)$';

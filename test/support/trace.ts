@@ -1,7 +1,8 @@
 /** Traces a running process's reads, syncs and sends with strace. */
-import { spawnSync } from 'node:child_process';
+
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { type GuardedProcess, startGuarded } from './guarded-process.ts';
+import { hasProgram } from './programs.ts';
 import { until } from './until.ts';
 
 /** A completed system call. */
@@ -13,8 +14,7 @@ export interface SystemCall {
   readonly result: number;
 }
 
-export const hasStrace =
-  spawnSync('strace', ['--version'], { stdio: 'ignore', timeout: 30_000 }).status === 0;
+export const hasStrace = hasProgram('strace');
 
 /** Resolves when strace has attached. */
 export async function startTrace(pid: number, outputFile: string): Promise<GuardedProcess> {

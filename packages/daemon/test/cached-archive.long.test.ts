@@ -2,7 +2,7 @@
  * No orderer may prune blocks that the archive has lost but a cache still serves. The tests use
  * nginx with a basic cache configuration, and with one that silently ignores query strings.
  */
-import { spawnSync } from 'node:child_process';
+
 import { chmodSync, existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from '@cairn/client';
@@ -13,13 +13,14 @@ import { makeGuardedDirectory } from '@cairn/test/support/guarded-directory';
 import { startGuarded } from '@cairn/test/support/guarded-process';
 import { parseMetrics } from '@cairn/test/support/metrics';
 import { findFreePorts } from '@cairn/test/support/ports';
+import { hasProgram } from '@cairn/test/support/programs';
 import { until } from '@cairn/test/support/until';
 import { expect, onTestFinished, test } from 'vitest';
 import { RunningCluster } from './support/running-cluster.ts';
 
 /** Each transaction gets its own block. The first 512 may be pruned. */
 const TRANSACTIONS = 800;
-const hasNginx = spawnSync('nginx', ['-v']).error === undefined;
+const hasNginx = hasProgram('nginx');
 
 interface Caches {
   /** nginx serves the files itself, behind its own cache. */

@@ -1,5 +1,5 @@
 /** Reads archives from local web servers, including ones that misbehave. */
-import { spawnSync } from 'node:child_process';
+
 import { chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import { createServer as createSecureServer } from 'node:https';
@@ -12,6 +12,7 @@ import { makeGuardedDirectory } from '@cairn/test/support/guarded-directory';
 import { startGuarded } from '@cairn/test/support/guarded-process';
 import { startLatencyProxy } from '@cairn/test/support/latency-proxy';
 import { listenOnLoopback } from '@cairn/test/support/listen';
+import { hasProgram } from '@cairn/test/support/programs';
 import { until } from '@cairn/test/support/until';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { HttpArchive } from '../src/http-archive.ts';
@@ -92,7 +93,7 @@ describe('a range of a file', () => {
   });
 });
 
-const hasNginx = spawnSync('nginx', ['-v']).error === undefined;
+const hasNginx = hasProgram('nginx');
 
 test.skipIf(!hasNginx)(
   'nginx serves ranges without any configuration except the directory',

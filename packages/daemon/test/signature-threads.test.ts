@@ -1,7 +1,7 @@
 import { fromHex, nobleCrypto, type SignedMessage, utf8 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { sodiumPath } from '@cairn/platform/sodium';
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { SignatureThreads } from '../src/signature-threads.ts';
 
 const signer = nobleCrypto.createSigner(new Uint8Array(32).fill(1));
@@ -88,4 +88,15 @@ test('a thread that exits is replaced, and every call gets a result', async () =
   const [first] = threads.threadIds;
   expect((await found).filter((isValid) => !isValid)).toHaveLength(1);
   expect(threads.threadIds).not.toContain(first);
+});
+
+test('64 cores start eight threads, of which one remains when they are idle', async () => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  onTestFinished(() => void vi.useRealTimers());
+  threads = new SignatureThreads(64);
+  await verify(new Array<SignedMessage>(400).fill(good));
+  expect(threads.threadIds).toHaveLength(8);
+  vi.advanceTimersByTime(30_000);
+  expect(threads.threadIds).toHaveLength(1);
+  expect(await verify([good, bad])).toEqual([true, false]);
 });

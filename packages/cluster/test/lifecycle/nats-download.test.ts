@@ -1,13 +1,19 @@
 /** Downloads from a real HTTP server. The archives are created with tar, like the official ones. */
-import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { once } from 'node:events';
-import { chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  writeFileSync,
+} from 'node:fs';
 import { createServer, type Server } from 'node:http';
 import { dirname, join } from 'node:path';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { listenOnLoopback } from '@cairn/test/support/listen';
-import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
+import { afterAll, beforeAll, expect, test } from 'vitest';
 import { clusterDirectoryAt } from '../../src/directory/paths.ts';
 import { archiveFor, downloadNatsServer } from '../../src/lifecycle/nats-download.ts';
 
@@ -71,9 +77,7 @@ test('only the binary is extracted from the expected archive', async () => {
   const { clusterDir, steps, done } = download(source);
   await done;
   expect(readFileSync(clusterDir.natsProgram, 'utf8')).toBe(program);
-  expect(execFileSync('ls', [dirname(clusterDir.natsProgram)], { encoding: 'utf8' })).toBe(
-    'nats-server\n',
-  );
+  expect(readdirSync(dirname(clusterDir.natsProgram))).toEqual(['nats-server']);
   expect(steps[0]).toBe(`downloading nats-server from ${source.url} to ${clusterDir.natsProgram}`);
 });
 
@@ -106,29 +110,4 @@ test('a mirror uses the pinned checksum, and an unknown platform needs an explic
   expect(mirror?.sha256).toMatch(/^4a2088b3/);
   expect(archiveFor({}, 'linux-x64')?.url).toContain('v2.15.3-linux-amd64.tar.gz');
   expect(archiveFor({ url: 'http://mirror/nats.tar.gz' }, 'sunos-x64')).toBeNull();
-});
-
-const hasCurl = spawnSync('curl', ['--version']).status === 0;
-
-test.runIf(hasCurl)('the download uses the proxy in the environment', async () => {
-  const { sha256 } = serve('/proxied', { 'a/nats-server': program });
-  const archive = join(temporaryFolder(), 'archive.tar.gz');
-  writeFileSync(archive, archives.get('/proxied')!);
-  // The proxy is another process, because this one blocks while curl runs.
-  const code = `require('node:http')
-    .createServer((_, response) => response.end(require('node:fs').readFileSync(process.argv[1])))
-    .listen(0, '127.0.0.1', function () { console.log(String(this.address().port)); });
-    process.stdin.on('end', process.exit).resume();`;
-  const proxy = spawn(process.execPath, ['-e', code, archive]);
-  onTestFinished(() => {
-    proxy.kill();
-    vi.unstubAllEnvs();
-  });
-  const [port] = await once(proxy.stdout, 'data');
-  vi.stubEnv('http_proxy', `http://127.0.0.1:${Number(String(port))}`);
-  for (const name of ['no_proxy', 'NO_PROXY']) vi.stubEnv(name, undefined);
-  // Only the proxy has an archive at this address.
-  const { clusterDir, done } = download({ url: `${address}/missing`, sha256 });
-  await done;
-  expect(readFileSync(clusterDir.natsProgram, 'utf8')).toBe(program);
 });

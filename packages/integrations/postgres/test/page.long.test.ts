@@ -2,13 +2,15 @@
  * Follows docs/guides/postgres.md like a reader: from an empty database to a proved row, and
  * through a recovery.
  */
-import { execFileSync, spawnSync } from 'node:child_process';
+
+import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { cairn } from '@cairn/test/support/command';
 import type { GuardedProcess } from '@cairn/test/support/guarded-process';
 import { findPostgres } from '@cairn/test/support/postgres-server';
+import { hasProgram } from '@cairn/test/support/programs';
 import { until } from '@cairn/test/support/until';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { Setting } from './support/setting.ts';
@@ -22,10 +24,8 @@ const blocksOf = (language: string): string[] =>
     ([, text = '']) => text,
   );
 
-const can = (command: string, words: readonly string[]): boolean =>
-  spawnSync(command, words, { stdio: 'ignore' }).status === 0;
-const hasPython = can('/usr/bin/python3', ['-c', 'import psycopg2']);
-const hasPhp = can('php', ['-r', 'exit(extension_loaded("pdo_pgsql") ? 0 : 1);']);
+const hasPython = hasProgram('Python with psycopg2');
+const hasPhp = hasProgram('PHP with PDO');
 
 describe.skipIf(findPostgres() === null)('the guide', () => {
   let setting: Setting;

@@ -86,17 +86,20 @@ describe('a proof is verified by', () => {
     ['Python', hasPython, (paths: string[]) => runPython('proof.py', paths)],
     ['Go', hasGo, (paths: string[]) => runGo(['run', exampleAt('proof.go'), ...paths])],
   ] as const;
-  test.each(languages)('a program in %s, however the file was saved', async (_, isHere, start) => {
-    if (!isHere) return;
-    const fromWindows = `\ufeff${text.replaceAll('\n', ' \r\n')}\r\n`;
-    const voters = 'orderer3, orderer4, orderer5';
-    for (const saved of [text, fromWindows, Buffer.from(fromWindows, 'utf16le')]) {
-      const { stdout } = await start([
-        save('one.tlog-proof', saved),
-        save('genesis', channel.genesis),
-      ]);
-      expect(stdout).toContain('tx-17-b is transaction 1 of block 17 of mychannel.\n');
-      expect(stdout).toContain(`signed by   ${voters}\n`);
-    }
-  });
+  test.for(languages)(
+    'a program in %s, however the file was saved',
+    async ([, isInstalled, start], { skip }) => {
+      skip(!isInstalled);
+      const fromWindows = `\ufeff${text.replaceAll('\n', ' \r\n')}\r\n`;
+      const voters = 'orderer3, orderer4, orderer5';
+      for (const saved of [text, fromWindows, Buffer.from(fromWindows, 'utf16le')]) {
+        const { stdout } = await start([
+          save('one.tlog-proof', saved),
+          save('genesis', channel.genesis),
+        ]);
+        expect(stdout).toContain('tx-17-b is transaction 1 of block 17 of mychannel.\n');
+        expect(stdout).toContain(`signed by   ${voters}\n`);
+      }
+    },
+  );
 });

@@ -1,10 +1,11 @@
-import { spawn, spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { makeGuardedDirectory } from './guarded-directory.ts';
 import { startGuarded } from './guarded-process.ts';
+import { hasProgram } from './programs.ts';
 import { until } from './until.ts';
 
 /** A script that creates a guarded directory and a guarded process, prints both, and waits. */
@@ -33,7 +34,7 @@ function runs(pid: number): boolean {
   }
 }
 
-const hasPkill = spawnSync('sh', ['-c', 'command -v pkill']).status === 0;
+const hasPkill = hasProgram('pkill');
 
 describe.skipIf(process.platform !== 'linux')('A guarded process', () => {
   test.runIf(hasPkill)('exits with the test process, even after SIGKILL', async () => {

@@ -1,6 +1,7 @@
 /** A malicious web page in a real browser, against a listener on this machine. */
+
 import { spawn } from 'node:child_process';
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer as createHttpServer } from 'node:http';
 import { connect, createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -8,11 +9,12 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { AllowedHosts, type ServerEnvironment, startServer } from '@cairn/http';
 import { listenOnLoopback } from '@cairn/test/support/listen';
+import { hasProgram } from '@cairn/test/support/programs';
 import { Hono } from 'hono';
 import { expect, test } from 'vitest';
 
 const program = '/usr/bin/chromium';
-const hasChromium = existsSync(program);
+const hasChromium = hasProgram('chromium');
 if (!hasChromium) process.stderr.write(`SKIPPED: hostile-page.test.ts needs ${program}\n`);
 
 /** The page's attempts, each with the status that it sees, or `null` if the browser hides it. */

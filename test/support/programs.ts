@@ -1,0 +1,95 @@
+/**
+ * The optional programs of the long tests. A test is skipped if its program is missing or older than
+ * the version that the test was written for.
+ */
+import { spawnSync } from 'node:child_process';
+
+interface Program {
+  /** A command that prints the version. */
+  readonly probe: readonly [string, ...string[]];
+  readonly versionMin: string;
+  /** The Debian packages that `--install` adds. Other programs must be installed by hand. */
+  readonly packages?: string;
+  /** Completes the sentence "It is needed for ...". */
+  readonly neededFor: string;
+}
+
+const usual = (name: string, versionMin: string, neededFor: string, packages = name): Program => ({
+  probe: [name, '--version'],
+  versionMin,
+  packages,
+  neededFor,
+});
+
+const pythonWith = (module: string, neededFor: string): Program => ({
+  probe: ['/usr/bin/python3', '-c', `import sys, ${module}; print(sys.version)`],
+  versionMin: '3.9',
+  packages: `python3-${module}`,
+  neededFor,
+});
+
+export const programs = {
+  git: usual('git', '2.20', 'the tests of earlier releases'),
+  pkill: usual('pkill', '3.3', 'the test of the cleanup after a killed run', 'procps'),
+  curl: usual('curl', '7.60', 'downloads through a proxy'),
+  strace: usual('strace', '5.3', 'the traces of disk writes'),
+  faketime: usual('faketime', '0.9.8', 'orderers with wrong clocks'),
+  gcc: usual('gcc', '8', 'the tests that intercept disk calls', 'gcc libc6-dev'),
+  'docker-compose': usual('docker-compose', '1.29', 'the validation of the Compose file'),
+  systemd: usual('systemd-analyze', '251', 'the validation of the systemd units', 'systemd'),
+  chromium: usual('/usr/bin/chromium', '120', 'the tests in a browser', 'chromium'),
+  rclone: usual('rclone', '1.53', 'archives in a mounted bucket'),
+  fusermount3: usual('fusermount3', '3', 'archives in a mounted bucket', 'fuse3'),
+  pgbouncer: usual('pgbouncer', '1.16', 'the tests of PostgreSQL behind a pooler'),
+  ss: usual('ss', '5', 'the commands for several machines', 'iproute2'),
+  alertmanager: usual('prometheus-alertmanager', '0.22', 'the tests of the inhibition rules'),
+  'Python with PyNaCl': pythonWith('nacl', 'the examples in Python'),
+  'Python with psycopg2': pythonWith('psycopg2', 'the shop in Python'),
+  'PHP with PDO': {
+    probe: ['php', '-r', 'echo extension_loaded("pdo_pgsql") ? PHP_VERSION : "";'],
+    versionMin: '8',
+    packages: 'php-cli php-pgsql',
+    neededFor: 'the shop in PHP',
+  },
+  nginx: {
+    probe: ['nginx', '-v'],
+    versionMin: '1.18',
+    packages: 'nginx-light',
+    neededFor: 'archives behind a web server and its cache',
+  },
+  PostgreSQL: {
+    probe: [
+      'sh',
+      '-c',
+      'bin=$POSTGRES_BIN; [ -n "$bin" ] || bin=$(ls -dv /usr/lib/postgresql/*/bin | tail -n 1); "$bin/initdb" --version',
+    ],
+    versionMin: '13',
+    packages: 'postgresql',
+    neededFor: 'the tests of the PostgreSQL connector',
+  },
+  Prometheus: {
+    probe: ['promtool', '--version'],
+    versionMin: '2.42',
+    neededFor: 'the tests of dashboards and alerts',
+  },
+  Go: { probe: ['/usr/bin/go', 'version'], versionMin: '1.18', neededFor: 'the examples in Go' },
+  // This version is the first with Kustomize 5. Debian's is older.
+  kubectl: {
+    probe: ['kubectl', 'version', '--client'],
+    versionMin: '1.27',
+    neededFor: 'the comparison of the rendered Kubernetes overlays',
+  },
+} as const satisfies Record<string, Program>;
+
+/** Digits at the end of a name, as in `fusermount3 version: 3.14`, are not a version. */
+const versionIn = (output: string): string | null =>
+  /\d+(?:\.\d+)+|\b\d+\b/.exec(output.replace(/"\d+"/g, ''))?.[0] ?? null;
+
+export function hasProgram(name: keyof typeof programs): boolean {
+  const { probe, versionMin }: Program = programs[name];
+  const [program, ...words] = probe;
+  const options = { encoding: 'utf8', timeout: 60_000 } as const;
+  const { status, stdout, stderr } = spawnSync(program, words, options);
+  const version = status === 0 ? versionIn(stdout + stderr) : null;
+  return version !== null && version.localeCompare(versionMin, 'en', { numeric: true }) >= 0;
+}
