@@ -25,9 +25,6 @@ jobs:
         os: [ubuntu-latest, macos-latest]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 30
-    env:
-      # With CI=true, `npm test` would install optional tools that a new user does not have.
-      CI: "false"
     steps:
       - uses: actions/checkout@v5
         with: { persist-credentials: false }
@@ -55,6 +52,16 @@ jobs:
       - if: failure()
         uses: actions/upload-artifact@v6
         with: { name: test-results, path: test-results, if-no-files-found: ignore }
+
+  compose:
+    name: Image, Compose and Grafana
+    if: github.event_name != 'schedule'
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with: { persist-credentials: false }
+      - run: .ci/compose
 
   simulator:
     name: Nightly simulation
