@@ -87,7 +87,7 @@ describe.skipIf(!hasProgram('faketime')).sequential('orderers with wrong clocks'
     await untilClockIs(name, days * DAY_MS);
     expect(Math.abs(await offMs())).toBeLessThan(OFF_MS_MAX);
     const { problems } = await status();
-    expect(problems).toEqual([
+    expect(problems).toMatchObject([
       { code: 'CLOCK_OFF', message: expect.stringContaining(`The clock of ${name} is 400 days`) },
     ]);
     setClock(name, '+0');

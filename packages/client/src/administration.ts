@@ -5,6 +5,7 @@
 
 import './node-version.ts';
 
+export type { ProblemCode } from '@cairn/transport';
 export {
   askOrderer,
   type EndedLedger,
@@ -25,7 +26,6 @@ export {
   type MemberStatus,
   type Problem,
 } from './administer/cluster-status.ts';
-export type { ProblemCode } from './administer/remedies.ts';
 export { type AdministrationPorts, administer } from './administer/requests.ts';
 export {
   discoverChannels,

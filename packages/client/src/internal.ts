@@ -7,13 +7,14 @@ export { announceChannel } from './administer/bootstrap.ts';
 export {
   awaitsConsent,
   canFormQuorum,
+  describeProblem,
   hasReported,
   hasVote,
   isFork,
   isNeeded,
+  withProblems,
 } from './administer/cluster-status.ts';
 export { placeChannel, siteRisk } from './administer/placement.ts';
-export { remedies } from './administer/remedies.ts';
 export { requireDiscovery } from './administer/survey.ts';
 export { rejectConditions } from './compat/released-options.ts';
 export { connectTarget, permittedUser } from './connect/connect-target.ts';

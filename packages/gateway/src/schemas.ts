@@ -15,7 +15,9 @@ import {
   rejectionShape,
   type Shape,
   type ShapeType,
+  severities,
   transactionReplyShape,
+  verdicts,
 } from '@cairn/transport';
 import { z } from 'zod';
 
@@ -243,7 +245,23 @@ export const clusterSchema = registerSchema(
         quorum: count,
         frozen: z.literal(true).optional(),
         members: z.array(memberStatusSchema),
-        problems: z.array(z.strictObject({ code: z.string(), message: z.string() })),
+        verdict: z.enum(verdicts),
+        cause: z
+          .string()
+          .nullable()
+          .describe('The code of the problem that best explains the verdict.'),
+        failuresTolerated: count
+          .nullable()
+          .describe('How many more voters can fail before ordering stops.'),
+        problems: z.array(
+          z.strictObject({
+            code: z.string(),
+            message: z.string(),
+            severity: z.enum(severities),
+            members: z.array(z.string()),
+            nextStep: z.string(),
+          }),
+        ),
       }),
     ),
   }),

@@ -8,6 +8,8 @@ export * from './bus/services.ts';
 export * from './bus.ts';
 export * from './compat/conditions.ts';
 export * from './fairness.ts';
+export * from './health/health-json.ts';
+export * from './health/index.ts';
 export * from './nats/connect.ts';
 export * from './nats/credentials.ts';
 export * from './nats/expiry.ts';

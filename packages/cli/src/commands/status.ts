@@ -17,7 +17,7 @@ import {
 } from '@cairn/cluster';
 import { exitCodes } from '@cairn/platform';
 import { formatCount, nameSchema, unlessInterrupted } from '@cairn/toolkit';
-import { cairnError, DISK_WARNING_DAYS } from '@cairn/transport';
+import { cairnError, DISK_WARNING_DAYS, problemTable, type Verdict } from '@cairn/transport';
 import { z } from 'zod';
 import { CatchUpTracker, isCatchingUp } from '../catching-up.ts';
 import { unreportedArchiveFindings } from '../doctor/archives.ts';
@@ -75,17 +75,36 @@ function memberRow(member: MemberStatus): string[] {
   ];
 }
 
+const verdictStyles = {
+  healthy: 'green',
+  degraded: 'yellow',
+  unknown: 'yellow',
+  unavailable: 'red',
+} as const satisfies Record<Verdict, string>;
+
+function verdictLine({ verdict, cause, failuresTolerated }: ChannelStatus): string {
+  const why = cause === null ? '' : `: ${problemTable[cause].title}`;
+  const spare =
+    failuresTolerated === null || verdict === 'unavailable'
+      ? ''
+      : ` (can tolerate ${formatCount(failuresTolerated, 'failure')})`;
+  const name = verdict === 'unknown' ? 'health unknown' : verdict;
+  return `  ${paint(verdictStyles[verdict], `${name}${why}`)}${spare}`;
+}
+
 function channelView(status: ChannelStatus, catchingUp: CatchUpTracker): string {
   const { channel, leader, term, height, certifiedHeight, archivedHeight } = status;
   const { up, voters, quorum, members } = status;
+  const isOutOfReach = status.problems.some(({ code }) => code === 'LEADER_UNREACHABLE');
   const facts = [
-    leader === null ? paint('red', 'no leader') : `leader ${paint('green', leader)}`,
+    leader === null
+      ? paint('red', isOutOfReach ? 'leader unreachable' : 'no leader')
+      : `leader ${paint('green', leader)}`,
     `term ${term}`,
     `height ${height}`,
     ...(certifiedHeight === undefined ? [] : [`certified ${certifiedHeight}`]),
     ...(archivedHeight === undefined ? [] : [`archived ${archivedHeight}`]),
     `${up} of ${voters} voters up, ${quorum} needed`,
-    ...(status.frozen ? [paint('yellow', 'frozen: not accepting transactions')] : []),
   ];
   const standing = voters === 0 ? [paint('red', 'no orderer is serving it')] : facts;
   // Omit MEMBER_LAGS, because lag is shown as a progress bar. A member that has stopped is reported
@@ -93,11 +112,16 @@ function channelView(status: ChannelStatus, catchingUp: CatchUpTracker): string 
   const others = status.problems.filter(
     (problem) => !isFork(problem) && problem.code !== 'MEMBER_LAGS',
   );
+  const nextStep = status.problems.find(({ code }) => code === status.cause)?.nextStep;
   return [
     [paint('bold', channel), ...standing].join('  '),
     ...(members.length === 0 ? [] : [columns(members.map(memberRow))]),
     ...catchingUp.view(status),
-    ...others.map(({ message }) => paint('yellow', `  ! ${message}`)),
+    verdictLine(status),
+    ...others.map(({ message, severity }) =>
+      paint(severity === 'error' ? 'red' : 'yellow', `  ! ${message}`),
+    ),
+    ...(nextStep === undefined ? [] : [`  Next step: ${nextStep}`]),
   ].join('\n');
 }
 

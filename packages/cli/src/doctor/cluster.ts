@@ -1,6 +1,6 @@
 /** Checks the channels, disks and clocks that the orderers report. */
-import type { ChannelStatus, ClusterStatus, Known, ProblemCode } from '@cairn/client';
-import { hasReported, remedies, siteRisk } from '@cairn/client/internal';
+import type { ChannelStatus, ClusterStatus, Known } from '@cairn/client';
+import { hasReported, siteRisk } from '@cairn/client/internal';
 import {
   type Connection,
   describeWithdrawn,
@@ -78,45 +78,28 @@ function explainNoChannels({ orderers }: ClusterStatus): Finding {
   return finding('cluster', 'orderers', 'problem', 'No orderer is responding.', remedy);
 }
 
-const severeCodes: ReadonlySet<ProblemCode> = new Set<ProblemCode>([
-  'NO_ANSWER',
-  'NO_LEADER',
-  'NO_QUORUM',
-  'CHANNEL_ID_DIFFERS',
-  'CHANNEL_FORKED',
-  'CHANNEL_STOPPED',
-  'DATA_DAMAGED',
-  'DATA_UNVERIFIED',
-  'DISK_FULL',
-  'NOT_FOUNDED',
-  'DATA_LOST',
-  'MAJORITY_LOST',
-]);
-
 export function checkChannel(status: ChannelStatus): Finding[] {
-  const { channel, leader, up, voters, quorum, height, frozen } = status;
+  const { channel, leader, up, voters, quorum, height, verdict, cause } = status;
   // Clock skew is a property of machines, so it is checked once rather than per channel.
   const problems = status.problems.filter(({ code }) => code !== 'CLOCK_OFF');
-  const found = problems.map(({ code, message }) =>
-    finding(
+  const rating =
+    verdict === 'unknown' ? "The channel's health is unknown." : `The channel is ${verdict}.`;
+  if (problems.length === 0) {
+    const facts = `${up} of ${voters} voters up, ${quorum} needed, height ${height}`;
+    return [finding('channel', channel, 'ok', `${leader} leads; ${facts}. ${rating}`)];
+  }
+  const main = problems.find(({ code }) => code === cause) ?? problems[0];
+  return problems.map((problem) => {
+    const { severity, message, nextStep } = problem;
+    const text = problem === main ? `${message} ${rating}` : message;
+    return finding(
       'channel',
       channel,
-      severeCodes.has(code) ? 'problem' : 'warning',
-      message,
-      remedies[code],
-    ),
-  );
-  if (found.length === 0) {
-    const facts = `${up} of ${voters} voters up, ${quorum} needed, height ${height}`;
-    found.push(finding('channel', channel, 'ok', `${leader} leads; ${facts}.`));
-  }
-  if (frozen) {
-    const text =
-      'An administrator has frozen the channel: it serves blocks but rejects transactions.';
-    const remedy = `To unfreeze it, run "cairn channel unfreeze -c ${channel}".`;
-    found.push(finding('channel', channel, 'warning', text, remedy));
-  }
-  return found;
+      severity === 'error' ? 'problem' : 'warning',
+      text,
+      nextStep,
+    );
+  });
 }
 
 export function checkSites({ orderers, channels }: ClusterStatus): Finding[] {

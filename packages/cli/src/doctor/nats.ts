@@ -4,7 +4,6 @@
  * that opens it.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { remedies } from '@cairn/client/internal';
 import { natsLoginOf, type OrdererConfig } from '@cairn/daemon/config';
 import { BLOCK_BYTES_MAX } from '@cairn/ledger';
 import { classifyError } from '@cairn/platform';
@@ -22,6 +21,7 @@ import {
   type NatsTls,
   parseHostAndPort,
   probeNatsServer,
+  problemTable,
   subjectsOf,
   withoutSecrets,
 } from '@cairn/transport';
@@ -113,7 +113,7 @@ export function checkRoutes(greetings: ReadonlyMap<string, Greeting>): Finding[]
     const found: Finding[] = [];
     if (missing.length > 0) {
       const text = `It has no route to ${missing.join(', ')}${own ? '' : ', or sets no_advertise'}. Every server needs a direct route to every other server.`;
-      found.push(finding('routes', address, 'warning', text, remedies.ROUTE_DOWN));
+      found.push(finding('routes', address, 'warning', text, problemTable.ROUTE_DOWN.nextStep));
     }
     if (
       (own !== undefined || others.length > 0) &&

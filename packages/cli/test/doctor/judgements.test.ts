@@ -1,4 +1,5 @@
 import type { ChannelStatus } from '@cairn/client';
+import { describeProblem, withProblems } from '@cairn/client/internal';
 import { clusterDirectoryAt } from '@cairn/cluster';
 import { formatBytes } from '@cairn/toolkit';
 import { describe, expect, test } from 'vitest';
@@ -196,34 +197,36 @@ describe('a channel', () => {
     up: 3,
     quorum: 2,
     members: [],
+    verdict: 'healthy',
+    cause: null,
+    failuresTolerated: 1,
     problems: [],
   };
 
   test('with a leader and all members up is fine', () => {
     expect(checkChannel(status)).toMatchObject([
-      { state: 'ok', message: 'orderer1 leads; 3 of 3 voters up, 2 needed, height 7.' },
+      {
+        state: 'ok',
+        message: 'orderer1 leads; 3 of 3 voters up, 2 needed, height 7. The channel is healthy.',
+      },
     ]);
   });
 
   test('is reported as a problem if it has stopped ordering, and as a warning if at risk', () => {
-    const problems = (['NO_LEADER', 'NO_QUORUM', 'NO_SPARE', 'MEMBER_DOWN'] as const).map(
-      (code) => ({ code, message: `${code} it is.` }),
+    const problems = (['NO_LEADER', 'NO_QUORUM', 'NO_SPARE', 'MEMBER_DOWN'] as const).map((code) =>
+      describeProblem(code, `${code}.`),
     );
-    const found = checkChannel({ ...status, problems });
+    const found = checkChannel(withProblems(status, problems));
+    expect(found[1]?.message).toBe('NO_QUORUM. The channel is unavailable.');
     expect(found.map(({ state }) => state)).toEqual(['problem', 'problem', 'warning', 'warning']);
     expect(found.every(({ remedy }) => remedy !== null)).toBe(true);
   });
-});
 
-test('the remedy for a frozen channel names the channel', () => {
-  const status = { channel: 'audit', frozen: true, problems: [], leader: 'a', height: 1 };
-  const found = checkChannel({
-    ...status,
-    up: 1,
-    voters: 1,
-    quorum: 1,
-  } as unknown as ChannelStatus);
-  expect(found.at(-1)?.remedy).toContain('"cairn channel unfreeze -c audit"');
+  test('that is frozen is unavailable, but does not make doctor fail', () => {
+    expect(
+      checkChannel(withProblems(status, [describeProblem('FROZEN', 'Frozen.')])),
+    ).toMatchObject([{ state: 'warning', message: 'Frozen. The channel is unavailable.' }]);
+  });
 });
 
 describe('old blocks', () => {

@@ -4,20 +4,27 @@
  * stopped. `cairn status --json` and `GET /v1/cluster` return the result. Unknown numbers are null.
  */
 import {
+  assessHealth,
+  type ChannelHealth,
   CLOCK_SKEW_MS_MAX,
   type ConsentState,
   type DiskOutlook,
   diskDaysLeft,
   formatDuration,
+  type HealthProblem,
   type InfoReply,
   type InfoVoter,
   medianClock,
   type NetworkView,
   NORMAL_LAG_MAX,
+  type ProblemCode,
+  problemTable,
   type RaftState,
+  type Rating,
+  rateProblems,
+  type Severity,
   withoutSecrets,
 } from '@cairn/transport';
-import type { ProblemCode } from './remedies.ts';
 
 /** `lost` means that the orderer is running, but its data directory does not have the channel. */
 export type MemberState = RaftState | ConsentState | 'lost' | 'down';
@@ -36,12 +43,13 @@ export interface MemberStatus {
   readonly leaving?: true;
 }
 
-export interface Problem {
-  readonly code: ProblemCode;
+export interface Problem extends HealthProblem {
   readonly message: string;
+  readonly severity: Severity;
+  readonly nextStep: string;
 }
 
-export interface ChannelStatus {
+export interface ChannelStatus extends Rating {
   readonly channel: string;
   readonly channelId: string | null;
   readonly leader: string | null;
@@ -102,6 +110,8 @@ export interface InfoAnswer {
   readonly isDrained?: boolean;
   readonly disk?: DiskOutlook | null;
   readonly network?: NetworkView;
+  /** The orderer's own verdict. Releases up to 0.9 report none. */
+  readonly health?: ChannelHealth | null;
 }
 
 export interface ChannelAnswers {
@@ -143,15 +153,67 @@ export function channelStatus(survey: ChannelAnswers): ChannelStatus {
     members: membersOf(survey, height),
     ...(newest?.frozen === true && { frozen: true as const }),
   };
-  const problems =
-    newest === undefined ? noReplyProblems(survey) : problemsOf(summary, voters, answers);
-  const all = [
+  return { ...summary, ...assess(survey, summary, voters) };
+}
+
+function assess(survey: ChannelAnswers, summary: Summary, voters: readonly Voter[]) {
+  const { answers } = survey;
+  const own = answers.flatMap(problemsOfOrderer);
+  // With any of these problems, counting the voters that responded would be misleading.
+  const overriding =
+    answers.length === 0 ? noReplyProblems(survey) : leaderlessProblems(summary, voters, answers);
+  const first = [
     ...duplicateProcessProblems(survey, summary),
-    ...problems,
+    ...own.filter(isFork),
+    ...own.filter((problem) => !isFork(problem)),
+    ...overriding,
+  ];
+  const last = [
+    ...problemsOf(summary, voters, answers),
+    ...reportedProblems(answers, own),
     ...namesakeProblems(survey),
     ...timeProblems(survey),
   ];
-  return { ...summary, problems: all };
+  const observed = [...first, ...last];
+  const voterSet = voters.map((voter) => ({ name: voter.name, isUp: isVoting(voter, answers) }));
+  const { verdict, cause, failuresTolerated, problems } = assessHealth({
+    leader: summary.leader,
+    voterSets: overriding.length > 0 ? [] : [voterSet],
+    learners: learnersOf(summary),
+    problems: observed,
+  });
+  const ofQuorum = quorumProblems(summary).filter(({ code }) =>
+    problems.some((problem) => problem.code === code),
+  );
+  const all = [...first, ...ofQuorum, ...last].map((problem) => ({
+    ...problem,
+    nextStep: problem.nextStep.replace('-c CHANNEL', `-c ${survey.channel}`),
+  }));
+  return { verdict, cause, failuresTolerated, problems: all };
+}
+
+/** A voter that cannot be reached from here still votes if the leader hears it. */
+function isVoting({ id, part }: Voter, answers: readonly InfoAnswer[]): boolean {
+  if (part !== 'down') return part === 'up';
+  return leaderAmong(answers)?.info.members.some((it) => it.id === id && it.active) ?? false;
+}
+
+const learnersOf = ({ members }: Summary): string[] =>
+  members.filter(({ role }) => role === 'learner').map(({ name }) => name);
+
+/** Replaces the problems of a status, and updates its verdict. */
+export function withProblems(status: ChannelStatus, problems: readonly Problem[]): ChannelStatus {
+  const rating = rateProblems(problems, learnersOf(status), status.failuresTolerated);
+  return { ...status, ...rating, problems };
+}
+
+export function describeProblem(
+  code: ProblemCode,
+  message: string,
+  members: readonly string[] = [],
+): Problem {
+  const { severity, nextStep } = problemTable[code];
+  return { code, message, severity, members, nextStep };
 }
 
 /**
@@ -309,7 +371,7 @@ export const awaitsConsent = ({ state }: MemberStatus): boolean =>
 export const hasReported = (member: MemberStatus): boolean =>
   member.state !== 'down' && member.state !== 'lost' && !awaitsConsent(member);
 
-type Summary = Omit<ChannelStatus, 'problems'>;
+type Summary = Omit<ChannelStatus, 'problems' | keyof Rating>;
 
 /**
  * Possible problems in display order. Each maps to a message if the problem is present, and
@@ -317,9 +379,9 @@ type Summary = Omit<ChannelStatus, 'problems'>;
  */
 type ProblemTable = { readonly [Code in ProblemCode]?: string | false | undefined };
 
-const problemsIn = (table: ProblemTable): Problem[] =>
+const problemsIn = (table: ProblemTable, ...members: string[]): Problem[] =>
   Object.entries(table).flatMap(([code, message]) =>
-    message ? [{ code: code as ProblemCode, message }] : [],
+    message ? [describeProblem(code as ProblemCode, message, members)] : [],
   );
 
 const withdrawnMessage = (name: string, channel: string): string =>
@@ -342,13 +404,16 @@ function noReplyProblems({ channel, without = [], consent, namesakes }: ChannelA
 }
 
 const namesakeProblems = ({ channel, answers, namesakes = [] }: ChannelAnswers): Problem[] =>
-  problemsIn({
-    CHANNEL_ID_DIFFERS:
-      namesakes.length > 0
-        ? `Another ledger named ${channel} runs on ${namesakes.join(', ')}. Requests that reach it fail with CHANNEL_MISMATCH, or use the wrong ledger if they carry no channel id.`
-        : new Set(answers.map(({ info }) => info.channelId)).size > 1 &&
-          `Orderers serve different channels under the name ${channel}: their genesis blocks differ.`,
-  });
+  problemsIn(
+    {
+      CHANNEL_ID_DIFFERS:
+        namesakes.length > 0
+          ? `Another ledger named ${channel} runs on ${namesakes.join(', ')}. Requests that reach it fail with CHANNEL_MISMATCH, or use the wrong ledger if they carry no channel id.`
+          : new Set(answers.map(({ info }) => info.channelId)).size > 1 &&
+            `Orderers serve different channels under the name ${channel}: their genesis blocks differ.`,
+    },
+    ...namesakes,
+  );
 
 function problemsOf(
   summary: Summary,
@@ -356,42 +421,73 @@ function problemsOf(
   answers: readonly InfoAnswer[],
 ): Problem[] {
   const { channel } = summary;
-  const own = answers.flatMap(problemsOfOrderer);
   return [
-    ...own.filter(isFork),
-    ...own.filter((problem) => !isFork(problem)),
-    ...majorityProblems(summary, voters),
     ...summary.members.flatMap((member) => problemsOfMember(member, summary, voters)),
     ...summary.members.flatMap(({ name, leaving }) =>
-      problemsIn({
-        MEMBER_LEAVING:
-          leaving &&
-          `${name} was removed, but still votes and can lead until the new voters have joined and caught up.`,
-      }),
+      problemsIn(
+        {
+          MEMBER_LEAVING:
+            leaving &&
+            `${name} was removed, but still votes and can lead until the new voters have joined and caught up.`,
+        },
+        name,
+      ),
     ),
     ...nonParticipantProblems(voters, answers),
     ...routeProblems(answers),
     ...certificationProblems(summary, answers),
     ...answers.flatMap(({ orderer, info: { staying } }) =>
-      problemsIn({ OLD_BLOCKS_STAY: staying && `${orderer} cannot prune old blocks: ${staying}` }),
+      problemsIn(
+        { OLD_BLOCKS_STAY: staying && `${orderer} cannot prune old blocks: ${staying}` },
+        orderer,
+      ),
     ),
     ...problemsIn({
       CHANNEL_REMOVED:
         answers.some(({ info }) => info.removed) &&
         `${channel} was removed and does not accept transactions: repeat "cairn channel remove -c ${channel}" to delete its blocks.`,
-    }),
+      FROZEN: summary.frozen && problemTable.FROZEN.message,
+    }).slice(0, 1),
   ];
+}
+
+/** One round of `info` replies does not show these problems, so they are taken from the leader. */
+const reportedCodes: ReadonlySet<ProblemCode> = new Set<ProblemCode>([
+  'COMMIT_STALLED',
+  'DISK_FULL',
+  'DISK_LOW',
+  'DISK_SLOW',
+  'MEMBER_SLOW',
+  'OVERLOADED',
+  'SUBMISSIONS_REJECTED',
+]);
+
+function reportedProblems(answers: readonly InfoAnswer[], known: readonly Problem[]): Problem[] {
+  const reported = leaderAmong(answers)?.health?.problems ?? [];
+  return reported
+    .filter(({ code }) => reportedCodes.has(code))
+    .flatMap(({ code, members }) => {
+      const { message } = problemTable[code];
+      if (members.length === 0) return describeProblem(code, message);
+      return members
+        .filter((name) => !known.some((it) => it.code === code && it.members.includes(name)))
+        .map((name) => describeProblem(code, message.replace(/the member/i, name), [name]));
+    });
 }
 
 const duplicateProcessProblems = (survey: ChannelAnswers, { members }: Summary): Problem[] =>
   (survey.runningTwice ?? [])
     .filter((name) => members.some((member) => member.name === name))
-    .map((name) => ({
-      code: 'RUNS_TWICE',
-      message: `Several processes run as ${name}, and a request for that name may reach any of them: stop all but the one with the right data directory.`,
-    }));
+    .map((name) =>
+      describeProblem(
+        'RUNS_TWICE',
+        `Several processes run as ${name}, and a request for that name may reach any of them: stop all but the one with the right data directory.`,
+        [name],
+      ),
+    );
 
-export const isFork = ({ code }: Problem): boolean => code === 'CHANNEL_FORKED';
+export const isFork = ({ code }: Pick<Problem, 'code' | 'message'>): boolean =>
+  code === 'CHANNEL_FORKED';
 
 function problemsOfOrderer({ orderer, info }: InfoAnswer): Problem[] {
   if (info.problem === null) return [];
@@ -399,49 +495,78 @@ function problemsOfOrderer({ orderer, info }: InfoAnswer): Problem[] {
   const hasStopped = info.state === 'stopped';
   const effect = hasStopped ? '. The orderer does not participate until then' : '';
   const stopped = `${orderer} has stopped ${info.channel} (${code}): ${message}`;
-  return problemsIn({
-    CHANNEL_FORKED:
-      code === 'CHANNEL_FORKED' && `${info.channel} has forked on ${orderer}: ${message}`,
-    DISK_FULL:
-      code === 'DISK_FULL' &&
-      `The disk of ${orderer} is full: free some space or enlarge it${effect}.`,
-    DATA_UNVERIFIED: code === 'DATA_UNVERIFIED' && `${orderer} has unverified data. ${message}`,
-    DATA_DAMAGED: hasStopped
-      ? code === 'DATA_DAMAGED' && stopped
-      : `${orderer} has damaged data. ${message}`,
-    CHANNEL_STOPPED: stopped,
-  }).slice(0, 1);
+  return problemsIn(
+    {
+      CHANNEL_FORKED:
+        code === 'CHANNEL_FORKED' && `${info.channel} has forked on ${orderer}: ${message}`,
+      DISK_FULL:
+        code === 'DISK_FULL' &&
+        `The disk of ${orderer} is full: free some space or enlarge it${effect}.`,
+      DATA_UNVERIFIED: code === 'DATA_UNVERIFIED' && `${orderer} has unverified data. ${message}`,
+      DATA_DAMAGED: hasStopped
+        ? code === 'DATA_DAMAGED' && stopped
+        : `${orderer} has damaged data. ${message}`,
+      CHANNEL_STOPPED: stopped,
+    },
+    orderer,
+  ).slice(0, 1);
 }
 
 /**
- * Returns the problems with the channel's quorum. An orderer that is down does not count as having
- * lost its data, because its disk may be intact.
+ * Explains why no leader responded, unless an election or a missing quorum is the reason. An orderer
+ * that is down does not count as having lost its data, because its disk may be intact.
  */
-function majorityProblems(summary: Summary, all: readonly Voter[]): Problem[] {
-  const { channel, leader, voters, up, quorum } = summary;
+function leaderlessProblems(
+  summary: Summary,
+  all: readonly Voter[],
+  answers: readonly InfoAnswer[],
+): Problem[] {
+  const { channel, leader, voters, quorum } = summary;
+  if (leader !== null) return [];
   const lost = all.filter(({ part }) => part === 'lost').map(({ name }) => name);
-  const standing = `${up} of ${voters} voters are up`;
-  if (leader === null && voters === 0) {
+  if (voters === 0) {
     const message = `No running orderer can open ${channel}. Start its other members. If it has none, keep the data directory and see "Recover a channel with one voter" in docs/operations/recover.md.`;
-    return [{ code: 'MAJORITY_LOST', message }];
+    return [describeProblem('MAJORITY_LOST', message)];
   }
-  if (leader === null && voters === 1 && lost.length === 1) {
+  if (voters === 1 && lost.length === 1) {
     const message = `${lost[0]}, the only voter of ${channel}, cannot vote with its current data directory, so nothing is ordered. If the original directory is just not mounted, mount it and restart. Otherwise, follow "Recover a channel with one voter" in docs/operations/recover.md before you run "cairn recover -c ${channel}".`;
-    return [{ code: 'MAJORITY_LOST', message }];
+    return [describeProblem('MAJORITY_LOST', message, lost)];
   }
-  if (leader === null && voters - lost.length < quorum) {
+  if (voters - lost.length < quorum) {
     const what = `A majority of the voters of ${channel} has lost its data (${lost.join(', ')}): it can no longer elect a leader, and nothing is ordered.`;
     const remedy = `If their data directories are just not mounted, mount them and restart these orderers. Otherwise, run "cairn recover -c ${channel}" to continue with the data on the remaining orderers.`;
-    return [{ code: 'MAJORITY_LOST', message: `${what} ${remedy}` }];
+    return [describeProblem('MAJORITY_LOST', `${what} ${remedy}`, lost)];
   }
+  return answers.flatMap((answer) => unreachableLeaderProblems(answer, summary)).slice(0, 1);
+}
+
+/** Reports a leader that did not respond here, but that a follower still hears. */
+function unreachableLeaderProblems(
+  { orderer, info, network, health }: InfoAnswer,
+  { channel, members, term }: Summary,
+): Problem[] {
+  const { leader } = health ?? info;
+  if (leader === null || info.term < term) return [];
+  const isHeard = (network?.peerSilence.get(leader) ?? Infinity) <= HEALTHY_SILENCE_SECONDS_MAX;
+  const isSilentHere = members.some(({ name, state }) => name === leader && state === 'down');
+  if (!isHeard || !isSilentHere) return [];
+  const relayed =
+    health && health.verdict !== 'unknown' ? `, and reports the channel as ${health.verdict}` : '';
+  const message = `${leader}, the leader of ${channel}, cannot be reached from here. ${orderer} still follows it${relayed}.`;
+  return [describeProblem('LEADER_UNREACHABLE', message, [leader])];
+}
+
+/** Describes every problem that `assessHealth` can derive, whether or not the channel has it. */
+function quorumProblems({ channel, voters, up, quorum }: Summary): Problem[] {
+  const standing = `${up} of ${voters} voters are up`;
   return problemsIn({
-    NO_LEADER:
-      leader === null &&
-      `${channel} has no leader now: nothing is ordered until one is elected. ${up < quorum ? 'Acknowledged transactions are safe if the voters that do not answer still have their data.' : 'Acknowledged transactions are safe.'}`,
-    NO_QUORUM:
-      up < quorum &&
-      `${standing} and ${quorum} are needed. Ordering is paused until enough voters return, but blocks can still be read.`,
-    NO_SPARE: up === quorum && up < voters && `${standing}: one more failure stops ordering.`,
+    MAJORITY_FULL: problemTable.MAJORITY_FULL.message,
+    NO_LEADER: `${channel} has no leader now: nothing is ordered until one is elected. ${up < quorum ? 'Acknowledged transactions are safe if the voters that do not answer still have their data.' : 'Acknowledged transactions are safe.'}`,
+    NO_QUORUM: `${standing} and ${quorum} are needed. Ordering is paused until enough voters return, but blocks can still be read.`,
+    NO_SPARE:
+      up === quorum
+        ? `${standing}: one more failure stops ordering.`
+        : 'No spare voter is known to be ready: one more failure may stop ordering.',
   });
 }
 
@@ -455,23 +580,26 @@ function problemsOfMember(
     leader === null
       ? 'mount or restore its data directory. A channel with a leader would send it the blocks.'
       : 'it receives them from the other members.';
-  return problemsIn({
-    MEMBER_DOWN:
-      state === 'down' && `${name} does not answer: it is down, or disconnected from NATS.`,
-    NO_CONSENT:
-      state === 'unjoined'
-        ? `${name} is waiting for its owner's consent: it receives no blocks until its owner runs "cairn channel join -f ${channel}.genesis".`
-        : state === 'withdrawn' && withdrawnMessage(name, channel),
-    DATA_LOST: state === 'lost' && `${name} does not have the blocks of this channel: ${remedy}`,
-    NO_VOTE:
-      role === 'voter' &&
-      !voters.some((voter) => voter.id === id) &&
-      `${name} has no vote yet: it gets one when it has received all blocks. Do not stop another orderer until then.`,
-    MEMBER_LAGS:
-      lag !== null &&
-      lag > NORMAL_LAG_MAX &&
-      `${name} is ${lag} blocks behind: it cannot replace a failed member until it has caught up.`,
-  }).slice(0, 1);
+  return problemsIn(
+    {
+      MEMBER_DOWN:
+        state === 'down' && `${name} does not answer: it is down, or disconnected from NATS.`,
+      NO_CONSENT:
+        state === 'unjoined'
+          ? `${name} is waiting for its owner's consent: it receives no blocks until its owner runs "cairn channel join -f ${channel}.genesis".`
+          : state === 'withdrawn' && withdrawnMessage(name, channel),
+      DATA_LOST: state === 'lost' && `${name} does not have the blocks of this channel: ${remedy}`,
+      NO_VOTE:
+        role === 'voter' &&
+        !voters.some((voter) => voter.id === id) &&
+        `${name} has no vote yet: it gets one when it has received all blocks. Do not stop another orderer until then.`,
+      MEMBER_LAGS:
+        lag !== null &&
+        lag > NORMAL_LAG_MAX &&
+        `${name} is ${lag} blocks behind: it cannot replace a failed member until it has caught up.`,
+    },
+    name,
+  ).slice(0, 1);
 }
 
 /** Reports orderers that are running but not participating, possibly due to a release mismatch. */
@@ -484,14 +612,17 @@ function nonParticipantProblems(
   );
   const isExplained = (name: string) => unread.some(({ names }) => names.includes(name));
   return [
-    ...unread.map(({ message }) => ({ code: 'RELEASES_APART' as const, message })),
+    ...unread.map(({ message, names }) => describeProblem('RELEASES_APART', message, names)),
     ...voters.flatMap(({ name, part }) =>
-      problemsIn({
-        MEMBER_APART:
-          part === 'apart' &&
-          !isExplained(name) &&
-          `${name} is running but not participating: the leader is not receiving its acknowledgements.`,
-      }),
+      problemsIn(
+        {
+          MEMBER_APART:
+            part === 'apart' &&
+            !isExplained(name) &&
+            `${name} is running but not participating: the leader is not receiving its acknowledgements.`,
+        },
+        name,
+      ),
     ),
   ];
 }
@@ -518,12 +649,15 @@ function routeProblems(answers: readonly InfoAnswer[]): Problem[] {
       : ` ${peer} only appears to be down, because this report was made through a server that cannot reach it. Use another server to see its state and the leader.`;
   return [...views].flatMap(([name, view]) =>
     [...(view?.keys() ?? [])].flatMap((peer) =>
-      problemsIn({
-        ROUTE_DOWN:
-          isSilent(peer, name) &&
-          (views.get(peer)?.has(name) ? name < peer && isSilent(name, peer) : isHeard(peer)) &&
-          `${name} receives nothing from ${peer}, although both are running: the route between their NATS servers is probably down.${caveat(peer)}`,
-      }),
+      problemsIn(
+        {
+          ROUTE_DOWN:
+            isSilent(peer, name) &&
+            (views.get(peer)?.has(name) ? name < peer && isSilent(name, peer) : isHeard(peer)) &&
+            `${name} receives nothing from ${peer}, although both are running: the route between their NATS servers is probably down.${caveat(peer)}`,
+        },
+        ...[name, peer].filter((end) => end !== leaderAmong(answers)?.orderer),
+      ),
     ),
   );
 }
@@ -543,7 +677,7 @@ function certificationProblems(
       const needed = Math.floor(voters.length / 2) + 1;
       const what = `Block ${block} changed the voters of ${channel}, and no member can prove the change. Verifying a proof therefore requires a trusted state; the genesis block is not enough.`;
       const remedy = `If ${needed} of ${voters.join(', ')} still have the keys they used then, add them with "cairn member add", wait until this message disappears, and remove them again.`;
-      return { code: 'EXCHANGE_UNPROVED', message: `${what} ${remedy}` };
+      return describeProblem('EXCHANGE_UNPROVED', `${what} ${remedy}`);
     }),
   ];
 }
@@ -557,11 +691,14 @@ function timeProblems({ channel, answers, ownClockMs }: ChannelAnswers): Problem
   const wrong = answers.flatMap(({ orderer, clockMs = rightMs }) => {
     const offMs = clockMs - rightMs;
     const side = offMs > 0 ? 'ahead' : 'behind';
-    return problemsIn({
-      CLOCK_OFF:
-        Math.abs(offMs) > CLOCK_SKEW_MS_MAX &&
-        `The clock of ${orderer} is ${formatDuration(offMs)} ${side}.`,
-    });
+    return problemsIn(
+      {
+        CLOCK_OFF:
+          Math.abs(offMs) > CLOCK_SKEW_MS_MAX &&
+          `The clock of ${orderer} is ${formatDuration(offMs)} ${side}.`,
+      },
+      orderer,
+    );
   });
   return [
     ...problemsIn({

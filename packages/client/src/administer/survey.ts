@@ -5,11 +5,13 @@ import {
   cairnError,
   clockIn,
   consentStateIn,
+  HEALTH_HEADER,
   type HeaderRecord,
   headerNames,
   type InfoReply,
   isDrainedIn,
   parseDiskOutlook,
+  parseHealth,
   parseNetworkView,
   rejectionIn,
   type Subjects,
@@ -143,7 +145,7 @@ export async function surveyChannel(
   const queryOrderer = async (orderer: string): Promise<InfoResult> => {
     const times = twice.includes(orderer) ? DUPLICATE_NAME_REQUESTS : 1;
     const replies = Array.from({ length: times }, () =>
-      requestInfo(ports, channel, subjects.infoFrom(channel, orderer)),
+      requestInfo(ports, channel, subjects.infoFrom(channel, orderer), { [HEALTH_HEADER]: 'true' }),
     );
     const best = (await Promise.all(replies)).sort((one, other) => rankOf(other) - rankOf(one));
     return best[0] ?? null;
@@ -264,6 +266,7 @@ async function requestInfo(
       isDrained: isDrainedIn(message),
       disk: parseDiskOutlook(message),
       network: parseNetworkView(message),
+      health: parseHealth(message.header(HEALTH_HEADER)),
     };
   } catch {
     return null;

@@ -29,9 +29,9 @@ export {
 } from '../administer/placement.ts';
 export {
   /** @deprecated Internal to Cairn. */
-  remedies,
-} from '../administer/remedies.ts';
-export {
-  /** @deprecated Internal to Cairn. */
   requireDiscovery,
 } from '../administer/survey.ts';
+export {
+  /** @deprecated Internal to Cairn. */
+  remedies,
+} from './remedies.ts';

@@ -1,4 +1,4 @@
-import type { InfoReply } from '@cairn/transport';
+import { assessHealth, type InfoReply } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
 import {
   canFormQuorum,
@@ -57,7 +57,14 @@ describe('the status of a channel', () => {
     const [first, ...others] = NAMES;
     const outdated = respond(first!);
     const frozen = others.map((name) => respond(name, { frozen: true, configNumber: 9 }));
-    expect(statusOf([outdated, ...frozen])).toMatchObject({ frozen: true, problems: [] });
+    expect(statusOf([outdated, ...frozen])).toMatchObject({
+      frozen: true,
+      verdict: 'unavailable',
+      cause: 'FROZEN',
+      problems: [
+        { severity: 'warning', nextStep: expect.stringContaining('unfreeze -c mychannel') },
+      ],
+    });
     expect(statusOf([outdated])).not.toHaveProperty('frozen');
   });
 
@@ -86,7 +93,7 @@ describe('the status of a channel', () => {
   test('reports an orderer that has not verified its data', () => {
     const problem = { code: 'DATA_UNVERIFIED', message: 'Checking.' };
     const { problems } = statusOf(NAMES.map((name, at) => respond(name, at ? {} : { problem })));
-    expect(problems).toEqual([
+    expect(problems).toMatchObject([
       { code: 'DATA_UNVERIFIED', message: 'orderer1 has unverified data. Checking.' },
     ]);
   });
@@ -97,10 +104,13 @@ describe('the status of a channel', () => {
     const status = statusOf([own, other, respond('orderer3')]);
     expect(status.archivedHeight).toBe(768);
     expect(status.members.map(({ kept }) => kept).slice(0, 3)).toEqual([512, undefined, undefined]);
-    expect(status.problems).toContainEqual({
-      code: 'OLD_BLOCKS_STAY',
-      message: 'orderer2 cannot prune old blocks: It is away.',
-    });
+    expect(status.problems).toContainEqual(
+      expect.objectContaining({
+        members: ['orderer2'],
+        code: 'OLD_BLOCKS_STAY',
+        message: 'orderer2 cannot prune old blocks: It is away.',
+      }),
+    );
   });
 
   test('counts a running but non-participating voter as down', () => {
@@ -123,7 +133,9 @@ describe('the status of a channel', () => {
       unread: [{ name: 'orderer5', version: 7, message: 'Upgrade orderer2.' }],
     });
     const { problems } = statusOf([told, ...others, apart]);
-    expect(problems).toContainEqual({ code: 'RELEASES_APART', message: 'Upgrade orderer2.' });
+    expect(problems).toContainEqual(
+      expect.objectContaining({ code: 'RELEASES_APART', message: 'Upgrade orderer2.' }),
+    );
     expect(problems.map(({ code }) => code)).not.toContain('MEMBER_APART');
   });
 
@@ -174,7 +186,7 @@ describe('the status of a channel', () => {
     const infoOf = (name: string) =>
       name === 'orderer2' ? { uncertified, unproved } : name === 'orderer1' ? { uncertified } : {};
     const { problems } = statusOf(NAMES.map((name) => respond(name, infoOf(name))));
-    expect(problems).toEqual([
+    expect(problems).toMatchObject([
       { code: 'NOT_CERTIFIED', message },
       {
         code: 'EXCHANGE_UNPROVED',
@@ -194,6 +206,9 @@ describe('the status of a channel', () => {
       voters: 5,
       up: 5,
       quorum: 3,
+      verdict: 'healthy',
+      cause: null,
+      failuresTolerated: 2,
       problems: [],
     });
     expect(status.members.map(({ state }) => state)).toEqual([
@@ -242,7 +257,43 @@ describe('the status of a channel', () => {
   });
 
   test('reports when too few members are up for a quorum', () => {
-    expect(codesOf([respond('orderer2')])).toContain('NO_QUORUM');
+    const members = respond('orderer2').info.members.map((it) => ({ ...it, active: false }));
+    expect(codesOf([respond('orderer2', { members })])).toContain('NO_QUORUM');
+  });
+
+  test('claims no outage if only the leader can be reached, and it hears its followers', () => {
+    const status = statusOf([respond('orderer2')]);
+    expect(status).toMatchObject({ up: 1, verdict: 'degraded', failuresTolerated: 0 });
+  });
+
+  test('claims no outage if a follower hears a leader that cannot be reached from here', () => {
+    const afterSilence = (seconds: number) =>
+      statusOf([
+        { ...respond('orderer1'), network: { peerSilence: new Map([['orderer2', seconds]]) } },
+      ]);
+    expect(afterSilence(0)).toMatchObject({
+      leader: null,
+      verdict: 'unknown',
+      cause: 'LEADER_UNREACHABLE',
+    });
+    expect(JSON.stringify(afterSilence(0))).not.toMatch(/nothing is ordered|Ordering is paused/);
+    expect(afterSilence(5)).toMatchObject({ verdict: 'unavailable', cause: 'NO_QUORUM' });
+  });
+
+  test('is unavailable if most disks are full, although every voter is up', () => {
+    const problem = { code: 'DISK_FULL', message: 'No space.' };
+    const status = statusOf(NAMES.map((name, at) => respond(name, at < 3 ? { problem } : {})));
+    expect(status).toMatchObject({ up: 5, verdict: 'unavailable', cause: 'MAJORITY_FULL' });
+  });
+
+  test('includes the problems that only the leader can observe', () => {
+    const problems = [{ code: 'DISK_SLOW' as const, members: ['orderer4'] }];
+    const health = assessHealth({ leader: 'orderer2', voterSets: [], learners: [], problems });
+    expect(statusOf(NAMES.map((name) => ({ ...respond(name), health })))).toMatchObject({
+      verdict: 'degraded',
+      failuresTolerated: 1,
+      problems: [{ message: "Writes to orderer4's disk take seconds." }],
+    });
   });
 
   test('explains every problem in a sentence', () => {

@@ -64,3 +64,11 @@ test('an unknown site is used before a full one, and is never reported as safe',
   );
   expect(siteRisk('c', chosen, new Map())).toBeNull();
 });
+
+test('site names that differ only in case are one site', () => {
+  const sites = new Map(
+    ['Rome', 'rome', 'oslo', 'bern'].map((site, at) => [`orderer${at + 1}`, site]),
+  );
+  expect(siteRisk('c', ['orderer1', 'orderer2', 'orderer3'], sites)).toContain('site Rome is lost');
+  expect(placeChannel(orderersOf([0, 0, 0, 0]), 3, sites)).not.toContain('orderer2');
+});

@@ -1,6 +1,6 @@
 /** Reports copies that a verified removal has made obsolete, such as those in a restored backup. */
 import type { ChannelStatus, ClusterStatus, ProblemCode } from '@cairn/client';
-import { hasReported } from '@cairn/client/internal';
+import { describeProblem, hasReported, withProblems } from '@cairn/client/internal';
 import { nullOnCairnError } from '@cairn/toolkit';
 import { findChannelCopies } from '../channels/stale-copies.ts';
 import { type Connection, withClusterUser } from '../connection.ts';
@@ -46,14 +46,12 @@ export async function explainRemovedChannels(
     const holders = members.filter(hasReported).map(({ name }) => name);
     const stale = await findStaleCopies(clusterDir, [channel], holders).catch(nullOnCairnError());
     if (!stale?.length) return each;
-    const causes = stale.map(({ orderer }) => ({
-      code: 'CHANNEL_REMOVED' as const,
-      message: `${channel} was removed, but ${describeStaleCopy(orderer, channel)}`,
-    }));
-    return {
-      ...each,
-      problems: [...causes, ...problems.filter(({ code }) => !leftoverCopySymptoms.has(code))],
-    };
+    const causes = stale.map(({ orderer }) => {
+      const message = `${channel} was removed, but ${describeStaleCopy(orderer, channel)}`;
+      return describeProblem('CHANNEL_REMOVED', message, [orderer]);
+    });
+    const others = problems.filter(({ code }) => !leftoverCopySymptoms.has(code));
+    return withProblems(each, [...causes, ...others]);
   };
   return { ...status, channels: await Promise.all(status.channels.map(explain)) };
 }

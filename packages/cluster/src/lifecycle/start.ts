@@ -2,10 +2,10 @@
 import { existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ChannelAnswers, channelStatus } from '@cairn/client';
-import { canFormQuorum, remedies } from '@cairn/client/internal';
+import { canFormQuorum } from '@cairn/client/internal';
 import { type Environment, readInput } from '@cairn/platform';
 import { CommandError, unavailable } from '@cairn/toolkit';
-import { probeNatsServer } from '@cairn/transport';
+import { probeNatsServer, problemTable } from '@cairn/transport';
 import { withClusterUser } from '../connection.ts';
 import { requireClusterFile, requireOrderer } from '../directory/cluster-file.ts';
 import { readKeyFile } from '../directory/keys.ts';
@@ -319,7 +319,7 @@ export async function explainMissingLeader(
   }
   const clash = channels.find(({ namesakes }) => namesakes?.includes(orderer));
   if (clash !== undefined) {
-    const sentence = `${orderer} holds another ledger named ${clash.channel}. ${remedies.CHANNEL_ID_DIFFERS}`;
+    const sentence = `${orderer} holds another ledger named ${clash.channel}. ${problemTable.CHANNEL_ID_DIFFERS.nextStep}`;
     return { standing: '', stale: [sentence] };
   }
   const short = channels.find((survey) => !canFormQuorum(survey));

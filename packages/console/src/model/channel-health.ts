@@ -1,7 +1,7 @@
 /** Short health summaries for channels. */
 
 import { countText } from '../text/text.ts';
-import type { ChannelStatus, ChannelSummary } from './api.ts';
+import type { ChannelStatus } from './api.ts';
 
 export type Tone = 'good' | 'warning' | 'bad';
 
@@ -13,7 +13,7 @@ export interface ChannelHealth {
 type Code = ChannelStatus['problems'][number]['code'] | 'FROZEN';
 
 /** A problem is `bad` if it stops ordering or indicates diverging data. */
-const tones: Readonly<Record<Code, Exclude<Tone, 'good'>>> = {
+const tones: Partial<Record<Code, Exclude<Tone, 'good'>>> = {
   NO_ANSWER: 'bad',
   NO_LEADER: 'bad',
   NO_QUORUM: 'bad',
@@ -55,7 +55,9 @@ const problemTexts: Readonly<Record<string, string>> = {
 const problemText = (code: string): string =>
   problemTexts[code] ?? code.toLowerCase().replaceAll('_', ' ');
 
-export function channelHealth(status: Omit<ChannelStatus, keyof ChannelSummary>): ChannelHealth {
+export function channelHealth(
+  status: Pick<ChannelStatus, 'voters' | 'up' | 'frozen'> & { problems: readonly { code: Code }[] },
+): ChannelHealth {
   const { voters, up, frozen } = status;
   const found = status.problems.map(({ code }): Code => code);
   const codes: readonly Code[] = frozen ? [...found, 'FROZEN'] : found;

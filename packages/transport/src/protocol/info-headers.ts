@@ -21,6 +21,9 @@ export type ConsentState = (typeof consentStates)[number];
 export const consentStateIn = (reply: BusMessage): ConsentState | undefined =>
   consentStates.find((state) => state === reply.header(headerNames.consent));
 
+/** In a request, `true` asks the orderer for its verdict. The reply then has the verdict as JSON. */
+export const HEALTH_HEADER = 'Cairn-Health';
+
 /** A warning is raised if a disk will be full in fewer days than this. */
 export const DISK_WARNING_DAYS = 14;
 

@@ -1,0 +1,3 @@
+/** The health of a channel. This entry point also runs in a browser. */
+export * from './problem-table.ts';
+export * from './verdict.ts';
