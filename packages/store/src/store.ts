@@ -38,6 +38,7 @@ import {
   preparedKey,
   preparedNameOf,
   preparedRange,
+  removedKey,
   scrubKey,
   slotRange,
   TABLES,
@@ -235,6 +236,11 @@ export class Store {
     return this.#left.some((place) => equalBytes(place.channelId, channelId));
   }
 
+  /** Unlike `hasLeft`, which is also true for a former member, this proves that the ledger ended. */
+  isRemoved(channelId: Uint8Array): boolean {
+    return readIntact(this.#disk, removedKey(channelId), CODECS.removed) !== null;
+  }
+
   /** Returns whether a damaged copy of the channel is waiting to be replaced by a new one. */
   isReplacing(channelId: Uint8Array): boolean {
     return [...this.#replaced.keys()].some((place) => equalBytes(place.channelId, channelId));
@@ -271,13 +277,14 @@ export class Store {
   /**
    * Marks a channel as left at an administrator's request, and calls `done` once that is durable.
    * The records of all its copies are deleted in the background. The caller must stop using the
-   * channel.
+   * channel. `isRemoved` records that this copy held the committed block that removes the channel.
    */
-  leaveChannel(channelId: Uint8Array, done: () => void): void {
+  leaveChannel(channelId: Uint8Array, done: () => void, { isRemoved = false } = {}): void {
     for (const place of [...this.#replaced.keys()]) {
       if (equalBytes(place.channelId, channelId)) this.#discard(place);
     }
-    this.#leave(channelId, false, done);
+    const tombstone = isRemoved ? [put(removedKey(channelId), CODECS.removed, {})] : [];
+    this.#leave(channelId, false, done, tombstone);
   }
 
   /** Like `leaveChannel`, but keeps every block until `clearReplaced` finds it in a new copy. */
@@ -285,11 +292,16 @@ export class Store {
     this.#leave(channelId, true, done);
   }
 
-  #leave(channelId: Uint8Array, isReplaced: boolean, done: () => void): void {
+  #leave(
+    channelId: Uint8Array,
+    isReplaced: boolean,
+    done: () => void,
+    more: DiskOperation[] = [],
+  ): void {
     const place = this.#placeOf(channelId);
     assert(place !== undefined, 'a channel must be durable before it is left');
     this.#maintenance.closeIndexOf(this.#channels[place.slot]);
-    this.#disk.commit([putChannel({ ...place, isReplaced }, true)], () => {
+    this.#disk.commit([putChannel({ ...place, isReplaced }, true), ...more], () => {
       this.#places.splice(this.#places.indexOf(place), 1);
       delete this.#channels[place.slot];
       this.#addLeft(isReplaced ? { ...place, isReplaced } : place);

@@ -45,6 +45,7 @@ import type { OrdererRecord } from '../peers/orderer-record.ts';
 import type { Peers } from '../peers/peers.ts';
 import { forAllSenders } from './context.ts';
 import type { Operators } from './operators.ts';
+import { findRemoval, serveRemovals } from './removed-channels.ts';
 import { respondRejection } from './replies.ts';
 
 type OrdererRecordSubset = JoiningOrderer &
@@ -131,6 +132,15 @@ const usage = {
 };
 
 export function serveOrderer(admin: AdminContext): Subscription {
+  const subscriptions = [serveEndpoints(admin), serveRemovals(admin.orderer)];
+  return {
+    close: () => {
+      for (const subscription of subscriptions) subscription.close();
+    },
+  };
+}
+
+function serveEndpoints(admin: AdminContext): Subscription {
   const { bootstrap, ports, subjects, ordererName: orderer, site, version } = admin.orderer;
   const place = site === undefined ? {} : { site };
   const endpoint = (name: string, handle: ServiceEndpoint['handle']): ServiceEndpoint => ({
@@ -153,14 +163,6 @@ export function serveOrderer(admin: AdminContext): Subscription {
     }),
     payloadBytesMax: JOIN_BYTES_MAX,
   });
-  const handleInfo = (request: ServiceRequest): void => {
-    const [, channel = ''] = request.subject.split('.');
-    if (admin.registry.handleInfo(channel, request)) return;
-    const state = admin.consent.stateOf(channel);
-    if (state === null) return reject(request, 'NOT_FOUNDED', noDataMessage(orderer, channel));
-    const message = `${orderer} does not serve channel ${channel} until its owner runs "cairn channel join".`;
-    respondRejection(request, {}, 'NOT_FOUNDED', { message }, { [headerNames.consent]: state });
-  };
   const drain = (isDrained: boolean) => (request: ServiceRequest) =>
     respond(request, admin.transfers.drain(isDrained));
   return ports.bus.serve({
@@ -195,10 +197,32 @@ export function serveOrderer(admin: AdminContext): Subscription {
         else reject(request, code);
       }),
       ...forAllSenders(subjects, (ofSender) => [
-        { name: 'info-any', subject: ofSender.infoFrom('*', orderer), handle: handleInfo },
+        {
+          name: 'info-any',
+          subject: ofSender.infoFrom('*', orderer),
+          handle: (request) => handleInfo(admin, request),
+        },
       ]),
     ],
   });
+}
+
+function handleInfo({ orderer, registry, consent }: AdminContext, request: ServiceRequest): void {
+  const [, channel = ''] = request.subject.split('.');
+  if (registry.handleInfo(channel, request)) return;
+  const removal = findRemoval(orderer, request);
+  if (removal !== null) {
+    const { channelId, error } = removal;
+    return respondRejection(request, { channel }, error.code, {
+      channelId,
+      message: error.message,
+    });
+  }
+  const { ordererName } = orderer;
+  const state = consent.stateOf(channel);
+  if (state === null) return reject(request, 'NOT_FOUNDED', noDataMessage(ordererName, channel));
+  const message = `${ordererName} does not serve channel ${channel} until its owner runs "cairn channel join".`;
+  respondRejection(request, {}, 'NOT_FOUNDED', { message }, { [headerNames.consent]: state });
 }
 
 /** Returns whether a request only reads state, so that any administrator may send it. */

@@ -109,6 +109,7 @@ export class ChannelBootstrap {
       removed: open?.membership.isChannelRemoved === true,
       storedHeight: store.storedHeight(channel),
       left: left.map(({ channelId }) => toHex(channelId)),
+      ...(left.length > 0 && store.isRemoved(left.at(-1)!.channelId) && { wasRemoved: true }),
       ...(this.#deps.hasOperators && { hasOperators: true }),
     };
     const active = store.channels().find(({ name }) => name === channel);
@@ -188,7 +189,10 @@ export class ChannelBootstrap {
       if (held === undefined) return end(this.#statusOf(name));
       const message = whyNeeded(this.#deps, held, ended);
       if (message !== null) return end({ code: 'STILL_A_MEMBER', message });
-      stop(name, () => store.leaveChannel(held.channelId, () => end(this.#statusOf(name))));
+      // `ended` is only a claim, which an owner also makes to delete a copy of a running channel.
+      const isRemoved = this.#deps.channel(name)?.membership.isChannelRemoved === true;
+      const respond = (): void => end(this.#statusOf(name));
+      stop(name, () => store.leaveChannel(held.channelId, respond, { isRemoved }));
     });
   }
 

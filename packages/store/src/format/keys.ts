@@ -11,6 +11,7 @@
  *   0x07                              the position of the scrub
  *   0x08 | slot u32                   marks a channel whose owner has withdrawn its consent
  *   0x09 | channel id                 marks a channel that this orderer is about to join
+ *   0x0a | channel id                 marks a deleted channel whose removal was committed
  *   0x10 | slot u32 | table u8 | ...  a channel's records, by table
  */
 
@@ -26,6 +27,7 @@ const FORMER = 0x06;
 const SCRUB = 0x07;
 const WITHDRAWN = 0x08;
 const ANNOUNCEMENT = 0x09;
+const REMOVED = 0x0a;
 const RECORDS = 0x10;
 
 /** Each table is identified by one letter, which also determines its order on disk. */
@@ -66,6 +68,9 @@ export const withdrawnKey = (slot: number): Uint8Array =>
 
 export const announcementKey = (channelId: Uint8Array): Uint8Array =>
   new ByteWriter().u8(ANNOUNCEMENT).put(channelId).finish();
+
+export const removedKey = (channelId: Uint8Array): Uint8Array =>
+  new ByteWriter().u8(REMOVED).put(channelId).finish();
 
 export const preparedKey = (name: string): Uint8Array =>
   new ByteWriter().u8(PREPARED).ascii(name).finish();

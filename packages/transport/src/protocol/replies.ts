@@ -371,6 +371,20 @@ export interface BackupProgressReply {
   readonly orderer: string;
   readonly doneBytes: number;
   readonly totalBytes: number;
+  /** The number of backups that are running or queued. Releases up to 0.9 omit it. */
+  readonly pending?: number;
+}
+
+/** An orderer's copy of a channel at the start of a backup. */
+export interface BackupChannel {
+  readonly channel: string;
+  readonly channelId: string;
+  /** The backup has at least this many blocks. Null if the channel is not open on the orderer. */
+  readonly height: number | null;
+  /** The height that the leader confirmed, or null if no leader did. */
+  readonly leaderHeight: number | null;
+  /** Only a `current` copy is known to have every block that had a receipt before the request. */
+  readonly state: 'current' | 'behind' | 'unconfirmed' | 'former' | 'removed' | 'stopped';
 }
 
 /** The reply to `backup`, sent when the copy of the data directory is complete. */
@@ -379,6 +393,8 @@ export interface BackupReply {
   readonly orderer: string;
   /** The path of the copy on the orderer's machine. */
   readonly path: string;
+  /** Releases up to 0.9 omit it, as does a reply that would exceed the NATS message size. */
+  readonly channels?: readonly BackupChannel[];
 }
 
 /** The reply to `recover`. It describes an orderer's log, including uncommitted entries. */
@@ -431,6 +447,8 @@ export interface JoinReply {
   readonly removed: boolean;
   /** The ids of channels with this name that the orderer has left. */
   readonly left: readonly string[];
+  /** Present and true if the last channel in `left` was removed. Releases up to 0.9 omit it. */
+  readonly wasRemoved?: boolean;
   /** The height of the orderer's longest copy, even a damaged one. Releases up to 0.7 omit it. */
   readonly storedHeight?: number;
   readonly site?: string;
@@ -456,6 +474,7 @@ export const joinReplyShape = object<JoinReply>({
   channels: anyNumber,
   removed: boolean,
   left: list(hash.unchecked()),
+  wasRemoved: boolean.optional(),
   storedHeight: count.optional(),
   site: text.optional(),
   hasOperators: boolean.optional(),
