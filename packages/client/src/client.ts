@@ -15,6 +15,14 @@ import {
   isSubjectPrefix,
   subjectsOf,
 } from '@cairn/transport';
+import { retryAttempts } from './administer/attempts.ts';
+import type { ChannelStatus } from './administer/cluster-status.ts';
+import {
+  type CreateChannelOptions,
+  type CreatedChannel,
+  createChannel,
+} from './administer/create-channel.ts';
+import { readChannelNames, readChannelStatus } from './administer/inspect-channels.ts';
 import { ChannelClient, type ChannelOptions } from './channel.ts';
 import { channelChecks, checkOptions, malformed, readChecks } from './checks.ts';
 import { connectChecks } from './connect/connect-checks.ts';
@@ -156,6 +164,42 @@ export class Client {
   async #readInfo(reader: ChannelReader, options: ReadOptions): Promise<InfoReply> {
     checkOptions('info', options, readChecks);
     return reader.info(Deadline.forRead(this.#channelPorts, options));
+  }
+
+  /**
+   * Creates a channel, and resolves once it is active on a majority of its voters. Requires an
+   * administrator's login. Repeated and concurrent calls with the same definition return the same
+   * channel. Rejects with `CHANNEL_EXISTS` if the name belongs to another definition, and with
+   * `CHANNEL_REMOVED` if it belonged to a removed channel. The default timeout is 30 seconds.
+   *
+   * @example
+   * const members = ['orderer1', 'orderer2', 'orderer3'];
+   * const acme = client.channel('acme', await client.createChannel('acme', { members }));
+   */
+  async createChannel(name: string, options: CreateChannelOptions): Promise<CreatedChannel> {
+    checkChannelName(name);
+    return createChannel(this.#administrationPorts, name, options);
+  }
+
+  /** Returns the sorted names of the channels that at least one running orderer serves. */
+  async listChannels(options: ReadOptions = {}): Promise<string[]> {
+    checkOptions('listChannels', options, readChecks);
+    const ports = this.#administrationPorts;
+    return retryAttempts(ports, Deadline.perCall(ports, options), readChannelNames);
+  }
+
+  /** Returns a channel's health verdict, problems and members, as `cairn status` reports them. */
+  async channelStatus(name: string, options: ReadOptions = {}): Promise<ChannelStatus> {
+    checkChannelName(name);
+    checkOptions('channelStatus', options, readChecks);
+    const ports = this.#administrationPorts;
+    const deadline = Deadline.perCall(ports, options);
+    return retryAttempts(ports, deadline, (attempt) => readChannelStatus(attempt, name, deadline));
+  }
+
+  get #administrationPorts() {
+    const { crypto, administrator, prefix, user } = this.#ports;
+    return { ...this.#channelPorts, crypto, administrator, subjects: subjectsOf(prefix, user) };
   }
 
   /**

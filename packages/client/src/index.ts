@@ -13,6 +13,7 @@ export {
   type Rejection as Refusal,
   type TransactionReply,
 } from '@cairn/transport';
+export type { CreateChannelOptions, CreatedChannel } from './administer/create-channel.ts';
 export type { Configuration } from './administer/settings.ts';
 // The administration API is also available from the main entry point.
 export * from './administration.ts';

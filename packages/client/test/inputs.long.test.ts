@@ -112,6 +112,10 @@ const calls: Readonly<Record<string, Invoke>> = {
     const settings = { ...settingsOf(config), batch };
     return client.channel('other').configure(settings, { settledBy, ...options });
   },
+  createChannel: (_, options, client) =>
+    client.createChannel(newId(), { members: ['orderer1'], signers: [author], ...options }),
+  listChannels: (_, options, client) => client.listChannels(options),
+  channelStatus: (_, options, client) => client.channelStatus('mychannel', options),
   light: async (channel, options) => (await channel.light(options)).update(),
   LightClient: (channel, options) =>
     new LightClient({ ...lightOptions(channel), ...options }).update(),
@@ -255,6 +259,13 @@ const probes: Readonly<Record<string, Probe | { readonly testedIn: string }>> = 
   'configure approvals': probe([{ key: 'probe', signature: 'probe' }], /probe/),
   'configure dryRun': probe(true, /^ok null/),
   'configure force': probe(true, /"force":true/),
+  'createChannel members': probe(['orderer1', 'orderer1'], /definition of .* is invalid/),
+  'createChannel batch': probe({ timeoutMs: -1 }, /is invalid.*timeoutMs/),
+  'createChannel raft': probe({ tickMs: -1 }, /is invalid.*tickMs/),
+  'createChannel policies': probe({ readers: {} }, /is invalid.*policies/),
+  'createChannel signers': probe(['./no-such-seed.nk'], /no-such-seed/),
+  'createChannel reuseName': { testedIn: '../../orderer/test/tenant-channels.long.test.ts' },
+  'channelStatus timeoutMs': probe(1, /NO_ANSWER/, { lose: /./ }),
   'LightClient fetch': probe(fails, /the probe was called/),
   'LightClient now': probe(() => Number(FAR_FUTURE), /^failed STALE/),
   'LightClient update maxAgeMs': probe(-1e9, /^failed STALE/),

@@ -4,7 +4,12 @@
  *
  * No member starts the channel until all are prepared. Therefore, if any member has started or the
  * genesis block has been saved, a member without data has lost it and must not be prepared again.
+ *
+ * Concurrent creations are decided on the *arbiter*, which is the first member by name. Members are
+ * prepared in name order, and the arbiter starts first. A genesis block that was replaced on its
+ * arbiter is never proposed again, so it can never start, and may be replaced on the other members.
  */
+import { isDeepStrictEqual } from 'node:util';
 import {
   type ChannelConfig,
   type Crypto,
@@ -15,9 +20,11 @@ import {
   type Genesis,
   genesisBlock,
   initialConfig,
+  initialSettings,
   LedgerError,
   parseChannelName,
   parseOrdererName,
+  settingsOf,
   toHex,
 } from '@cairn/ledger';
 import { cairnError, type JoinReply } from '@cairn/transport';
@@ -46,12 +53,16 @@ export interface BootstrapFacts {
   readonly crypto: Crypto;
   readonly nowMs: number;
   readonly mayReuseName?: boolean | undefined;
+  /** Set after a conflict with a concurrent creation, whose definition then takes precedence. */
+  readonly isContended?: boolean;
 }
 
 export interface BootstrapPlan {
   readonly genesis: Genesis;
   /** True if no member has started the channel, so all members must be prepared first. */
   readonly isNew: boolean;
+  /** The member that must start before the others, or null if no member has to wait. */
+  readonly arbiter: string | null;
   readonly waiting: readonly string[];
   readonly lost: readonly string[];
   readonly silent: readonly string[];
@@ -62,27 +73,67 @@ export function planBootstrap(facts: BootstrapFacts): BootstrapPlan {
   const { spec, replies } = facts;
   rejectRemoved(facts);
   const existing = existingGenesis(facts);
+  if (existing !== null && facts.isContended) requireDefinition(spec, existing);
   if (existing !== null) return planCompletion(existing, replies);
   const silent = namesOf(spec.members).filter((name) => replies.get(name) == null);
   if (silent.length > 0) throw noReplyError(spec.channel, silent);
   if (facts.mayReuseName === false) rejectUsedName(facts);
+  rejectRival(facts);
   const genesis = preparedGenesis(facts) ?? newGenesis(facts);
-  return { genesis, isNew: true, waiting: namesOf(genesis.config.members), lost: [], silent };
+  const waiting = namesOf(genesis.config.members);
+  return { genesis, isNew: true, arbiter: arbiterOf(spec), waiting, lost: [], silent };
+}
+
+const arbiterOf = ({ members }: Pick<ChannelWish, 'members'>): string =>
+  namesOf(members).sort()[0]!;
+
+/** Throws `CHANNEL_EXISTS` unless the genesis block has the requested members and settings. */
+export function requireDefinition(spec: ChannelWish, { block, config }: Genesis): void {
+  const keys = new Map<string, string>(config.members.map(({ name, key }) => [name, key]));
+  let differences = ['members'];
+  if (spec.members.every(({ name }) => keys.has(name))) {
+    const wanted = initialSettings(definitionOf(spec, config.createdMs, (name) => keys.get(name)!));
+    const found = settingsOf(config);
+    const fields = ['members', 'batch', 'raft', 'policies'] as const;
+    differences = fields.filter((field) => !isDeepStrictEqual(wanted[field], found[field]));
+  }
+  if (differences.length === 0) return;
+  const { channel } = spec;
+  const message = `The name ${channel} is taken by a channel whose definition differs in: ${differences.join(', ')}. Choose another name, or use the original definition.`;
+  throw cairnError('CHANNEL_EXISTS', { channel, channelId: toHex(block.hash), message });
+}
+
+/** Throws if a member has prepared another genesis block that this call must not replace. */
+function rejectRival({ spec, replies, crypto, isContended }: BootstrapFacts): void {
+  const [{ channel }, names] = [spec, namesOf(spec.members)];
+  for (const name of names) {
+    const rival = genesisIn(replies.get(name) ?? null, crypto);
+    if (rival === null) continue;
+    if (isContended && name === arbiterOf(spec)) requireDefinition(spec, rival);
+    if (names.includes(arbiterOf(rival.config))) continue;
+    const message = `A channel named ${channel} is being created on ${namesOf(rival.config.members).join(', ')}. Choose another name. If that creation was abandoned, cancel it with "cairn channel remove -c ${channel}".`;
+    throw cairnError('CHANNEL_EXISTS', { channel, message });
+  }
 }
 
 /** Prevents a removed channel from being completed or restored. */
 function rejectRemoved({ spec: { channel }, saved, replies }: BootstrapFacts): void {
   const known = [...replies.values()].filter((reply) => reply !== null);
-  const still = known.filter(({ removed }) => removed).map(({ orderer }) => orderer);
-  if (still.length > 0) {
-    const message = `The removal of ${channel} is not finished: some of its blocks remain on ${still.join(', ')}. Repeat "cairn channel remove -c ${channel}".`;
-    throw cairnError('CHANNEL_REMOVED', { channel, message });
-  }
+  rejectUnfinishedRemoval(channel, known);
   const savedId = saved === null ? '' : toHex(saved.block.hash);
   const isAnywhere = known.some(({ state }) => state === 'active');
   const hasAll = known.length === replies.size;
   if (!hasAll || isAnywhere || !known.some(({ left }) => left.includes(savedId))) return;
-  const message = `Channel ${channel} was removed. To reuse the name for a new ledger, delete its saved genesis block (${channel}.genesis) and run "cairn channel create".`;
+  const isProven = known.some(({ wasRemoved }) => wasRemoved);
+  const caveat = isProven ? '' : ', unless it has moved to orderers that are down';
+  const message = `Channel ${channel} was removed${caveat}. To reuse the name for a new ledger, delete its saved genesis block (${channel}.genesis) and run "cairn channel create".`;
+  throw cairnError('CHANNEL_REMOVED', { channel, message });
+}
+
+export function rejectUnfinishedRemoval(channel: string, replies: readonly JoinReply[]): void {
+  const still = replies.filter(({ removed }) => removed).map(({ orderer }) => orderer);
+  if (still.length === 0) return;
+  const message = `The removal of ${channel} is not finished: some of its blocks remain on ${still.join(', ')}. Repeat "cairn channel remove -c ${channel}".`;
   throw cairnError('CHANNEL_REMOVED', { channel, message });
 }
 
@@ -140,7 +191,10 @@ function planCompletion(genesis: Genesis, replies: JoinReplies): BootstrapPlan {
   const lost = names.filter((name) => ![...active, ...prepared, ...silent].includes(name));
   // Count active orderers that the genesis block does not list too, because all the original
   // members may have been replaced.
-  if (active.length + waiting.length > 0) return { genesis, isNew: false, waiting, lost, silent };
+  if (active.length + waiting.length > 0) {
+    const arbiter = active.length > 0 ? null : pendingArbiter(genesis, replies);
+    return { genesis, isNew: false, arbiter, waiting, lost, silent };
+  }
   if (lost.length === 0) throw noReplyError(channel, silent);
   throw cairnError('DATA_LOST', {
     channel,
@@ -148,15 +202,23 @@ function planCompletion(genesis: Genesis, replies: JoinReplies): BootstrapPlan {
   });
 }
 
-/** Reuses a prepared genesis block that matches the request, choosing deterministically. */
+/** Returns the arbiter of a saved genesis block that has not started, unless it has lost its data. */
+function pendingArbiter({ block, config }: Genesis, replies: JoinReplies): string | null {
+  const [{ channel }, arbiter] = [config, arbiterOf(config)];
+  const reply = replies.get(arbiter);
+  if (reply == null) throw noReplyError(channel, [arbiter]);
+  if (reply.state === 'none') return null;
+  if (reply.channelId === toHex(block.hash)) return arbiter;
+  const message = `${arbiter} has prepared another channel named ${channel}, so the saved genesis block cannot start. Delete channels/${channel}.genesis, and run the command again.`;
+  throw cairnError('CHANNEL_EXISTS', { channel, message });
+}
+
+/** Reuses the genesis block that the arbiter has prepared, if it matches the request. */
 function preparedGenesis(facts: BootstrapFacts): Genesis | null {
-  const fits = ({ config }: Genesis): boolean =>
-    equalBytes(encodeConfig(configOf(facts, config.createdMs)), encodeConfig(config));
-  const fitting = [...facts.replies.values()]
-    .flatMap((reply) => genesisIn(reply, facts.crypto) ?? [])
-    .filter(fits)
-    .sort((one, other) => (toHex(one.block.hash) < toHex(other.block.hash) ? -1 : 1));
-  return fitting[0] ?? null;
+  const genesis = genesisIn(facts.replies.get(arbiterOf(facts.spec)) ?? null, facts.crypto);
+  if (genesis === null) return null;
+  const wanted = configOf(facts, genesis.config.createdMs);
+  return equalBytes(encodeConfig(wanted), encodeConfig(genesis.config)) ? genesis : null;
 }
 
 function newGenesis(facts: BootstrapFacts): Genesis {
@@ -164,21 +226,29 @@ function newGenesis(facts: BootstrapFacts): Genesis {
   return { block: genesisBlock(config, facts.crypto), config };
 }
 
+const definitionOf = (spec: ChannelWish, createdMs: number, keyOf: (name: string) => string) => ({
+  ...spec,
+  channel: parseChannelName(spec.channel),
+  createdMs,
+  members: spec.members.map(({ name, role, key }) => ({
+    name: parseOrdererName(name),
+    role,
+    key: key ?? keyOf(name),
+  })),
+});
+
 function configOf({ spec, replies }: BootstrapFacts, createdMs: number): ChannelConfig {
-  const definition = {
-    ...spec,
-    channel: parseChannelName(spec.channel),
-    createdMs,
-    members: spec.members.map(({ name, role, key }) => ({
-      name: parseOrdererName(name),
-      role,
-      key: key ?? replies.get(name)!.key,
-    })),
-  };
+  const definition = definitionOf(spec, createdMs, (name) => replies.get(name)!.key);
   return initialConfig(definition, (name) => replies.get(name)!.directory);
 }
 
-const noReplyError = (channel: string, names: readonly string[]): Error =>
+/** Returns whether more than half of the initial voters are not among the `missing` members. */
+export function hasMajorityWithout({ config }: Genesis, missing: readonly string[]): boolean {
+  const voters = config.members.filter(({ role }) => role === 'voter');
+  return 2 * voters.filter(({ name }) => !missing.includes(name)).length > voters.length;
+}
+
+export const noReplyError = (channel: string, names: readonly string[]): Error =>
   cairnError('NO_ANSWER', {
     channel,
     message: `There is no answer from ${names.join(', ')}: all members of ${channel} must be running when the channel is created.`,

@@ -1,7 +1,7 @@
 /**
  * Bootstraps a channel in two phases: every member prepares, and then every member starts. The
  * procedure can be interrupted at any point and repeated. It completes an existing channel and
- * never creates it twice.
+ * never creates it twice. `bootstrap-plan.ts` explains how concurrent creations are decided.
  */
 import {
   type Approval,
@@ -13,7 +13,16 @@ import {
   toHex,
 } from '@cairn/ledger';
 import { cairnError, type JoinReply, joinReplyShape, jsonIn } from '@cairn/transport';
-import { type ChannelWish, genesisIn, type JoinReplies, planBootstrap } from './bootstrap-plan.ts';
+import { hasCode } from '../verify/fork-error.ts';
+import {
+  type BootstrapPlan,
+  type ChannelWish,
+  genesisIn,
+  hasMajorityWithout,
+  type JoinReplies,
+  noReplyError,
+  planBootstrap,
+} from './bootstrap-plan.ts';
 import { type AdministrationPorts, administer } from './requests.ts';
 
 export interface FoundingPorts extends AdministrationPorts {
@@ -57,6 +66,9 @@ export const announceChannel = (
 ): Promise<JoinReply | null> =>
   request(orderer, 'join', { step: 'expect', channel, channelId }, ports);
 
+/** Each conflict means that a concurrent creation has made progress, so few rounds are needed. */
+const ROUNDS_MAX = 10;
+
 /** Creates a channel. After a `CairnError`, either nothing was created or a retry completes it. */
 export async function foundChannel(
   spec: ChannelWish,
@@ -64,18 +76,41 @@ export async function foundChannel(
 ): Promise<FoundingReport> {
   const { crypto, clock, mayReuseName } = ports;
   const saved = ports.kept === null ? null : orThrow(decodeGenesis(crypto, ports.kept));
-  const replies = await queryAll(spec, saved, ports);
-  const plan = planBootstrap({ spec, replies, crypto, nowMs: clock.wallMs(), saved, mayReuseName });
-  const { genesis, isNew, waiting, lost } = plan;
-  if (isNew) await prepareAll(genesis, replies, ports);
-  if (isNew || saved === null) ports.keep(genesis.block.bytes);
-  const { channel } = genesis.config;
-  const begin = { step: 'begin', channel, channelId: toHex(genesis.block.hash) };
-  const begun = waiting.map(async (name) => {
-    const reply = await request(name, 'join', begin, ports);
-    return reply?.state === 'active' ? [] : [name];
-  });
-  const silent = [...plan.silent, ...(await Promise.all(begun)).flat()];
+  let isContended = false;
+  for (let round = 1; round <= ROUNDS_MAX; round++) {
+    const replies = await queryAll(spec, saved, ports);
+    const nowMs = clock.wallMs();
+    const plan = planBootstrap({ spec, replies, crypto, nowMs, saved, mayReuseName, isContended });
+    // A member that seems to have lost its data may have replied before a concurrent creation.
+    if (round === 1 && saved === null && plan.lost.length > 0) continue;
+    if (!plan.isNew || (await prepareAll(plan.genesis, replies, ports))) {
+      if (saved === null) ports.keep(plan.genesis.block.bytes);
+      const report = await startAll(plan, ports);
+      if (report !== null) return report;
+    }
+    isContended = true;
+  }
+  const message = `Other administrators are also creating a channel named ${spec.channel}. Try again.`;
+  throw cairnError('NO_ANSWER', { channel: spec.channel, message });
+}
+
+/** Returns null if a concurrent creation has replaced the genesis block. */
+async function startAll(plan: BootstrapPlan, ports: FoundingPorts): Promise<FoundingReport | null> {
+  const { genesis, isNew, arbiter, waiting, lost } = plan;
+  const [{ channel }, channelId] = [genesis.config, toHex(genesis.block.hash)];
+  const begin = (name: string) =>
+    request(name, 'join', { step: 'begin', channel, channelId }, ports);
+  const isActive = (reply: JoinReply | null) =>
+    reply?.state === 'active' && reply.channelId === channelId;
+  if (arbiter !== null) {
+    const reply = await begin(arbiter);
+    if (reply === null) throw noReplyError(channel, [arbiter]);
+    if (!isActive(reply)) return null;
+  }
+  const others = waiting.filter((name) => name !== arbiter);
+  const replies = await Promise.all(others.map(begin));
+  const silent = [...plan.silent, ...others.filter((_, at) => !isActive(replies[at]!))];
+  if (arbiter !== null && !hasMajorityWithout(genesis, silent)) throw noReplyError(channel, silent);
   const outcome = isNew ? 'founded' : waiting.length > 0 ? 'finished' : 'existed';
   return { genesis, outcome, lost, silent };
 }
@@ -106,18 +141,24 @@ async function queryAll(
   return replies;
 }
 
+/** Prepares the members in name order. Returns false if one has changed since its reply. */
 async function prepareAll({ block, config }: Genesis, replies: JoinReplies, ports: FoundingPorts) {
   const genesis = toBase64(block.bytes);
   const channelId = toHex(block.hash);
-  const steps = config.members.map(async ({ name }) => {
+  for (const { name } of config.members) {
     const instead = replies.get(name)?.channelId ?? null;
-    const reply = await request(name, 'join', { step: 'prepare', genesis, instead }, ports);
-    if (reply?.channelId === channelId) return;
+    try {
+      const reply = await request(name, 'join', { step: 'prepare', genesis, instead }, ports);
+      if (reply?.channelId === channelId) continue;
+    } catch (error) {
+      if (hasCode(error, 'CHANNEL_EXISTS')) return false;
+      throw error;
+    }
     throw cairnError('NO_ANSWER', {
       message: `${name} did not answer, so channel ${config.channel} has not started on any member: run the command again.`,
     });
-  });
-  await Promise.all(steps);
+  }
+  return true;
 }
 
 /**

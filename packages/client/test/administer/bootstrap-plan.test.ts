@@ -82,15 +82,12 @@ describe('a channel', () => {
     expect(genesis.config.members.map(({ key }) => key)).toEqual(NAMES.map(keyOf));
   });
 
-  test('reuses a deterministically chosen genesis block if an interrupted attempt left some on the members', () => {
-    const both = [second, first].map(({ block }) => toHex(block.hash)).sort();
-    for (const standings of [
-      [['prepared', first], 'none', ['prepared', second]],
-      [['prepared', second], ['prepared', first], 'none'],
-    ] as const) {
-      const { isNew, genesis } = plan(replies(...standings));
-      expect([isNew, toHex(genesis.block.hash)]).toEqual([true, both[0]]);
-    }
+  test('reuses the genesis block of an interrupted attempt only if the first member still has it', () => {
+    const timeOf = (...standings: Standing[]) =>
+      plan(replies(...standings)).genesis.config.createdMs;
+    expect(timeOf(['prepared', first], 'none', ['prepared', second])).toBe(1);
+    expect(timeOf(['prepared', second], ['prepared', first], 'none')).toBe(2);
+    expect(timeOf('none', 'prepared', 'prepared')).toBe(7);
   });
 
   test('is created from the current definition if an interrupted attempt used a different definition', () => {
@@ -121,6 +118,14 @@ describe('a channel', () => {
 describe('a channel is not created', () => {
   test('while a member is unresponsive, regardless of the other replies', () => {
     expect(() => plan(replies('none', null, 'none'))).toThrow(/no answer from orderer2/);
+  });
+
+  test('from a saved block 0 that the first member has replaced, or may have replaced', () => {
+    const replaced = replies(['prepared', second], 'prepared', 'prepared');
+    expect(() => plan(replaced, first)).toThrow(/saved genesis block cannot start/);
+    expect(() => plan(replies(null, 'prepared', 'prepared'), first)).toThrow(
+      /no answer from orderer1/,
+    );
   });
 
   test('if block 0 was saved but every member has lost the channel', () => {

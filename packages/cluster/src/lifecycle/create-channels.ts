@@ -12,9 +12,9 @@ import {
   surveyChannel,
 } from '@cairn/client';
 import { canFormQuorum } from '@cairn/client/internal';
-import { LedgerError, toHex } from '@cairn/ledger';
+import { equalBytes, LedgerError, toHex } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
-import { writeFile } from '@cairn/platform/files';
+import { removeFile, writeFile } from '@cairn/platform/files';
 import { readFileOrFail } from '@cairn/toolkit';
 import { CairnError, cairnError } from '@cairn/transport';
 import {
@@ -59,9 +59,13 @@ export async function createChannel(
   const path = clusterDir.genesis(spec.channel);
   const admins = spec.policies?.admins ?? administratorsOf(clusterDir);
   const policies = { ...spec.policies, ...(admins !== undefined && { admins }) };
+  let proposed: Uint8Array | undefined;
   try {
     const kept = existsSync(path) ? new Uint8Array(readFileOrFail(path)) : null;
-    const keep = (genesis: Uint8Array) => writeFile(path, genesis);
+    const keep = (genesis: Uint8Array) => {
+      writeFile(path, genesis);
+      proposed = genesis;
+    };
     const listOrderers = () => ordererNames(connection);
     const ports = {
       ...connection.patient,
@@ -77,6 +81,10 @@ export async function createChannel(
     if (report.outcome !== 'existed') recordConsent(clusterDir, spec.channel, block.bytes, members);
     return report;
   } catch (error) {
+    // A genesis block that lost to a concurrent creation would pin a ledger that never starts.
+    const hasLost = error instanceof CairnError && error.code === 'CHANNEL_EXISTS';
+    if (hasLost && proposed && existsSync(path) && equalBytes(readFileOrFail(path), proposed))
+      removeFile(path);
     throw error instanceof LedgerError ? invalidDefinition(spec.channel, error.message) : error;
   }
 }

@@ -1,0 +1,52 @@
+/** Applies a call's deadline and retries to administrative procedures of several requests. */
+import { type Bus, CairnError, cairnError, type Subjects } from '@cairn/transport';
+import { backoffMs } from '../request/backoff.ts';
+import type { Deadline } from '../request/deadline.ts';
+import { notConnected, type RequestPorts } from '../request/retry.ts';
+import { throwIfAborted, untilDoneOrAborted } from '../request/signals.ts';
+import type { AdministrationPorts } from './requests.ts';
+import type { SurveyPorts } from './survey.ts';
+
+/** An orderer that exits never replies. The wait grows with each attempt, in case it is only slow. */
+const REPLY_TIMEOUT_MS = 2_000;
+
+export interface AttemptPorts extends SurveyPorts, Omit<AdministrationPorts, 'bus'> {
+  /** Sends nothing once the call has ended. Use it for every request that changes an orderer. */
+  readonly guardedBus: Pick<Bus, 'request' | 'flush'>;
+}
+
+/** Repeats an idempotent procedure after retryable errors. Rejects with the last of them. */
+export async function retryAttempts<T>(
+  ports: RequestPorts & { readonly subjects: Subjects },
+  deadline: Deadline,
+  work: (ports: AttemptPorts) => Promise<T>,
+): Promise<T> {
+  const { bus, clock, closed, connection, random, subjects } = ports;
+  let failure = cairnError('NO_ANSWER');
+  const throwIfEnded = (): void => {
+    throwIfAborted(closed);
+    throwIfAborted(deadline.signal);
+    if (deadline.hasExpired()) throw failure;
+  };
+  const request: Bus['request'] = (...parameters) => {
+    throwIfEnded();
+    return bus.request(...parameters);
+  };
+  const guardedBus = { request, flush: () => bus.flush() };
+  for (let attempt = 1; ; attempt++) {
+    throwIfEnded();
+    const timeoutMs = Math.min(attempt * REPLY_TIMEOUT_MS, deadline.remainingMs());
+    try {
+      if (!connection.connected) throw new CairnError(notConnected(connection));
+      return await deadline.wait(work({ bus, guardedBus, clock, subjects, timeoutMs }));
+    } catch (error) {
+      throwIfAborted(closed);
+      if (!(error instanceof CairnError) || !error.retryable) throw error;
+      // An attempt that the deadline cuts short explains less than the previous one.
+      if (!deadline.hasExpired()) failure = error;
+    }
+    const pauseMs = Math.min(backoffMs(random, attempt, null), deadline.remainingMs());
+    const signals = [closed, deadline.signal ?? closed];
+    await untilDoneOrAborted(signals, (done) => clock.after(pauseMs, done));
+  }
+}

@@ -1,0 +1,211 @@
+/**
+ * Implements `Client.createChannel`: repeats the bootstrap protocol until a channel with the caller's
+ * definition is active on a majority of its voters.
+ */
+import {
+  type Crypto,
+  encodeKey,
+  type Genesis,
+  isName,
+  LedgerError,
+  type Signer,
+  toHex,
+} from '@cairn/ledger';
+import { cairnError, type JoinReply, type Subjects } from '@cairn/transport';
+import {
+  boolean,
+  type Checks,
+  channelChecks,
+  checkOptions,
+  createCheck,
+  kindOf,
+  malformed,
+  readChecks,
+} from '../checks.ts';
+import type { Author, ReadOptions } from '../options.ts';
+import { Deadline } from '../request/deadline.ts';
+import type { RequestPorts } from '../request/retry.ts';
+import { signerOf } from '../submit/signing.ts';
+import { type AttemptPorts, retryAttempts } from './attempts.ts';
+import { askOrderer, foundChannel } from './bootstrap.ts';
+import {
+  type ChannelWish,
+  genesisIn,
+  hasMajorityWithout,
+  noReplyError,
+  rejectUnfinishedRemoval,
+  requireDefinition,
+} from './bootstrap-plan.ts';
+import { canFormQuorum } from './cluster-status.ts';
+import { discoverOrderers, surveyChannel } from './survey.ts';
+
+export interface CreateChannelOptions
+  extends ReadOptions,
+    Pick<ChannelWish, 'batch' | 'raft' | 'policies'> {
+  /** The orderers that serve the channel. A name alone stands for a voter. */
+  readonly members: readonly (string | ChannelWish['members'][number])[];
+  /**
+   * The administrators' signing seeds or signers. Any one of them may change the channel, unless
+   * `policies.admins` is set. They also sign for orderers that have the `operators` setting.
+   * Defaults to the signing seed next to the login seed, such as `admin.signing.nk`.
+   */
+  readonly signers?: readonly Author[] | undefined;
+  /** Allows the name of a removed channel. In the new ledger, all transaction ids are unused. */
+  readonly reuseName?: boolean | undefined;
+}
+
+/** Pass this to `Client.channel` to pin the ledger. */
+export interface CreatedChannel {
+  readonly channelId: string;
+  readonly genesis: Uint8Array;
+}
+
+interface CreationPorts extends RequestPorts {
+  readonly subjects: Subjects;
+  readonly crypto: Crypto;
+  readonly administrator?: Author | undefined;
+}
+
+/** Every member must respond, so the default allows for the restart of an orderer. */
+const CREATE_TIMEOUT_MS_DEFAULT = 30_000;
+
+const isListOf = (value: unknown, holds: (item: unknown) => boolean): boolean =>
+  Array.isArray(value) && value.length > 0 && [...value].every(holds);
+
+function isMember(value: unknown): boolean {
+  if (typeof value === 'string') return isName(value);
+  const { name, role, key = '', ...rest } = Object(value);
+  const isNamed = typeof name === 'string' && isName(name) && typeof key === 'string';
+  return isNamed && ['voter', 'learner'].includes(role) && Object.keys(rest).length === 0;
+}
+
+/** The ledger validates the fields. */
+const section = createCheck((value) => kindOf(value) === 'an object', 'an object');
+
+export const createChannelChecks: Checks<CreateChannelOptions> = {
+  ...readChecks,
+  members: createCheck(
+    (value) => isListOf(value, isMember),
+    'a non-empty list of orderer names, or of { name, role } with the role voter or learner',
+  ),
+  batch: section,
+  raft: section,
+  policies: section,
+  signers: createCheck(
+    (value) => isListOf(value, (signer) => channelChecks.author(signer) === null),
+    'a non-empty list of signers, or of paths to signing seeds',
+  ),
+  reuseName: boolean,
+};
+
+export async function createChannel(
+  ports: CreationPorts,
+  channel: string,
+  options: CreateChannelOptions,
+): Promise<CreatedChannel> {
+  checkOptions('createChannel', options, createChannelChecks);
+  if (options.members === undefined) throw malformed('createChannel requires the option members.');
+  const { administrator, crypto, random } = ports;
+  const { timeoutMs = CREATE_TIMEOUT_MS_DEFAULT, signal, reuseName = false } = options;
+  const authors = options.signers ?? (administrator === undefined ? [] : [administrator]);
+  const signers = authors.map((author) => signerOf(author, crypto));
+  const spec = specOf(channel, options, signers);
+  const operator = { signers: () => signers, random };
+  try {
+    const deadline = Deadline.perCall(ports, { timeoutMs, signal });
+    const { block } = await retryAttempts(ports, deadline, (attempt) =>
+      createOnce(spec, reuseName, { ...attempt, crypto, operator }),
+    );
+    return { channelId: toHex(block.hash), genesis: block.bytes };
+  } catch (error) {
+    if (!(error instanceof LedgerError)) throw error;
+    throw malformed(`The definition of ${channel} is invalid: ${error.message}.`);
+  }
+}
+
+/** Sorts the members, so that their order does not change the genesis block. */
+function specOf(
+  channel: string,
+  options: CreateChannelOptions,
+  signers: readonly Signer[],
+): ChannelWish {
+  const { batch = {}, raft = {}, policies } = options;
+  const members = options.members
+    .map((each) => (typeof each === 'string' ? { name: each, role: 'voter' as const } : each))
+    .sort((left, right) => (left.name < right.name ? -1 : 1));
+  const keys = [...new Set(signers.map(({ publicKey }) => encodeKey(publicKey)))];
+  const admins = policies?.admins ?? (keys.length > 0 ? { keys, required: 1 } : undefined);
+  return { channel, members, batch, raft, policies: { ...policies, ...(admins && { admins }) } };
+}
+
+async function createOnce(
+  spec: ChannelWish,
+  reuseName: boolean,
+  ports: AttemptPorts & Pick<CreationPorts, 'crypto'>,
+): Promise<Genesis> {
+  const { channel } = spec;
+  const replies = await queryOrderers(spec, ports);
+  // This check follows the first request, so that an ordinary user learns the real cause.
+  if (spec.policies?.admins === undefined) {
+    throw malformed(
+      `${channel} would have no administrator keys, because the login has no signing seed next to it. Pass signers or policies.admins.`,
+    );
+  }
+  const existing = findExisting(spec, replies, reuseName, ports.crypto);
+  const holders = replies.filter(({ state }) => state === 'active').map(({ orderer }) => orderer);
+  const { genesis, lost, silent } = await foundChannel(spec, {
+    ...ports,
+    bus: ports.guardedBus,
+    kept: existing?.block.bytes ?? null,
+    keep: () => {},
+    mayReuseName: reuseName,
+    listOrderers: async () => holders,
+  });
+  requireDefinition(spec, genesis);
+  const missing = [...lost, ...silent];
+  if (hasMajorityWithout(genesis, missing)) return genesis;
+  // The initial members may have been replaced since the channel was created.
+  const channelIdOf = () => toHex(genesis.block.hash);
+  if (canFormQuorum(await surveyChannel({ ...ports, channelIdOf }, channel, holders)))
+    return genesis;
+  const message = `Channel ${channel} exists, but a majority of its voters is not running it. See \`cairn status\`.`;
+  throw cairnError('NO_ANSWER', { channel, message });
+}
+
+/** Queries all running orderers, because a channel on any of them would share the name's subjects. */
+async function queryOrderers(
+  { channel, members }: ChannelWish,
+  ports: AttemptPorts,
+): Promise<JoinReply[]> {
+  const wanted = members.map(({ name }) => name);
+  const running = await discoverOrderers(ports, wanted);
+  const names = [...new Set([...wanted, ...running])];
+  const replies = await Promise.all(names.map((name) => askOrderer(name, channel, ports)));
+  const silent = names.filter((name, at) => replies[at] === null && running.includes(name));
+  if (silent.length > 0) throw noReplyError(channel, silent);
+  return replies.filter((reply) => reply !== null);
+}
+
+/** Returns the genesis block of a channel with this definition, or null if the name is free. */
+function findExisting(
+  spec: ChannelWish,
+  replies: readonly JoinReply[],
+  reuseName: boolean,
+  crypto: Crypto,
+): Genesis | null {
+  const { channel } = spec;
+  rejectUnfinishedRemoval(channel, replies);
+  const [existing = null] = replies.flatMap((reply) =>
+    reply.state === 'active' ? (genesisIn(reply, crypto) ?? []) : [],
+  );
+  if (existing !== null) requireDefinition(spec, existing);
+  const former = replies.find(({ left }) => left.length > 0);
+  if (existing !== null || reuseName || former === undefined) return existing;
+  // A former member of a channel whose current members are all down has left it too.
+  if (replies.some(({ wasRemoved }) => wasRemoved)) {
+    const message = `Channel ${channel} was removed. To start a new, empty ledger with that name, pass reuseName: true.`;
+    throw cairnError('CHANNEL_REMOVED', { channel, message });
+  }
+  const message = `${former.orderer} has deleted its copy of a channel named ${channel}, which may still exist on orderers that are down. If that channel was removed, pass reuseName: true.`;
+  throw cairnError('CHANNEL_EXISTS', { channel, message });
+}
