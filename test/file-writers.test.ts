@@ -20,12 +20,14 @@ function writersIn(text: string): string[] {
 const allowed = {
   // Probes whether standard output is still open.
   'packages/cli/src/terminal/output-reader.ts': ['writeSync'],
+  // Appends to the orderer's log, which may be a pipe.
+  'packages/daemon/src/log-writer.ts': ['write', 'writeSync'],
   // Appends to the access log, which must not wait for the disk and may be a pipe.
   'packages/gateway/src/access/access-log-file.ts': ['write'],
   // Creates a short alias for a socket in a private temporary directory.
   'packages/platform/src/folder-lock.ts': ['mkdtempSync', 'rmSync', 'symlinkSync'],
-  // Extends LMDB's own file.
-  'packages/store/src/lmdb/lmdb-disk.ts': ['ftruncateSync'],
+  // Extends and syncs LMDB's own file.
+  'packages/store/src/lmdb/lmdb-disk.ts': ['fsync', 'ftruncateSync'],
 };
 
 test('no other source changes files directly', () => {
