@@ -49,7 +49,7 @@ import { findRemoval, serveRemovals } from './removed-channels.ts';
 import { respondRejection } from './replies.ts';
 
 type OrdererRecordSubset = JoiningOrderer &
-  Pick<OrdererRecord, 'site' | 'version' | 'ports' | 'subjects'>;
+  Pick<OrdererRecord, 'site' | 'version' | 'ports' | 'subjects' | 'store'>;
 
 export type BackupOutcome = { readonly path: string } | { readonly fault: string };
 
