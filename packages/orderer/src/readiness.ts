@@ -9,7 +9,7 @@
  * orderer without a NATS connection is never ready, because neither clients nor other orderers can
  * reach it. After a salvage or a restore, a channel is ready only once its blocks are verified.
  * A channel without the owner's consent is reported but ignored, so that no other organization can
- * make this orderer unready.
+ * make this orderer unready. A half-replayed history that omits this orderer is not a removal.
  */
 import { NORMAL_LAG_MAX } from '@cairn/transport';
 import type { Channel } from './channel/channel.ts';
@@ -77,18 +77,23 @@ export type ChannelFacts = Readonly<ReturnType<typeof channelFacts>>;
 /** `blocksBehind` is the number of committed blocks that this orderer has yet to receive. */
 export function channelFacts(channel: Channel, blocksBehind: number) {
   const { state, problem, log, membership, incompatibleMembers } = channel;
-  // A learner starts no elections, so Raft never makes it forget a lost leader.
   const isLost = channel.leader.isMissingFor(0, channel.peers);
+  // A removed orderer is sent no blocks, so a lag means that it was added again.
+  const isReturning = !membership.isMember && blocksBehind > NORMAL_LAG_MAX && !isLost;
+  const isJoining = membership.isJoining || isReturning;
+  // Only voters start elections, so Raft never makes other nodes forget a lost leader.
   const leaderName =
-    isLost && channel.status.conf.learners.includes(channel.nodeId) ? null : channel.leaderName;
+    isLost && (isJoining || channel.status.conf.learners.includes(channel.nodeId))
+      ? null
+      : channel.leaderName;
   const { hasBegun } = log;
   // Members have reported that this orderer was removed.
   const { isOutdated } = membership;
   const isMember = membership.isMember && !isOutdated;
-  const lacksVote = membership.lacksVote && !isOutdated;
+  const lacksVote = membership.lacksVote && (isMember || isJoining);
   const recovery = channel.repair.isRecovering ? channel.repair.problem : null;
   const own = { state, problem, leaderName, hasBegun, incompatibleMembers, isMember, lacksVote };
-  return { ...own, blocksBehind, isOutdated, ...(recovery && { recovery }) };
+  return { ...own, blocksBehind, isJoining, isOutdated, ...(recovery && { recovery }) };
 }
 
 /**
@@ -172,11 +177,15 @@ function readinessIn(name: string, facts: ReadinessFacts): ChannelReadiness {
   return { channel: name, ...state, ...(unread.length > 0 && { unread }) };
 }
 
+/** Only a leader can have invited an orderer that is joining or has no vote yet. */
+const hasHadLeader = ({ hasBegun, lacksVote, isJoining }: ChannelFacts): boolean =>
+  hasBegun || lacksVote || isJoining;
+
 /**
  * Returns whether the channel awaits its first leader. Its other members may not be running yet.
  */
 function isWaitingToBegin(channel: ChannelFacts | undefined): boolean {
-  if (channel === undefined || channel.hasBegun || channel.lacksVote) return false;
+  if (channel === undefined || hasHadLeader(channel)) return false;
   return channel.state === 'active' && channel.leaderName === null;
 }
 
@@ -186,6 +195,7 @@ const disconnected = ({ whyDisconnected }: ReadinessFacts): string =>
   ['There is no connection to NATS.', whyDisconnected ?? ''].join(' ').trimEnd();
 const DISK_FULL_MESSAGE = 'The disk of this orderer is full. Free some space, or enlarge the disk.';
 const CANNOT_VOTE_MESSAGE = 'This orderer is replicating the channel and cannot vote yet.';
+const JOINING_MESSAGE = 'This orderer is replicating the channel and has not caught up yet.';
 const NO_CHANNELS_MESSAGE =
   'This data directory holds no channel. Members receive an existing channel from its leader, and "cairn channel create" creates a new one.';
 const NO_CONSENT_MESSAGE =
@@ -224,18 +234,18 @@ function stoppedBy(problem: ChannelProblem | null): Reason {
 
 function reasonIn(channel: ChannelFacts): Reason | null {
   const { state, problem, isMember, lacksVote, leaderName, blocksBehind, recovery } = channel;
-  const isNeeded = isMember || lacksVote;
+  const isNeeded = isMember || lacksVote || channel.isJoining;
   if (state === 'failed' && (isNeeded || !isDataLost(problem?.code))) return stoppedBy(problem);
   if (!isNeeded) return null;
   if (leaderName === null) {
-    const message =
-      channel.hasBegun || lacksVote
-        ? 'This orderer sees no leader for the channel.'
-        : 'The channel has not had a leader yet: it starts when a majority of its voters are up.';
+    const message = hasHadLeader(channel)
+      ? 'This orderer sees no leader for the channel.'
+      : 'The channel has not had a leader yet: it starts when a majority of its voters are up.';
     const causes = channel.incompatibleMembers.map(({ message }) => message);
     return { code: 'NO_LEADER', problem: [message, ...causes].join(' ') };
   }
   if (lacksVote) return { code: 'CATCHING_UP', problem: CANNOT_VOTE_MESSAGE };
+  if (channel.isJoining) return { code: 'CATCHING_UP', problem: JOINING_MESSAGE };
   if (blocksBehind <= NORMAL_LAG_MAX)
     return recovery === undefined ? null : { code: 'DATA_UNVERIFIED', problem: recovery.message };
   const message = `This orderer is ${blocksBehind} blocks behind the leader and catching up.`;

@@ -12,6 +12,7 @@ const well: ChannelFacts = {
   blocksBehind: 0,
   hasBegun: true,
   isOutdated: false,
+  isJoining: false,
   incompatibleMembers: [],
 };
 
@@ -76,6 +77,8 @@ describe('readiness', () => {
     ['NO_LEADER', {}, { leaderName: null }],
     ['CATCHING_UP', {}, { blocksBehind: NORMAL_LAG_MAX + 1 }],
     ['CATCHING_UP', {}, { lacksVote: true, isMember: false }],
+    ['CATCHING_UP', {}, { isJoining: true, isMember: false }],
+    ['NO_LEADER', {}, { isJoining: true, isMember: false, hasBegun: false, leaderName: null }],
     ['DATA_UNVERIFIED', {}, { recovery }],
   ])('fails with the reason %s', (code, changes, channel) => {
     const { ready, channels } = readinessWith(changes, channel);

@@ -25,6 +25,13 @@ import { probeArchives } from './archives.ts';
 import { examineCluster } from './cluster.ts';
 import { type Finding, finding, isProblem } from './finding.ts';
 import {
+  examineMembership,
+  expectedChannels,
+  findNewestSettings,
+  querySettings,
+  type SettingsByChannel,
+} from './membership.ts';
+import {
   checkRoutes,
   examineLogin,
   examineNatsServer,
@@ -32,13 +39,7 @@ import {
   type Greeting,
   loginRemedy,
 } from './nats.ts';
-import {
-  examineData,
-  examineListeners,
-  examineOrdererFiles,
-  examineTokens,
-  genesisIn,
-} from './orderer.ts';
+import { examineData, examineListeners, examineOrdererFiles, examineTokens } from './orderer.ts';
 import { examineOrganizationFiles, examinePartners } from './organization.ts';
 import { examineNatsProgram, examineNode } from './programs.ts';
 import { examineDefinitions, examineStartup } from './startup.ts';
@@ -77,13 +78,15 @@ export async function* examine(
   const greetings = servers.filter(({ check }) => check === 'nats');
   const hasNats = greetings.length === 0 || !greetings.every(isProblem);
   const running: string[] = [];
+  const settings = await findSettings(input, session, configs, hasNats);
   for (const config of configs) {
-    yield await examineData(config, expectedChannels(clusterDir, cluster, config));
+    yield await examineData(config, expectedChannels(config, settings));
     yield await examineTokens(config.name, config.http.usersFile);
     const listeners = await examineListeners(config, (channel) =>
       isWithdrawnHere(clusterDir, channel),
     );
     const isRunning = listeners.some(({ check }) => check === 'readiness');
+    yield examineMembership(config, settings, isRunning);
     if (isRunning) running.push(config.name);
     if (isLocal) yield localFindings(clusterDir, config.name, { isRunning, hasNats });
     const isSilent = isLocal && !isRunning && runningProcess(clusterDir, config.name) !== null;
@@ -161,21 +164,31 @@ function setupsOf(
 const isOfCluster = (cluster: ClusterFile | null, { directory }: OrdererConfig): boolean =>
   cluster?.orderers.some(({ data }) => data === directory) === true;
 
-/**
- * Returns the orderer's configured channels, plus locally created channels that list it as a
- * member.
- */
-function expectedChannels(
-  clusterDir: ClusterDirectory,
-  cluster: ClusterFile | null,
-  config: OrdererConfig,
-): string[] {
-  const created = isOfCluster(cluster, config) ? knownChannels(clusterDir) : [];
-  const own = created.filter((channel) => {
-    const genesis = genesisIn(clusterDir.genesis(channel));
-    return typeof genesis !== 'string' && genesis.members.some(({ name }) => name === config.name);
-  });
-  return [...new Set([...config.channels.map(({ name }) => name), ...own])];
+/** Finds the settings of the orderers' configured channels, and of the locally created channels. */
+async function findSettings(
+  input: DoctorInput,
+  session: CommandSession,
+  configs: readonly OrdererConfig[],
+  hasNats: boolean,
+): Promise<SettingsByChannel> {
+  const { clusterDir } = session;
+  const cluster = readClusterFile(clusterDir);
+  const created = configs.some((each) => isOfCluster(cluster, each))
+    ? knownChannels(clusterDir)
+    : [];
+  const pinned = configs.flatMap(({ channels }) => channels.map(({ name }) => name));
+  const channels = [...new Set([...created, ...pinned])];
+  const query = () =>
+    withConnection(clientInputOf(input, configs), session, (open) => querySettings(open, channels));
+  // The check of the client's login reports a failure to connect.
+  const queried = hasNats && channels.length > 0 ? await query().catch(() => []) : [];
+  const newest = await findNewestSettings(
+    queried,
+    configs,
+    created.map((name) => clusterDir.genesis(name)),
+  );
+  // A stopped orderer may still hold a channel that was deleted everywhere else.
+  return new Map([...newest].filter(([name]) => channels.includes(name)));
 }
 
 function channelsOf(cluster: ClusterFile | null, configs: readonly OrdererConfig[]): string[] {
@@ -213,14 +226,11 @@ async function* examineLogins(
   known: readonly string[],
 ): AsyncGenerator<readonly Finding[]> {
   for (const config of configs) yield await examineLogin(config, known, session.signal);
-  // With --config, log in with the orderer's own key, which is allowed to send client requests. An
-  // operator who checks a single orderer may have no other key.
-  const effectiveInput = input.config === undefined ? input : asOrderer(input, configs[0]!);
   const orderers = configs.map(({ name }) => name);
   const archives = await Promise.all(configs.map(probeArchives));
   yield archives.flatMap(({ findings }) => findings);
   try {
-    yield await withConnection(effectiveInput, session, async (connection) => {
+    yield await withConnection(clientInputOf(input, configs), session, async (connection) => {
       const channels = known.length > 0 ? known : await discoverChannels(connection);
       const partners = input.config === undefined ? await examinePartners(connection) : [];
       return [...partners, ...(await examineCluster(connection, { channels, orderers }, archives))];
@@ -231,6 +241,13 @@ async function* examineLogins(
     yield [finding('login', 'client', 'problem', error.message, loginRemedy(error, key))];
   }
 }
+
+/**
+ * With --config, logs in with the orderer's own key, which is allowed to send client requests. An
+ * operator who checks a single orderer may have no other key.
+ */
+const clientInputOf = (input: DoctorInput, configs: readonly OrdererConfig[]): DoctorInput =>
+  input.config === undefined ? input : asOrderer(input, configs[0]!);
 
 const asOrderer = (input: DoctorInput, { name, nats, keys }: OrdererConfig): DoctorInput => ({
   ...input,

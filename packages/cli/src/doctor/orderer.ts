@@ -6,36 +6,20 @@ import { constants } from 'node:fs';
 import { get as getHttp } from 'node:http';
 import { get as getHttps } from 'node:https';
 import { json } from 'node:stream/consumers';
-import {
-  fetchReadiness,
-  publicKeyOf,
-  type Readiness,
-  readGenesisConfig,
-  readStore,
-  tryBind,
-} from '@cairn/cluster';
+import { fetchReadiness, publicKeyOf, type Readiness, readStore, tryBind } from '@cairn/cluster';
 import { loadOrdererConfig, natsLoginOf, type OrdererConfig } from '@cairn/daemon/config';
 import { Certificate, CertificateError } from '@cairn/http/certificate';
 import type { ReadinessCode } from '@cairn/orderer';
 import { accessErrorOf } from '@cairn/platform/files';
 import { freeBytesAt } from '@cairn/platform/free-space';
-import {
-  CommandError,
-  describeFailure,
-  formatBytes,
-  SettingsError,
-  systemReason,
-} from '@cairn/toolkit';
+import { describeFailure, formatBytes, SettingsError, systemReason } from '@cairn/toolkit';
 import { defaultSubjectPrefix, expiryWarnings } from '@cairn/transport';
 import { z } from 'zod';
 import { urlOf } from '../terminal/present.ts';
 import { type Diagnosis, type Finding, finding } from './finding.ts';
 import { nearestExistingPath } from './startup.ts';
 
-/**
- * Checks the configuration, keys and genesis files. `config` is null if the orderer could not
- * start.
- */
+/** Checks the configuration and keys. `config` is null if the orderer could not start. */
 export function examineOrdererFiles(path: string, environment: NodeJS.ProcessEnv) {
   try {
     const config = loadOrdererConfig(path, environment);
@@ -45,7 +29,6 @@ export function examineOrdererFiles(path: string, environment: NodeJS.ProcessEnv
       examinePrefix(path, config),
       examineKeys(config),
       ...examineCertificate(config.name, config.http.tls),
-      ...config.channels.map((channel) => examineGenesis(config, channel)),
     ];
     return { config, findings };
   } catch (error) {
@@ -123,56 +106,10 @@ function examineKeys({ name, keys, nats }: OrdererConfig): Finding {
     const text =
       'The login key is also the signing key, so a NATS server could make it sign arbitrary bytes.';
     const remedy =
-      'Create a separate login key. The signing key is recorded in the genesis block and must stay the same.';
+      'Create a separate login key. The signing key is recorded in its channels and must stay the same.';
     return finding('keys', name, 'warning', text, remedy);
   }
   return finding('keys', name, 'ok', `It signs as ${signing}; the login has its own key.`);
-}
-
-/**
- * Compares the orderer with the genesis block. An orderer that the block does not list may have
- * joined later, so that case is only a warning.
- */
-function examineGenesis(
-  { name, keys }: OrdererConfig,
-  channel: OrdererConfig['channels'][number],
-): Finding {
-  const subject = `${name}, ${channel.name}`;
-  const genesis = genesisIn(channel.genesis);
-  if (typeof genesis === 'string') {
-    return finding('genesis', subject, 'problem', genesis, 'Copy the original genesis file again.');
-  }
-  const member = genesis.members.find((each) => each.name === name);
-  const own = publicKeyOf(keys.signingSeedFile);
-  if (genesis.channel !== channel.name) {
-    const text = `${channel.genesis} is the genesis block of ${genesis.channel}, not of ${channel.name}.`;
-    const remedy =
-      'Fix the channel name or the file path. A genesis file is named after its channel.';
-    return finding('genesis', subject, 'problem', text, remedy);
-  }
-  if (member === undefined) {
-    const text = `${name} is not a member in the genesis block of ${channel.name}.`;
-    const remedy = 'If it was not added later, remove the channel from its configuration.';
-    return finding('genesis', subject, 'warning', text, remedy);
-  }
-  if (member.key !== own) {
-    const text = `${name} signs as ${own}, but the genesis block of ${channel.name} has the key ${member.key}, so the other members will reject its messages.`;
-    const remedy =
-      'Use the signing key that belongs to this orderer, or the genesis file that contains this key.';
-    return finding('genesis', subject, 'problem', text, remedy);
-  }
-  const text = `The genesis block lists it as a ${member.role} with this key.`;
-  return finding('genesis', subject, 'ok', text);
-}
-
-/** Returns the configuration in a genesis file, or an error message if the file is invalid. */
-export function genesisIn(path: string): ReturnType<typeof readGenesisConfig> | string {
-  try {
-    return readGenesisConfig(path);
-  } catch (error) {
-    if (error instanceof CommandError) return error.message;
-    throw error;
-  }
 }
 
 export async function examineData(

@@ -1,6 +1,8 @@
 /** Reads the data directory of a stopped orderer. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { asHash, configOf, decodeBlock, orThrow } from '@cairn/ledger';
+import { nodeCrypto } from '@cairn/platform';
 import type { Disk, Store } from '@cairn/store';
 
 export const hasDataFile = (directory: string): boolean => existsSync(join(directory, 'data.mdb'));
@@ -17,6 +19,17 @@ export async function readStore<Result>(
   const options = { fullCheck: false };
   return await readDisk(directory, (disk) => read(Store.open(disk, { directory: null })), options);
 }
+
+/** Returns the newest configuration of each stored channel, or null if the directory has no data. */
+export const readStoredConfigs = (directory: string) =>
+  readStore(directory, (store) =>
+    store.channels().map(({ channelId }) => {
+      const ledger = store.channel(asHash(channelId));
+      const { number } = ledger.load().configBlocks.at(-1)!;
+      const block = orThrow(decodeBlock(nodeCrypto, ledger.block(number)!));
+      return { number, config: orThrow(configOf(block)) };
+    }),
+  );
 
 /**
  * Opens the data directory read-only and calls `read`. Throws a `StoreError` if it cannot be

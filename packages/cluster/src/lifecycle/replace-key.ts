@@ -6,13 +6,11 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync, statSync } from 'node:fs';
 import type { OrdererConfig } from '@cairn/daemon/config';
-import { asHash, configOf, decodeBlock, orThrow } from '@cairn/ledger';
-import { nodeCrypto } from '@cairn/platform';
 import { linkFile, movePath, removeFile } from '@cairn/platform/files';
 import { deriveDirectoryId, renumberData } from '@cairn/store';
 import { readTextOrFail, rejected, writeSecret } from '@cairn/toolkit';
 import { generateSeed, publicKeyOf } from '../directory/keys.ts';
-import { readStore } from '../directory/stored-data.ts';
+import { readStoredConfigs } from '../directory/stored-data.ts';
 import { destroyFile } from './old-keys.ts';
 
 export interface SeedFiles {
@@ -60,23 +58,18 @@ export async function replaceKeyHere(
 
 /** Throws if the orderer is still a member of a channel, which would reject it with a new key. */
 async function requireNoMember({ name, directory }: Orderer): Promise<void> {
-  const channels = await readStore(directory, (store) =>
-    store.channels().filter(({ channelId }) => {
-      const ledger = store.channel(asHash(channelId));
-      const newest = ledger.block(ledger.load().configBlocks.at(-1)!.number)!;
-      const { members, removed } = orThrow(configOf(orThrow(decodeBlock(nodeCrypto, newest))));
-      return removed !== true && members.some((member) => member.name === name);
-    }),
-  );
+  const channels = await readStoredConfigs(directory);
   // Any orderer that has run has data, so an empty directory must be the wrong one.
   if (channels === null) {
     throw rejected(
       `${directory} contains no data for ${name}, so nothing was changed. Run this command with the same environment variables as the orderer, such as CAIRN_DIRECTORY.`,
     );
   }
-  const [first] = channels;
+  const first = channels
+    .map(({ config }) => config)
+    .find(({ members, removed }) => !removed && members.some((member) => member.name === name));
   if (first === undefined) return;
   throw rejected(
-    `According to its data, ${name} is still a member of ${first.name}, so nothing was changed. Start it, run "cairn member remove ${name} -c ${first.name}", and try again. If it was removed while it was down, delete its old blocks with "cairn member leave ${name} -c ${first.name}".`,
+    `According to its data, ${name} is still a member of ${first.channel}, so nothing was changed. Start it, run "cairn member remove ${name} -c ${first.channel}", and try again. If it was removed while it was down, delete its old blocks with "cairn member leave ${name} -c ${first.channel}".`,
   );
 }

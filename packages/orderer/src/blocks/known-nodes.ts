@@ -33,6 +33,11 @@ export class KnownNodes {
     for (const { name, key } of config.members) this.#keysByName.set(name, key);
   }
 
+  /** The nodes that sent frames before the local log listed them. */
+  get unconfirmed(): readonly { readonly id: number; readonly name: string }[] {
+    return Array.from(this.#unconfirmedNames, ([id, name]) => ({ id, name }));
+  }
+
   nameOf(id: number): OrdererName | null {
     const inTail = nodeNameOf(this.#log.newest.state.config.config, id);
     return this.#nodes.get(id)?.name ?? inTail ?? this.#unconfirmedNames.get(id) ?? null;

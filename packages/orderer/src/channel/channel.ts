@@ -372,6 +372,7 @@ export class Channel {
    * leader is known, because the log is then authoritative.
    */
   receiveRemoval(from: string, block: number): void {
+    this.membership.cancelStalledJoin(block);
     const isWaiting =
       this.#record.state === 'failed' ? this.membership.awaitsInvitation : this.leaderName === null;
     if (!isWaiting || !this.membership.receiveRemoval(from, block)) return;

@@ -47,6 +47,8 @@ export class Membership {
   #idInFrames: number;
   #isConfirmed = false;
   #isOutdated = false;
+  /** The local height at which a member reported that this joining orderer was removed again. */
+  #joinCancelledAtHeight: number | null = null;
 
   constructor(channel: ChannelRecordSubset) {
     this.#channel = channel;
@@ -62,6 +64,33 @@ export class Membership {
     if (isOutdated || !isInMembers) return false;
     if (this.#channel.state === 'failed') return isDataLost(this.#channel.problem?.code);
     return !isNamed && this.#channel.leader.name === null;
+  }
+
+  /**
+   * Whether this data directory is still replaying history up to the configuration that lists it.
+   * A directory receives a channel only as a member, so a configuration that omits a directory
+   * shows a removal only if an earlier configuration listed the directory.
+   */
+  get isJoining(): boolean {
+    const { raft, log } = this.#channel;
+    if (this.isMember || this.#isOutdated || this.isChannelRemoved) return false;
+    if (this.#joinCancelledAtHeight === log.height) return false;
+    return raft.id === UNLISTED_NODE_ID || this.isInMembers;
+  }
+
+  /** Whether no leader is sending the rest of the history, possibly because of a removal. */
+  get isJoinStalled(): boolean {
+    const { leader, peers } = this.#channel;
+    return this.isJoining && leader.isMissingFor(0, peers);
+  }
+
+  /**
+   * Handles a report of a removal during a join, which the log will never show. It affects only
+   * readiness, and only until another block arrives.
+   */
+  cancelStalledJoin(block: number): void {
+    const { log } = this.#channel;
+    if (this.isJoinStalled && block > log.configAt.number) this.#joinCancelledAtHeight = log.height;
   }
 
   /** Logs a message from Raft, which may have formatted it with this node's placeholder id. */

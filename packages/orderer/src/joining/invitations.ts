@@ -58,8 +58,9 @@ export class Invitations {
     this.#ticks += 1;
     if (this.#ticks % INVITATION_INTERVAL_TICKS !== 0) return;
     for (const channel of this.#orderer.channels()) {
+      const { membership } = channel;
       if (channel.isLeader) this.#inviteTo(channel);
-      else if (channel.membership.awaitsInvitation) this.#queryAll(channel);
+      else if (membership.awaitsInvitation || membership.isJoinStalled) this.#queryAll(channel);
     }
   }
 
@@ -69,7 +70,8 @@ export class Invitations {
    */
   #queryAll(channel: Channel): void {
     const query = { kind: 'question', index: channel.standing.applied } as const;
-    for (const { name, id } of channel.config.nodes) {
+    // The nodes of a half-replayed configuration may all have been replaced.
+    for (const { name, id } of [...channel.config.nodes, ...channel.nodes.unconfirmed]) {
       if (name === this.#orderer.ordererName) continue;
       this.#outbound.sendCommitNotice(channel, id as MemberId, query);
     }
