@@ -142,6 +142,7 @@ const layersWithin: Readonly<Record<string, readonly RegExp[]>> = {
     /^metrics\//,
     /^orderer\.ts$/,
     /^hosting\//,
+    /^health\//,
     /^pruning\//,
     /^endpoints\//,
     /^peers\//,

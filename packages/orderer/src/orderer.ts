@@ -40,6 +40,7 @@ import { Operators } from './endpoints/operators.ts';
 import { type Backups, serveOrderer } from './endpoints/orderer-endpoints.ts';
 import { RequestSlices } from './endpoints/request-slices.ts';
 import { Traces } from './endpoints/traces.ts';
+import { HealthMonitor, type HealthReading } from './health/monitor.ts';
 import { ChannelRegistry, PENDING_WORK_GRACE_MS, waitUntil } from './hosting/channel-registry.ts';
 import type { SharedComponents } from './hosting/hosted-channel.ts';
 import { KeepAlive } from './hosting/keep-alive.ts';
@@ -49,6 +50,7 @@ import { Scrub } from './hosting/scrub.ts';
 import { Ticker } from './hosting/ticker.ts';
 import { ChannelBootstrap, channelToCreateOf } from './joining/bootstrap.ts';
 import { Consent } from './joining/consent.ts';
+import { HealthSummaries } from './peers/health-summaries.ts';
 import type { OrdererRecord } from './peers/orderer-record.ts';
 import { Peers } from './peers/peers.ts';
 import { Traffic } from './peers/traffic.ts';
@@ -125,6 +127,7 @@ export class Orderer {
   readonly #registry: ChannelRegistry;
   readonly #leaderTransfers: LeaderTransfers;
   readonly #certifier: Certifier<Channel>;
+  readonly #health: HealthMonitor;
   readonly #scrub: Scrub<Channel>;
   readonly #repairs = new Repairs(() => this.channels);
   /** Null until the channels on disk are open. */
@@ -149,6 +152,7 @@ export class Orderer {
     this.#shared = this.#createSharedComponents();
     this.#registry = new ChannelRegistry(this.#record, this.#shared);
     this.#leaderTransfers = new LeaderTransfers(this.#record);
+    this.#health = new HealthMonitor(this.#record, this.#shared.peers, this.#shared.pruner);
     this.#scrub = new Scrub({
       clock: ports.clock,
       disk: ports.disk,
@@ -233,6 +237,7 @@ export class Orderer {
       paces: createSigningPaces(),
       batchPause: new BatchPause(clock),
       spread: new LeaderSpread(),
+      healthSummaries: new HealthSummaries(clock),
       catchUp: new CatchUp(() => clock.monotonicMs()),
       channels: () => this.channels,
       channel: (name: string) => this.channel(name),
@@ -286,6 +291,7 @@ export class Orderer {
         unacknowledged: new SoftQuota(Number.POSITIVE_INFINITY),
         keyPages: new SoftQuota(OPEN_KEY_PAGES_MAX),
         diskOutlook: () => this.diskOutlook,
+        healthOf: (channel) => this.#health.read(channel)?.health,
         networkView: (channel) => ({
           site: record.site,
           natsServer: ports.memberBus.server?.name,
@@ -312,6 +318,14 @@ export class Orderer {
 
   get unopened(): readonly string[] {
     return this.#registry.unopened.names;
+  }
+
+  /** Returns this orderer's verdict on a channel, or null if it is not one of the members. */
+  healthOf(name: string): HealthReading | null {
+    const channel = this.channel(name);
+    if (channel !== undefined) return this.#health.read(channel);
+    const why = this.#registry.unopened.problemOf(name);
+    return why === undefined ? null : this.#health.readUnopened(why);
   }
 
   /** Returns the channel's pruning state, or undefined if pruning is disabled. */
@@ -454,6 +468,7 @@ export class Orderer {
     // Each call visits every channel, so one call is enough even if the orderer slept through
     // several ticks.
     this.#certifier.tick();
+    this.#health.tick();
     // Send all messages from this tick in one write.
     peers.outbound.flush();
     pacer.tick();

@@ -53,7 +53,14 @@ export interface Release {
   readonly frames: readonly [FrameVersion, ...FrameVersion[]];
   /** The fields that must be advertised. An orderer that lists no fields supports none of these. */
   readonly configFields: readonly ConfigField[];
+  /**
+   * The kinds of frames that are sent only to processes that advertise them. They are listed with
+   * the configuration fields, where older releases ignore unknown names.
+   */
+  readonly optionalFrames?: readonly OptionalFrame[];
 }
+
+export type OptionalFrame = 'frames.health';
 
 /** An orderer whose frames this orderer cannot read. */
 export interface IncompatibleOrderer {
@@ -129,6 +136,7 @@ const optionalFields: Readonly<Record<OptionalField, ConfigField['isIn'] | null>
 
 export const thisRelease: Release = {
   frames: [version6],
+  optionalFrames: ['frames.health'],
   configFields: Object.entries(optionalFields).flatMap(([name, isIn]) =>
     isIn === null ? [] : [{ name, isIn }],
   ),

@@ -1,6 +1,7 @@
 /** The context shared by a channel's endpoints. */
 import {
   type Bus,
+  type ChannelHealth,
   type DiskOutlook,
   EVERY_USER,
   type InfoReply,
@@ -37,6 +38,7 @@ export interface EndpointServices {
   /** The limit on unfinished pages of key versions across all channels. */
   readonly keyPages: SoftQuota;
   readonly diskOutlook: () => DiskOutlook;
+  readonly healthOf: (channel: Channel) => ChannelHealth | undefined;
   readonly networkView: (channel: Channel) => NetworkView;
 }
 

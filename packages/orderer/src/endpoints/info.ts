@@ -3,6 +3,7 @@ import { type ChannelConfig, type Member, nodeOf, toHex, votersOf } from '@cairn
 import type { MemberId, Role } from '@cairn/raft';
 import {
   diskHeaders,
+  HEALTH_HEADER,
   type HeaderRecord,
   headerNames,
   type InfoMember,
@@ -26,7 +27,7 @@ export function handleInfo(context: EndpointContext, request: ServiceRequest): v
   context.queryLeader(request, senderOf(request), (leaderState) => {
     if (leaderState === null) respondInfo(context, request, false);
     else if (leaderState.info === null) respondInfo(context, request);
-    else if (!request.respond(leaderState.info, headersOf(context))) {
+    else if (!request.respond(leaderState.info, headersOf(context, request))) {
       respondRejection(request, context.channel.identity, 'REPLY_TOO_LARGE');
     }
   });
@@ -53,20 +54,24 @@ const allowsStale = (request: ServiceRequest): boolean =>
 function respondInfo(context: EndpointContext, request: ServiceRequest, hasLeader = true): void {
   const { channel, pruningInfo } = context;
   const info = { ...channelInfo(channel), ...pruningInfo(), ...(!hasLeader && { leader: null }) };
-  respondJson(request, channel.identity, info, headersOf(context));
+  respondJson(request, channel.identity, info, headersOf(context, request));
 }
 
 /**
  * Returns headers that describe this orderer, its clock, disk and network. The body describes the
  * channel.
  */
-function headersOf({ channel, clock, diskOutlook, networkView }: EndpointContext): HeaderRecord {
+function headersOf(context: EndpointContext, request: ServiceRequest): HeaderRecord {
+  const { channel, clock, diskOutlook, networkView, healthOf } = context;
+  // Every linearizable read on a follower sends `info` too, and should not pay for a verdict.
+  const health = request.header(HEALTH_HEADER) === 'true' && healthOf(channel);
   const leaderForMs = channel.leader.knownForMs;
   return {
     [headerNames.timeMs]: String(clock.wallMs()),
     ...diskHeaders(diskOutlook()),
     ...networkHeaders(networkView(channel)),
     [headerNames.logHeight]: String(channel.log.newest.state.number + 1),
+    ...(health && { [HEALTH_HEADER]: JSON.stringify(health) }),
     ...(channel.isDrained && { [headerNames.drained]: 'true' }),
     ...(leaderForMs !== null && { [headerNames.leaderForMs]: String(leaderForMs) }),
   };

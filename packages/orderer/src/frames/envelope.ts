@@ -29,6 +29,7 @@ const kinds = [
   'commitAnswer',
   'trace',
   'heads',
+  'health',
 ] as const;
 
 export type FrameKind = (typeof kinds)[number];

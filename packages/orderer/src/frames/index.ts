@@ -7,6 +7,7 @@ export * from './bytes.ts';
 export * from './envelope.ts';
 export * from './fragments.ts';
 export * from './heads.ts';
+export * from './health.ts';
 export * from './heartbeats.ts';
 export * from './macs.ts';
 export * from './notices.ts';

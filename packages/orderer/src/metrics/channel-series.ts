@@ -63,7 +63,7 @@ export class ChannelSeries {
       if (values instanceof Map) {
         const histogram = values.get(name);
         if (histogram !== undefined) caches[at]!.add(name, [], histogram);
-      } else if (snapshot === undefined) values.readUnopened?.(emit);
+      } else if (snapshot === undefined) values.readUnopened?.(emit, orderer.healthOf(name));
       else values.readChannel(snapshot, emit);
     }
   }

@@ -2,6 +2,7 @@
 import type { RaftStatus } from '@cairn/raft';
 import type { Bus, DropReason } from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
+import type { HealthReading } from '../health/monitor.ts';
 import type { Orderer } from '../orderer.ts';
 import type { ChannelPruner } from '../pruning/channel-pruner.ts';
 import type { ReasonCounts } from '../telemetry.ts';
@@ -22,6 +23,7 @@ export interface ChannelSnapshot {
   readonly pruner: ChannelPruner | undefined;
   readonly status: RaftStatus;
   readonly blocksBehind: number;
+  readonly health: HealthReading | null;
 }
 
 export const takeSnapshot = (orderer: Orderer, channel: Channel): ChannelSnapshot => ({
@@ -29,6 +31,7 @@ export const takeSnapshot = (orderer: Orderer, channel: Channel): ChannelSnapsho
   pruner: orderer.prunerOf(channel),
   status: channel.status,
   blocksBehind: orderer.blocksBehind(channel),
+  health: orderer.healthOf(channel.name),
 });
 
 interface Row {
@@ -47,7 +50,7 @@ export type Emit = (value: number, ...labelValues: string[]) => void;
 export interface ChannelRow extends Row {
   readChannel(snapshot: ChannelSnapshot, emit: Emit): void;
   /** Reports the series of a channel that is too damaged to open. By default, it has none. */
-  readUnopened?(emit: Emit): void;
+  readUnopened?(emit: Emit, health: HealthReading | null): void;
 }
 
 export interface HistogramRow extends Row {

@@ -18,6 +18,7 @@ import {
   readResults,
   verifyReasons,
 } from '../telemetry.ts';
+import { healthMetricTable } from './health-table.ts';
 import { httpMetricTable } from './http-table.ts';
 import {
   type ChannelRow,
@@ -378,6 +379,7 @@ export const metricTable = {
         value,
       })),
   ),
+  ...healthMetricTable,
   cairn_channel_status: perHeldChannel(
     '0 inactive, 1 active, 2 onboarding, 3 failed.',
     ({ channel }) => channelStatusValues[channel.state],

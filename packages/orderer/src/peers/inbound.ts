@@ -27,6 +27,7 @@ import {
   createReassembler,
   decodeCommitNotice,
   decodeHeads,
+  decodeHealth,
   decodeHeartbeats,
   decodeMemberNotice,
   decodeRaftMessage,
@@ -68,6 +69,7 @@ type OrdererRecordSubset = Pick<
   | 'crypto'
   | 'diskReserve'
   | 'spread'
+  | 'healthSummaries'
 >;
 
 interface CheckedFrame {
@@ -386,7 +388,7 @@ export class Inbound {
     return null;
   }
 
-  /** Handles a frame that carries the heartbeats or tree heads of several channels. */
+  /** Handles a frame that carries the heartbeats, tree heads or health of several channels. */
   #receiveShared({ subject, payload }: BusMessage): Rejection {
     // An empty message is a liveness probe (`probes.ts`) and needs no reply.
     if (payload.length === 0) return null;
@@ -396,6 +398,7 @@ export class Inbound {
     if (checked === null || typeof checked === 'string') return checked;
     const { frame, peer } = checked;
     if (frame.kind === 'heads') return this.#receiveHeads(peer, frame);
+    if (frame.kind === 'health') return this.#receiveHealth(peer, frame);
     const state = decodeHeartbeats(frame, FRAME_HEARTBEATS_MAX + 4 * this.#byName.size);
     if (typeof state === 'string') return state;
     this.#orderer.traffic.count('heartbeat', 'in', payload.length);
@@ -416,6 +419,7 @@ export class Inbound {
     // Respond to the challenge first, because the peer accepts nothing else until then.
     clocks.received(from, state.wallMs, state.requestsClock);
     starts.received(from, state);
+    if (first !== null) this.#orderer.healthSummaries.forget(from);
     if (first !== null) outbound.release(from, first === 'rejoined');
   }
 
@@ -428,6 +432,20 @@ export class Inbound {
       if (channel === undefined) this.#drop('unknownChannel');
       else if (this.#deps.table.of(channel, sender.name) !== sender) this.#drop('badCode');
       else this.#runOrFail(channel, () => channel.certification.receive(sender.name, head));
+    }
+    return null;
+  }
+
+  #receiveHealth(sender: Peer, frame: Frame): Rejection {
+    const summary = decodeHealth(frame);
+    if (typeof summary === 'string') return summary;
+    const { traffic, healthSummaries } = this.#orderer;
+    traffic.count('health', 'in', frame.bytes.length);
+    if (!summary.continues) healthSummaries.begin(sender);
+    for (const report of summary.reports) {
+      const channel = this.#channelOf(report.channelId);
+      // A channel looks up reports by its own members' keys, so it never reads a stranger's report.
+      if (channel !== undefined) healthSummaries.add(sender, channel, report);
     }
     return null;
   }

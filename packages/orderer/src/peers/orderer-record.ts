@@ -13,6 +13,7 @@ import type { Release } from '../release.ts';
 import type { Identity } from '../state/channel-record.ts';
 import type { OrdererServices } from '../state/orderer-services.ts';
 import type { Logger, OrdererTelemetry } from '../telemetry.ts';
+import type { HealthSummaries } from './health-summaries.ts';
 import type { Traffic } from './traffic.ts';
 
 export interface OrdererRecord extends OrdererServices {
@@ -28,6 +29,7 @@ export interface OrdererRecord extends OrdererServices {
   readonly bootstrap: ChannelBootstrap;
   readonly turns: TurnScheduler;
   readonly traffic: Traffic;
+  readonly healthSummaries: HealthSummaries;
   readonly catchUp: CatchUp;
   readonly traces: { receive(channel: Channel, notice: TraceNotice): void };
   readonly telemetry: OrdererTelemetry;

@@ -14,8 +14,10 @@ import type { Index, MemberId, Message } from '@cairn/raft';
 import type { Channel } from '../channel/channel.ts';
 import {
   type CommitNotice,
+  type EncodedHealthReport,
   encodeCommitNotice,
   encodeHeads,
+  encodeHealth,
   encodeMemberNotice,
   encodeRaftMessage,
   encodeTraceNotice,
@@ -152,6 +154,20 @@ export class Outbound {
   addHead(channel: Channel, to: string, head: Head): void {
     const peer = this.#deps.table.of(channel, to);
     if (peer !== null) getOrCreate(this.#heads, peer, () => []).push(head);
+  }
+
+  /**
+   * Sends a health summary, or returns false if the peer might not understand it. A silent peer may
+   * return as an older release.
+   */
+  sendHealth(to: Peer, reports: readonly EncodedHealthReport[]): boolean {
+    if (!to.isHeard || !this.#deps.versions.canExchange(to, 'frames.health')) return false;
+    const { store, ports } = this.#orderer;
+    if (!ports.memberBus.connected) return false;
+    for (const frame of encodeHealth(store.directory, reports, this.#publisher.frameBytesMax(1))) {
+      this.#publisher.toOrderer(to, 'health', frame);
+    }
+    return true;
   }
 
   /**

@@ -12,7 +12,13 @@
  */
 import type { ChannelSettings, Member } from '@cairn/ledger';
 import type { Payload } from '@cairn/transport';
-import type { FrameVersion, IncompatibleOrderer, OtherReleases, Release } from '../release.ts';
+import type {
+  FrameVersion,
+  IncompatibleOrderer,
+  OptionalFrame,
+  OtherReleases,
+  Release,
+} from '../release.ts';
 import { type Peer, peerIdOf } from './peer.ts';
 import { CACHED_NAMES_MAX } from './peer-table.ts';
 
@@ -52,7 +58,16 @@ export class PeerVersions implements OtherReleases {
     this.#release = release;
     this.#common = release.frames[0];
     this.newest = release.frames.at(-1)!;
-    this.#configFields = release.configFields.map(({ name }) => name);
+    this.#configFields = [
+      ...release.configFields.map(({ name }) => name),
+      ...(release.optionalFrames ?? []),
+    ];
+  }
+
+  /** Returns whether both this release and the peer's current process support a kind of frame. */
+  canExchange({ id }: Pick<Peer, 'id'>, frame: OptionalFrame): boolean {
+    const advertised = this.#advertised.get(id)?.configFields ?? [];
+    return this.#configFields.includes(frame) && advertised.includes(frame);
   }
 
   /** Returns the version to use for frames to this orderer. */

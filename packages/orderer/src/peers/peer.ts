@@ -25,6 +25,9 @@ import { PeerClock } from './peer-clock.ts';
 
 export type PeerState = 'silent' | 'open' | 'bound';
 
+/** Members exchange a frame every second or two. */
+export const SILENT_SECONDS_MIN = 3;
+
 interface PeerDependencies {
   readonly crypto: Crypto;
   readonly signer: KeyPair;
@@ -67,6 +70,11 @@ export class Peer {
   get state(): PeerState {
     if (this.hasStoredStart) return 'bound';
     return this.arrivals.isOpen ? 'open' : 'silent';
+  }
+
+  /** Whether the peer's process has sent a heartbeat frame recently. */
+  get isHeard(): boolean {
+    return this.state !== 'silent' && this.silentSeconds < SILENT_SECONDS_MIN;
   }
 
   get sending(): MacKey {

@@ -8,7 +8,7 @@ import type { Message } from '@cairn/raft';
 import { countReason, type LinkDropReason, type ReasonCounts } from '../telemetry.ts';
 
 /** The kinds used as metric labels, which are coarser than the frame kinds. */
-export type TrafficKind = Message['type'] | 'notice' | 'trace' | 'commit' | 'heads';
+export type TrafficKind = Message['type'] | 'notice' | 'trace' | 'commit' | 'heads' | 'health';
 export type FrameDirection = 'in' | 'out';
 
 interface FrameSum {
@@ -58,5 +58,6 @@ function newSums(): Readonly<Record<TrafficKind, FrameSum>> {
     trace: none(),
     commit: none(),
     heads: none(),
+    health: none(),
   };
 }

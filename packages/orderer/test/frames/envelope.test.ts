@@ -94,7 +94,7 @@ describe('the envelope', () => {
     ['a later version', 0, 7, 'unknownVersion'],
     ['codes that are missing', 0, 6, 'badField'],
     ['no kind', 1, 0, 'unknownKind'],
-    ['an unknown kind', 1, 18, 'unknownKind'],
+    ['an unknown kind', 1, 19, 'unknownKind'],
     ['an authentication code', 2, 17, 'badField'],
     ['more members than bytes', 3, 1, 'truncated'],
     ['a directory number over 2^53', 8, 0x20, 'unsafeInteger'],

@@ -92,13 +92,14 @@ describe('a failed channel', () => {
 /** Heartbeat frames that carry only the process's clock do not belong to any channel. */
 const sender = { directory: 1, wallMs: 0, isBelowDiskReserve: false, leads: 0, isDrained: false };
 const [clockFrame] = encodeHeartbeatFrames(sender, [], 1024);
-const fields = thisRelease.configFields.map(({ name }) => name);
+const fields = [...thisRelease.configFields.map(({ name }) => name), 'frames.health'];
 const clockFrameBytes =
   thisRelease.frames.at(-1)!.write(clockFrame!, fields).length + macTrailerBytes(1);
 
+/** Excludes health frames, in which a member reports that it has stopped the channel. */
 function channelBytesOut({ counts }: Traffic): number {
   return counts
-    .filter(({ direction }) => direction === 'out')
+    .filter(({ direction, kind }) => direction === 'out' && kind !== 'health')
     .reduce((sum, { kind, frames, bytes }) => {
       return sum + bytes - (kind === 'heartbeat' ? frames * clockFrameBytes : 0);
     }, 0);

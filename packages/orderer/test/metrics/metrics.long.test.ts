@@ -155,9 +155,16 @@ describe('a scrape', () => {
     const expected = missing.filter((name) => !/^cairn_(archive|http)_/.test(name));
     // The in-memory bus has no NATS server.
     const ofNats = ['cairn_transport_server_info', 'cairn_transport_reachable_servers'];
-    expect(expected).toEqual(['cairn_raft_unread_peer_version', ...ofNats]);
+    expect(expected).toEqual([
+      'cairn_raft_unread_peer_version',
+      ...ofNats,
+      'cairn_channel_health_cause',
+      'cairn_channel_problem',
+    ]);
     const value = (metric: string) => readingOf(samples, metric, 'mychannel');
     expect(value('cairn_raft_is_leader')).toBe(1);
+    expect(value('cairn_channel_health')).toBe(0);
+    expect(value('cairn_channel_leader_info')).toBe(1);
     const sinceMs = value('cairn_raft_leader_since_timestamp_seconds') * 1000;
     expect(sinceMs).toBeGreaterThan(0);
     expect(value('cairn_raft_cluster_size')).toBe(3);
