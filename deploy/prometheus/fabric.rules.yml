@@ -49,6 +49,20 @@ groups:
         labels:
           type: ENDORSER_TRANSACTION
 
+  - name: fabric-deliver
+    rules:
+      # Fabric also serves single blocks through Deliver, so fetched blocks count.
+      - record: deliver_blocks_sent
+        expr: >-
+          sum without (kind) (cairn_read_blocks_total)
+          unless ignoring (ledger) (cairn_channel_info and on (channel, ledger) front_channel_is_serving)
+          unless on (channel) front_channel_is_serving{ledger=""}
+      - record: deliver_requests_received
+        expr: >-
+          sum without (kind, result) (cairn_read_requests_total{kind="deliver"})
+          unless ignoring (ledger) (cairn_channel_info and on (channel, ledger) front_channel_is_serving)
+          unless on (channel) front_channel_is_serving{ledger=""}
+
   - name: fabric-blockcutter
     rules:
       - record: blockcutter_block_fill_duration_bucket

@@ -503,6 +503,12 @@ spec:
           expr: sum without (code) (label_replace(cairn_submit_refused_total, "status", "$1", "code", "(.+)")) unless ignoring (ledger, status) (cairn_channel_info and on (channel, ledger) front_channel_is_serving) unless on (channel) front_channel_is_serving{ledger=""}
           labels:
             type: ENDORSER_TRANSACTION
+    - name: fabric-deliver
+      rules:
+        - record: deliver_blocks_sent
+          expr: sum without (kind) (cairn_read_blocks_total) unless ignoring (ledger) (cairn_channel_info and on (channel, ledger) front_channel_is_serving) unless on (channel) front_channel_is_serving{ledger=""}
+        - record: deliver_requests_received
+          expr: sum without (kind, result) (cairn_read_requests_total{kind="deliver"}) unless ignoring (ledger) (cairn_channel_info and on (channel, ledger) front_channel_is_serving) unless on (channel) front_channel_is_serving{ledger=""}
     - name: fabric-blockcutter
       rules:
         - record: blockcutter_block_fill_duration_bucket

@@ -3,6 +3,39 @@
 rule_files: [../fabric.rules.yml]
 evaluation_interval: 15s
 tests:
+  - name: "reads, except on a channel with adapters"
+    interval: 15s
+    input_series:
+      - series: 'cairn_read_blocks_total{channel="a",kind="fetch"}'
+        values: "2x8"
+      - series: 'cairn_read_blocks_total{channel="a",kind="deliver"}'
+        values: "5x8"
+      - series: 'cairn_read_requests_total{channel="a",kind="deliver",result="ok"}'
+        values: "3x8"
+      - series: 'cairn_read_requests_total{channel="a",kind="deliver",result="failed"}'
+        values: "1x8"
+      - series: 'cairn_read_requests_total{channel="a",kind="fetch",result="ok"}'
+        values: "9x8"
+      - series: 'cairn_read_blocks_total{channel="b",kind="deliver"}'
+        values: "1x8"
+      - series: 'cairn_read_requests_total{channel="b",kind="deliver",result="ok"}'
+        values: "1x8"
+      - series: 'cairn_channel_info{channel="b",ledger="1f"}'
+        values: "1x8"
+      - series: 'front_channel_is_serving{channel="b",ledger="1f"}'
+        values: "1x8"
+    promql_expr_test:
+      - expr: deliver_blocks_sent
+        eval_time: 1m
+        exp_samples:
+          - labels: 'deliver_blocks_sent{channel="a"}'
+            value: 7
+      - expr: deliver_requests_received
+        eval_time: 1m
+        exp_samples:
+          - labels: 'deliver_requests_received{channel="a"}'
+            value: 4
+
   - name: "one orderer, every name"
     interval: 15s
     input_series:
