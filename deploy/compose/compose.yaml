@@ -222,9 +222,11 @@ services:
       GF_ANALYTICS_REPORTING_ENABLED: "false"
       GF_ANALYTICS_CHECK_FOR_UPDATES: "false"
       GF_ANALYTICS_CHECK_FOR_PLUGIN_UPDATES: "false"
+      # A failed update on the read-only file system would unload the Prometheus plugin.
       GF_PLUGINS_PREINSTALL_DISABLED: "true"
     volumes:
-      - ../../grafana/provisioning:/etc/grafana/provisioning:ro
+      - ./datasources:/etc/grafana/provisioning/datasources:ro
+      - ../../grafana/provisioning/dashboards:/etc/grafana/provisioning/dashboards:ro
       - ../../grafana/dashboards:/etc/grafana/dashboards:ro
       - grafana:/var/lib/grafana
     tmpfs: [/tmp]

@@ -11,7 +11,7 @@ export { preparePreview } from './prepare-preview.ts';
 export { startPreview } from './preview.ts';
 export { exitCodes, WatchError } from './watch/errors.ts';
 export { type ReplayOptions, silentOrderers } from './watch/local-cluster.ts';
-export { ensurePrometheus, findPrometheus } from './watch/programs.ts';
+export { ensurePrometheus, findGrafana, findPrometheus } from './watch/programs.ts';
 export { type RunningPrometheus, startPrometheus } from './watch/prometheus.ts';
 export { labelValues, queryInstant, queryRange, type Sample, type Series } from './watch/query.ts';
 

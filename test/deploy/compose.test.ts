@@ -144,10 +144,24 @@ describe('the compose file', () => {
     expect(mounts).toContain('../../grafana/dashboards:/etc/grafana/dashboards:ro');
     const home = services.grafana?.environment?.GF_DASHBOARDS_DEFAULT_HOME_DASHBOARD_PATH ?? '';
     expect(existsSync(join(checkout, 'grafana', 'dashboards', basename(home)))).toBe(true);
-    const datasource = readFileSync(join(provisioning, 'datasources', 'prometheus.yaml'), 'utf8');
+    const datasource = readFileSync(
+      join(checkout, 'deploy/compose/datasources/prometheus.yaml'),
+      'utf8',
+    );
+    expect(mounts).toContain('./datasources:/etc/grafana/provisioning/datasources:ro');
+    expect(datasource, 'the released source').toMatch(/name: Prometheus\n +uid: prometheus\n/);
     const variables = [...datasource.matchAll(/\$\{(\w+)\}/g)].map(([, name = '']) => name);
     expect(variables.filter((name) => !(name in services.grafana!.environment!))).toEqual([]);
   });
+});
+
+test('the data source for an existing Grafana replaces none, and is not the default', () => {
+  const text = readFileSync(
+    join(checkout, 'grafana/provisioning/datasources/prometheus.yaml'),
+    'utf8',
+  );
+  expect(text).toMatch(/name: Cairn Prometheus\n +uid: cairn-prometheus\n/);
+  expect(text).not.toMatch(/isDefault|deleteDatasources|prune/);
 });
 
 describe('the service settings', () => {

@@ -6,13 +6,13 @@ import { once } from 'node:events';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
-import { findPrometheus } from '@cairn/grafana';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { type LocalCluster, startLocalCluster } from '../cli/support.ts';
 import { checkout } from '../docs/checkout.ts';
 import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-directory.ts';
 import { startGuarded } from '../support/guarded-process.ts';
 import { findFreePorts } from '../support/ports.ts';
+import { hasProgram } from '../support/programs.ts';
 import { until } from '../support/until.ts';
 
 const program = join(checkout, 'grafana', 'dist', 'watch', 'main.js');
@@ -82,7 +82,7 @@ describe('npm run watch', () => {
   });
 });
 
-describe.skipIf(findPrometheus(process.env) === null).sequential('next to a cluster', () => {
+describe.skipIf(!hasProgram('Prometheus')).sequential('next to a cluster', () => {
   let cluster: LocalCluster;
   let port: string;
 
@@ -115,6 +115,15 @@ describe.skipIf(findPrometheus(process.env) === null).sequential('next to a clus
     );
   });
 
+  test('uses another port if the default port is in use', async () => {
+    const server = createServer().listen(9090, '127.0.0.1');
+    // The port may already be in use on this machine.
+    await once(server, 'listening').catch(() => {});
+    const { said } = await watch(['--dir', cluster.dir, '--replay', '--channel', 'nothing']);
+    server.close();
+    expect(said).toMatch(/^Prometheus of .*: http:\/\/127\.0\.0\.1:(?!9090 )\d+ /);
+  });
+
   test('replays only on an existing channel with all orderers running', async () => {
     const nowhere = await here('--replay', '--channel', 'nothing');
     expect(nowhere.exitCode).toBe(3);
@@ -135,6 +144,7 @@ describe.skipIf(findPrometheus(process.env) === null).sequential('next to a clus
       command: process.execPath,
       parameters,
       outputFile,
+      environment: { ...process.env, GRAFANA_BIN: join(place.path, 'no-grafana') },
     });
     // A failed test must not leave Prometheus on the next test's port.
     onTestFinished(async () => {

@@ -1,12 +1,12 @@
 # Provisions the Prometheus data source. Set PROMETHEUS_URL in Grafana's environment.
+# It has its own name and uid and is not the default, so existing data sources are unaffected.
 apiVersion: 1
 datasources:
-  - name: Prometheus
-    uid: prometheus
+  - name: Cairn Prometheus
+    uid: cairn-prometheus
     type: prometheus
     access: proxy
     url: ${PROMETHEUS_URL}
-    isDefault: true
     jsonData:
       httpMethod: POST
       # The scrape interval in deploy/prometheus/prometheus.yml. Grafana derives $__rate_interval

@@ -1,11 +1,11 @@
 /**
- * Finds Prometheus, and installs it with apt if it is missing and the process runs as root.
+ * Finds Prometheus and Grafana. As root, installs a missing Prometheus with apt.
  *
- * The search order is PROMETHEUS_BIN, PATH, and the usual package manager directories. Nothing is
- * downloaded from any other source.
+ * The search order is PROMETHEUS_BIN or GRAFANA_BIN, PATH, and the usual package manager
+ * directories. Nothing is downloaded from any other source.
  */
 import { spawnSync } from 'node:child_process';
-import { accessSync, constants, existsSync } from 'node:fs';
+import { accessSync, constants, existsSync, realpathSync, statSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 
 type Environment = Readonly<Record<string, string | undefined>>;
@@ -23,7 +23,7 @@ export function prometheusMissing({ PROMETHEUS_BIN: named }: Environment): strin
 function isProgram(path: string): boolean {
   try {
     accessSync(path, constants.X_OK);
-    return true;
+    return statSync(path).isFile();
   } catch {
     return false;
   }
@@ -42,9 +42,7 @@ function runApt(parameters: readonly string[]): boolean {
   return spawnSync('apt-get', parameters, { env, stdio: ['ignore', 2, 2] }).status === 0;
 }
 
-/**
- * Under systemd, the Debian package starts its own server on the port that `npm run watch` needs.
- */
+/** Under systemd, the Debian package starts a server on all interfaces, which nobody asked for. */
 function stopPackagedService(): void {
   if (!existsSync('/run/systemd/system')) return;
   spawnSync('systemctl', ['disable', '--now', 'prometheus'], { stdio: 'ignore' });
@@ -66,4 +64,50 @@ export function ensurePrometheus(
   if (!runApt(install) && !(runApt(['update', '-q']) && runApt(install))) return null;
   stopPackagedService();
   return findPrometheus(environment);
+}
+
+export interface GrafanaInstallation {
+  readonly program: string;
+  /** The directory with Grafana's default settings and web assets. */
+  readonly home: string;
+  /** The directories that may hold bundled plugins. */
+  readonly pluginFolders: readonly string[];
+}
+
+const PACKAGED_GRAFANA_HOME = '/usr/share/grafana';
+
+/** Returns null if Grafana is not installed, or if GRAFANA_BIN is not its program. */
+export function findGrafana({
+  GRAFANA_BIN: named,
+  PATH = '',
+}: Environment): GrafanaInstallation | null {
+  const directories = [
+    ...PATH.split(delimiter),
+    ...usualDirectories,
+    `${PACKAGED_GRAFANA_HOME}/bin`,
+  ];
+  const candidates = named ? [named] : directories.map((directory) => join(directory, 'grafana'));
+  return (
+    candidates.filter(isProgram).flatMap((path) => installationOf(realpathSync(path)) ?? [])[0] ??
+    null
+  );
+}
+
+function installationOf(path: string): GrafanaInstallation | null {
+  // The layouts of Grafana's own packages and of Homebrew.
+  const homes = ['../..', '../../share/grafana'].map((relative) => join(path, relative));
+  const home = homes.find((each) => existsSync(join(each, 'conf', 'defaults.ini')));
+  if (home === undefined) return null;
+  // Grafana's packages put a wrapper on the PATH, which would load /etc/grafana/grafana.ini.
+  const program = [join(home, 'bin', 'grafana')].find(isProgram) ?? path;
+  const moved = home === PACKAGED_GRAFANA_HOME ? ['/var/lib/grafana/plugins-bundled'] : [];
+  return { program, home, pluginFolders: [join(home, 'data', 'plugins-bundled'), ...moved] };
+}
+
+/** Explains why `findGrafana` found nothing, and how to get Grafana. */
+export function grafanaMissing({ GRAFANA_BIN: named }: Environment): string {
+  const why = named
+    ? `GRAFANA_BIN is ${named}, which is not the bin/grafana of a Grafana installation`
+    : 'Grafana is not installed';
+  return `${why}. Get it with "brew install grafana" or from https://grafana.com/grafana/download`;
 }
