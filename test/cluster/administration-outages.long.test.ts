@@ -8,8 +8,10 @@ import {
   changeMembersEverywhere,
   commitRemoval,
   completeRemoval,
+  createQueries,
   deleteCopies,
   findChannelCopies,
+  finishChange,
   planAllRecoveries,
   planFileChange,
   planLeave,
@@ -23,7 +25,6 @@ import {
   recoverChannel,
   requireApprovals,
   transferLeadership,
-  waitForMembership,
 } from '@cairn/cluster';
 import { removeOrderer } from '@cairn/cluster/orderers';
 import { checkRotation } from '@cairn/cluster/rotation';
@@ -46,7 +47,7 @@ async function writeFreeze(cluster: VirtualCluster) {
   await changeChannel('audit', frozen(true), { out }, cluster.connect());
   const change = readChangeFile(out);
   const apply = async (context = cluster.connect(10_000)) =>
-    applyFileChange(await planFileChange(change, {}, context), {}, context);
+    applyFileChange(await planFileChange(change, {}, createQueries(context)), {}, context);
   return { change, apply };
 }
 
@@ -86,7 +87,15 @@ test("commands use the leader's view, even if a former member gets every shared 
     });
     expect(await transferLeadership('audit', 'c', cluster.connect())).toBe('c');
     const replacement = { leaving: ['c'], joining: ['d'] };
-    expect(await changeMembersEverywhere(replacement, {}, cluster.connect(), () => {})).toBe(1);
+    expect(
+      await changeMembersEverywhere(
+        await readAllChannelStates(cluster.connect()),
+        replacement,
+        {},
+        cluster.connect(),
+        () => {},
+      ),
+    ).toBe(1);
     expect(await leave(cluster, 'b')).toBeNull();
   }));
 
@@ -103,7 +112,13 @@ test('an orderer that no responding member knows about keeps its key and its cha
     const removing = removeOrderer('c', context, context.observer, async () => {});
     await expect(removing).rejects.toThrow('audit may need c');
     expect(existsSync(cluster.clusterDir.signingSeed('c'))).toBe(true);
-    const removal = changeMembersEverywhere({ leaving: ['c'], joining: [] }, {}, context, () => {});
+    const removal = changeMembersEverywhere(
+      await readAllChannelStates(context),
+      { leaving: ['c'], joining: [] },
+      {},
+      context,
+      () => {},
+    );
     await expect(removal).rejects.toMatchObject({ code: 'NO_LEADER' });
     await expect(writeFreeze(cluster)).rejects.toThrow(
       'They are the view of b. a did not respond.',
@@ -175,20 +190,19 @@ test('a change waits only for its own members, and a wait that times out reports
     await cluster.create('audit', ['a']);
     const { settings } = await cluster.changeMembers('audit', [], ['b'], { dryRun: true });
     await cluster.kill('b');
-    const { receipt } = await changeChannel(
-      'audit',
-      () => settings,
-      { detach: true },
-      cluster.connect(),
-    );
+    const sent = await changeChannel('audit', () => settings, { detach: true }, cluster.connect());
     expect(await (await writeFreeze(cluster)).apply()).toMatchObject({ receipt: { block: 2 } });
-    await expect(waitForMembership(receipt!, ['b'], cluster.connect(21_000))).rejects.toThrow(
+    await expect(finishChange(sent, {}, cluster.connect(21_000))).rejects.toThrow(
       'was committed in block 1, but is not complete after 21000 ms: waiting for b.',
     );
     expect(cluster.notes.slice(-2)).toEqual([
       'audit: waiting for b',
       'audit: this is taking longer than usual; run "cairn status -c audit" for details',
     ]);
+    await cluster.changeMembers('audit', ['b'], []);
+    await expect(finishChange(sent, {}, cluster.connect())).rejects.toThrow(
+      'a later change has undone it for b',
+    );
   }));
 
 test('a dry run, a change file and a real run report the same risks', () =>

@@ -1,9 +1,10 @@
 /** `cairn down`: stops the processes of the local cluster and keeps its data. */
 
-import { isRunning, stopCluster, unrecordedProcesses } from '@cairn/cluster';
+import { describeSharedOutages, isRunning, stopCluster, unrecordedProcesses } from '@cairn/cluster';
 import { z } from 'zod';
 import { defineCommand } from '../framework/command.ts';
 import { commonOptions } from '../framework/options.ts';
+import { warningLine } from '../terminal/terminal.ts';
 
 export const downCommand = defineCommand({
   name: 'down',
@@ -17,6 +18,8 @@ export const downCommand = defineCommand({
   schema: z.object(commonOptions),
   run: async (_, { clusterDir, terminal }) => {
     terminal.note(`Stopping the cluster in ${clusterDir.directory}.`);
+    for (const warning of await describeSharedOutages(clusterDir))
+      terminal.note(warningLine(warning));
     const unrecorded = unrecordedProcesses(clusterDir);
     const launched = unrecorded.filter(({ isLaunched }) => isLaunched);
     const stopped = await stopCluster(clusterDir, launched);

@@ -6,6 +6,7 @@ import {
   changeMembersEverywhere,
   channelsOfOrderer,
   deleteCopies,
+  findUnknownOrderers,
   type MemberChange,
   pendingMembershipSteps,
   planLeave,
@@ -76,27 +77,51 @@ function parseChange({ action, orderers = [], by = [] }: Input): MemberChange {
 function changeResult(sent: SentChange, session: MemberSession): Result {
   const saved = savedChangeResult(session, sent);
   if (saved !== null) return saved;
-  const { before, settings, receipt, isUnchanged, affected, warnings } = sent;
+  const { before, settings, receipt, isUnchanged, affected, awaitingConsent, warnings } = sent;
   const { channel, config } = before;
-  const pending = isUnchanged ? pendingMembershipSteps(config, affected) : [];
+  const hasWaited = !sent.isPreview && !session.input.detach;
+  const pending = isUnchanged && !hasWaited ? pendingMembershipSteps(config, affected) : [];
   for (const step of pending) session.observer.onProgress(step);
   const members = settings.members.map(({ name, role }) => ({ name, role }));
   const verb = isUnchanged ? 'are already' : receipt === null ? 'would be' : 'are';
   const done = `${tick} The members of ${channel} ${verb} ${members.map(({ name }) => name).join(', ')}.`;
-  const json = { channel, ...receipt, dryRun: session.input.dryRun, members, warnings };
+  const { dryRun } = session.input;
+  const json = { channel, ...receipt, dryRun, members, awaitingConsent, warnings };
   return { json, text: [done, `  ${describeFaultTolerance(settings)}`], notes: changeNotes(sent) };
 }
 
-async function change(channel: string, request: MemberChange, session: MemberSession) {
+async function changeOne(channel: string, request: MemberChange, session: MemberSession) {
   const state = await readConfirmedState(channel, session);
-  return changeResult(await changeMembers(state, request, session.input, session), session);
+  const result = changeResult(await changeMembers(state, request, session.input, session), session);
+  return await reportLeaving(result, request, [state], session);
 }
 
 async function changeAll(request: MemberChange, session: MemberSession): Promise<Result> {
   const { input, terminal } = session;
   const print = (sent: SentChange) => show(terminal, changeResult(sent, session), input.json);
-  const count = await changeMembersEverywhere(request, input, session, print);
-  return count === 0 ? { text: 'No channels need to be changed.' } : {};
+  const states = await readAllChannelStates(session);
+  const count = await changeMembersEverywhere(states, request, input, session, print);
+  const result = count === 0 ? { text: 'No channels need to be changed.' } : {};
+  return await reportLeaving(result, request, states, session);
+}
+
+/** An unknown name is only a warning, because a repeated removal looks the same as a typo. */
+async function reportLeaving(
+  result: Result,
+  { leaving }: MemberChange,
+  before: readonly ChannelState[],
+  session: MemberSession,
+): Promise<Result> {
+  const { dryRun, out, json } = session.input;
+  const { unknown, known } = await findUnknownOrderers(leaving, before, session);
+  for (const name of unknown) {
+    session.observer.onWarning(
+      `No orderer named ${name} was found. Unless it was already removed, check the spelling. The known orderers are ${known.join(', ')}.`,
+    );
+  }
+  const removed = leaving.filter((name) => !unknown.includes(name));
+  if (removed.length === 0 || dryRun || out !== undefined || json) return result;
+  return { ...result, text: [result.text ?? [], await keyNotes(removed, session)].flat() };
 }
 
 async function leave(
@@ -159,12 +184,7 @@ async function run(input: Input, session: CommandSession): Promise<Result> {
         const leader = await transferLeadership(channel, request.leaving[0] ?? null, connection);
         return { json: { channel, leader }, text: `${tick} ${leader} leads ${channel}.` };
       }
-      const result = await (all
-        ? changeAll(request, connection)
-        : change(channel, request, connection));
-      if (request.leaving.length === 0 || dryRun || out !== undefined || input.json) return result;
-      const keys = await keyNotes(request.leaving, connection);
-      return { ...result, text: [result.text ?? [], keys].flat() };
+      return await (all ? changeAll(request, connection) : changeOne(channel, request, connection));
     });
   const { clusterDir } = session;
   // Removing a voter takes the cluster lock. Otherwise, another command could stop a second orderer

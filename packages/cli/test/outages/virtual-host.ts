@@ -48,6 +48,13 @@ const limits = {
   diskReserveBytes: 0,
 };
 
+/** `drive` throws this at the step that `killCommandAt` has chosen. */
+export class CommandKilled extends Error {}
+
+const mayChangeOrderer = (subject: string, payload: transport.Payload): boolean =>
+  /\.(admin|configure)\b/.test(subject) &&
+  !/"step":"ask"|"dryRun":true/.test(Buffer.concat([payload].flat()).toString());
+
 let current: VirtualHost;
 
 export class VirtualHost {
@@ -66,6 +73,11 @@ export class VirtualHost {
   /** The timers and requests that the command waits for. Without any, it waits for real I/O. */
   readonly #waits = new Set<object>();
   #isWoken = false;
+  /** The command is dead once this is negative. */
+  #stepsLeft = Number.POSITIVE_INFINITY;
+  /** Whether an effect has completed since the command last began to wait. */
+  #hasEffect = false;
+  readonly #abandonedWaits = new WeakSet<object>();
 
   /** Replaces the previous host, whose time continues. */
   constructor(seed: number) {
@@ -92,6 +104,16 @@ export class VirtualHost {
     });
   }
 
+  /**
+   * Kills the next command, which then gets no further reply or timer. Each request that can change
+   * an orderer has three steps: before it is sent, before its reply, and at the next wait. The wait
+   * after starting or stopping a process is a step too.
+   */
+  killCommandAt(step: number): void {
+    this.#stepsLeft = step;
+    this.#hasEffect = false;
+  }
+
   /** Advances time until `work` has settled. */
   async drive<T>(work: Promise<T>): Promise<T> {
     let isSettled = false;
@@ -103,11 +125,15 @@ export class VirtualHost {
     const deadlineMs = this.world.nowMs + COMMAND_MS_MAX;
     for (await new Promise(setImmediate); !isSettled; await new Promise(setImmediate)) {
       if (this.world.nowMs > deadlineMs) throw new Error('The command does not end.');
+      if (this.#stepsLeft < 0) break;
       this.#isWoken = false;
       if (this.#waits.size > 0) this.world.runUntil(() => this.#isWoken, 1_000);
       else await new Promise((resolve) => setTimeout(resolve, 1));
     }
+    if (!isSettled) for (const wait of this.#waits) this.#abandonedWaits.add(wait);
     this.#waits.clear();
+    this.#stepsLeft = Number.POSITIVE_INFINITY;
+    if (!isSettled) throw new CommandKilled();
     return await work;
   }
 
@@ -115,9 +141,13 @@ export class VirtualHost {
     done: (value: Value) => void,
     begin: (done: (value: Value) => void) => { cancel(): void },
   ) {
+    if (this.#hasEffect) this.#stepsLeft--;
+    this.#hasEffect = false;
+    if (this.#stepsLeft < 0) return { cancel: () => {} };
     const wait = {};
     this.#waits.add(wait);
     const pending = begin((value) => {
+      if (this.#abandonedWaits.has(wait)) return;
       this.#waits.delete(wait);
       this.#isWoken = true;
       done(value);
@@ -137,8 +167,16 @@ export class VirtualHost {
   connect(): transport.Bus {
     const bus = this.#broker.connect({ name: COMMAND });
     const request = bus.request.bind(bus);
-    bus.request = (subject, payload, options, callback) =>
-      this.#track(callback, (done) => request(subject, payload, options, done));
+    bus.request = (subject, payload, options, callback) => {
+      const isEffect = mayChangeOrderer(subject, payload);
+      if (isEffect) this.#stepsLeft--;
+      const receive: typeof callback = (outcome) => {
+        if (isEffect) this.#stepsLeft--;
+        this.#hasEffect ||= isEffect;
+        if (this.#stepsLeft >= 0) callback(outcome);
+      };
+      return this.#track(receive, (done) => request(subject, payload, options, done));
+    };
     return bus;
   }
 
@@ -153,6 +191,7 @@ export class VirtualHost {
   /** Takes the arguments of `launch`. NATS servers and consoles are only entries in the table. */
   spawn([, , record, ...words]: readonly string[]): number {
     const pid = this.#nextPid++;
+    this.#hasEffect = true;
     this.#processes.set(pid, { name: basename(record!, '.json') });
     if (words.includes('orderer')) this.#startOrderer(pid, words.at(-1)!);
     return pid;
@@ -190,6 +229,7 @@ export class VirtualHost {
     if (found === undefined && pid !== process.pid) {
       throw Object.assign(new Error('No such process'), { code: 'ESRCH' });
     }
+    this.#hasEffect ||= signal === 'SIGTERM';
     const exit = () => {
       this.#processes.delete(pid);
       found?.bus?.disconnect();

@@ -1,9 +1,8 @@
 /** Applies a change from a file, which another administrator may have written long ago. */
 
 import { type Approval, approversOf, type ChannelSettings, sameSettings } from '@cairn/ledger';
-import { describeFailure, formatCount, rejected } from '@cairn/toolkit';
+import { formatCount, rejected } from '@cairn/toolkit';
 import { cairnError } from '@cairn/transport';
-import type { Connection } from '../connection.ts';
 import { organizationOf } from '../directory/own-organization.ts';
 import type { ClusterDirectory } from '../directory/paths.ts';
 import type { Administration } from './administration.ts';
@@ -23,14 +22,15 @@ import {
   type SentChange,
 } from './change.ts';
 import type { ChangeFile } from './change-file.ts';
-import { announceTo, isForeignOrderer } from './members.ts';
-import { addedMembers, type ChangePlan } from './plan.ts';
 import {
-  type ConfirmedState,
-  readChannelState,
-  readConfirmedState,
-  unconfirmedError,
-} from './state.ts';
+  type ChangePlan,
+  type ChangeScope,
+  compareMembers,
+  isInTransition,
+  participantsOf,
+} from './plan.ts';
+import { type ClusterQueries, createQueries } from './queries.ts';
+import { type ConfirmedState, readChannelState, unconfirmedError } from './state.ts';
 
 /** Returns the approvals that count. Throws if the change was edited after someone signed it. */
 function approvalsIn(change: ChangeFile, { config }: ConfirmedState): Approval[] {
@@ -70,6 +70,28 @@ export function allApprovals(
   );
 }
 
+/** A file that has the current settings repeats the latest change, which may be incomplete. */
+async function findScope(
+  { settings, settledBy }: ChangeFile,
+  before: ConfirmedState,
+  { force }: ChangeInput,
+  queries: ClusterQueries,
+): Promise<ChangeScope> {
+  const { config } = before;
+  const pending = participantsOf(config).filter((name) => isInTransition(config, name));
+  if (pending.length === 0 || !sameSettings(config, settings))
+    return compareMembers(config, settings);
+  const previous = await queries.readPreviousSettings(before);
+  if (previous === null) return { affected: pending, joining: [] };
+  const { affected, joining } = compareMembers(previous, settings);
+  // An unedited copy of the current settings is no consent to a change that a partner has made.
+  const isConsent = settledBy !== before.settledBy || organizationOf(queries.clusterDir) === null;
+  return {
+    affected: force && config.outgoing.length > 0 ? pending : affected,
+    joining: isConsent ? joining.filter((name) => pending.includes(name)) : [],
+  };
+}
+
 /**
  * In an organization, the file may come from someone else, so the local signature is added only if
  * it is needed. A single owner is not prompted, because scripts rely on that.
@@ -77,14 +99,15 @@ export function allApprovals(
 export async function planFileChange(
   change: ChangeFile,
   input: ChangeInput,
-  connection: Connection,
+  queries: ClusterQueries,
 ): Promise<FilePlan> {
-  const { clusterDir } = connection;
+  const { clusterDir } = queries;
   const { settings, channelId } = change;
-  const before = await readConfirmedState(settings.channel, connection, { channelId });
+  const before = await queries.readState(settings.channel, channelId);
   const all = allApprovals(change, before, input, clusterDir);
   const given = mergeApprovals(approvalsIn(change, before), []);
-  const plan = { ...(await prepareChange(before, settings, connection)), change, given };
+  const scope = await findScope(change, before, input, queries);
+  const plan = { ...(await prepareChange(before, settings, queries, scope)), change, given };
   if (organizationOf(clusterDir) === null) return { ...plan, approvals: all, needsReview: false };
   // The leader reports a stale file, or repeats the receipt if the file was already applied.
   const isCurrent = before.settledBy === change.settledBy;
@@ -108,7 +131,6 @@ export async function applyFileChange(
   input: ChangeInput,
   context: Administration,
 ): Promise<SentChange> {
-  const { clusterDir, observer } = context;
   const { before, settings, approvals, change } = plan;
   const { dryRun, force } = input;
   const sent = await commitPlan(
@@ -123,19 +145,7 @@ export async function applyFileChange(
     const message = `This change took effect in block ${receipt.block}, but the settings of ${before.channel} have changed again since. Nothing was changed now. Write a new change.`;
     throw cairnError('CONFIG_STALE', { channel: before.channel, message });
   }
-  // Another organization may have written the file, or the orderer may have restarted since.
-  const announces = receipt !== null && organizationOf(clusterDir) !== null;
-  const awaitingConsent = [...sent.awaitingConsent];
-  for (const name of announces ? addedMembers(before.config, settings) : []) {
-    if (isForeignOrderer(clusterDir, name)) continue;
-    await announceTo(name, before, context).catch((error: unknown) => {
-      observer.onWarning(describeFailure(error).message);
-      awaitingConsent.push(name);
-    });
-  }
-  const result = { ...sent, awaitingConsent };
-  await finishChange(result, input, context);
-  return result;
+  return await finishChange(sent, input, context);
 }
 
 /**
@@ -163,6 +173,6 @@ export async function warnAboutChange(
   settings: ChannelSettings,
   context: Administration,
 ): Promise<void> {
-  const { warnings } = await prepareChange(state, settings, context);
+  const { warnings } = await prepareChange(state, settings, createQueries(context));
   for (const warning of warnings) context.observer.onWarning(warning);
 }

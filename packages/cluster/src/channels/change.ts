@@ -1,10 +1,15 @@
 /**
- * Changes a channel's settings: reads the confirmed state, plans the change, signs and sends it, and
- * waits for the orderers that it affects. The orderers complete a committed change on their own, so
- * the command is safe to interrupt.
+ * Changes a channel's settings. Every command that does so has the same steps:
+ *
+ *   Step           Receives            Effects
+ *   -------------  ------------------  ---------------------------------------------------
+ *   Read and plan  `ClusterQueries`    None
+ *   Apply          `ChangePlan`        The leader commits the settings, except in a preview
+ *   Complete       `CommittedChange`   New members are told to join (`completion.ts`)
+ *
+ * No orderer changes before the commit, so a preview or a rejected change leaves no trace.
  */
 
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { ChannelClient, ConfigureOptions } from '@cairn/client';
 import {
   type Approval,
@@ -15,27 +20,28 @@ import {
   settingsOf,
 } from '@cairn/ledger';
 import { writeOutput } from '@cairn/platform/files';
-import { nullOnCairnError, unavailable, until } from '@cairn/toolkit';
+import { CommandError, nullOnCairnError, until } from '@cairn/toolkit';
 import { CairnError, cairnError, type Receipt } from '@cairn/transport';
 import type { Connection } from '../connection.ts';
-import { recordConsent } from '../directory/consent.ts';
 import { knownOrganizations } from '../directory/organizations.ts';
 import { organizationOf } from '../directory/own-organization.ts';
 import type { ClusterDirectory } from '../directory/paths.ts';
-import { type Administration, queryOrderers } from './administration.ts';
+import type { Administration } from './administration.ts';
 import { loadApprovers, type SignerInput, signApprovals, signingAdvice } from './approvals.ts';
 import { formatChangeFile } from './change-file.ts';
-import { isForeignOrderer } from './members.ts';
+import { completeChange, failureAfterCommit } from './completion.ts';
 import {
-  addedMembers,
   type ChangePlan,
+  type ChangeScope,
   changesVoters,
-  orderersToAwait,
-  pendingMembershipSteps,
+  compareMembers,
   planChange,
   voterNamesOf,
 } from './plan.ts';
+import { type ClusterQueries, createQueries } from './queries.ts';
 import { type ConfirmedState, clientOf, readChannelState, readConfirmedState } from './state.ts';
+
+export { failureAfterCommit };
 
 export interface ChangeInput extends SignerInput {
   /** Null if the command does not support writing its change to a file. */
@@ -46,6 +52,8 @@ export interface ChangeInput extends SignerInput {
 }
 
 export interface SentChange extends ChangePlan {
+  /** True with `--dry-run` or `--out`. Otherwise, the settings are in effect. */
+  readonly isPreview: boolean;
   /** Null for a dry run, or if there was nothing to change. */
   readonly receipt: Receipt | null;
   /** True if the settings were already in effect. This is not an error, so scripts can be rerun. */
@@ -62,18 +70,14 @@ export interface SentChange extends ChangePlan {
 export async function prepareChange(
   before: ConfirmedState,
   settings: ChannelSettings,
-  connection: Connection,
+  queries: ClusterQueries,
+  scope = compareMembers(before.config, settings),
 ): Promise<ChangePlan> {
   const voters = changesVoters(before.config, settings) ? voterNamesOf(settings) : [];
   const responding = voters.filter((name) => !before.silent.includes(name));
-  // A login that may not read the sites can still write or review a change.
-  const replies = await queryOrderers(responding, before.channel, connection).catch(
-    nullOnCairnError(),
-  );
-  const sites = new Map(replies?.map(({ orderer, site }) => [orderer, site]));
-  const [own] = knownOrganizations(connection.clusterDir);
-  return planChange(before, settings, {
-    sites,
+  const [own] = knownOrganizations(queries.clusterDir);
+  return planChange(before, settings, scope, {
+    sites: await queries.readSites(responding, before.channel),
     ownOrderers: own ? Object.keys(own.orderers) : null,
   });
 }
@@ -85,8 +89,9 @@ export async function commitPlan(
   connection: Connection,
 ): Promise<SentChange> {
   const { before, settings } = plan;
+  const isPreview = options.dryRun === true;
   // Approvals do not cover `dryRun`, so another organization's server could apply them for real.
-  const isUnsigned = options.dryRun === true && organizationOf(connection.clusterDir) !== null;
+  const isUnsigned = isPreview && organizationOf(connection.clusterDir) !== null;
   try {
     const sent = isUnsigned ? { ...options, approvals: [] } : options;
     const receipt = await clientOf(before, connection).configure(settings, sent);
@@ -94,13 +99,13 @@ export async function commitPlan(
     // removal before it deletes anything.
     if (receipt !== null && settings.removed !== true)
       await verifyReceipt(plan, receipt, connection);
-    return { ...plan, receipt, isUnchanged: false };
+    return { ...plan, isPreview, receipt, isUnchanged: false };
   } catch (error) {
     if (!(error instanceof CairnError)) throw error;
     if (isUnsigned && error.code === 'NOT_APPROVED')
-      return { ...plan, receipt: null, isUnchanged: false, isUnsigned };
+      return { ...plan, isPreview, receipt: null, isUnchanged: false, isUnsigned };
     if (error.code !== 'NO_CHANGE') throw error;
-    return { ...plan, receipt: null, isUnchanged: true };
+    return { ...plan, isPreview, receipt: null, isUnchanged: true };
   }
 }
 
@@ -149,6 +154,31 @@ const ATTEMPTS_MAX = 100;
 
 type Edit = (settings: ChannelSettings) => ChannelSettings;
 
+/**
+ * Returns the edited settings. An edit fails if the entry that it removes is missing, which catches a
+ * typo. If the same edit produced the current settings, the command is only being repeated.
+ */
+async function editSettings(state: ConfirmedState, edit: Edit, queries: ClusterQueries) {
+  const current = settingsOf(state.config);
+  try {
+    return edit(current);
+  } catch (error) {
+    if (!(error instanceof CommandError) || error.code !== 'NOT_FOUND') throw error;
+    const previous = await queries.readPreviousSettings(state);
+    if (previous !== null && producesSettings(edit, previous, current)) return current;
+    throw error;
+  }
+}
+
+function producesSettings(edit: Edit, before: ChannelSettings, after: ChannelSettings): boolean {
+  try {
+    return sameSettings(edit(before), after);
+  } catch (error) {
+    if (error instanceof CommandError) return false;
+    throw error;
+  }
+}
+
 /** Makes a change from start to finish. */
 export async function changeChannel(
   channel: string,
@@ -157,8 +187,7 @@ export async function changeChannel(
   context: Administration,
 ): Promise<SentChange> {
   const sent = await sendChange(await readConfirmedState(channel, context), edit, input, context);
-  await finishChange(sent, input, context);
-  return sent;
+  return await finishChange(sent, input, context);
 }
 
 /** Plans, signs and sends a change, and plans it again if a concurrent change wins. */
@@ -167,26 +196,28 @@ export async function sendChange(
   edit: Edit,
   input: ChangeInput,
   connection: Connection,
+  scope?: ChangeScope,
 ): Promise<SentChange> {
   const { clusterDir } = connection;
+  const queries = createQueries(connection);
   const { channel, channelId } = state;
   const { out, dryRun, force } = input;
   for (let attempt = 1; ; attempt++) {
-    const before =
-      attempt === 1 ? state : await readConfirmedState(channel, connection, { channelId });
+    const before = attempt === 1 ? state : await queries.readState(channel, channelId);
     const { settledBy } = before;
-    const settings = edit(settingsOf(before.config));
-    const plan = await prepareChange(before, settings, connection);
+    const settings = await editSettings(before, edit, queries);
+    const plan = await prepareChange(before, settings, queries, scope);
     const signers = loadApprovers(input, clusterDir, before, settings);
     const approvals = signApprovals(signers, before, settings);
     // Forcing a stuck membership change resends the current settings, and needs signatures too.
     if (typeof out === 'string' && (force || !sameSettings(before.config, settings))) {
       writeOutput(out, formatChangeFile({ channelId, settledBy, approvals, settings }));
-      return { ...plan, receipt: null, isUnchanged: false, saved: { file: out, approvals } };
+      const saved = { file: out, approvals };
+      return { ...plan, isPreview: true, receipt: null, isUnchanged: false, saved };
     }
     try {
       const sent = await commitPlan(plan, { settledBy, approvals, dryRun, force }, connection);
-      return { ...sent, ...(typeof out === 'string' && { unwritten: out }) };
+      return { ...sent, ...(typeof out === 'string' && { isPreview: true, unwritten: out }) };
     } catch (error) {
       if (!(error instanceof CairnError)) throw error;
       if (error.code === 'NOT_APPROVED') {
@@ -207,76 +238,14 @@ function howToApprove({ out }: ChangeInput, clusterDir: ClusterDirectory): strin
     : `Use ${viaFile}`;
 }
 
-/** Reports the plan's warnings, and waits for the orderers that a committed change affects. */
+/** Reports the plan's warnings, and completes the change unless it is a preview. */
 export async function finishChange(
   sent: SentChange,
-  { detach }: ChangeInput,
+  input: ChangeInput,
   context: Administration,
-): Promise<void> {
-  const { warnings, receipt } = sent;
+): Promise<SentChange> {
+  const { warnings, isPreview } = sent;
   for (const warning of warnings) context.observer.onWarning(warning);
-  if (receipt === null) return;
-  await recordOwnConsent(sent, context).catch((error: unknown) => {
-    throw failureAfterCommit(receipt.channel, receipt.block, error);
-  });
-  const names = detach ? [] : orderersToAwait(sent);
-  if (names.length > 0) await waitForMembership(receipt, names, context);
-}
-
-/** An organization that adds its own orderer has consented, as with `cairn channel join`. */
-async function recordOwnConsent({ before, settings }: ChangePlan, connection: Connection) {
-  const { clusterDir } = connection;
-  const own = addedMembers(before.config, settings).filter(
-    (name) => !isForeignOrderer(clusterDir, name),
-  );
-  if (own.length === 0 || organizationOf(clusterDir) === null) return;
-  const { bytes } = await clientOf(before, connection).blockOf(before.orderer, 0);
-  recordConsent(clusterDir, before.channel, bytes, own);
-}
-
-/** Keeps a later failure from being mistaken for a change that did not happen. */
-export function failureAfterCommit(channel: string, block: number, error: unknown): unknown {
-  if (!(error instanceof CairnError)) return error;
-  const message = `The change to ${channel} is in block ${block}, but it is unknown whether all members have applied it: ${error.message}`;
-  return cairnError(error.code, { channel, message }, error);
-}
-
-const POLL_MS = 250;
-/** Nodes usually apply a change within a second or two, so a wait this long is reported. */
-const WAIT_NOTICE_MS = 20_000;
-
-/** Waits until each of `names` has joined with its role, or has left, after the change in `block`. */
-export async function waitForMembership(
-  { channel, channelId, block }: Pick<Receipt, 'channel' | 'channelId' | 'block'>,
-  names: readonly string[],
-  context: Administration,
-): Promise<void> {
-  const { signal, onProgress, waitLimitMs = Number.POSITIVE_INFINITY } = context.observer;
-  const startMs = performance.now();
-  const elapsedMs = () => performance.now() - startMs;
-  const details = `run "cairn status -c ${channel}" for details`;
-  let last = '';
-  let isNoticeDue = true;
-  for (;;) {
-    const state = await readChannelState(channel, context, {
-      channelId,
-      waitMs: waitLimitMs - elapsedMs(),
-    });
-    if (state.kind === 'unknown') throw failureAfterCommit(channel, block, state.error);
-    const waiting = pendingMembershipSteps(state.config, names);
-    // Even a stale view proves completion, provided that it includes the change.
-    if (waiting.length + state.config.outgoing.length === 0 && state.block >= block) return;
-    const progress = state.kind === 'stale' ? 'waiting for a leader' : waiting.join('; ');
-    if (progress !== last && progress !== '') onProgress(`${channel}: ${progress}`);
-    last = progress;
-    if (elapsedMs() > waitLimitMs) {
-      const message = `The change to ${channel} was committed in block ${block}, but is not complete after ${waitLimitMs} ms: ${progress || 'the voters are changing'}. The orderers continue on their own; ${details}.`;
-      throw unavailable('INCOMPLETE', message);
-    }
-    if (isNoticeDue && elapsedMs() > WAIT_NOTICE_MS) {
-      onProgress(`${channel}: this is taking longer than usual; ${details}`);
-      isNoticeDue = false;
-    }
-    await sleep(POLL_MS, undefined, { signal });
-  }
+  if (isPreview) return sent;
+  return { ...sent, awaitingConsent: await completeChange({ ...sent, isPreview }, input, context) };
 }

@@ -1,14 +1,21 @@
 /** Adds, removes and replaces the members of one channel, or of every channel. */
 
 import { type ChannelSettings, type Member, sameSettings } from '@cairn/ledger';
-import { describeFailure, notFound, rejected, usageError } from '@cairn/toolkit';
+import { describeFailure, notFound, nullOnCairnError, rejected, usageError } from '@cairn/toolkit';
+import type { Connection } from '../connection.ts';
 import { sortedByName } from '../directory/user-lists.ts';
-import { type Administration, forEachConcurrently } from './administration.ts';
+import {
+  type Administration,
+  forEachConcurrently,
+  listedOrderers,
+  ordererNames,
+} from './administration.ts';
 import { type ChangeInput, finishChange, type SentChange, sendChange } from './change.ts';
-import { announceToNewMember, describeKeyMismatches } from './members.ts';
-import { addedMembers } from './plan.ts';
+import { describeKeyMismatches, resolveNewMember } from './members.ts';
+import { addedMembers, isInTransition, participantsOf, roleOf } from './plan.ts';
+import { createQueries } from './queries.ts';
 import { isForeignOutage, isRemovedLedger } from './roles.ts';
-import { type ConfirmedState, readAllChannelStates, requireConfirmed } from './state.ts';
+import { type ChannelState, type ConfirmedState, requireConfirmed } from './state.ts';
 
 /** In a replacement, each joining orderer takes the place of the leaving one at its position. */
 export interface MemberChange {
@@ -20,23 +27,36 @@ interface MemberInput extends ChangeInput {
   readonly learner?: boolean;
 }
 
-/** Narrows a request to the part that applies to one channel. Returns null if nothing applies. */
-function narrowToChannel(
-  { config: { members } }: ConfirmedState,
-  change: MemberChange,
-): MemberChange | null {
-  const { leaving, joining } = change;
-  const isMember = (name: string): boolean => members.some((member) => member.name === name);
+const namesIn = ({ leaving, joining }: MemberChange): string[] => [...leaving, ...joining];
+
+/** Narrows a request to the part that a channel's settings do not reflect yet. */
+function findUncommitted(
+  { config }: ConfirmedState,
+  { leaving, joining }: MemberChange,
+): MemberChange {
+  const isMember = (name: string): boolean => roleOf(config, name) !== undefined;
   const applies = (name: string, at: number) =>
     leaving.length === 0 ? !isMember(name) : isMember(leaving[at]!);
-  const request = { leaving: leaving.filter(isMember), joining: joining.filter(applies) };
-  return request.leaving.length + request.joining.length === 0 ? null : request;
+  return { leaving: leaving.filter(isMember), joining: joining.filter(applies) };
+}
+
+/** Narrows a request to the part that is uncommitted, or that the orderers have not completed. */
+function findIncomplete(state: ConfirmedState, change: MemberChange): MemberChange {
+  const { config } = state;
+  const { joining } = findUncommitted(state, change);
+  // A removed channel invites nobody.
+  const isJoining = (name: string) =>
+    !config.removed && roleOf(config, name) !== undefined && isInTransition(config, name);
+  return {
+    leaving: change.leaving.filter((name) => participantsOf(config).includes(name)),
+    joining: change.joining.filter((name) => joining.includes(name) || isJoining(name)),
+  };
 }
 
 /** Returns the members after the change. A repeated command leaves them unchanged. */
 function nextMembers(
   { channel, members }: ChannelSettings,
-  { force }: ChangeInput,
+  mayBeGone: (name: string) => boolean,
   { leaving, joining }: MemberChange,
   added: readonly Member[],
 ): readonly Member[] {
@@ -51,9 +71,7 @@ function nextMembers(
       );
     }
   }
-  // Accept members that are already removed from the settings: the user is repeating the command
-  // with --force because the membership change is stuck.
-  if (joining.length === 0 && force && isGone) return members;
+  if (joining.length === 0 && isGone && leaving.every(mayBeGone)) return members;
   const missing = leaving.find((name) => !isMember(name));
   if (missing !== undefined) {
     const known = members.map(({ name }) => name).join(', ');
@@ -74,21 +92,28 @@ function nextMembers(
 const NO_HANDOVER_WARNING =
   'The membership change is no longer waiting for its handover proof. If it completes without one, newer transactions cannot be verified from the genesis block alone. Give auditors a trusted state from "cairn channel info --state".';
 
+/** Commits `change`, and waits for `awaited`, which can include the work of an earlier run. */
 export async function changeMembers(
   state: ConfirmedState,
   change: MemberChange,
   input: MemberInput,
   context: Administration,
+  awaited = change,
 ): Promise<SentChange> {
+  const queries = createQueries(context);
   const role = input.learner ? 'learner' : 'voter';
   const added = await Promise.all(
-    change.joining.map((name) => announceToNewMember(name, role, state, context)),
+    change.joining.map((name) => resolveNewMember(name, role, state.channel, queries)),
   );
+  // A removal is repeated to wait for it, or with --force because it is stuck.
+  const mayBeGone = (name: string) =>
+    input.force === true || participantsOf(state.config).includes(name);
   const edit = (settings: ChannelSettings) => ({
     ...settings,
-    members: nextMembers(settings, input, change, added),
+    members: nextMembers(settings, mayBeGone, change, added),
   });
-  const sent = await sendChange(state, edit, input, context);
+  const scope = { affected: namesIn(awaited), joining: awaited.joining };
+  const sent = await sendChange(state, edit, input, context, scope);
   const { before, settings, receipt } = sent;
   const isNew = ({ name }: Member) => addedMembers(before.config, settings).includes(name);
   const warnings = [
@@ -96,9 +121,7 @@ export async function changeMembers(
     ...describeKeyMismatches(context.clusterDir, added.filter(isNew)),
   ];
   if (receipt !== null && sameSettings(before.config, settings)) warnings.push(NO_HANDOVER_WARNING);
-  const result = { ...sent, warnings, affected: [...change.leaving, ...change.joining] };
-  await finishChange(result, input, context);
-  return result;
+  return await finishChange({ ...sent, warnings }, input, context);
 }
 
 /**
@@ -106,13 +129,13 @@ export async function changeMembers(
  * fails, or whose members cannot be confirmed, fails the command but does not stop the others.
  */
 export async function changeMembersEverywhere(
+  states: readonly ChannelState[],
   change: MemberChange,
   input: MemberInput,
   context: Administration,
   onChanged: (sent: SentChange) => void,
 ): Promise<number> {
   const { observer, clusterDir } = context;
-  const states = await readAllChannelStates(context);
   let count = 0;
   const failures = await forEachConcurrently(states, async (state) => {
     if (isRemovedLedger(state, clusterDir) && state.kind !== 'confirmed') return;
@@ -123,9 +146,10 @@ export async function changeMembersEverywhere(
     }
     try {
       const confirmed = requireConfirmed(state);
-      const part = narrowToChannel(confirmed, change);
-      if (part === null) return;
-      onChanged(await changeMembers(confirmed, part, input, context));
+      const incomplete = findIncomplete(confirmed, change);
+      if (namesIn(incomplete).length === 0) return;
+      const part = findUncommitted(confirmed, change);
+      onChanged(await changeMembers(confirmed, part, input, context, incomplete));
       count++;
     } catch (error) {
       observer.onWarning(`${state.channel}: ${describeFailure(error).message}`);
@@ -134,4 +158,23 @@ export async function changeMembersEverywhere(
   });
   if (failures.length > 0) throw failures[0];
   return count;
+}
+
+/** Returns the names that belong to no listed, running or participating orderer, and the known names. */
+export async function findUnknownOrderers(
+  names: readonly string[],
+  states: readonly ChannelState[],
+  connection: Connection,
+): Promise<{ readonly unknown: string[]; readonly known: string[] }> {
+  const known = new Set([
+    ...listedOrderers(connection),
+    ...states.flatMap((state) => (state.kind === 'unknown' ? [] : participantsOf(state.config))),
+  ]);
+  const isUnknown = (name: string) => !known.has(name);
+  // A login that may not discover orderers can still change members.
+  const running = names.some(isUnknown)
+    ? await ordererNames(connection).catch(nullOnCairnError())
+    : [];
+  for (const name of running ?? []) known.add(name);
+  return { unknown: names.filter(isUnknown), known: [...known].sort() };
 }

@@ -2,7 +2,6 @@
 
 import { existsSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
-import { announceChannel } from '@cairn/client/internal';
 import { type Member, type MemberRole, parseOrdererName } from '@cairn/ledger';
 import { notFound, rejected, until } from '@cairn/toolkit';
 import { cairnError } from '@cairn/transport';
@@ -15,7 +14,8 @@ import { organizationOf } from '../directory/own-organization.ts';
 import type { ClusterDirectory } from '../directory/paths.ts';
 import { hasDataFile } from '../directory/stored-data.ts';
 import { requestFrom } from './administration.ts';
-import { type ConfirmedState, readConfirmedState } from './state.ts';
+import type { ClusterQueries } from './queries.ts';
+import { readConfirmedState } from './state.ts';
 
 /** Returns whether the orderer is outside the directory's organization. False for a single owner. */
 export function isForeignOrderer(clusterDir: ClusterDirectory, name: string): boolean {
@@ -23,13 +23,10 @@ export function isForeignOrderer(clusterDir: ClusterDirectory, name: string): bo
   return own !== null && ownerOf(knownOrganizations(clusterDir), name) !== own;
 }
 
-/** Announces the channel to a running orderer. Returns the key in its reply, which is unsigned. */
-export async function announceTo(
-  name: string,
-  { channel, channelId }: ConfirmedState,
-  { patient }: Connection,
-): Promise<string> {
-  const reply = await announceChannel(name, { channel, channelId }, patient);
+/** Checks that the orderer can be told to join. Returns the key in its reply, which is unsigned. */
+async function queryKey(name: string, channel: string, queries: ClusterQueries): Promise<string> {
+  const reply = await queries.queryOrderer(name, channel);
+  if (reply?.hasOperators) await queries.requireOperator(name, channel);
   if (reply !== null) return reply.key;
   throw cairnError('NO_ANSWER', {
     message: `${name} did not respond. Start it first, or create it with "cairn orderer add ${name}".`,
@@ -52,20 +49,17 @@ function trustedKeyOf(clusterDir: ClusterDirectory, name: string): string | null
   );
 }
 
-/**
- * Returns a new member with its key, and announces the channel to the orderer. Another
- * organization's orderer learns of the channel from its owner instead.
- */
-export async function announceToNewMember(
+/** Returns a new member with its key. Another organization's orderer need not be running. */
+export async function resolveNewMember(
   name: string,
   role: MemberRole,
-  state: ConfirmedState,
-  connection: Connection,
+  channel: string,
+  queries: ClusterQueries,
 ): Promise<Member> {
-  const { clusterDir } = connection;
+  const { clusterDir } = queries;
   const trusted = trustedKeyOf(clusterDir, name);
   const isForeign = trusted !== null && isForeignOrderer(clusterDir, name);
-  const key = isForeign ? trusted : await announceTo(name, state, connection);
+  const key = isForeign ? trusted : await queryKey(name, channel, queries);
   if (key === (trusted ?? key)) return { name: parseOrdererName(name), key, role };
   throw rejected(
     `${name} reports the signing key ${key}, but its key in ${clusterDir.directory} is ${trusted}. Another process may be impersonating it, so nothing was changed. Run "cairn status" to check.`,

@@ -4,20 +4,20 @@
  */
 
 import { siteRisk } from '@cairn/client/internal';
-import {
-  type ChannelConfig,
-  type ChannelSettings,
-  nodeOf,
-  sameSettings,
-  votersOf,
-} from '@cairn/ledger';
+import { type ChannelConfig, type ChannelSettings, nodeOf, votersOf } from '@cairn/ledger';
 import type { ConfirmedState } from './state.ts';
 
-export interface ChangePlan {
-  readonly before: ConfirmedState;
-  readonly settings: ChannelSettings;
+/** The orderers that a change concerns, whether or not an earlier run has committed it. */
+export interface ChangeScope {
   /** The orderers that join, leave or change their role. The command waits for no others. */
   readonly affected: readonly string[];
+  /** The new members. A plan keeps only those that this party may tell to join. */
+  readonly joining: readonly string[];
+}
+
+export interface ChangePlan extends ChangeScope {
+  readonly before: ConfirmedState;
+  readonly settings: ChannelSettings;
   /** Members that need their owner's consent first. No command waits for that. */
   readonly awaitingConsent: readonly string[];
   readonly warnings: readonly string[];
@@ -33,16 +33,15 @@ export interface PlanContext {
 export function planChange(
   before: ConfirmedState,
   settings: ChannelSettings,
+  scope: ChangeScope,
   { sites, ownOrderers }: PlanContext,
 ): ChangePlan {
   const { channel, config, silent } = before;
-  const affected = affectedBy(config, settings);
-  const added = addedMembers(config, settings);
+  const { affected } = scope;
   // An owner consents to its own orderer by applying the change that adds it.
+  const joining = scope.joining.filter((name) => ownOrderers?.includes(name) ?? true);
   const needsConsent = (name: string) =>
-    ownOrderers !== null &&
-    nodeOf(config, name) === undefined &&
-    !(ownOrderers.includes(name) && added.includes(name));
+    ownOrderers !== null && nodeOf(config, name) === undefined && !joining.includes(name);
   const awaitingConsent =
     affected.length === 0 ? [] : namesOf(settings.members).filter(needsConsent);
   const voters = voterNamesOf(settings);
@@ -53,6 +52,7 @@ export function planChange(
     before,
     settings,
     affected,
+    joining,
     awaitingConsent,
     warnings: risks.filter((risk) => risk !== null),
   };
@@ -95,14 +95,22 @@ export const changesVoters = (before: ChannelSettings, after: ChannelSettings): 
 export const addedMembers = (before: ChannelSettings, after: ChannelSettings): string[] =>
   namesOf(after.members).filter((name) => roleOf(before, name) === undefined);
 
-const roleOf = ({ members }: ChannelSettings, name: string) =>
+export const roleOf = ({ members }: ChannelSettings, name: string) =>
   members.find((member) => member.name === name)?.role;
 
-/** Sending the current settings again forces the unfinished membership change to continue. */
-function affectedBy(before: ChannelConfig, after: ChannelSettings): string[] {
-  if (sameSettings(before, after)) return participantsOf(before);
+export function compareMembers(before: ChannelSettings, after: ChannelSettings): ChangeScope {
   const names = namesOf([...before.members, ...after.members]);
-  return names.filter((name) => roleOf(before, name) !== roleOf(after, name));
+  const affected = names.filter((name) => roleOf(before, name) !== roleOf(after, name));
+  return { affected, joining: addedMembers(before, after) };
+}
+
+/** Returns whether the orderer has yet to finish joining, leaving or changing its role. */
+export function isInTransition(config: ChannelConfig, name: string): boolean {
+  const { nodes, outgoing } = config;
+  const changing = nodes.filter(
+    ({ id, votes }) => outgoing.length > 0 && votes !== outgoing.includes(id),
+  );
+  return namesOf(changing).includes(name) || pendingMembershipSteps(config, [name]).length > 0;
 }
 
 /** The leader rejects such a change, but does not check one that is forced or written to a file. */

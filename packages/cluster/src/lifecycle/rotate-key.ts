@@ -40,8 +40,7 @@ import {
   queryOrderers,
 } from '../channels/administration.ts';
 import type { SignerInput } from '../channels/approvals.ts';
-import { sendChange, waitForMembership } from '../channels/change.ts';
-import { announceTo } from '../channels/members.ts';
+import { finishChange, sendChange } from '../channels/change.ts';
 import { participantsOf } from '../channels/plan.ts';
 import { requireChannelsOfOrderer } from '../channels/roles.ts';
 import { assessCopies, deleteCopies } from '../channels/stale-copies.ts';
@@ -335,9 +334,12 @@ async function change(
 ): Promise<void> {
   const edit = (settings: ChannelSettings) => ({ ...settings, members: next(settings.members) });
   const options = { ...context.input, out: null, dryRun };
+  const affected = [context.name];
+  const isJoining = next(state.config.members).some(({ name }) => name === context.name);
+  const scope = { affected, joining: isJoining ? affected : [] };
+  const sent = await sendChange(state, edit, options, context, scope);
   // The plan's warnings are omitted, because the rotation ends with the same members as before.
-  const { receipt, before } = await sendChange(state, edit, options, context);
-  if (!dryRun) await waitForMembership(receipt ?? before, [context.name], context);
+  await finishChange({ ...sent, warnings: [] }, {}, context);
 }
 
 function leave(
@@ -357,9 +359,6 @@ async function join(
 ): Promise<void> {
   const { name } = context;
   const state = await readConfirmedState(channel, context);
-  // The orderer has just started, so on a busy machine the first request may time out.
-  const announce = () => announceTo(name, state, context);
-  await announce().catch(announce);
   // Use the known key: an attacker with the orderer's login could report a different one.
   const added = { name: parseOrdererName(name), key, role };
   await change(context, state, (members) =>

@@ -11,7 +11,8 @@ import { cairnError, headerNames, rejection, subjectsOf } from '@cairn/transport
 import { expect, onTestFinished, test } from 'vitest';
 import { loadSigners } from '../../src/channels/approvals.ts';
 import { sendChange } from '../../src/channels/change.ts';
-import { announceToNewMember } from '../../src/channels/members.ts';
+import { resolveNewMember } from '../../src/channels/members.ts';
+import { createQueries } from '../../src/channels/queries.ts';
 import { deleteCopies } from '../../src/channels/stale-copies.ts';
 import { readConfirmedState } from '../../src/channels/state.ts';
 import { createConnection } from '../../src/connection.ts';
@@ -108,8 +109,8 @@ test('an organization deletes a stale copy without signing a removal', async () 
 
 test('a new member that runs from the cluster directory must report its own key', async () => {
   const { clusterDir, connection, reportedKey } = scriptedCluster();
-  const state = await readConfirmedState('mychannel', connection);
-  const resolve = () => announceToNewMember('orderer1', 'voter', state, connection);
+  const resolve = () =>
+    resolveNewMember('orderer1', 'voter', 'mychannel', createQueries(connection));
   const configure = (name: string) =>
     write(
       clusterDir.ordererFile('orderer1'),
@@ -126,12 +127,11 @@ test('a new member that runs from the cluster directory must report its own key'
 
 test('an organization neither adds nor contacts an orderer that no organization file lists', async () => {
   const { connection, requests, joinOrganization, clusterDir } = scriptedCluster();
-  const state = await readConfirmedState('mychannel', connection);
   joinOrganization();
   write(clusterDir.administrators, `${publicKeyOf(clusterDir.signingSeed('admin'))}\n`);
-  await expect(announceToNewMember('orderer1', 'voter', state, connection)).rejects.toThrow(
-    'No organization file lists orderer1',
-  );
+  await expect(
+    resolveNewMember('orderer1', 'voter', 'mychannel', createQueries(connection)),
+  ).rejects.toThrow('No organization file lists orderer1');
   expect(requests).toEqual([]);
 });
 

@@ -69,11 +69,11 @@ export function savedChangeResult(session: CommandSession, sent: SentChange): Re
 
 /** Lists what remains to be done after a change, or what a dry run did not check. */
 export function changeNotes(sent: SentChange): string[] {
-  const { isUnsigned, receipt, awaitingConsent } = sent;
+  const { isUnsigned, isPreview, settings, awaitingConsent } = sent;
   if (isUnsigned)
     return ['The dry run sent no signatures, so the leader checked neither them nor the quorum.'];
-  if (receipt === null) return [];
-  const command = `cairn channel join -f ${receipt.channel}.genesis`;
+  if (isPreview) return [];
+  const command = `cairn channel join -f ${settings.channel}.genesis`;
   return [
     ...awaitingConsent.map((name) => `${name} joins once its owner runs "${command}".`),
     ...remainingVoters(sent).map((name) => `${name} still votes until then.`),

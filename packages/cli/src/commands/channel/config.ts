@@ -7,6 +7,7 @@ import {
   type ChangeFile,
   type ChangeInput,
   changeChannel,
+  createQueries,
   differencesOf,
   ELECTION_WAIT_MS,
   formatChangeFile,
@@ -102,7 +103,7 @@ function changeResult({ dryRun }: ChannelInput, sent: SentChange): Result {
 
 async function apply(change: ChangeFile, session: ChannelSession): Promise<Result> {
   const { clusterDir, input, terminal } = session;
-  const plan = await planFileChange(change, input, session);
+  const plan = await planFileChange(change, input, createQueries(session));
   const { before, settings, given, approvals } = plan;
   const added = approvals.filter(({ key }) => !given.some((each) => each.key === key));
   if (plan.needsReview) {

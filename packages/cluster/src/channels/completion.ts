@@ -1,0 +1,194 @@
+/**
+ * Completes a committed change: lets this party's new members join, and waits for the end state.
+ * Every step follows from the plan and the channel's state, and not from whether this run committed
+ * the change, so a repeated command continues where an interrupted one stopped.
+ */
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import { askOrderer } from '@cairn/client';
+import { announceChannel } from '@cairn/client/internal';
+import { nodeOf } from '@cairn/ledger';
+import { writeFile } from '@cairn/platform/files';
+import { unavailable } from '@cairn/toolkit';
+import { CairnError, cairnError, type Receipt } from '@cairn/transport';
+import type { Connection } from '../connection.ts';
+import { setChannelsListed } from '../directory/cluster-file.ts';
+import { recordConsent } from '../directory/consent.ts';
+import { isWithdrawnHere } from '../directory/genesis.ts';
+import { organizationOf } from '../directory/own-organization.ts';
+import { type Administration, noReplyError } from './administration.ts';
+import { type ChangePlan, orderersToAwait, pendingMembershipSteps, roleOf } from './plan.ts';
+import { clientOf, type KnownState, readChannelState } from './state.ts';
+
+/** A plan whose settings are in effect. The type keeps a preview from being completed. */
+export interface CommittedChange extends ChangePlan {
+  readonly isPreview: false;
+  /** Null if the settings were already in effect. */
+  readonly receipt: Receipt | null;
+}
+
+/** Keeps a later failure from being mistaken for a change that did not happen. */
+export function failureAfterCommit(channel: string, block: number, error: unknown): unknown {
+  if (!(error instanceof CairnError)) return error;
+  const message = `The change to ${channel} is in block ${block}, but it is unknown whether all members have applied it: ${error.message}`;
+  return cairnError(error.code, { channel, message }, error);
+}
+
+const explainFailure = ({ receipt }: CommittedChange, error: unknown): unknown =>
+  receipt === null ? error : failureAfterCommit(receipt.channel, receipt.block, error);
+
+/** Returns the members that still need their owner's consent. */
+export async function completeChange(
+  change: CommittedChange,
+  { detach }: { readonly detach?: boolean },
+  context: Administration,
+): Promise<readonly string[]> {
+  await recordOwnConsent(change, context).catch((error: unknown) => {
+    throw explainFailure(change, error);
+  });
+  const awaitingConsent = [...change.awaitingConsent];
+  const isOrganization = organizationOf(context.clusterDir) !== null;
+  const announcer = new Announcer(change, context);
+  for (const name of change.joining) {
+    const error = await announcer.announce(name);
+    if (error === null) continue;
+    const { channel } = change.before;
+    const remedy = detach ? ' If it does not join, repeat this command.' : '';
+    context.observer.onWarning(
+      `${name} has not been told to join ${channel}. ${error.message}${remedy}`,
+    );
+    if (isOrganization && !error.retryable) awaitingConsent.push(name);
+  }
+  if (!detach) await waitForEndState({ ...change, awaitingConsent }, announcer, context);
+  return awaitingConsent;
+}
+
+/** An organization that adds its own orderer has consented, as with `cairn channel join`. */
+async function recordOwnConsent({ before, joining }: CommittedChange, connection: Connection) {
+  const { clusterDir } = connection;
+  const { channel } = before;
+  if (joining.length === 0 || organizationOf(clusterDir) === null) return;
+  const { bytes } = await clientOf(before, connection).blockOf(before.orderer, 0);
+  recordConsent(clusterDir, channel, bytes, joining);
+  if (!isWithdrawnHere(clusterDir, channel)) return;
+  await setChannelsListed(clusterDir, [channel], true);
+  writeFile(clusterDir.genesis(channel), bytes);
+}
+
+/** A leader invites a missing member every second. */
+const ANNOUNCE_INTERVAL_MS = 2_000;
+
+/** Tells new members to accept the leader's invitation. An orderer may forget that in a restart. */
+class Announcer {
+  readonly #change: CommittedChange;
+  readonly #connection: Connection;
+  readonly #reached = new Set<string>();
+  /** The orderers that permanently reject this administrator's requests. */
+  readonly #rejecting = new Set<string>();
+  #dueMs = 0;
+
+  constructor(change: CommittedChange, connection: Connection) {
+    this.#change = change;
+    this.#connection = connection;
+  }
+
+  /** The new members that have not responded yet. */
+  get silent(): string[] {
+    return this.#change.joining.filter(
+      (name) => !this.#reached.has(name) && !this.#rejecting.has(name),
+    );
+  }
+
+  /** Returns the error, or null on success. */
+  async announce(name: string): Promise<CairnError | null> {
+    const { before } = this.#change;
+    try {
+      const reply = await askOrderer(name, before.channel, this.#connection);
+      if (reply === null) return noReplyError(name);
+      const hasCopy = reply.state === 'active' && reply.channelId === before.channelId;
+      // A withdrawal during the wait is the owner's latest decision.
+      const isNeeded = !hasCopy || (reply.withdrawn === true && !this.#reached.has(name));
+      if (isNeeded && (await announceChannel(name, before, this.#connection.patient)) === null)
+        return noReplyError(name);
+      this.#reached.add(name);
+      return null;
+    } catch (error) {
+      if (!(error instanceof CairnError)) throw error;
+      if (!error.retryable) this.#rejecting.add(name);
+      return error;
+    } finally {
+      this.#dueMs = performance.now() + ANNOUNCE_INTERVAL_MS;
+    }
+  }
+
+  async repeatIfDue({ config }: KnownState): Promise<void> {
+    if (performance.now() < this.#dueMs) return;
+    const isMissing = (name: string) =>
+      !this.#rejecting.has(name) && !(this.#reached.has(name) && nodeOf(config, name)?.votes);
+    await Promise.all(this.#change.joining.filter(isMissing).map((name) => this.announce(name)));
+  }
+}
+
+const POLL_MS = 250;
+/** Nodes usually apply a change within a second or two, so a wait this long is reported. */
+const WAIT_NOTICE_MS = 20_000;
+
+/** Waits until each affected orderer has joined with its role, or has left. */
+async function waitForEndState(
+  change: CommittedChange,
+  announcer: Announcer,
+  context: Administration,
+): Promise<void> {
+  if (orderersToAwait(change).length === 0) return;
+  const { channel, channelId } = change.before;
+  const { signal, onProgress, waitLimitMs = Number.POSITIVE_INFINITY } = context.observer;
+  const startMs = performance.now();
+  const elapsedMs = () => performance.now() - startMs;
+  const details = `"cairn status -c ${channel}" for details`;
+  const when = change.receipt === null ? 'earlier' : `in block ${change.receipt.block}`;
+  let last = '';
+  let isNoticeDue = true;
+  for (;;) {
+    const waitMs = waitLimitMs - elapsedMs();
+    const state = await readChannelState(channel, context, { channelId, waitMs });
+    if (state.kind === 'unknown') throw explainFailure(change, state.error);
+    const progress = describeRemainingWork(change, state, announcer.silent);
+    if (progress === null) return;
+    if (progress !== last && progress !== '') onProgress(`${channel}: ${progress}`);
+    last = progress;
+    if (elapsedMs() > waitLimitMs) {
+      const message = `The change to ${channel} was committed ${when}, but is not complete after ${waitLimitMs} ms: ${progress || 'the voters are changing'}. Repeat the command to keep waiting, or run ${details}.`;
+      throw unavailable('INCOMPLETE', message);
+    }
+    if (isNoticeDue && elapsedMs() > WAIT_NOTICE_MS) {
+      onProgress(`${channel}: this is taking longer than usual; run ${details}`);
+      isNoticeDue = false;
+    }
+    await announcer.repeatIfDue(state);
+    await sleep(POLL_MS, undefined, { signal });
+  }
+}
+
+/** Returns null in the end state. Throws if a later change has made that state unreachable. */
+function describeRemainingWork(
+  change: CommittedChange,
+  { channel, kind, block, config }: KnownState,
+  silent: readonly string[],
+): string | null {
+  const { before, settings, receipt } = change;
+  const names = orderersToAwait(change);
+  const waiting = new Set([
+    ...pendingMembershipSteps(config, names),
+    ...silent.map((name) => `waiting for ${name}`),
+  ]);
+  // Even a stale view proves completion, provided that it includes the change.
+  if (block >= Math.max(before.block, receipt?.block ?? 0)) {
+    const undone = names.filter((name) => roleOf(config, name) !== roleOf(settings, name));
+    if (undone.length > 0) {
+      const message = `The change to ${channel} was committed, but a later change has undone it for ${undone.join(', ')}. Run "cairn channel info -c ${channel}" to see the members.`;
+      throw cairnError('CONFIG_STALE', { channel, message });
+    }
+    if (waiting.size + config.outgoing.length === 0) return null;
+  }
+  return kind === 'stale' ? 'waiting for a leader' : [...waiting].join('; ');
+}
