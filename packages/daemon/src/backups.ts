@@ -11,11 +11,14 @@ import { type BackupOutcome, type Backups, type Logger, silentLogger } from '@ca
 import { makeDirectory, namesIn, PARTIAL_SUFFIX } from '@cairn/platform/files';
 import { freeBytesAt } from '@cairn/platform/free-space';
 import {
+  asBackupWriter,
   BACKUPS_DIRECTORY,
   DATA_FILE,
   type FileDisk,
   isUnfinishedBackup,
   newBackupName,
+  recordBackup,
+  removeAbandonedBackups,
 } from '@cairn/store';
 import { Progress } from './progress.ts';
 
@@ -40,7 +43,7 @@ export class OnlineBackups implements Backups {
   readonly #reserveBytes: number;
   readonly #disk: CopiedDisk;
   readonly #log: Logger;
-  #running: { readonly outcome: Promise<BackupOutcome>; readonly progress: Progress } | null = null;
+  #progress: Progress | null = null;
 
   constructor(directory: string, reserveBytes: number, disk: CopiedDisk, log = silentLogger) {
     this.#directory = directory;
@@ -50,19 +53,15 @@ export class OnlineBackups implements Backups {
   }
 
   get progress(): Backups['progress'] {
-    return this.#running?.progress ?? null;
+    return this.#progress;
   }
 
-  /** Concurrent requests share one backup. */
   create(offered: string | null, done: (outcome: BackupOutcome) => void): void {
-    if (this.#running === null) {
-      const progress = new Progress('Writing the backup', this.#log);
-      const outcome = this.#write(offered, progress).finally(() => {
-        this.#running = null;
-      });
-      this.#running = { outcome, progress };
-    }
-    void this.#running.outcome.then(done);
+    this.#progress = new Progress('Writing the backup', this.#log);
+    void this.#write(offered, this.#progress).then((outcome) => {
+      this.#progress = null;
+      done(outcome);
+    });
   }
 
   async #write(offered: string | null, progress: Progress): Promise<BackupOutcome> {
@@ -74,6 +73,7 @@ export class OnlineBackups implements Backups {
       if (offered !== null && !isPrepared(offered)) {
         return { fault: `${offered} is not an empty backup directory on the orderer's machine.` };
       }
+      if (offered === null) await removeAbandonedBackups(dirname(path), { isOwn: true });
       const findShortage = this.#watchSpace(path, progress);
       const shortage = findShortage();
       if (shortage !== null) {
@@ -87,7 +87,10 @@ export class OnlineBackups implements Backups {
         const remedy = 'Free some space, or back up when fewer blocks are written';
         cancel.abort(new Error(`it was cancelled, because ${shortage}. ${remedy}`));
       }, SPACE_CHECK_INTERVAL_MS);
-      await this.#disk.copyTo(path, progress.update, cancel.signal);
+      await asBackupWriter(`${path}${PARTIAL_SUFFIX}`, () =>
+        this.#disk.copyTo(path, progress.update, cancel.signal),
+      );
+      recordBackup(this.#directory);
       progress.finish();
       return { path };
     } catch (error) {

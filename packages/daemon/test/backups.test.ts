@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { BackupOutcome } from '@cairn/orderer';
-import type { FileDisk } from '@cairn/store';
+import { type FileDisk, lastBackupMs } from '@cairn/store';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { afterAll, afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { OnlineBackups } from '../src/backups.ts';
@@ -17,10 +17,15 @@ afterEach(() => void vi.useRealTimers());
 function setUp(freeMiB: number) {
   const sizes = { freeMiB, diskMiB: 108 };
   let finish = (): void => {};
+  let onCopying = (): void => {};
+  const copying = new Promise<void>((resolve) => {
+    onCopying = resolve;
+  });
   const copyTo = vi.fn<FileDisk['copyTo']>(
     (_path, _onProgress, signal) =>
       new Promise((resolve, reject) => {
         finish = resolve;
+        onCopying();
         signal?.addEventListener('abort', () => reject(signal.reason));
       }),
   );
@@ -32,34 +37,41 @@ function setUp(freeMiB: number) {
   });
   const backUp = (offered: string | null = null) =>
     new Promise<BackupOutcome>((resolve) => backups.create(offered, resolve));
-  const advance = (copiedMiB: number, grownMiB: number): void => {
+  const advance = async (copiedMiB: number, grownMiB: number): Promise<void> => {
+    await copying;
     Object.assign(sizes, { freeMiB: freeMiB - copiedMiB - grownMiB, diskMiB: 108 + grownMiB });
     copyTo.mock.lastCall![1]!(copiedMiB * MEBIBYTE, 8 * MEBIBYTE);
     vi.advanceTimersToNextTimer();
   };
-  return { sizes, copyTo, backups, backUp, advance, finish: () => finish() };
+  return { sizes, copyTo, backups, backUp, advance, finish: () => copying.then(() => finish()) };
 }
 
 test('a backup that failed for lack of space succeeds once space is available', async () => {
   const { sizes, copyTo, backUp, finish } = setUp(57);
   expect(await backUp()).toEqual({ fault: expect.stringMatching(/no room.* 8 MiB for the copy/) });
   expect(copyTo).not.toHaveBeenCalled();
+  expect(lastBackupMs(directory)).toBeNull();
   sizes.freeMiB = 58;
-  const both = Promise.all([backUp(), backUp()]);
-  finish();
-  const [first, second] = await both;
-  expect(first).toEqual({ path: expect.stringContaining(join(directory, 'backups')) });
-  expect(second).toEqual(first);
-  expect(copyTo).toHaveBeenCalledOnce();
+  const outcome = backUp();
+  await finish();
+  expect(await outcome).toEqual({ path: expect.stringContaining(join(directory, 'backups')) });
+  expect(lastBackupMs(directory)).toBeGreaterThan(0);
+});
+
+test('an abandoned copy is deleted before the free space is checked', async () => {
+  const abandoned = join(directory, 'backups', `${NAME}.part`);
+  mkdirSync(abandoned, { recursive: true });
+  expect(await setUp(57).backUp()).toHaveProperty('fault');
+  expect(existsSync(abandoned)).toBe(false);
 });
 
 test('a backup reports its progress, and survives an early burst of growth', async () => {
   const { backups, backUp, advance, finish } = setUp(100);
   const outcome = backUp();
-  advance(1, 10);
+  await advance(1, 10);
   expect(backups.progress).toMatchObject({ doneBytes: MEBIBYTE, totalBytes: 8 * MEBIBYTE });
-  advance(4, 20);
-  finish();
+  await advance(4, 20);
+  await finish();
   expect(await outcome).toHaveProperty('path');
   expect(backups.progress).toBeNull();
 });
@@ -70,7 +82,7 @@ test.each([
 ])('a backup is cancelled if %s', async (_, copiedMiB, grownMiB, fault) => {
   const { backUp, advance } = setUp(100);
   const outcome = backUp();
-  advance(copiedMiB, grownMiB);
+  await advance(copiedMiB, grownMiB);
   expect(await outcome).toEqual({ fault: expect.stringMatching(fault) });
 });
 
@@ -82,7 +94,7 @@ test('a backup on another volume needs only the reserve on the data volume', asy
   mkdirSync(join(volume, `${NAME}.part`));
   const { backUp, finish } = setUp(50);
   const outcome = backUp(join(volume, `${NAME}.part`));
-  finish();
+  await finish();
   expect(await outcome).toEqual({ path: join(volume, NAME) });
 });
 

@@ -4,7 +4,7 @@
  */
 
 export { damageIn } from './blocks/damage.ts';
-export type { BackupOutcome, Backups } from './endpoints/orderer-endpoints.ts';
+export type { BackupOutcome, Backups } from './endpoints/backup.ts';
 export { channelToCreateOf } from './joining/bootstrap.ts';
 export { Orderer, type OrdererOptions } from './orderer.ts';
 export type * from './ports.ts';

@@ -15,6 +15,7 @@ export { FORMAT_VERSION, FORMAT_VERSION_CUT, FORMAT_VERSION_RUNS } from './forma
 export { SCRUB_PARTS, SCRUB_START, type ScrubPosition } from './format/scrub-position.ts';
 export type { IndexStatistics } from './id-index/id-index.ts';
 export { lastBackupMs, recordBackup } from './last-backup.ts';
+export { asBackupWriter, removeAbandonedBackups } from './lmdb/backup-writers.ts';
 export { type FileDisk, openLmdbDisk, withLmdbDisk } from './lmdb/lmdb-disk.ts';
 export { DATA_FILE } from './lmdb/lmdb-file.ts';
 export { BACKUPS_DIRECTORY, isUnfinishedBackup, newBackupName } from './lmdb/unfinished.ts';

@@ -10,7 +10,8 @@ import {
 } from '@cairn/cluster';
 import { realRandom } from '@cairn/platform';
 import { deriveDirectoryId, LOST_RECORDS, restoreData, StoreError } from '@cairn/store';
-import { rejected, usageError } from '@cairn/toolkit';
+import { formatCount, rejected, usageError } from '@cairn/toolkit';
+import type { BackupChannel } from '@cairn/transport';
 import { z } from 'zod';
 import { defineCommand, quoteForShell } from '../framework/command.ts';
 import { withAdministration } from '../framework/connection.ts';
@@ -30,6 +31,38 @@ import { tick } from '../terminal/present.ts';
 import { withProgress } from '../terminal/progress.ts';
 
 const MEBIBYTE = 1024 ** 2;
+
+function describeChannel({ channel, height }: BackupChannel): string {
+  return `  ${channel}: ${height === null ? 'height unknown' : formatCount(height, 'block')}`;
+}
+
+function warningFor(orderer: string, copy: BackupChannel): string | null {
+  const { channel, height, leaderHeight, state } = copy;
+  const check = `See "cairn status -c ${channel}", or back up another member.`;
+  switch (state) {
+    case 'current':
+      return null;
+    case 'behind':
+      return `${orderer} is behind in ${channel}: it had ${height} of ${leaderHeight} blocks when the backup began. ${check}`;
+    case 'unconfirmed':
+      return `${orderer} could not reach a leader of ${channel}, so the backup may lack newer blocks. ${check}`;
+    case 'stopped':
+      return `${orderer} is not serving ${channel}, so its copy may be outdated or damaged. ${check}`;
+    case 'former':
+      return `${orderer} is no longer a member of ${channel}, so its backups get no new blocks. Back up a current member.`;
+    case 'removed':
+      return `${channel} was removed, but the backup still contains its blocks.`;
+  }
+}
+
+function warningsFor(orderer: string, channels: readonly BackupChannel[] | null): string[] {
+  if (channels === null)
+    return [
+      `${orderer} did not report the backup's heights. Before release 0.10, an orderer can also return a backup that began before this command.`,
+    ];
+  if (channels.length === 0) return [`${orderer} has no channels, so the backup has no blocks.`];
+  return channels.flatMap((copy) => warningFor(orderer, copy) ?? []);
+}
 
 export const backupCommand = defineCommand({
   name: 'orderer backup',
@@ -54,15 +87,29 @@ export const backupCommand = defineCommand({
       session.terminal.note(
         `Backing up ${orderer}. This can take hours, and ordering continues in the meantime.`,
       );
-      const path = await withProgress(session.terminal, 'backing up (MiB)', 1, (progress) => {
-        const onProgress = (doneBytes: number, totalBytes: number): void =>
-          progress(Math.floor(doneBytes / MEBIBYTE), Math.ceil(totalBytes / MEBIBYTE));
-        return backUp({ orderer, to, onProgress }, connection);
-      });
+      const { path, channels = null } = await withProgress(
+        session.terminal,
+        'backing up (MiB)',
+        1,
+        (progress) => {
+          const onProgress = (doneBytes: number, totalBytes: number): void =>
+            progress(Math.floor(doneBytes / MEBIBYTE), Math.ceil(totalBytes / MEBIBYTE));
+          return backUp({ orderer, to, onProgress }, connection);
+        },
+      );
       const where = to === undefined ? 'Move it to another machine. ' : '';
       const next = `  ${where}To verify it, run "cairn verify --data ${quoteForShell(path)}".`;
       const done = `${tick} ${orderer} has written ${path}`;
-      return { json: { orderer, path }, text: [done, withTypedCommands(session.terminal, next)] };
+      const warnings = warningsFor(orderer, channels);
+      for (const warning of warnings) connection.observer.onWarning(warning);
+      return {
+        json: { orderer, path, channels, warnings },
+        text: [
+          done,
+          ...(channels ?? []).map(describeChannel),
+          withTypedCommands(session.terminal, next),
+        ],
+      };
     }),
 });
 

@@ -12,21 +12,17 @@ import {
   movePath,
   openFile,
   PARTIAL_SUFFIX,
-  removeStalePartials,
   removeTree,
   writeLargeFile,
 } from '@cairn/platform/files';
-import { isUnfinishedBackup } from '@cairn/store';
+import { asBackupWriter, removeAbandonedBackups } from '@cairn/store';
 
 const CHUNK_BYTES = 4 * 1024 * 1024;
-
-export const removeStaleBackups = (folder: string): Promise<void> =>
-  removeStalePartials(folder, isUnfinishedBackup);
 
 /** Moves `from` into `folder` and returns the new path. */
 export async function moveDirectory(from: string, folder: string): Promise<string> {
   makeDirectory(folder);
-  await removeStaleBackups(folder);
+  await removeAbandonedBackups(folder);
   const target = resolve(folder, basename(from));
   try {
     movePath(from, target);
@@ -34,10 +30,12 @@ export async function moveDirectory(from: string, folder: string): Promise<strin
     if (errnoOf(error) !== 'EXDEV') throw error;
     const unfinished = `${target}${PARTIAL_SUFFIX}`;
     await removeTree(unfinished);
-    await copyDurably(from, unfinished).catch(async (failure: unknown) => {
-      await removeTree(unfinished);
-      throw failure;
-    });
+    await asBackupWriter(unfinished, () => copyDurably(from, unfinished)).catch(
+      async (failure: unknown) => {
+        await removeTree(unfinished);
+        throw failure;
+      },
+    );
     try {
       movePath(unfinished, target);
     } catch (renameError) {

@@ -4,13 +4,18 @@
  */
 import { dirname, join, resolve } from 'node:path';
 import { makeDirectory, namesIn, PARTIAL_SUFFIX, removeTree } from '@cairn/platform/files';
-import { newBackupName } from '@cairn/store';
+import { newBackupName, removeAbandonedBackups } from '@cairn/store';
 import { rejected } from '@cairn/toolkit';
-import { type BackupProgressReply, type BackupReply, CairnError, jsonIn } from '@cairn/transport';
+import {
+  type BackupProgressReply,
+  type BackupReply,
+  CairnError,
+  cairnError,
+  jsonIn,
+} from '@cairn/transport';
 import type { Administration } from '../channels/administration.ts';
 import { requestLong } from '../channels/long-request.ts';
-import type { Connection } from '../connection.ts';
-import { moveDirectory, removeStaleBackups } from '../directory/move-directory.ts';
+import { moveDirectory } from '../directory/move-directory.ts';
 import { hasDataFile } from '../directory/stored-data.ts';
 
 const PROGRESS_INTERVAL_MS = 1_000;
@@ -23,10 +28,13 @@ export interface BackupRequest {
 }
 
 /**
- * Returns the backup's path. The orderer writes to its own volume if it can, because the data file
+ * The orderer writes to its own volume if it can, because the data file
  * grows for as long as the copy takes, and `to` may be slow or closed to the orderer's user.
  */
-export async function backUp(request: BackupRequest, context: Administration): Promise<string> {
+export async function backUp(
+  request: BackupRequest,
+  context: Administration,
+): Promise<BackupReply> {
   const { orderer, to } = request;
   const { signal, onWarning } = context.observer;
   // An unusable target must fail before the orderer spends time and space on a copy.
@@ -37,18 +45,19 @@ export async function backUp(request: BackupRequest, context: Administration): P
   const warn = () => onWarning(leftover);
   signal.addEventListener('abort', warn);
   try {
-    const path = await requestBackup(request, context).catch((error: unknown) => {
+    const reply = await requestBackup(request, context).catch((error: unknown) => {
       const hasFailed = error instanceof CairnError && error.code === 'BACKUP_FAILED';
       if (to === undefined || !hasFailed) throw error;
       leftover = continuesIn(resolve(to));
       return requestBackupIn(resolve(to), request, context);
     });
-    if (to === undefined || dirname(path) === resolve(to)) return path;
+    const { path } = reply;
+    if (to === undefined || dirname(path) === resolve(to)) return reply;
     leftover = `The backup is complete, but its move from ${path} to ${to} was interrupted. Check both places.`;
     // The orderer chose this path, so make sure that it is a backup before moving it.
-    if (hasDataFile(path)) return await moveDirectory(path, to);
+    if (hasDataFile(path)) return { ...reply, path: await moveDirectory(path, to) };
     throw rejected(
-      `${orderer} wrote the backup to ${path}, which does not exist here. If the orderer runs on another machine, copy the backup with a tool such as rsync. Otherwise, a concurrent command shared this backup and moved it, so run this command again.`,
+      `${orderer} wrote the backup to ${path}, which does not exist here. If the orderer runs on another machine, copy the backup with a tool such as rsync.`,
     );
   } finally {
     signal.removeEventListener('abort', warn);
@@ -56,38 +65,57 @@ export async function backUp(request: BackupRequest, context: Administration): P
 }
 
 /** An orderer writes outside its data directory only to an empty directory that already exists. */
-async function requestBackupIn(folder: string, request: BackupRequest, connection: Connection) {
+async function requestBackupIn(folder: string, request: BackupRequest, context: Administration) {
   const offered = join(folder, `${newBackupName()}${PARTIAL_SUFFIX}`);
-  await removeStaleBackups(folder);
+  await removeAbandonedBackups(folder);
   makeDirectory(offered, 0o700);
   try {
-    return await requestBackup(request, connection, { to: offered });
+    return await requestBackup(request, context, { to: offered });
   } finally {
     if (namesIn(offered).length === 0) await removeTree(offered);
   }
 }
 
 async function requestBackup(
-  { orderer, onProgress }: BackupRequest,
-  connection: Connection,
+  request: BackupRequest,
+  context: Administration,
   body = {},
-): Promise<string> {
-  const { bus, subjects, timeoutMs } = connection;
+): Promise<BackupReply> {
+  const watch = (finished: AbortSignal) => watchProgress(request, context, finished);
+  return (await requestLong(request.orderer, 'backup', context, body, watch)) as BackupReply;
+}
+
+/**
+ * Reports progress, and rejects if the orderer keeps reporting that it has no backup to write. NATS
+ * disconnects a paused orderer, which loses the request or its reply although the process lives on.
+ */
+function watchProgress(
+  { orderer, onProgress }: BackupRequest,
+  { bus, subjects, patient: { timeoutMs }, observer }: Administration,
+  finished: AbortSignal,
+): Promise<never> {
   const subject = subjects.admin(orderer, 'backup-progress');
-  let isRunning = true;
-  // Orderers before release 0.9 do not respond, and then no progress is shown.
-  const poll = () =>
-    bus.request(subject, new Uint8Array(0), { timeoutMs }, (outcome) => {
-      if (!isRunning || outcome.kind !== 'reply') return;
-      const reply = (jsonIn(outcome.message) ?? {}) as Partial<BackupProgressReply>;
-      const { doneBytes = 0, totalBytes = 0 } = reply;
+  let [idleMs, isQueueReported] = [0, false];
+  return new Promise((_, reject) => {
+    const received = ({ doneBytes = 0, totalBytes = 0, pending }: Partial<BackupProgressReply>) => {
       if (totalBytes > 0) onProgress(doneBytes, totalBytes);
-    });
-  const timer = setInterval(poll, PROGRESS_INTERVAL_MS);
-  try {
-    return ((await requestLong(orderer, 'backup', connection, body)) as BackupReply).path;
-  } finally {
-    isRunning = false;
-    clearInterval(timer);
-  }
+      if (pending === undefined) return;
+      if (pending > 1 && !isQueueReported) {
+        isQueueReported = true;
+        observer.onProgress(`${orderer} has ${pending} backups to write, one after another.`);
+      }
+      idleMs = pending === 0 ? idleMs + PROGRESS_INTERVAL_MS : 0;
+      if (idleMs <= timeoutMs) return;
+      const message = `${orderer} is not writing a backup, so the request or its reply was lost. Repeat this command, and check the "backups" folder of its data directory for an extra copy.`;
+      reject(cairnError('NO_ANSWER', { message }));
+    };
+    // Orderers before release 0.9 do not respond, and then no progress is shown.
+    const poll = () =>
+      bus.request(subject, new Uint8Array(0), { timeoutMs }, (outcome) => {
+        if (!finished.aborted && outcome.kind === 'reply')
+          received(Object(jsonIn(outcome.message)));
+      });
+    const timer = setInterval(poll, PROGRESS_INTERVAL_MS);
+    finished.addEventListener('abort', () => clearInterval(timer));
+  });
 }

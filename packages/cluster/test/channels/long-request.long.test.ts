@@ -6,8 +6,10 @@ import { utf8 } from '@cairn/ledger';
 import { startNatsServer, type TestNatsServer } from '@cairn/test/support/nats-server';
 import { type Bus, connectNatsBus, type ServiceRequest, subjectsOf } from '@cairn/transport';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import type { Administration } from '../../src/channels/administration.ts';
 import { requestLong } from '../../src/channels/long-request.ts';
 import type { Connection } from '../../src/connection.ts';
+import { backUp } from '../../src/lifecycle/backup.ts';
 
 const TIMEOUT_MS = 1_500;
 let server: TestNatsServer;
@@ -65,3 +67,30 @@ test('the wait ends when the process exits, even if another process takes its na
   });
   await next!.close();
 });
+
+test('an orderer that is paused from the start gets no request, and the wait ends', async () => {
+  const received: string[] = [];
+  const paused = await serveBackups('bystander', () => {});
+  paused.subscribe(subjects.admin('orderer3', '*'), ({ subject }) => received.push(subject));
+  await expect(request('orderer3')).rejects.toMatchObject({ code: 'NO_ANSWER' });
+  expect(received).toEqual([subjects.admin('orderer3', 'backup-progress')]);
+  await paused.close();
+}, 30_000);
+
+test('a backup fails if a running orderer has lost the request, but not while it is queued', async () => {
+  const own = await serveBackups('orderer4', () => {});
+  let polls = 0;
+  own.subscribe(subjects.admin('orderer4', 'backup-progress'), ({ reply }) =>
+    own.publish(reply!, utf8(JSON.stringify({ pending: ++polls <= 3 ? 1 : 0 }))),
+  );
+  const patient = { bus, subjects, clock: realClock, timeoutMs: TIMEOUT_MS };
+  const context = {
+    ...patient,
+    patient,
+    observer: new AbortController(),
+  } as unknown as Administration;
+  const backup = backUp({ orderer: 'orderer4', to: undefined, onProgress: () => {} }, context);
+  await expect(backup).rejects.toThrow(/the request or its reply was lost/);
+  expect(polls).toBeGreaterThan(4);
+  await own.close();
+}, 30_000);

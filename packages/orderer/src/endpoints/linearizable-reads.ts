@@ -156,7 +156,10 @@ const leaderStateOf = ({ height, log, configAt }: Channel): LeaderState => ({
  * Parses an `info` reply. Returns null unless it comes from this channel's confirmed leader. A
  * leader reports itself only after a quorum check.
  */
-function leaderStateIn(message: BusMessage, { identity, term }: Channel): LeaderState | null {
+export function leaderStateIn(
+  message: BusMessage,
+  { identity, term }: Channel,
+): LeaderState | null {
   const info = Object(jsonIn(message)) as Readonly<Record<string, unknown>>;
   const { height, configNumber, state, leader, channelId } = info;
   const logHeight = Number(message.header(headerNames.logHeight));

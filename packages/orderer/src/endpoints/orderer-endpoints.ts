@@ -25,8 +25,6 @@ import {
   utf8,
 } from '@cairn/ledger';
 import {
-  type BackupProgressReply,
-  type BackupReply,
   type DrainReply,
   type ErrorCode,
   headerNames,
@@ -43,6 +41,7 @@ import type { JoiningOrderer } from '../joining/joining-orderer.ts';
 import { recover } from '../joining/recovery.ts';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
 import type { Peers } from '../peers/peers.ts';
+import { BackupEndpoint, type Backups } from './backup.ts';
 import { forAllSenders } from './context.ts';
 import type { Operators } from './operators.ts';
 import { findRemoval, serveRemovals } from './removed-channels.ts';
@@ -50,15 +49,6 @@ import { respondRejection } from './replies.ts';
 
 type OrdererRecordSubset = JoiningOrderer &
   Pick<OrdererRecord, 'site' | 'version' | 'ports' | 'subjects' | 'store'>;
-
-export type BackupOutcome = { readonly path: string } | { readonly fault: string };
-
-export interface Backups {
-  /** Copies the data to `offered`, or to a place of its own choice if that is null. */
-  create(offered: string | null, done: (outcome: BackupOutcome) => void): void;
-  /** Null unless a backup is running. */
-  readonly progress: { readonly doneBytes: number; readonly totalBytes: number } | null;
-}
 
 interface AdminContext {
   readonly orderer: OrdererRecordSubset;
@@ -165,6 +155,7 @@ function serveEndpoints(admin: AdminContext): Subscription {
   });
   const drain = (isDrained: boolean) => (request: ServiceRequest) =>
     respond(request, admin.transfers.drain(isDrained));
+  const backup = new BackupEndpoint(admin.orderer, admin.backups, admin.peers);
   return ports.bus.serve({
     version,
     description: 'Cairn: an orderer, independent of its channels',
@@ -184,12 +175,8 @@ function serveEndpoints(admin: AdminContext): Subscription {
       jsonEndpoint('recover', recoverSchema, (body, request) =>
         recover(admin.orderer, body, responderFor(request)),
       ),
-      endpoint('backup', (request) => handleBackup(admin, request)),
-      endpoint('backup-progress', (request) => {
-        const { doneBytes = 0, totalBytes = 0 } = admin.backups?.progress ?? {};
-        const reply: BackupProgressReply = { status: 200, orderer, doneBytes, totalBytes };
-        respond(request, reply);
-      }),
+      endpoint('backup', (request) => backup.handle(request)),
+      endpoint('backup-progress', (request) => backup.handleProgress(request)),
       jsonEndpoint('transfer', transferSchema, (body, request) => {
         const code = admin.transfers.transfer(body.channel, body.to);
         // The reply confirms only that the transfer has started. `info` shows the result.
@@ -249,25 +236,6 @@ const responderFor =
     if ('code' in outcome) reject(request, outcome.code, outcome.message);
     else respond(request, outcome);
   };
-
-function handleBackup({ orderer, backups, peers }: AdminContext, request: ServiceRequest): void {
-  if (backups === undefined) return reject(request, 'BACKUP_FAILED');
-  const { to = null } = (jsonIn(request) ?? {}) as { readonly to?: unknown };
-  if (to !== null && typeof to !== 'string') {
-    return reject(
-      request,
-      'MALFORMED_REQUEST',
-      'backup takes no body, or JSON {"to"} with a path.',
-    );
-  }
-  backups.create(to, (outcome) => {
-    if ('fault' in outcome) return reject(request, 'BACKUP_FAILED', outcome.fault);
-    const reply: BackupReply = { status: 200, orderer: orderer.ordererName, path: outcome.path };
-    // Before replying, make sure that the backup will be recognized as stale if it is ever
-    // restored.
-    peers.outdateCopies(() => respond(request, reply));
-  });
-}
 
 const respond = (request: ServiceRequest, reply: object) =>
   request.respond(utf8(JSON.stringify(reply)));

@@ -239,5 +239,5 @@ describe('the table of who may send each request', () => {
 
 test("a backup's progress needs no signature", () => {
   const { json } = send(started(false).cluster, { orderer, verb: 'backup-progress', body: {} });
-  expect(json).toEqual({ status: 200, orderer, doneBytes: 0, totalBytes: 0 });
+  expect(json).toEqual({ status: 200, orderer, doneBytes: 0, totalBytes: 0, pending: 0 });
 });

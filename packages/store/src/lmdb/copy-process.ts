@@ -7,6 +7,7 @@
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { openSafeFiles } from '@cairn/platform/files';
 import { LMDB_FILE_ACCESS, lmdbOptions } from './lmdb-file.ts';
@@ -42,14 +43,17 @@ export async function copyInChildProcess({ from, to, mapBytes, signal }: CopyReq
   signal.throwIfAborted();
   const lmdbPath = createRequire(import.meta.url).resolve('lmdb');
   const files = openSafeFiles(from, LMDB_FILE_ACCESS);
+  // An upgrade may have deleted this Node.js. Linux can still start it through the running process.
+  const isInstalled = existsSync(process.execPath);
+  const node = isInstalled ? process.execPath : '/proc/self/exe';
+  let result = '';
   try {
     const input = { lmdbPath, from: files.directory, to, options: lmdbOptions(mapBytes, true) };
-    const child = spawn(process.execPath, ['--eval', CHILD_SOURCE, JSON.stringify(input)], {
+    const child = spawn(node, ['--eval', CHILD_SOURCE, JSON.stringify(input)], {
       stdio: ['pipe', 'pipe', 'ignore'],
       // The parent's options may load instrumentation, or open a debugger port.
       env: { ...process.env, NODE_OPTIONS: '' },
     });
-    let result = '';
     // A child that could not be started has no streams, and reports an error below.
     child.stdout?.on('data', (text) => (result += text));
     const kill = (): void => void child.kill('SIGKILL');
@@ -60,6 +64,10 @@ export async function copyInChildProcess({ from, to, mapBytes, signal }: CopyReq
     signal.throwIfAborted();
     if (result === COPIED_MESSAGE) return;
     throw new Error(result || `the copying process exited with ${signalName ?? exitCode}`);
+  } catch (cause) {
+    if (isInstalled || signal.aborted || result !== '') throw cause;
+    const message = `the orderer's Node.js (${process.execPath}) is no longer installed. Restart the orderer, and run the backup again`;
+    throw new Error(message, { cause });
   } finally {
     files.close();
   }

@@ -23,9 +23,14 @@ export const isUnfinishedBackup = (path: string): boolean =>
   lstatSync(path, { throwIfNoEntry: false })?.isDirectory() === true &&
   namesIn(path).every((name) => /^(data|lock)\.mdb\b/.test(name));
 
+/** Matches a marker of `backup-writers.ts`, and captures the copy's name, the pid and the host. */
+export const WRITER_MARKER = /^([\dT.-]+Z\.part)\.(\d+)@(.*)\.writer$/;
+
 export async function removeUnfinished(directory: string): Promise<void> {
   const pathsIn = (folder: string) => namesIn(folder).map((name) => join(folder, name));
-  const backups = pathsIn(join(directory, BACKUPS_DIRECTORY)).filter(isUnfinishedBackup);
+  const backups = pathsIn(join(directory, BACKUPS_DIRECTORY)).filter(
+    (path) => isUnfinishedBackup(path) || WRITER_MARKER.test(basename(path)),
+  );
   for (const path of [...pathsIn(directory).filter(isWorkingCopy), ...backups]) {
     await removeTree(path).catch((error: unknown) => {
       // Ignore file system errors. For example, root refuses to follow a `backups` link that
