@@ -23,11 +23,12 @@ import { respondJson, respondRejection } from './replies.ts';
  * fields are local.
  */
 export function handleInfo(context: EndpointContext, request: ServiceRequest): void {
-  if (allowsStale(request)) return respondInfo(context, request);
+  const withHealth = wantsHealth(request);
+  if (allowsStale(request)) return respondInfo(context, request, withHealth);
   context.queryLeader(request, senderOf(request), (leaderState) => {
-    if (leaderState === null) respondInfo(context, request, false);
-    else if (leaderState.info === null) respondInfo(context, request);
-    else if (!request.respond(leaderState.info, headersOf(context, request))) {
+    if (leaderState === null) respondInfo(context, request, withHealth, false);
+    else if (leaderState.info === null) respondInfo(context, request, withHealth);
+    else if (!request.respond(leaderState.info, headersOf(context, withHealth))) {
       respondRejection(request, context.channel.identity, 'REPLY_TOO_LARGE');
     }
   });
@@ -38,9 +39,11 @@ export function handleInfo(context: EndpointContext, request: ServiceRequest): v
  * check.
  */
 export function handleInfoHere(context: EndpointContext, request: ServiceRequest): void {
-  if (!context.channel.isLeader || allowsStale(request)) return respondInfo(context, request);
+  const withHealth = wantsHealth(request);
+  if (!context.channel.isLeader || allowsStale(request))
+    return respondInfo(context, request, withHealth);
   context.queryLeader(request, senderOf(request), (leaderState) =>
-    respondInfo(context, request, leaderState !== null),
+    respondInfo(context, request, withHealth, leaderState !== null),
   );
 }
 
@@ -51,20 +54,28 @@ export function handleInfoHere(context: EndpointContext, request: ServiceRequest
 const allowsStale = (request: ServiceRequest): boolean =>
   request.header(headerNames.waitMs) === '0';
 
-function respondInfo(context: EndpointContext, request: ServiceRequest, hasLeader = true): void {
+/** Call this before `queryLeader`, which releases the request's headers. */
+const wantsHealth = (request: ServiceRequest): boolean => request.header(HEALTH_HEADER) === 'true';
+
+function respondInfo(
+  context: EndpointContext,
+  request: ServiceRequest,
+  withHealth: boolean,
+  hasLeader = true,
+): void {
   const { channel, pruningInfo } = context;
   const info = { ...channelInfo(channel), ...pruningInfo(), ...(!hasLeader && { leader: null }) };
-  respondJson(request, channel.identity, info, headersOf(context, request));
+  respondJson(request, channel.identity, info, headersOf(context, withHealth));
 }
 
 /**
  * Returns headers that describe this orderer, its clock, disk and network. The body describes the
  * channel.
  */
-function headersOf(context: EndpointContext, request: ServiceRequest): HeaderRecord {
+function headersOf(context: EndpointContext, withHealth: boolean): HeaderRecord {
   const { channel, clock, diskOutlook, networkView, healthOf } = context;
   // Every linearizable read on a follower sends `info` too, and should not pay for a verdict.
-  const health = request.header(HEALTH_HEADER) === 'true' && healthOf(channel);
+  const health = withHealth && healthOf(channel);
   const leaderForMs = channel.leader.knownForMs;
   return {
     [headerNames.timeMs]: String(clock.wallMs()),

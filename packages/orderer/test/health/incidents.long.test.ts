@@ -68,10 +68,16 @@ test('a channel stays healthy on every member, whether it is idle or busy', () =
   write(2_000, 20);
   expect([leader, follower].map(readingAt)).toEqual(before);
   expect(seenBy(follower)).toBe(HEALTHY);
-  const { message } = cluster.call(subjects.infoFrom('mychannel', follower), '', {
-    [HEALTH_HEADER]: 'true',
-  });
-  expect(parseHealth(message?.header(HEALTH_HEADER))).toMatchObject({ verdict: 'healthy', leader });
+  for (const subject of [
+    subjects.info('mychannel'),
+    ...[leader, follower].map((name) => subjects.infoFrom('mychannel', name)),
+  ]) {
+    const { message } = cluster.call(subject, '', { [HEALTH_HEADER]: 'true' });
+    expect(parseHealth(message?.header(HEALTH_HEADER))).toMatchObject({
+      verdict: 'healthy',
+      leader,
+    });
+  }
 });
 
 test.each([1, 30])('health adds under a tenth to the frames of %i idle channels', (length) => {
