@@ -1,10 +1,12 @@
 /** Runs a seed of any profile, with either the real client library or the protocol's own clients. */
 import { runClientMode } from '../application/client-mode.ts';
+import { runHealthMode } from '../application/health-mode.ts';
 import { runLivenessMode } from '../application/liveness-mode.ts';
 import { type RunOptions, type RunResult, run } from './run.ts';
 
 const modes = new Map([
   ['client', runClientMode],
+  ['health', runHealthMode],
   ['liveness', runLivenessMode],
 ]);
 

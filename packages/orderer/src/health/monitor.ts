@@ -197,14 +197,12 @@ export class HealthMonitor {
   #assess(view: MemberView, tracked: Tracked): ChannelHealth | null {
     const { bus, memberBus, clock } = this.#orderer.ports;
     const { membership, config } = view.channel;
-    if (membership.isOutdated || config.removed === true) return null;
+    if (config.removed === true || !(membership.isCurrent || membership.isJoining)) return null;
     let health: ChannelHealth;
     if (!bus.connected || !memberBus.connected) {
       health = assessUnobserved(null, [problem('NATS_DISCONNECTED', view.self), ...view.own]);
     } else if (tracked.trends === null) health = assessAsFollower(view);
     else health = assessAsLeader(view, tracked.trends);
-    // Leaders contact a joining member that its own blocks do not list yet, but no former member.
-    if (health.leader === null && !membership.isInMembers && !membership.isNamed) return null;
     if (health.verdict !== tracked.verdict) tracked.sinceMs = clock.wallMs();
     tracked.verdict = health.verdict;
     return health;
