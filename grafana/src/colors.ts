@@ -17,9 +17,9 @@ export const bad = '#E02F44';
 export const plain = '#8AB8FF';
 export const quiet = '#6E7783';
 
-interface Word {
+export interface Word {
   readonly text: string;
-  readonly color: string;
+  readonly color?: string;
 }
 
 /** Creates a mapping from values to text and colors. */
@@ -34,7 +34,7 @@ export function words(byValue: Readonly<Record<string, Word>>): ValueMapping {
 /** The mapping for `cairn_raft_is_leader`. */
 export const leaderWords = words({
   '0': { text: 'no leader', color: bad },
-  '1': { text: 'leads', color: good },
+  '1': { text: 'leads', color: plain },
 });
 
 export const statusWords = words({

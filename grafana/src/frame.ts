@@ -62,7 +62,9 @@ const clusterChoices = (): readonly QueryVariableBuilder[] => [
 
 const choices = {
   channel: () =>
-    chosenFrom('channel', 'Channel', `label_values(${ofAny('cairn_raft_term')}, channel)`),
+    chosenFrom('channel', 'Channel', `label_values(${ofAny('cairn_raft_term')}, channel)`)
+      // Otherwise, "All" would repeat every channel's name in every selector.
+      .allValue('.*'),
   instance: () =>
     chosenFrom('instance', 'Orderer', `label_values(${ofAny('cairn_build_info')}, instance)`),
 } as const;
@@ -122,7 +124,7 @@ export function dashboardOf(frame: Frame): Dashboard {
         : choice.multi(true).includeAll(true).current(all),
     );
   }
-  if (frame.variables.includes('channel')) builder.annotation(leaderChanges());
+  if (frame.isOfOne === true) builder.annotation(leaderChanges());
   placeSections(builder, frame.sections);
   return builder.build();
 }

@@ -6,6 +6,7 @@ import { channel } from './channel.ts';
 import { dashboardOf } from './frame.ts';
 import { orderer } from './orderer.ts';
 import { overview } from './overview.ts';
+import { runbooksDashboard } from './runbooks.ts';
 
 export { preparePreview } from './prepare-preview.ts';
 export { startPreview } from './preview.ts';
@@ -18,9 +19,9 @@ export { labelValues, queryInstant, queryRange, type Sample, type Series } from 
 /** Returns the JSON of each dashboard, keyed by file name. */
 export function dashboardFiles(): ReadonlyMap<string, string> {
   return new Map(
-    [overview, channel, orderer].map((frame) => [
-      `${frame.uid.replace('cairn-', '')}.json`,
-      `${JSON.stringify(dashboardOf(frame), null, 2)}\n`,
+    [...[overview, channel, orderer].map(dashboardOf), runbooksDashboard()].map((dashboard) => [
+      `${dashboard.uid?.replace('cairn-', '')}.json`,
+      `${JSON.stringify(dashboard, null, 2)}\n`,
     ]),
   );
 }

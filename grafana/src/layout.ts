@@ -12,11 +12,12 @@ import type { PlacedPanel } from './panels.ts';
 const COLUMNS = 24;
 
 export interface Section {
-  readonly title: string;
+  /** Sections without a title have no heading, and must precede the others. */
+  readonly title?: string;
   /** The height of each panel in grid units of 30 pixels. */
   readonly height: number;
   readonly panels: readonly PlacedPanel[];
-  /** Set for optional features, whose panels are empty on a default cluster. */
+  /** Set for internals and optional features. */
   readonly isCollapsed?: boolean;
 }
 
@@ -27,8 +28,10 @@ export function placeSections(builder: DashboardBuilder, sections: readonly Sect
   let y = 0;
   let id = 1;
   for (const { title, height, panels, isCollapsed = false } of sections) {
-    const row = new RowBuilder(title).id(id++).gridPos({ x: 0, y, w: COLUMNS, h: 1 }).build();
-    const place = { x: 0, y: y + 1 };
+    const gridPos = { x: 0, y, w: COLUMNS, h: 1 };
+    const rows =
+      title === undefined ? [] : [new RowBuilder(title).id(id++).gridPos(gridPos).build()];
+    const place = { x: 0, y: y + rows.length };
     const placed = panels.map((panel) => {
       if (place.x + panel.width > COLUMNS) Object.assign(place, { x: 0, y: place.y + height });
       const built = panel.build({ ...place, h: height, id: id++ });
@@ -36,7 +39,9 @@ export function placeSections(builder: DashboardBuilder, sections: readonly Sect
       return built;
     });
     // Grafana stores the panels of a collapsed row inside the row, where they take no space.
-    const added = isCollapsed ? [{ ...row, collapsed: true, panels: placed }] : [row, ...placed];
+    const added = isCollapsed
+      ? rows.map((row) => ({ ...row, collapsed: true, panels: placed }))
+      : [...rows, ...placed];
     // `withRow` would compute its own position, so the row is added as a panel.
     for (const panel of added) builder.withPanel(asIs(panel as Panel));
     y = isCollapsed ? y + 1 : place.y + height;

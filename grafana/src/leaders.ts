@@ -1,50 +1,48 @@
-/** Panels that show leaders over time: by name for one channel, and as counts for many. */
+/** Finds each channel's leader, even if Prometheus scrapes only a follower. */
 import { leaderWords } from './colors.ts';
-import { graph, type PlacedPanel, timeline } from './panels.ts';
-import { clusterSize, labeled, maxBy, ofChannel, sumBy } from './selectors.ts';
+import { outOfSight } from './health.ts';
+import { type PlacedPanel, timeline } from './panels.ts';
+import { copied, firstOf, labeled, maxBy, ofChannel, overStep, perChannel } from './selectors.ts';
 
-const leads = ofChannel('cairn_raft_is_leader');
+const served = `${perChannel(ofChannel('cairn_raft_cluster_size'))} > 0`;
 
 /** Selects channels that have not been removed and in which no member knows a leader. */
-export const channelsWithoutLeader = `(${maxBy(['channel'], ofChannel('cairn_raft_leader_id'))} and ${maxBy(['channel'], ofChannel('cairn_raft_cluster_size'))} > 0) == 0`;
+const channelsWithoutLeader = `(${perChannel(ofChannel('cairn_raft_leader_id'))} and ${served} unless ${outOfSight}) == 0`;
+
+const leaders = maxBy(
+  ['channel', 'instance'],
+  firstOf(
+    ['channel'],
+    `${ofChannel('cairn_raft_is_leader')} == 1`,
+    copied(
+      maxBy(['channel', 'leader'], ofChannel('cairn_channel_leader_info')),
+      'leader',
+      'instance',
+    ),
+  ),
+);
 
 /**
  * One series per channel, whose `instance` is the leader's name (value 1), "no leader" (0), or
- * "unknown" (-1) if the members know a leader that Prometheus cannot scrape.
+ * "unknown" (-1) if no scraped member can name the leader.
  */
-export const currentLeader = [
-  `${maxBy(['channel', 'instance'], leads)} == 1`,
+export const currentLeader = firstOf(
+  ['channel'],
+  leaders,
   labeled(channelsWithoutLeader, 'instance', 'no leader'),
-  labeled(`${clusterSize} * 0 - 1`, 'instance', 'unknown'),
-].join(' or on (channel) ');
-
-/** Draws one line per orderer, regardless of the number of channels. */
-export const channelsLed = (width: number): PlacedPanel =>
-  graph({
-    title: 'Leaders',
-    description:
-      'Channels that each orderer leads, and channels without a leader. The channel dashboard shows leaders by name.',
-    width,
-    unit: 'short',
-    decimals: 0,
-    queries: [
-      [sumBy(['instance'], leads), '{{instance}}'],
-      // With no orderer up, the line ends instead of claiming that every channel has a leader.
-      [`count(${channelsWithoutLeader}) or count(${clusterSize}) * 0`, 'without a leader'],
-    ],
-    steps: true,
-  });
+  labeled(`(${served}) * 0 - 1`, 'instance', 'unknown'),
+);
 
 export const leadersOverTime = (width: number): PlacedPanel =>
   timeline({
     title: 'Leader',
     description:
-      'Green while the orderer leads the channel; red while the channel has no leader and orders nothing.',
+      'Every orderer that led the channel during a step. Red if the channel had no leader at any time in that step.',
     width,
     unit: 'short',
     queries: [
-      [`${maxBy(['channel', 'instance'], leads)} == 1`, '{{instance}}'],
-      [channelsWithoutLeader, 'no leader'],
+      [overStep('max', leaders), '{{instance}}'],
+      [overStep('min', channelsWithoutLeader), 'no leader'],
     ],
     mappings: [leaderWords],
   });

@@ -1,6 +1,6 @@
 /**
- * Generates load for dashboard screenshots: waves of transactions, with occasional duplicates and
- * rejections.
+ * Generates load for dashboard screenshots: waves of transactions, with reads and occasional
+ * duplicates and rejections.
  */
 import { spawn } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -36,6 +36,7 @@ export function startLoad(options: LoadOptions): () => Promise<void> {
       for (let at = 0; at < count; at++)
         child.stdin.write(`${'pay '.repeat(1 + (at % 40))}${turn}\n`);
       if (turn % ODD_REQUESTS_EVERY === 0) void resubmitId(options, turn);
+      if (Math.random() < swing / 2) void fetchBlock(options, turn);
       await sleep(TURN_MS);
     }
   })();
@@ -57,4 +58,11 @@ async function resubmitId({ restUrls, channel }: LoadOptions, turn: number): Pro
   const headers = { 'idempotency-key': 'once-and-for-all' };
   const request = { method: 'POST', headers, body, signal: AbortSignal.timeout(2_000) };
   await fetch(`${restUrl}/v1/channels/${channel}/transactions`, request).catch(() => null);
+}
+
+async function fetchBlock({ restUrls, channel }: LoadOptions, turn: number): Promise<void> {
+  const url = `${restUrls[turn % restUrls.length]}/v1/channels/${channel}/blocks/${Math.floor(turn / 10)}`;
+  await fetch(url, { signal: AbortSignal.timeout(2_000) })
+    .then((response) => response.arrayBuffer())
+    .catch(() => null);
 }

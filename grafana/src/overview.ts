@@ -1,62 +1,57 @@
 /**
- * The overview dashboard shows every channel's leader, members, height, throughput and problems. It
+ * The overview dashboard lists every channel's health, leader and throughput, worst first. It
  * also has the blog's three panels, which use Fabric's metric names.
  */
-import { always, bad, badFromOne, good, plain, warning, words } from './colors.ts';
+import { always, bad, badFromOne, plain, quiet, warning, words } from './colors.ts';
 import type { Frame } from './frame.ts';
+import {
+  causes,
+  failuresTolerated,
+  rankOf,
+  verdictColors,
+  verdictOfEach,
+  verdictWords,
+} from './health.ts';
 import type { Section } from './layout.ts';
-import { channelsLed, channelsWithoutLeader, currentLeader } from './leaders.ts';
-import { type Column, graph, stat, table } from './panels.ts';
+import { currentLeader } from './leaders.ts';
+import { type Column, graph, stat, table, urlOf } from './panels.ts';
+import { problemTitles } from './problems.ts';
 import {
   alertsOf,
   clusterSize,
   highestOf,
-  maxBy,
   medianBy,
-  neededOf,
   ofAny,
   ofChannel,
-  quantileOf,
+  perChannel,
   rateOf,
   sumBy,
-  votersUp,
-  withoutNaN,
 } from './selectors.ts';
 
-const perChannel = (expression: string): string => maxBy(['channel'], expression);
 const transactionRate = medianBy(['channel'], rateOf(ofChannel('cairn_ledger_transactions_total')));
+/** Averages a recorded rate. The raw series are too many to read for 1,000 channels. */
+const averageOf = (name: `cairn:${string}`): string =>
+  `avg_over_time(${ofChannel(name)}[$__rate_interval])`;
 const firing = (severity: string): string =>
-  `count(${alertsOf(`alertstate="firing",severity${severity}`)}) or vector(0)`;
+  `count(${alertsOf(`alertstate="firing",severity${severity}`)}) or 0 * count(${ofAny('cairn:member')})`;
 /** A `.*` matcher would also match alerts without a channel, so those are excluded explicitly. */
 const alertsOfChannels = alertsOf('channel=~"$channel",channel!=""');
 /** Counts orderers by their metrics, because other targets may share the job. */
 const orderersOf = (expression: string): string => `count(group by (instance) (${expression}))`;
 
 const glance: Section = {
-  title: 'At a glance',
-  height: 4,
+  height: 3,
   panels: [
-    stat({
-      title: 'Channels',
-      description: 'Channels that at least one orderer serves.',
-      width: 4,
-      unit: 'short',
-      queries: [[`count(${perChannel(ofChannel('cairn_raft_term'))})`, 'channels']],
-      thresholds: always(plain),
-      noData: '0',
-    }),
-    stat({
-      title: 'Without a leader',
-      description:
-        'Channels that cannot order transactions because they have no leader. Normally 0.',
-      width: 4,
-      unit: 'short',
-      // The panel shows a green 0 only if at least one orderer reports its channels.
-      queries: [
-        [`count(${channelsWithoutLeader}) or count(${clusterSize}) * 0`, 'without a leader'],
-      ],
-      thresholds: badFromOne,
-    }),
+    ...verdictColors.map(({ text, color = quiet }) =>
+      stat({
+        title: text.replace(/^./, (first) => first.toUpperCase()),
+        description: `The number of channels whose verdict is "${text}".`,
+        width: 3,
+        unit: 'none',
+        queries: [[`sum(${verdictOfEach} == bool ${rankOf(text)})`, text]],
+        thresholds: [...always(quiet), { from: 1, color: text === 'unknown' ? warning : color }],
+      }),
+    ),
     stat({
       title: 'Orderers',
       description:
@@ -73,7 +68,7 @@ const glance: Section = {
     stat({
       title: 'Alerts firing',
       description: 'Firing alerts by severity. The table below lists them.',
-      width: 4,
+      width: 5,
       unit: 'short',
       queries: [
         [firing('="critical"'), 'critical'],
@@ -82,84 +77,97 @@ const glance: Section = {
       shows: 'both',
       thresholds: badFromOne,
     }),
-    stat({
-      title: 'Transactions',
-      description: 'Transactions ordered per second in all selected channels.',
-      width: 4,
-      unit: 'count:tx/s',
-      decimals: 1,
-      queries: [[`sum(${transactionRate})`, 'a second']],
-      thresholds: always(plain),
-    }),
-    stat({
-      title: 'Blocks',
-      description: 'Total height of all selected channels.',
-      width: 4,
-      unit: 'none',
-      queries: [[`sum(${perChannel(ofChannel('cairn_ledger_height'))})`, 'blocks']],
-      thresholds: always(plain),
-    }),
   ],
 };
 
 const columns: readonly Column[] = [
-  { field: 'channel', title: 'Channel', opens: 'cairn-channel' },
+  {
+    field: 'channel',
+    title: 'Channel',
+    unit: 'string',
+    link: `${urlOf('cairn-channel')}&var-channel=\${__value.text}&\${__url_time_range}`,
+  },
+  { field: 'Value #A', title: 'Health', mappings: [verdictWords], isColored: true },
+  { field: 'code', title: 'Cause', pixels: 200, mappings: [problemTitles], isColored: true },
   {
     field: 'instance',
     title: 'Leader',
-    thresholds: always(good),
+    thresholds: always(plain),
     mappings: [
       words({
         'no leader': { text: 'no leader', color: bad },
-        unknown: { text: 'unknown', color: warning },
+        unknown: { text: 'unknown', color: quiet },
       }),
     ],
   },
-  { field: 'Value #B', title: 'Up', unit: 'short' },
-  { field: 'Value #C', title: 'Of', unit: 'short' },
-  { field: 'Value #D', title: 'Needed', unit: 'short' },
-  {
-    field: 'Value #E',
-    title: 'Failures tolerated',
-    unit: 'short',
-    thresholds: [
-      { from: null, color: bad },
-      { from: 0, color: warning },
-      { from: 1, color: good },
-    ],
-  },
+  { field: 'Value #D', title: 'Cluster size' },
+  { field: 'Value #E', title: 'Failures tolerated', pixels: 150 },
   { field: 'Value #F', title: 'Height', unit: 'none' },
   { field: 'Value #G', title: 'Transactions', unit: 'count:tx/s', decimals: 1 },
   { field: 'Value #H', title: 'p99 to commit', unit: 's', decimals: 1 },
-  { field: 'Value #I', title: 'Alerts', unit: 'short', thresholds: badFromOne },
+  { field: 'Value #I', title: 'Alerts', thresholds: [...always(quiet), { from: 1, color: bad }] },
 ];
 
 const channels: Section = {
-  title: 'Channels',
-  height: 7,
+  height: 9,
   panels: [
     table({
       title: 'Channels',
       description:
-        'One row per channel. "Failures tolerated": the number of additional voters that can fail before ordering stops; negative if it has stopped. "Alerts": pending and firing alerts of the channel.',
+        'One row per channel, worst first. Click a channel for its problems and next steps. "Alerts" counts pending and firing alerts.',
       width: 24,
       unit: 'short',
       rowsBy: 'channel',
-      sortedBy: 'Failures tolerated',
+      order: [{ field: 'channel' }, { field: 'Value #E' }, { field: 'Value #A', desc: true }],
       queries: [
+        [verdictOfEach, ''],
+        [`topk by (channel) (1, count by (channel, code) (${causes}))`, ''],
         [currentLeader, ''],
-        [votersUp, ''],
         [clusterSize, ''],
-        [neededOf(clusterSize), ''],
-        [`${votersUp} - (${neededOf(clusterSize)})`, ''],
+        [failuresTolerated, ''],
         [perChannel(ofChannel('cairn_ledger_height')), ''],
         [transactionRate, ''],
-        [quantileOf(0.99, ['channel'], ofChannel('cairn_submit_seconds_bucket')), ''],
+        [perChannel(ofChannel('cairn:submit_seconds:p99_2m')), ''],
         [`count by (channel) (${alertsOfChannels}) or ${clusterSize} * 0`, ''],
       ],
       columns,
+      noData: 'Unknown: Prometheus has no metrics of any channel.',
     }),
-    channelsLed(24),
+  ],
+};
+
+const worstInStep = perChannel(
+  `max_over_time(${ofChannel('cairn:channel_unhealthy')}[$__rate_interval])`,
+);
+
+const history: Section = {
+  title: 'History',
+  height: 7,
+  panels: [
+    graph({
+      title: 'Unhealthy channels',
+      description:
+        'Channels by their worst verdict in each step. The lines have a gap while no member reports a verdict.',
+      width: 12,
+      unit: 'short',
+      decimals: 0,
+      steps: true,
+      queries: (['unknown', 'degraded', 'unavailable'] as const).map((verdict) => [
+        `count(${worstInStep} == ${rankOf(verdict)}) or 0 * count(${ofChannel('cairn_channel_health')})`,
+        verdict,
+      ]),
+      colors: { unknown: quiet, degraded: warning, unavailable: bad },
+      noData: 'Not reported.',
+    }),
+    graph({
+      title: 'Leaders',
+      description: 'The number of channels that each scraped orderer leads.',
+      width: 12,
+      unit: 'short',
+      decimals: 0,
+      steps: true,
+      queries: [[sumBy(['instance'], ofChannel('cairn_raft_is_leader')), '{{instance}}']],
+    }),
   ],
 };
 
@@ -218,34 +226,29 @@ const work: Section = {
         'Time from arrival at the leader until a quorum has the block on disk, in the ten slowest channels.',
       width: 8,
       unit: 's',
-      queries: [
-        [
-          highestOf(
-            withoutNaN(quantileOf(0.99, ['channel'], ofChannel('cairn_submit_seconds_bucket'))),
-          ),
-          '{{channel}}',
-        ],
-      ],
-      noData: 'No submissions reported.',
+      queries: [[highestOf(perChannel(averageOf('cairn:submit_seconds:p99_2m'))), '{{channel}}']],
+      noData: 'Idle, or no leader is scraped.',
     }),
     graph({
       title: 'Rejections',
       description:
-        'Submissions rejected per second, in the ten channels with the most rejections. The channel dashboard shows the reasons.',
+        'Submissions rejected per second, without conflicts and redirects, in the ten channels with the most rejections. The channel dashboard shows the reasons.',
       width: 8,
       unit: 'count:tx/s',
       queries: [
         [
-          highestOf(sumBy(['channel'], rateOf(ofChannel('cairn_submit_refused_total')))),
+          highestOf(
+            `${sumBy(['channel'], averageOf('cairn:submit_failures:rate2m'))} and on (channel) ${ofChannel('cairn_raft_is_leader')} == 1`,
+          ),
           '{{channel}}',
         ],
       ],
+      noData: 'Unknown: only leaders count them.',
     }),
   ],
 };
 
-const problems: Section = {
-  title: 'Problems',
+const alerts: Section = {
   height: 6,
   panels: [
     table({
@@ -254,7 +257,7 @@ const problems: Section = {
         'Pending and firing alerts, including custom ones, with critical alerts first. docs/operations/alerts.md explains the built-in alerts.',
       width: 24,
       unit: 'short',
-      sortedBy: 'Severity',
+      order: [{ field: 'severity' }],
       queries: [[alertsOf(), '']],
       columns: [
         { field: 'severity', title: 'Severity' },
@@ -263,6 +266,7 @@ const problems: Section = {
         { field: 'channel', title: 'Channel' },
         { field: 'instance', title: 'Orderer' },
         { field: 'peer', title: 'Member' },
+        { field: 'code', title: 'Cause', mappings: [problemTitles] },
         { field: 'reason', title: 'Reason' },
       ],
       noData: 'No alerts.',
@@ -273,7 +277,7 @@ const problems: Section = {
 export const overview: Frame = {
   uid: 'cairn-overview',
   title: 'Cairn: overview',
-  description: 'All channels: leader, members up, height, throughput and problems.',
+  description: 'All channels: health, leader, cluster size, throughput and alerts.',
   variables: ['channel'],
-  sections: [glance, problems, channels, work, blog],
+  sections: [glance, channels, alerts, history, work, blog],
 };

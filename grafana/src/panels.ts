@@ -10,11 +10,11 @@ import {
   BigValueColorMode,
   BigValueGraphMode,
   BigValueTextMode,
+  FieldTextAlignment,
   LegendDisplayMode,
   LegendPlacement,
   LineInterpolation,
   ReduceDataOptionsBuilder,
-  TableSortByFieldStateBuilder,
   TooltipDisplayMode,
   VisibilityMode,
   VizLegendOptionsBuilder,
@@ -34,8 +34,8 @@ import { PanelBuilder as StatBuilder } from '@grafana/grafana-foundation-sdk/sta
 import { PanelBuilder as TimelineBuilder } from '@grafana/grafana-foundation-sdk/statetimeline';
 import { PanelBuilder as TableBuilder } from '@grafana/grafana-foundation-sdk/table';
 import { PanelBuilder as GraphBuilder } from '@grafana/grafana-foundation-sdk/timeseries';
-import { missingAs, quiet, type Threshold } from './colors.ts';
-import { clusterLabels } from './selectors.ts';
+import { always, missingAs, quiet, type Threshold } from './colors.ts';
+import { clusterLabels, STATE_RESOLUTION } from './selectors.ts';
 
 /** The data source that the dashboard's variable selects. */
 export const datasource = { type: 'prometheus', uid: `\${datasource}` } as const;
@@ -77,6 +77,12 @@ interface AnyBuilder<T> extends Builder<Panel> {
   withTarget(query: DataqueryBuilder): T;
 }
 
+/**
+ * Grafana makes `$__rate_interval` at least four times a query's minimum step. This step gives 80 s,
+ * which holds two samples at a scrape interval of 30 s, whatever the data source declares.
+ */
+const RATE_STEP_MIN = '20s';
+
 function placed<T extends AnyBuilder<T>>(
   builder: T,
   panel: Common,
@@ -88,6 +94,8 @@ function placed<T extends AnyBuilder<T>>(
   if (mappings !== undefined) builder.mappings(mappings);
   for (const [at, [expression, legend]] of queries.entries()) {
     const query = new DataqueryBuilder().refId(String.fromCharCode(65 + at)).datasource(datasource);
+    if (expression.includes('$__rate_interval')) query.interval(RATE_STEP_MIN);
+    if (expression.includes('$__interval')) query.interval(STATE_RESOLUTION);
     builder.withTarget(change(query.expr(expression).legendFormat(legend)));
   }
   return {
@@ -114,6 +122,8 @@ const legend = (): VizLegendOptionsBuilder =>
 export interface Graph extends Common {
   /** Draws steps instead of slopes, for discrete values such as a member count. */
   readonly steps?: boolean;
+  /** Fixed colors by series name, so that a line of failures is never green. */
+  readonly colors?: Readonly<Record<string, string>>;
   /** Explains an empty graph, if the graph can be empty on a healthy cluster. */
   readonly noData?: string;
 }
@@ -129,6 +139,9 @@ export function graph(panel: Graph): PlacedPanel {
     .legend(legend())
     .tooltip(new VizTooltipOptionsBuilder().mode(TooltipDisplayMode.Multi));
   if (panel.noData !== undefined) builder.noValue(panel.noData);
+  for (const [name, fixedColor] of Object.entries(panel.colors ?? {})) {
+    builder.overrideByName(name, [{ id: 'color', value: { mode: 'fixed', fixedColor } }]);
+  }
   return placed(builder, panel, range);
 }
 
@@ -136,6 +149,8 @@ export interface Stat extends Common {
   readonly thresholds: readonly Threshold[];
   /** Whether to show the value, the series name, or both. `name` is blank if there is no series. */
   readonly shows?: 'value' | 'name' | 'both';
+  /** Colors the background instead of the text. */
+  readonly isFilled?: boolean;
   /** The text to show when there is no data. */
   readonly noData?: string;
 }
@@ -150,7 +165,7 @@ const textModes = {
 export function stat(panel: Stat): PlacedPanel {
   const builder = new StatBuilder()
     .graphMode(BigValueGraphMode.None)
-    .colorMode(BigValueColorMode.Value)
+    .colorMode(panel.isFilled ? BigValueColorMode.BackgroundSolid : BigValueColorMode.Value)
     .textMode(textModes[panel.shows ?? 'value'])
     .thresholds(thresholds(panel.thresholds))
     .colorScheme(new FieldColorBuilder().mode(FieldColorModeId.Thresholds))
@@ -182,8 +197,13 @@ export interface Column {
   readonly decimals?: number;
   readonly thresholds?: readonly Threshold[];
   readonly mappings?: ValueMapping[];
-  /** The dashboard that a click opens, with the cell's value as its channel. */
-  readonly opens?: string;
+  /** Colors the text by its mapping. Thresholds imply this. */
+  readonly isColored?: boolean;
+  /** A fixed width. The other columns share the remaining space. */
+  readonly pixels?: number;
+  readonly wraps?: boolean;
+  /** The URL that a click opens. */
+  readonly link?: string;
 }
 
 export interface Table extends Common {
@@ -193,8 +213,8 @@ export interface Table extends Common {
   readonly columns: readonly Column[];
   /** The text to show instead of an empty table. */
   readonly noData?: string;
-  /** The title of the column to sort by, in ascending order. */
-  readonly sortedBy?: string;
+  /** Stable sorts, of which the last takes precedence. The fields need not be shown. */
+  readonly order: readonly { readonly field: string; readonly desc?: boolean }[];
 }
 
 /**
@@ -202,14 +222,16 @@ export interface Table extends Common {
  * are joined.
  */
 export function table(panel: Table): PlacedPanel {
-  const { columns, rowsBy, noData, sortedBy } = panel;
-  const builder = new TableBuilder().showHeader(true);
+  const { columns, rowsBy, noData, order } = panel;
+  // Grafana's default minimum width of 150 pixels would push columns out of view.
+  const builder = new TableBuilder().showHeader(true).minWidth(70).align(FieldTextAlignment.Left);
   // Without this mapping, an empty cell would show the text for an empty table.
   builder.mappings(missingAs('-'));
   if (rowsBy !== undefined) {
     const options = { byField: rowsBy, mode: 'outer' };
     builder.withTransformation({ id: 'joinByField', options });
   }
+  for (const by of order) builder.withTransformation({ id: 'sortBy', options: { sort: [by] } });
   builder.withTransformation({
     id: 'organize',
     options: {
@@ -219,30 +241,22 @@ export function table(panel: Table): PlacedPanel {
     },
   });
   if (noData !== undefined) builder.noValue(noData);
-  if (sortedBy !== undefined) {
-    builder.sortBy([new TableSortByFieldStateBuilder().displayName(sortedBy).desc(false)]);
-  }
   for (const column of columns) builder.overrideByName(column.title, propertiesOf(column));
   return placed(builder, panel, (query) => query.instant().format(PromQueryFormat.Table));
 }
 
 function propertiesOf(column: Column): DynamicConfigValue[] {
-  const { unit, decimals, mappings, opens } = column;
-  const properties: DynamicConfigValue[] = [];
-  if (unit !== undefined) properties.push({ id: 'unit', value: unit });
-  if (decimals !== undefined) properties.push({ id: 'decimals', value: decimals });
-  if (mappings !== undefined)
-    properties.push({ id: 'mappings', value: [...mappings, ...missingAs('-')] });
-  if (opens !== undefined) {
-    const url = `${urlOf(opens)}&var-channel=\${__value.text}&\${__url_time_range}`;
-    properties.push({ id: 'links', value: [{ title: 'Details', url }] });
-  }
-  if (column.thresholds !== undefined) {
-    const steps = column.thresholds.map(({ from, color }) => ({ value: from, color }));
-    properties.push(
-      { id: 'thresholds', value: { mode: 'absolute', steps } },
-      { id: 'custom.cellOptions', value: { type: 'color-text' } },
-    );
-  }
-  return properties;
+  const { unit, decimals, mappings, link, isColored } = column;
+  // Without thresholds, Grafana would color a value that has no mapping green.
+  const steps = column.thresholds ?? (isColored ? always(quiet) : undefined);
+  return Object.entries({
+    unit,
+    decimals,
+    mappings: mappings && [...mappings, ...missingAs('-')],
+    links: link && [{ title: 'Details', url: link }],
+    thresholds: steps && thresholds(steps).build(),
+    'custom.cellOptions': steps && { type: 'color-text' },
+    'custom.width': column.pixels,
+    'custom.wrapText': column.wraps,
+  }).flatMap(([id, value]) => (value === undefined ? [] : { id, value }));
 }

@@ -1,7 +1,7 @@
 /**
  * `npm run pictures` takes the screenshots for the documentation. It runs five orderers under load
- * with Prometheus, and captures the dashboard previews in headless Chromium during and after a
- * leader failure.
+ * with Prometheus, and captures the dashboard previews in headless Chromium after the leader
+ * is killed.
  *
  *   npm run pictures                    write all screenshots to docs/pictures
  *   npm run pictures -- --console       capture only the web console
@@ -28,15 +28,13 @@ const cairnProgram = join(checkout, 'packages', 'cli', 'bin', 'cairn.js');
 const pictures = join(checkout, 'docs', 'pictures');
 
 const CHANNEL = 'mychannel';
-/** The graphs omit the first scrapes, from which no rates can be computed. */
-const SETTLE_MS = 15_000;
-const HEALTHY_MS = 50_000;
+/** The graphs omit the first scrapes, which do not fill the window of a rate. */
+const SETTLE_MS = 80_000;
+const HEALTHY_MS = 120_000;
 /** Long enough for the alerts to fire. */
 const DOWN_MS = 80_000;
-const BACK_MS = 50_000;
-const WIDTH = 1600;
-/** The README shows the channel dashboard down to the end of its Ledger row. */
-const README_HEIGHT = 1150;
+const WIDTH = 1440;
+const FIRST_SCREEN_HEIGHT = 900;
 
 const say = (line: string): void => void process.stdout.write(`${line}\n`);
 
@@ -96,7 +94,7 @@ async function shoot(browser: Browser, previewUrl: string, shot: Shot): Promise<
   say(`docs/pictures/${file}  (panels without data: ${empty})`);
 }
 
-/** Captures the dashboards during and after a leader failure. */
+/** Captures the dashboards while a killed leader is down. */
 async function takeAll(browser: Browser, previewUrl: string, stage: Stage): Promise<void> {
   const { prometheusUrl, cairn } = stage;
   await sleep(SETTLE_MS);
@@ -112,13 +110,8 @@ async function takeAll(browser: Browser, previewUrl: string, stage: Stage): Prom
   say(`kill ${leader}`);
   await cairn('kill', leader);
   await sleep(DOWN_MS);
-  await take({ ...ofChannel, file: 'channel-during.png' });
+  await take({ ...ofChannel, file: 'channel.png', height: FIRST_SCREEN_HEIGHT });
   await take({ dashboard: 'overview', file: 'overview.png' });
-  say(`start ${leader}`);
-  await cairn('start', leader);
-  await sleep(BACK_MS);
-  await take({ ...ofChannel, file: 'channel.png', height: README_HEIGHT });
-  await take({ ...ofChannel, file: 'channel-after.png' });
   await take({ dashboard: 'orderer', file: 'orderer.png' });
 }
 

@@ -41,7 +41,7 @@ export const alertsOf = (more = ''): string => {
 };
 
 /** Selects the series of the chosen cluster and channels. `more` is an additional matcher. */
-export function ofChannel(metric: `${MetricName}${Part}`, more = ''): string {
+export function ofChannel(metric: `${MetricName}${Part}` | `cairn:${string}`, more = ''): string {
   return `${metric}${matchers(ofCluster, 'channel=~"$channel"', more)}`;
 }
 
@@ -66,6 +66,22 @@ export function sumBy(labels: readonly string[], expression: string): string {
 export function maxBy(labels: readonly string[], expression: string): string {
   return `max by (${labels.join(', ')}) (${expression})`;
 }
+
+export const perChannel = (expression: string): string => maxBy(['channel'], expression);
+
+/** For each value of the labels, returns the series of the first expression that has any. */
+export const firstOf = (labels: readonly string[], ...expressions: readonly string[]): string =>
+  `(${expressions.map((each) => `(${each})`).join(` or on (${labels.join(', ')}) `)})`;
+
+/** The shortest supported scrape interval. */
+export const STATE_RESOLUTION = '5s';
+
+/**
+ * The extreme value of a state during each step, so that zooming out cannot hide an outage. Unlike
+ * a range selector, the subquery also has a value in steps that are shorter than the scrape interval.
+ */
+export const overStep = (extreme: 'min' | 'max', expression: string): string =>
+  `${extreme}_over_time((${expression})[$__interval:${STATE_RESOLUTION}])`;
 
 /**
  * The median of all members. A member that catches up counts old blocks, so the maximum would show
@@ -106,6 +122,9 @@ export const votersUp = `(max by (channel) (${ofChannel('cairn_raft_active_nodes
 /** Sets a label to a constant value. Used to name a placeholder for a missing series. */
 export const labeled = (expression: string, label: string, value: string): string =>
   `label_replace(${expression}, "${label}", "${value}", "", "")`;
+
+export const copied = (expression: string, from: string, to: string): string =>
+  `label_replace(${expression}, "${to}", "$1", "${from}", "(.*)")`;
 
 /** Keeps the ten channels with the highest values, because more lines would be unreadable. */
 export const highestOf = (expression: string): string => `topk(10, ${expression})`;

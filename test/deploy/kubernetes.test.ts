@@ -262,10 +262,17 @@ describe.each(overlays)('the overlay %s', (overlay, count) => {
     const selected = { release: 'kube-prometheus-stack' };
     expect(find('ServiceMonitor', 'cairn').metadata.labels).toMatchObject(selected);
     expect(find('PrometheusRule', 'cairn').metadata.labels).toMatchObject(selected);
-    const { metadata, data } = find('ConfigMap', 'cairn-dashboards');
-    expect(metadata.labels).toMatchObject({ grafana_dashboard: '1' });
+    const maps = ['cairn-dashboards', 'cairn-channel-dashboard'].map((name) =>
+      find('ConfigMap', name),
+    );
+    for (const map of maps) {
+      expect(map.metadata.labels).toMatchObject({ grafana_dashboard: '1' });
+      expect(JSON.stringify(map).length).toBeLessThan(256 * 1024);
+    }
     const files = readdirSync(join(checkout, 'grafana', 'dashboards'));
-    expect(Object.keys(data).sort()).toEqual(files.filter((file) => file.endsWith('.json')).sort());
+    expect(maps.flatMap(({ data }) => Object.keys(data)).sort()).toEqual(
+      files.filter((file) => file.endsWith('.json')).sort(),
+    );
     const { selector, endpoints } = find('ServiceMonitor', 'cairn').spec;
     const { metadata: labelled, spec } = find('Service', 'orderer');
     expect(labelled.labels).toMatchObject(selector.matchLabels);

@@ -12,6 +12,7 @@ import { checkout } from '../docs/checkout.ts';
 export interface Target {
   readonly refId: string;
   readonly expr: string;
+  readonly interval?: string;
   readonly legendFormat?: string;
 }
 
@@ -33,7 +34,7 @@ export interface Panel {
   readonly fieldConfig?: {
     readonly defaults: { readonly unit?: string; readonly color?: { readonly mode: string } };
   };
-  readonly options?: { readonly sortBy?: readonly object[]; readonly textMode?: string };
+  readonly options?: { readonly content?: string; readonly textMode?: string };
   readonly transformations?: readonly { readonly id: string; readonly options: object }[];
 }
 
@@ -64,7 +65,9 @@ export interface Dashboard {
 export const dashboardsFolder = join(checkout, 'grafana', 'dashboards');
 export const prometheusFolder = join(checkout, 'deploy', 'prometheus');
 
+/** The dashboards that have queries. */
 export const dashboards: readonly Dashboard[] = readdirSync(dashboardsFolder)
+  .filter((name) => name !== 'runbooks.json')
   .sort()
   .map((name) => JSON.parse(readFileSync(join(dashboardsFolder, name), 'utf8')) as Dashboard);
 
@@ -93,7 +96,7 @@ export const rules: readonly Rule[] = ruleFiles.flatMap((name) => {
 });
 
 const wordsOfPromQl =
-  /^(abs|sum|count|max|min|avg|group|floor|time|quantile|rate|increase|idelta|changes|histogram_quantile|max_over_time|last_over_time|predict_linear|deriv|clamp_min|round|topk|vector|label_replace|by|without|on|and|or|unless|le|bool|ignoring|group_left|group_right)$/;
+  /^(abs|absent|NaN|timestamp|min_over_time|avg_over_time|sum|count|max|min|avg|group|floor|time|quantile|rate|increase|idelta|changes|histogram_quantile|max_over_time|last_over_time|predict_linear|deriv|clamp_min|round|topk|vector|label_replace|by|without|on|and|or|unless|le|bool|ignoring|group_left|group_right)$/;
 
 /**
  * Returns the metrics in an expression: the unquoted words that are not PromQL keywords or labels.

@@ -8,6 +8,7 @@ import { adapterMetricNames } from '@cairn/fabric';
 import { dashboardFiles } from '@cairn/grafana';
 import { metricNames } from '@cairn/orderer/metrics';
 import { postgresMetrics } from '@cairn/postgres';
+import { problemTable } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
 import {
   type Dashboard,
@@ -18,6 +19,9 @@ import {
   panelsOf,
   rules,
 } from './dashboard-files.ts';
+
+/** The grid units of 38 pixels that fit below the header of a window that is 900 pixels high. */
+const FIRST_SCREEN_UNITS = 21;
 
 const familyOf = (name: string): string => name.replace(/_(bucket|sum|count)$/, '');
 
@@ -115,6 +119,15 @@ describe.each(dashboards.map((each) => [each.title, each] as const))('%s', (_tit
     expect(modes.filter((mode) => mode !== 'fixed')).toEqual([]);
   });
 
+  // Grafana: calculateRateInterval in pkg/promlib/models/query.go.
+  test('computes rates over more than two scrapes of 30 s, whatever the data source declares', () => {
+    const targets = panels.flatMap(({ targets = [] }) => targets);
+    for (const { expr, interval = '' } of targets) {
+      if (!expr.includes('$__rate_interval')) continue;
+      expect(4 * Number.parseInt(interval, 10), expr).toBeGreaterThan(60);
+    }
+  });
+
   // @grafana/ui: getTextValues in BigValueLayout.
   test('has a fallback series for every stat that shows a name, because the stat would otherwise be blank', () => {
     for (const { options, targets = [], title } of panels) {
@@ -164,7 +177,7 @@ test('every selector in panels, annotations and variables is limited to one clus
     for (const expression of expressions) {
       const selectors = [...expression.matchAll(/\{([^}]*)\}/g)].map(([, text = '']) => text);
       // A metric without braces has no selector at all.
-      expect(metricsIn(expression.replace(/\w+\{[^}]*\}/g, '1')), expression).toEqual([]);
+      expect(metricsIn(expression.replace(/[\w:]+\{[^}]*\}/g, '1')), expression).toEqual([]);
       for (const selector of selectors) {
         expect(selector, expression).toMatch(
           /^job=(~"\$job\||"\$job)",cluster=.*\$cluster.*,namespace=/,
@@ -184,8 +197,11 @@ test('the overview shows alerts with any name, if they belong to this cluster or
 test('alerts are visible on the overview without scrolling, with critical ones first', () => {
   const overview = dashboards.find(({ uid }) => uid === 'cairn-overview')!;
   const alerts = panelsOf(overview).find(({ title }) => title === 'Alerts')!;
-  expect(alerts.gridPos.y).toBeLessThan(10);
-  expect(alerts.options?.sortBy).toEqual([{ displayName: 'Severity', desc: false }]);
+  expect(alerts.gridPos.y + alerts.gridPos.h).toBeLessThanOrEqual(FIRST_SCREEN_UNITS);
+  expect(alerts.transformations).toContainEqual({
+    id: 'sortBy',
+    options: { sort: [{ field: 'severity' }] },
+  });
 });
 
 test("the blog's three panels are on the overview, and use the blog's metric names", () => {
@@ -201,12 +217,26 @@ test("the blog's three panels are on the overview, and use the blog's metric nam
   );
 });
 
-test('the rows of optional features are collapsed', () => {
-  const collapsed = dashboards.flatMap(({ panels }) => panels.filter((row) => row.panels?.length));
-  expect(collapsed).toMatchObject([
-    { title: 'Archive and pruning', collapsed: true },
-    { title: 'Tables in PostgreSQL', collapsed: true },
-  ]);
+test('the channel dashboard collapses everything below its first screen', () => {
+  const { panels } = dashboards.find(({ uid }) => uid === 'cairn-channel')!;
+  const below = panels.filter(({ gridPos: { y, h } }) => y + h > FIRST_SCREEN_UNITS);
+  expect(below.length).toBeGreaterThan(0);
+  for (const panel of below) expect(panel).toMatchObject({ type: 'row', collapsed: true });
+});
+
+test('every problem links to the panel that holds its runbook', () => {
+  const runbooks: Dashboard = JSON.parse(
+    readFileSync(join(dashboardsFolder, 'runbooks.json'), 'utf8'),
+  );
+  const { expr } = dashboards.flatMap(panelsOf).find(({ title }) => title === 'Problems')!
+    .targets![0]!;
+  const links = [...expr.matchAll(/"runbook", "(\d+)", "code", "([^"]+)"/g)];
+  for (const [code, { runbook }] of Object.entries(problemTable)) {
+    const [, id] = links.find(([, , codes]) => codes!.split('|').includes(code))!;
+    const { title, options } = runbooks.panels.find((panel) => `${panel.id}` === id)!;
+    expect(runbook.endsWith(title.toLowerCase()), code).toBe(true);
+    expect(options?.content, code).not.toMatch(/\]\((?!\/d\/|https?:)/);
+  }
 });
 
 test('leader changes are annotated on every panel of the channel dashboard', () => {

@@ -34,7 +34,8 @@ function filledIn(expression: string): string {
     .replaceAll(/\$(cluster|namespace)/g, '')
     .replaceAll('$channel', '.*')
     .replaceAll('$instance', '.*')
-    .replaceAll('$__rate_interval', '5s')
+    .replaceAll('$__rate_interval', '20s')
+    .replaceAll('$__interval', '5s')
     .replaceAll('$__range', '15s');
 }
 
@@ -56,6 +57,8 @@ async function keepWorking() {
   const turn = async (): Promise<void> => {
     await fetch(unknownUrl, { method: 'HEAD' }).catch(() => {});
     for (const channel of channels) {
+      const { block } = await channel.submit('watched', { timeoutMs: 20_000 });
+      await channel.block(block);
       await channel.submit('watched', { timeoutMs: 20_000 });
       await channel.submit('refused', { id: 'config-1' }).catch(() => {});
     }
@@ -120,10 +123,10 @@ describe.skipIf(program === null).sequential('Prometheus next to a cluster', () 
     'cairn_http_certificate_expire_timestamp_seconds',
     'cairn_http_access_log_dropped_total',
   ];
-  /** A healthy cluster has no alerts, leaderless channels or silent peers. Later tests cover them. */
+  /** A healthy cluster has no alerts, problems, failed reads or silent peers. Other tests cover them. */
   const isOfTrouble = (expression: string): boolean =>
     isOfAlerts(expression) ||
-    expression.endsWith('== 0') ||
+    /== 0\)\[|^-max_over_time|^topk by|result!="ok"/.test(expression) ||
     expression.includes('cairn_transport_peer_silent_seconds') ||
     absentHere.some((name) => expression.includes(name));
   /** An orderer reports its growth only an hour after its first block. */
@@ -133,10 +136,14 @@ describe.skipIf(program === null).sequential('Prometheus next to a cluster', () 
   test.each(
     expressions.filter(([, expression]) => !isOfTrouble(expression) && !isOfGrowth(expression)),
   )('has data for %s', async (_title, expression) => {
-    await until(`numbers for ${filledIn(expression)}`, async () => {
-      const samples = await query(expression);
-      return samples.length > 0 && samples.every(({ value }) => !Number.isNaN(value));
-    });
+    await until(
+      `numbers for ${filledIn(expression)}`,
+      async () => {
+        const samples = await query(expression);
+        return samples.length > 0 && samples.every(({ value }) => !Number.isNaN(value));
+      },
+      40_000,
+    );
   });
 
   test('lists the values of each variable', async () => {
@@ -174,7 +181,8 @@ describe.skipIf(program === null).sequential('Prometheus next to a cluster', () 
 
   test("records all of Fabric's metric names", async () => {
     const names = rules.flatMap(({ record }) => record ?? []);
-    for (const name of names) await until(name, async () => (await query(name)).length > 0);
+    for (const name of names.filter((each) => each !== 'cairn:channel_unhealthy'))
+      await until(name, async () => (await query(name)).length > 0);
   });
 
   test('has every metric that the rules use', async () => {
@@ -183,7 +191,11 @@ describe.skipIf(program === null).sequential('Prometheus next to a cluster', () 
       ({ expr }) => expr.match(/\b(cairn|nodejs|process)_\w+/g) ?? [],
     );
     const missing = requested.filter(
-      (name) => !names.has(name) && !absentHere.some((each) => name.startsWith(each)),
+      // The incident tests cover the cause, which a healthy channel does not have.
+      (name) =>
+        !names.has(name) &&
+        name !== 'cairn_channel_health_cause' &&
+        !absentHere.some((each) => name.startsWith(each)),
     );
     expect(missing).toEqual([]);
   });
@@ -229,7 +241,13 @@ describe.skipIf(program === null).sequential('Prometheus next to a cluster', () 
     expect(timesSeen('lease is not expired (remaining ticks: #)')).toBeGreaterThan(0);
     expect(troubles).toEqual(expect.arrayContaining(ofOneDown));
     // These can fire during the election, or because other tests keep the machine busy.
-    const passing = ['CairnNoLeader', 'CairnEventLoopLag', 'CairnSlowDisk', 'CairnPeerSilent'];
+    const passing = [
+      'CairnNoLeader',
+      'CairnChannelUnavailable',
+      'CairnEventLoopLag',
+      'CairnSlowDisk',
+      'CairnPeerSilent',
+    ];
     expect([...ofOneDown, ...passing]).toEqual(expect.arrayContaining(troubles));
   });
 

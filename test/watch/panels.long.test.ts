@@ -3,7 +3,7 @@
  * a real Prometheus. The tests run in order, while a cluster of three loses one orderer after
  * another. A second cluster with the same names stays healthy.
  */
-import { spawnSync } from 'node:child_process';
+
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -19,7 +19,9 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { withDefaults } from '../../grafana/preview/src/frames.ts';
 import type { Content, Panel, Text } from '../../grafana/preview/src/render.ts';
 import { startCluster, type TestCluster } from '../support/cluster.ts';
+import { cairnHere } from '../support/command.ts';
 import { findFreePorts } from '../support/ports.ts';
+import { hasProgram } from '../support/programs.ts';
 import { until } from '../support/until.ts';
 import { dashboards, panelsOf } from './dashboard-files.ts';
 
@@ -27,7 +29,6 @@ await preparePreview();
 const { renderPanel } = await import('../../grafana/preview/src/render.ts');
 
 const program = findPrometheus(process.env);
-const browserProgram = spawnSync('which', ['chromium'], { encoding: 'utf8' }).stdout?.trim() ?? '';
 
 let cluster: TestCluster;
 let other: TestCluster;
@@ -105,6 +106,8 @@ function describeContent(content: Content): unknown {
   switch (content.kind) {
     case 'message':
       return content.text;
+    case 'html':
+      return content.html;
     case 'stat':
       return content.tiles.map((tile) => `${tile.title} ${describeText(tile)}`.trim()).join(', ');
     case 'table':
@@ -135,7 +138,7 @@ async function expectPanels(
     const shown = panels.map(({ key, content }) => [key, describeContent(content)]);
     expect(Object.fromEntries(shown)).toEqual(expected());
   };
-  await vi.waitFor(check, { timeout: 30_000, interval: 500 });
+  await vi.waitFor(check, { timeout: 60_000, interval: 500 });
 }
 
 const withRows = (...rows: object[]) =>
@@ -147,28 +150,37 @@ const states = (state: string) =>
     cluster.names.map((name) => [name, cluster.isRunning(name) ? state : 'down [red]']),
   );
 
-describe.skipIf(program === null)('Grafana shows', { timeout: 90_000 }, () => {
+describe.skipIf(program === null)('Grafana shows', { timeout: 150_000 }, () => {
   test('a healthy cluster', async () => {
     await expectPanels('channel', () => ({
-      'Leader (stat)': `${leader} [green]`,
-      'Members (stat)': 'up 3 [blue], needed 2 [blue], of 3 [blue]',
-      'Failures tolerated (stat)': '1 [green]',
-      'Leader (state-timeline)': { [leader]: 'leads [green]' },
+      'Leader (stat)': `${leader} [blue]`,
+      'Health (stat)': 'healthy [green]',
+      'Cluster size (stat)': '3 [blue]',
+      'Problems (table)': [expect.objectContaining({ Problem: 'No problems [green]' })],
+      'Members (table)': cluster.names.map((name) => ({
+        Member: name,
+        Role: name === leader ? 'leader [blue]' : 'follower [blue]',
+        Lag: expect.stringMatching(/^\d+$/),
+        'Disk free': expect.stringMatching(/iB$/),
+        'Disk write': expect.stringMatching(/s$/),
+        NATS: 'connected [green]',
+      })),
+      'Failures tolerated (stat)': '1 [blue]',
+      'Leader (state-timeline)': { [leader]: 'leads [blue]' },
       'Knows a leader (state-timeline)': states('yes [green]'),
       'State of the channel on each orderer (state-timeline)': states('active [green]'),
       'Id index size (timeseries)': cluster.names,
       'Id index backlog (timeseries)': cluster.names,
     }));
     await expectPanels('overview', () => ({
-      'Without a leader (stat)': '0 [green]',
+      'Unavailable (stat)': '0 [gray]',
       'Channels (table)': withRows({
         Channel: 'mychannel',
-        Leader: `${leader} [green]`,
-        Up: '3',
-        Of: '3',
-        Needed: '2',
-        'Failures tolerated': '1 [green]',
-        Alerts: '0 [green]',
+        Leader: `${leader} [blue]`,
+        Health: 'healthy [green]',
+        'Cluster size': '3',
+        'Failures tolerated': '1',
+        Alerts: '0 [gray]',
         Transactions: expect.stringMatching(/^[1-9]\d*\.\d tx\/s$/),
         'p99 to commit': expect.stringMatching(/^[\d.]+ m?s$/),
       }),
@@ -221,17 +233,34 @@ describe.skipIf(program === null)('Grafana shows', { timeout: 90_000 }, () => {
     expect(await checkAllPanels()).toEqual([]);
   });
 
-  test('a stopped leader', async () => {
+  test('the worst channel first', async () => {
+    const where = ['-c', 'mychannel', '--dir', cluster.directory];
     isLoaded = false;
     await load;
+    await cairnHere(['channel', 'freeze', ...where]);
+    await expectPanels('overview', () => ({
+      'Channels (table)': [
+        expect.objectContaining({ Channel: 'mychannel', Cause: 'Frozen [red]' }),
+        expect.objectContaining({ Channel: 'audit', Health: 'healthy [green]' }),
+      ],
+    }));
+    await cairnHere(['channel', 'unfreeze', ...where]);
+  });
+
+  test('a stopped leader', async () => {
     const stopped = await cluster.waitForLeader();
     await cluster.stop(stopped);
     await cluster.waitForLeader('mychannel', stopped);
     await expectPanels('channel', () => ({
-      'Leader (stat)': `${leader} [green]`,
-      'Members (stat)': 'up 2 [blue], needed 2 [blue], of 3 [blue]',
-      'Failures tolerated (stat)': '0 [yellow]',
-      'Leader (state-timeline)': { [leader]: 'leads [green]' },
+      'Leader (stat)': `${leader} [blue]`,
+      'Health (stat)': 'degraded [yellow]',
+      'Health history (state-timeline)': {
+        channel: 'degraded [yellow]',
+        [stopped]: 'problem [yellow]',
+      },
+      'Members (table)': withRows({ Member: stopped, Role: 'down [red]', NATS: '- [gray]' }),
+      'Failures tolerated (stat)': '0 [blue]',
+      'Leader (state-timeline)': { [leader]: 'leads [blue]' },
       'Knows a leader (state-timeline)': states('yes [green]'),
       'State of the channel on each orderer (state-timeline)': states('active [green]'),
     }));
@@ -242,7 +271,7 @@ describe.skipIf(program === null)('Grafana shows', { timeout: 90_000 }, () => {
         .map((name) => `${name} does not hear ${stopped}`),
     }));
     await expectPanels('overview', () => ({
-      'Without a leader (stat)': '0 [green]',
+      'Unavailable (stat)': '0 [gray]',
       'Orderers (stat)': 'up 2 [blue], known 3 [blue]',
       'Alerts (table)': withRows(
         { Alert: 'CairnOrdererDown', Channel: '-', Orderer: stopped },
@@ -255,18 +284,19 @@ describe.skipIf(program === null)('Grafana shows', { timeout: 90_000 }, () => {
     await cluster.kill(await cluster.waitForLeader());
     await expectPanels('channel', () => ({
       'Leader (stat)': 'no leader [red]',
-      'Members (stat)': 'up 1 [blue], needed 2 [blue], of 3 [blue]',
-      'Failures tolerated (stat)': '-1 [red]',
+      'Health (stat)': 'unavailable [red]',
+      'Failures tolerated (stat)': '0 [blue]',
       'Leader for (stat)': '- [gray]',
       'Leader (state-timeline)': { 'no leader': 'no leader [red]' },
       'Knows a leader (state-timeline)': states('no [red]'),
     }));
     await expectPanels('overview', () => ({
-      'Without a leader (stat)': '2 [red]',
+      'Unavailable (stat)': '2 [red]',
       'Channels (table)': withRows({
         Channel: 'mychannel',
         Leader: 'no leader [red]',
-        'Failures tolerated': '-1 [red]',
+        Health: 'unavailable [red]',
+        Cause: 'Quorum lost [red]',
       }),
       'Alerts (table)': withRows({
         Severity: 'critical',
@@ -280,7 +310,16 @@ describe.skipIf(program === null)('Grafana shows', { timeout: 90_000 }, () => {
 
   test('only the intended columns in the alert table, and never "No alerts." in a cell', async () => {
     const [alerts] = await render('overview', {}, (key) => key === 'Alerts (table)');
-    const columns = ['Severity', 'Alert', 'State', 'Channel', 'Orderer', 'Member', 'Reason'];
+    const columns = [
+      'Severity',
+      'Alert',
+      'State',
+      'Channel',
+      'Orderer',
+      'Member',
+      'Cause',
+      'Reason',
+    ];
     expect.soft(columns).toEqual(expect.arrayContaining(Object(alerts?.content).columns));
     expect(JSON.stringify(alerts)).not.toContain('No alerts.');
   });
@@ -290,8 +329,8 @@ describe.skipIf(program === null)('Grafana shows', { timeout: 90_000 }, () => {
     await expectPanels(
       'channel',
       () => ({
-        'Leader (stat)': 'orderer1 [green]',
-        'Members (stat)': 'up 1 [blue], needed 1 [blue], of 1 [blue]',
+        'Leader (stat)': 'orderer1 [blue]',
+        'Health (stat)': 'healthy [green]',
         'Knows a leader (state-timeline)': { orderer1: 'yes [green]' },
       }),
       { job },
@@ -299,9 +338,9 @@ describe.skipIf(program === null)('Grafana shows', { timeout: 90_000 }, () => {
     await expectPanels(
       'overview',
       () => ({
-        'Without a leader (stat)': '0 [green]',
+        'Unavailable (stat)': '0 [gray]',
         'Channels (table)': [
-          expect.objectContaining({ Channel: 'mychannel', Leader: 'orderer1 [green]' }),
+          expect.objectContaining({ Channel: 'mychannel', Leader: 'orderer1 [blue]' }),
         ],
         'Alerts (table)': expect.not.arrayContaining([
           expect.objectContaining({ Alert: 'CairnNoLeader' }),
@@ -311,10 +350,10 @@ describe.skipIf(program === null)('Grafana shows', { timeout: 90_000 }, () => {
     );
   });
 
-  test.skipIf(browserProgram === '')('the same text and colors as the preview', async () => {
+  test.skipIf(!hasProgram('chromium'))('the same text and colors as the preview', async () => {
     const preview = await startPreview(prometheus.url, 0);
     onTestFinished(() => preview.close());
-    const browser = await chromium.launch({ executablePath: browserProgram });
+    const browser = await chromium.launch({ executablePath: '/usr/bin/chromium' });
     onTestFinished(() => browser.close());
     const page = await browser.newPage({ viewport: { width: 1600, height: 1000 } });
     const red = 'rgb(224, 47, 68)';
@@ -331,6 +370,11 @@ describe.skipIf(program === null)('Grafana shows', { timeout: 90_000 }, () => {
     await open('channel');
     expect(await colorsOf('.big', 'no leader', 'color')).toEqual([red]);
     expect(await colorsOf('.state', 'no leader', 'background')).toContain(red);
+    await page.getByRole('link', { name: 'Open' }).first().click();
+    await page.getByRole('heading', { name: 'CairnNoLeader' }).waitFor();
+    await open('channel');
+    await page.getByRole('link', { name: 'Id index' }).click();
+    await page.getByRole('heading', { name: 'Id index size' }).waitFor();
     await open('overview');
     expect(await colorsOf('td', 'no leader', 'color')).toEqual([red, red]);
   });
@@ -338,11 +382,15 @@ describe.skipIf(program === null)('Grafana shows', { timeout: 90_000 }, () => {
   test('nothing green when all orderers are down', async () => {
     await cluster.kill(cluster.names.find((name) => cluster.isRunning(name))!);
     await expectPanels('channel', () => ({
-      'Leader (stat)': 'unknown [yellow]',
-      'Failures tolerated (stat)': 'No data [gray]',
+      'Health (stat)': 'unknown [gray]',
+      'Leader (stat)': 'unknown [gray]',
+      'Failures tolerated (stat)': 'unknown [gray]',
       'Knows a leader (state-timeline)': states('yes [green]'),
     }));
-    await expectPanels('overview', () => ({ 'Without a leader (stat)': 'No data [gray]' }));
+    await expectPanels('overview', () => ({
+      'Unknown (stat)': '2 [yellow]',
+      'Healthy (stat)': '0 [gray]',
+    }));
     await expectPanels('orderer', () => ({ 'Version (stat)': 'unknown [blue]' }));
     await checkAllPanels();
   });

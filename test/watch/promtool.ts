@@ -1,8 +1,8 @@
 /** Runs `promtool`, which comes with Prometheus. Without it, its tests are skipped and reported. */
 import { spawnSync } from 'node:child_process';
+import { hasProgram } from '../support/programs.ts';
 
-export const hasPromtool =
-  spawnSync('promtool', ['--version'], { stdio: 'ignore', timeout: 30_000 }).status === 0;
+export const hasPromtool = hasProgram('Prometheus');
 
 /** Returns promtool's output, and whether it succeeded. */
 export function promtool(words: readonly string[], directory: string) {

@@ -11,6 +11,45 @@ spec:
       rules:
         - record: cairn:member
           expr: cairn_channel_info or ignoring (ledger) (cairn_raft_cluster_size >= bool 0)
+        - record: cairn:channel_unhealthy
+          expr: |
+            (cairn_channel_health > 0 != 2 and ignoring (leader) cairn_channel_leader_info)
+              * ignoring (ledger) group_left (ledger) cairn:member
+              or
+            (
+              (
+                (3 * cairn:member and ignoring (ledger, code) cairn_channel_health_cause{code="NATS_DISCONNECTED"})
+                  and on (job, namespace, cluster, channel, ledger)
+                2 * count by (job, namespace, cluster, channel, ledger) (
+                  cairn:member
+                    and ignoring (ledger) cairn_channel_relation == 1
+                    and ignoring (ledger, code) cairn_channel_health_cause{code="NATS_DISCONNECTED"}
+                )
+                  >=
+                max by (job, namespace, cluster, channel, ledger) (cairn_raft_cluster_size * ignoring (ledger) group_left (ledger) cairn:member)
+              )
+                or
+              (cairn_channel_health > 0) * ignoring (ledger) group_left (ledger) cairn:member
+            )
+              unless on (job, namespace, cluster, channel, ledger)
+            (
+              cairn:member
+                and ignoring (ledger, leader)
+              (cairn_channel_leader_info or (cairn_raft_leader_id > 0 unless cairn_channel_health))
+            )
+        - alert: CairnChannelUnavailable
+          expr: |
+            group by (job, namespace, cluster, channel, ledger, code) (
+              cairn_channel_health_cause{code!="FROZEN"}
+                * ignoring (code, ledger) group_left (ledger) (cairn:channel_unhealthy == 3)
+            )
+          for: 40s
+          labels:
+            severity: critical
+          annotations:
+            summary: "{{ $labels.channel }} is unavailable: {{ $labels.code }}"
+            description: "{{ $labels.channel }} cannot commit transactions. The channel dashboard lists the affected members and the next step."
+            runbook_url: docs/operations/alerts.md#cairnchannelunavailable
         - alert: CairnNoLeader
           expr: |
             (
@@ -126,6 +165,36 @@ spec:
             summary: "{{ $labels.instance }} cannot decode messages from {{ $labels.peer }}"
             description: "{{ $labels.peer }} uses frame version {{ $value }}, which {{ $labels.instance }} does not support. Their releases are too far apart to run in one cluster."
             runbook_url: docs/operations/alerts.md#cairnreleasesapart
+    - name: cairn-submissions
+      interval: 15s
+      rules:
+        - record: cairn:submit_seconds:p99_2m
+          expr: histogram_quantile(0.99, rate(cairn_submit_seconds_bucket[2m])) >= 0
+        - record: cairn:submit_failures:rate2m
+          expr: |
+            sum without (code) (
+              rate(cairn_submit_refused_total{code!~".*_CONFLICT|ID_PENDING|NOT_LEADER|STOPPING|FROZEN|CHANNEL_REMOVED|CHANNEL_MISMATCH"}[2m])
+            )
+        - alert: CairnSubmissionsFailing
+          expr: |
+            sum by (job, namespace, cluster, channel, ledger) (cairn:submit_failures:rate2m * ignoring (ledger) group_left (ledger) cairn:member)
+              > 0.04
+              >
+            max by (job, namespace, cluster, channel, ledger) (
+              (
+                rate(cairn_ledger_transactions_total[2m])
+                  + rate(cairn_ledger_duplicates_total[2m])
+                  + sum without (code) (rate(cairn_submit_refused_total{code=~".*_CONFLICT"}[2m]))
+              )
+                * ignoring (ledger) group_left (ledger) cairn:member
+            )
+          for: 3m
+          labels:
+            severity: critical
+          annotations:
+            summary: Most submissions to {{ $labels.channel }} are failing
+            description: "{{ $labels.channel }} is rejecting {{ $value | humanize }} transactions per second, not counting conflicts. The channel dashboard shows the error codes."
+            runbook_url: docs/operations/alerts.md#cairnsubmissionsfailing
     - name: cairn-blocks
       rules:
         - alert: CairnSubmissionsStuck

@@ -122,7 +122,21 @@ tests:
         values: "2x240"
       - series: 'cairn_postgres_refused_rows{job="cairn",channel="mychannel",instance="shop"}'
         values: "0x240"
+      - series: 'cairn_channel_health{job="cairn",channel="mychannel",instance="orderer1"}'
+        values: "0x240"
+      - series: 'cairn_channel_leader_info{job="cairn",channel="mychannel",instance="orderer1",leader="orderer1"}'
+        values: "1x240"
+      - series: 'cairn_ledger_transactions_total{job="cairn",channel="mychannel",instance="orderer1"}'
+        values: "0+9000x240"
+      - series: 'cairn_ledger_duplicates_total{job="cairn",channel="mychannel",instance="orderer1"}'
+        values: "0x240"
+      - series: 'cairn_submit_refused_total{job="cairn",channel="mychannel",instance="orderer1",code="ID_CONFLICT"}'
+        values: "0x240"
     alert_rule_test:
+      - eval_time: 50m
+        alertname: CairnChannelUnavailable
+      - eval_time: 50m
+        alertname: CairnSubmissionsFailing
       - eval_time: 50m
         alertname: CairnNoLeader
       - eval_time: 50m
@@ -1499,3 +1513,125 @@ tests:
               summary: "The REST API of gateway1 rejects every request"
               runbook_url: docs/operations/alerts.md#cairnrestapiclosed
               description: "gateway1 cannot use its users file or access file, and answers with 503. Ordering is not affected."
+  - name: a lost quorum is an outage, but a frozen channel and an election are not
+    interval: 15s
+    input_series:
+      - series: 'cairn_raft_cluster_size{job="cairn",channel="mychannel",instance="orderer1"}'
+        values: "3x8"
+      - series: 'cairn_channel_health{job="cairn",channel="mychannel",instance="orderer1"}'
+        values: "3x8"
+      - series: 'cairn_channel_health_cause{job="cairn",channel="mychannel",instance="orderer1",code="NO_QUORUM"}'
+        values: "1x8"
+      - series: 'cairn_raft_cluster_size{job="cairn",channel="frozen",instance="orderer1"}'
+        values: "3x8"
+      - series: 'cairn_channel_health{job="cairn",channel="frozen",instance="orderer1"}'
+        values: "3x8"
+      - series: 'cairn_channel_health_cause{job="cairn",channel="frozen",instance="orderer1",code="FROZEN"}'
+        values: "1x8"
+      - series: 'cairn_raft_cluster_size{job="cairn",channel="electing",instance="orderer1"}'
+        values: "3x8"
+      - series: 'cairn_channel_health{job="cairn",channel="electing",instance="orderer1"}'
+        values: "0 0 3 3 3 0"
+      - series: 'cairn_channel_health_cause{job="cairn",channel="electing",instance="orderer1",code="NO_LEADER"}'
+        values: "_ _ 1 1 1 stale"
+    promql_expr_test:
+      - expr: cairn:channel_unhealthy
+        eval_time: 2m
+        exp_samples:
+          - labels: 'cairn:channel_unhealthy{job="cairn",channel="mychannel",instance="orderer1"}'
+            value: 3
+          - labels: 'cairn:channel_unhealthy{job="cairn",channel="frozen",instance="orderer1"}'
+            value: 3
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: CairnChannelUnavailable
+        exp_alerts:
+          - exp_labels: { job: cairn, channel: mychannel, code: NO_QUORUM, severity: critical }
+            exp_annotations:
+              summary: "mychannel is unavailable: NO_QUORUM"
+              runbook_url: docs/operations/alerts.md#cairnchannelunavailable
+              description: "mychannel cannot commit transactions. The channel dashboard lists the affected members and the next step."
+  - name: a locked-out writer is a failure, but conflicts, a freeze, a burst and a minority are not
+    interval: 15s
+    input_series:
+      - series: 'cairn_raft_cluster_size{job="cairn",channel="mychannel",instance="orderer1"}'
+        values: "3x20"
+      - series: 'cairn_ledger_transactions_total{job="cairn",channel="mychannel",instance="orderer1"}'
+        values: "0x20"
+      - series: 'cairn_ledger_duplicates_total{job="cairn",channel="mychannel",instance="orderer1"}'
+        values: "0x20"
+      - series: 'cairn_submit_refused_total{job="cairn",channel="mychannel",instance="orderer1",code="VERSION_CONFLICT"}'
+        values: "0x20"
+      - series: 'cairn_submit_refused_total{job="cairn",channel="mychannel",instance="orderer1",code="NOT_SIGNED"}'
+        values: "0+30x20"
+      - series: 'cairn_raft_cluster_size{job="cairn",channel="conflicts",instance="orderer1"}'
+        values: "3x20"
+      - series: 'cairn_ledger_transactions_total{job="cairn",channel="conflicts",instance="orderer1"}'
+        values: "0x20"
+      - series: 'cairn_ledger_duplicates_total{job="cairn",channel="conflicts",instance="orderer1"}'
+        values: "0x20"
+      - series: 'cairn_submit_refused_total{job="cairn",channel="conflicts",instance="orderer1",code="VERSION_CONFLICT"}'
+        values: "0+300x20"
+      - series: 'cairn_submit_refused_total{job="cairn",channel="conflicts",instance="orderer1",code="BAD_ID"}'
+        values: "0+30x20"
+      - series: 'cairn_raft_cluster_size{job="cairn",channel="frozen",instance="orderer1"}'
+        values: "3x20"
+      - series: 'cairn_ledger_transactions_total{job="cairn",channel="frozen",instance="orderer1"}'
+        values: "0x20"
+      - series: 'cairn_ledger_duplicates_total{job="cairn",channel="frozen",instance="orderer1"}'
+        values: "0x20"
+      - series: 'cairn_submit_refused_total{job="cairn",channel="frozen",instance="orderer1",code="VERSION_CONFLICT"}'
+        values: "0x20"
+      - series: 'cairn_submit_refused_total{job="cairn",channel="frozen",instance="orderer1",code="FROZEN"}'
+        values: "0+30x20"
+      - series: 'cairn_raft_cluster_size{job="cairn",channel="burst",instance="orderer1"}'
+        values: "3x20"
+      - series: 'cairn_ledger_transactions_total{job="cairn",channel="burst",instance="orderer1"}'
+        values: "0x20"
+      - series: 'cairn_ledger_duplicates_total{job="cairn",channel="burst",instance="orderer1"}'
+        values: "0x20"
+      - series: 'cairn_submit_refused_total{job="cairn",channel="burst",instance="orderer1",code="VERSION_CONFLICT"}'
+        values: "0x20"
+      - series: 'cairn_submit_refused_total{job="cairn",channel="burst",instance="orderer1",code="OVERLOADED"}'
+        values: "0 900x19"
+      - series: 'cairn_raft_cluster_size{job="cairn",channel="minority",instance="orderer1"}'
+        values: "3x20"
+      - series: 'cairn_ledger_transactions_total{job="cairn",channel="minority",instance="orderer1"}'
+        values: "0+45x20"
+      - series: 'cairn_ledger_duplicates_total{job="cairn",channel="minority",instance="orderer1"}'
+        values: "0x20"
+      - series: 'cairn_submit_refused_total{job="cairn",channel="minority",instance="orderer1",code="VERSION_CONFLICT"}'
+        values: "0x20"
+      - series: 'cairn_submit_refused_total{job="cairn",channel="minority",instance="orderer1",code="THROTTLED"}'
+        values: "0+30x20"
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: CairnSubmissionsFailing
+        exp_alerts:
+          - exp_labels: { job: cairn, channel: mychannel, severity: critical }
+            exp_annotations:
+              summary: "Most submissions to mychannel are failing"
+              runbook_url: docs/operations/alerts.md#cairnsubmissionsfailing
+              description: "mychannel is rejecting 2 transactions per second, not counting conflicts. The channel dashboard shows the error codes."
+  - name: the latency and the failures are recorded for the overview
+    interval: 15s
+    input_series:
+      - series: 'cairn_submit_seconds_bucket{job="cairn",channel="mychannel",instance="orderer1",le="1"}'
+        values: "0+15x20"
+      - series: 'cairn_submit_seconds_bucket{job="cairn",channel="mychannel",instance="orderer1",le="+Inf"}'
+        values: "0+15x20"
+      - series: 'cairn_submit_refused_total{job="cairn",channel="mychannel",instance="orderer1",code="THROTTLED"}'
+        values: "0+30x20"
+      - series: 'cairn_submit_refused_total{job="cairn",channel="mychannel",instance="orderer1",code="NOT_LEADER"}'
+        values: "0+30x20"
+    promql_expr_test:
+      - expr: cairn:submit_seconds:p99_2m
+        eval_time: 4m
+        exp_samples:
+          - labels: 'cairn:submit_seconds:p99_2m{job="cairn",channel="mychannel",instance="orderer1"}'
+            value: 0.99
+      - expr: cairn:submit_failures:rate2m
+        eval_time: 4m
+        exp_samples:
+          - labels: 'cairn:submit_failures:rate2m{job="cairn",channel="mychannel",instance="orderer1"}'
+            value: 2

@@ -2,7 +2,7 @@
 import type { Text } from '../src/render.js';
 import type { ContentOf, Place } from './model.ts';
 
-const LABEL_WIDTH_MIN = 130;
+const LABEL_WIDTH_MIN = 60;
 const CHARACTER_WIDTH = 7.5;
 const AXIS_HEIGHT = 20;
 

@@ -37,15 +37,15 @@ function drawMarks(marks: Dashboard['marks']) {
 
 function seriesOptions({ series, isStepped }: Graph): uPlot.Series[] {
   const paths = isStepped ? uPlot.paths.stepped?.({ align: 1 }) : undefined;
-  return series.map((_, at) => ({
-    stroke: colorAt(at),
+  return series.map(({ color }, at) => ({
+    stroke: color ?? colorAt(at),
     width: isStepped ? 2 : 1,
     points: { show: false },
     ...(paths && { paths }),
   }));
 }
 
-export function drawGraph(data: Graph, place: Place, { times, marks }: Dashboard): void {
+export function drawGraph(data: Graph, place: Place, { marks }: Dashboard): void {
   const { element, width, from, to } = place;
   const names = legendOf(data.series);
   const legendHeight = 20 * Math.min(3, Math.ceil(textWidth(data.series) / width));
@@ -65,10 +65,10 @@ export function drawGraph(data: Graph, place: Place, { times, marks }: Dashboard
         y: { range: [0, data.ticks.at(-1)!.value] },
       },
       axes: [
-        { ...axis, space: 90, size: 28, values: (_, ticks) => ticks.map(timeOf) },
+        { ...axis, space: 64, size: 28, values: (_, ticks) => ticks.map(timeOf) },
         {
           ...axis,
-          size: 72,
+          size: 16 + 7 * Math.max(...data.ticks.map(({ text }) => text.length)),
           splits: data.ticks.map(({ value }) => value),
           values: () => data.ticks.map(({ text }) => text),
         },
@@ -76,7 +76,7 @@ export function drawGraph(data: Graph, place: Place, { times, marks }: Dashboard
       series: [{}, ...seriesOptions(data)],
       hooks: { draw: [drawMarks(marks)] },
     },
-    [times, ...data.series.map(({ values }) => [...values])],
+    [data.times, ...data.series.map(({ values }) => [...values])],
     shown,
   );
 }
@@ -91,9 +91,9 @@ const textWidth = (series: Graph['series']): number =>
 function legendOf(series: Graph['series']): HTMLElement {
   const legend = document.createElement('div');
   legend.className = 'legend';
-  for (const [at, { name }] of series.entries()) {
+  for (const [at, { name, color }] of series.entries()) {
     const entry = document.createElement('span');
-    entry.style.setProperty('--color', colorAt(at));
+    entry.style.setProperty('--color', color ?? colorAt(at));
     entry.textContent = name;
     legend.append(entry);
   }

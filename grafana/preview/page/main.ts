@@ -34,7 +34,13 @@ function framed(panel: Panel, grid: HTMLElement, { from, to }: Dashboard['view']
     height: `${height}px`,
   });
   const title = document.createElement('h2');
-  title.textContent = panel.title;
+  if (panel.collapsed) {
+    const link = {
+      href: `${location.search || '?'}&viewPanel=${panel.id}`,
+      text: `› ${panel.title}`,
+    };
+    title.append(Object.assign(document.createElement('a'), link));
+  } else title.textContent = panel.title;
   const element = document.createElement('div');
   element.className = 'body';
   frame.append(title, element);
@@ -48,10 +54,22 @@ function draw({ content }: Panel, place: Place, dashboard: Dashboard): void {
   if (content?.kind === 'timeline') drawTimeline(content, place);
   if (content?.kind === 'stat') drawStat(content, place);
   if (content?.kind === 'table') drawTable(content, place);
+  if (content?.kind === 'html') place.element.innerHTML = content.html;
   if (content?.kind === 'message') {
     place.element.textContent = content.text;
     place.element.classList.add('empty');
   }
+}
+
+/** Converts a link to a Grafana dashboard into a link to its preview, for the same cluster. */
+function redirect(link: HTMLAnchorElement): void {
+  const search = new URLSearchParams(location.search);
+  search.set('dashboard', link.pathname.replace('/d/cairn-', ''));
+  search.delete('viewPanel');
+  for (const [name, value] of new URLSearchParams(link.search)) {
+    if (value !== '') search.set(name.replace('var-', ''), value);
+  }
+  link.href = `?${search}`;
 }
 
 async function main(): Promise<void> {
@@ -64,10 +82,11 @@ async function main(): Promise<void> {
   const utc = (seconds: number): string => new Date(seconds * 1e3).toISOString().slice(0, 19);
   document.querySelector('h1')!.textContent = dashboard.title;
   document.querySelector('#window')!.textContent =
-    `${view.variables.channel ?? view.variables.instance} · ${utc(view.from)} to ${utc(view.to)} UTC`;
+    `${view.variables.channel?.replace('.*', 'All') ?? view.variables.instance ?? ''} · ${utc(view.from)} to ${utc(view.to)} UTC`;
   const bottom = Math.max(...dashboard.panels.map(({ gridPos: { y, h } }) => y + h));
   grid.style.height = `${bottom * (ROW_HEIGHT + GAP)}px`;
   for (const panel of dashboard.panels) draw(panel, framed(panel, grid, view), dashboard);
+  document.querySelectorAll<HTMLAnchorElement>('a[href^="/d/"]').forEach(redirect);
   document.body.dataset.empty = `${document.querySelectorAll('.empty').length}`;
   document.body.dataset.state = 'drawn';
 }

@@ -17,32 +17,41 @@ export interface Variable {
   readonly name: string;
   readonly definition?: string;
   readonly multi?: boolean;
+  readonly allValue?: string;
 }
 
 export interface Target {
   readonly refId: string;
   readonly expr: string;
   readonly legendFormat?: string;
+  /** The minimum step, such as `20s`. */
+  readonly interval?: string;
   readonly instant?: boolean;
   readonly format?: string;
 }
 
-const SCRAPE_INTERVAL_SECONDS = 2;
+/** The scrape interval that the provisioned data source declares. */
+const DEFAULT_INTERVAL = '5s';
 const STEPS_MAX = 240;
 
-const stepOf = ({ from, to }: View): number =>
-  Math.max(SCRAPE_INTERVAL_SECONDS, Math.ceil((to - from) / STEPS_MAX));
+/** Follows `calculateRateInterval` in Grafana's pkg/promlib/models/query.go. */
+function intervalsOf({ from, to }: View, interval = DEFAULT_INTERVAL) {
+  const least = Number.parseInt(interval, 10);
+  const step = Math.max(least, Math.ceil((to - from) / STEPS_MAX));
+  return { step, rate: Math.max(4 * least, step + least) };
+}
 
-export const timesOf = (view: View): number[] =>
-  Array.from(
-    { length: (view.to - view.from) / stepOf(view) + 1 },
-    (_, at) => view.from + at * stepOf(view),
-  );
+function timesOf({ instant, interval }: Omit<Target, 'refId'>, view: View): number[] {
+  const { step } = intervalsOf(view, interval);
+  const length = instant === true ? 1 : Math.floor((view.to - view.from) / step) + 1;
+  return Array.from({ length }, (_, at) => view.to - (length - 1 - at) * step);
+}
 
-function interpolate(expression: string, view: View): string {
-  const rate = Math.max(4 * SCRAPE_INTERVAL_SECONDS, stepOf(view) + SCRAPE_INTERVAL_SECONDS);
+function interpolate(expression: string, view: View, interval?: string): string {
+  const { step, rate } = intervalsOf(view, interval);
   const values = {
     ...view.variables,
+    __interval: `${step}s`,
     __rate_interval: `${rate}s`,
     __range: `${view.to - view.from}s`,
   };
@@ -52,19 +61,20 @@ function interpolate(expression: string, view: View): string {
 /** Gives each unset variable its default: "All" if it is multi-valued, or else its first option. */
 export async function withDefaults(view: View, list: readonly Variable[]): Promise<View> {
   const variables = { ...view.variables };
-  for (const { name, definition = '', multi } of list) {
+  for (const { name, definition = '', multi, allValue } of list) {
     const [, selector, label = ''] = /^label_values\((.+), (\w+)\)$/.exec(definition) ?? [];
     if (selector === undefined || name in variables) continue;
     const match = interpolate(selector, { ...view, variables });
     const options = await labelValues(view.prometheus, match, label);
-    variables[name] = multi === true ? options.join('|') : (options[0] ?? '');
+    variables[name] = multi === true ? (allValue ?? options.join('|')) : (options[0] ?? '');
   }
   return { ...view, variables };
 }
 
-export function query({ expr, instant }: Omit<Target, 'refId'>, view: View): Promise<Series[]> {
-  const range = { start: instant === true ? view.to : view.from, end: view.to, step: stepOf(view) };
-  return queryRange(view.prometheus, interpolate(expr, view), range);
+export function query(target: Omit<Target, 'refId'>, view: View): Promise<Series[]> {
+  const { step } = intervalsOf(view, target.interval);
+  const range = { start: timesOf(target, view)[0]!, end: view.to, step };
+  return queryRange(view.prometheus, interpolate(target.expr, view, target.interval), range);
 }
 
 /** Returns the fields of each frame: one frame per series or, in the table format, per query. */
@@ -78,7 +88,7 @@ export async function queryFrames(targets: readonly Target[], view: View): Promi
 }
 
 function seriesFields(target: Target, { labels, points }: Series, view: View): FieldDTO[] {
-  const times = target.instant === true ? [view.to] : timesOf(view);
+  const times = timesOf(target, view);
   const name = (target.legendFormat ?? '').replace(/\{\{(\w+)\}\}/g, (_, key) => labels[key] ?? '');
   const values = times.map((time) => points.get(time) ?? null);
   return [

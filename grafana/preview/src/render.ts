@@ -24,7 +24,8 @@ export interface Panel {
     readonly textMode?: string;
     readonly reduceOptions: Grafana.ReduceDataOptions;
     readonly mergeValues?: boolean;
-    readonly sortBy?: readonly { readonly displayName: string; readonly desc: boolean }[];
+    readonly colorMode?: string;
+    readonly content?: string;
   };
 }
 
@@ -35,6 +36,7 @@ export interface Text {
 
 export type Content =
   | { readonly kind: 'message'; readonly text: string }
+  | { readonly kind: 'html'; readonly html: string }
   | ReturnType<typeof renderStat | typeof renderTable | typeof renderTimeline | typeof renderGraph>;
 
 const theme = grafana.createTheme();
@@ -52,6 +54,8 @@ const fieldConfigRegistry = new grafana.FieldConfigOptionsRegistry(() =>
     'mappings',
     'thresholds',
     'color',
+    'links',
+    'custom.width',
     'custom.cellOptions',
     'custom.lineInterpolation',
   ].map((id) => ({
@@ -62,6 +66,13 @@ const fieldConfigRegistry = new grafana.FieldConfigOptionsRegistry(() =>
 
 export async function renderPanel(panel: Panel, view: View): Promise<Content> {
   const { type, targets, fieldConfig, transformations = [] } = panel;
+  if (type === 'text') {
+    // The text is part of this repository, and Grafana's sanitizer needs a browser.
+    return {
+      kind: 'html',
+      html: grafana.renderMarkdown(panel.options.content, { noSanitize: true }),
+    };
+  }
   const queried = (await queryFrames(targets, view)).map((fields) =>
     grafana.createDataFrame({ fields }),
   );
@@ -82,9 +93,9 @@ export async function renderPanel(panel: Panel, view: View): Promise<Content> {
   if (frames.every(({ length }) => length === 0)) {
     return { kind: 'message', text: fieldConfig.defaults.noValue ?? 'No data' };
   }
-  if (type === 'table') return renderTable(panel, frames[0]!);
+  if (type === 'table') return renderTable(frames[0]!);
   const series = frames.map(({ fields }) => fields[1]!);
-  if (type === 'timeseries') return renderGraph(series);
+  if (type === 'timeseries') return renderGraph(frames[0]!.fields[0]!.values, series);
   if (type === 'state-timeline') return renderTimeline(panel, series);
   throw new Error(`The preview does not support panels of type ${type}.`);
 }
@@ -109,20 +120,21 @@ function renderStat({ fieldConfig, options }: Panel, data: Grafana.DataFrame[]) 
     ...(textMode === 'name' && { text: title }),
     title: textMode === 'value_and_name' ? title : '',
   }));
-  return { kind: 'stat', tiles } as const;
+  return { kind: 'stat', tiles, isFilled: options.colorMode === 'background_solid' } as const;
 }
 
-function renderTable({ options: { sortBy = [] } }: Panel, frame: Grafana.DataFrame) {
+function renderTable(frame: Grafana.DataFrame) {
   const columns = frame.fields.map((field) => grafana.getFieldDisplayName(field, frame));
-  const by = columns.indexOf(sortBy[0]?.displayName ?? '');
-  const { fields } = grafana.sortDataFrame(frame, by, sortBy[0]?.desc);
+  const widths = frame.fields.map(({ config }): number | null => config.custom?.width ?? null);
   const rows = Array.from({ length: frame.length }, (_, at) =>
-    fields.map(({ display, values, config }): Text => {
+    frame.fields.map(({ display, values, config }) => {
       const { text, color } = textOf(display!(values[at]));
-      return { text, color: config.custom?.cellOptions?.type === 'color-text' ? color : undefined };
+      const link = config.links?.[0]?.url.replace(/\$\{__value\.\w+\}/, values[at]);
+      const isColored = config.custom?.cellOptions?.type === 'color-text';
+      return { text, color: isColored ? color : undefined, link };
     }),
   );
-  return { kind: 'table', columns, rows } as const;
+  return { kind: 'table', columns, widths, rows } as const;
 }
 
 function renderTimeline({ options }: Panel, fields: readonly Grafana.Field[]) {
@@ -143,9 +155,10 @@ function renderTimeline({ options }: Panel, fields: readonly Grafana.Field[]) {
   return { kind: 'timeline', series } as const;
 }
 
-function renderGraph(fields: readonly Grafana.Field<number | null>[]) {
+function renderGraph(timesMs: readonly number[], fields: readonly Grafana.Field<number | null>[]) {
   const series = fields.map(({ config, values }) => ({
     name: config.displayNameFromDS ?? '',
+    color: config.color?.fixedColor,
     values,
   }));
   const { config, display } = fields[0]!;
@@ -164,6 +177,7 @@ function renderGraph(fields: readonly Grafana.Field<number | null>[]) {
   }));
   return {
     kind: 'graph',
+    times: timesMs.map((time) => time / 1000),
     series,
     ticks,
     isStepped: config.custom?.lineInterpolation === 'stepAfter',

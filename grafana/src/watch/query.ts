@@ -18,8 +18,11 @@ type QueryResponse<T> =
 const RESPONSE_TIMEOUT_MS = 30_000;
 
 /** Returns the data of a response, or throws the error that Prometheus reports. */
-async function fetchData<T>(url: URL): Promise<T> {
-  const response = await fetch(url, { signal: AbortSignal.timeout(RESPONSE_TIMEOUT_MS) });
+async function fetchData<T>(url: URL, form?: URLSearchParams): Promise<T> {
+  const response = await fetch(url, {
+    ...(form && { method: 'POST', body: form }),
+    signal: AbortSignal.timeout(RESPONSE_TIMEOUT_MS),
+  });
   const body = (await response.json()) as QueryResponse<T>;
   if (body.status === 'success') return body.data;
   throw new Error(body.error);
@@ -51,7 +54,7 @@ export async function queryRange(
   const search = new URLSearchParams({ query, start: `${start}`, end: `${end}`, step: `${step}` });
   const { result } = await fetchData<{
     readonly result: readonly { metric: Vector['metric']; values: Vector['value'][] }[];
-  }>(new URL(`/api/v1/query_range?${search}`, prometheus));
+  }>(new URL('/api/v1/query_range', prometheus), search);
   return result.map(({ metric, values }) => ({
     labels: metric,
     points: new Map(values.map(([time, text]) => [time, numberOf(text)])),

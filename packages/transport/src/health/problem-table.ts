@@ -36,7 +36,7 @@ const rows = {
     title: 'Frozen',
     message: 'An administrator has frozen the channel: it serves blocks but rejects transactions.',
     nextStep: 'To accept transactions again, run "cairn channel unfreeze -c CHANNEL".',
-    runbook: 'docs/operations/operate.md',
+    runbook: 'docs/operations/alerts.md#cairnchannelunavailable',
   },
   NOT_FOUNDED: {
     severity: 'error',
@@ -155,6 +155,16 @@ const rows = {
     message: "The member's disk is full.",
     nextStep: 'Free some space on that disk, or enlarge it; the orderer resumes automatically.',
     runbook: 'docs/operations/alerts.md#cairndiskalmostfull',
+  },
+  WRONG_KEY: {
+    severity: 'error',
+    verdict: 'degraded',
+    isNoSpare: true,
+    title: 'Wrong signing key',
+    message: 'The member signs with a key that the channel does not list.',
+    nextStep:
+      'Restore its signing key. If the key is lost, add a new orderer, and run "cairn member replace".',
+    runbook: 'docs/operations/recover.md',
   },
   DATA_LOST: {
     severity: 'error',
@@ -297,7 +307,7 @@ const rows = {
     title: 'Writers rejected',
     message: 'The leader rejects most transactions as unauthorized or invalid.',
     nextStep: 'Check the errors that the applications receive, their keys, and the writers policy.',
-    runbook: 'docs/operations/operate.md',
+    runbook: 'docs/operations/alerts.md#cairnsubmissionsfailing',
   },
   DISK_LOW: {
     severity: 'warning',

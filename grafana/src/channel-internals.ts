@@ -1,0 +1,281 @@
+/** The collapsed rows of the channel dashboard. */
+import { badFromOne, statusWords, yesOrNo } from './colors.ts';
+import type { Section } from './layout.ts';
+import { graph, stat, timeline } from './panels.ts';
+import {
+  clusterSize,
+  maxBy,
+  neededOf,
+  ofAny,
+  ofChannel,
+  overStep,
+  perChannel,
+  quantileOf,
+  rateOf,
+  sumBy,
+  timesOf,
+  votersUp,
+  withoutNaN,
+} from './selectors.ts';
+
+const perOrderer = (expression: string): string => maxBy(['channel', 'instance'], expression);
+const height = ofChannel('cairn_ledger_height');
+const each = '{{instance}}';
+/** The worst state in each step, or -1 if a scrape of the member failed during that step. */
+const orDown = (worst: 'min' | 'max', expression: string): string =>
+  `(${overStep('min', maxBy(['instance'], ofAny('up')))} == 0) - 1 and on (instance) last_over_time(${height}[1d]) or ${overStep(worst, maxBy(['instance'], expression))}`;
+const timesEver = (counter: Parameters<typeof ofChannel>[0]): string =>
+  `sum(increase(${ofChannel(counter)}[$__range]))`;
+
+const members: Section = {
+  title: 'Members and elections',
+  height: 7,
+  panels: [
+    timeline({
+      title: 'Knows a leader',
+      description:
+        'Red while the orderer is down or knows no leader. A single red orderer is disconnected. If most are red, the channel has no leader.',
+      width: 8,
+      unit: 'short',
+      queries: [[orDown('min', `${ofChannel('cairn_raft_leader_id')} > bool 0`), each]],
+      mappings: [yesOrNo],
+    }),
+    graph({
+      title: 'Members up and needed',
+      description:
+        'The channel orders transactions while "up" is at least "needed". While there is a leader, only the leader reports "up".',
+      width: 8,
+      unit: 'short',
+      decimals: 0,
+      queries: [
+        [overStep('min', votersUp), 'up'],
+        [neededOf(clusterSize), 'needed'],
+        [clusterSize, 'all voters'],
+      ],
+      steps: true,
+    }),
+    graph({
+      title: 'Elections',
+      description:
+        'Elections started (including pre-votes), leader changes, and leadership transfers in each interval.',
+      width: 8,
+      unit: 'short',
+      queries: [
+        [sumBy(['channel'], timesOf(ofChannel('cairn_raft_elections_total'))), 'campaigns'],
+        [perChannel(timesOf(ofChannel('cairn_raft_leader_changes_total'))), 'leader changes'],
+        [sumBy(['channel'], timesOf(ofChannel('cairn_raft_handovers_total'))), 'transfers'],
+      ],
+    }),
+  ],
+};
+
+const chain: Section = {
+  title: 'Ledger',
+  height: 8,
+  panels: [
+    graph({
+      title: 'Lag behind the leader',
+      description:
+        'Committed blocks that a member has not acknowledged to the current leader. A member that has been down since before the election is omitted.',
+      width: 6,
+      unit: 'short',
+      queries: [
+        [maxBy(['channel', 'peer'], ofChannel('cairn_raft_follower_lag_blocks')), '{{peer}}'],
+      ],
+    }),
+    graph({
+      title: 'Blocks to certify',
+      description:
+        'Committed blocks that are not yet certified, and how many seconds they have waited. Both stay near 0 while a quorum is running.',
+      width: 6,
+      unit: 'short',
+      queries: [
+        [
+          `${perChannel(ofChannel('cairn_ledger_height'))} - ${perChannel(ofChannel('cairn_ledger_certified_height'))}`,
+          '{{channel}}',
+        ],
+        [
+          `min by (channel) (${ofChannel('cairn_ledger_uncertified_seconds')})`,
+          '{{channel}}, seconds',
+        ],
+      ],
+    }),
+    graph({
+      title: 'Disk, p99',
+      description:
+        'Duration of a disk transaction on each orderer, including the sync. Every commit waits for it.',
+      width: 6,
+      unit: 's',
+      queries: [
+        [
+          withoutNaN(quantileOf(0.99, ['instance'], ofAny('cairn_store_persist_seconds_bucket'))),
+          '{{instance}}',
+        ],
+      ],
+      noData: 'No disk writes reported.',
+    }),
+    graph({
+      title: 'Queue',
+      description: 'Transactions admitted but not yet in a block.',
+      width: 6,
+      unit: 'short',
+      queries: [[sumBy(['channel'], ofChannel('cairn_submit_queue_transactions')), '{{channel}}']],
+    }),
+  ],
+};
+
+const reads: Section = {
+  title: 'Blocks served',
+  height: 7,
+  panels: [
+    graph({
+      title: 'Blocks served',
+      description:
+        'Blocks per second that the scraped members send to clients, by kind of request.',
+      width: 8,
+      unit: 'count:/s',
+      queries: [[sumBy(['kind'], rateOf(ofChannel('cairn_read_blocks_total'))), '{{kind}}']],
+    }),
+    graph({
+      title: 'Bytes served',
+      description: 'Bytes per second that each member sends to readers.',
+      width: 8,
+      unit: 'binBps',
+      queries: [[perOrderer(rateOf(ofChannel('cairn_read_bytes_total'))), each]],
+    }),
+    graph({
+      title: 'Open streams',
+      description: 'Block streams that clients have open on each member.',
+      width: 8,
+      unit: 'short',
+      decimals: 0,
+      steps: true,
+      queries: [[perOrderer(ofChannel('cairn_read_streams')), each]],
+    }),
+  ],
+};
+
+const idIndex: Section = {
+  title: 'Id index',
+  height: 6,
+  panels: [
+    graph({
+      title: 'Id index size',
+      description: 'Disk space of the index that detects duplicate ids. It is never pruned.',
+      width: 12,
+      unit: 'bytes',
+      queries: [[perOrderer(ofChannel('cairn_index_bytes')), each]],
+    }),
+    graph({
+      title: 'Id index backlog',
+      description:
+        'Ids that background merges, or the migration after an upgrade, have yet to process. It rises when a large merge starts, and then returns to 0.',
+      width: 6,
+      unit: 'short',
+      decimals: 0,
+      queries: [[perOrderer(ofChannel('cairn_index_merge_backlog_ids')), each]],
+    }),
+    graph({
+      title: 'Id index rebuild',
+      description:
+        'Blocks that the rebuild of a damaged id index has yet to read. If it stops falling, `cairn status` shows what the rebuild is waiting for.',
+      width: 6,
+      unit: 'short',
+      decimals: 0,
+      queries: [[perOrderer(ofChannel('cairn_index_rebuild_backlog_blocks')), each]],
+    }),
+  ],
+};
+
+const faults: Section = {
+  title: 'Faults',
+  height: 6,
+  panels: [
+    stat({
+      title: 'Faults',
+      description:
+        'Faults in the selected time range. All are 0 on a healthy cluster. See the corresponding alert for the remedy.',
+      width: 16,
+      unit: 'none',
+      decimals: 0,
+      queries: [
+        [timesEver('cairn_ledger_verify_failures_total'), 'blocks rejected'],
+        [timesEver('cairn_ledger_clock_skewed_total'), 'clock skew'],
+        [`sum(${ofChannel('cairn_store_damaged_records')})`, 'damaged records'],
+        [`sum(${ofChannel('cairn_channel_forked')})`, 'forked orderers'],
+        [timesEver('cairn_ledger_evidence_total'), 'contradictions'],
+      ],
+      thresholds: badFromOne,
+      shows: 'both',
+    }),
+    timeline({
+      title: 'State of the channel on each orderer',
+      description: 'A failed channel still serves reads, but does not vote or order transactions.',
+      width: 8,
+      unit: 'short',
+      queries: [[orDown('max', ofChannel('cairn_channel_status')), each]],
+      mappings: [statusWords],
+    }),
+  ],
+};
+
+const archive: Section = {
+  title: 'Archive and pruning',
+  height: 6,
+  panels: [
+    graph({
+      title: 'Old blocks',
+      description:
+        'The height that all archives have reached, and the first unpruned block on each orderer.',
+      width: 24,
+      unit: 'short',
+      queries: [
+        [`min by (channel) (${ofChannel('cairn_archive_height')})`, 'archived'],
+        [perOrderer(ofChannel('cairn_archive_kept_block')), '{{instance}} from'],
+      ],
+      noData: 'The channel reports no archive.',
+    }),
+  ],
+};
+
+const noConnector = 'Prometheus does not scrape "cairn postgres" for this channel.';
+const tables = (metric: string): string =>
+  perChannel(ofAny(`cairn_postgres_${metric}`, 'channel=~"$channel"'));
+
+const postgres: Section = {
+  title: 'Tables in PostgreSQL',
+  height: 6,
+  panels: [
+    graph({
+      title: 'PostgreSQL',
+      description:
+        'Committed blocks that "cairn postgres" has not copied yet, and pending or rejected outbox rows.',
+      width: 16,
+      unit: 'short',
+      queries: [
+        [tables('lag_blocks'), 'blocks behind'],
+        [tables('waiting_rows'), 'rows waiting'],
+        [tables('refused_rows'), 'rows rejected'],
+      ],
+      noData: noConnector,
+    }),
+    graph({
+      title: 'Oldest waiting row',
+      description: 'Age of the oldest pending outbox row. It is normally less than one second.',
+      width: 8,
+      unit: 's',
+      queries: [[tables('waiting_seconds'), 'waits']],
+      noData: noConnector,
+    }),
+  ],
+};
+
+export const internals: readonly Section[] = [
+  members,
+  chain,
+  reads,
+  faults,
+  idIndex,
+  archive,
+  postgres,
+].map((section) => ({ ...section, isCollapsed: true }));
