@@ -179,9 +179,11 @@ export class Connections {
     if (this.#isClosing || this.#options.isStopping?.()) closeAfterResponse(response);
     if (!this.#requests.take(name)) return throttled();
     let reserved = 0;
+    let tookTurn = false;
     const end = (): void => {
       if (!requests.delete(response)) return;
       this.#requests.giveBack(name);
+      if (tookTurn && !response.headersSent) this.#memory.noteAbandoned(name);
       this.#memory.giveBack(name, reserved);
     };
     requests.set(response, end);
@@ -192,6 +194,7 @@ export class Connections {
       return true;
     };
     const reserveInTurn = async (bytes: number): Promise<void> => {
+      tookTurn = true;
       if (!(await this.#memory.takeInTurn(name, bytes, signal))) throw new CairnError(throttled());
       if (requests.has(response)) reserved += bytes;
       else this.#memory.giveBack(name, bytes);

@@ -47,3 +47,18 @@ test('a caller that has disconnected loses its turn', async () => {
   quota.giveBack('a', 10);
   expect(await Promise.all(waits)).toEqual([false, true]);
 });
+
+test('after a caller has given up on a read, its newest reads go first until none waits', async () => {
+  const quota = await fullQuota();
+  const admitted: number[] = [];
+  const wait = (at: number) => quota.takeInTurn('a', 10, signal).then(() => admitted.push(at));
+  const abandoned = quota.takeInTurn('a', 10, AbortSignal.abort());
+  const waits = [1, 2].map(wait);
+  quota.noteAbandoned('a');
+  expect(await abandoned).toBe(false);
+  quota.giveBack('a', 20);
+  waits.push(...[3, 4].map(wait));
+  quota.giveBack('a', 20);
+  await Promise.all(waits);
+  expect(admitted).toEqual([2, 1, 3, 4]);
+});
