@@ -43,7 +43,7 @@ import { type CommittedTransaction, createLookup } from './read/lookup.ts';
 import { type BlockName, ChannelReader } from './read/reader.ts';
 import type { VerifiedBlock } from './read/verified-block.ts';
 import { Deadline } from './request/deadline.ts';
-import type { RequestPorts } from './request/retry.ts';
+import { portsForNewCall, type RequestPorts } from './request/retry.ts';
 import { ChannelStreams } from './stream/channel-streams.ts';
 import {
   type BlockRange,
@@ -74,6 +74,7 @@ export interface ChannelOptions extends Omit<WriterOptions, 'unresolvedIds'> {
 
 /** Per-ledger state, which is replaced if the channel is re-created (`pin.ts`). */
 interface Ledger {
+  readonly ports: RequestPorts;
   readonly pin: ChannelPin;
   readonly reader: ChannelReader;
   readonly streams: ChannelStreams;
@@ -98,20 +99,29 @@ export class ChannelClient {
 
   #open(pin: ChannelPin): Ledger {
     const options = { ...this.#options, pin, unresolvedIds: this.#unresolvedIds };
-    const reader = new ChannelReader(options, this.#ports);
-    const audit = new ReceiptAudit(this.#ports.clock, reader.certified);
-    const writer = new ChannelWriter(options, this.#ports, reader, audit);
-    const updates = new Updates({ ports: this.#ports, pin, reader, writer });
-    const streams = new ChannelStreams(options, this.#ports, reader);
-    return { pin, reader, streams, writer, audit, updates };
+    const ports = portsForNewCall(this.#ports);
+    const reader = new ChannelReader(options, ports);
+    const audit = new ReceiptAudit(ports.clock, reader.certified);
+    const writer = new ChannelWriter(options, ports, reader, audit);
+    const updates = new Updates({ ports, pin, reader, writer });
+    const streams = new ChannelStreams(options, ports, reader);
+    return { ports, pin, reader, streams, writer, audit, updates };
   }
 
-  /** The ledger for a new call. A call uses the same ledger until it finishes. */
+  /**
+   * The ledger for a new call. A call uses the same ledger until it finishes. When the client starts
+   * to drain, new calls therefore get a closed ledger, while the open calls continue.
+   */
   get #current(): Ledger {
-    const { pin } = this.#ledger;
+    const { pin, ports } = this.#ledger;
     const { next } = pin;
-    if (next !== pin) this.#ledger = this.#open(next);
+    const mustClose = ports.calls.draining !== null && !ports.closed.aborted;
+    if (next !== pin || mustClose) this.#ledger = this.#open(next);
     return this.#ledger;
+  }
+
+  #track<T>(call: Promise<T>): Promise<T> {
+    return this.#ports.calls.track(call);
   }
 
   get #reader(): ChannelReader {
@@ -142,7 +152,7 @@ export class ChannelClient {
    * const { block } = await payments.submit('pay 5 to alice', { id: 'payment-17' });
    */
   submit(payload: Uint8Array | string, options: SubmitOptions = {}): Promise<Receipt> {
-    return this.#current.writer.submit(payload, options);
+    return this.#track(this.#current.writer.submit(payload, options));
   }
 
   /**
@@ -162,7 +172,7 @@ export class ChannelClient {
     items: readonly AtomicItem[],
     options: AtomicOptions = {},
   ): Promise<AtomicReceipt[]> {
-    return this.#current.writer.submitAtomic(items, options);
+    return this.#track(this.#current.writer.submitAtomic(items, options));
   }
 
   /**
@@ -181,7 +191,7 @@ export class ChannelClient {
    * });
    */
   update(options: UpdateOptions, decide: Decide): Promise<UpdateReceipt> {
-    return this.#current.updates.update(options, decide);
+    return this.#track(this.#current.updates.update(options, decide));
   }
 
   /**
@@ -236,7 +246,7 @@ export class ChannelClient {
     audit.report();
     const deadline = this.#begin('block', options, blockChecks);
     const { waitMs, certified } = options;
-    return reader.block(name, deadline, { waitMs, certified });
+    return this.#track(reader.block(name, deadline, { waitMs, certified }));
   }
 
   /**
@@ -248,7 +258,9 @@ export class ChannelClient {
    * await writeFile('payment-17.tlog-proof', await payments.prove('payment-17'));
    */
   async prove(id: string, options: ProveOptions = {}): Promise<string> {
-    return this.#reader.prove(id, this.#begin('prove', options, proveChecks), options.state);
+    return this.#track(
+      this.#reader.prove(id, this.#begin('prove', options, proveChecks), options.state),
+    );
   }
 
   /** Fetches one orderer's copy of a block, for audits. A divergent copy fails verification. */
@@ -259,7 +271,7 @@ export class ChannelClient {
   ): Promise<VerifiedBlock> {
     const deadline = this.#begin('block', options, blockChecks);
     const { waitMs, certified } = options;
-    return this.#reader.block(name, deadline, { waitMs, certified, orderer });
+    return this.#track(this.#reader.block(name, deadline, { waitMs, certified, orderer }));
   }
 
   /**
@@ -267,12 +279,12 @@ export class ChannelClient {
    * audits. The blocks are checked only as with `verify: false`: the caller must verify the chain.
    */
   batchOf(orderer: string, from: number, blocksMax: number): Promise<Uint8Array[]> {
-    return this.#reader.batch(orderer, from, blocksMax);
+    return this.#track(this.#reader.batch(orderer, from, blocksMax));
   }
 
   /** Creates a light client that uses this connection. Call its `update` method to synchronize. */
   light(options: LightOptions = {}): Promise<LightClient> {
-    return this.#reader.certified.openLight(options);
+    return this.#track(this.#reader.certified.openLight(options));
   }
 
   /**
@@ -280,7 +292,7 @@ export class ChannelClient {
    * is given. All replies are verified.
    */
   findState(before: string | null = null): Promise<FoundState> {
-    return this.#reader.certified.findState(before);
+    return this.#track(this.#reader.certified.findState(before));
   }
 
   /**
@@ -290,7 +302,9 @@ export class ChannelClient {
    */
   async readTree(request: string, options: BlockOptions = {}): Promise<Uint8Array> {
     const deadline = this.#begin<TreeOptions>('readTree', options, treeChecks);
-    return this.#reader.tree(request, deadline, { waitMs: options.waitMs ?? READ_WAIT_MS });
+    return this.#track(
+      this.#reader.tree(request, deadline, { waitMs: options.waitMs ?? READ_WAIT_MS }),
+    );
   }
 
   /**
@@ -312,7 +326,7 @@ export class ChannelClient {
    * is no such block yet. Reads a logarithmic number of blocks; `timeoutMs` applies to each read.
    */
   firstBlockSince(since: Time, options: SearchOptions = {}): Promise<number | null> {
-    return firstBlockSince(this.#current.streams, since, options);
+    return this.#track(firstBlockSince(this.#current.streams, since, options));
   }
 
   /**
@@ -358,7 +372,9 @@ export class ChannelClient {
    * block before, the channel has been re-created. Rejects with `NO_LEADER` if no orderer can tell.
    */
   async requireBlock(number: number, options: ReadOptions = {}): Promise<void> {
-    return this.#reader.requireBlock(number, this.#begin('requireBlock', options, readChecks));
+    return this.#track(
+      this.#reader.requireBlock(number, this.#begin('requireBlock', options, readChecks)),
+    );
   }
 
   /**
@@ -370,7 +386,7 @@ export class ChannelClient {
    * const { height, leader } = await payments.info();
    */
   async info(options: ReadOptions = {}): Promise<InfoReply> {
-    return this.#reader.info(this.#begin('info', options, readChecks));
+    return this.#track(this.#reader.info(this.#begin('info', options, readChecks)));
   }
 
   /**
@@ -381,17 +397,19 @@ export class ChannelClient {
    * const blocks = payments.follow({ from: await payments.height() });
    */
   async height(options: ReadOptions = {}): Promise<number> {
-    return this.#reader.height(this.#begin('height', options, readChecks));
+    return this.#track(this.#reader.height(this.#begin('height', options, readChecks)));
   }
 
   /** Returns one specific orderer's view of the channel, for audits. */
   async infoOf(orderer: string, options: ReadOptions = {}): Promise<InfoReply> {
-    return this.#reader.info(this.#begin('info', options, readChecks), orderer);
+    return this.#track(this.#reader.info(this.#begin('info', options, readChecks), orderer));
   }
 
   /** Returns the current settings and the members' nodes, read from a verified config block. */
   async configuration(options: ReadOptions = {}): Promise<Configuration> {
-    return readConfiguration(this.#reader, this.#begin('configuration', options, readChecks));
+    return this.#track(
+      readConfiguration(this.#reader, this.#begin('configuration', options, readChecks)),
+    );
   }
 
   /**
@@ -402,8 +420,8 @@ export class ChannelClient {
    */
   configure(settings: ChannelSettings, options: ConfigureOptions): Promise<Receipt | null> {
     checkOptions('configure', options, configureChecks);
-    const { pin, reader } = this.#current;
-    return configure(this.#ports, { ...this.#options, pin, reader }, settings, options);
+    const { ports, pin, reader } = this.#current;
+    return this.#track(configure(ports, { ...this.#options, pin, reader }, settings, options));
   }
 
   /**
@@ -418,7 +436,7 @@ export class ChannelClient {
     const deadline = this.#begin('lookup', options, readChecks);
     const { audit, reader } = this.#current;
     audit.report();
-    return createLookup(reader, deadline)(id);
+    return this.#track(createLookup(reader, deadline)(id));
   }
 
   /**
@@ -429,7 +447,9 @@ export class ChannelClient {
    * const { state, block, timestampMs } = await payments.transaction('payment-17');
    */
   async transaction(id: string, options: ReadOptions = {}): Promise<TransactionReply> {
-    return this.#reader.transaction(id, this.#begin('transaction', options, readChecks));
+    return this.#track(
+      this.#reader.transaction(id, this.#begin('transaction', options, readChecks)),
+    );
   }
 
   /**

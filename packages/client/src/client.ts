@@ -24,20 +24,27 @@ import {
 } from './administer/create-channel.ts';
 import { readChannelNames, readChannelStatus } from './administer/inspect-channels.ts';
 import { ChannelClient, type ChannelOptions } from './channel.ts';
-import { channelChecks, checkOptions, malformed, readChecks } from './checks.ts';
+import { channelChecks, checkOptions, duration, malformed, readChecks } from './checks.ts';
 import { connectChecks } from './connect/connect-checks.ts';
 import { connectTarget, permittedUser } from './connect/connect-target.ts';
 import { Connection } from './connect/connection.ts';
 import { signingSeedBeside } from './connect/login.ts';
 import { findTarget } from './connect/target.ts';
-import type { Author, ChannelChoice, ConnectOptions, ReadOptions } from './options.ts';
+import type {
+  Author,
+  ChannelChoice,
+  ConnectOptions,
+  DrainOptions,
+  ReadOptions,
+} from './options.ts';
 import { ChannelPin } from './pin.ts';
 import { ChannelReader } from './read/reader.ts';
 import { RetryBudget } from './request/budget.ts';
 import { Deadline } from './request/deadline.ts';
-import type { RequestPorts } from './request/retry.ts';
+import { type ClientStats, OpenCalls } from './request/open-calls.ts';
+import { portsForNewCall, type RequestPorts } from './request/retry.ts';
 import { ServerSearch } from './request/server-search.ts';
-import { withManyListeners } from './request/signals.ts';
+import { untilDoneOrAborted } from './request/signals.ts';
 import { signerOf } from './submit/signing.ts';
 import { TransactionIds } from './submit/transactions.ts';
 
@@ -107,11 +114,12 @@ export class Client {
     const { roaming: pool } = bus;
     const subjects = subjectsOf(ports.prefix, ports.user);
     const { clock, random, timeoutMs } = ports;
-    const closed = withManyListeners(this.#closed.signal);
+    const closed = this.#closed.signal;
     const search = pool && new ServerSearch({ ...ports, bus, pool, subjects, closed });
     const connection = new Connection(bus, clock, search);
     const budget = new RetryBudget(clock);
-    this.#channelPorts = { bus, connection, budget, clock, random, timeoutMs, closed };
+    const calls = new OpenCalls();
+    this.#channelPorts = { bus, connection, budget, calls, clock, random, timeoutMs, closed };
     this.#ids = new TransactionIds(clock, random);
   }
 
@@ -156,8 +164,9 @@ export class Client {
   /** Describes the ledger that currently has this name, ignoring pinned ids. Caches nothing. */
   info(name: string, options: ReadOptions = {}): Promise<InfoReply> {
     checkChannelName(name);
-    const reader = new ChannelReader(this.#channelOptions(name, null, {}), this.#channelPorts);
-    return this.#readInfo(reader, options);
+    const ports = portsForNewCall(this.#channelPorts);
+    const reader = new ChannelReader(this.#channelOptions(name, null, {}), ports);
+    return ports.calls.track(this.#readInfo(reader, options));
   }
 
   /** Invalid options reject the call, whereas an invalid name throws. */
@@ -178,14 +187,16 @@ export class Client {
    */
   async createChannel(name: string, options: CreateChannelOptions): Promise<CreatedChannel> {
     checkChannelName(name);
-    return createChannel(this.#administrationPorts, name, options);
+    return this.#channelPorts.calls.track(createChannel(this.#administrationPorts, name, options));
   }
 
   /** Returns the sorted names of the channels that at least one running orderer serves. */
   async listChannels(options: ReadOptions = {}): Promise<string[]> {
     checkOptions('listChannels', options, readChecks);
     const ports = this.#administrationPorts;
-    return retryAttempts(ports, Deadline.perCall(ports, options), readChannelNames);
+    return this.#channelPorts.calls.track(
+      retryAttempts(ports, Deadline.perCall(ports, options), readChannelNames),
+    );
   }
 
   /** Returns a channel's health verdict, problems and members, as `cairn status` reports them. */
@@ -194,12 +205,57 @@ export class Client {
     checkOptions('channelStatus', options, readChecks);
     const ports = this.#administrationPorts;
     const deadline = Deadline.perCall(ports, options);
-    return retryAttempts(ports, deadline, (attempt) => readChannelStatus(attempt, name, deadline));
+    return this.#channelPorts.calls.track(
+      retryAttempts(ports, deadline, (attempt) => readChannelStatus(attempt, name, deadline)),
+    );
   }
 
   get #administrationPorts() {
     const { crypto, administrator, prefix, user } = this.#ports;
-    return { ...this.#channelPorts, crypto, administrator, subjects: subjectsOf(prefix, user) };
+    return {
+      ...portsForNewCall(this.#channelPorts),
+      crypto,
+      administrator,
+      subjects: subjectsOf(prefix, user),
+    };
+  }
+
+  /**
+   * Returns the number of open calls, and counters for monitoring. It sends no request.
+   *
+   * @example
+   * const { queued, inFlight, shed } = client.stats();
+   */
+  stats(): ClientStats {
+    const { calls, connection } = this.#channelPorts;
+    const { count, queued, retries, conflicts, shed } = calls;
+    // The pages that a history reads ahead can outlast its iteration.
+    const inFlight = Math.max(0, count - queued);
+    return { queued, inFlight, retries, conflicts, shed, reconnects: connection.reconnects };
+  }
+
+  /**
+   * Accepts no new calls, waits for the open calls to finish, and closes the client. At the timeout,
+   * it acts like `close`. It does not wait for `follow` and its variants, which never finish.
+   *
+   * @example
+   * process.once('SIGTERM', () => client.drain({ timeoutMs: 20_000 }));
+   */
+  async drain(options: DrainOptions = {}): Promise<void> {
+    checkOptions('drain', options, { timeoutMs: duration });
+    const { calls, clock, closed } = this.#channelPorts;
+    const message = 'The client is draining, and accepts no new calls. Connect again to continue.';
+    calls.draining ??= AbortSignal.abort(cairnError('CLIENT_CLOSED', { message }));
+    const expired = new AbortController();
+    const timeoutMs = Deadline.perCall(this.#channelPorts, options).remainingMs();
+    const timer = clock.after(timeoutMs, () => expired.abort());
+    // An iteration that was just created, such as an awaited `submitMany`, has yet to begin.
+    await new Promise<void>((resolve) => clock.soon(resolve));
+    if (calls.count > 0) {
+      await untilDoneOrAborted([closed, expired.signal], (done) => calls.onIdle(done));
+    }
+    timer.cancel();
+    await this.close();
   }
 
   /**

@@ -49,6 +49,7 @@ export type {
   ConnectionListener,
   ConnectOptions,
   Credentials,
+  DrainOptions,
   FollowOptions,
   Place,
   ProveOptions,
@@ -63,6 +64,7 @@ export { jsonOf, textOf } from './payload.ts';
 export type { CommittedTransaction } from './read/lookup.ts';
 export type { BlockName } from './read/reader.ts';
 export type { VerifiedBlock } from './read/verified-block.ts';
+export type { ClientStats } from './request/open-calls.ts';
 export type { BlockRange } from './stream/ranges.ts';
 export type {
   FollowTransactionsOptions,

@@ -14,5 +14,14 @@ export const ATTEMPT_TIMEOUT_MS = 1_000;
 /** How long an orderer may wait for a block that it does not have yet before it returns 404. */
 export const READ_WAIT_MS = 1_000;
 
+/** The open reads of one channel, and likewise its open updates, beyond which new calls are shed. */
+export const OPEN_CALLS_MAX = 100_000;
+
+/**
+ * The delay before a full queue rejects a call, so that an application that retries in a tight loop
+ * cannot starve the processing of replies.
+ */
+export const OVERLOADED_AFTER_MS = 10;
+
 /** A request fails after this many replies that do not match it. */
 export const MISMATCHED_REPLIES_MAX = 3;

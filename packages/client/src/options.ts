@@ -180,6 +180,11 @@ export interface FollowOptions {
   readonly onConnectionChange?: ConnectionListener | undefined;
 }
 
+export interface DrainOptions {
+  /** How long to wait for the open calls before closing the client anyway. Defaults to 10,000. */
+  readonly timeoutMs?: number | undefined;
+}
+
 export interface ReadOptions {
   /** The timeout for the entire call, including retries. Defaults to 10,000 for each request. */
   readonly timeoutMs?: number | undefined;
@@ -205,7 +210,10 @@ export interface ProveOptions extends ReadOptions {
 }
 
 export interface BlockOptions extends ReadOptions {
-  /** How long an orderer waits for a block that does not exist yet. Defaults to 1,000. */
+  /**
+   * How long to wait for a block that does not exist yet. Defaults to 1,000. It extends the default
+   * timeout, but not a `timeoutMs`.
+   */
   readonly waitMs?: number | undefined;
   /** If true, waits until a majority of the voters has certified the block. */
   readonly certified?: boolean | undefined;

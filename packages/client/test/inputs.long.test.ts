@@ -67,6 +67,7 @@ const calls: Readonly<Record<string, Invoke>> = {
     await channel.submit('a');
     return [await channel.block(1, { certified: true }), await channel.light()].length;
   },
+  drain: (_, options, client) => client.drain(options),
   submit: (channel, options) => channel.submit('a', { id: newId(), ...options }),
   submitMany: (channel, options) =>
     channel.submitMany(
@@ -128,6 +129,7 @@ const withoutOptions = [
   'release',
   'constructor',
   'close',
+  'stats',
   'connected',
   'channelId',
   'key',
@@ -257,6 +259,7 @@ const probes: Readonly<Record<string, Probe | { readonly testedIn: string }>> = 
   'firstBlockSince to': probe(0, /first null;/, { with: { from: 1 } }),
   'configure settledBy': probe('0'.repeat(64), /^failed CONFIG_STALE/),
   'configure approvals': probe([{ key: 'probe', signature: 'probe' }], /probe/),
+  'drain timeoutMs': { testedIn: './open-calls.test.ts' },
   'configure dryRun': probe(true, /^ok null/),
   'configure force': probe(true, /"force":true/),
   'createChannel members': probe(['orderer1', 'orderer1'], /definition of .* is invalid/),

@@ -54,6 +54,7 @@ const httpAdvice = [
     libraryAdvice.overloaded,
     'this gateway. Wait for Retry-After, and then submit again under the same id.',
   ],
+  [libraryAdvice.shed, 'this gateway. Lower the rate of requests, and retry later.'],
   [
     errorRow('NOT_SIGNED').meaning,
     `${errorRow('NOT_SIGNED').meaning} Send the Cairn-Author and Cairn-Signature headers. In an atomic batch, set author and signature in each transaction.`,

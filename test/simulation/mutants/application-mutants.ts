@@ -36,7 +36,7 @@ export const applicationMutants: readonly Mutant[] = [
     ...slow,
     name: 'download taken for silence',
     does: 'a block is requested again while it is still arriving',
-    file: 'packages/client/src/connect/connection.ts',
+    file: 'packages/client/src/request/discovery.ts',
     find: 'bus.ping === undefined ? done() : bus.ping(done);',
     replace: 'done();',
   },

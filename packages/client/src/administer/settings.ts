@@ -25,6 +25,7 @@ import { Deadline } from '../request/deadline.ts';
 import { checkRemoval } from '../request/removal.ts';
 import { badReply, fieldsIn } from '../request/replies.ts';
 import { type RequestPorts, requestWithRetries } from '../request/retry.ts';
+import { longPoll } from '../request/retry-policy.ts';
 import { signerOf } from '../submit/signing.ts';
 
 export interface Configuration {
@@ -89,7 +90,7 @@ export async function configure(
       unserved: () =>
         checkRemoval(ports, subjects, pin) ??
         rejection('NO_LEADER', { channel, leader: null, message }),
-      resendMs: RESEND_AFTER_MS,
+      policy: longPoll(RESEND_AFTER_MS),
       read: (reply) => outcomeIn(reply, pin),
     },
     deadline,

@@ -3,32 +3,39 @@
  * guarantees that they have not been ordered.
  */
 
+import { getOrCreate } from '@cairn/platform';
 import type { Cancellable, Clock } from '@cairn/platform/clock';
 import type { Bus, ErrorCode } from '@cairn/transport';
 import type { ChannelPin } from '../pin.ts';
+import { afterQueuedMessages } from '../request/discovery.ts';
 import { SharedQuery } from '../shared-query.ts';
+import { ReplyTimes } from './reply-times.ts';
+import { SenderProbes } from './sender-probes.ts';
+import { SharedFlush } from './shared-flush.ts';
 
 interface ServerSearch {
   suspect(pin: ChannelPin): void;
 }
 
-/** Calls back once the messages that are now queued on the link have passed it. */
-export const afterQueuedMessages = (bus: Bus, done: () => void): void =>
-  bus.ping === undefined ? done() : bus.ping(done);
-
 export class Connection {
+  readonly frames: SharedFlush;
+  readonly replyTimes = new ReplyTimes();
+  reconnects = 0;
   readonly #bus: Bus;
   readonly #clock: Clock;
   readonly #ping: SharedQuery<void>;
   readonly #search: ServerSearch | undefined;
   readonly #waiting = new Set<() => void>();
   readonly #watching = new Set<(connected: boolean) => void>();
+  readonly #probesBySender = new Map<string, SenderProbes>();
+  #isFlushDue = false;
 
   constructor(bus: Bus, clock: Clock, search?: ServerSearch) {
     this.#clock = clock;
     this.#ping = new SharedQuery((done) => afterQueuedMessages(bus, done));
     this.#search = search;
     this.#bus = bus;
+    this.frames = new SharedFlush({ bus, clock });
     bus.onConnectionChange((connected) => this.#changed(connected));
   }
 
@@ -71,6 +78,24 @@ export class Connection {
     };
   }
 
+  /**
+   * Flushes all reads of the current event loop iteration in one write. With one write per request,
+   * system calls would dominate the cost of reading a long chain.
+   */
+  flushSoon(): void {
+    if (this.#isFlushDue) return;
+    this.#isFlushDue = true;
+    queueMicrotask(() => {
+      this.#isFlushDue = false;
+      this.#bus.flush();
+    });
+  }
+
+  probesOf(sender: string): SenderProbes {
+    const ports = { bus: this.#bus, clock: this.#clock };
+    return getOrCreate(this.#probesBySender, sender, () => new SenderProbes(ports));
+  }
+
   /** Records a failed attempt. Some failures suggest that this server has lost a route. */
   noteFailure(pin: ChannelPin, code: ErrorCode): void {
     if (code === 'NO_LEADER' || code === 'NO_ANSWER') this.#search?.suspect(pin);
@@ -84,6 +109,7 @@ export class Connection {
   #changed(connected: boolean): void {
     for (const callback of [...this.#watching]) callback(connected);
     if (!connected) return;
+    this.reconnects++;
     const waiting = [...this.#waiting];
     this.#waiting.clear();
     for (const callback of waiting) callback();

@@ -105,7 +105,11 @@ export class ChannelKey {
    * @example
    * await account.append('{"eventId":"payment-17","amount":-5}', { after: 11 });
    */
-  async append(payload: Uint8Array | string, options: AppendOptions): Promise<KeyReceipt> {
+  append(payload: Uint8Array | string, options: AppendOptions): Promise<KeyReceipt> {
+    return this.#ports.calls.track(this.#append(payload, options));
+  }
+
+  async #append(payload: Uint8Array | string, options: AppendOptions): Promise<KeyReceipt> {
     if (Object(options).id !== undefined) throw malformed(ID_GIVEN_MESSAGE);
     // An application's command object may repeat the name of this key, which is harmless.
     const isOwnKey = Object(options).key === this.name;
@@ -155,9 +159,9 @@ export class ChannelKey {
     const [since, until] = [blockTimeOf(options.since), blockTimeOf(options.until)];
     const query = { key: this.name, after, before, since, until, reverse, limit };
     const { reader } = this.#openLedger();
-    return abortOnReturn(options.signal, (signal) =>
-      new KeyHistory(reader, Deadline.perStep(this.#ports, { timeoutMs, signal })).read(query),
-    );
+    const open = (signal: AbortSignal) =>
+      new KeyHistory(reader, Deadline.perStep(this.#ports, { timeoutMs, signal })).read(query);
+    return abortOnReturn(options.signal, open, { calls: this.#ports.calls });
   }
 
   /**
@@ -169,7 +173,8 @@ export class ChannelKey {
    */
   async newest(options: ReadOptions = {}): Promise<KeyEntry | null> {
     checkOptions('newest', options, readChecks);
-    return readNewest(this.#openLedger().reader, this.name, Deadline.forRead(this.#ports, options));
+    const deadline = Deadline.forRead(this.#ports, options);
+    return this.#ports.calls.track(readNewest(this.#openLedger().reader, this.name, deadline));
   }
 
   async #requireVersion(reader: ChannelReader, after: number, deadline: Deadline): Promise<void> {

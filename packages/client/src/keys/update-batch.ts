@@ -69,6 +69,9 @@ interface DecidedCall {
 }
 
 export class UpdateBatch {
+  hasCommitted = false;
+  /** When the latest attempt began to read. For detached calls, that was in an earlier batch. */
+  attemptedAtMs: number;
   /** The calls that still need this batch, oldest first. */
   readonly #calls: Set<UpdateCall>;
   readonly #queue: UpdateQueue;
@@ -84,6 +87,7 @@ export class UpdateBatch {
     const nowMs = queue.ledger.ports.clock.monotonicMs();
     for (const call of calls) call.batchedAtMs ??= nowMs;
     this.#startMs = Math.min(...calls.map(({ batchedAtMs }) => batchedAtMs!));
+    this.attemptedAtMs = Math.max(...calls.map(({ batchedAtMs }) => batchedAtMs!));
     this.#queue = queue;
   }
 
@@ -96,6 +100,7 @@ export class UpdateBatch {
       if (decided.length === 0) continue;
       await this.#commit(decided).catch((error: unknown) => this.#recover(decided, error));
       this.#lastAttemptMs = clock.monotonicMs() - startMs;
+      if (this.#calls.size > 0) this.attemptedAtMs = clock.monotonicMs();
     }
   }
 
@@ -153,9 +158,10 @@ export class UpdateBatch {
     const queue = this.#queue;
     const { ports, writer } = queue.ledger;
     const limits = { timeoutMs: remainingMsOf(this.#calls), signal: this.#abandoned.signal };
-    const deadline = Deadline.perCall(ports, limits);
+    const deadline = Deadline.perCall(ports, limits, 'updates');
     const receipts = await writer.commitItems(all, deadline, this.#reservationHeaders());
     this.#firstHeight = null;
+    this.hasCommitted = true;
     if (decided.length >= queue.callsMax)
       queue.callsMax = Math.min(BATCH_CALLS_MAX, decided.length + 1);
     let at = 0;
@@ -206,6 +212,7 @@ export class UpdateBatch {
     }
     this.#queue.reads.invalidate(this.#calls, changed);
     for (const call of this.#calls) call.lastConflict = error;
+    this.#queue.ledger.ports.calls.conflicts += decided.length - repeated.length;
     // Other clients may be waiting for this batch's reservation.
     if (this.#isOverdue) this.#delayMsMax = CONFLICT_DELAY_MS.first;
     const { clock, random, closed } = this.#queue.ledger.ports;
@@ -220,7 +227,7 @@ export class UpdateBatch {
     const { pin, ports, reader } = this.#queue.ledger;
     const lookup = createLookup(
       reader,
-      Deadline.perCall(ports, { timeoutMs: remainingMsOf(calls) }),
+      Deadline.perCall(ports, { timeoutMs: remainingMsOf(calls) }, 'updates'),
     );
     for (const call of calls) {
       this.#calls.delete(call);

@@ -1,6 +1,7 @@
 /** The state of one `update` call, which it keeps when it moves to another batch. */
 import type { Signer } from '@cairn/ledger';
 import type { CairnError } from '@cairn/transport';
+import type { QueueEntry } from '../request/call-queue.ts';
 import type { Deadline } from '../request/deadline.ts';
 import type { Decide, KeyVersion, UpdateReceipt } from './decision.ts';
 
@@ -15,6 +16,9 @@ export interface KeyRead {
 export interface UpdateCall {
   readonly id: string;
   readonly keys: readonly string[];
+  /** The names of the id and the keys, which only one batch may hold at a time. */
+  readonly locks: readonly string[];
+  readonly startMs: number;
   readonly decide: Decide;
   readonly author: Signer | undefined;
   readonly deadline: Deadline;
@@ -26,6 +30,8 @@ export interface UpdateCall {
   batchedAtMs: number | null;
   /** The rejection of the last attempt that another client overtook. */
   lastConflict: CairnError | null;
+  /** Set while the call waits for a batch. */
+  entry: QueueEntry<UpdateCall> | null;
   hasFailed: boolean;
 }
 

@@ -97,8 +97,11 @@ export class UpdateReads {
     const read: KeyRead = { sequence: this.#sequence++, newest: null };
     for (const call of calls) call.reads.set(key, read);
     const limits = { timeoutMs: remainingMsOf(calls), signal: round.unneeded.signal };
+    const deadline = Deadline.perCall(this.#ports, limits, 'updates');
+    // A call that cannot be detached again holds the keys of its batch until this read ends.
+    deadline.call.hasProgressed = calls.some((call) => this.#detached.has(call));
     try {
-      read.newest = await readNewest(this.#reader, key, Deadline.perCall(this.#ports, limits));
+      read.newest = await readNewest(this.#reader, key, deadline);
     } catch (error) {
       for (const call of calls) call.reject(error);
       return;

@@ -3,11 +3,17 @@
  *
  * Invariants:
  * - A key or id belongs to at most one running batch, so a client never conflicts with itself.
- * - A call that waits for a key holds all its keys, so later calls cannot starve it.
+ * - A call that waits for a key holds all its keys, so the calls behind it cannot starve it.
+ *   `call-queue.ts` decides which calls are behind it.
  */
 import { AsyncResource } from 'node:async_hooks';
+import type { Signer } from '@cairn/ledger';
 import { CairnError, cairnError, unknownBecauseOf } from '@cairn/transport';
+import { OPEN_CALLS_MAX, OVERLOADED_AFTER_MS } from '../limits.ts';
+import { CallQueue } from '../request/call-queue.ts';
 import { Deadline } from '../request/deadline.ts';
+import { shedError, wasShed } from '../request/retry.ts';
+import { ServiceTime, sheddableFromMs } from '../request/service-time.ts';
 import { checkUpdate, type Decide, type UpdateOptions, type UpdateReceipt } from './decision.ts';
 import { BATCH_CALLS_MAX, UpdateBatch, type UpdateLedger } from './update-batch.ts';
 import type { UpdateCall } from './update-call.ts';
@@ -16,24 +22,34 @@ import { isOutage } from './versions.ts';
 
 /** Further calls wait, and then share larger batches. */
 const CONCURRENT_BATCHES_MAX = 16;
+const RUNNING_CALLS = { min: 8, max: CONCURRENT_BATCHES_MAX * BATCH_CALLS_MAX };
+/** Unrelated calls are divided among batches, so that the link is busy during a round trip. */
+const BATCHES_PER_LIMIT = 8;
 
-/** Ids contain no `@`, so the names of keys never collide with them. */
-const lockNamesOf = ({ id, keys }: UpdateCall): string[] => [id, ...keys.map((key) => `${key}@`)];
+/** Holds the locks of the calls that are waiting for another lock. */
+const BLOCKED: readonly UpdateCall[] = [];
 
 export class Updates {
   callsMax = BATCH_CALLS_MAX;
   readonly ledger: UpdateLedger;
   readonly reads: UpdateReads;
+  readonly #serviceTime = new ServiceTime();
   readonly #running = new Map<UpdateBatch, readonly UpdateCall[]>();
-  /** For each key and id, the calls of the batch that holds it, or `#skipped`. */
+  /** For each key and id, the calls of the batch that holds it, or `BLOCKED`. */
   readonly #holders = new Map<string, readonly UpdateCall[]>();
-  /** These calls are examined again when a batch ends. They are older than `#arrived`. */
-  readonly #skipped: UpdateCall[] = [];
-  #arrived: UpdateCall[] = [];
+  readonly #queue: CallQueue<UpdateCall>;
+  /** The queued calls that have not been examined. Null if a batch has ended, so that all are due. */
+  #arrived: UpdateCall[] | null = [];
+  #openCalls = 0;
+  #runningCalls = 0;
+  /** Applies under overload, when more calls would only lengthen the backlog on the link. */
+  #runningCallsMax = RUNNING_CALLS.max;
+  #committedAtMs = Number.NEGATIVE_INFINITY;
   #isDue = false;
 
   constructor(ledger: UpdateLedger) {
     this.ledger = ledger;
+    this.#queue = new CallQueue(ledger.ports.clock);
     this.reads = new UpdateReads(ledger.ports, ledger.reader, (call) => this.#enqueue(call));
   }
 
@@ -41,7 +57,7 @@ export class Updates {
     const { pin, ports, writer } = this.ledger;
     checkUpdate(pin.channel, options, decide);
     const { id, keys } = options;
-    const author = writer.checkAndGetAuthor(options) ?? undefined;
+    const author = writer.checkAndGetAuthor(options);
     const deadline = Deadline.perCall(ports, options);
     // A batch runs in the async context of whichever call started it.
     const context = new AsyncResource('CairnUpdate');
@@ -50,32 +66,73 @@ export class Updates {
       call = {
         id,
         keys: [...keys],
+        // Ids contain no `@`, so the names of keys never collide with them.
+        locks: [id, ...keys.map((key) => `${key}@`)],
+        startMs: ports.clock.monotonicMs(),
         decide: (newest) => context.runInAsyncScope(decide, undefined, newest),
-        author,
+        author: author === null ? undefined : signerIn(context, author),
         deadline,
         resolve,
         reject,
         reads: new Map(),
         batchedAtMs: null,
         lastConflict: null,
+        entry: null,
         hasFailed: false,
       };
     });
-    this.#enqueue(call);
+    const isAdmitted = this.#openCalls < OPEN_CALLS_MAX;
+    if (isAdmitted) {
+      this.#openCalls++;
+      this.#enqueue(call);
+    } else ports.clock.after(OVERLOADED_AFTER_MS, () => this.#shed(call));
     try {
       return await deadline.wait(outcome);
-    } catch (error) {
-      call.hasFailed = true;
-      for (const batch of this.#running.keys()) batch.remove(call);
+    } catch (caught) {
+      const error = this.#withdraw(call, caught);
       throw isOutage(error) ? outcomeUnknown(pin.channel, call, error) : error;
     } finally {
+      if (isAdmitted) this.#openCalls--;
       this.reads.remove(call);
     }
   }
 
+  /** Removes a call that has failed, and returns the reason. */
+  #withdraw(call: UpdateCall, caught: unknown): unknown {
+    const { pin, ports } = this.ledger;
+    const { deadline, startMs } = call;
+    const hasExpired = deadline.hasExpired();
+    if (hasExpired || deadline.signal?.aborted) {
+      this.#queue.noteAbandoned(ports.clock.monotonicMs() - startMs);
+    }
+    // If no batch has committed since the call began, the cause is an outage and not the load.
+    const isStarved = call.entry !== null && hasExpired && this.#committedAtMs > startMs;
+    const error = isStarved && isOutage(caught) ? shedError(pin.channel, 'updates') : caught;
+    if (error instanceof CairnError && wasShed(error)) ports.calls.shed++;
+    call.hasFailed = true;
+    this.#dequeue(call);
+    for (const batch of this.#running.keys()) batch.remove(call);
+    return error;
+  }
+
   #enqueue(call: UpdateCall): void {
-    this.#arrived.push(call);
+    if (call.hasFailed) return;
+    call.entry = this.#queue.add(call);
+    this.ledger.ports.calls.queued++;
+    this.#arrived?.push(call);
     this.#startSoon();
+  }
+
+  #dequeue(call: UpdateCall): void {
+    if (call.entry === null) return;
+    this.#queue.remove(call.entry);
+    this.ledger.ports.calls.queued--;
+    call.entry = null;
+  }
+
+  #shed(call: UpdateCall): void {
+    this.#dequeue(call);
+    call.reject(shedError(this.ledger.pin.channel, 'updates'));
   }
 
   /**
@@ -88,39 +145,96 @@ export class Updates {
 
   #start(): void {
     this.#isDue = false;
+    const arrived = this.#arrived;
+    this.#arrived = [];
+    if (arrived !== null) return this.#formBatches(arrived, false);
+    for (const held of this.#running.values()) for (const call of held) this.#hold(call, held);
+    // Shedding the oldest call reverses the order, which must be settled before the scan.
+    while (!this.#queue.isEmpty && this.#shedIfLate(this.#queue.next!));
+    this.#formBatches(this.#queue, this.#queue.isOverloaded);
+  }
+
+  #formBatches(calls: Iterable<UpdateCall>, isNewestFirst: boolean): void {
     let batch: UpdateCall[] = [];
-    for (const call of this.#arrived.splice(0)) {
-      if (call.hasFailed) continue;
-      const isRepeated = this.#holders.has(call.id);
-      const isShared = (name: string) => (this.#holders.get(name) ?? batch) === batch;
-      const isFree =
-        this.#running.size < CONCURRENT_BATCHES_MAX && lockNamesOf(call).every(isShared);
-      const holder = isFree && !isRepeated ? batch : this.#skipped;
-      holder.push(call);
-      // A repeated id will almost certainly change no key, so it must not end the batch.
-      if (!isRepeated) this.#hold(call, holder);
-      if (batch.length < this.callsMax) continue;
-      void this.#run(batch);
+    let blocked = 0;
+    const limit = this.#queue.isOverloaded ? this.#runningCallsMax : RUNNING_CALLS.max;
+    const isFree = (name: string) => (this.#holders.get(name) ?? batch) === batch;
+    const launch = (): void => {
+      void this.#run(isNewestFirst ? batch.reverse() : batch);
       batch = [];
+    };
+    for (const call of calls) {
+      const hasItsShare = batch.length >= limit / BATCHES_PER_LIMIT;
+      if (hasItsShare && !call.locks.some((name) => this.#holders.has(name))) launch();
+      const isFull = this.#runningCalls + batch.length >= limit;
+      if (isFull || this.#running.size >= CONCURRENT_BATCHES_MAX) break;
+      if (call.entry === null || this.#shedIfLate(call)) continue;
+      const isRepeated = this.#holders.has(call.id);
+      if (!isRepeated && call.locks.every(isFree)) {
+        this.#dequeue(call);
+        this.#hold(call, batch);
+        if (batch.push(call) >= this.callsMax) launch();
+        continue;
+      }
+      // A repeated id will almost certainly change no key, so it must not end the batch.
+      if (!isRepeated) this.#hold(call, BLOCKED);
+      // Older calls will not get a turn, and examining them all would slow down every batch.
+      if (isNewestFirst && ++blocked >= RUNNING_CALLS.max) break;
     }
-    if (batch.length > 0) void this.#run(batch);
+    if (batch.length > 0) launch();
+  }
+
+  /** A call that times out in its batch still commits, but its caller gets no receipt. */
+  #shedIfLate(call: UpdateCall): boolean {
+    const { startMs, deadline } = call;
+    const nowMs = this.ledger.ports.clock.monotonicMs();
+    const isLate = nowMs + this.#serviceTime.expectedMs >= deadline.atMs;
+    if (!isLate || this.#committedAtMs <= startMs) return false;
+    if (nowMs < sheddableFromMs(startMs, deadline.atMs)) return false;
+    this.#queue.noteAbandoned(deadline.atMs - startMs);
+    this.#shed(call);
+    return true;
   }
 
   #hold(call: UpdateCall, holder: readonly UpdateCall[]): void {
-    for (const name of lockNamesOf(call)) this.#holders.set(name, holder);
+    for (const name of call.locks) this.#holders.set(name, holder);
   }
 
   async #run(calls: UpdateCall[]): Promise<void> {
     const batch = new UpdateBatch(calls, this);
     this.#running.set(batch, calls);
+    this.#runningCalls += calls.length;
+    const load = this.#runningCalls;
     await batch.run();
+    this.#runningCalls -= calls.length;
+    this.#measure(batch, calls.at(-1)!, load);
     this.#running.delete(batch);
+    this.#arrived = null;
     this.#holders.clear();
-    for (const held of this.#running.values()) for (const call of held) this.#hold(call, held);
-    this.#arrived = this.#skipped.splice(0).concat(this.#arrived);
-    if (this.#arrived.length > 0) this.#startSoon();
+    if (!this.#queue.isEmpty) this.#startSoon();
+  }
+
+  /** Adapts the limit to a batch that ran with `load` calls in progress, including its own. */
+  #measure({ hasCommitted, attemptedAtMs }: UpdateBatch, newest: UpdateCall, load: number): void {
+    const nowMs = this.ledger.ports.clock.monotonicMs();
+    const time = this.#serviceTime;
+    if (hasCommitted) {
+      this.#committedAtMs = nowMs;
+      time.record(attemptedAtMs, nowMs, load <= RUNNING_CALLS.min);
+    }
+    const timeoutMs = Math.min(newest.deadline.atMs - newest.startMs, this.#queue.patienceMs);
+    // An attempt has two requests, and each may take the target time.
+    const limit = time.nextLimit(this.#runningCallsMax, load, nowMs - attemptedAtMs, 2 * timeoutMs);
+    // A batch that ended without receipts would have taken even longer.
+    const limitMax = hasCommitted ? RUNNING_CALLS.max : this.#runningCallsMax;
+    this.#runningCallsMax = Math.min(limitMax, Math.max(RUNNING_CALLS.min, limit));
   }
 }
+
+const signerIn = (context: AsyncResource, author: Signer): Signer => ({
+  publicKey: author.publicKey,
+  sign: (message) => context.runInAsyncScope(() => author.sign(message)),
+});
 
 /** Even if this call has sent nothing, an earlier call with the same id may be committed. */
 function outcomeUnknown(channel: string, call: UpdateCall, error: CairnError): CairnError {
@@ -128,7 +242,7 @@ function outcomeUnknown(channel: string, call: UpdateCall, error: CairnError): C
   const isUnknown = error.code === 'OUTCOME_UNKNOWN';
   const last = isUnknown && error.cause instanceof CairnError ? error.cause : error;
   // A deadline always interrupts some request, even if all the earlier requests got replies.
-  const isOvertaken = lastConflict !== null && last.code === 'NO_ANSWER';
+  const isOvertaken = lastConflict !== null && last.code === 'NO_ANSWER' && !wasShed(last);
   const reason = isOvertaken ? lastConflict : last;
   const cause = reason.refusal.error.cause ?? reason.code;
   if (cause === 'CHANNEL_REMOVED' && !error.retryable)
@@ -137,5 +251,9 @@ function outcomeUnknown(channel: string, call: UpdateCall, error: CairnError): C
   if (isOvertaken)
     message += ' Another client changed its keys first, and no retry finished in time.';
   else if (!isUnknown) message += ` ${error.message}`;
-  return cairnError('OUTCOME_UNKNOWN', { channel, id, cause, message }, reason);
+  return cairnError(
+    'OUTCOME_UNKNOWN',
+    { channel, id, cause, message },
+    wasShed(reason) ? reason.cause : reason,
+  );
 }

@@ -41,13 +41,13 @@ export function jsonOfCommitted(committed: CommittedTransaction) {
 /** Returns the transaction with this id, or null if it is not committed. */
 export type Lookup = (id: string) => Promise<CommittedTransaction | null>;
 
-/** Consecutive lookups that lead to the same block fetch and verify that block only once. */
+/** Consecutive and concurrent lookups in the same block fetch and verify that block only once. */
 export function createLookup(reader: ChannelReader, deadline: Deadline): Lookup {
   let last: { readonly number: number; readonly block: Promise<VerifiedBlock> } | null = null;
   return async (id) => {
     const { state, block: number, index } = await reader.transaction(id, deadline);
     if (state !== 'committed' || number === undefined || index === undefined) return null;
-    if (last?.number !== number) last = { number, block: reader.knownBlock(number, deadline) };
+    if (last?.number !== number) last = { number, block: reader.shared.block(number, deadline) };
     const block = await last.block;
     if (block.transactions[index]?.id !== id) {
       const { channel } = block;

@@ -9,8 +9,10 @@ import {
   type Block,
   type BlockNaming,
   type Crypto,
+  checkTxId,
   fromHex,
   isName,
+  LedgerError,
   nodeNameOf,
   parseChannelName,
   type Transaction,
@@ -26,21 +28,20 @@ import {
   formatKeyQuery,
   headerNames,
   type InfoReply,
-  infoReplyShape,
   isCount,
-  jsonIn,
   type KeyQuery,
-  type RequestOutcome,
   rejection,
   type Subjects,
   type TransactionReply,
+  WAIT_MS_MAX,
 } from '@cairn/transport';
 import { kindOf, malformed } from '../checks.ts';
 import { READ_WAIT_MS } from '../limits.ts';
 import type { BlockOptions } from '../options.ts';
 import { type ChannelPin, pinHeaders } from '../pin.ts';
 import { Deadline } from '../request/deadline.ts';
-import { probe, STALE_READ_HEADERS } from '../request/discovery.ts';
+import { STALE_READ_HEADERS } from '../request/discovery.ts';
+import { LeaderWatch } from '../request/leader-watch.ts';
 import { notServed } from '../request/presence.ts';
 import { type ReadKind, ReadRoute } from '../request/read-route.ts';
 import { ReadWindow } from '../request/read-window.ts';
@@ -56,7 +57,15 @@ import {
   type DetourOption,
   type RequestPorts,
   requestWithRetries,
+  wasShed,
 } from '../request/retry.ts';
+import {
+  longPoll,
+  namedOrderer,
+  PROMPT,
+  type RetryPolicy,
+  SINGLE_ATTEMPT,
+} from '../request/retry-policy.ts';
 import type { CertifiedBlocks, TreeReadOptions } from '../verify/certified-blocks.ts';
 import {
   ChannelVerifier,
@@ -66,6 +75,7 @@ import {
 import { hasCode } from '../verify/fork-error.ts';
 import { splitBatch, splitHistory } from './block-batch.ts';
 import { createKeyReplyParser, type KeyPage } from './key-replies.ts';
+import { SharedReads } from './shared-reads.ts';
 import { asBuffer, createVerifiedBlock, type VerifiedBlock } from './verified-block.ts';
 
 /**
@@ -106,7 +116,10 @@ export interface ReaderOptions {
   readonly verify: boolean;
 }
 
-type Source = Pick<ChannelRequest<unknown>, 'subject' | 'unserved' | 'isNamed'>;
+interface Source extends Pick<ChannelRequest<unknown>, 'subject' | 'unserved'> {
+  /** Set if the request is for one specific orderer's copy. */
+  readonly isNamed?: true;
+}
 
 const EMPTY_PAYLOAD = new Uint8Array(0);
 
@@ -118,22 +131,29 @@ const LAGGING_REPLIES_MAX = 3;
 
 export class ChannelReader {
   readonly verifier: ChannelVerifier;
+  readonly leaders: LeaderWatch;
+  readonly shared = new SharedReads((number, deadline) => this.knownBlock(number, deadline));
   readonly #options: ReaderOptions;
   readonly #ports: RequestPorts;
-  readonly #window = new ReadWindow();
+  readonly #window: ReadWindow;
   readonly #route: ReadRoute;
   #identity: Pick<BlockNaming, 'channel' | 'channelId'> | null = null;
 
   constructor(options: ReaderOptions, ports: RequestPorts) {
     this.#options = options;
     this.#ports = ports;
-    this.#route = new ReadRoute(ports.clock, (sent) => this.#lookUpLeader(sent));
+    this.leaders = new LeaderWatch(ports, options.subjects, options.pin);
+    this.#window = new ReadWindow(ports.clock);
+    this.#route = new ReadRoute(ports.clock, this.leaders);
+    const deadline = Deadline.forVerification(ports);
     this.verifier = new ChannelVerifier({
       ...options,
       clock: ports.clock,
       timeoutMs: ports.timeoutMs,
-      fetch: (number) => this.#fetch(number, Deadline.perStep(ports), { exists: true }),
-      fetchHistory: (number, from) => this.#fetchHistory(number, from),
+      fetch: (number) =>
+        this.shared.forVerification(this.#fetch(number, deadline, { exists: true })),
+      fetchHistory: (number, from) =>
+        this.shared.forVerification(this.#fetchHistory(number, from, deadline)),
       read: (...request) => this.tree(...request),
     });
   }
@@ -194,10 +214,11 @@ export class ChannelReader {
   async info(deadline: Deadline, orderer?: string, onRetry?: () => void): Promise<InfoReply> {
     const { pin } = this.#options;
     const { receiptHeight } = pin;
+    const startMs = this.#ports.clock.monotonicMs();
     const leaderless: InfoReply[] = [];
     const read = this.#withRecoveryCheck((message, isDetour) => {
       const info = infoIn(message, pin);
-      this.#noteLeader(info);
+      this.leaders.noteInfo(info, message, startMs);
       if (orderer !== undefined) return info;
       // A former leader that is addressed by name replies from its own state, which may be stale.
       if (isDetour && !isFromLeader(info)) throw cairnError('NOT_LEADER');
@@ -225,9 +246,10 @@ export class ChannelReader {
   #confirmedInfo(deadline: Deadline, number = Number.POSITIVE_INFINITY): Promise<InfoReply> {
     const { pin, channel } = this.#options;
     const { receiptHeight } = pin;
+    const startMs = this.#ports.clock.monotonicMs();
     const read = this.#withRecoveryCheck((message) => {
       const info = infoIn(message, pin);
-      this.#noteLeader(info);
+      this.leaders.noteInfo(info, message, startMs);
       if (number < info.height) return info;
       if (isFromLeader(info)) return requireCurrentInfo(info, pin, receiptHeight);
       const why = `The newest block of ${channel} is unknown because no leader is reachable. Retry, or read blocks by number: at least ${info.height} exist.`;
@@ -239,10 +261,7 @@ export class ChannelReader {
 
   async transaction(id: string, deadline: Deadline): Promise<TransactionReply> {
     const { channel, subjects, pin } = this.#options;
-    if (typeof id !== 'string') {
-      const message = `An id must be a string, not ${kindOf(id)}.`;
-      throw cairnError('BAD_ID', { channel, message });
-    }
+    checkId(channel, id);
     const source = {
       subject: subjects.transaction(channel),
       unserved: () => notServed(this.#ports, subjects, pin),
@@ -290,10 +309,12 @@ export class ChannelReader {
     const { channel } = this.#options;
     const { state, block, index } = await this.transaction(id, deadline);
     if (block !== undefined && index !== undefined) {
-      return this.certified
-        .prove({ id, block, index }, undefined, deadline, trusted)
+      return this.shared
+        .waitFor(deadline, () =>
+          this.certified.prove({ id, block, index }, undefined, deadline, trusted),
+        )
         .catch((error) => {
-          if (!hasCode(error, 'NOT_CERTIFIED', 'NO_ANSWER')) throw error;
+          if (!hasCode(error, 'NOT_CERTIFIED', 'NO_ANSWER') || wasShed(error)) throw error;
           const message = `${id} is in block ${block} of ${channel}, but no majority of the voters has signed the block in time. Check \`cairn status\` and retry.`;
           throw cairnError('NOT_CERTIFIED', { channel, id, message }, error);
         });
@@ -317,18 +338,18 @@ export class ChannelReader {
 
   /** Fetches a checkpoint, proof or tile of the block tree, without verifying it. */
   tree(text: string, deadline: Deadline, options: TreeReadOptions): Promise<Uint8Array> {
-    const { waitMs, finalCode, isKnown, retryForMs } = options;
+    const { waitMs, isKnown } = options;
     const headers = { [headerNames.waitMs]: String(waitMs), ...pinHeaders(this.#options.pin) };
     const read = ({ payload }: BusMessage) => {
       if (text.startsWith('update')) noteCheckpointSize(payload, this.#options.pin);
       return asBuffer(payload);
     };
     // For a proof, the orderer waits twice: for the block, and then for its certification.
-    const resendMs = isKnown === true || waitMs === 0 ? undefined : 2 * (waitMs + REPLY_TIMEOUT_MS);
+    const policy =
+      options.policy ?? (waitMs === 0 ? PROMPT : longPoll(2 * (waitMs + REPLY_TIMEOUT_MS)));
     const detour = this.#detour(options.detour ?? null);
-    const retries = { resendMs, retryForMs, finalCode, isKnown, detour };
-    const request = { payload: utf8(text), headers, read, ...retries };
-    return this.#request(this.#source('fetch'), request, deadline);
+    const request = { payload: utf8(text), headers, read, isKnown, detour };
+    return this.#request(this.#source('fetch'), request, deadline, policy);
   }
 
   /**
@@ -354,10 +375,13 @@ export class ChannelReader {
   async leaderTimeMs(deadline: Deadline): Promise<number | null> {
     const { leader } = await this.#confirmedInfo(deadline);
     const read = (message: BusMessage) => Number(message.header(headerNames.timeMs));
-    const request = { payload: EMPTY_PAYLOAD, headers: STALE_READ_HEADERS, read, retryForMs: 0 };
-    const timeMs = await this.#request(this.#source('info', leader!), request, deadline).catch(
-      () => null,
-    );
+    const request = { payload: EMPTY_PAYLOAD, headers: STALE_READ_HEADERS, read };
+    const timeMs = await this.#request(
+      this.#source('info', leader!),
+      request,
+      deadline,
+      SINGLE_ATTEMPT,
+    ).catch(() => null);
     return isCount(timeMs) ? timeMs : null;
   }
 
@@ -382,13 +406,13 @@ export class ChannelReader {
 
   #readVerified<T>(kind: ReadKind, deadline: Deadline, read: () => Promise<T>): Promise<T> {
     const { recoveries } = this.certified;
-    return deadline.wait(read()).catch((error: unknown) => {
+    return this.shared.waitFor(deadline, read).catch((error: unknown) => {
       if (!hasCode(error, 'VERIFICATION_FAILED')) throw error;
       // The next read must be able to reach another orderer.
       this.#route.leaveDetour(kind);
       if (recoveries === this.certified.recoveries) throw error;
       // The data may have arrived before a recovery discarded it.
-      return deadline.wait(read());
+      return this.shared.waitFor(deadline, read);
     });
   }
 
@@ -422,14 +446,21 @@ export class ChannelReader {
     };
     const isPresent = typeof name === 'number' && (isKnown || this.certified.height.covers(name));
     // The reply may take longer if the orderer has to wait for a future block.
-    const resendMs = typeof name === 'number' && !isPresent ? waitMs + REPLY_TIMEOUT_MS : undefined;
-    const detour = this.#detour(resendMs === undefined ? kindOfFetch(name) : null);
-    const request = { payload: utf8(String(name)), headers, read, isKnown, resendMs, detour };
-    return this.#request(source, request, deadline);
+    const mayWait = typeof name === 'number' && !isPresent;
+    const detour = this.#detour(mayWait ? null : kindOfFetch(name));
+    const request = { payload: utf8(String(name)), headers, read, isKnown, detour };
+    if (!mayWait) return this.#request(source, request, deadline);
+    const policy = longPoll(Math.min(waitMs, WAIT_MS_MAX) + REPLY_TIMEOUT_MS);
+    return this.#request(source, request, deadline, policy).catch((error: unknown) => {
+      // An orderer limits each wait, so a longer wait takes several requests.
+      const leftMs = Math.min(waitMs - WAIT_MS_MAX, deadline.remainingMs() - REPLY_TIMEOUT_MS);
+      if (leftMs <= 0 || !hasCode(error, 'BLOCK_NOT_FOUND')) throw error;
+      return this.#fetch(name, deadline, { ...options, waitMs: Math.ceil(leftMs) });
+    });
   }
 
   /** Fetches a block that is known to exist, and its configuration history down to `from`. */
-  #fetchHistory(number: number, from: number): Promise<WalkedBlock[]> {
+  #fetchHistory(number: number, from: number, deadline: Deadline): Promise<WalkedBlock[]> {
     const { crypto, pin } = this.#options;
     const read = (message: BusMessage) => {
       requireBytes(message);
@@ -444,28 +475,21 @@ export class ChannelReader {
     };
     const payload = utf8(String(number));
     const request = { payload, headers, read, isKnown: true, detour: this.#detour('history') };
-    return this.#request(this.#source('fetch'), request, Deadline.perStep(this.#ports));
+    return this.#request(this.#source('fetch'), request, deadline);
   }
 
   #request<T>(
     source: Source,
-    request: Omit<ChannelRequest<T>, keyof Source | 'pin' | 'window'>,
+    request: Omit<ChannelRequest<T>, keyof Source | 'pin' | 'window' | 'policy'>,
     deadline: Deadline,
+    policy: RetryPolicy = PROMPT,
   ): Promise<T> {
-    const { pin } = this.#options;
-    if (source.isNamed === true) {
-      const resendMs = request.resendMs ?? READ_WAIT_MS + REPLY_TIMEOUT_MS;
-      return requestWithRetries(
-        this.#ports,
-        { pin, ...source, ...request, resendMs, detour: undefined },
-        deadline,
-      );
+    const whole = { pin: this.#options.pin, window: this.#window, policy, ...source, ...request };
+    if (source.isNamed) {
+      whole.policy = namedOrderer(policy, READ_WAIT_MS + REPLY_TIMEOUT_MS);
+      whole.detour = undefined;
     }
-    // A long poll would hold its place for seconds. The brief requests for checkpoints and tiles
-    // are shared, and reads that have already arrived are waiting for them.
-    const isExempt = request.resendMs !== undefined || request.retryForMs !== undefined;
-    const window = isExempt ? undefined : this.#window;
-    return requestWithRetries(this.#ports, { pin, window, ...source, ...request }, deadline);
+    return requestWithRetries(this.#ports, whole, deadline);
   }
 
   #detour(kind: ReadKind | null): DetourOption {
@@ -474,25 +498,6 @@ export class ChannelReader {
       subjects[kind === 'info' ? 'infoFrom' : 'fetchFrom'](channel, orderer);
     const prefix = kind === null ? undefined : DETOUR_PREFIXES[kind];
     return { route: this.#route, kind, subjectOf, prefix };
-  }
-
-  /** The reply is only a hint, so a failure is ignored, and must not affect the pin. */
-  #lookUpLeader(sent: () => void): void {
-    const { channel, subjects } = this.#options;
-    const { budget, bus } = this.#ports;
-    const onOutcome = (outcome: RequestOutcome): void => {
-      const info = outcome.kind === 'reply' ? jsonIn(outcome.message) : null;
-      if (infoReplyShape.accepts(info)) this.#noteLeader(info);
-    };
-    budget.after(channel, 0, () => {
-      probe(bus, subjects.info(channel), 2 * REPLY_TIMEOUT_MS, onOutcome, STALE_READ_HEADERS);
-      sent();
-    });
-  }
-
-  /** A member that reports no leader may be the faulty one, so the earlier hint is kept. */
-  #noteLeader({ leader, members }: Pick<InfoReply, 'leader' | 'members'>): void {
-    if (leader !== null && isName(leader) && members.length > 1) this.#route.leader = leader;
   }
 
   #source(verb: 'fetch' | 'info', orderer?: string): Source {
@@ -519,6 +524,17 @@ const kindOfFetch = (name: BlockName): ReadKind =>
 function requireBytes(message: BusMessage): Uint8Array {
   if (message.header(headerNames.contentType) === contentTypes.bytes) return message.payload;
   throw badReply('the reply is not a block in binary form');
+}
+
+/** An orderer ignores spaces around an id, and would reply about a different id. */
+function checkId(channel: string, id: string): void {
+  if (typeof id !== 'string') {
+    throw cairnError('BAD_ID', { channel, message: `An id must be a string, not ${kindOf(id)}.` });
+  }
+  const checked = checkTxId(id);
+  if (!(checked instanceof LedgerError)) return;
+  const shown = JSON.stringify(id.length > 70 ? `${id.slice(0, 70)}...` : id);
+  throw cairnError('BAD_ID', { channel, message: `Invalid id ${shown}: ${checked.message}.` });
 }
 
 const blockNames: readonly unknown[] = ['newest', 'oldest', 'config'];

@@ -2,8 +2,8 @@
 import type { Clock } from '@cairn/platform/clock';
 import { cairnError } from '@cairn/transport';
 import { TIMEOUT_MS_DEFAULT } from '../limits.ts';
-import type { ReadOptions } from '../options.ts';
-import { reasonOf, withManyListeners } from './signals.ts';
+import type { BlockOptions, ReadOptions } from '../options.ts';
+import { onAbort, reasonOf } from './signals.ts';
 
 /** Lets a request that has the same deadline fail first, because its error is more specific. */
 const GRACE_MS = 100;
@@ -16,11 +16,32 @@ export interface DeadlinePorts {
 
 const NEVER = Number.POSITIVE_INFINITY;
 
+/**
+ * Whom the requests of a deadline serve: one call of the application, a batch of updates, the lookups
+ * in one block, a stream, or the verification that all reads of a channel share.
+ */
+export type Purpose = 'call' | 'updates' | 'lookups' | 'stream' | 'verification';
+
+/** The state that all steps of a call share. */
+interface CallState {
+  readonly purpose: Purpose;
+  /** Set once a request has succeeded, so that shedding the call would waste work. */
+  hasProgressed: boolean;
+  queuedRequests: number;
+}
+
+const createCall = (purpose: Purpose): CallState => ({
+  purpose,
+  hasProgressed: false,
+  queuedRequests: 0,
+});
+
 /** When a call gives up. The public method creates it, and passes it to every step of the call. */
 export class Deadline {
   /** The end of the call on the monotonic clock. Infinite if only its steps are limited. */
   readonly atMs: number;
   readonly signal: AbortSignal | undefined;
+  readonly call: CallState;
   readonly #ports: DeadlinePorts;
   /** Null stands for the client's default timeout. */
   readonly #stepMs: number | null;
@@ -29,30 +50,69 @@ export class Deadline {
     ports: DeadlinePorts,
     atMs: number,
     stepMs: number | null,
-    signal?: AbortSignal,
+    signal: AbortSignal | undefined,
+    call: CallState,
   ) {
     this.#ports = ports;
     this.atMs = atMs;
     this.#stepMs = stepMs;
     this.signal = signal;
+    this.call = call;
   }
 
   /** The timeout applies to the entire call. It may be infinite. */
-  static perCall(ports: DeadlinePorts, { timeoutMs, signal }: ReadOptions = {}): Deadline {
+  static perCall(
+    ports: DeadlinePorts,
+    { timeoutMs, signal }: ReadOptions = {},
+    purpose: Purpose = 'call',
+  ): Deadline {
     const atMs = ports.clock.monotonicMs() + (timeoutMs ?? ports.timeoutMs ?? TIMEOUT_MS_DEFAULT);
-    return new Deadline(ports, atMs, NEVER, signal);
+    return new Deadline(ports, atMs, NEVER, signal, createCall(purpose));
   }
 
   /** The timeout starts again for each step, such as a page of a history. */
-  static perStep(ports: DeadlinePorts, { timeoutMs, signal }: ReadOptions = {}): Deadline {
-    return new Deadline(ports, NEVER, timeoutMs ?? null, signal);
+  static perStep(
+    ports: DeadlinePorts,
+    { timeoutMs, signal }: ReadOptions = {},
+    purpose: Purpose = 'call',
+  ): Deadline {
+    return new Deadline(ports, NEVER, timeoutMs ?? null, signal, createCall(purpose));
   }
 
-  /** The rule of `ReadOptions`: the caller's timeout is per call, and the default is per step. */
-  static forRead(ports: DeadlinePorts, options: ReadOptions): Deadline {
-    return options.timeoutMs === undefined
-      ? Deadline.perStep(ports, options)
-      : Deadline.perCall(ports, options);
+  /**
+   * The rule of `ReadOptions`: the caller's timeout is per call, and the default is per step. The
+   * default does not include the time that the caller allows an orderer to wait.
+   */
+  static forRead(ports: DeadlinePorts, options: Omit<BlockOptions, 'certified'>): Deadline {
+    if (options.timeoutMs !== undefined) return Deadline.perCall(ports, options);
+    if (typeof options.waitMs !== 'number') return Deadline.perStep(ports, options);
+    const timeoutMs = (ports.timeoutMs ?? TIMEOUT_MS_DEFAULT) + options.waitMs;
+    return Deadline.perStep({ clock: ports.clock, timeoutMs }, options);
+  }
+
+  static forVerification(ports: DeadlinePorts): Deadline {
+    return Deadline.perStep(ports, {}, 'verification');
+  }
+
+  /** Returns the same time limits for a download that other lookups may join. */
+  forLookups(signal: AbortSignal): Deadline {
+    const call = { ...createCall('lookups'), hasProgressed: true };
+    return new Deadline(this.#ports, this.atMs, this.#stepMs, signal, call);
+  }
+
+  /** Essential requests are never shed, and do not queue behind other requests. */
+  get isEssential(): boolean {
+    return this.call.purpose === 'stream' || this.call.purpose === 'verification';
+  }
+
+  /** Whether callers with more time may be waiting for the same result. */
+  get isShared(): boolean {
+    return this.call.purpose === 'lookups' || this.call.purpose === 'verification';
+  }
+
+  /** False if only the default timeout of each request applies. */
+  get hasTimeout(): boolean {
+    return Math.min(this.atMs, this.#stepMs ?? NEVER) < NEVER;
   }
 
   /** The time left for a step that starts now. At least 1, so that it is a valid timeout. */
@@ -68,7 +128,7 @@ export class Deadline {
   /** Returns the fixed deadline of a step that starts now, and takes at most `longestMs`. */
   step(longestMs = NEVER): Deadline {
     const atMs = this.#ports.clock.monotonicMs() + Math.min(this.remainingMs(), longestMs);
-    return new Deadline(this.#ports, Math.min(this.atMs, atMs), NEVER, this.signal);
+    return new Deadline(this.#ports, Math.min(this.atMs, atMs), NEVER, this.signal, this.call);
   }
 
   /**
@@ -77,14 +137,13 @@ export class Deadline {
    * others. The work continues, so it must not write anything.
    */
   wait<T>(work: Promise<T>): Promise<T> {
-    const { signal } = this;
+    const { signal, hasTimeout } = this;
     // The default timeout per step is enforced by each request of the work.
-    const isLimited = Math.min(this.atMs, this.#stepMs ?? NEVER) < NEVER;
-    if (!isLimited && signal === undefined) return work;
+    if (!hasTimeout && signal === undefined) return work;
     return new Promise((resolve, reject) => {
       const release = () => {
         timer?.cancel();
-        signal?.removeEventListener('abort', abort);
+        listener?.cancel();
       };
       const fail = (error: unknown) => {
         release();
@@ -92,15 +151,15 @@ export class Deadline {
       };
       const abort = () => fail(reasonOf(signal!));
       const expire = () => fail(cairnError('NO_ANSWER', { message: TIMED_OUT_MESSAGE }));
-      const timer = isLimited
+      const timer = hasTimeout
         ? this.#ports.clock.after(this.remainingMs() + GRACE_MS, expire)
         : null;
+      const listener = signal && onAbort(signal, abort);
       work.then((value) => {
         release();
         resolve(value);
       }, fail);
       if (signal?.aborted) abort();
-      else if (signal !== undefined) withManyListeners(signal).addEventListener('abort', abort);
     });
   }
 }

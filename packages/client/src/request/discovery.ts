@@ -17,7 +17,6 @@ import {
   rejectionIn,
   serviceName,
 } from '@cairn/transport';
-import { afterQueuedMessages } from '../connect/connection.ts';
 import { SharedQuery } from '../shared-query.ts';
 
 export interface DiscoveryPorts {
@@ -54,6 +53,10 @@ const EMPTY_PAYLOAD = new Uint8Array(0);
 /** Makes an orderer serve `info` from its own state, without a quorum check. */
 export const STALE_READ_HEADERS: HeaderRecord = { [headerNames.waitMs]: '0' };
 
+/** Calls back once the messages that are now queued on the link have passed it. */
+export const afterQueuedMessages = (bus: Bus, done: () => void): void =>
+  bus.ping === undefined ? done() : bus.ping(done);
+
 /** Sends an empty request immediately. */
 export function probe(
   bus: Bus,
@@ -77,6 +80,7 @@ export function discover(
   });
 }
 
+/** Not a field of `Connection`, because the administration functions take only a bus. */
 const discoveries = new WeakMap<Bus, ReturnType<typeof createSharedDiscovery>>();
 
 /** Reports the result of a discovery that starts after this call. */

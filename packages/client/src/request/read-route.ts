@@ -9,6 +9,7 @@
  */
 import { getOrCreate } from '@cairn/platform';
 import type { Clock } from '@cairn/platform/clock';
+import type { LeaderWatch } from './leader-watch.ts';
 
 /** A reply is slow if it takes more than twice the usual time, plus this margin. */
 const JITTER_MS = 10;
@@ -18,7 +19,6 @@ const SLOWNESS_SCORE_MAX = 20;
 /** A detour lasts this many slow replies, so that trying the slow member again costs little. */
 const DETOUR_DURATION_FACTOR = 100;
 const SLOW_REPLY_MS_MAX = 300;
-const LEADER_LOOKUP_INTERVAL_MS = 250;
 
 export type ReadKind =
   | 'info'
@@ -43,19 +43,22 @@ interface Detour {
   readonly excluded: Set<ReadKind>;
 }
 
+type LeaderView = Pick<LeaderWatch, 'known' | 'isSoleMember' | 'refresh'>;
+
 export class ReadRoute {
-  /** A hint, which may be stale. */
-  leader: string | null = null;
+  readonly leaders: LeaderView;
   readonly #clock: Clock;
-  readonly #lookUp: (sent: () => void) => void;
   readonly #latencies = new Map<ReadKind, Latency>();
   #detour: Detour | null = null;
-  #nextLookupAtMs = 0;
 
-  /** `lookUp` sends a request whose reply sets `leader`. */
-  constructor(clock: Clock, lookUp: (sent: () => void) => void) {
+  constructor(clock: Clock, leaders: LeaderView) {
     this.#clock = clock;
-    this.#lookUp = lookUp;
+    this.leaders = leaders;
+  }
+
+  /** The orderer to address on a detour, if there is any. */
+  get leader(): string | null {
+    return this.leaders.isSoleMember ? null : this.leaders.known;
   }
 
   usualMs(kind: ReadKind): number {
@@ -88,18 +91,10 @@ export class ReadRoute {
     const slowMs = Math.min(slowReplyMs, SLOW_REPLY_MS_MAX);
     const untilMs = this.#clock.monotonicMs() + DETOUR_DURATION_FACTOR * slowMs;
     this.#detour = { untilMs, savedMs: slowMs / 3, excluded: new Set() };
-    this.refreshLeader();
+    this.leaders.refresh();
   }
 
   leaveDetour(kind: ReadKind): void {
     this.#detour?.excluded.add(kind);
-  }
-
-  refreshLeader(): void {
-    if (this.#clock.monotonicMs() < this.#nextLookupAtMs) return;
-    this.#nextLookupAtMs = Number.POSITIVE_INFINITY;
-    this.#lookUp(() => {
-      this.#nextLookupAtMs = this.#clock.monotonicMs() + LEADER_LOOKUP_INTERVAL_MS;
-    });
   }
 }

@@ -2,69 +2,142 @@
  * Bounds the reads that one channel has in flight, so that a burst waits in the client instead of
  * filling the link. Each channel has its own window, so an outage of one does not block the others.
  *
- * The limit doubles per round trip while reads are queued, and shrinks while replies are slow.
+ * The limit doubles per round trip while reads are queued. It shrinks while replies are too slow for
+ * their callers, because only a read that has not been sent can still be overtaken or shed.
+ *
+ *   queued read                                    | served                | shed if it cannot finish
+ *   ---------------------------------------------- | --------------------- | ------------------------
+ *   for a stream, or for verifying other reads     | first                 | no
+ *   under overload, a later step of an open call   | first                 | no
+ *   any other                                      | see `call-queue.ts`   | yes
  */
+import type { Clock } from '@cairn/platform/clock';
+import { CallQueue, type QueueEntry } from './call-queue.ts';
+import type { Deadline } from './deadline.ts';
+import { ServiceTime, sheddableFromMs } from './service-time.ts';
 
 const READS_MIN = 16;
+const OVERLOADED_READS_MIN = 4;
 export const READS_INITIAL = 64;
 const READS_MAX = 1_024;
 /** Longer than a linearizable read between continents, so only queuing explains a slower reply. */
 const CONGESTED_LATENCY_MS = 2_500;
+/** The growth per reply soon after congestion. Doubling again would overshoot the target again. */
+const CAUTIOUS_GROWTH = 1 / 8;
 
-/** One read's place in the window. Only the window changes it. */
+/** One read's place in the window. */
 export interface WindowSlot {
-  /** Set while the read is queued. */
-  send: (() => void) | null;
-  isInFlight: boolean;
+  readonly deadline: Deadline;
+  readonly startMs: number;
+  readonly send: () => void;
+  readonly shed: () => void;
+  /** Only the window changes the remaining fields. */
+  place: QueueEntry<WindowSlot> | 'urgent' | 'inFlight' | null;
+  /** The number of reads in flight when this read was sent, including itself. */
+  position: number;
 }
 
 export class ReadWindow {
-  readonly #queued = new Set<WindowSlot>();
+  /** The channel's open reads, including long polls and those that wait to be retried. */
+  openReads = 0;
+  readonly #clock: Clock;
+  readonly #queue: CallQueue<WindowSlot>;
+  readonly #urgent = new Set<WindowSlot>();
+  readonly #serviceTime = new ServiceTime();
   #inFlight = 0;
   #limit = READS_INITIAL;
+  #congestedAtMs = Number.NEGATIVE_INFINITY;
   #isAdmitting = false;
 
-  /** Calls `send` when the window has room, which may be immediately. */
-  enter(slot: WindowSlot, send: () => void): void {
-    slot.send = send;
-    if (this.#queued.size === 0 && this.#hasRoom) this.#start(slot);
-    else this.#queued.add(slot);
+  constructor(clock: Clock) {
+    this.#clock = clock;
+    this.#queue = new CallQueue(clock);
+  }
+
+  get hasRoom(): boolean {
+    return this.#inFlight < this.#limit && !this.#hasQueued;
+  }
+
+  /** Sends the read when the window has room, which may be immediately. */
+  enter(slot: WindowSlot): void {
+    if (this.hasRoom) return this.#start(slot);
+    const { isEssential, call } = slot.deadline;
+    // Otherwise, each step would be one more chance to be shed, which wastes the earlier steps.
+    if (isEssential || (call.hasProgressed && this.#queue.isOverloaded)) {
+      slot.place = 'urgent';
+      this.#urgent.add(slot);
+    } else slot.place = this.#queue.add(slot);
   }
 
   /** Removes a read, whether it is queued or in flight. */
   leave(slot: WindowSlot): void {
-    if (!slot.isInFlight) return void this.#queued.delete(slot);
-    slot.isInFlight = false;
-    this.#inFlight--;
-    this.#admit();
+    const { place } = slot;
+    slot.place = null;
+    if (place === 'urgent') this.#urgent.delete(slot);
+    else if (place === 'inFlight') {
+      this.#inFlight--;
+      this.#admit();
+    } else if (place !== null) this.#queue.remove(place);
   }
 
-  noteReply(tookMs: number): void {
-    if (tookMs > CONGESTED_LATENCY_MS) this.#limit = Math.max(READS_MIN, this.#limit - 1);
-    else if (this.#queued.size > 0) this.#limit = Math.min(READS_MAX, this.#limit + 1);
+  /** Records that the read has expired or was aborted. */
+  noteAbandoned({ place, startMs }: WindowSlot): void {
+    if (place !== null) this.#queue.noteAbandoned(this.#clock.monotonicMs() - startMs);
   }
 
-  get #hasRoom(): boolean {
-    return this.#inFlight < this.#limit;
+  noteReply({ deadline, startMs, position }: WindowSlot, sentAtMs: number): void {
+    const nowMs = this.#clock.monotonicMs();
+    const tookMs = nowMs - sentAtMs;
+    const time = this.#serviceTime;
+    time.record(sentAtMs, nowMs, position <= OVERLOADED_READS_MIN);
+    const timeoutMs = Math.min(deadline.atMs - startMs, this.#queue.patienceMs);
+    const targetMs = Math.min(CONGESTED_LATENCY_MS, time.targetMs(timeoutMs));
+    // By Little's law, this many reads in flight would take the target time.
+    const fitting = (position * targetMs) / tookMs;
+    if (tookMs <= targetMs) {
+      const mayGrow = this.#hasQueued && (this.#limit < fitting || !time.isQueuing(tookMs));
+      const growth = nowMs - this.#congestedAtMs < CONGESTED_LATENCY_MS ? CAUTIOUS_GROWTH : 1;
+      if (mayGrow) this.#limit = Math.min(READS_MAX, this.#limit + growth);
+      return;
+    }
+    if (time.expectedMs > targetMs) {
+      this.#congestedAtMs = nowMs;
+      // A limit that was never reached would take too long to shrink one read at a time.
+      this.#limit = Math.min(this.#limit, Math.max(READS_INITIAL, this.#inFlight, position));
+    }
+    const readsMin = this.#queue.isOverloaded ? OVERLOADED_READS_MIN : READS_MIN;
+    if (this.#limit > Math.max(readsMin, fitting)) this.#limit--;
+  }
+
+  get #hasQueued(): boolean {
+    return !this.#queue.isEmpty || this.#urgent.size > 0;
   }
 
   #start(slot: WindowSlot): void {
-    const { send } = slot;
-    slot.send = null;
-    slot.isInFlight = true;
-    this.#inFlight++;
-    send?.();
+    slot.place = 'inFlight';
+    slot.position = ++this.#inFlight;
+    slot.send();
   }
 
   #admit(): void {
     // A read can leave from within `send`, which would recurse once per queued read.
-    if (this.#isAdmitting || this.#queued.size === 0) return;
+    if (this.#isAdmitting) return;
     this.#isAdmitting = true;
-    for (const slot of this.#queued) {
-      if (!this.#hasRoom) break;
-      this.#queued.delete(slot);
-      this.#start(slot);
+    while (this.#hasQueued && this.#inFlight < this.#limit) {
+      const [urgent] = this.#urgent;
+      const slot = urgent ?? this.#queue.next!;
+      this.leave(slot);
+      if (slot === urgent || this.#canFinish(slot)) this.#start(slot);
+      else {
+        this.#queue.noteAbandoned(slot.deadline.atMs - slot.startMs);
+        slot.shed();
+      }
     }
     this.#isAdmitting = false;
+  }
+
+  #canFinish({ deadline: { atMs }, startMs }: WindowSlot): boolean {
+    const nowMs = this.#clock.monotonicMs();
+    return nowMs + this.#serviceTime.expectedMs < atMs || nowMs < sheddableFromMs(startMs, atMs);
   }
 }

@@ -9,6 +9,7 @@
  *   a reply that does not match           | retry immediately, a limited number of times
  *   any failure of an attempt on a detour | retry immediately on any orderer
  *   any other error, or the deadline      | reject with the latest failure
+ *   the window has no room in time        | reject with the cause `OVERLOADED`, and blame nobody
  *
  * NATS could pick the same faulty member for every attempt, so the retry after silence or a sign of
  * lag is addressed to the leader.
@@ -22,8 +23,10 @@ import {
   type Bus,
   type BusMessage,
   CairnError,
+  cairnError,
   type ErrorCode,
   type HeaderRecord,
+  libraryAdvice,
   matchesRequest,
   type Rejection,
   type RequestOutcome,
@@ -31,15 +34,17 @@ import {
   rejectionIn,
 } from '@cairn/transport';
 import type { Connection } from '../connect/connection.ts';
-import { MISMATCHED_REPLIES_MAX } from '../limits.ts';
+import { MISMATCHED_REPLIES_MAX, OPEN_CALLS_MAX, OVERLOADED_AFTER_MS } from '../limits.ts';
 import type { ChannelPin } from '../pin.ts';
 import { backoffMs } from './backoff.ts';
 import type { RetryBudget } from './budget.ts';
 import type { Deadline } from './deadline.ts';
+import type { OpenCalls } from './open-calls.ts';
 import { explainAbsence, noReply } from './presence.ts';
 import type { ReadKind, ReadRoute } from './read-route.ts';
 import type { ReadWindow, WindowSlot } from './read-window.ts';
-import { reasonOf, whenClosed, withManyListeners } from './signals.ts';
+import type { RetryPolicy } from './retry-policy.ts';
+import { onAbort, reasonOf } from './signals.ts';
 
 /** The bounds of the silence after which a prompt request is sent again. */
 const HEDGE_MS_MIN = 500;
@@ -48,6 +53,8 @@ const HEDGE_MS_MAX = 2_000;
 const ATTEMPT_LIFETIME_MS = 120_000;
 /** If two ledgers share a name, NATS picks one at random for each attempt. */
 const OTHER_LEDGER_REPLIES_MAX = 20;
+/** The attempts after which a policy's final error is accepted without the leader's word. */
+const UNCONFIRMED_ATTEMPTS_MAX = 5;
 
 const OUTDATED_CODES: readonly (ErrorCode | undefined)[] = ['DISCONNECTED', 'BLOCK_NOT_FOUND'];
 /** Errors that may describe only the member that replied. */
@@ -64,10 +71,7 @@ export interface ChannelRequest<T> {
   readonly subject: string;
   readonly payload: Uint8Array;
   readonly headers?: HeaderRecord;
-  /** The silence after which to resend. Omit it if any orderer can reply immediately. */
-  readonly resendMs?: number | undefined;
-  /** No attempt starts after this time, but a reply that is in transit still counts. */
-  readonly retryForMs?: number | undefined;
+  readonly policy: RetryPolicy;
   readonly window?: ReadWindow | undefined;
   /** Set if the leader can serve the request by name, to avoid a slow member. */
   readonly detour?: DetourOption | undefined;
@@ -75,10 +79,6 @@ export interface ChannelRequest<T> {
   readonly read: (message: BusMessage, isDetour: boolean) => T;
   readonly unserved: () => Rejection;
   readonly onRetry?: (() => void) | undefined;
-  /** Set if the request is for one specific orderer's copy, so `DATA_DAMAGED` is not retried. */
-  readonly isNamed?: boolean;
-  /** An error code that is not retried, even if it is normally retryable. */
-  readonly finalCode?: ErrorCode | undefined;
   /**
    * Set if the block is known to exist. An orderer that does not have the block is then lagging, so
    * the request is retried.
@@ -99,6 +99,7 @@ export interface RequestPorts {
   readonly bus: Bus;
   readonly connection: Connection;
   readonly budget: RetryBudget;
+  readonly calls: OpenCalls;
   readonly clock: Clock;
   readonly random: Random;
   /** Aborted when the client is closed, which cancels all requests. */
@@ -106,6 +107,10 @@ export interface RequestPorts {
   /** The default timeout for requests. */
   readonly timeoutMs?: number | undefined;
 }
+
+/** Returns the ports for a new call. A draining client is already closed to such a call. */
+export const portsForNewCall = (ports: RequestPorts): RequestPorts =>
+  ports.calls.draining === null ? ports : { ...ports, closed: ports.calls.draining };
 
 /** `isUnexpected` is set if the reply did not match the request. */
 type Result<T> = { readonly value: T } | { readonly why: Rejection; readonly isUnexpected?: true };
@@ -138,7 +143,12 @@ class PendingRequest<T> {
   readonly #deadline: Deadline;
   readonly #caller: Caller<T>;
   readonly #open = new Set<Cancellable>();
-  readonly #slot: WindowSlot = { send: null, isInFlight: false };
+  readonly #slot: WindowSlot;
+  /** An abandoned request has no caller, but keeps its place in the window until its reply. */
+  #state: 'inactive' | 'open' | 'abandoned' = 'inactive';
+  #isQueued = false;
+  #hasQueued = false;
+  #aborting: Cancellable | null = null;
   #closing: Cancellable | null = null;
   #expiry: Cancellable | null = null;
   /** The wait that leads to the next attempt. */
@@ -146,6 +156,7 @@ class PendingRequest<T> {
   #first: Attempt | null = null;
   #latest: Attempt | null = null;
   #isLeaderNext = false;
+  #hasTriedLeader = false;
   #attempts = 0;
   #unexpectedReplies = 0;
   /** The latest error, or null if there has been only silence. */
@@ -161,28 +172,56 @@ class PendingRequest<T> {
     this.#request = request;
     this.#deadline = deadline;
     this.#caller = caller;
+    const startMs = ports.clock.monotonicMs();
+    this.#slot = {
+      deadline,
+      startMs,
+      send: this.#send,
+      shed: this.#shed,
+      place: null,
+      position: 0,
+    };
   }
 
   start(): void {
+    const { clock, closed } = this.#ports;
+    const { window } = this.#request;
+    const { signal, isEssential, call } = this.#deadline;
     if (this.#rejectIfAborted()) return;
-    const { signal } = this.#deadline;
-    this.#closing = whenClosed(this.#ports.closed, this.#rejectIfAborted);
-    if (signal) withManyListeners(signal).addEventListener('abort', this.#rejectIfAborted);
+    this.#closing = onAbort(closed, this.#rejectIfAborted);
+    if (signal) this.#aborting = onAbort(signal, this.#rejectIfAborted);
+    if ((window?.openReads ?? 0) >= OPEN_CALLS_MAX && !isEssential && !call.hasProgressed) {
+      this.#expiry = clock.after(OVERLOADED_AFTER_MS, this.#shed);
+      return;
+    }
+    this.#state = 'open';
+    if (window !== undefined) window.openReads++;
     // Node.js keeps one list of timers per duration, so whole milliseconds are cheaper.
     const timeoutMs = Math.ceil(this.#deadline.remainingMs());
-    if (Number.isFinite(timeoutMs))
-      this.#expiry = this.#ports.clock.after(timeoutMs, () => this.#fail());
+    if (Number.isFinite(timeoutMs)) this.#expiry = clock.after(timeoutMs, () => this.#expire());
     this.#enqueue();
   }
 
   #enqueue(): void {
-    const { window } = this.#request;
-    if (window === undefined) this.#send();
-    else window.enter(this.#slot, this.#send);
+    const { window, policy } = this.#request;
+    if (window === undefined || !policy.isWindowed) return this.#send();
+    this.#setQueued(!window.hasRoom);
+    window.enter(this.#slot);
+  }
+
+  /** A call counts as queued once, however many of its requests are. */
+  #setQueued(isQueued: boolean): void {
+    if (isQueued === this.#isQueued) return;
+    this.#isQueued = isQueued;
+    this.#hasQueued = true;
+    const { call } = this.#deadline;
+    const others = isQueued ? call.queuedRequests++ : --call.queuedRequests;
+    if (others === 0 && call.purpose === 'call') this.#ports.calls.queued += isQueued ? 1 : -1;
   }
 
   readonly #send = (): void => {
     const { connection } = this.#ports;
+    this.#setQueued(false);
     // When a burst is aborted or expires, each read that leaves the window admits the next.
     if (this.#rejectIfAborted()) return;
     if (this.#deadline.hasExpired()) return this.#fail();
@@ -193,17 +232,23 @@ class PendingRequest<T> {
   };
 
   #transmit(): void {
-    const { bus, clock, connection } = this.#ports;
-    const { subject, payload, headers = {}, detour, resendMs, onRetry } = this.#request;
-    if (++this.#attempts > 1) onRetry?.();
+    const { bus, calls, clock, connection } = this.#ports;
+    const { subject, payload, headers = {}, detour, policy, onRetry } = this.#request;
+    // The bus would report this like any other request that it cannot send: as a lost connection.
+    if (payload.length > bus.payloadBytesMax) throw requestTooLarge(payload, bus);
+    if (++this.#attempts > 1) {
+      calls.retries++;
+      onRetry?.();
+    }
     const target = this.#chooseTarget();
     const attempt = { atMs: clock.monotonicMs(), target };
     this.#first ??= attempt;
     this.#latest = attempt;
+    this.#hasTriedLeader ||= target !== null;
     this.#isLeaderNext = false;
     // These errors describe the last attempt, and would mislead if this one gets no reply.
     if (OUTDATED_CODES.includes(this.#failure?.error.code)) this.#failure = null;
-    flushSoon(bus);
+    connection.flushSoon();
     const open = bus.request(
       target === null ? subject : detour!.subjectOf(target),
       target !== null && detour?.prefix ? concatBytes(detour.prefix, payload) : payload,
@@ -219,7 +264,7 @@ class PendingRequest<T> {
       detour?.kind ? 3 * detour.route.usualMs(detour.kind) : 0,
     );
     const hedgeMs = Math.min(HEDGE_MS_MAX, usualMs * 2 ** (this.#open.size - 1));
-    this.#next = connection.afterSilence(resendMs ?? hedgeMs, () => this.#hedge());
+    this.#next = connection.afterSilence(policy.resendMs ?? hedgeMs, () => this.#hedge());
   }
 
   #chooseTarget(): string | null {
@@ -231,7 +276,7 @@ class PendingRequest<T> {
 
   #suspectMember(): void {
     this.#isLeaderNext = this.#latest?.target === null;
-    this.#request.detour?.route.refreshLeader();
+    this.#request.detour?.route.leaders.refresh();
   }
 
   #hedge(): void {
@@ -243,6 +288,10 @@ class PendingRequest<T> {
   }
 
   #received(outcome: RequestOutcome, attempt: Attempt): void {
+    if (this.#state === 'abandoned') {
+      if (outcome.kind === 'reply') this.#request.window?.noteReply(this.#slot, attempt.atMs);
+      return this.#release();
+    }
     const isDetour = attempt.target !== null;
     switch (outcome.kind) {
       case 'reply': {
@@ -263,10 +312,11 @@ class PendingRequest<T> {
   }
 
   #succeed(value: T, attempt: Attempt): void {
-    const { window, detour } = this.#request;
+    const { window, detour, policy } = this.#request;
     const first = this.#first!;
     const nowMs = this.#ports.clock.monotonicMs();
-    window?.noteReply(nowMs - attempt.atMs);
+    this.#deadline.call.hasProgressed = true;
+    if (policy.isWindowed) window?.noteReply(this.#slot, attempt.atMs);
     if (detour?.kind) detour.route.noteReply(detour.kind, first.target, nowMs - first.atMs);
     if (attempt !== first) {
       this.#ports.budget.reward();
@@ -286,7 +336,7 @@ class PendingRequest<T> {
   }
 
   #rejected(attempt: Attempt, why: Rejection, isUnexpected = false): void {
-    const { finalCode, detour } = this.#request;
+    const { finalCode } = this.#request.policy;
     const { code } = why.error;
     const isTransient = isRetried(this.#request, why) || code === finalCode;
     // The late error of an earlier attempt must not postpone the next attempt.
@@ -295,8 +345,14 @@ class PendingRequest<T> {
       return;
     }
     if (isTransient && LAG_CODES.includes(code)) this.#suspectMember();
-    if (code === finalCode && this.#attempts === 1 && detour?.route.leader) return this.#retryNow();
+    if (code === finalCode && this.#mayLeaderKnowBetter) return this.#retryNow();
     this.#failed(why, isUnexpected);
+  }
+
+  /** Until the lookup of the leader returns, the retries go to any member. */
+  get #mayLeaderKnowBetter(): boolean {
+    const hasOtherMembers = this.#request.detour?.route.leaders.isSoleMember === false;
+    return hasOtherMembers && !this.#hasTriedLeader && this.#attempts < UNCONFIRMED_ATTEMPTS_MAX;
   }
 
   /** A channel is not reported missing while its orderers are starting. */
@@ -324,11 +380,12 @@ class PendingRequest<T> {
     if (!isRetried(this.#request, why)) return this.#fail();
     const pauseMs = backoffMs(random, this.#attempts, retryAfterMs);
     if (this.#mayRetryIn(pauseMs)) this.#retryIn(pauseMs);
-    else if (this.#open.size === 0 || this.#request.retryForMs !== undefined) this.#fail();
+    else if (this.#open.size === 0 || this.#request.policy.retryForMs !== undefined) this.#fail();
   }
 
   #mayRetryIn(pauseMs: number): boolean {
-    const lastAtMs = this.#first!.atMs + (this.#request.retryForMs ?? Number.POSITIVE_INFINITY);
+    const lastAtMs =
+      this.#first!.atMs + (this.#request.policy.retryForMs ?? Number.POSITIVE_INFINITY);
     return this.#ports.clock.monotonicMs() + pauseMs < Math.min(lastAtMs, this.#deadline.atMs);
   }
 
@@ -344,25 +401,68 @@ class PendingRequest<T> {
     );
   }
 
-  #fail(): void {
+  #expire(): void {
     const { connection } = this.#ports;
+    this.#request.window?.noteAbandoned(this.#slot);
+    const mayBeInTransit = this.#open.size > 0 && this.#failure === null;
+    // A more patient caller would have to request the same data again, at the end of a slow link.
+    if (this.#deadline.isShared && mayBeInTransit) {
+      this.#expiry = connection.afterSilence(0, () => this.#fail());
+    } else this.#abandon(this.#explainFailure());
+  }
+
+  #fail(): void {
+    this.#reject(this.#explainFailure());
+  }
+
+  readonly #shed = (): void => {
+    if (!this.#rejectIfAborted()) this.#reject(this.#explainFailure(true));
+  };
+
+  /** Whether the read has spent more time in the queue than the orderers have had to reply. */
+  get #wasStarved(): boolean {
+    if (!this.#hasQueued || this.#attempts > 1) return false;
+    const nowMs = this.#ports.clock.monotonicMs();
+    const sentAtMs = this.#first?.atMs ?? nowMs;
+    return sentAtMs - this.#slot.startMs > nowMs - sentAtMs;
+  }
+
+  #explainFailure(isShed = this.#wasStarved): CairnError {
+    const { calls, connection } = this.#ports;
     const { pin, subject } = this.#request;
+    if (!connection.connected) return new CairnError(notConnected(connection));
+    if (isShed && this.#failure === null) {
+      if (this.#deadline.call.purpose === 'call') calls.shed++;
+      return shedError(pin.channel, 'reads');
+    }
     const message = `No reply arrived on ${subject} in time. Retry; if it persists, see \`cairn status\`.`;
-    const why = connection.connected
-      ? (this.#failure ?? rejection('NO_ANSWER', { message }))
-      : notConnected(connection);
-    connection.noteFailure(pin, why.error.code);
+    const why = this.#failure ?? rejection('NO_ANSWER', { message });
+    if (!isShed) connection.noteFailure(pin, why.error.code);
     if (why.error.code === 'CHANNEL_MISMATCH') pin.giveUpFor(why.channelId);
-    this.#reject(new CairnError(why));
+    return new CairnError(why);
   }
 
   readonly #rejectIfAborted = (): boolean => {
     const { closed } = this.#ports;
-    const signal = closed.aborted ? closed : this.#deadline.signal;
-    if (!signal?.aborted) return false;
-    this.#reject(reasonOf(signal));
+    const { signal } = this.#deadline;
+    if (closed.aborted) this.#reject(reasonOf(closed));
+    else if (signal?.aborted) {
+      this.#request.window?.noteAbandoned(this.#slot);
+      this.#abandon(reasonOf(signal));
+    } else return false;
     return true;
   };
+
+  /** The reply still uses the link. If another read took its place, the backlog there would grow. */
+  #abandon(error: unknown): void {
+    if (this.#slot.place !== 'inFlight' || this.#open.size === 0) return this.#reject(error);
+    this.#state = 'abandoned';
+    this.#aborting?.cancel();
+    this.#expiry?.cancel();
+    this.#next?.cancel();
+    this.#next = this.#ports.connection.afterSilence(HEDGE_MS_MIN, () => this.#release());
+    this.#caller.reject(error);
+  }
 
   /** An exception must reach the caller, and not the timer or the bus that ran the step. */
   #guard(step: () => void): void {
@@ -381,25 +481,25 @@ class PendingRequest<T> {
   /** Also frees the read's place in the window, so that a pausing read delays no others. */
   #stopWaiting(): void {
     this.#next?.cancel();
+    this.#setQueued(false);
     this.#request.window?.leave(this.#slot);
   }
 
   #release(): void {
+    const { window } = this.#request;
+    if (window !== undefined && this.#state !== 'inactive') window.openReads--;
+    this.#state = 'inactive';
     this.#closing?.cancel();
-    this.#deadline.signal?.removeEventListener('abort', this.#rejectIfAborted);
+    this.#aborting?.cancel();
     for (const attempt of this.#open) attempt.cancel();
     this.#expiry?.cancel();
     this.#stopWaiting();
   }
 }
 
-function isRetried(
-  { isNamed, isKnown, finalCode }: ChannelRequest<unknown>,
-  { error }: Rejection,
-): boolean {
+function isRetried({ isKnown, policy }: ChannelRequest<unknown>, { error }: Rejection): boolean {
   if (error.code === 'BLOCK_NOT_FOUND' && isKnown === true) return true;
-  if (error.code === 'DATA_DAMAGED' && isNamed === true) return false;
-  return error.retryable && error.code !== finalCode;
+  return error.retryable && error.code !== policy.finalCode;
 }
 
 function classifyReply<T>(
@@ -434,17 +534,17 @@ function explainUnexpectedReply(pin: ChannelPin, found: Rejection): Rejection {
 export const notConnected = ({ disconnectReason }: Connection): Rejection =>
   rejection('DISCONNECTED', { message: disconnectReason });
 
-const flushing = new WeakSet<Bus>();
+/** All shed calls share their cause, because an overloaded process has no time for stack traces. */
+const OVERLOADED = cairnError('OVERLOADED', { message: 'A queue in this client is overloaded.' });
 
-/**
- * Flushes all requests of the current event loop iteration in one write. With one write per
- * request, system calls would dominate the cost of reading a long chain.
- */
-export function flushSoon(bus: Bus): void {
-  if (flushing.has(bus)) return;
-  flushing.add(bus);
-  queueMicrotask(() => {
-    flushing.delete(bus);
-    bus.flush();
-  });
+export function shedError(channel: string, queue: 'reads' | 'updates'): CairnError {
+  const message = `Too many ${queue} of ${channel} are waiting in the queue of ${libraryAdvice.shed}`;
+  return cairnError('NO_ANSWER', { channel, cause: 'OVERLOADED', message }, OVERLOADED);
+}
+
+export const wasShed = (error: CairnError): boolean => error.cause === OVERLOADED;
+
+function requestTooLarge({ length }: Uint8Array, { payloadBytesMax }: Bus): CairnError {
+  const message = `The request has ${length} bytes, but the max_payload of this NATS server is ${payloadBytesMax}. Check the arguments of the call.`;
+  return cairnError('MALFORMED_REQUEST', { message });
 }

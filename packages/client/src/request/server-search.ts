@@ -16,6 +16,7 @@ import type { Bus, InfoReply, RequestOutcome, ServerPool, Subjects } from '@cair
 import type { ChannelPin } from '../pin.ts';
 import { isDenied, probe } from './discovery.ts';
 import { infoIn } from './replies.ts';
+import { onAbort } from './signals.ts';
 
 /** Longer than an election. */
 const FIRST_DELAY_MS = 2_000;
@@ -62,7 +63,7 @@ export class ServerSearch {
 
   constructor(ports: SearchPorts) {
     this.#ports = ports;
-    ports.closed.addEventListener('abort', () => this.#timer?.cancel());
+    onAbort(ports.closed, () => this.#timer?.cancel());
   }
 
   /** Called when a request to the channel finds no leader or gets no reply. */

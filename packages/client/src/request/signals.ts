@@ -1,7 +1,6 @@
 /** Helpers for waits that end when the application aborts its signal or closes the client. */
-import { setMaxListeners } from 'node:events';
-import { getOrCreate } from '@cairn/platform';
 import type { Cancellable } from '@cairn/platform/clock';
+import type { OpenCalls } from './open-calls.ts';
 
 export const reasonOf = (signal: AbortSignal): unknown =>
   signal.reason ?? new DOMException('Aborted', 'AbortError');
@@ -11,40 +10,50 @@ export function throwIfAborted(signal: AbortSignal | undefined): void {
   if (signal?.aborted) throw reasonOf(signal);
 }
 
-/** Disables Node's warning at 11 listeners, because every submission and stream adds a listener. */
-export function withManyListeners(signal: AbortSignal): AbortSignal {
-  try {
-    setMaxListeners(0, signal);
-  } catch {
-    // `setMaxListeners` throws for non-native signals, which never emit the warning anyway.
-  }
-  return signal;
+interface AbortCallback {
+  run: (() => void) | null;
 }
 
-interface CloseListener {
-  callback: (() => void) | null;
+interface SharedListener {
+  readonly callbacks: Set<AbortCallback>;
+  readonly dispatch: () => void;
 }
 
-const listenersBySignal = new WeakMap<AbortSignal, Set<CloseListener>>();
+const listenersBySignal = new WeakMap<AbortSignal, SharedListener>();
 
-/** Like `addEventListener`, whose time grows with the number of listeners. */
-export function whenClosed(closed: AbortSignal, callback: () => void): Cancellable {
-  const listeners = listenersOf(closed);
-  const listener: CloseListener = { callback };
-  listeners.add(listener);
+/**
+ * Replaces `addEventListener`, whose time grows with the number of listeners. All callbacks share one
+ * listener. It is removed with the last of them, because it keeps a timeout's signal alive.
+ */
+export function onAbort(signal: AbortSignal, run: () => void): Cancellable {
+  const { callbacks, dispatch } = listenersBySignal.get(signal) ?? createListener(signal);
+  const callback: AbortCallback = { run };
+  if (callbacks.size === 0) signal.addEventListener('abort', dispatch);
+  callbacks.add(callback);
   return {
     cancel: () => {
-      listeners.delete(listener);
       // A long-lived Set can retain deleted entries until the next full garbage collection.
-      listener.callback = null;
+      callback.run = null;
+      const wasLast = callbacks.delete(callback) && callbacks.size === 0;
+      if (wasLast) signal.removeEventListener('abort', dispatch);
     },
   };
+}
+
+function createListener(signal: AbortSignal): SharedListener {
+  const callbacks = new Set<AbortCallback>();
+  const dispatch = (): void => {
+    for (const { run } of callbacks) run?.();
+  };
+  const listener = { callbacks, dispatch };
+  listenersBySignal.set(signal, listener);
+  return listener;
 }
 
 const listenerFinalizer = new FinalizationRegistry<Cancellable>((listener) => listener.cancel());
 
 /**
- * Like `whenClosed`, but does not keep `target` alive. An object with work in progress is reachable
+ * Like `onAbort`, but does not keep `target` alive. An object with work in progress is reachable
  * from its timers and requests, and any other object needs no closing. `close` must not refer to
  * `target`, so it cannot be a closure in one of the target's methods.
  */
@@ -54,21 +63,12 @@ export function closeWhileReachable<T extends object>(
   close: (target: T) => void,
 ): void {
   const reference = new WeakRef(target);
-  const listener = whenClosed(closed, () => {
+  const listener = onAbort(closed, () => {
     const reachable = reference.deref();
     if (reachable !== undefined) close(reachable);
   });
   listenerFinalizer.register(target, listener);
 }
-
-const listenersOf = (closed: AbortSignal): Set<CloseListener> =>
-  getOrCreate(listenersBySignal, closed, () => {
-    const listeners = new Set<CloseListener>();
-    closed.addEventListener('abort', () => {
-      for (const { callback } of listeners) callback?.();
-    });
-    return listeners;
-  });
 
 export interface EitherSignal {
   readonly signal: AbortSignal;
@@ -80,14 +80,21 @@ export function eitherSignal(...signals: readonly (AbortSignal | undefined)[]): 
   const either = new AbortController();
   const sources = signals.filter((signal) => signal !== undefined);
   const abort = (): void => either.abort(sources.find(({ aborted }) => aborted)?.reason);
-  for (const source of sources) withManyListeners(source).addEventListener('abort', abort);
+  const listeners = sources.map((source) => onAbort(source, abort));
   if (sources.some(({ aborted }) => aborted)) abort();
   return {
-    signal: withManyListeners(either.signal),
+    signal: either.signal,
     release: () => {
-      for (const source of sources) source.removeEventListener('abort', abort);
+      for (const listener of listeners) listener.cancel();
     },
   };
+}
+
+interface IterationOptions {
+  readonly until?: AbortSignal | undefined;
+  readonly closed?: AbortSignal | undefined;
+  /** Counts the iteration as an open call. Omit it for a stream that never finishes. */
+  readonly calls?: OpenCalls | undefined;
 }
 
 /**
@@ -98,18 +105,20 @@ export function eitherSignal(...signals: readonly (AbortSignal | undefined)[]): 
 export function abortOnReturn<T>(
   signal: AbortSignal | undefined,
   open: (either: AbortSignal) => AsyncIterable<T>,
-  { until, closed }: Partial<Record<'until' | 'closed', AbortSignal | undefined>> = {},
+  { until, closed, calls }: IterationOptions = {},
 ): AsyncGenerator<T, void, undefined> {
   const stop = new AbortController();
   async function* iterate(): AsyncGenerator<T, void, undefined> {
     const ends = [stop.signal, until];
     const either = eitherSignal(closed, ...ends, signal);
+    calls?.begin();
     try {
       yield* open(either.signal);
     } catch (error) {
       if (!ends.some((end) => end?.aborted && error === end.reason)) throw error;
     } finally {
       either.release();
+      calls?.end();
     }
   }
   const iterator = iterate();
@@ -131,14 +140,14 @@ export function untilDoneOrAborted(
   if (signals.some(({ aborted }) => aborted)) return Promise.resolve();
   return new Promise((resolve) => {
     const finish = () => {
-      for (const signal of signals) signal.removeEventListener('abort', abort);
+      for (const listener of listeners) listener.cancel();
       resolve();
     };
     const abort = () => {
       begun.cancel();
       finish();
     };
-    for (const signal of signals) withManyListeners(signal).addEventListener('abort', abort);
+    const listeners = signals.map((signal) => onAbort(signal, abort));
     const begun = begin(finish);
   });
 }

@@ -68,7 +68,7 @@ export class ChannelStreams {
     if (typeof from === 'number') checkBlockName(from);
     if (typeof to === 'number') checkBlockName(to);
     const stall = Deadline.perStep(this.ports, { signal, timeoutMs: stallTimeoutMs ?? undefined });
-    const each = Deadline.perStep(this.ports, { signal });
+    const each = Deadline.perStep(this.ports, { signal }, 'stream');
     const began = { atMs: this.ports.clock.monotonicMs(), height: this.#pin.height };
     try {
       const known = await stall.wait(this.reader.extent(each));
@@ -90,8 +90,8 @@ export class ChannelStreams {
   /** `follow` waits for a leader indefinitely. */
   #leaderDeadline({ signal, stallTimeoutMs }: StreamRange): Deadline {
     return stallTimeoutMs === null
-      ? Deadline.perCall(this.ports, { signal, timeoutMs: Number.POSITIVE_INFINITY })
-      : Deadline.perStep(this.ports, { signal }).step(stallTimeoutMs);
+      ? Deadline.perCall(this.ports, { signal, timeoutMs: Number.POSITIVE_INFINITY }, 'stream')
+      : Deadline.perStep(this.ports, { signal }, 'stream').step(stallTimeoutMs);
   }
 
   async #confirmHeight(range: StreamRange, known: Extent): Promise<number> {
@@ -106,7 +106,7 @@ export class ChannelStreams {
     if (from === 'next') return this.#resolveNext(range, known, began);
     if (typeof from === 'object') return from.number + 1;
     if (known.isConfirmed && from > known.height) {
-      await this.reader.requireBlock(from - 1, Deadline.perStep(this.ports, { signal }));
+      await this.reader.requireBlock(from - 1, Deadline.perStep(this.ports, { signal }, 'stream'));
     }
     return from;
   }
@@ -225,7 +225,7 @@ export class ChannelStreams {
    */
   async #requireNotLost(place: Place): Promise<void> {
     const { reader } = this;
-    const deadline = Deadline.perStep(this.ports);
+    const deadline = Deadline.perStep(this.ports, {}, 'stream');
     try {
       // Verify the latest config block, which makes the verifier discover every recovery before it.
       await reader.knownBlock((await reader.info(deadline)).configNumber, deadline);

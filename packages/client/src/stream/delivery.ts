@@ -24,12 +24,12 @@ import {
   type Subjects,
   type Subscription,
 } from '@cairn/transport';
+import type { ProbedStream, SenderProbes } from '../connect/sender-probes.ts';
 import { type ChannelPin, pinHeaders } from '../pin.ts';
 import { BATCH_BLOCKS_MAX, splitBatch } from '../read/block-batch.ts';
 import { probe, STALE_READ_HEADERS } from '../request/discovery.ts';
 import { checkRemoval } from '../request/removal.ts';
 import { notConnected, type RequestPorts } from '../request/retry.ts';
-import { type ProbedStream, SenderProbes } from './sender-probes.ts';
 
 /** The stream restarts after this much silence. A healthy sender sends a heartbeat within 3 s. */
 const SILENCE_TIMEOUT_MS = 4_000;
@@ -281,7 +281,7 @@ export class Delivery {
   #watchSender(name: string | null): void {
     if (name === null) return;
     const { ports, subjects, pin } = this.#source;
-    const probes = SenderProbes.of(ports, name);
+    const probes = ports.connection.probesOf(name);
     const onExit = () => this.close(noReply(SENDER_ENDED_MESSAGE));
     this.#sender = { probes, subject: subjects.infoFrom(pin.channel, name), onExit };
     probes.streams.add(this.#sender);

@@ -13,6 +13,7 @@ import {
 import type { BlocksOptions, FollowOptions, SearchOptions, Time } from '../options.ts';
 import type { VerifiedBlock } from '../read/verified-block.ts';
 import { Deadline } from '../request/deadline.ts';
+import type { OpenCalls } from '../request/open-calls.ts';
 import { abortOnReturn } from '../request/signals.ts';
 import type { ChannelStreams } from './channel-streams.ts';
 import type { StreamRange } from './stream.ts';
@@ -37,7 +38,8 @@ export function readBlocks(streams: ChannelStreams, options: BlocksOptions): Blo
   const { since, until, kind, stallTimeoutMs: timeoutMs } = options;
   const times = { since, until: isSignal(until) ? undefined : until, timeoutMs };
   const range = { from, to, ...times, stallTimeoutMs, kind, onComplete };
-  const blocks = withSignals(streams, options, (signal) => openBlocks(streams, range, signal));
+  const open = (signal: AbortSignal) => openBlocks(streams, range, signal);
+  const blocks = withSignals(streams, options, open, streams.ports.calls);
   return Object.assign(blocks, { complete: false });
 }
 
@@ -88,8 +90,9 @@ export function withSignals<T>(
   { ports: { closed } }: ChannelStreams,
   { signal, until }: Pick<BlocksOptions, 'signal' | 'until'>,
   open: (signal: AbortSignal) => AsyncIterable<T>,
+  calls?: OpenCalls,
 ): AsyncGenerator<T, void, undefined> {
-  return abortOnReturn(signal, open, { closed, until: isSignal(until) ? until : undefined });
+  return abortOnReturn(signal, open, { closed, calls, until: isSignal(until) ? until : undefined });
 }
 
 export const openBlocks = (streams: ChannelStreams, range: Selection, signal: AbortSignal) =>
@@ -104,6 +107,6 @@ function narrowByTime<T extends HeaderJson>(
   const { since, until, to, timeoutMs } = range;
   const isUnbounded = since === undefined && until === undefined && typeof to !== 'number';
   if (isUnbounded) return open({ ...range, signal });
-  const deadline = Deadline.perStep(ports, { timeoutMs, signal });
+  const deadline = Deadline.perStep(ports, { timeoutMs, signal }, 'stream');
   return streamTimeRange(reader, { ...range, signal, deadline }, open);
 }

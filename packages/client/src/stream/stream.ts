@@ -14,7 +14,7 @@ import { isMismatch } from '../pin.ts';
 import { backoffMs } from '../request/backoff.ts';
 import { Deadline } from '../request/deadline.ts';
 import { notConnected, type RequestPorts } from '../request/retry.ts';
-import { untilDoneOrAborted } from '../request/signals.ts';
+import { onAbort, untilDoneOrAborted } from '../request/signals.ts';
 import { interrupted, noReply } from './delivery.ts';
 import { Cursor, type LiveStream } from './live-stream.ts';
 
@@ -80,6 +80,7 @@ export async function* streamBlocks<T extends Pick<HeaderJson, 'kind'>>(
       throw new CairnError(why);
     if (progress.connected) onConnectionChange?.(false, new CairnError(why));
     progress.connected = false;
+    ports.calls.retries++;
     // Retry the first interruption immediately, because another orderer can take over.
     if (++progress.failures === 1) continue;
     const delayMs = backoffMs(random, progress.failures, retryAfterMs);
@@ -130,13 +131,12 @@ async function* readStream<T extends Pick<HeaderJson, 'kind'>>(
 ): AsyncGenerator<T, Rejection | null, undefined> {
   const { budget, clock } = shared.ports;
   const cursor = new Cursor(shared, progress.next, to, progress.failures > 0);
-  const abort = () => cursor.close();
   // A stream on an idle channel never fails by itself.
   const stall = () => {
     cursor.distrust();
     cursor.close(noReply(`No block arrived within ${stallTimeoutMs} ms.`));
   };
-  signal.addEventListener('abort', abort);
+  const listener = onAbort(signal, () => cursor.close());
   try {
     while (to === null || progress.next <= to) {
       const timer = stallTimeoutMs === null ? null : clock.after(stallTimeoutMs, stall);
@@ -175,7 +175,7 @@ async function* readStream<T extends Pick<HeaderJson, 'kind'>>(
     }
     return null;
   } finally {
-    signal.removeEventListener('abort', abort);
+    listener.cancel();
     cursor.close();
   }
 }

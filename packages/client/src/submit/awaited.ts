@@ -10,6 +10,7 @@
  * infinite and can only be iterated.
  */
 import type { RequestPorts } from '../request/retry.ts';
+import { onAbort } from '../request/signals.ts';
 import {
   type HasRoom,
   OrderedSubmissions,
@@ -82,7 +83,7 @@ export function warnIfUnread(
 ): void {
   const stop = (): void => {
     timer.cancel();
-    closed.removeEventListener('abort', warn);
+    listener.cancel();
   };
   const warn = (): void => {
     stop();
@@ -91,6 +92,6 @@ export function warnIfUnread(
     process.emitWarning(message, { code: 'NOTHING_SUBMITTED' });
   };
   const timer = clock.after(UNREAD_WARNING_MS, warn);
-  closed.addEventListener('abort', warn);
+  const listener = onAbort(closed, warn);
   submissions.onBegin = stop;
 }

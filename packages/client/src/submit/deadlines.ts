@@ -3,10 +3,14 @@
  * would cost more than the submission itself.
  *
  * Invariant: While any submission is open, the timer is set to fire no later than the earliest
- * deadline.
+ * deadline, or at most `SWEEP_SPACING_MS_MAX` after it if thousands of submissions are open.
  */
 import type { Cancellable, Clock } from '@cairn/platform/clock';
 import type { Pending } from './pending.ts';
+
+/** A sweep visits every open submission, so a long queue must not be swept each millisecond. */
+const SUBMISSIONS_PER_SPACING_MS = 1_000;
+const SWEEP_SPACING_MS_MAX = 50;
 
 export class DeadlineWatch {
   readonly #clock: Clock;
@@ -55,6 +59,8 @@ export class DeadlineWatch {
     }
     let earliestMs = Number.POSITIVE_INFINITY;
     for (const pending of this.#open) earliestMs = Math.min(earliestMs, pending.deadlineMs);
-    if (earliestMs < this.#firesAtMs) this.#arm(earliestMs);
+    const spacingMs = Math.floor(this.#open.size / SUBMISSIONS_PER_SPACING_MS);
+    const atMs = Math.max(earliestMs, nowMs + Math.min(SWEEP_SPACING_MS_MAX, spacingMs));
+    if (atMs < this.#firesAtMs) this.#arm(atMs);
   }
 }

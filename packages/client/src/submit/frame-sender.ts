@@ -47,6 +47,7 @@ import {
 } from '@cairn/transport';
 import { ENVELOPE_BYTES } from '../limits.ts';
 import type { ChannelPin } from '../pin.ts';
+import type { LeaderWait, LeaderWatch } from '../request/leader-watch.ts';
 import { createPresenceCheck } from '../request/presence.ts';
 import type { RequestPorts } from '../request/retry.ts';
 import {
@@ -56,7 +57,6 @@ import {
   repeatResult,
   resultsFor,
 } from './attempt-results.ts';
-import { type LeaderWait, LeaderWatch } from './leader-watch.ts';
 import {
   attemptTimeoutMs,
   FIRST_ROUTE,
@@ -85,7 +85,7 @@ import {
 } from './request.ts';
 import { type AttemptResult, type Verdict, verdictOf } from './verdict.ts';
 import { WaitingQueue } from './waiting-queue.ts';
-import { Window } from './window.ts';
+import { type SentFrame, Window } from './window.ts';
 
 /** How long an attempt waits for a reply before the client starts polling for a new leader. */
 const LEADER_POLL_DELAY_MS = 150;
@@ -96,15 +96,15 @@ const CONNECTION_LOST_MESSAGE = 'The connection to NATS was lost before a reply 
 export interface FrameSenderDependencies {
   readonly subjects: Subjects;
   readonly pin: ChannelPin;
+  readonly leaders: LeaderWatch;
   /** Settles a submission. The submission can also be settled by its deadline at any time. */
   readonly settle: (pending: Pending, outcome: Outcome) => void;
   /** Called when a frame leaves the window. */
   readonly released: () => void;
 }
 
-interface Frame {
+interface Frame extends SentFrame {
   readonly members: readonly Pending[];
-  readonly bytes: number;
   attempts: number;
   /** The number of consecutive attempts that timed out on the same orderer. */
   timeouts: number;
@@ -151,7 +151,7 @@ export class FrameSender {
     const { subjects, pin } = deps;
     this.#channel = pin.channel;
     this.#checkPresence = createPresenceCheck(ports, subjects, pin);
-    this.#leaders = new LeaderWatch(ports, subjects, pin);
+    this.#leaders = deps.leaders;
   }
 
   get hasRoom(): boolean {
@@ -165,18 +165,34 @@ export class FrameSender {
     return { bodyBytesMax, transactionsMax };
   }
 
+  /** Like `limits`, but smaller while the window is congested. */
+  get newFrameLimits(): FrameLimits {
+    const { bodyBytesMax, transactionsMax } = this.limits;
+    return { bodyBytesMax: Math.min(bodyBytesMax, this.#window.frameBytesMax), transactionsMax };
+  }
+
+  /** The time from sending a frame until its reply. */
+  get expectedMs(): number {
+    return this.#window.serviceTime.expectedMs;
+  }
+
   /** Sends a new frame. The caller flushes the bus, so that several frames go out together. */
   launch(members: readonly Pending[], attempts = 0): void {
+    if (members.length === 0) return;
     const bytes = bytesOf(members);
-    this.#window.enter(bytes);
+    const { deadlineMs, queuedAtMs } = members.at(-1)!;
     const frame: Frame = {
       members,
       bytes,
+      bytesAhead: this.#window.bytes,
+      sentAtMs: this.#ports.clock.monotonicMs(),
+      timeoutMs: queuedAtMs === null ? Number.POSITIVE_INFINITY : deadlineMs - queuedAtMs,
       attempts,
       timeouts: 0,
       current: null,
       requests: new Set(),
     };
+    this.#window.enter(bytes);
     this.#frames.add(frame);
     this.#attempt(frame);
   }
@@ -244,7 +260,7 @@ export class FrameSender {
     const transitMsMax = Math.max(timeoutMs, 2 * this.#route.slowestMs);
     const limits = requestLimits(open, bus.payloadBytesMax, nowMs, transitMsMax);
     const { subject, payload, headers } = requestOf(this.#deps, open, limits, orderer);
-    frame.attempts++;
+    if (++frame.attempts > 1) this.#ports.calls.retries++;
     for (const pending of open) markSent(pending, nowMs, this.#deps.pin.height);
     const attempt: Attempt = {
       frame,
@@ -296,8 +312,12 @@ export class FrameSender {
   }
 
   #handleOutcome(attempt: Attempt, outcome: RequestOutcome): void {
-    if (outcome.kind === 'timeout') return this.#handleOverdue(attempt);
     const { frame, open } = attempt;
+    // The latency of a resend would include an outage, which a smaller window cannot shorten.
+    if (frame.attempts === 1 && (outcome.kind === 'reply' || outcome.kind === 'timeout')) {
+      this.#window.noteLatency(frame, this.#ports.clock.monotonicMs());
+    }
+    if (outcome.kind === 'timeout') return this.#handleOverdue(attempt);
     this.#endAttempt(attempt);
     switch (outcome.kind) {
       case 'reply':

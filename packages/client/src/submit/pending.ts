@@ -60,6 +60,10 @@ export interface Pending {
   readonly bodyBytes: number;
   /** The `atMs` of the call's deadline. A bulk load needs no `Deadline` for each transaction. */
   readonly deadlineMs: number;
+  /** When the submission was queued. Null for an item of `submitMany`, which is never shed. */
+  readonly queuedAtMs: number | null;
+  /** Whether the submission is a call of the application, and not a part or a batch of calls. */
+  readonly isCall: boolean;
   /** Extra request headers. Submissions share a frame only if this is the same object, or null. */
   readonly headers: HeaderRecord | null;
   /** Set if this submission stands for an atomic batch, whose first item is `transaction`. */
@@ -68,6 +72,8 @@ export interface Pending {
   readonly done: (outcome: Outcome) => void;
   outcome: Outcome | null;
   settled: boolean;
+  /** Set while the submission counts as a queued call. */
+  isQueuedCall: boolean;
   inFlight: boolean;
   mayBeOrdered: boolean;
   lastRejection: Rejection | null;
@@ -79,7 +85,9 @@ export interface Pending {
   heightThen: number;
 }
 
-export type PendingDetails = Partial<Pick<Pending, 'headers' | 'hasNewId' | 'batch' | 'group'>>;
+export type PendingDetails = Partial<
+  Pick<Pending, 'headers' | 'hasNewId' | 'batch' | 'group' | 'queuedAtMs' | 'isCall'>
+>;
 
 export const bodyBytesOf = (transaction: Transaction): number =>
   TRANSACTION_PREFIX_BYTES + encodedTransactionBytes(transaction);
@@ -88,7 +96,14 @@ export function pendingOf(
   transaction: Transaction,
   deadlineMs: number,
   done: (outcome: Outcome) => void,
-  { headers = null, hasNewId = false, batch = null, group = null }: PendingDetails = {},
+  {
+    headers = null,
+    hasNewId = false,
+    batch = null,
+    group = null,
+    queuedAtMs = null,
+    isCall = false,
+  }: PendingDetails = {},
 ): Pending {
   return {
     id: transaction.id,
@@ -96,12 +111,15 @@ export function pendingOf(
     transaction,
     bodyBytes: batch === null ? bodyBytesOf(transaction) : batch.frame.length - BATCH_HEAD_BYTES,
     deadlineMs,
+    queuedAtMs,
+    isCall,
     headers,
     batch,
     group,
     done,
     outcome: null,
     settled: false,
+    isQueuedCall: false,
     inFlight: false,
     mayBeOrdered: false,
     lastRejection: null,

@@ -9,6 +9,7 @@
  * await` requires, with no timer and no copy.
  */
 import { kindOf, malformed } from '../checks.ts';
+import type { OpenCalls } from '../request/open-calls.ts';
 import type { Outcome, Pending } from './pending.ts';
 import type { Submission } from './transactions.ts';
 
@@ -80,6 +81,8 @@ export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
   onBegin: () => void = () => {};
   /** Called when the application stops iterating. */
   onStop: () => void = () => {};
+  /** Counts the iteration as one open call, from its first step to its end. */
+  calls: OpenCalls | null = null;
 
   /** `hasRoom` is called before each submission is read. */
   constructor(submissions: Submissions, begin: StartSubmission, hasRoom: HasRoom) {
@@ -95,7 +98,13 @@ export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
   #markBegun(): void {
     if (this.hasBegun) return;
     this.hasBegun = true;
+    this.calls?.begin();
     this.onBegin();
+  }
+
+  #markFinished(): void {
+    this.calls?.end();
+    this.calls = null;
   }
 
   /** If the input fails, this rejects once, after yielding all earlier outcomes. */
@@ -210,6 +219,7 @@ export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
   }
 
   #end(): Promise<Step> {
+    this.#markFinished();
     const failure = this.#failure;
     this.#failure = null;
     if (failure !== null) return Promise.reject(failure.error);
@@ -223,6 +233,7 @@ export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
     this.#head = 0;
     this.endInput();
     this.onStop();
+    this.#markFinished();
   }
 
   /** Reads no more submissions. Those that were already read still yield their outcomes. */

@@ -6,9 +6,11 @@
  * abandoned.
  */
 import { type Rejection, type Subjects, unknownBecauseOf } from '@cairn/transport';
-import { ENVELOPE_BYTES } from '../limits.ts';
+import { ENVELOPE_BYTES, OVERLOADED_AFTER_MS } from '../limits.ts';
 import type { ChannelPin } from '../pin.ts';
+import type { LeaderWatch } from '../request/leader-watch.ts';
 import type { RequestPorts } from '../request/retry.ts';
+import { sheddableFromMs } from '../request/service-time.ts';
 import { closeWhileReachable } from '../request/signals.ts';
 import { DeadlineWatch } from './deadlines.ts';
 import { FrameSender } from './frame-sender.ts';
@@ -23,21 +25,16 @@ import {
   type Pending,
 } from './pending.ts';
 import type { FrameLimits } from './request.ts';
-import { SharedFlush } from './shared-flush.ts';
 import type { UnresolvedIds } from './unresolved-ids.ts';
 import { WaitingQueue } from './waiting-queue.ts';
 
 /** The limit on queued bytes, beyond which submissions are rejected with 503 `OVERLOADED`. */
 const WAITING_BYTES_MAX = 64 * 1024 * 1024;
-/**
- * The delay before an `OVERLOADED` rejection, so that an application that retries in a tight loop
- * cannot starve the processing of receipts.
- */
-const OVERLOADED_AFTER_MS = 10;
 
 export interface SubmitterOptions {
   readonly subjects: Subjects;
   readonly pin: ChannelPin;
+  readonly leaders: LeaderWatch;
   /** Shared by all ledgers that have had this channel name. */
   readonly unresolvedIds: UnresolvedIds;
 }
@@ -49,18 +46,15 @@ export class Submitter {
   readonly #deadlines: DeadlineWatch;
   readonly #waiting = new WaitingQueue();
   readonly #sender: FrameSender;
-  readonly #flush: SharedFlush;
-  #closed = false;
 
   constructor(options: SubmitterOptions, ports: RequestPorts) {
     this.#options = options;
     this.#ports = ports;
-    const { subjects, pin } = options;
+    const { subjects, pin, leaders } = options;
     this.#channel = pin.channel;
     const settle = (pending: Pending, outcome: Outcome) => this.#settle(pending, outcome);
     const released = () => this.#flushSoon();
-    this.#sender = new FrameSender({ subjects, pin, settle, released }, ports);
-    this.#flush = SharedFlush.of(ports);
+    this.#sender = new FrameSender({ subjects, pin, leaders, settle, released }, ports);
     const expired = (pending: Pending) => this.#giveUp(pending, 'DEADLINE_PASSED');
     this.#deadlines = new DeadlineWatch(ports.clock, expired);
     closeWhileReachable(ports.closed, this, Submitter.#closeOne);
@@ -106,9 +100,12 @@ export class Submitter {
     if (obstacle !== null) {
       const rejected = ownRejection(obstacle, pin.channel, pending);
       const { id } = pending;
-      const isKnown = !unresolvedIds.mayBeOrdered(id);
+      // While the client drains, an open call may be committing the same id.
+      const mayBeOpen = this.#ports.calls.draining !== null && !pending.hasNewId;
+      const isKnown = !mayBeOpen && !unresolvedIds.mayBeOrdered(id);
       const outcome = isKnown ? rejected : unknownBecauseOf(rejected, pin.channel, id);
       if (obstacle !== 'OVERLOADED') return this.#settle(pending, outcome);
+      if (pending.isCall) this.#ports.calls.shed++;
       this.#ports.clock.after(OVERLOADED_AFTER_MS, () => {
         if (!pending.settled) this.#settle(pending, outcome);
       });
@@ -116,10 +113,17 @@ export class Submitter {
     }
     this.#deadlines.add(pending);
     this.#waiting.push(pending);
+    pending.isQueuedCall = pending.isCall;
+    if (pending.isCall) this.#ports.calls.queued++;
+  }
+
+  #markDequeued(pending: Pending): void {
+    if (pending.isQueuedCall) this.#ports.calls.queued--;
+    pending.isQueuedCall = false;
   }
 
   #obstacleTo({ bodyBytes }: Pending): OwnRejection | null {
-    if (this.#closed) return 'CLIENT_CLOSED';
+    if (this.#ports.closed.aborted) return 'CLIENT_CLOSED';
     const bytesMax = this.#ports.bus.payloadBytesMax - ENVELOPE_BYTES;
     return bodyBytes > bytesMax ? 'TRANSACTION_TOO_LARGE' : null;
   }
@@ -127,13 +131,13 @@ export class Submitter {
   /** Drops a submission whose caller gave up. It may still be ordered. */
   abandon(pending: Pending): void {
     pending.settled = true;
+    this.#markDequeued(pending);
     this.#deadlines.remove(pending);
     const { unresolvedIds, pin } = this.#options;
     for (const id of pending.batch?.ids ?? [pending.id]) unresolvedIds.add(id, pin, true);
   }
 
   #close(): void {
-    this.#closed = true;
     for (const pending of [...this.#deadlines.open]) this.#giveUp(pending, 'CLIENT_CLOSED');
     this.#sender.close();
   }
@@ -150,9 +154,25 @@ export class Submitter {
     this.#flushSoon();
   }
 
+  /**
+   * Submissions keep their order, so under overload each one is sent at the last moment, and needs a
+   * margin. It is shed only in favor of a newer submission, so a single burst is sent in full.
+   */
   #launchNext(): void {
-    const members = this.#waiting.takeFrame(this.#sender.limits);
-    if (members.length > 0) this.#sender.launch(members);
+    const { clock, calls } = this.#ports;
+    const nowMs = clock.monotonicMs();
+    const { expectedMs, newFrameLimits } = this.#sender;
+    const newestMs = this.#waiting.newest?.deadlineMs ?? 0;
+    const neededMs = Math.min(nowMs + 2 * expectedMs, newestMs - expectedMs);
+    const members = this.#waiting.takeFrame(newFrameLimits, (pending) => {
+      const { queuedAtMs, deadlineMs } = pending;
+      if (queuedAtMs === null || deadlineMs >= neededMs) return;
+      if (nowMs < sheddableFromMs(queuedAtMs, deadlineMs)) return;
+      if (pending.isCall) calls.shed++;
+      this.#giveUp(pending, 'OVERLOADED');
+    });
+    for (const pending of members) this.#markDequeued(pending);
+    this.#sender.launch(members);
   }
 
   /**
@@ -160,7 +180,7 @@ export class Submitter {
    * frames.
    */
   #flushSoon(): void {
-    if (!this.#waiting.isEmpty) this.#flush.add(this.#launchQueued);
+    if (!this.#waiting.isEmpty) this.#ports.connection.frames.add(this.#launchQueued);
   }
 
   readonly #launchQueued = (): void => {
@@ -174,6 +194,7 @@ export class Submitter {
 
   #settle(pending: Pending, outcome: Outcome): void {
     pending.settled = true;
+    this.#markDequeued(pending);
     this.#deadlines.remove(pending);
     const { unresolvedIds, pin } = this.#options;
     pending.outcome = outcomeFor(pending, outcome, pin.channelId);

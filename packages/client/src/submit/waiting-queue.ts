@@ -35,18 +35,29 @@ export class WaitingQueue {
     );
   }
 
+  get newest(): Pending | undefined {
+    return this.#items.at(-1);
+  }
+
   push(pending: Pending): void {
     this.#items.push(pending);
     this.#bytes += pending.bodyBytes;
   }
 
-  /** Dequeues the next frame's submissions. The result is empty if all of them were settled. */
-  takeFrame({ bodyBytesMax, transactionsMax }: FrameLimits): Pending[] {
+  /**
+   * Dequeues the next frame's submissions. The result is empty if all of them were settled. `examine`
+   * sees each open submission first, and may settle it.
+   */
+  takeFrame(
+    { bodyBytesMax, transactionsMax }: FrameLimits,
+    examine?: (pending: Pending) => void,
+  ): Pending[] {
     const taken: Pending[] = [];
     let takenBytes = 0;
     while (!this.isEmpty) {
       const next = this.#items[this.#head]!;
       const { group } = next;
+      if (!next.settled) examine?.(next);
       if (!next.settled && taken.length > 0 && (group === null || group !== taken.at(-1)!.group)) {
         const countMax = Math.min(transactionsMax, group?.positionsMax ?? transactionsMax);
         if (!canShareFrame(taken[0]!, next) || taken.length + (group?.count ?? 1) > countMax) break;

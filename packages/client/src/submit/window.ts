@@ -1,6 +1,3 @@
-/** Limits on one channel's frames that are waiting for a reply or for a retry. */
-export const FRAMES_IN_FLIGHT_MAX = 32;
-export const BYTES_IN_FLIGHT_MAX = 16 * 1024 * 1024;
 /**
  * The congestion window, which limits the frames and bytes of one channel that have no outcome yet.
  * It shrinks when the service cannot keep up.
@@ -8,16 +5,46 @@ export const BYTES_IN_FLIGHT_MAX = 16 * 1024 * 1024;
  * As in TCP (RFC 5681 section 3.1), a timeout halves the window, down to one frame, and each full
  * window of replies grows it by one frame. Frames that are in flight when it shrinks keep their
  * slots, and no new frame is sent until their number drops below the limit.
+ *
+ * The byte limit keeps the latency well below the callers' timeout. A longer backlog on the link or in
+ * the leader would commit transactions whose callers have given up, so it must wait in the client.
  */
+import { ServiceTime } from '../request/service-time.ts';
+
+/** Limits on one channel's frames that are waiting for a reply or for a retry. */
+export const FRAMES_IN_FLIGHT_MAX = 32;
+export const BYTES_IN_FLIGHT_MAX = 16 * 1024 * 1024;
+const BYTES_IN_FLIGHT_MIN = 8 * 1024;
+/** The byte limit is divided among several frames, so that the link is busy during a round trip. */
+const FRAMES_PER_BYTE_LIMIT = 8;
+
+/** A frame as it entered the window. */
+export interface SentFrame {
+  readonly sentAtMs: number;
+  readonly bytes: number;
+  readonly bytesAhead: number;
+  /** The timeout of the frame's last submission. Infinite for `submitMany`, which paces itself. */
+  readonly timeoutMs: number;
+}
 
 export class Window {
+  readonly serviceTime = new ServiceTime();
   #frames = 0;
   #bytes = 0;
   #framesMax = FRAMES_IN_FLIGHT_MAX;
+  #bytesMax = BYTES_IN_FLIGHT_MAX;
   #shrunk = 0;
 
   get isOpen(): boolean {
-    return this.#frames < Math.floor(this.#framesMax) && this.#bytes < BYTES_IN_FLIGHT_MAX;
+    return this.#frames < Math.floor(this.#framesMax) && this.#bytes < this.#bytesMax;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  get frameBytesMax(): number {
+    return this.#bytesMax / FRAMES_PER_BYTE_LIMIT;
   }
 
   /** The number of times the window has shrunk. Each attempt records this value when it starts. */
@@ -33,6 +60,16 @@ export class Window {
   leave(bytes: number): void {
     this.#frames--;
     this.#bytes -= bytes;
+  }
+
+  /** Adapts the byte limit when a frame has its reply, or when all its callers have timed out. */
+  noteLatency({ sentAtMs, bytes, bytesAhead, timeoutMs }: SentFrame, nowMs: number): void {
+    const load = bytesAhead + bytes;
+    const isSmall = load < 2 * BYTES_IN_FLIGHT_MIN;
+    const isAtMinimum = bytesAhead === 0 && this.#bytesMax === BYTES_IN_FLIGHT_MIN;
+    this.serviceTime.record(sentAtMs, nowMs, isSmall || isAtMinimum);
+    const limit = this.serviceTime.nextLimit(this.#bytesMax, load, nowMs - sentAtMs, timeoutMs);
+    this.#bytesMax = Math.min(BYTES_IN_FLIGHT_MAX, Math.max(BYTES_IN_FLIGHT_MIN, limit));
   }
 
   onReply(): void {

@@ -27,7 +27,7 @@ import type { AtomicOptions, SubmitManyOptions, SubmitOptions } from '../options
 import type { ChannelReader, ReaderOptions } from '../read/reader.ts';
 import { Deadline } from '../request/deadline.ts';
 import type { RequestPorts } from '../request/retry.ts';
-import { throwIfAborted, withManyListeners } from '../request/signals.ts';
+import { onAbort, throwIfAborted } from '../request/signals.ts';
 import {
   type AtomicItem,
   type AtomicReceipt,
@@ -95,8 +95,8 @@ export class ChannelWriter {
     this.#ports = ports;
     this.#reader = reader;
     this.#audit = audit;
-    this.#submitter = new Submitter(options, ports);
-    this.#batchSubmitter = new Submitter(options, ports);
+    this.#submitter = new Submitter({ ...options, leaders: reader.leaders }, ports);
+    this.#batchSubmitter = new Submitter({ ...options, leaders: reader.leaders }, ports);
   }
 
   async submit(
@@ -212,8 +212,8 @@ export class ChannelWriter {
     const limit = new OpenLimit(clock);
     const freshId = () => ids.next();
     const deadline = options[ONE_DEADLINE]
-      ? Deadline.perCall(this.#ports, { timeoutMs })
-      : Deadline.perStep(this.#ports, { timeoutMs });
+      ? Deadline.perCall(this.#ports, { timeoutMs }, 'stream')
+      : Deadline.perStep(this.#ports, { timeoutMs }, 'stream');
     const sequence =
       options.ordered === true
         ? new Sequence(this.#submitter, clock, {
@@ -251,6 +251,7 @@ export class ChannelWriter {
       ? new AwaitableSubmissions(submissions, input, begin, hasRoom)
       : new OrderedSubmissions(input, begin, hasRoom);
     submitted.onStop = () => sequence?.cancel();
+    submitted.calls = this.#ports.calls;
     warnIfUnread(this.#ports, submitted);
     return submitted;
   }
@@ -270,22 +271,25 @@ export class ChannelWriter {
 
   #receiptOf(
     transaction: Transaction,
-    { atMs, signal }: Deadline,
-    details: PendingDetails,
+    { atMs, signal, call }: Deadline,
+    { headers = null, hasNewId = false, batch = null }: PendingDetails,
   ): Promise<Receipt> {
-    const submitter = details.batch === undefined ? this.#submitter : this.#batchSubmitter;
+    const queuedAtMs = this.#ports.clock.monotonicMs();
+    const details = { headers, hasNewId, batch, queuedAtMs, isCall: call.purpose === 'call' };
+    const submitter = batch === null ? this.#submitter : this.#batchSubmitter;
     return new Promise((resolve, reject) => {
       const done = (outcome: Outcome) => {
-        signal?.removeEventListener('abort', giveUp);
+        listener?.cancel();
         if (isReceipt(outcome)) resolve(outcome);
         else reject(errorOf(outcome, pending));
       };
       const pending = pendingOf(transaction, atMs, done, details);
       const giveUp = () => {
+        listener?.cancel();
         submitter.abandon(pending);
         reject(signal?.reason);
       };
-      if (signal !== undefined) withManyListeners(signal).addEventListener('abort', giveUp);
+      const listener = signal && onAbort(signal, giveUp);
       submitter.add(pending);
     });
   }

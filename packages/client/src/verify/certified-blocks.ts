@@ -24,7 +24,7 @@ import { getOrCreate } from '@cairn/platform';
 import type { Clock } from '@cairn/platform/clock';
 import { CairnError, cairnError } from '@cairn/transport';
 import { Deadline } from '../request/deadline.ts';
-import type { ChannelRequest } from '../request/retry.ts';
+import { CURRENT_TREE, PROMPT, type RetryPolicy, SHARED_TREE } from '../request/retry-policy.ts';
 import { CertifiedHeight } from './certified-height.ts';
 import { type FoundState, findState, type StateSource } from './find-state.ts';
 import { hasCode, isHarmless, unverified } from './fork-error.ts';
@@ -35,8 +35,11 @@ import { type LightFetch, nullIfMissing, TreeSource } from './tree-source.ts';
 import { type CertifiedRange, isInRange, VerifiedTiles } from './verified-tiles.ts';
 import { parseState, trustIn } from './verify-proof.ts';
 
-export interface TreeReadOptions
-  extends Pick<ChannelRequest<unknown>, 'finalCode' | 'isKnown' | 'retryForMs'> {
+export interface TreeReadOptions {
+  /** By default, a request with a `waitMs` is a long poll. */
+  readonly policy?: RetryPolicy;
+  /** See `ChannelRequest.isKnown`. */
+  readonly isKnown?: boolean;
   /** Omit it if a bad reply is retried, because each attempt must be able to reach any orderer. */
   readonly detour?: 'tile' | 'proof' | undefined;
   /** How long the orderer waits for the block and for its certification. */
@@ -70,9 +73,8 @@ export interface TransactionPlace {
   readonly timestampMs?: number;
 }
 
-const NO_WAIT: TreeReadOptions = { waitMs: 0, finalCode: 'NOT_CERTIFIED' };
-/** If a recovery replaced the tree, no orderer has its tiles, and longer retries only delay. */
-const BRIEF_RETRY: TreeReadOptions = { ...NO_WAIT, retryForMs: 1_500 };
+const NO_WAIT: TreeReadOptions = { waitMs: 0, policy: CURRENT_TREE };
+const BRIEF_RETRY: TreeReadOptions = { waitMs: 0, policy: SHARED_TREE };
 
 const RECOVERY_WAIT_MS = 4_000;
 const RECOVERY_POLL_MS = 500;
@@ -99,7 +101,7 @@ export class CertifiedBlocks {
 
   constructor(options: CertifiedBlocksOptions) {
     this.#options = options;
-    this.#shared = Deadline.perStep(options);
+    this.#shared = Deadline.forVerification(options);
     this.#tree = new TreeSource(options.crypto, (request) => this.#fetch(request));
     this.height = new CertifiedHeight(options.clock, () => this.#refresh());
   }
@@ -373,7 +375,7 @@ export class CertifiedBlocks {
    */
   async #proofOf(place: string, deadline: Deadline, detour?: 'proof'): Promise<string> {
     const { channel, read } = this.#options;
-    const readOptions = { waitMs: 1_000, isKnown: true, detour };
+    const readOptions = { waitMs: 1_000, policy: PROMPT, isKnown: true, detour };
     const text = await read(`proof ${place}`, deadline, readOptions).catch(nullIfMissing);
     if (text === null) throw cairnError('NOT_CERTIFIED', { channel });
     return utf8Decode(text) ?? '';

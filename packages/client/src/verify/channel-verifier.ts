@@ -30,7 +30,7 @@ import {
   type WalkedBlock,
 } from '@cairn/ledger';
 import { Deadline } from '../request/deadline.ts';
-import { ReadWindow } from '../request/read-window.ts';
+import { ReadWindow, type WindowSlot } from '../request/read-window.ts';
 import { CertifiedBlocks, type CertifiedBlocksOptions } from './certified-blocks.ts';
 import { type CertifiedRange, isInRange } from './verified-tiles.ts';
 import {
@@ -67,7 +67,7 @@ export class ChannelVerifier {
   readonly signatures: BlockVerifier;
   readonly #options: ChannelVerifierOptions;
   /** Each block of a configuration history may need its own tiles, which could fill a slow link. */
-  readonly #historyWindow = new ReadWindow();
+  readonly #historyWindow: ReadWindow;
   /** How the blocks that several streams share were last verified. */
   readonly #steps = new WeakMap<
     Block,
@@ -76,6 +76,7 @@ export class ChannelVerifier {
 
   constructor(options: ChannelVerifierOptions) {
     this.#options = options;
+    this.#historyWindow = new ReadWindow(options.clock);
     this.certified = new CertifiedBlocks({
       ...options,
       genesis: async () => options.genesis ?? (await options.fetch(0)).bytes,
@@ -85,7 +86,7 @@ export class ChannelVerifier {
     // is also checked against the certified tree.
     const fetch = async (number: BlockNumber): Promise<Uint8Array> => {
       const block = await options.fetch(number);
-      await this.#isCertified(block, Deadline.perStep(options));
+      await this.#isCertified(block, Deadline.forVerification(options));
       return block.bytes;
     };
     const fetchHistory: FetchHistory = async (number, from) => {
@@ -192,13 +193,24 @@ export class ChannelVerifier {
   /** The timeout of the check starts only when the window admits it. */
   async #checkWithinWindow(block: WalkedBlock): Promise<boolean> {
     const { clock } = this.#options;
-    const slot = { send: null, isInFlight: false };
-    await new Promise<void>((resolve) => this.#historyWindow.enter(slot, resolve));
+    const deadline = Deadline.forVerification(this.#options);
+    const slot = await new Promise<WindowSlot>((resolve) => {
+      const send = () => resolve(own);
+      const own = {
+        deadline,
+        startMs: clock.monotonicMs(),
+        send,
+        shed: send,
+        place: null,
+        position: 0,
+      };
+      this.#historyWindow.enter(own);
+    });
     const startMs = clock.monotonicMs();
     try {
-      return await this.#isCertified(block, Deadline.perStep(this.#options));
+      return await this.#isCertified(block, deadline);
     } finally {
-      this.#historyWindow.noteReply(clock.monotonicMs() - startMs);
+      this.#historyWindow.noteReply(slot, startMs);
       this.#historyWindow.leave(slot);
     }
   }

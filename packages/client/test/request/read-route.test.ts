@@ -4,8 +4,8 @@ import { VirtualTime } from '../support/virtual-time.ts';
 
 /** Returns a route that has seen every third reply of this kind take 100 ms instead of 5. */
 function afterUnevenReplies(kind: ReadKind): ReadRoute {
-  const route = new ReadRoute(new VirtualTime(), (sent) => sent());
-  route.leader = 'orderer1';
+  const leaders = { known: 'orderer1', isSoleMember: false, refresh: () => {} };
+  const route = new ReadRoute(new VirtualTime(), leaders);
   for (let count = 1; count <= 30; count++) {
     route.noteReply(kind, null, count % 3 === 0 ? 100 : 5);
   }

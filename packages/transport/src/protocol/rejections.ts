@@ -79,6 +79,7 @@ export function messageWithoutGuarantee({
 export const libraryAdvice = {
   badId: '`transactionIdOf` derives a valid id from any string.',
   overloaded: 'this client. Wait for receipts before submitting more, or use submitMany.',
+  shed: 'this client. Lower the rate of calls, or raise timeoutMs for a burst.',
 } as const;
 
 /** Returns the table's advice with a leading space, or '' if the message is a custom one. */

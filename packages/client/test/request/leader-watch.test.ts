@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { Connection } from '../../src/connect/connection.ts';
 import { ChannelPin } from '../../src/pin.ts';
 import { RetryBudget } from '../../src/request/budget.ts';
-import { LeaderWatch } from '../../src/submit/leader-watch.ts';
+import { LeaderWatch } from '../../src/request/leader-watch.ts';
 import { stage } from '../support/scripted-orderer.ts';
 
 const PATIENCE_MS = 150;

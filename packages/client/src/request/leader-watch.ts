@@ -1,5 +1,6 @@
 /**
- * Detects leader changes on behalf of requests that have not received a reply.
+ * The client's one view of a channel's leader. Reads use it to avoid a slow member, and submissions
+ * use it to detect a leader change while they wait for a reply.
  *
  * Clients are not notified when the leader's process exits, so they would wait until their attempts
  * time out. When a request takes longer than usual, this class queries the orderers for the leader
@@ -14,13 +15,23 @@
  * that was paused may return stale information.
  */
 
-import { getOrCreate } from '@cairn/platform';
-import type { Cancellable } from '@cairn/platform/clock';
-import { type BusMessage, headerNames, type RequestOutcome, type Subjects } from '@cairn/transport';
+import { isName } from '@cairn/ledger';
+import type { Cancellable, Clock } from '@cairn/platform/clock';
+import {
+  type Bus,
+  type BusMessage,
+  headerNames,
+  type InfoReply,
+  infoReplyShape,
+  jsonIn,
+  matchesRequest,
+  type RequestOutcome,
+  type Subjects,
+} from '@cairn/transport';
+import type { Connection } from '../connect/connection.ts';
 import type { ChannelPin } from '../pin.ts';
-import { STALE_READ_HEADERS } from '../request/discovery.ts';
-import { infoIn } from '../request/replies.ts';
-import type { RequestPorts } from '../request/retry.ts';
+import type { RetryBudget } from './budget.ts';
+import { probe, STALE_READ_HEADERS } from './discovery.ts';
 
 /** An orderer that takes longer than this may be paused, so the query is also sent to another. */
 const HEDGE_DELAY_MS = 50;
@@ -29,30 +40,10 @@ const QUERY_REQUESTS_MAX = 5;
 const QUERY_SILENCE_MS = 250;
 /** A request outlasts its query, so that the reply of a distant orderer still counts. */
 const REQUEST_TIMEOUT_MS = 10_000;
-/** Bounds the time by which one delayed reply can postpone the detection of a failover. */
-const ROUND_TRIP_MS_MAX = 1_000;
 /** The polling interval grows by this factor, so that many clients do not disrupt an election. */
 const POLL_BACKOFF_FACTOR = 1.5;
 const POLL_INTERVAL_MS_MIN = 50;
 const POLL_INTERVAL_MS_MAX = 200;
-
-/** When a reply arrived, and when its request was sent. */
-interface Reply {
-  readonly atMs: number;
-  readonly startMs: number;
-}
-
-/** The observations that all channels of a client share. */
-interface Link {
-  /** The recent replies, in ascending order of both times. */
-  readonly replies: Reply[];
-  /** The latency of the last query, or of a faster submission since then. */
-  roundTripMs: number;
-}
-
-const linksByBus = new WeakMap<object, Link>();
-/** Forgetting an older reply only makes a query start sooner. */
-const REMEMBERED_REPLIES_MAX = 256;
 
 export interface Leader {
   readonly name: string;
@@ -83,9 +74,16 @@ interface Query {
   hasReply: boolean;
 }
 
-type WatchPorts = Pick<RequestPorts, 'bus' | 'clock' | 'budget' | 'connection'>;
+interface WatchPorts {
+  readonly bus: Bus;
+  readonly clock: Clock;
+  readonly budget: RetryBudget;
+  readonly connection: Connection;
+}
 
 export class LeaderWatch {
+  /** Set if the channel has one member, so that a read gains nothing by addressing the leader. */
+  isSoleMember = false;
   readonly #ports: WatchPorts;
   readonly #subject: string;
   readonly #pin: ChannelPin;
@@ -93,20 +91,50 @@ export class LeaderWatch {
   #poll: { readonly atMs: number; readonly timer: Cancellable } | null = null;
   /** Grows until a leader replies, because many clients are waiting during a long outage. */
   #pollIntervalMs = POLL_INTERVAL_MS_MIN;
-  readonly #link: Link;
+  #nextRefreshAtMs = 0;
   #query: Query | null = null;
   /** The newest leadership that an orderer has reported. */
-  #newest: (Leader & { readonly sinceMs: number }) | null = null;
+  #newest: Leader | null = null;
 
   constructor(ports: WatchPorts, subjects: Subjects, pin: ChannelPin) {
     this.#ports = ports;
     this.#subject = subjects.info(pin.channel);
     this.#pin = pin;
-    this.#link = getOrCreate(linksByBus, ports.bus, () => ({ replies: [], roundTripMs: 0 }));
   }
 
+  /** A hint, which may be stale. */
   get known(): string | null {
     return this.#newest?.name ?? null;
+  }
+
+  /**
+   * Learns from an `info` reply, and returns the leader, or null if the orderer knows none. Such an
+   * orderer may be the faulty one, so the earlier hint is kept.
+   */
+  noteInfo(
+    { leader: name, members }: Pick<InfoReply, 'leader' | 'members'>,
+    message: BusMessage,
+    requestedAtMs: number,
+  ): Leader | null {
+    if (name === null || !isName(name)) return null;
+    this.isSoleMember = members.length <= 1;
+    const sinceMs = sinceMsIn(message, requestedAtMs);
+    const isNews =
+      sinceMs === null ? name !== this.known : (this.#newest?.sinceMs ?? sinceMs) <= sinceMs;
+    if (isNews) this.#newest = { name, sinceMs };
+    return this.#newest;
+  }
+
+  /** Updates the hint in the background. One request is enough, because no call waits for it. */
+  refresh(): void {
+    const { budget, clock } = this.#ports;
+    if (clock.monotonicMs() < this.#nextRefreshAtMs) return;
+    this.#nextRefreshAtMs = Number.POSITIVE_INFINITY;
+    budget.after(this.#pin.channel, 0, () => {
+      const nowMs = clock.monotonicMs();
+      this.#nextRefreshAtMs = nowMs + POLL_INTERVAL_MS_MAX;
+      this.#requestInfo((outcome) => this.#compare(this.#leaderIn(outcome, nowMs)));
+    });
   }
 
   add(each: LeaderWait): void {
@@ -120,12 +148,8 @@ export class LeaderWatch {
 
   onReply(each: LeaderWait): void {
     this.#pollIntervalMs = POLL_INTERVAL_MS_MIN;
-    const atMs = this.#ports.clock.monotonicMs();
-    const { replies, roundTripMs } = this.#link;
-    this.#link.roundTripMs = Math.min(roundTripMs, atMs - each.startMs);
-    while (replies.length > 0 && replies.at(-1)!.startMs >= each.startMs) replies.pop();
-    replies.push({ atMs, startMs: each.startMs });
-    if (replies.length > REMEMBERED_REPLIES_MAX) replies.shift();
+    const { clock, connection } = this.#ports;
+    connection.replyTimes.noteSubmission(each.startMs, clock.monotonicMs());
     this.remove(each);
   }
 
@@ -151,26 +175,18 @@ export class LeaderWatch {
 
   #pollNow(): void {
     this.#poll = null;
-    const dueMs = [...this.#open].map((each) => this.#quietSinceMs(each) + each.patienceMs);
+    const { replyTimes } = this.#ports.connection;
+    const dueMs = [...this.#open].map(
+      (each) => replyTimes.quietSinceMs(each.startMs) + each.patienceMs,
+    );
     // A commit takes one round trip to the leader, and one from there to the followers.
     const leftMs =
-      Math.min(...dueMs) + 2 * this.#link.roundTripMs - this.#ports.clock.monotonicMs();
+      Math.min(...dueMs) + 2 * replyTimes.roundTripMs - this.#ports.clock.monotonicMs();
     if (leftMs > 0) return this.#pollWithin(leftMs);
     this.#startQuery();
     this.#pollWithin(this.#pollIntervalMs);
     const longerMs = Math.round(this.#pollIntervalMs * POLL_BACKOFF_FACTOR);
     this.#pollIntervalMs = Math.min(POLL_INTERVAL_MS_MAX, longerMs);
-  }
-
-  /**
-   * Returns when a request last made progress: when it was sent, or when an earlier request got its
-   * reply. Replies to later requests do not count.
-   */
-  #quietSinceMs({ startMs }: LeaderWait): number {
-    return Math.max(
-      startMs,
-      this.#link.replies.findLast((each) => each.startMs <= startMs)?.atMs ?? 0,
-    );
   }
 
   #compare(leader: Leader | null): void {
@@ -199,9 +215,9 @@ export class LeaderWatch {
   }
 
   #sendQuery(query: Query, count: number): void {
-    const { bus, budget, clock, connection } = this.#ports;
+    const { budget, clock, connection } = this.#ports;
     const requestedAtMs = clock.monotonicMs();
-    const { roundTripMs } = this.#link;
+    const { roundTripMs } = connection.replyTimes;
     const hedge = () => this.#sendQuery(query, count + 1);
     query.timer =
       count < QUERY_REQUESTS_MAX
@@ -209,18 +225,20 @@ export class LeaderWatch {
         : connection.afterSilence(QUERY_SILENCE_MS + roundTripMs, () =>
             this.#endQuery(query, null),
           );
-    const options = { timeoutMs: REQUEST_TIMEOUT_MS, headers: STALE_READ_HEADERS };
-    bus.request(this.#subject, new Uint8Array(0), options, (outcome) => {
+    this.#requestInfo((outcome) => {
       if (outcome.kind === 'timeout' || query.hasReply) return;
       query.hasReply = true;
       if (outcome.kind === 'reply') {
-        this.#link.roundTripMs = Math.min(ROUND_TRIP_MS_MAX, clock.monotonicMs() - requestedAtMs);
+        connection.replyTimes.noteQuery(clock.monotonicMs() - requestedAtMs);
       }
       const leader = this.#leaderIn(outcome, requestedAtMs);
       this.#endQuery(query, leader);
       this.#compare(leader);
     });
-    bus.flush();
+  }
+
+  #requestInfo(done: (outcome: RequestOutcome) => void): void {
+    probe(this.#ports.bus, this.#subject, REQUEST_TIMEOUT_MS, done, STALE_READ_HEADERS);
   }
 
   #endQuery(query: Query, leader: Leader | null): void {
@@ -230,19 +248,12 @@ export class LeaderWatch {
     for (const done of query.callers) done(leader);
   }
 
+  /** The reply is only a hint, so an invalid one is ignored, and none affects the pin. */
   #leaderIn(outcome: RequestOutcome, requestedAtMs: number): Leader | null {
     if (outcome.kind !== 'reply') return null;
-    try {
-      const name = infoIn(outcome.message, this.#pin).leader;
-      const sinceMs = sinceMsIn(outcome.message, requestedAtMs);
-      if (name === null || sinceMs === null) return name === null ? null : { name, sinceMs };
-      if ((this.#newest?.sinceMs ?? sinceMs) <= sinceMs) this.#newest = { name, sinceMs };
-      return this.#newest;
-    } catch {
-      // Ignore an invalid reply, because the leader is only a hint here. Other requests will report
-      // the problem.
-      return null;
-    }
+    const info = jsonIn(outcome.message);
+    if (!infoReplyShape.accepts(info) || !matchesRequest(info, this.#pin)) return null;
+    return this.noteInfo(info, outcome.message, requestedAtMs);
   }
 }
 

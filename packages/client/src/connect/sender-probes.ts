@@ -3,8 +3,7 @@
  * the probes, so a thousand idle streams cost no more than a few. If a probe finds no responders,
  * each stream checks its own channel, because the orderer may have left only one of them.
  */
-import { getOrCreate } from '@cairn/platform';
-import type { Bus, RequestOutcome } from '@cairn/transport';
+import type { RequestOutcome } from '@cairn/transport';
 import { type DiscoveryPorts, isDenied, probe, STALE_READ_HEADERS } from '../request/discovery.ts';
 
 const PROBE_SPACING_MS = 200;
@@ -16,19 +15,12 @@ export interface ProbedStream {
   readonly onExit: () => void;
 }
 
-const probesByBus = new WeakMap<Bus, Map<string, SenderProbes>>();
-
 export class SenderProbes {
   readonly streams = new Set<ProbedStream>();
   readonly #ports: DiscoveryPorts;
   #nextAtMs = 0;
 
-  static of(ports: DiscoveryPorts, sender: string): SenderProbes {
-    const bySender = getOrCreate(probesByBus, ports.bus, () => new Map<string, SenderProbes>());
-    return getOrCreate(bySender, sender, () => new SenderProbes(ports));
-  }
-
-  private constructor(ports: DiscoveryPorts) {
+  constructor(ports: DiscoveryPorts) {
     this.#ports = ports;
   }
 

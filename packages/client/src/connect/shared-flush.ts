@@ -5,24 +5,21 @@
  * The NATS library writes its buffer after every callback that published something, so the channels
  * must share one callback.
  */
-import { getOrCreate } from '@cairn/platform';
-import type { RequestPorts } from '../request/retry.ts';
+import type { Clock } from '@cairn/platform/clock';
+import type { Bus } from '@cairn/transport';
 
-type FlushPorts = Pick<RequestPorts, 'bus' | 'clock'>;
-
-const flushesByConnection = new WeakMap<object, SharedFlush>();
+interface FlushPorts {
+  readonly bus: Pick<Bus, 'flush'>;
+  readonly clock: Pick<Clock, 'soon'>;
+}
 
 export class SharedFlush {
   readonly #ports: FlushPorts;
   /** A callback is scheduled whenever this is not empty. */
   #due = new Set<() => void>();
 
-  private constructor({ bus, clock }: FlushPorts) {
-    this.#ports = { bus, clock };
-  }
-
-  static of(ports: RequestPorts): SharedFlush {
-    return getOrCreate(flushesByConnection, ports.connection, () => new SharedFlush(ports));
+  constructor(ports: FlushPorts) {
+    this.#ports = ports;
   }
 
   /** Calls `publish` once before the next flush, however often it is added until then. */

@@ -1,0 +1,66 @@
+/**
+ * Estimates how long a call takes once it has left its queue. The queues of reads, submissions and
+ * updates use it to shed calls that cannot finish, and to limit the work in flight.
+ */
+
+/** A call may need several requests, and a window overshoots its target for one round trip. */
+const TARGET_SHARE_OF_TIMEOUT = 1 / 4;
+/** A shorter delay may only be a garbage collection. */
+const TARGET_MS_MIN = 100;
+/** A latency up to this many times the unloaded latency is distance, and not queuing. */
+const QUEUING_RATIO = 1.5;
+const SMOOTHING = 1 / 8;
+
+/** A younger call is sent whatever the estimate says, so that a stale estimate recovers. */
+export const sheddableFromMs = (startMs: number, deadlineMs: number): number =>
+  startMs + (deadlineMs - startMs) * TARGET_SHARE_OF_TIMEOUT;
+
+export class ServiceTime {
+  #latestMs = 0;
+  /** The last sample of the previous round trip. */
+  #previousMs = 0;
+  #roundStartMs = Number.NEGATIVE_INFINITY;
+  #averageMs: number | null = null;
+  #unloadedMs = Number.POSITIVE_INFINITY;
+
+  /**
+   * Falls immediately, but rises only if two round trips in a row were slow. The replies that a
+   * stall has held back say nothing about the next request.
+   */
+  get expectedMs(): number {
+    return Math.min(this.#latestMs, this.#previousMs);
+  }
+
+  /** `wasUnloaded` means that almost none of the client's own work was ahead of the request. */
+  record(sentAtMs: number, nowMs: number, wasUnloaded = false): void {
+    if (sentAtMs >= this.#roundStartMs) {
+      this.#previousMs = this.#latestMs;
+      this.#roundStartMs = nowMs;
+    }
+    const tookMs = nowMs - sentAtMs;
+    this.#latestMs = tookMs;
+    if (wasUnloaded || this.#averageMs === null) this.#averageMs = tookMs;
+    this.#averageMs += SMOOTHING * (tookMs - this.#averageMs);
+    // The average keeps one fast kind of request from making all other kinds look queued.
+    this.#unloadedMs = wasUnloaded ? tookMs : Math.min(this.#unloadedMs, this.#averageMs);
+  }
+
+  isQueuing(tookMs: number): boolean {
+    return tookMs > QUEUING_RATIO * this.#unloadedMs;
+  }
+
+  /** Returns the latency above which callers with this timeout need less work in flight. */
+  targetMs(timeoutMs: number): number {
+    const distanceMs = QUEUING_RATIO * this.#unloadedMs;
+    return Math.max(TARGET_MS_MIN, distanceMs, timeoutMs * TARGET_SHARE_OF_TIMEOUT);
+  }
+
+  /**
+   * Returns the next limit on the work in flight, after `load` of it took `tookMs`. By Little's law,
+   * the result takes the target time. A fast reply under a light load does not lower the limit.
+   */
+  nextLimit(limit: number, load: number, tookMs: number, timeoutMs: number): number {
+    const fitting = (load * this.targetMs(timeoutMs)) / Math.max(1, tookMs);
+    return fitting < load ? fitting : Math.max(limit, fitting);
+  }
+}

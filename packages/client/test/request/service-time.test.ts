@@ -1,0 +1,21 @@
+import { expect, test } from 'vitest';
+import { ServiceTime } from '../../src/request/service-time.ts';
+
+test('the estimate ignores a stall, rises after two slow round trips, and falls immediately', () => {
+  const time = new ServiceTime();
+  const estimateAfter = (sentAtMs: number, tookMs: number) => {
+    time.record(sentAtMs, sentAtMs + tookMs);
+    return time.expectedMs;
+  };
+  estimateAfter(0, 10);
+  expect([estimateAfter(10, 5_000), estimateAfter(20, 4_990)]).toEqual([10, 10]);
+  expect([estimateAfter(6_000, 900), estimateAfter(7_000, 20)]).toEqual([900, 20]);
+});
+
+test('queuing lowers a limit, but distance and a light load do not', () => {
+  const time = new ServiceTime();
+  time.record(0, 400, true);
+  expect(time.nextLimit(100, 100, 1_200, 1_000)).toBe(50);
+  expect(time.nextLimit(100, 100, 400, 1_000)).toBe(150);
+  expect(time.nextLimit(100, 1, 400, 1_000)).toBe(100);
+});
