@@ -1,4 +1,4 @@
-/** The parts that both modes with real clients share: a cluster, its checkers and a workload. */
+/** The parts that all modes with real clients share: a cluster, its checkers and a workload. */
 import { setImmediate } from 'node:timers/promises';
 import { finalChain } from '../clients/guarantees.ts';
 import { allOracles } from '../oracle/index.ts';
@@ -84,6 +84,11 @@ export class ApplicationRun implements Verdict {
     const { applications, rival, history } = this.workload;
     for (const { client } of [...applications, rival]) await client.close();
     const ledger = await this.endEra(nodes);
+    for (const { name, client } of applications) {
+      const { queued, inFlight } = client.stats();
+      if (queued === 0 && inFlight === 0) continue;
+      this.fail('progress', `${name} still counts ${queued} calls queued, ${inFlight} in flight`);
+    }
     for (const call of history.calls) {
       const contradiction = findContradiction(call, this.#eras);
       if (contradiction !== null) this.report('model', call, `is wrong: ${contradiction}`);

@@ -40,9 +40,13 @@ export class History {
   readonly submissions: { readonly id: string; readonly payload: string }[] = [];
   /** The highest block that has a receipt. */
   tip: Place;
+  /** When each block became the tip. */
+  readonly #tips: { readonly number: number; readonly atMs: number }[] = [];
+  readonly #nowMs: () => number;
   #serial = 0;
 
-  constructor(genesis: Place) {
+  constructor(genesis: Place, nowMs: () => number) {
+    this.#nowMs = nowMs;
     this.tip = genesis;
   }
 
@@ -53,7 +57,14 @@ export class History {
   acknowledge(receipt: Receipt): void {
     this.receipts.push(receipt);
     const { block: number, blockHash: hash } = receipt;
-    if (number > this.tip.number) this.tip = { number, hash };
+    if (number <= this.tip.number) return;
+    this.tip = { number, hash };
+    this.#tips.push({ number, atMs: this.#nowMs() });
+  }
+
+  /** Returns the number of blocks that were acknowledged before this time. */
+  heightBefore(timeMs: number): number {
+    return 1 + (this.#tips.findLast(({ atMs }) => atMs < timeMs)?.number ?? 0);
   }
 }
 

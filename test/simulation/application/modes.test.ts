@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { applicationProfiles, simulateTwice } from '../runs/simulate.ts';
+import { simulateTwice } from '../runs/simulate.ts';
 
-test.each(applicationProfiles)(
+test.each(['client', 'liveness'])(
   'a seed of profile %s passes, and reproduces its run',
   async (profile) => {
     const { failure, committed } = await simulateTwice({ seed: 7, profile, safetyMs: 2_000 });

@@ -10,6 +10,8 @@ type Start = NonNullable<FollowOptions['from']>;
 export const PULSE_MS = 400;
 /** The longest time for which a filtered stream does not report its position. */
 const PROGRESS_MS = 1_000;
+/** The longest time that a reply takes to reach an application, in any profile. */
+const ONE_WAY_MS_MAX = 250;
 
 function pickStart({ application, history, rng }: Call): Exclude<Start, 'next'> {
   const { block: number, blockHash: hash } = pickRecent(rng, history.receipts);
@@ -17,10 +19,11 @@ function pickStart({ application, history, rng }: Call): Exclude<Start, 'next'> 
   return rng.pick([number, { number, hash }, saved, saved, 'newest'] as const);
 }
 
-function expectStart(call: Call, from: Start, first: number): void {
+function expectStart(call: Call, from: Start, first: number, earlyHeight = Infinity): void {
   call.expect((ledger, heightMin) => {
     // After an outage, nobody knows the height at the call, and the stream errs on the early side.
-    if (from === 'next') ledger.checkHeight(first, call.mayBeInterrupted ? 1 : heightMin);
+    if (from === 'next')
+      ledger.checkHeight(first, call.mayBeInterrupted ? 1 : Math.min(heightMin, earlyHeight));
     else if (from === 'newest') ledger.checkHeight(first + 1, heightMin);
     else if (typeof from !== 'object') deepStrictEqual(first, from === 'oldest' ? 0 : from);
     else {
@@ -111,11 +114,17 @@ export async function follow(call: Call, follower: Follower, from: Start): Promi
   cost.waitMs += PULSE_MS;
   // The library fetches the block of a position to verify its hash.
   if (typeof from === 'object') cost.blocks.push(from.number);
+  // After a retry, the library finds its start by the leader's clock. It cannot know how long that
+  // reading was in transit, and starts early by that time rather than skip a block.
+  const countRetries = () => call.application.client.stats().retries;
+  const retries = countRetries();
+  const earlyHeight = history.heightBefore(call.cluster.world.nowMs - ONE_WAY_MS_MAX);
   let start: number | undefined;
   let next: number | undefined;
   for await (const [first, last] of follower(call, from)) {
     const due = next;
-    if (due === undefined) expectStart(call, from, first);
+    if (due === undefined)
+      expectStart(call, from, first, countRetries() > retries ? earlyHeight : undefined);
     else call.expect(() => ok(first === due, `it delivered block ${first} instead of ${due}`));
     start ??= first;
     next = last.number + 1;

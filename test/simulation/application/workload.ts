@@ -41,7 +41,8 @@ export class Workload {
 
   constructor(seed: number, cluster: Cluster, trace: Trace, report: Report) {
     const open = (name: string) => new Application(name, seed, cluster, trace);
-    this.history = new History({ number: 0, hash: toHex(cluster.genesis[0]!.hash) });
+    const genesis = { number: 0, hash: toHex(cluster.genesis[0]!.hash) };
+    this.history = new History(genesis, () => cluster.world.nowMs);
     this.applications = ['app1', 'app2', 'app3'].map(open);
     this.rival = open('rival');
     this.orderers = cluster.nodes.map(({ name }) => name);

@@ -2,12 +2,14 @@
 import { runClientMode } from '../application/client-mode.ts';
 import { runHealthMode } from '../application/health-mode.ts';
 import { runLivenessMode } from '../application/liveness-mode.ts';
+import { runOverloadMode } from '../application/overload-mode.ts';
 import { type RunOptions, type RunResult, run } from './run.ts';
 
 const modes = new Map([
   ['client', runClientMode],
   ['health', runHealthMode],
   ['liveness', runLivenessMode],
+  ['overload', runOverloadMode],
 ]);
 
 /** The profiles whose workload is the real client library. */

@@ -27,6 +27,12 @@ export class Link {
     return Math.max(0, Math.max(up, down) - this.#world.nowMs);
   }
 
+  /** Holds back all further messages for this long, as a lost packet does in TCP. */
+  stall(durationMs: number): void {
+    const untilMs = this.#world.nowMs + this.backlogMs + durationMs;
+    Object.assign(this.#busyUntilMs, { up: untilMs, down: untilMs });
+  }
+
   carry(direction: 'up' | 'down', delivery: MemoryDelivery, passed: () => void): void {
     const bytes = ENVELOPE_BYTES + delivery.subject.length + delivery.payloadBytes;
     const startMs = Math.max(this.#world.nowMs, this.#busyUntilMs[direction]);

@@ -1,0 +1,187 @@
+/** Tests bursts, full queues, shared reads and long waits on a simulated cluster. */
+import { type CairnError, type ChannelClient, isReceipt } from '@cairn/client';
+import { expect, test } from 'vitest';
+import type { Cluster } from '../world/cluster.ts';
+import type { Application } from './application.ts';
+import { ApplicationRun } from './application-run.ts';
+
+interface Stage extends Pick<Application, 'channel' | 'client' | 'link'> {
+  readonly run: ApplicationRun;
+  readonly world: Cluster['world'];
+  /** A channel of another client, next to the broker. */
+  readonly nearby: ChannelClient;
+}
+
+function scenario(name: string, roundTripMs: number, script: (stage: Stage) => Promise<void>) {
+  test(name, { timeout: 300_000 }, async () => {
+    const run = new ApplicationRun({ seed: 1, profile: 'client', safetyMs: 0 }, { orderers: 3 });
+    const { cluster, workload } = run;
+    const application = workload.applications[0]!;
+    cluster.network.addDelay(application.name, roundTripMs / 2);
+    await cluster.world.runTask(async () => {
+      await run.start([]);
+      run.observe([]);
+      await script({ ...application, run, world: cluster.world, nearby: workload.rival.channel });
+    });
+    expect(cluster.world.stopped).toBe(false);
+  });
+}
+
+const outcomeOf = (call: Promise<unknown>): Promise<string> =>
+  call.then(
+    () => 'ok',
+    (error: CairnError) => [error.code, Object(error.cause).code].join(' ').trim(),
+  );
+
+/** Starts all calls at once, and counts their outcomes. */
+async function burst(count: number, call: (at: number) => Promise<unknown>) {
+  const counts: Record<string, number> = {};
+  const calls = Array.from({ length: count }, (_, at) => outcomeOf(call(at)));
+  for (const outcome of await Promise.all(calls)) counts[outcome] = (counts[outcome] ?? 0) + 1;
+  return counts;
+}
+
+const decide = () => ({ payload: 'paid', append: ['+1'] });
+
+scenario('20,000 reads at once succeed, despite a stall', 150, async ({ channel, link }) => {
+  link.stall(5_500);
+  expect(await burst(20_000, () => channel.transaction('payment-1'))).toEqual({ ok: 20_000 });
+});
+
+scenario('60,000 submissions at once succeed', 150, async ({ channel }) => {
+  expect(await burst(60_000, () => channel.submit('x'))).toEqual({ ok: 60_000 });
+});
+
+scenario(
+  'steady reads recover from a stall at their start',
+  400,
+  async ({ channel, link, world }) => {
+    link.stall(1_500);
+    const reads: Promise<string>[] = [];
+    for (let at = 0; at < 1_500; at++, await world.sleep(4)) {
+      reads.push(outcomeOf(channel.key('account').newest({ timeoutMs: 1_500 })));
+    }
+    expect(new Set(await Promise.all(reads.slice(-375)))).toEqual(new Set(['ok']));
+  },
+);
+
+scenario(
+  'shed calls name the queue, are counted, and commit nothing',
+  400,
+  async ({ channel, client }) => {
+    const timeoutMs = 3_000;
+    await channel.block(1);
+    const pay = (at: number) => channel.update({ id: `${at}`, keys: ['shop'], timeoutMs }, decide);
+    const { ok, ...failed } = await burst(600, pay);
+    expect(failed).toEqual({ 'OUTCOME_UNKNOWN OVERLOADED': 600 - ok! });
+    expect((await channel.key('shop').newest())?.version).toBe(ok);
+    const reading = burst(500, () => channel.height({ timeoutMs: 500 }));
+    await expect(channel.height({ timeoutMs: 300 })).rejects.toThrow('in the queue of this client');
+    const shedReads = (await reading)['NO_ANSWER OVERLOADED']!;
+    expect(client.stats()).toMatchObject({ queued: 0, shed: 600 - ok! + shedReads + 1 });
+  },
+);
+
+for (const [queue, code, call] of [
+  ['reads', 'NO_ANSWER', (channel, _, signal) => channel.transaction('a', { signal })],
+  [
+    'updates',
+    'OUTCOME_UNKNOWN',
+    (channel, id, signal) => channel.update({ id, keys: ['a'], signal }, decide),
+  ],
+] satisfies [
+  string,
+  string,
+  (channel: ChannelClient, id: string, signal: AbortSignal) => unknown,
+][]) {
+  scenario(
+    `a full queue of ${queue} rejects after a short delay`,
+    400,
+    async ({ channel, world }) => {
+      const stop = new AbortController();
+      const waiting = burst(100_000, (at) => call(channel, `${at}`, stop.signal));
+      const startMs = world.nowMs;
+      expect(await outcomeOf(call(channel, 'excess', stop.signal))).toBe(`${code} OVERLOADED`);
+      expect(world.nowMs - startMs).toBe(10);
+      stop.abort({ code: 'aborted' });
+      expect(await waiting).toEqual({ aborted: 100_000 });
+      await call(channel, 'later', new AbortController().signal);
+    },
+  );
+}
+
+scenario(
+  'an overload sheds neither a stream nor submitMany',
+  150,
+  async ({ channel, client, link, world }) => {
+    link.bytesPerMs = 100;
+    const flood = burst(3_000, async (at) => {
+      await world.sleep(4 * at);
+      const limits = { timeoutMs: 1_000 };
+      await Promise.all([channel.height(limits), channel.submit('x'.repeat(1_000), limits)]);
+    });
+    await world.sleep(4_000);
+    const rows = await channel.submitMany([{ payload: 'a' }, { payload: 'b' }]);
+    expect(rows.map(({ outcome }) => isReceipt(outcome))).toEqual([true, true]);
+    expect(await burst(10, () => channel.blocks({ to: 0 }).next())).toEqual({ ok: 10 });
+    await flood;
+    expect(client.stats().shed).toBeGreaterThan(1_000);
+  },
+);
+
+scenario(
+  'a long timeout covers the config block that a burst needs',
+  2,
+  async ({ channel, nearby, link }) => {
+    for (let count = 0; count < 100; count++) await nearby.submit('x'.repeat(20_000));
+    await channel.height();
+    // The first window of blocks alone takes longer than the default timeout.
+    link.bytesPerMs = 100;
+    expect(await burst(100, (at) => channel.block(at + 2, { timeoutMs: 90_000 }))).toEqual({
+      ok: 100,
+    });
+    expect(link.bytes).toBeLessThan(1.2 * 100 * 20_000);
+  },
+);
+
+scenario(
+  'a shared download outlasts the lookup that started it',
+  2,
+  async ({ channel, nearby, link, world }) => {
+    const { id } = await nearby.submit('x'.repeat(200_000));
+    await world.sleep(100);
+    link.bytesPerMs = 10;
+    const lookups = [1_000, undefined, 60_000].map((timeoutMs) =>
+      channel.lookup(id, { timeoutMs }),
+    );
+    expect(await Promise.all(lookups.map(outcomeOf))).toEqual(['NO_ANSWER', 'NO_ANSWER', 'ok']);
+    expect(link.bytes).toBeLessThan(1.2 * 200_000);
+  },
+);
+
+scenario('waitMs may exceed the default timeout', 2, async ({ channel, nearby, world }) => {
+  const next = await channel.height();
+  const waits = [15_000, 25_000].map((waitMs) => outcomeOf(channel.block(next, { waitMs })));
+  await world.sleep(22_000);
+  await nearby.submit('x');
+  expect(await Promise.all(waits)).toEqual(['BLOCK_NOT_FOUND', 'ok']);
+});
+
+scenario(
+  'a member that lags does not decide that a block is uncertified',
+  300,
+  async ({ run, client, nearby, world }) => {
+    const { nodes, network } = run.cluster;
+    const deaf = nodes.find((node) => node !== run.leader)!;
+    for (const { name } of nodes) if (name !== deaf.name) network.setCut(name, deaf.name, true);
+    await nearby.submit('x');
+    await world.sleep(3_000);
+    const outcomes = await burst(30, () => {
+      // A new channel does not know the leader yet.
+      const channel = client.channel(nearby.name);
+      client.release(channel);
+      return channel.findState();
+    });
+    expect(outcomes).toEqual({ ok: 30 });
+  },
+);
