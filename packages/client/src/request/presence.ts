@@ -11,7 +11,7 @@ import type { Cancellable } from '@cairn/platform/clock';
 import { type Rejection, type RequestOutcome, rejection, type Subjects } from '@cairn/transport';
 import type { ChannelPin } from '../pin.ts';
 import { type DiscoveryPorts, joinDiscovery, probe, STALE_READ_HEADERS } from './discovery.ts';
-import { checkRemoval } from './removal.ts';
+import { checkRemoval, type RemovalPorts } from './removal.ts';
 
 /** Only "no responders" is evidence, and NATS reports that within one round trip. */
 const PROBE_TIMEOUT_MS = 1_000;
@@ -23,7 +23,7 @@ type AbsenceCallback = (rejection: Rejection) => void;
  * Returns a function that reports `NO_LEADER` if an orderer serves or may serve the channel, and
  * otherwise `CHANNEL_REMOVED` or `CHANNEL_NOT_FOUND`.
  */
-export function createPresenceCheck(ports: DiscoveryPorts, subjects: Subjects, pin: ChannelPin) {
+export function createPresenceCheck(ports: RemovalPorts, subjects: Subjects, pin: ChannelPin) {
   const waiting: AbsenceCallback[] = [];
   const settleAll: AbsenceCallback = (rejection) => {
     for (const done of waiting.splice(0)) done(rejection);
@@ -70,7 +70,7 @@ export function explainAbsence(
  * Returns the error to report when a subject that all of the channel's orderers subscribe to has no
  * responders.
  */
-export const notServed = (ports: DiscoveryPorts, subjects: Subjects, pin: ChannelPin): Rejection =>
+export const notServed = (ports: RemovalPorts, subjects: Subjects, pin: ChannelPin): Rejection =>
   checkRemoval(ports, subjects, pin) ?? (pin.served ? noReply : noSuchChannel)(pin.channel);
 
 export function noReply(channel: string): Rejection {

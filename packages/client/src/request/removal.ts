@@ -7,7 +7,14 @@
 import { getOrCreate } from '@cairn/platform';
 import { type Rejection, type RequestOutcome, rejectionIn, type Subjects } from '@cairn/transport';
 import { type ChannelPin, pinHeaders } from '../pin.ts';
+import type { RetryBudget } from './budget.ts';
 import { type DiscoveryPorts, probe } from './discovery.ts';
+import { onAbort } from './signals.ts';
+
+export interface RemovalPorts extends DiscoveryPorts {
+  readonly budget: RetryBudget;
+  readonly closed: AbortSignal;
+}
 
 const QUERY_INTERVAL_MS = 1_000;
 const QUERY_TIMEOUT_MS = 5_000;
@@ -20,7 +27,7 @@ const queries = new WeakMap<ChannelPin, { nextAtMs: number; removal: Rejection |
  * running channel, and a new channel with the same name is still found.
  */
 export function checkRemoval(
-  { bus, clock }: DiscoveryPorts,
+  { bus, budget, clock, closed }: RemovalPorts,
   subjects: Subjects,
   pin: ChannelPin,
 ): Rejection | null {
@@ -28,12 +35,18 @@ export function checkRemoval(
   const nowMs = clock.monotonicMs();
   const query = getOrCreate(queries, pin, () => ({ nextAtMs: nowMs, removal: null }));
   if (query.removal !== null || nowMs < query.nextAtMs) return query.removal;
-  query.nextAtMs = nowMs + QUERY_INTERVAL_MS;
+  query.nextAtMs = Number.POSITIVE_INFINITY;
   const received = (outcome: RequestOutcome): void => {
     const reply = outcome.kind === 'reply' ? rejectionIn(outcome.message) : null;
     if (reply?.error.code === 'CHANNEL_REMOVED' && reply.channelId === pin.channelId)
       query.removal = reply;
   };
-  probe(bus, subjects.watch(pin.channel), QUERY_TIMEOUT_MS, received, pinHeaders(pin));
+  // A queued query must not keep the process alive after the client is closed.
+  const closing = onAbort(closed, () => turn.cancel());
+  const turn = budget.after(pin.channel, 0, () => {
+    closing.cancel();
+    query.nextAtMs = clock.monotonicMs() + QUERY_INTERVAL_MS;
+    probe(bus, subjects.watch(pin.channel), QUERY_TIMEOUT_MS, received, pinHeaders(pin));
+  });
   return null;
 }
