@@ -105,15 +105,18 @@ export function requireDefinition(spec: ChannelWish, { block, config }: Genesis)
 
 /** Throws if a member has prepared another genesis block that this call must not replace. */
 function rejectRival({ spec, replies, crypto, isContended }: BootstrapFacts): void {
-  const [{ channel }, names] = [spec, namesOf(spec.members)];
+  const names = namesOf(spec.members);
   for (const name of names) {
     const rival = genesisIn(replies.get(name) ?? null, crypto);
     if (rival === null) continue;
     if (isContended && name === arbiterOf(spec)) requireDefinition(spec, rival);
-    if (names.includes(arbiterOf(rival.config))) continue;
-    const message = `A channel named ${channel} is being created on ${namesOf(rival.config.members).join(', ')}. Choose another name. If that creation was abandoned, cancel it with "cairn channel remove -c ${channel}".`;
-    throw cairnError('CHANNEL_EXISTS', { channel, message });
+    if (!names.includes(arbiterOf(rival.config))) throw rivalError(rival);
   }
+}
+
+export function rivalError({ config: { channel, members } }: Genesis): Error {
+  const message = `A channel named ${channel} is being created on ${namesOf(members).join(', ')}. Choose another name. If "cairn status" does not list it, cancel that creation with "cairn channel remove -c ${channel}".`;
+  return cairnError('CHANNEL_EXISTS', { channel, message });
 }
 
 /** Prevents a removed channel from being completed or restored. */

@@ -70,9 +70,15 @@ export const announceChannel = (
 const ROUNDS_MAX = 10;
 
 /** Creates a channel. After a `CairnError`, either nothing was created or a retry completes it. */
-export async function foundChannel(
+export function foundChannel(spec: ChannelWish, ports: FoundingPorts): Promise<FoundingReport> {
+  return bootstrapChannel(spec, ports, async () => {});
+}
+
+/** `beforeStart` runs once all members of a new channel are prepared, and rejects to prevent it. */
+export async function bootstrapChannel(
   spec: ChannelWish,
   ports: FoundingPorts,
+  beforeStart: () => Promise<void>,
 ): Promise<FoundingReport> {
   const { crypto, clock, mayReuseName } = ports;
   const saved = ports.kept === null ? null : orThrow(decodeGenesis(crypto, ports.kept));
@@ -84,6 +90,7 @@ export async function foundChannel(
     // A member that seems to have lost its data may have replied before a concurrent creation.
     if (round === 1 && saved === null && plan.lost.length > 0) continue;
     if (!plan.isNew || (await prepareAll(plan.genesis, replies, ports))) {
+      if (plan.isNew) await beforeStart();
       if (saved === null) ports.keep(plan.genesis.block.bytes);
       const report = await startAll(plan, ports);
       if (report !== null) return report;

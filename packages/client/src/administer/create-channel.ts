@@ -27,7 +27,7 @@ import { Deadline } from '../request/deadline.ts';
 import type { RequestPorts } from '../request/retry.ts';
 import { signerOf } from '../submit/signing.ts';
 import { type AttemptPorts, retryAttempts } from './attempts.ts';
-import { askOrderer, foundChannel } from './bootstrap.ts';
+import { askOrderer, bootstrapChannel } from './bootstrap.ts';
 import {
   type ChannelWish,
   genesisIn,
@@ -35,6 +35,7 @@ import {
   noReplyError,
   rejectUnfinishedRemoval,
   requireDefinition,
+  rivalError,
 } from './bootstrap-plan.ts';
 import { canFormQuorum } from './cluster-status.ts';
 import { discoverOrderers, surveyChannel } from './survey.ts';
@@ -144,7 +145,10 @@ async function createOnce(
   ports: AttemptPorts & Pick<CreationPorts, 'crypto'>,
 ): Promise<Genesis> {
   const { channel } = spec;
-  const replies = await queryOrderers(spec, ports);
+  const members = spec.members.map(({ name }) => name);
+  // A channel on any other orderer would share this name's subjects.
+  const running = await discoverOrderers(ports, members);
+  const replies = await queryOrderers(channel, running, members, ports);
   // This check follows the first request, so that an ordinary user learns the real cause.
   if (spec.policies?.admins === undefined) {
     throw malformed(
@@ -153,14 +157,19 @@ async function createOnce(
   }
   const existing = findExisting(spec, replies, reuseName, ports.crypto);
   const holders = replies.filter(({ state }) => state === 'active').map(({ orderer }) => orderer);
-  const { genesis, lost, silent } = await foundChannel(spec, {
+  if (existing === null) rejectDisjointRival(spec, replies, ports.crypto);
+  const bootstrapPorts = {
     ...ports,
     bus: ports.guardedBus,
     kept: existing?.block.bytes ?? null,
     keep: () => {},
     mayReuseName: reuseName,
     listOrderers: async () => holders,
-  });
+  };
+  const others = replies.map(({ orderer }) => orderer).filter((name) => !hasMember(spec, name));
+  const { genesis, lost, silent } = await bootstrapChannel(spec, bootstrapPorts, async () =>
+    rejectDisjointRival(spec, await queryOrderers(channel, others, [], ports), ports.crypto),
+  );
   requireDefinition(spec, genesis);
   const missing = [...lost, ...silent];
   if (hasMajorityWithout(genesis, missing)) return genesis;
@@ -172,16 +181,33 @@ async function createOnce(
   throw cairnError('NO_ANSWER', { channel, message });
 }
 
-/** Queries all running orderers, because a channel on any of them would share the name's subjects. */
+const hasMember = ({ members }: ChannelWish, orderer: string): boolean =>
+  members.some(({ name }) => name === orderer);
+
+/**
+ * No member can decide between two creations that share none. Each checks for the other after it has
+ * prepared, so at least one of them stops.
+ */
+function rejectDisjointRival(
+  spec: ChannelWish,
+  replies: readonly JoinReply[],
+  crypto: Crypto,
+): void {
+  for (const reply of replies) {
+    const rival = genesisIn(reply, crypto);
+    if (rival?.config.members.every(({ name }) => !hasMember(spec, name))) throw rivalError(rival);
+  }
+}
+
 async function queryOrderers(
-  { channel, members }: ChannelWish,
+  channel: string,
+  required: readonly string[],
+  optional: readonly string[],
   ports: AttemptPorts,
 ): Promise<JoinReply[]> {
-  const wanted = members.map(({ name }) => name);
-  const running = await discoverOrderers(ports, wanted);
-  const names = [...new Set([...wanted, ...running])];
+  const names = [...new Set([...required, ...optional])];
   const replies = await Promise.all(names.map((name) => askOrderer(name, channel, ports)));
-  const silent = names.filter((name, at) => replies[at] === null && running.includes(name));
+  const silent = names.filter((name, at) => replies[at] === null && required.includes(name));
   if (silent.length > 0) throw noReplyError(channel, silent);
   return replies.filter((reply) => reply !== null);
 }

@@ -94,3 +94,20 @@ test(
   },
   ROUNDS * 4_000,
 );
+
+test(
+  'calls without a member in common never both succeed',
+  async () => {
+    for (const seed of seeds) {
+      const { cluster, stagger } = start(seed);
+      cluster.delayMsOf = () => cluster.world.random.below(40);
+      const calls = [on(1, 2), on(3, 4)].map(async (definition, at) => {
+        const client = simulatedClient(cluster, cluster.broker.connect({ name: `service${at}` }));
+        await stagger();
+        return client.createChannel('acme', { ...definition, signers }).catch(({ code }) => code);
+      });
+      expect(await settle(cluster, Promise.all(calls)), `seed ${seed}`).toContain('CHANNEL_EXISTS');
+    }
+  },
+  ROUNDS * 4_000,
+);
