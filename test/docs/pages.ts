@@ -2,6 +2,7 @@
 import { cliPage } from './cli-page.ts';
 import { configurationPage } from './configuration-page.ts';
 import { errorsPage } from './errors-page.ts';
+import { healthPage } from './health-page.ts';
 import { httpPage } from './http-page.ts';
 import { limitsPage } from './limits-page.ts';
 import { metricsPage } from './metrics-page.ts';
@@ -11,6 +12,7 @@ import { rulesManifest } from './rules-manifest.ts';
 export async function generatedPages(): Promise<ReadonlyMap<string, string>> {
   return new Map([
     ['docs/reference/errors.md', errorsPage()],
+    ['docs/reference/health.md', healthPage()],
     ['docs/reference/configuration.md', configurationPage()],
     ['docs/reference/limits.md', await limitsPage()],
     ['docs/reference/metrics.md', metricsPage()],

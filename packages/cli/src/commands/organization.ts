@@ -90,7 +90,7 @@ async function replaceKey({ yes, json }: Input, session: CommandSession): Promis
   const next = steps.map((step) => ['next', typedCommand(session.terminal, step)]);
   const facts = factTable([['new key', key], ['old seed', oldSeed ?? 'missing'], ...next]);
   const warn = (orderer: string) =>
-    `If ${orderer} runs elsewhere, it obeys the old key until you update "operators" there and restart it.`;
+    `${orderer} is not running here: start it with "${typedCommand(session.terminal, `cairn orderer start ${orderer}`)}". If it runs elsewhere, it obeys the old key until you update "operators" there and restart it.`;
   return { json: report, text: [done, facts], notes: others.map(warn).map(warningLine) };
 }
 

@@ -24,6 +24,7 @@ import { unreportedArchiveFindings } from '../doctor/archives.ts';
 import { firstFullDisk } from '../doctor/cluster.ts';
 import { examineOrdererFiles } from '../doctor/orderer.ts';
 import { examineOrganizationFiles, examinePartners } from '../doctor/organization.ts';
+import { explainWrongKeys } from '../doctor/wrong-keys.ts';
 import { defineCommand, type Result } from '../framework/command.ts';
 import type { ConnectedSession } from '../framework/connection.ts';
 import { withConnection } from '../framework/connection.ts';
@@ -112,11 +113,12 @@ function channelView(status: ChannelStatus, catchingUp: CatchUpTracker): string 
   const others = status.problems.filter(
     (problem) => !isFork(problem) && problem.code !== 'MEMBER_LAGS',
   );
+  const stuck = status.problems.flatMap((it) => (it.code === 'WRONG_KEY' ? it.members : []));
   const nextStep = status.problems.find(({ code }) => code === status.cause)?.nextStep;
   return [
     [paint('bold', channel), ...standing].join('  '),
     ...(members.length === 0 ? [] : [columns(members.map(memberRow))]),
-    ...catchingUp.view(status),
+    ...catchingUp.view({ ...status, members: members.filter(({ name }) => !stuck.includes(name)) }),
     verdictLine(status),
     ...others.map(({ message, severity }) =>
       paint(severity === 'error' ? 'red' : 'yellow', `  ! ${message}`),
@@ -217,7 +219,10 @@ async function sample(session: StatusSession): Promise<ClusterStatus> {
   const { channel: only } = session.input;
   const status = await statusOf(session, only);
   const channels = status.channels.filter(({ channel }) => channel === (only ?? channel));
-  return await explainRemovedChannels({ ...status, channels }, session);
+  return await explainWrongKeys(
+    await explainRemovedChannels({ ...status, channels }, session),
+    session,
+  );
 }
 
 /** Redraws the view on a terminal. For other output, prints each update with a timestamp. */

@@ -19,6 +19,7 @@ import {
 } from '@cairn/transport';
 import { checkOldBlocks, type OrdererArchives } from './archives.ts';
 import { type Finding, finding } from './finding.ts';
+import { explainWrongKeys } from './wrong-keys.ts';
 
 const SKEW_WARNING_MS = 1_000;
 
@@ -28,7 +29,10 @@ export async function examineCluster(
   archives: readonly OrdererArchives[],
 ): Promise<Finding[]> {
   const surveyed = await surveyCurrentLedgers(connection, [], known);
-  const status = await explainRemovedChannels(surveyed, connection);
+  const status = await explainWrongKeys(
+    await explainRemovedChannels(surveyed, connection),
+    connection,
+  );
   const withdrawn = (await describeWithdrawn(connection)).map((message) =>
     finding('cluster', 'orderers', 'ok', message),
   );

@@ -1,4 +1,5 @@
 /** Checks what only an organization has: route certificates, partners, and shared channels. */
+import { existsSync } from 'node:fs';
 import { askOrderer } from '@cairn/client';
 import {
   administratorName,
@@ -9,6 +10,7 @@ import {
   existingLoginSeed,
   knownChannels,
   knownOrganizations,
+  type Organization,
   operatorsOf,
   organizationOf,
   ownerOf,
@@ -35,12 +37,7 @@ export function examineOrganizationFiles(clusterDir: ClusterDirectory): Finding[
   ].flatMap(([subject, what, expiresMs]) =>
     checkExpiry({ subject, what, expiresMs, remedy }, Date.now(), 'no route can be opened'),
   );
-  const disobedient = Object.keys(own.orderers).filter(
-    (name) => !operatorsOf(clusterDir, name).includes(own.administrator),
-  );
-  const text = 'Its "operators" setting does not list your administrator key.';
-  const fix = `Set it to [${own.administrator}], and restart the orderer.`;
-  const keys = disobedient.map((name) => finding('keys', name, 'problem', text, fix));
+  const keys = checkOperators(clusterDir, own);
   try {
     const route = files.find(({ name }) => name === own.name)?.routes[0];
     if (route !== undefined) readOwnAuthority(clusterDir, route);
@@ -49,6 +46,20 @@ export function examineOrganizationFiles(clusterDir: ClusterDirectory): Finding[
     const { message } = describeFailure(error);
     return [...expiries, finding('routes', own.name, 'warning', message, remedy), ...keys];
   }
+}
+
+function checkOperators(clusterDir: ClusterDirectory, own: Organization): Finding[] {
+  // The orderers may already obey the new key, and the old key may have been stolen.
+  if (existsSync(clusterDir.nextSigningSeed(administratorName))) {
+    const text = 'The replacement of the administrator key has not finished.';
+    const remedy = 'If it was interrupted, repeat "cairn organization replace-key".';
+    return [finding('keys', own.name, 'problem', text, remedy)];
+  }
+  const text = 'Its "operators" setting does not list your administrator key.';
+  const remedy = `Set it to [${own.administrator}], and restart the orderer.`;
+  return Object.keys(own.orderers)
+    .filter((name) => !operatorsOf(clusterDir, name).includes(own.administrator))
+    .map((name) => finding('keys', name, 'problem', text, remedy));
 }
 
 /**

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import {
   clusterDirectoryAt,
   fingerprintOf,
+  generateSeed,
   governanceWarnings,
   knownOrganizations,
   loadSigners,
@@ -269,6 +270,24 @@ test('doctor reports an expired route certificate, and an orderer that obeys ano
     expect.stringContaining('does not list your administrator key'),
   ]);
   vi.restoreAllMocks();
+});
+
+test('an interrupted key replacement is to be repeated, and then names the stopped orderer', async () => {
+  const clusterDir = clusterDirectoryAt(at('acme'));
+  const remedies = () =>
+    examineOrganizationFiles(clusterDir)
+      .filter(({ check }) => check === 'keys')
+      .map(({ remedy }) => remedy);
+  const next = clusterDir.nextSigningSeed('admin');
+  generateSeed(next);
+  const settings = textOf('acme', 'orderers', 'acme-1.yaml');
+  writeFileSync(
+    at('acme', 'orderers', 'acme-1.yaml'),
+    settings.replace(fileOf('acme').administrator, publicKeyOf(next)),
+  );
+  expect(remedies()).toEqual([expect.stringContaining('repeat "cairn organization replace-key"')]);
+  expect(await done('acme', 'organization replace-key --yes')).toContain('orderer start acme-1');
+  expect(remedies()).toEqual([]);
 });
 
 test('a directory that lost organization.json does not become a cluster with one owner', async () => {

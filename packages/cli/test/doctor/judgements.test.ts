@@ -9,6 +9,7 @@ import { collapseSimilar } from '../../src/doctor/finding.ts';
 import { checkRoutes, checkServerInfo } from '../../src/doctor/nats.ts';
 import { checkFreeSpace } from '../../src/doctor/orderer.ts';
 import { examineNatsProgram, isVersionAtLeast } from '../../src/doctor/programs.ts';
+import { withWrongKeys } from '../../src/doctor/wrong-keys.ts';
 
 describe('a version', () => {
   test('is compared numerically, part by part', () => {
@@ -220,6 +221,16 @@ describe('a channel', () => {
     expect(found[1]?.message).toBe('NO_QUORUM. The channel is unavailable.');
     expect(found.map(({ state }) => state)).toEqual(['problem', 'problem', 'warning', 'warning']);
     expect(found.every(({ remedy }) => remedy !== null)).toBe(true);
+  });
+
+  test('with a member that has the wrong key needs a replacement, and no waiting', () => {
+    const waiting = withProblems(status, [describeProblem('NO_VOTE', 'No vote.', ['orderer3'])]);
+    const withKey = (key: string) =>
+      withWrongKeys(waiting, [{ name: 'orderer3', key: 'UA' }], new Map([['orderer3', key]]));
+    expect(withKey('UA')).toEqual(waiting);
+    expect(checkChannel(withKey('UB'))).toMatchObject([
+      { state: 'problem', remedy: expect.stringContaining('cairn member replace') },
+    ]);
   });
 
   test('that is frozen is unavailable, but does not make doctor fail', () => {

@@ -591,7 +591,7 @@ function problemsOfMember(
       DATA_LOST: state === 'lost' && `${name} does not have the blocks of this channel: ${remedy}`,
       NO_VOTE:
         role === 'voter' &&
-        !voters.some((voter) => voter.id === id) &&
+        !voters.some((voter) => voter.id === id && voter.part !== 'lost') &&
         `${name} has no vote yet: it gets one when it has received all blocks. Do not stop another orderer until then.`,
       MEMBER_LAGS:
         lag !== null &&

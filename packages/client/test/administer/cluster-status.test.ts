@@ -286,6 +286,11 @@ describe('the status of a channel', () => {
     expect(status).toMatchObject({ up: 5, verdict: 'unavailable', cause: 'MAJORITY_FULL' });
   });
 
+  test('names a voter that runs on a new data directory, even if a spare remains', () => {
+    const status = statusOf(NAMES.map((name, at) => respond(name, at === 0 ? { node: 0 } : {})));
+    expect(status).toMatchObject({ verdict: 'degraded', cause: 'NO_VOTE', failuresTolerated: 1 });
+  });
+
   test('includes the problems that only the leader can observe', () => {
     const problems = [{ code: 'DISK_SLOW' as const, members: ['orderer4'] }];
     const health = assessHealth({ leader: 'orderer2', voterSets: [], learners: [], problems });

@@ -1,0 +1,38 @@
+/** Generates `docs/reference/health.md` from the table of problems. */
+import { problemCodes, problemTable } from '@cairn/transport';
+import { code, generatedNote, table } from './markdown.ts';
+
+const introduction = `# Channel health
+
+Use this page to interpret the verdict that \`cairn status\`, \`cairn doctor\`, the REST API, the console and the
+[metrics](metrics.md) report for a channel.
+
+| Verdict | Meaning |
+|---|---|
+| \`healthy\` | The channel accepts transactions, and no voter is impaired. A channel with one or two voters can be healthy without a spare. |
+| \`degraded\` | The channel can commit, but a voter is impaired or transactions are being rejected. |
+| \`unavailable\` | The channel cannot commit. A member that is connected to NATS but hears no other member also reports this. |
+| \`unknown\` | The observer cannot tell. Ask another member. |
+
+In JSON, a channel has a \`verdict\`, its main \`cause\`, its \`problems\` with the \`members\` at fault, and
+\`failuresTolerated\`. A voter that is full, slow, far behind or without a vote does not count as a spare.
+
+The leader assesses the channel every second, or up to every 4 seconds with hundreds of channels, and followers relay its
+report. A report expires with its term, or after 10 seconds. The CLI also finds problems that no member can see, such as
+\`RUNS_TWICE\` and \`WRONG_KEY\`. No vote, deletion or membership change depends on a verdict.
+
+## Problems
+
+The first matching row determines the verdict, except that a warning about a learner leaves the channel healthy. An error
+makes \`cairn doctor\` fail.
+
+`;
+
+export function healthPage(): string {
+  const rows = problemCodes.map((name) => {
+    const { verdict, severity, message, runbook } = problemTable[name];
+    return [`[${code(name)}](${runbook.replace('docs/', '../')})`, verdict, severity, message];
+  });
+  const note = generatedNote('packages/transport/src/health/problem-table.ts');
+  return `${note}${introduction}${table(['Code and runbook', 'Verdict', 'Severity', 'Meaning'], rows)}`;
+}
