@@ -189,7 +189,7 @@ const layersWithin: Readonly<Record<string, readonly RegExp[]>> = {
   transport: [
     /^index\.ts$/,
     /^(nats|memory)\//,
-    /^bus\//,
+    /^(bus|health)\//,
     /^protocol\//,
     /^[a-z-]+\.ts$|^compat\//,
   ],

@@ -471,7 +471,7 @@ function reportedProblems(answers: readonly InfoAnswer[], known: readonly Proble
       if (members.length === 0) return describeProblem(code, message);
       return members
         .filter((name) => !known.some((it) => it.code === code && it.members.includes(name)))
-        .map((name) => describeProblem(code, message.replace(/the member/i, name), [name]));
+        .map((name) => describeProblem(code, `${name}: ${message}`, [name]));
     });
 }
 
@@ -537,7 +537,7 @@ function leaderlessProblems(
     const remedy = `If their data directories are just not mounted, mount them and restart these orderers. Otherwise, run "cairn recover -c ${channel}" to continue with the data on the remaining orderers.`;
     return [describeProblem('MAJORITY_LOST', `${what} ${remedy}`, lost)];
   }
-  return answers.flatMap((answer) => unreachableLeaderProblems(answer, summary)).slice(0, 1);
+  return answers.flatMap((reply) => unreachableLeaderProblems(reply, summary)).slice(0, 1);
 }
 
 /** Reports a leader that did not respond here, but that a follower still hears. */

@@ -25,6 +25,11 @@ import { assessAsLeader } from './leader-view.ts';
 import { type MemberView, problem, stoppedCodes } from './member-view.ts';
 import { LeaderTrends } from './trends.ts';
 
+type OrdererRecordSubset = Pick<
+  OrdererRecord,
+  'ordererName' | 'ports' | 'turns' | 'spread' | 'diskReserve' | 'healthSummaries' | 'channels'
+>;
+
 const SAMPLE_INTERVAL_MS_MIN = 1_000;
 /** Many channels are sampled less often, which bounds the CPU time of an idle orderer. */
 const SAMPLE_INTERVAL_MS_PER_CHANNEL = 4;
@@ -52,7 +57,7 @@ interface Tracked {
 }
 
 export class HealthMonitor {
-  readonly #orderer: OrdererRecord;
+  readonly #orderer: OrdererRecordSubset;
   readonly #peers: Peers;
   readonly #pruner: Pruner;
   readonly #tracked = new WeakMap<Channel, Tracked>();
@@ -62,7 +67,7 @@ export class HealthMonitor {
   #writeTicks = 0;
   #slowUntilMs = 0;
 
-  constructor(orderer: OrdererRecord, peers: Peers, pruner: Pruner) {
+  constructor(orderer: OrdererRecordSubset, peers: Peers, pruner: Pruner) {
     this.#orderer = orderer;
     this.#peers = peers;
     this.#pruner = pruner;
