@@ -38,7 +38,7 @@ export function createLink(
     versions,
     peerIdOf: (node) => table.idOf(channel(), channel().nodes.nameOf(node) ?? ''),
     wallMsOf: (name) => table.of(channel(), name)?.clock.wallMs ?? null,
-    isClockInDoubt: (name) => table.of(channel(), name)?.clock.isInDoubt ?? false,
+    isClockUnconfirmed: (name) => table.of(channel(), name)?.clock.isUnconfirmed ?? false,
     send(message) {
       outbound.send(channel(), message);
       turns.endSoon();

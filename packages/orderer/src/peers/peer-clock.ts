@@ -37,8 +37,8 @@ export class PeerClock {
   #jump: { offsetMs: number; readonly sinceMs: number } | null = null;
   /** The local wall clock minus the monotonic clock when a frame last confirmed the estimate. */
   #localOffsetMs: number | null = null;
-  /** When the first frame arrived after the estimate came into doubt. */
-  #doubtedSinceMs: number | null = null;
+  /** When the first frame arrived after the estimate became unconfirmed. */
+  #unconfirmedSinceMs: number | null = null;
 
   constructor(clock: LocalClock) {
     this.#clock = clock;
@@ -50,7 +50,7 @@ export class PeerClock {
   }
 
   /** Whether this machine may have been suspended since a frame last confirmed the estimate. */
-  get isInDoubt(): boolean {
+  get isUnconfirmed(): boolean {
     return this.#localJumpMs >= SUSPENSION_MS_MIN;
   }
 
@@ -60,11 +60,12 @@ export class PeerClock {
     const offsetMs = wallMs - nowMs;
     const jump = this.#jump;
     this.#offsetMs ??= offsetMs;
-    if (this.isInDoubt) {
+    if (this.isUnconfirmed) {
       if (isNear(offsetMs, this.#offsetMs + this.#localJumpMs)) return this.#confirm(offsetMs);
-      this.#doubtedSinceMs ??= nowMs;
+      this.#unconfirmedSinceMs ??= nowMs;
       // A frame that matches the old estimate so soon may have been sent before the suspension.
-      if (nowMs - this.#doubtedSinceMs < TOLERANCE_MS && isNear(offsetMs, this.#offsetMs)) return;
+      if (nowMs - this.#unconfirmedSinceMs < TOLERANCE_MS && isNear(offsetMs, this.#offsetMs))
+        return;
     }
     if (isNear(offsetMs, this.#offsetMs)) {
       this.#confirm(Math.max(this.#offsetMs, offsetMs));
@@ -85,7 +86,7 @@ export class PeerClock {
     this.#offsetMs = offsetMs;
     this.#localOffsetMs = this.#clock.wallMs() - this.#clock.monotonicMs();
     this.#jump = null;
-    this.#doubtedSinceMs = null;
+    this.#unconfirmedSinceMs = null;
   }
 }
 

@@ -63,7 +63,7 @@ export interface ChannelLink {
   peerIdOf(node: MemberId): string;
   wallMsOf(orderer: string): number | null;
   /** Whether `wallMsOf` may be behind, because this machine may have been suspended. */
-  isClockInDoubt(orderer: string): boolean;
+  isClockUnconfirmed(orderer: string): boolean;
   send(message: Message): void;
   /**
    * Equivalent to calling `send` with a heartbeat that has the channel's current term and is not

@@ -74,7 +74,7 @@ export class ChannelTime {
     const confirmed = ids.filter((id) => {
       if (id === raft.id) return true;
       const name = nodes.nameOf(id);
-      return name !== null && link.wallMsOf(name) !== null && !link.isClockInDoubt(name);
+      return name !== null && link.wallMsOf(name) !== null && !link.isClockUnconfirmed(name);
     });
     return confirmed.length > ids.length / 2;
   }

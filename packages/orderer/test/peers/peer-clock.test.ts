@@ -32,14 +32,14 @@ describe("a peer's clock", () => {
     expect(clock.wallMs).toBe(WALL_MS + ms + 2_200);
   });
 
-  test('is in doubt after a suspension, until the first frame that was sent after it', () => {
+  test('is unconfirmed after a suspension, until the first frame that was sent after it', () => {
     const { time, clock } = started();
     clock.received(WALL_MS);
     time.jumpedMs = DAY_MS;
     clock.received(WALL_MS + 1);
-    expect(clock.isInDoubt).toBe(true);
+    expect(clock.isUnconfirmed).toBe(true);
     clock.received(WALL_MS + DAY_MS);
-    expect(clock).toMatchObject({ isInDoubt: false, wallMs: WALL_MS + DAY_MS });
+    expect(clock).toMatchObject({ isUnconfirmed: false, wallMs: WALL_MS + DAY_MS });
   });
 
   test('is confirmed within a second if only the local clock has jumped', () => {
@@ -49,7 +49,7 @@ describe("a peer's clock", () => {
     clock.received(WALL_MS);
     time.ms += 1_000;
     clock.received(WALL_MS + 1_000);
-    expect(clock).toMatchObject({ isInDoubt: false, wallMs: WALL_MS + 1_000 });
+    expect(clock).toMatchObject({ isUnconfirmed: false, wallMs: WALL_MS + 1_000 });
   });
 
   test('is not affected by isolated outliers', () => {
