@@ -19,7 +19,7 @@ import { delimiter, join, relative } from 'node:path';
 import { parseArgs } from 'node:util';
 import { checkout, checkTypes } from '../deploy/local/build.js';
 import { exitOnUsageError, printHelp } from '../deploy/local/help.js';
-import { linkBasePrograms } from './runner/base-programs.js';
+import { baseEnvironment } from './runner/base-programs.js';
 import { countFailures, hasFailed, keepEvidence, readResults, testsIn } from './runner/report.js';
 import { findMissingTools, mayInstall } from './runner/tools.js';
 
@@ -106,12 +106,11 @@ async function runVitest(natsServer, selection, parameters) {
     ...parameters,
   ];
   const programs = join(directory, 'bin');
-  const PATH = selection === 'quick' ? linkBasePrograms(programs) : process.env.PATH;
+  const env = selection === 'quick' ? baseEnvironment(programs) : process.env;
   const child = spawn(process.execPath, command, {
     cwd: checkout,
     env: {
-      ...process.env,
-      PATH,
+      ...env,
       NATS_SERVER_BIN: natsServer,
       CAIRN_TESTS: selection,
       TEST_LOGS_ROOT: logs,

@@ -1,3 +1,4 @@
+/** Presents the proof vectors to a verifier that reads files. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fromHex } from '@cairn/ledger';

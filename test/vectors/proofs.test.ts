@@ -1,3 +1,7 @@
+/**
+ * All proof verifiers must agree: the library, the CLI, the example programs in the manual, and the
+ * console (see `packages/console/test/proofs/proof-vectors.test.ts`).
+ */
 import { writeFileSync } from 'node:fs';
 import { verifyProof } from '@cairn/client/verification';
 import { fromHex } from '@cairn/ledger';

@@ -16,7 +16,7 @@ test.runIf(process.platform === 'linux')(
     // The child requests a 16 GiB map.
     const command = `ulimit -v ${(16 * GIBIBYTE) / 1024}; exec "$@"`;
     const words = [process.execPath, child, join(directory, 'data'), '20', '4'];
-    const { output, errors } = await startChild(['bash', '-c', command, 'limited', ...words]).ended;
+    const { output, errors } = await startChild(['sh', '-c', command, 'limited', ...words]).ended;
     expect(errors).toBe('');
     expect(output).toMatch(/done 19\n(.*\n)*closed/);
   },
