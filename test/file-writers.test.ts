@@ -28,6 +28,8 @@ const allowed = {
   'packages/platform/src/folder-lock.ts': ['mkdtempSync', 'rmSync', 'symlinkSync'],
   // Extends and syncs LMDB's own file.
   'packages/store/src/lmdb/lmdb-disk.ts': ['fsync', 'ftruncateSync'],
+  // Preallocates the write-ahead log, and overwrites it in place.
+  'packages/store/src/wal/log-file.ts': ['fsync', 'write', 'writeFileSync'],
 };
 
 test('no other source changes files directly', () => {

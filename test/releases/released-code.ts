@@ -93,7 +93,7 @@ function resolveImports(sources: string): Plugin {
     // This module reads the package.json beside it, which a bundle does not have.
     load: (id) =>
       id.endsWith('platform/src/version.ts')
-        ? `export const version = '${locked[''].version}', commit = () => null;`
+        ? `export const version = '${locked[''].version}', commit = () => null, commitHash = commit;`
         : null,
   };
 }

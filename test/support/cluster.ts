@@ -205,7 +205,12 @@ export class TestCluster {
 
   /** Runs the orderer with the current code from its next start. */
   upgrade(name: string): void {
-    this.#programs.set(name, cairnProgram);
+    this.useProgram(name, cairnProgram);
+  }
+
+  /** Runs the orderer with another `bin/cairn.js` from its next start. */
+  useProgram(name: string, program: string): void {
+    this.#programs.set(name, program);
   }
 
   /** Starts an orderer without waiting for it. */

@@ -1,12 +1,23 @@
-/* Preloaded: while the file named by STALL_FILE exists, fdatasync does not return. */
+/* Preloaded: while the file named by STALL_FILE exists, syncs and synced writes do not return. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <unistd.h>
 
+static void stall(void) {
+  const char *path = getenv("STALL_FILE");
+  while (path != NULL && access(path, F_OK) == 0) usleep(10000);
+}
+
 int fdatasync(int file) {
-  const char *stall = getenv("STALL_FILE");
-  while (stall != NULL && access(stall, F_OK) == 0) usleep(10000);
-  int (*real)(int) = (int (*)(int))dlsym(RTLD_NEXT, "fdatasync");
+  stall();
+  int (*real)(int) = dlsym(RTLD_NEXT, "fdatasync");
   return real(file);
+}
+
+ssize_t pwrite64(int file, const void *bytes, size_t length, off64_t offset) {
+  if (fcntl(file, F_GETFL) & O_DSYNC) stall();
+  ssize_t (*real)(int, const void *, size_t, off64_t) = dlsym(RTLD_NEXT, "pwrite64");
+  return real(file, bytes, length, offset);
 }

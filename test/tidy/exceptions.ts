@@ -53,6 +53,7 @@ export const otherReaders: Exceptions = {
   'packages/integrations/fabric/src/adapter/adapter.ts': 'the id of a channel that it wrote',
   'packages/daemon/src/run-orderer.ts': 'block 0, which is binary',
   'packages/platform/src/version.ts': 'the manifest of the package',
+  'packages/http/src/file-budget.ts': 'the limits of this process, from the kernel',
   'packages/store/src/lmdb/address-space.ts': 'what the kernel says of this process',
   'packages/store/src/compat/downgrade.ts': 'its own temporary files',
   'packages/store/src/compat/first-release-lock.ts': 'the process id that the first release wrote',
@@ -97,6 +98,7 @@ export const startedByName: Exceptions = {
   'packages/cli/src/write-schemas.ts': 'writes channels/channel.schema.json',
   'packages/store/test/children/folder-user.ts': 'bundled and started by support/children.ts',
   'packages/store/test/children/foreign-reader.ts': 'bundled and started by support/children.ts',
+  'packages/store/test/children/logged-writer.ts': 'bundled and started by support/children.ts',
   'packages/store/test/children/reader.ts': 'bundled and started by support/children.ts',
   'packages/store/test/children/writer.ts': 'bundled and started by support/children.ts',
 };

@@ -187,6 +187,9 @@ async function openDisk(
             { code: 'DATA_DAMAGED' },
             `${error.message} It was kept as ${path}. ${isRenumbered ? RENUMBERED_MESSAGE : isSalvaged ? SALVAGED_MESSAGE : EMPTIED_MESSAGE} ${KEEP_FILE_ADVICE}`,
           ),
+        logLost: ({ message }) =>
+          log.error({ code: 'DATA_DAMAGED' }, `${message} ${LOG_LOST_MESSAGE}`),
+        warn: (message) => log.warn({}, message),
         migrated: () => log.info({}, MIGRATED_MESSAGE),
         wallMs: () => realClock.wallMs(),
         numbers: () => ({
@@ -209,6 +212,8 @@ const MIGRATED_MESSAGE =
   'The data directory was written by an earlier release of Cairn and was migrated. All blocks are kept.';
 const SALVAGED_MESSAGE = 'Its intact records were copied to a new data file.';
 const RENUMBERED_MESSAGE = `${SALVAGED_MESSAGE} The latest write may be missing, so this orderer rejoins its channels as a new node. A channel that has no quorum without it needs "cairn recover".`;
+const LOG_LOST_MESSAGE =
+  'This orderer keeps its other blocks, and rejoins its channels as a new node. A channel that has no quorum without it needs "cairn recover".';
 const EMPTIED_MESSAGE =
   'This orderer starts with an empty data file and replicates its channels from the other members, if there are any.';
 const KEEP_FILE_ADVICE =

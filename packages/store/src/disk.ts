@@ -24,6 +24,11 @@ export interface DiskRange {
   readonly limit: number;
 }
 
+export interface CommitOptions {
+  /** Whether the commit changes a Raft term or vote, which no other member could restore. */
+  readonly changesVote: boolean;
+}
+
 export interface Disk {
   /** Returns a copy of the value, which the caller may keep. */
   get(key: Uint8Array): Uint8Array | undefined;
@@ -34,7 +39,7 @@ export interface Disk {
    * `fatal` handler that the disk was opened with, and the process exits. The caller must not
    * modify the values until `done` is called.
    */
-  commit(operations: readonly DiskOperation[], done: () => void): void;
+  commit(operations: readonly DiskOperation[], done: () => void, options?: CommitOptions): void;
   diskBytes(): number;
   /** Returns the unused part of `diskBytes`, which new records fill before the file grows. */
   reusableBytes(): number;
@@ -77,4 +82,18 @@ export function operationsOf(
   parts: readonly { readonly operations: readonly DiskOperation[] }[],
 ): readonly DiskOperation[] {
   return parts.length === 1 ? parts[0]!.operations : parts.flatMap(({ operations }) => operations);
+}
+
+const GROUP_BYTES_MAX = 16 * 1024 * 1024;
+
+/** Removes and returns the oldest commits that may share one write. A commit is never split. */
+export function takeGroup<Commit extends { readonly bytes: number }>(waiting: Commit[]): Commit[] {
+  let count = 0;
+  let bytes = 0;
+  for (const commit of waiting) {
+    bytes += commit.bytes;
+    if (count > 0 && bytes > GROUP_BYTES_MAX) break;
+    count += 1;
+  }
+  return waiting.splice(0, count);
 }

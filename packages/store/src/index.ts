@@ -1,9 +1,10 @@
 /** Stores blocks, Raft logs and id indexes on one disk. */
 export type { ChannelStore, ScrubStep } from './channel/channel-store.ts';
 export { TreeStore } from './channel/stored-tree.ts';
-export { downgradeData, downgradeSteps } from './compat/downgrade.ts';
+export { downgradeData, downgradeSteps, emptyLog } from './compat/downgrade.ts';
 export { returnToFirstRelease } from './compat/first-release-return.ts';
 export {
+  type CommitOptions,
   checkedBytes,
   type Disk,
   type DiskOperation,
@@ -16,9 +17,10 @@ export { SCRUB_PARTS, SCRUB_START, type ScrubPosition } from './format/scrub-pos
 export type { IndexStatistics } from './id-index/id-index.ts';
 export { lastBackupMs, recordBackup } from './last-backup.ts';
 export { asBackupWriter, removeAbandonedBackups } from './lmdb/backup-writers.ts';
-export { type FileDisk, openLmdbDisk, withLmdbDisk } from './lmdb/lmdb-disk.ts';
+export type { FileDisk } from './lmdb/lmdb-disk.ts';
 export { DATA_FILE } from './lmdb/lmdb-file.ts';
 export { BACKUPS_DIRECTORY, isUnfinishedBackup, newBackupName } from './lmdb/unfinished.ts';
+export { type DiskOptions, openLmdbDisk, withLmdbDisk } from './open-disk.ts';
 export { dataSetAsideMs, openDataDirectory } from './recovery/damaged-data.ts';
 export { LOST_RECORDS, type Restored, renumberData, restoreData } from './recovery/restore.ts';
 export type { UnverifiedMark } from './recovery/unverified.ts';
@@ -36,3 +38,7 @@ export type {
   StoredEntry,
   SubtreeRoot,
 } from './types.ts';
+export { readGate } from './wal/gate.ts';
+export { encodeFiller } from './wal/log-format.ts';
+export { replayLog } from './wal/replay.ts';
+export { WriteAheadLog } from './wal/write-ahead-log.ts';

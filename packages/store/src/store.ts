@@ -514,14 +514,15 @@ export class Store {
     assert(new Set(channels).size === turn.length, 'a channel may be written only once per turn');
     const prepared = turn.map((update, at) => channels[at]!.prepare(update));
     prepared.forEach((update, at) => void channels[at]!.issue(update));
-    const operations = operationsOf(prepared);
-    this.#disk.commit(operations, () => {
+    const persisted = (): void => {
       channels.forEach((channel, at) => {
         channel.persisted();
         if (prepared[at]!.index !== null) this.#maintenance.schedule(channel);
       });
       done();
-    });
+    };
+    const changesVote = prepared.some((update) => update.changesVote);
+    this.#disk.commit(operationsOf(prepared), persisted, { changesVote });
   }
 
   /**

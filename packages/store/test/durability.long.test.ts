@@ -3,17 +3,15 @@
  * are skipped with a warning.
  */
 
-import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { fatal } from '@cairn/test/support/fatal';
 import { temporaryFolder } from '@cairn/test/support/folder';
+import { canTrace } from '@cairn/test/support/sync-trace';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { openLmdbDisk } from '../src/index.ts';
 import { bundleChild, type ChildEnd, startChild } from './support/children.ts';
 import { firstWrong, openStore } from './support/fixture.ts';
 
-const canTrace =
-  spawnSync('strace', ['-qq', '-o', '/dev/null', 'true'], { timeout: 30_000 }).status === 0;
 if (!canTrace)
   process.stderr.write(
     'SKIPPED: strace is missing or may not trace; durability is not proved here.\n',
@@ -76,6 +74,42 @@ describe.skipIf(!canTrace)('a failing disk', () => {
       await expectAcknowledged(data, end);
     },
   );
+});
+
+describe.skipIf(!canTrace)('with a write-ahead log', () => {
+  test.each([
+    ['a failed append', 'data.wal', 'pwrite64:error=EIO:when=4', 'WRITE_FAILED'],
+    ['a stalled append', 'data.wal', 'pwrite64:delay_enter=6000000:when=4', 'WRITE_STALLED'],
+    ['a full disk during a transfer', 'data.mdb', 'fdatasync:error=ENOSPC:when=4', 'WRITE_FAILED'],
+  ])('%s is fatal, and loses nothing', async (name, file, fault, code) => {
+    const data = `${directory}/${name.replaceAll(' ', '-')}`;
+    const strace = [
+      'strace',
+      '-f',
+      '-qq',
+      '-o',
+      '/dev/null',
+      '-P',
+      `${data}/${file}`,
+      '-e',
+      `inject=${fault}`,
+    ];
+    const program = [
+      process.execPath,
+      await bundleChild('logged-writer', directory),
+      data,
+      '1000',
+      'stop',
+      '3000',
+    ];
+    // strace counts the calls of each thread separately.
+    const end = await startChild([...strace, ...program], {
+      UV_THREADPOOL_SIZE: '1',
+      UV_USE_IO_URING: '0',
+    }).ended;
+    expect(end.output).toMatch(new RegExp(`^done 3$[^f]*^fatal ${code} .*\\n(?!.)`, 'm'));
+    await expectAcknowledged(data, end);
+  });
 });
 
 async function expectAcknowledged(data: string, { output }: ChildEnd): Promise<void> {

@@ -29,6 +29,7 @@ import {
 import { withTypedCommands } from '../framework/typed-commands.ts';
 import { tick } from '../terminal/present.ts';
 import { withProgress } from '../terminal/progress.ts';
+import { warningLine } from '../terminal/terminal.ts';
 
 const MEBIBYTE = 1024 ** 2;
 
@@ -173,7 +174,7 @@ export const restoreCommand = defineCommand({
         onProgress,
       });
     });
-    const { damagedIndexes, damage } = await restoring.catch((error: unknown) => {
+    const { damagedIndexes, damage, lostLog } = await restoring.catch((error: unknown) => {
       throw error instanceof StoreError ? rejected(`${error.message}${adviceFor(error)}`) : error;
     });
     const start =
@@ -190,6 +191,7 @@ export const restoreCommand = defineCommand({
       );
     }
     lines.push(withTypedCommands(terminal, next));
-    return { json: { data: to, from, damagedIndexes, damage }, text: lines };
+    if (lostLog !== undefined) terminal.note(warningLine(lostLog));
+    return { json: { data: to, from, damagedIndexes, damage, lostLog }, text: lines };
   },
 });

@@ -182,9 +182,11 @@ export function auditData(
   progress: (checked: number, height: number) => void,
   onCheckProgress: (doneBytes: number, totalBytes: number) => void = () => {},
 ): Promise<DataAudit> {
+  const findings: DataFinding[] = [];
+  const acceptLostLog = ({ message }: Error) =>
+    findings.push({ channel: null, number: null, message });
   const auditDisk = async (disk: Disk): Promise<DataAudit> => {
     const auditors: Auditors = new Map();
-    const findings: DataFinding[] = [];
     const lookahead = new SignatureLookahead();
     for await (const batch of lookahead.readAhead(inBatches(verifyStore(disk)), blockIn)) {
       for (const finding of batch) {
@@ -199,5 +201,5 @@ export function auditData(
     }
     return { channels: [...auditors.values()].map(({ audit }) => audit), findings };
   };
-  return readDisk(directory, auditDisk, { onCheckProgress });
+  return readDisk(directory, auditDisk, { onCheckProgress, acceptLostLog });
 }

@@ -297,6 +297,7 @@ const evidence: Readonly<Record<string, Evidence>> = {
   'orderer restore <orderer>': ['orderer1', /either an orderer name or a data directory/],
   'orderer restore --to': '{scratch}/restored-again',
   'orderer restore --force': [true, /Restored the backup/],
+  'orderer downgrade --to': testedIn('test/releases/crashed-store.long'),
   'orderer downgrade <data>': '{missing}',
   'channel config <step>': inBaseline,
   'channel <numbers>': ['batch.maxTransactions=77', /77/],

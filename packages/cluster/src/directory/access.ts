@@ -5,7 +5,15 @@ import { exitCodes } from '@cairn/platform';
 import { accessErrorOf, errnoOf } from '@cairn/platform/files';
 import { CommandError } from '@cairn/toolkit';
 
-const RUNTIME_FILES = ['', 'lock', 'lock/data.mdb', 'lock/lock.mdb', 'data.mdb', 'lock.mdb'];
+const RUNTIME_FILES = [
+  '',
+  'lock',
+  'lock/data.mdb',
+  'lock/lock.mdb',
+  'data.mdb',
+  'data.wal',
+  'lock.mdb',
+];
 
 /**
  * Throws unless the directory is accessible. Checks access rather than ownership, because a volume

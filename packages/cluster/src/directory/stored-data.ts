@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { asHash, configOf, decodeBlock, orThrow } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
-import type { Disk, Store } from '@cairn/store';
+import type { Disk, DiskOptions, Store } from '@cairn/store';
 
 export const hasDataFile = (directory: string): boolean => existsSync(join(directory, 'data.mdb'));
 
@@ -38,7 +38,7 @@ export const readStoredConfigs = (directory: string) =>
 export async function readDisk<Result>(
   directory: string,
   read: (disk: Disk) => Result | Promise<Result>,
-  options: { fullCheck?: boolean; onCheckProgress?: (done: number, total: number) => void } = {},
+  options: Pick<DiskOptions, 'fullCheck' | 'onCheckProgress' | 'acceptLostLog'> = {},
 ): Promise<Result> {
   // Imported lazily, because most commands do not need the database.
   const { withLmdbDisk } = await import('@cairn/store');

@@ -25,6 +25,8 @@ const { O_APPEND, O_CREAT, O_EXCL, O_NOFOLLOW, O_RDONLY, O_RDWR, O_TRUNC, O_WRON
 const FLAGS = {
   r: O_RDONLY,
   'r+': O_RDWR,
+  /** On Linux, each write returns only when it is durable. */
+  'r+-synced': O_RDWR | constants.O_DSYNC,
   w: O_WRONLY | O_CREAT | O_TRUNC,
   wx: O_WRONLY | O_CREAT | O_EXCL,
   a: O_WRONLY | O_CREAT | O_APPEND,

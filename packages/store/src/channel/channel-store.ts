@@ -101,6 +101,7 @@ export interface Prepared {
   readonly readableNumber: number;
   readonly update: ChannelUpdate;
   readonly index: IndexUpdate | null;
+  readonly changesVote: boolean;
 }
 
 export interface ScrubStep {
@@ -333,7 +334,7 @@ export class StoredChannel implements ChannelPlace {
     const format = this.#ports.requireFormat(FORMAT_VERSION_RUNS);
     const operations = [...format, putState(this.slot, after), ...index.operations];
     const readable = { readableLast: after.last, readableNumber: after.newestNumber };
-    this.issue({ after, operations, ...readable, update: NO_UPDATE, index });
+    this.issue({ changesVote: false, after, operations, ...readable, update: NO_UPDATE, index });
     this.#disk.commit(operations, () => {
       this.persisted();
       this.#ports.maintainIndex(this);
@@ -486,7 +487,17 @@ export class StoredChannel implements ChannelPlace {
       operations = operations.concat(index.operations, operationsForRoots(this.slot, roots, mark));
     }
     const readableLast = removed - 1;
-    return { after, operations, readableLast, readableNumber: stayingNumber, update, index };
+    const changesVote =
+      after.hard.term !== before.hard.term || after.hard.vote !== before.hard.vote;
+    return {
+      after,
+      operations,
+      readableLast,
+      readableNumber: stayingNumber,
+      update,
+      index,
+      changesVote,
+    };
   }
 
   /** Called when the prepared update has been submitted to the disk. */

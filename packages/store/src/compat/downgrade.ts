@@ -18,14 +18,14 @@ import { NO_WRITES, StoredChannel } from '../channel/channel-store.ts';
 import { putState } from '../channel/operations.ts';
 import { type Disk, type DiskOperation, remove } from '../disk.ts';
 import { StoreError } from '../errors.ts';
-import { putStore, readCatalog, requireStoreRecord } from '../format/catalog.ts';
+import { currentFormatView, putStore, readCatalog, requireStoreRecord } from '../format/catalog.ts';
 import { legacyIndexKey, TABLES } from '../format/keys.ts';
 import { readChannelState } from '../format/reading.ts';
 import { FORMAT_VERSION, FORMAT_VERSION_CUT, FORMAT_VERSION_RUNS } from '../format/records.ts';
 import { damagedIndex, idOfRecord, putChecked, readChecked, recordEnd } from '../id-index/pages.ts';
 import { prepareDirectory } from '../lmdb/data-directory.ts';
-import { openLmdbDisk } from '../lmdb/lmdb-disk.ts';
 import { removeUnfinished } from '../lmdb/unfinished.ts';
+import { openLmdbDisk, withLmdbDisk } from '../open-disk.ts';
 import type { ChannelPlace, LegacyIndex } from '../types.ts';
 import { isFirstFormat } from './first-release-format.ts';
 import { type LegacyPage, legacyPageOf } from './id-table.ts';
@@ -53,6 +53,14 @@ export interface DowngradeStep {
 }
 
 type RecordsById = Map<string, Uint8Array>;
+
+/** Moves the commits that a crash left in the write-ahead log to the data file, and nothing else. */
+export async function emptyLog(directory: string): Promise<void> {
+  prepareDirectory(directory, true);
+  await withLmdbDisk({ directory, fatal: () => {} }, (disk) =>
+    requireStoreRecord(currentFormatView(disk)),
+  );
+}
 
 /** Converts a data directory. Rejects with a `StoreError` if it is in use, missing or damaged. */
 export async function downgradeData(

@@ -22,7 +22,7 @@ import {
 } from '../format/keys.ts';
 import { readAllIn, readChannelState, removalsOf } from '../format/reading.ts';
 import { FORMAT_VERSION, FORMAT_VERSION_RUNS, hasValidChecksum, put } from '../format/records.ts';
-import { changeData } from '../lmdb/lmdb-disk.ts';
+import { changeData } from '../open-disk.ts';
 import type { ChannelPlace } from '../types.ts';
 import { firstState } from './first-release-format.ts';
 

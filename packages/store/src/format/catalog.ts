@@ -9,6 +9,7 @@ import { hasRecords, readAllIn } from './reading.ts';
 import {
   CODECS,
   FORMAT_VERSION,
+  FORMAT_VERSION_LOGGED,
   FORMAT_VERSION_RUNS,
   open,
   put,
@@ -64,7 +65,7 @@ export function readStoreRecord(disk: Disk): StoreRecord | null {
   if (formatVersion > FORMAT_VERSION_RUNS) {
     throw new StoreError(
       'STORE_TOO_NEW',
-      `The store has format ${formatVersion}; this version of Cairn reads up to ${FORMAT_VERSION_RUNS}. ` +
+      `The store has format ${formatVersion}; this version of Cairn reads up to ${FORMAT_VERSION_LOGGED}. ` +
         'Use the version that wrote it, or a newer one.',
     );
   }

@@ -12,6 +12,7 @@
  *   0x08 | slot u32                   marks a channel whose owner has withdrawn its consent
  *   0x09 | channel id                 marks a channel that this orderer is about to join
  *   0x0a | channel id                 marks a deleted channel whose removal was committed
+ *   0x0f                              a copy of the gate, while it is raised (wal/gate.ts)
  *   0x10 | slot u32 | table u8 | ...  a channel's records, by table
  */
 
@@ -28,6 +29,7 @@ const SCRUB = 0x07;
 const WITHDRAWN = 0x08;
 const ANNOUNCEMENT = 0x09;
 const REMOVED = 0x0a;
+const GATE_COPY = 0x0f;
 const RECORDS = 0x10;
 
 /** Each table is identified by one letter, which also determines its order on disk. */
@@ -55,6 +57,8 @@ export const TABLES = {
 export type Table = (typeof TABLES)[keyof typeof TABLES];
 
 export const storeKey = (): Uint8Array => Uint8Array.of(STORE);
+
+export const gateCopyKey = (): Uint8Array => Uint8Array.of(GATE_COPY);
 
 export const growthKey = (): Uint8Array => Uint8Array.of(GROWTH);
 
@@ -93,6 +97,8 @@ export const preparedRange = () => prefixRange(Uint8Array.of(PREPARED));
 export const withdrawnRange = () => prefixRange(Uint8Array.of(WITHDRAWN));
 export const tableRange = (slot: number, table: number) =>
   prefixRange(keyIn(slot, table, KEY_SUFFIX_OFFSET));
+
+export const isChannelRecord = (key: Uint8Array): boolean => key[0] === RECORDS;
 
 /** Blocks and pre-migration copies are the only records that do not end with their own checksum. */
 export const hasOwnChecksum = (key: Uint8Array): boolean =>

@@ -34,6 +34,8 @@ export const FORMAT_VERSION_CUT = 4;
  * to date. Releases up to 0.5 reject this format.
  */
 export const FORMAT_VERSION_RUNS = 5;
+/** The format while a write-ahead log is in use (wal/gate.ts). Releases up to 0.9 reject it. */
+export const FORMAT_VERSION_LOGGED = 6;
 
 /** The CRC-32 residue: the checksum of any data followed by its own checksum is this constant. */
 export const CRC32_RESIDUE = 0x2144df1c;
@@ -116,8 +118,11 @@ export function open<T>(
 }
 
 /** Reads a record from the disk. Returns null if it is missing or does not match its checksum. */
-export const readIntact = <T>(disk: Disk, key: Uint8Array, form: Decoder<T>): T | null =>
-  open(key, disk.get(key), form);
+export const readIntact = <T>(
+  disk: Pick<Disk, 'get'>,
+  key: Uint8Array,
+  form: Decoder<T>,
+): T | null => open(key, disk.get(key), form);
 
 export function put<T>(key: Uint8Array, form: Codec<T>, value: T): DiskOperation {
   const record = new ByteWriter();

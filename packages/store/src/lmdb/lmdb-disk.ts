@@ -41,8 +41,10 @@ import {
   type DiskRange,
   type DiskRecord,
   operationsOf,
+  takeGroup,
 } from '../disk.ts';
 import { assert, StoreError } from '../errors.ts';
+import { lowerGate, readGate } from '../wal/gate.ts';
 import { copyInChildProcess } from './copy-process.ts';
 import { prepareDirectory } from './data-directory.ts';
 import type { ByteProgress } from './data-pages.ts';
@@ -68,13 +70,13 @@ import {
 import { removeUnfinished } from './unfinished.ts';
 import { causeOf, startWriteTimeout, writeFailedError, writeStalledError } from './write-errors.ts';
 
-const TRANSACTION_BYTES_MAX = 16 * 1024 * 1024;
+const STALL_MS = 30_000;
 const FILE_EXTENSION_BYTES = 16 * 1024 * 1024;
 const PAGES_PER_OPERATION = 4;
 const PAGES_PER_TRANSACTION = 1024;
 /** V8 keeps typed arrays up to this size in its own heap. */
 const ON_HEAP_ARRAY_BYTES_MAX = 64;
-const STOPPING_REASON = 'the orderer is stopping';
+export const STOPPING_REASON = 'the orderer is stopping';
 
 export interface LmdbDiskOptions extends StartupCheckOptions {
   /** The data directory. It is created if it is missing, unless `readOnly` is set. */
@@ -102,14 +104,24 @@ export interface FileDisk extends Disk {
   sizeLimitMessage(): string | null;
 }
 
+/** The data file alone, without the commits in its write-ahead log. */
+export interface DataFile extends FileDisk {
+  /** A write that takes longer than this is fatal. */
+  readonly stallMs: number;
+  /** Reports a fatal error, as a failed transaction does (I3). */
+  fail(error: StoreError): void;
+  /** Resolves when `work` calls `done`, and rejects if the file fails first. */
+  unlessFailed(work: (done: () => void) => void): Promise<void>;
+}
+
 interface PendingCommit {
   readonly operations: readonly DiskOperation[];
   readonly bytes: number;
   readonly done: () => void;
 }
 
-/** Rejects with `DATA_DIRECTORY_IN_USE`, `DATA_FILE_UNUSABLE` or `DATA_FILE_DAMAGED`. */
-export async function openLmdbDisk(options: LmdbDiskOptions): Promise<FileDisk> {
+/** Ignores the write-ahead log, so a store must be opened through open-disk.ts instead. */
+export async function openDataFile(options: LmdbDiskOptions): Promise<DataFile> {
   const { directory, readOnly = false } = options;
   prepareDirectory(directory, readOnly);
   const lock = await lockDirectory(directory, readOnly);
@@ -131,33 +143,6 @@ export async function openLmdbDisk(options: LmdbDiskOptions): Promise<FileDisk> 
   }
 }
 
-/** Opens a disk for `work`, and closes it even if `work` throws. */
-export async function withLmdbDisk<T>(options: LmdbDiskOptions, work: (disk: FileDisk) => T) {
-  const disk = await openLmdbDisk(options);
-  try {
-    return await work(disk);
-  } finally {
-    await disk.close();
-  }
-}
-
-/** Modifies the data of a stopped orderer in a single atomic transaction. */
-export function changeData(
-  directory: string,
-  operationsOf: (disk: Disk) => readonly DiskOperation[],
-): Promise<void> {
-  return new Promise((resolve, reject) => {
-    openLmdbDisk({ directory, fatal: reject }).then(async (disk) => {
-      try {
-        disk.commit(operationsOf(disk), () => void disk.close().then(resolve, reject));
-      } catch (error) {
-        await disk.close();
-        reject(error);
-      }
-    }, reject);
-  });
-}
-
 const fileBytesIn = (directory: string): number =>
   statSync(join(directory, DATA_FILE), { throwIfNoEntry: false })?.size ?? 0;
 
@@ -166,7 +151,9 @@ interface OpenedOptions extends LmdbDiskOptions {
   readonly marker: OpenMarker | null;
 }
 
-class LmdbDisk implements FileDisk {
+class LmdbDisk implements DataFile {
+  readonly stallMs: number;
+  readonly #failure = new AbortController();
   readonly #options: OpenedOptions;
   readonly #open: OpenLmdb;
   #database: LmdbDatabase;
@@ -188,6 +175,7 @@ class LmdbDisk implements FileDisk {
   #isSuspect = false;
 
   constructor(options: OpenedOptions, open: OpenLmdb, lock: FolderLock) {
+    this.stallMs = options.stallMs ?? STALL_MS;
     this.#options = options;
     this.#open = open;
     this.#database = open(this.#limits);
@@ -243,9 +231,9 @@ class LmdbDisk implements FileDisk {
     try {
       const bytes = Math.min(freeBytesAt(this.#options.directory), this.#bytesBelowLimit());
       if (fstatSync(this.#file).nlink > 0) return bytes;
-      this.#fail(directoryRemovedError(this.#options.directory));
+      this.fail(directoryRemovedError(this.#options.directory));
     } catch (error) {
-      this.#fail(directoryRemovedError(this.#options.directory, error));
+      this.fail(directoryRemovedError(this.#options.directory, error));
     }
     return 0;
   }
@@ -283,7 +271,7 @@ class LmdbDisk implements FileDisk {
       const path = join(unfinished, DATA_FILE);
       const copying = this.#copySnapshot(unfinished, signal);
       await syncWhileCopying(path, copying, (bytes) => onProgress?.(bytes, totalBytes));
-      await this.#writeOnce(unfinished);
+      await this.#writeHeaders(unfinished);
       syncPath(path);
       syncPath(unfinished);
       movePath(unfinished, directory);
@@ -314,10 +302,10 @@ class LmdbDisk implements FileDisk {
   }
 
   /**
-   * Commits one transaction to a copy of the database. A fresh LMDB copy has only one valid meta
-   * page, and `checkDataFile` requires both.
+   * Writes both meta pages of a copy. A fresh LMDB copy has only one, and `checkDataFile` requires
+   * both. The copy has no write-ahead log, so its gate is lowered.
    */
-  async #writeOnce(directory: string): Promise<void> {
+  async #writeHeaders(directory: string): Promise<void> {
     const mapBytes = fileBytesIn(directory) + 2 * FILE_EXTENSION_BYTES;
     const open = await lmdbOpener(directory, mapBytes, false);
     await new Promise<void>((done, fatal) => {
@@ -325,8 +313,12 @@ class LmdbDisk implements FileDisk {
       const copy = new LmdbDisk(options, open, { release: async () => {} });
       const [first] = copy.range({ from: Uint8Array.of(0), to: Uint8Array.of(0xff), limit: 1 });
       const end = (): void => void copy.close().then(done, fatal);
-      if (first === undefined) end();
-      else copy.commit([{ type: 'put', ...first }], end);
+      if (first === undefined) return end();
+      const gate = readGate(copy);
+      const rewrite: DiskOperation[] = gate
+        ? lowerGate(gate.storeRecord)
+        : [{ type: 'put', ...first }];
+      copy.commit(rewrite, () => copy.commit(rewrite, end));
     });
   }
 
@@ -367,10 +359,10 @@ class LmdbDisk implements FileDisk {
   #start(): void {
     if (this.#running || this.#hasFailed() || this.#waiting.length === 0) return;
     this.#running = true;
-    const group = this.#takeGroup();
+    const group = takeGroup(this.#waiting);
     const operations = operationsOf(group);
-    const { stallMs = 30_000 } = this.#options;
-    const cancelTimeout = startWriteTimeout(stallMs, () => this.#fail(writeStalledError(stallMs)));
+    const { stallMs } = this;
+    const cancelTimeout = startWriteTimeout(stallMs, () => this.fail(writeStalledError(stallMs)));
     this.#write(operations).then(
       () => {
         cancelTimeout();
@@ -378,20 +370,9 @@ class LmdbDisk implements FileDisk {
       },
       (error: unknown) => {
         cancelTimeout();
-        void causeOf(error).then((cause) => this.#fail(writeFailedError(cause)));
+        void causeOf(error).then((cause) => this.fail(writeFailedError(cause)));
       },
     );
-  }
-
-  #takeGroup(): PendingCommit[] {
-    let count = 0;
-    let bytes = 0;
-    for (const commit of this.#waiting) {
-      bytes += commit.bytes;
-      if (count > 0 && bytes > TRANSACTION_BYTES_MAX) break;
-      count += 1;
-    }
-    return this.#waiting.splice(0, count);
   }
 
   async #write(operations: readonly DiskOperation[]): Promise<void> {
@@ -435,11 +416,25 @@ class LmdbDisk implements FileDisk {
     if (!this.#running) this.#idle?.();
   }
 
-  #fail(error: StoreError): void {
+  unlessFailed(work: (done: () => void) => void): Promise<void> {
+    const { signal } = this.#failure;
+    return new Promise((resolve, reject) => {
+      signal.throwIfAborted();
+      const failed = (): void => reject(signal.reason);
+      signal.addEventListener('abort', failed);
+      work(() => {
+        signal.removeEventListener('abort', failed);
+        resolve();
+      });
+    });
+  }
+
+  fail(error: StoreError): void {
     if (this.#hasFailed()) return;
     this.#state = 'failed';
     this.#waiting = [];
     this.#idle?.();
+    this.#failure.abort(error);
     this.#options.fatal(error);
   }
 

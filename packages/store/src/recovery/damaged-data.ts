@@ -7,7 +7,7 @@
  * once.
  */
 import { readdirSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { linkFile, movePath, PARTIAL_SUFFIX, removeTree } from '@cairn/platform/files';
 import {
   type DirectoryNumbers,
@@ -19,8 +19,11 @@ import { commitDurably, type Disk } from '../disk.ts';
 import { isDamage, type StoreError } from '../errors.ts';
 import { readStoreRecord } from '../format/catalog.ts';
 import { lockDirectory } from '../lmdb/directory-lock.ts';
-import { type FileDisk, type LmdbDiskOptions, openLmdbDisk } from '../lmdb/lmdb-disk.ts';
+import type { FileDisk, LmdbDiskOptions } from '../lmdb/lmdb-disk.ts';
 import { DATA_FILE } from '../lmdb/lmdb-file.ts';
+import { openReplayed } from '../open-disk.ts';
+import { setLogAside } from '../wal/log-file.ts';
+import { startLog } from '../wal/logged-disk.ts';
 import { renumberData } from './restore.ts';
 import { type Salvage, salvageRecords } from './salvage.ts';
 
@@ -41,9 +44,15 @@ export interface DataDirectoryPorts {
   /** Called only if the data has the format of release 0.1, or needs a new identity. */
   numbers(): DirectoryNumbers;
   migrated(): void;
+  /** Called if the data gets a new identity because its write-ahead log is lost. */
+  logLost?(error: StoreError): void;
+  warn?(message: string): void;
 }
 
-/** Like `openLmdbDisk`, but also migrates data from release 0.1 and sets a damaged file aside. */
+/**
+ * Like `openLmdbDisk`, but also migrates data from release 0.1, sets a damaged file aside, and starts
+ * a new write-ahead log.
+ */
 export async function openDataDirectory(
   options: LmdbDiskOptions,
   ports: DataDirectoryPorts,
@@ -78,6 +87,7 @@ async function replaceDataFile(
     // data file. The orderer would then start with no data.
     if (!isSalvaged || !tryLink(path, keptPath)) movePath(path, keptPath);
     if (isSalvaged) movePath(join(unfinished, DATA_FILE), path);
+    setLogAside(directory, basename(keptPath, '.mdb'));
     return salvage;
   } finally {
     await removeTree(unfinished).finally(lock.release);
@@ -111,20 +121,21 @@ async function openAndValidate(
   ports: DataDirectoryPorts,
 ): Promise<FileDisk> {
   const { directory } = options;
-  // If `isLocked` is true, `openLmdbDisk` takes the lock of release 0.1. Otherwise the migration
+  // If `isLocked` is true, `openReplayed` takes the lock of release 0.1. Otherwise the migration
   // must take that lock, because a 0.1 orderer could start in the meantime.
   const isLocked = mayHaveFirstLock(directory);
-  const disk = await openLmdbDisk(options);
+  const disk = await openReplayed({ ...options, acceptLostLog: (error) => ports.logLost?.(error) });
   try {
     if (isFirstFormat(disk)) await migrate(disk, directory, isLocked, ports);
     readStoreRecord(disk);
+    return startLog(disk, directory, (message) => ports.warn?.(message));
   } catch (error) {
-    if (isDamage(error) || isFirstFormat(disk)) {
-      await disk.close();
-      throw error;
-    }
+    // `Store.open` reports an unsupported format. The files of such a store must not be touched.
+    const { code } = error as StoreError;
+    if ((code === 'STORE_TOO_NEW' || code === 'STORE_TOO_OLD') && !isFirstFormat(disk)) return disk;
+    await disk.close();
+    throw error;
   }
-  return disk;
 }
 
 /** The migration is atomic: after a crash, the data is either unchanged or fully migrated. */

@@ -9,17 +9,18 @@
 
 import { randomBytes } from 'node:crypto';
 import { existsSync, statSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { cloneFile, movePath, PARTIAL_SUFFIX, removeTree, syncPath } from '@cairn/platform/files';
 import { isDamage, StoreError, type StoreErrorDetails } from '../errors.ts';
 import { currentFormatView, readStoreRecord, renumberedStore } from '../format/catalog.ts';
 import { isIndexDamage } from '../id-index/pages.ts';
 import { prepareDirectory } from '../lmdb/data-directory.ts';
 import { lockDirectory } from '../lmdb/directory-lock.ts';
-import { changeData, withLmdbDisk } from '../lmdb/lmdb-disk.ts';
 import { DATA_FILE } from '../lmdb/lmdb-file.ts';
 import { removeUnfinished } from '../lmdb/unfinished.ts';
+import { changeData, withLmdbDisk } from '../open-disk.ts';
 import { Store } from '../store.ts';
+import { setLogAside } from '../wal/log-file.ts';
 import { type Salvage, salvageRecords } from './salvage.ts';
 import { markAllUnverified, unverifiedMarkOperation } from './unverified.ts';
 import { attempt, verifyStore } from './verify.ts';
@@ -48,6 +49,8 @@ export interface Restored {
   readonly damagedIndexes: string[];
   /** Describes all other damage, such as "blocks 17 to 20 of mychannel". */
   readonly damage: string[];
+  /** Describes a write-ahead log that the source needs, but that is missing or unusable. */
+  readonly lostLog?: string;
 }
 
 /**
@@ -76,6 +79,11 @@ export async function restoreData(options: RestoreOptions): Promise<Restored> {
       () => null,
       (error) => salvageAfter(error, from, unfinished),
     );
+    const warnings: { lostLog?: string } = {};
+    const acceptLostLog = ({ message }: StoreError): void => {
+      warnings.lostLog = message;
+    };
+    await changeData(unfinished, () => [], { logDirectory: from, acceptLostLog });
     const { damage, intactSlots } = await checkRecords(unfinished, stage(0.4, 0.9));
     if (salvage === 'possiblyStale')
       damage.unshift('the data file, whose latest write may be missing');
@@ -89,8 +97,9 @@ export async function restoreData(options: RestoreOptions): Promise<Restored> {
     await renumberData(unfinished, directoryId);
     const damagedIndexes = await checkIndexes(unfinished, directoryId, stage(0.9, 1));
     if (replacedName !== null && existsSync(target)) movePath(target, join(to, replacedName));
+    if (replacedName !== null) setLogAside(to, basename(replacedName, '.mdb'));
     movePath(join(unfinished, DATA_FILE), target);
-    return { damagedIndexes, damage };
+    return { damagedIndexes, damage, ...warnings };
   } finally {
     await removeTree(unfinished).finally(lock.release);
   }
@@ -101,7 +110,7 @@ export async function restoreData(options: RestoreOptions): Promise<Restored> {
  * but must rejoin its channels as a new Raft node.
  */
 export async function renumberData(directory: string, directoryId: number): Promise<void> {
-  await changeData(directory, (disk) => renumberedStore(disk, directoryId));
+  await changeData(directory, (disk) => renumberedStore(disk, directoryId), { acceptLostLog() {} });
   syncPath(join(directory, DATA_FILE));
 }
 
@@ -111,7 +120,9 @@ function fatal(error: StoreError): never {
 
 async function copyChecked(directory: string, target: string, report: OnProgress): Promise<void> {
   const onCheckProgress = (done: number, total: number): void => report(done / total / 2);
-  await withLmdbDisk({ directory, fatal, readOnly: true, onCheckProgress }, async (disk) => {
+  // A lost log is reported when the copy is opened.
+  const options = { directory, fatal, readOnly: true, onCheckProgress, acceptLostLog() {} };
+  await withLmdbDisk(options, async (disk) => {
     if (readStoreRecord(currentFormatView(disk)) === null) {
       throw new StoreError('STORE_MISSING', `${directory} holds no store.`, { path: directory });
     }

@@ -41,7 +41,9 @@ import {
   usableMetas,
 } from '../lmdb/data-file.ts';
 import { BIG_DATA_FLAG, keyOf, type Leaf, liveNodesOf, readLeaves } from '../lmdb/data-pages.ts';
-import { type LmdbDiskOptions, withLmdbDisk } from '../lmdb/lmdb-disk.ts';
+import type { LmdbDiskOptions } from '../lmdb/lmdb-disk.ts';
+import { withLmdbDisk } from '../open-disk.ts';
+import { readGate } from '../wal/gate.ts';
 import { markAllUnverified } from './unverified.ts';
 
 const BATCH_BYTES = 16 * 1024 * 1024;
@@ -55,7 +57,7 @@ const VALUE_BYTES_MAX = 64 * 1024 * 1024;
  */
 export type Salvage = 'current' | 'possiblyStale' | 'failed';
 
-/** Writes the intact records of the file at `path` to a new data directory. */
+/** Writes the intact records of the file at `path`, and those of its log, to a new data directory. */
 export async function salvageRecords(path: string, options: LmdbDiskOptions): Promise<Salvage> {
   const file = await open(path, 'r');
   try {
@@ -85,18 +87,27 @@ async function unlessDamaged<Result>(work: () => Result): Promise<Awaited<Result
 /** Returns whether the copy is known to be current, or null if it is not a store. */
 async function copyTree(path: string, file: FileHandle, meta: Meta, options: LmdbDiskOptions) {
   const { directory, fatal, signal, onCheckProgress: onProgress } = options;
-  return withLmdbDisk({ directory, fatal }, async (disk) => {
+  let isCurrent = await withLmdbDisk({ directory, fatal }, async (disk) => {
     const copy = new RecordCopy(path, file, disk);
     const salvageLeaves = (leaves: readonly Leaf[]) => copy.add(leaves);
     const reading = { includeValues: false, salvageLeaves, signal, onProgress };
-    const isCurrent = await readLeaves(file, meta, reading);
+    const areLeavesCurrent = await readLeaves(file, meta, reading);
     await copy.finish();
-    const rebuilt = rebuiltStoreRecord(disk);
+    const rebuilt = readGate(disk) === null ? rebuiltStoreRecord(disk) : [];
     if (rebuilt.length > 0) await commitDurably(disk, rebuilt);
-    if (readStoreRecord(currentFormatView(disk)) === null) return null;
-    await commitDurably(disk, markAllUnverified(disk));
-    return isCurrent && !copy.hasTwoVersions && rebuilt.length === 0;
+    return areLeavesCurrent && !copy.hasTwoVersions && rebuilt.length === 0;
   });
+  const acceptLostLog = (): void => {
+    isCurrent = false;
+  };
+  return withLmdbDisk(
+    { directory, fatal, logDirectory: dirname(path), acceptLostLog },
+    async (disk) => {
+      if (readStoreRecord(currentFormatView(disk)) === null) return null;
+      await commitDurably(disk, markAllUnverified(disk));
+      return isCurrent;
+    },
+  );
 }
 
 class RecordCopy {

@@ -9,7 +9,7 @@ import { pretendPlatform } from '@cairn/test/support/pretend-platform';
 import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { downgradeData } from '../../src/compat/downgrade.ts';
 import { lockDirectory } from '../../src/lmdb/directory-lock.ts';
-import { openLmdbDisk } from '../../src/lmdb/lmdb-disk.ts';
+import { openLmdbDisk } from '../../src/open-disk.ts';
 import { bundleChild, startChild } from '../support/children.ts';
 
 const directory = temporaryFolder(afterAll);

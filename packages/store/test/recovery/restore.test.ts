@@ -6,7 +6,7 @@ import { flipBits, readDataFile, regionsOf } from '@cairn/test/support/bit-flips
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { numberedKey, slotRange, TABLES } from '../../src/format/keys.ts';
 import { type DiskOperation, downgradeData, openLmdbDisk, restoreData } from '../../src/index.ts';
-import { changeData } from '../../src/lmdb/lmdb-disk.ts';
+import { changeData } from '../../src/open-disk.ts';
 import { markAllUnverified } from '../../src/recovery/unverified.ts';
 import { nextWrite, openStore } from '../support/fixture.ts';
 

@@ -35,7 +35,7 @@ export interface Child {
   readonly ended: Promise<ChildEnd>;
 }
 
-/** The child is killed after 30 s, so that it never outlives a test run. */
+/** The child is killed after five minutes, so that it never outlives a test run. */
 export function startChild(
   command: readonly string[],
   environment: Readonly<Record<string, string>> = {},
@@ -45,7 +45,7 @@ export function startChild(
   const child = spawn(program!, parameters, {
     env: { ...process.env, ...environment },
     stdio: ['ignore', 'pipe', 'pipe'],
-    timeout: 30_000,
+    timeout: 300_000,
     killSignal: 'SIGKILL',
   });
   let output = '';

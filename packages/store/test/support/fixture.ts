@@ -6,8 +6,10 @@ import {
   type ChannelWrite,
   type Disk,
   type IndexBatch,
+  openDataDirectory,
   Store,
 } from '../../src/index.ts';
+import type { LmdbDiskOptions } from '../../src/lmdb/lmdb-disk.ts';
 import { sourceOf } from './index-batch.ts';
 
 export const CHANNEL_ID = new Uint8Array(32).fill(0xab);
@@ -32,6 +34,24 @@ const leafOf = (block: number, index: number): Uint8Array =>
 
 /** The number of ids per block. Every other lookup in the tests is for a missing id. */
 export const TRANSACTIONS_PER_BLOCK = 4;
+
+/** Opens a directory with a write-ahead log, and with repairs. */
+export const openAsOrderer = (options: LmdbDiskOptions) =>
+  openDataDirectory(options, {
+    wallMs: () => 1,
+    setAside: () => {},
+    numbers: () => ({ known: 1, fresh: 2 }),
+    migrated: () => {},
+  });
+
+/** Returns a generator of reproducible random integers. The seed must be positive. */
+export function seededBelow(seed: number): (limit: number) => number {
+  let state = seed;
+  return (limit) => {
+    state = (state * 48_271) % 0x7fff_ffff;
+    return state % limit;
+  };
+}
 
 export function openStore(disk: Disk): Promise<ChannelStore & { readonly store: Store }> {
   const store = Store.open(disk, { directory: () => 87_654_321 });

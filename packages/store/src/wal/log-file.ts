@@ -1,0 +1,144 @@
+/** The file of the write-ahead log. It exists from an orderer's start until its clean stop. */
+import { randomBytes } from 'node:crypto';
+import {
+  closeSync,
+  existsSync,
+  fstatSync,
+  fsync,
+  readSync,
+  statSync,
+  write,
+  writeFileSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import {
+  errnoOf,
+  movePath,
+  openFile,
+  removeFile,
+  syncPath,
+  withDescriptor,
+} from '@cairn/platform/files';
+import { isLinux } from '@cairn/platform/system';
+import { StoreError } from '../errors.ts';
+import type { DataFile } from '../lmdb/lmdb-disk.ts';
+import { DATA_FILE } from '../lmdb/lmdb-file.ts';
+import { startWriteTimeout, writeFailedError, writeStalledError } from '../lmdb/write-errors.ts';
+import { encodeFiller, LOG_ID_BYTES, SECTOR_BYTES } from './log-format.ts';
+import type { LogDevice } from './write-ahead-log.ts';
+
+export const LOG_FILE = 'data.wal';
+export const LOG_BYTES = 8 * 1024 * 1024;
+
+/** Leaves zeros where the disk cannot read a sector, because its second copy may be readable. */
+function readInto(file: Buffer, descriptor: number, start: number, end: number): void {
+  try {
+    for (let at = start, count = 1; at < end && count > 0; at += count)
+      count = readSync(descriptor, file, at, end - at, at);
+  } catch (error) {
+    if (errnoOf(error) !== 'EIO') throw error;
+    if (end - start <= SECTOR_BYTES) return;
+    for (let at = start; at < end; at += SECTOR_BYTES)
+      readInto(file, descriptor, at, Math.min(end, at + SECTOR_BYTES));
+  }
+}
+
+/** Returns null only if there is no log. A log that cannot be opened may still be intact. */
+export function readLogFile(directory: string): Buffer | null {
+  const path = join(directory, LOG_FILE);
+  try {
+    return withDescriptor(openFile(path, 'r'), (descriptor) => {
+      // The extra byte reveals a file that is too long.
+      const file = Buffer.alloc(Math.min(fstatSync(descriptor).size, LOG_BYTES + 1));
+      readInto(file, descriptor, 0, file.length);
+      return file;
+    });
+  } catch (error) {
+    if (errnoOf(error) === 'ENOENT') return null;
+    const message = `The write-ahead log ${path} cannot be used. ${(error as Error).message}`;
+    throw new StoreError('DATA_FILE_UNUSABLE', message, { path }, error);
+  }
+}
+
+/** Renames any log to `stem`.wal, and returns that path. It may hold the last copy of a commit. */
+export function setLogAside(directory: string, stem: string): string | null {
+  const path = join(directory, LOG_FILE);
+  if (!existsSync(path)) return null;
+  let kept = join(directory, `${stem}.wal`);
+  for (let copy = 2; existsSync(kept); copy += 1) kept = join(directory, `${stem}-${copy}.wal`);
+  movePath(path, kept);
+  return kept;
+}
+
+/** Deletes a log without records, as an orderer leaves it if it is killed while it starts. */
+export function removeUnusedLog(directory: string): void {
+  const file = readLogFile(directory);
+  const isRepetitive = file?.subarray(SECTOR_BYTES).equals(file.subarray(0, -SECTOR_BYTES));
+  if (isRepetitive) removeFile(join(directory, LOG_FILE));
+}
+
+export class LogFile implements LogDevice {
+  readonly logId = randomBytes(LOG_ID_BYTES);
+  readonly bytes = LOG_BYTES;
+  readonly #path: string;
+  readonly #descriptor: number;
+  readonly #dataFile: DataFile;
+
+  /** Creates the file. A failure of either file fails `dataFile`, and ends all acknowledgements. */
+  constructor(directory: string, dataFile: DataFile) {
+    this.#path = join(directory, LOG_FILE);
+    this.#dataFile = dataFile;
+    const { mode } = statSync(join(directory, DATA_FILE));
+    withDescriptor(openFile(this.#path, 'wx', mode & 0o666), (descriptor) => {
+      // A write to a hole would also wait for the file system's journal. The file is filled in
+      // small pieces, because Linux caches a large write in large units, and syncs whole units.
+      const filler = encodeFiller(this.logId);
+      for (let at = 0; at < LOG_BYTES; at += filler.length) writeFileSync(descriptor, filler);
+    });
+    syncPath(this.#path);
+    syncPath(directory);
+    this.#descriptor = openFile(this.#path, 'r+-synced');
+  }
+
+  write(bytes: Uint8Array, offset: number, done: () => void): void {
+    const dataFile = this.#dataFile;
+    const { stallMs } = dataFile;
+    const cancelTimeout = startWriteTimeout(stallMs, () =>
+      dataFile.fail(writeStalledError(stallMs)),
+    );
+    const finish = (error: Error | null): void => {
+      cancelTimeout();
+      if (error !== null) dataFile.fail(writeFailedError(error));
+      else if (dataFile.isOpen) done();
+    };
+    const writeFrom = (start: number): void =>
+      write(
+        this.#descriptor,
+        bytes,
+        start,
+        bytes.length - start,
+        offset + start,
+        (error, count) => {
+          if (error !== null) finish(error);
+          else if (start + count < bytes.length) writeFrom(start + count);
+          else if (isLinux()) finish(null);
+          // On macOS, O_DSYNC leaves the bytes in the drive's cache.
+          else fsync(this.#descriptor, finish);
+        },
+      );
+    writeFrom(0);
+  }
+
+  /** Returns an error if the next start would not find this log. */
+  findLoss(): StoreError | null {
+    const named = statSync(this.#path, { throwIfNoEntry: false });
+    if (named?.size === LOG_BYTES && named.ino === fstatSync(this.#descriptor).ino) return null;
+    const message = `The write-ahead log ${this.#path} was deleted, replaced or truncated while the orderer was running. It is part of the data, so exclude it from any cleanup of log files. Then start the orderer again.`;
+    return new StoreError('DATA_FILE_UNUSABLE', message, { path: this.#path });
+  }
+
+  remove(): void {
+    closeSync(this.#descriptor);
+    removeFile(this.#path);
+  }
+}

@@ -1,0 +1,130 @@
+/**
+ * Encodes the records of the write-ahead log. Integers are big-endian.
+ *
+ *   record    := sectors | the same sectors again
+ *   sector    := crc32 u32 | log id | sequence u48 | payload length u32 | index u16 | part of payload
+ *   payload   := operation*
+ *   operation := key length u16 | value length i32, or -1 to remove | key | value
+ *
+ * - No sector holds two records, so a torn write cannot reach an acknowledged one.
+ * - Every sector is written twice, so one damaged sector is not mistaken for a torn write.
+ * - Every sector starts with a header, so a user's payload is never where a header is expected.
+ *
+ * A new file is filled with the empty record 0, so every sector has the log's id from the start.
+ */
+import { Buffer } from 'node:buffer';
+import { crc32 } from 'node:zlib';
+import type { DiskOperation } from '../disk.ts';
+
+export const SECTOR_BYTES = 4_096;
+export const LOG_ID_BYTES = 16;
+
+const ID_AT = 4;
+const SEQUENCE_AT = ID_AT + LOG_ID_BYTES;
+const SEQUENCE_BYTES = 6;
+const LENGTH_AT = SEQUENCE_AT + SEQUENCE_BYTES;
+const INDEX_AT = LENGTH_AT + 4;
+const PART_AT = INDEX_AT + 2;
+const PART_BYTES = SECTOR_BYTES - PART_AT;
+const OPERATION_HEADER_BYTES = 6;
+const REMOVAL = -1;
+
+const sectorsFor = (payloadBytes: number): number => Math.ceil(payloadBytes / PART_BYTES) || 1;
+
+export const recordBytesFor = (payloadBytes: number): number =>
+  2 * sectorsFor(payloadBytes) * SECTOR_BYTES;
+
+/** `dataBytes` is the total length of the operations' keys and values. */
+export const payloadBytesFor = (operationCount: number, dataBytes: number): number =>
+  operationCount * OPERATION_HEADER_BYTES + dataBytes;
+
+export function encodePayload(operations: readonly DiskOperation[], payloadBytes: number): Buffer {
+  const payload = Buffer.allocUnsafe(payloadBytes);
+  let at = 0;
+  for (const operation of operations) {
+    at = payload.writeUInt16BE(operation.key.length, at);
+    at = payload.writeInt32BE(operation.type === 'put' ? operation.value.length : REMOVAL, at);
+    payload.set(operation.key, at);
+    at += operation.key.length;
+    if (operation.type === 'remove') continue;
+    payload.set(operation.value, at);
+    at += operation.value.length;
+  }
+  return payload;
+}
+
+/** The operations share the memory of the payload, whose checksums must have been verified. */
+export function decodePayload(payload: Buffer): DiskOperation[] {
+  const operations: DiskOperation[] = [];
+  for (let at = 0; at < payload.length; ) {
+    const keyAt = at + OPERATION_HEADER_BYTES;
+    const valueAt = keyAt + payload.readUInt16BE(at);
+    const valueBytes = payload.readInt32BE(at + 2);
+    const key = payload.subarray(keyAt, valueAt);
+    at = valueAt + Math.max(0, valueBytes);
+    if (valueBytes === REMOVAL) operations.push({ type: 'remove', key });
+    else operations.push({ type: 'put', key, value: payload.subarray(valueAt, at) });
+  }
+  return operations;
+}
+
+/** Encodes both copies of a record at the start of `target`, and returns that part of it. */
+export function encodeRecord(
+  target: Buffer,
+  logId: Uint8Array,
+  sequence: number,
+  payload: Buffer,
+): Buffer {
+  const sectors = sectorsFor(payload.length);
+  for (let index = 0; index < sectors; index += 1) {
+    const sector = target.subarray(index * SECTOR_BYTES, (index + 1) * SECTOR_BYTES);
+    sector.set(logId, ID_AT);
+    sector.writeUIntBE(sequence, SEQUENCE_AT, SEQUENCE_BYTES);
+    sector.writeUInt32BE(payload.length, LENGTH_AT);
+    sector.writeUInt16BE(index, INDEX_AT);
+    sector.fill(0, PART_AT + payload.copy(sector, PART_AT, index * PART_BYTES));
+    sector.writeUInt32BE(crc32(sector.subarray(ID_AT)));
+  }
+  const copyBytes = sectors * SECTOR_BYTES;
+  return target.copyWithin(copyBytes, 0, copyBytes).subarray(0, 2 * copyBytes);
+}
+
+/** Returns the bytes that a new log repeats. */
+export const encodeFiller = (logId: Uint8Array): Buffer =>
+  encodeRecord(Buffer.alloc(recordBytesFor(0)), logId, 0, Buffer.alloc(0));
+
+/** The intact sectors of one log. */
+export class LogSectors {
+  /** The highest sequence number in any intact sector, or -1 if there is none. */
+  readonly lastSequence: number = -1;
+  /** The size of the sectors that lack the log's id, which even a torn sector keeps. */
+  readonly erasedBytes: number = 0;
+  readonly #bySequence = new Map<number, Buffer[]>();
+
+  constructor(file: Buffer, logId: Uint8Array) {
+    for (let at = 0; at + SECTOR_BYTES <= file.length; at += SECTOR_BYTES) {
+      const sector = file.subarray(at, at + SECTOR_BYTES);
+      if (!sector.subarray(ID_AT, SEQUENCE_AT).equals(logId)) {
+        this.erasedBytes += SECTOR_BYTES;
+        continue;
+      }
+      if (sector.readUInt32BE() !== crc32(sector.subarray(ID_AT))) continue;
+      const sequence = sector.readUIntBE(SEQUENCE_AT, SEQUENCE_BYTES);
+      const sectors = this.#bySequence.get(sequence) ?? [];
+      sectors[sector.readUInt16BE(INDEX_AT)] = sector;
+      this.#bySequence.set(sequence, sectors);
+      this.lastSequence = Math.max(this.lastSequence, sequence);
+    }
+  }
+
+  /** Returns null unless every sector of the record has an intact copy. */
+  payloadOf(sequence: number): Buffer | null {
+    const parts = this.#bySequence.get(sequence)?.filter(Boolean) ?? [];
+    const payloadBytes = parts[0]?.readUInt32BE(LENGTH_AT) ?? 0;
+    if (parts.length !== sectorsFor(payloadBytes)) return null;
+    return Buffer.concat(
+      parts.map((sector) => sector.subarray(PART_AT)),
+      payloadBytes,
+    );
+  }
+}

@@ -1,0 +1,281 @@
+/** Runs the log on a model of LMDB, with every write under the control of the test. */
+import { MemoryDisk } from '@cairn/test/support/memory';
+import { describe, expect, test } from 'vitest';
+import { type Disk, type DiskOperation, remove } from '../../src/disk.ts';
+import { numberedKey, storeKey, TABLES } from '../../src/format/keys.ts';
+import { readGate } from '../../src/wal/gate.ts';
+import {
+  encodeFiller,
+  encodePayload,
+  encodeRecord,
+  SECTOR_BYTES,
+} from '../../src/wal/log-format.ts';
+import { replayLog } from '../../src/wal/replay.ts';
+import { WriteAheadLog } from '../../src/wal/write-ahead-log.ts';
+import { seededBelow } from '../support/fixture.ts';
+
+const LOG_ID = new Uint8Array(16).fill(7);
+const RECORD_BYTES = 2 * SECTOR_BYTES;
+const FILE_BYTES = 9 * RECORD_BYTES;
+const EVERYTHING = { from: Uint8Array.of(0), to: Uint8Array.of(0xff), limit: 1_000 };
+const immediately = { schedule: (action: () => void) => action() };
+
+const keyOf = (number: number) => numberedKey(0, TABLES.log, number);
+const put = (key: Uint8Array, value: Uint8Array): DiskOperation => ({ type: 'put', key, value });
+const putNumber = (number: number) => put(keyOf(number), Uint8Array.of(number));
+const describeRange = (disk: Pick<Disk, 'range'>, range = EVERYTHING): string =>
+  disk
+    .range(range)
+    .map(({ key, value }) => `${key.at(-1)}=${value.at(-1)}/${value.length}`)
+    .join();
+
+class Fixture {
+  readonly file = Buffer.alloc(FILE_BYTES);
+  readonly content = new Map<string, Uint8Array>();
+  olderContent = new Map(this.content);
+  readonly database = new MemoryDisk(immediately, this.content);
+  readonly log: WriteAheadLog;
+  write: { bytes: Uint8Array; offset: number; done: () => void } | null = null;
+  timer: (() => void) | null = null;
+  readonly waiting: { operations: readonly DiskOperation[]; done: () => void }[] = [];
+  #unreported: typeof this.waiting = [];
+
+  constructor() {
+    this.file.fill(encodeFiller(LOG_ID));
+    this.database.commit([put(storeKey(), Uint8Array.of(0))], () => {});
+    this.olderContent = new Map(this.content);
+    this.log = new WriteAheadLog(
+      {
+        get: (key) => this.database.get(key),
+        range: (range) => this.database.range(range),
+        commit: (operations, done) => this.waiting.push({ operations, done }),
+      },
+      {
+        logId: LOG_ID,
+        bytes: FILE_BYTES,
+        write: (bytes, offset, done) => {
+          this.write = { bytes, offset, done };
+        },
+      },
+      {
+        after: (_, callback) => {
+          this.timer = callback;
+          return {
+            cancel: () => {
+              this.timer = null;
+            },
+          };
+        },
+      },
+    );
+  }
+
+  /** Like LMDB, merges the waiting commits, and shows them one step before it reports them. */
+  stepDatabase(): void {
+    if (this.#unreported.length > 0) {
+      for (const { done } of this.#unreported.splice(0)) done();
+    } else if (this.waiting.length > 0) {
+      this.olderContent = new Map(this.content);
+      this.#unreported = this.waiting.splice(0);
+      for (const { operations } of this.#unreported) this.database.commit(operations, () => {});
+    }
+  }
+
+  stepLog(): void {
+    const { write } = this;
+    this.write = null;
+    if (write !== null) this.file.set(write.bytes, write.offset);
+    write?.done();
+  }
+
+  settle(): void {
+    while (this.write !== null || this.waiting.length + this.#unreported.length > 0) {
+      this.stepLog();
+      this.stepDatabase();
+    }
+  }
+
+  /** Commits, and returns whether the commit went to the log. */
+  isLogged(operation: DiskOperation, changesVote = false): boolean {
+    this.log.commit([operation], () => {}, { changesVote });
+    const isLogged = this.write !== null;
+    this.settle();
+    return isLogged;
+  }
+}
+
+function recover(content: Map<string, Uint8Array>, file: Buffer | null) {
+  const disk = new MemoryDisk(immediately, new Map(content));
+  const gate = readGate(disk);
+  const { operations = [], loss = null } = gate === null ? {} : replayLog(gate, file);
+  disk.commit(operations, () => {});
+  return { state: describeRange(disk), loss };
+}
+
+/** Returns a log whose gate is raised, with this many records. */
+function started(records = 0): Fixture {
+  const fixture = new Fixture();
+  for (let number = 1; number <= 2 + records; number += 1) {
+    expect(fixture.isLogged(putNumber(number)), 'both headers have the gate first').toBe(
+      number > 2,
+    );
+  }
+  return fixture;
+}
+
+test.each([1, 2, 3])(
+  'reads and crashes show a prefix with every acknowledged commit (seed %i)',
+  (seed) => {
+    const below = seededBelow(seed);
+    const fixture = new Fixture();
+    const plain = new MemoryDisk(immediately, new Map(fixture.content));
+    const states = [describeRange(plain)];
+    let acknowledged = 0;
+    const commit = (): void => {
+      const number = states.length;
+      const value = new Uint8Array(below(5) === 0 ? 5_000 : 9).fill(number);
+      const operations = [
+        put(below(15) === 0 ? storeKey() : keyOf(below(8)), value.subarray(0, 9)),
+        put(keyOf(below(8)), value),
+        remove(keyOf(below(8))),
+      ];
+      plain.commit(operations, () => states.push(describeRange(plain)));
+      fixture.log.commit(operations, () => {
+        expect(++acknowledged).toBe(number);
+        value.fill(0);
+      });
+    };
+    for (let step = 0; step < 500; step += 1) {
+      if (step === 450) fixture.log.stop(() => {});
+      const choice = below(12);
+      if (choice < 2) commit();
+      else if (choice < 7) fixture.stepLog();
+      else if (choice < 11) fixture.stepDatabase();
+      else fixture.timer?.();
+      const torn = Buffer.from(fixture.file);
+      if (fixture.write)
+        torn.set(fixture.write.bytes.subarray(0, 512 * below(32)), fixture.write.offset);
+      const { state, loss } = recover(fixture.content, torn);
+      expect(loss).toBeNull();
+      for (const seen of [state, describeRange(fixture.log)])
+        expect(states.slice(acknowledged)).toContain(seen);
+      expect(states).toContain(recover(fixture.olderContent, torn).state);
+      if (acknowledged < states.length - 1) continue;
+      const range = {
+        from: keyOf(below(4)),
+        to: keyOf(4 + below(5)),
+        limit: 1 + below(3),
+        reverse: below(2) === 0,
+      };
+      expect(describeRange(fixture.log, range)).toBe(describeRange(plain, range));
+      expect(fixture.log.get(range.from)).toEqual(plain.get(range.from));
+    }
+  },
+);
+
+test('votes, the catalog, deleted blocks and large commits go straight to the database', () => {
+  const fixture = started();
+  expect(fixture.isLogged(putNumber(1), true)).toBe(false);
+  expect(fixture.isLogged(put(storeKey(), Uint8Array.of(5)))).toBe(false);
+  expect(fixture.isLogged(remove(numberedKey(0, TABLES.block, 1)))).toBe(false);
+  expect(fixture.isLogged(put(keyOf(1), new Uint8Array(200_000)))).toBe(false);
+  expect(fixture.isLogged(putNumber(1))).toBe(true);
+  expect(readGate(fixture.database)?.storeRecord).toEqual(Uint8Array.of(5));
+});
+
+test('a timer transfers the logged commits once, and an idle log writes nothing', () => {
+  const fixture = started(1);
+  fixture.timer!();
+  fixture.settle();
+  expect(fixture.database.get(keyOf(3))).toBeDefined();
+  expect(fixture.timer).toBeNull();
+});
+
+test('a record that the older header needs is not overwritten, even if transfers were merged', () => {
+  const fixture = started();
+  for (let number = 3; number < 12; number += 1) {
+    fixture.log.commit([putNumber(number)], () => {});
+    fixture.stepLog();
+  }
+  fixture.settle();
+  expect(recover(fixture.olderContent, fixture.file).state).toBe(describeRange(fixture.log));
+  expect([12, 13].map((number) => fixture.isLogged(putNumber(number)))).toEqual([false, true]);
+});
+
+test('after a stop, neither header needs the log', () => {
+  const fixture = started(2);
+  const state = describeRange(fixture.log);
+  fixture.log.stop(() => {});
+  fixture.settle();
+  for (const each of [fixture.content, fixture.olderContent])
+    expect(recover(each, null)).toEqual({ state, loss: null });
+});
+
+describe('replay', () => {
+  test('is not affected by a flipped bit', () => {
+    const { content, file, log } = started(2);
+    const expected = { state: describeRange(log), loss: null };
+    for (let sector = 0; sector < 5; sector += 1) {
+      for (const offset of [...new Array(56).keys(), SECTOR_BYTES - 1]) {
+        const at = sector * SECTOR_BYTES + offset;
+        file[at]! ^= 1 << (offset % 8);
+        expect(recover(content, file)).toEqual(expected);
+        file[at]! ^= 1 << (offset % 8);
+      }
+    }
+  });
+
+  test('stops at a lost record, and reports it', () => {
+    const { content, file } = started(2);
+    file.fill(0, 0, RECORD_BYTES);
+    expect(recover(content, file)).toEqual({ state: recover(content, null).state, loss: 'gap' });
+  });
+
+  test('reports an erased range at the end of the log', () => {
+    const { content, file } = started(2);
+    expect(recover(content, file.fill(0, 0, 2 * RECORD_BYTES)).loss).toBe('damaged');
+  });
+
+  test('survives damage to the store record', () => {
+    const { content, database, file, log } = started(2);
+    const state = describeRange(log);
+    database.damage(storeKey(), (value) => value.fill(0, 5, 6));
+    expect(recover(content, file)).toEqual({ state, loss: null });
+  });
+
+  test('does not skip a direct commit that an outdated database lacks', () => {
+    const fixture = started(1);
+    const [outdated, state] = [new Map(fixture.content), describeRange(fixture.log)];
+    fixture.isLogged(putNumber(4), true);
+    fixture.isLogged(putNumber(5));
+    expect(recover(outdated, fixture.file)).toEqual({ state, loss: 'gap' });
+  });
+
+  test('reports a missing, foreign, truncated or outdated log', () => {
+    const { content, file } = started(4);
+    const foreign = Buffer.alloc(FILE_BYTES, encodeFiller(new Uint8Array(16)));
+    const truncated = file.subarray(0, 3 * RECORD_BYTES);
+    const losses = [null, foreign, truncated, started(1).file].map(
+      (each) => recover(content, each).loss,
+    );
+    expect(losses).toEqual(['missing', 'foreign', 'damaged', 'outdated']);
+  });
+
+  test('ignores a payload that looks like the next record, at any alignment', () => {
+    const forged = encodeRecord(
+      Buffer.alloc(RECORD_BYTES),
+      LOG_ID,
+      4,
+      encodePayload([putNumber(99)], 21),
+    );
+    for (let padding = SECTOR_BYTES - 100; padding < SECTOR_BYTES; padding += 2) {
+      const fixture = started();
+      const value = Buffer.concat([Buffer.alloc(padding), forged.subarray(0, 64)]);
+      expect(fixture.isLogged(put(keyOf(3), value))).toBe(true);
+      expect(recover(fixture.content, fixture.file)).toEqual({
+        state: describeRange(fixture.log),
+        loss: null,
+      });
+    }
+  });
+});
