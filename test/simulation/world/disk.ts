@@ -8,16 +8,18 @@
  * The faults are latency, stalls, write errors and a full disk (both fatal, as in production), fake
  * syncs that lose data at the next crash, flipped bits, torn records, rollbacks and wipes.
  */
-import type { Disk, DiskOperation, DiskRange, DiskRecord } from '@cairn/store';
+import type { CommitOptions, Disk, DiskOperation, DiskRange, DiskRecord } from '@cairn/store';
 import { StoreError } from '@cairn/store';
 import type { DiskTransaction, NodeName, Observer } from '../oracle/observer.ts';
 import { DiskContent } from './disk-content.ts';
+import { LoggedContent } from './logged-content.ts';
 import type { Rng } from './random.ts';
 import { RecordReader } from './record-reader.ts';
 import type { World } from './world.ts';
 
 interface Pending {
   readonly operations: readonly DiskOperation[];
+  readonly options: CommitOptions | undefined;
   readonly transaction: DiskTransaction;
   readonly done: () => void;
   readonly issuedAtMs: number;
@@ -57,6 +59,8 @@ export class SimulatedDisk {
   readonly #rng: Rng;
   readonly #node: NodeName;
   readonly #observer: Observer;
+  /** Created on demand, and again whenever the content changes without a commit. */
+  #logged: LoggedContent | null = null;
   #reader = new RecordReader();
   #pending: Pending[] = [];
   #syncing = false;
@@ -90,11 +94,11 @@ export class SimulatedDisk {
     const life = ++this.#life;
     const isMine = () => life === this.#life;
     return {
-      get: (key) => this.content.get(key),
-      range: (range: DiskRange): DiskRecord[] => this.content.range(range),
-      commit: (operations, done) => {
+      get: (key) => this.#withLog().log.get(key),
+      range: (range: DiskRange): DiskRecord[] => this.#withLog().log.range(range),
+      commit: (operations, done, options) => {
         if (!isMine() || !process.moment('beforeWrite')) return;
-        this.#issue(operations, done, process, isMine);
+        this.#issue({ operations, done, options }, process, isMine);
         process.moment('afterWrite');
       },
       diskBytes: () => 0,
@@ -105,16 +109,20 @@ export class SimulatedDisk {
     };
   }
 
+  #withLog(): LoggedContent {
+    this.#logged ??= new LoggedContent(this.content, this.#seq);
+    return this.#logged;
+  }
+
   #issue(
-    operations: readonly DiskOperation[],
-    done: () => void,
+    commit: Pick<Pending, 'operations' | 'done' | 'options'>,
     process: Parameters<SimulatedDisk['open']>[0],
     isMine: () => boolean,
   ): void {
     this.#seq += 1;
-    const transaction = this.#reader.read(this.#seq, operations);
+    const transaction = this.#reader.read(this.#seq, commit.operations);
     this.#observer.diskIssued(this.#node, transaction);
-    this.#pending.push({ operations, transaction, done, issuedAtMs: this.#world.nowMs });
+    this.#pending.push({ ...commit, transaction, issuedAtMs: this.#world.nowMs });
     if (!this.#syncing) this.#syncLater(process, isMine);
   }
 
@@ -156,12 +164,13 @@ export class SimulatedDisk {
     process.enter(oldest.done);
   }
 
-  #makeDurable({ operations, transaction }: Pending): void {
-    this.#apply(operations);
-    this.#observer.diskDurable(this.#node, transaction);
+  #makeDurable(commit: Pending): void {
+    this.#apply(commit);
+    this.#observer.diskDurable(this.#node, commit.transaction);
   }
 
-  #apply(operations: readonly DiskOperation[]): void {
+  #apply({ operations, options }: Pending): void {
+    this.#withLog().apply(operations, options);
     const deleted = this.#reader.blocksDeletedBy(operations, this.content);
     this.content.apply(operations);
     for (const block of deleted) {
@@ -179,7 +188,9 @@ export class SimulatedDisk {
     const lost = this.#pending.slice(kept);
     this.#pending = [];
     this.#syncing = false;
-    for (const { operations } of survived) this.#apply(operations);
+    for (const commit of survived) this.#apply(commit);
+    this.#logged?.crash(lost[0]?.operations, this.content);
+    this.#logged = null;
     for (const { transaction } of lost) this.#reader.forget(transaction);
     const isFoundOut = this.#truth !== null;
     if (this.#truth !== null) this.#become(this.#truth);
@@ -221,6 +232,7 @@ export class SimulatedDisk {
   /** Replaces the content, and rereads the channel names because they may differ. */
   #become(content: DiskContent): void {
     this.content = content;
+    this.#logged = null;
     this.#reader = new RecordReader();
     this.#reader.learn(content.puts());
   }
@@ -237,6 +249,7 @@ export class SimulatedDisk {
     const key = this.#rng.pick(keys);
     const value = this.content.get(Uint8Array.from(Buffer.from(key, 'latin1')))!;
     this.content.set(key, kind === 'bitFlip' ? this.#flipped(value) : this.#torn(value));
+    this.#logged = null;
     this.#observer.diskDamaged(this.#node, kind);
   }
 
