@@ -61,7 +61,8 @@ async function runParts(workspace: Workspace, options: CallsOptions): Promise<vo
   if (parts.includes('failover')) {
     report('Failover', await measureFailover(workspace, sides, options));
   }
-  if (parts.includes('channels')) await measureChannels(workspace, sides, options);
+  if (parts.includes('channels') || parts.includes('scrapes'))
+    await measureChannels(workspace, sides, options);
 }
 
 function publish(results: Results, { json, chart }: CallsOptions): void {

@@ -1,25 +1,26 @@
 /**
- * The `channels` part of `calls`: the cost of hundreds of idle channels. The clusters grow to each
- * count in turn, so no channel is created twice.
+ * The `channels` and `scrapes` parts of `calls`: the cost of hundreds of idle channels. The clusters
+ * grow to each count in turn, so no channel is created twice.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client } from '@cairn/client';
 import { say } from '../bench.ts';
-import type { CairnCluster } from '../support/cairn-cluster.ts';
-import { payloadOf, timeMs, timeSeconds } from '../support/load.ts';
+import { payloadOf, timeSeconds } from '../support/load.ts';
 import { type Figures, format, report } from '../support/report.ts';
 import { runRounds } from '../support/rounds.ts';
 import type { Workspace } from '../support/workspace.ts';
 import type { CallsOptions } from './flags.ts';
 import { IDLE_AFTER_MS, measureIdle } from './idle.ts';
+import { countMessages, Scraper } from './scrapes.ts';
 import type { CairnSide } from './targets.ts';
 
 const SUBMIT_TIMEOUT_MS = 300_000;
 
 interface Side extends CairnSide {
   readonly client: Client;
+  readonly scraper: Scraper;
   readonly names: string[];
   creationSeconds: number;
 }
@@ -33,7 +34,13 @@ export async function measureChannels(
   for (const side of cairnSides) {
     const client = await side.cluster.connect();
     workspace.defer(() => client.close());
-    sides.push({ ...side, client, names: [], creationSeconds: 0 });
+    sides.push({
+      ...side,
+      client,
+      scraper: new Scraper(side.cluster),
+      names: [],
+      creationSeconds: 0,
+    });
   }
   const compare = (load: string, rounds: number, measure: (side: Side) => Promise<Figures>) =>
     runRounds(
@@ -50,13 +57,24 @@ export async function measureChannels(
     );
     // A client's first call to a channel also discovers the channel, so it is not measured.
     for (const side of sides) await writeToEach(side, payload);
-    const written = await compare('one write to each', options.rounds, async (side) => {
-      await sleep(IDLE_AFTER_MS);
-      return { Seconds: await timeSeconds(() => writeToEach(side, payload)) };
-    });
-    const idle = await measureIdle(sides, 'idle', options);
-    const scraped = await compare('scrape', options.rounds, ({ cluster }) => scrape(cluster));
-    report(`${format(count)} channels`, [...created, ...written, ...idle, ...scraped]);
+    const series = [...created];
+    if (options.parts.includes('channels')) {
+      const writeWhenIdle = async (side: Side) => {
+        await sleep(IDLE_AFTER_MS);
+        return { Seconds: await timeSeconds(() => writeToEach(side, payload)) };
+      };
+      series.push(...(await compare('one write to each', options.rounds, writeWhenIdle)));
+    }
+    series.push(...(await measureIdle(sides, 'idle', options)));
+    if (options.parts.includes('scrapes')) {
+      series.push(
+        ...(await compare('idle messages', 1, ({ cluster }) =>
+          countMessages(cluster, options.seconds),
+        )),
+        ...(await compare('scrape', options.rounds, ({ scraper }) => scraper.measure())),
+      );
+    }
+    report(`${format(count)} channels`, series);
     say('');
     for (const { system, creationSeconds } of sides) {
       say(`${system} took ${format(creationSeconds, 1)} s to create ${format(count)} channels.`);
@@ -83,14 +101,4 @@ async function create(side: Side, count: number): Promise<Figures> {
 function writeToEach({ client, names }: Side, payload: Uint8Array): Promise<unknown> {
   const options = { timeoutMs: SUBMIT_TIMEOUT_MS };
   return Promise.all(names.map((name) => client.channel(name).submit(payload, options)));
-}
-
-async function scrape({ orderers }: CairnCluster): Promise<Figures> {
-  let bytes = 0;
-  const durationMs = await timeMs(async () => {
-    const response = await fetch(`${orderers[0]!.place.operations}/metrics`);
-    if (!response.ok) throw new Error(`The scrape failed with status ${response.status}.`);
-    bytes = (await response.arrayBuffer()).byteLength;
-  });
-  return { 'Duration, ms': durationMs, 'Size, MB': bytes / 1e6 };
 }

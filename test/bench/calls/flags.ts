@@ -11,7 +11,7 @@ import {
 import { checkoutsOf, otherCheckout } from '../support/checkout.ts';
 import { formatLoad, type Load, loadOf, parseLoad } from './loads.ts';
 
-const PARTS = ['write', 'read', 'idle', 'failover', 'channels'] as const;
+const PARTS = ['write', 'read', 'idle', 'failover', 'channels', 'scrapes'] as const;
 const SYSTEMS = ['library', 'rest', 'etcd', 'jetstream'] as const;
 const REST_SERVERS = ['gateway', 'leader', 'follower'] as const;
 
@@ -29,7 +29,7 @@ export const flags = {
     value: '',
     meaning: 'replaces the four options above, as in "callers=1 rate=400,channels=32"',
   },
-  'idle-channels': { value: '500,1000', meaning: 'channels: counts, separated by commas' },
+  'idle-channels': { value: '500,1000', meaning: 'channels, scrapes: counts, separated by commas' },
   rounds: { value: 5, meaning: 'measurements of each load on each system' },
   seconds: { value: 2, meaning: 'duration of one measurement' },
   'warm-up': { value: 4, meaning: 'unmeasured seconds of each kind of load before round 1' },
