@@ -294,6 +294,9 @@ describe('Reading over HTTP', () => {
       (each: { channel: string }) => each.channel === 'mychannel',
     );
     expect(mine).toMatchObject({ leader, voters: 3, up: 3, quorum: 2, problems: [] });
+    const single = await http('/v1/channels/mychannel/status');
+    expect(single.json).toMatchObject({ leader, verdict: 'healthy', failuresTolerated: 1 });
+    expectRejection(await http('/v1/channels/nowhere/status'), 404, 'CHANNEL_NOT_FOUND');
   });
 
   test('events stream live, and none is skipped after Last-Event-ID', async () => {

@@ -1,14 +1,15 @@
 /**
  * Tests the console in browsers with fewer features, and with extensions that modify the open page.
  */
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Browser, type BrowserContext, chromium, type Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { type LocalCluster, startLocalCluster } from '../cli/support.ts';
+import { hasProgram } from '../support/programs.ts';
 
 const program = '/usr/bin/chromium';
-const hasChromium = existsSync(program);
+const hasChromium = hasProgram('chromium');
 if (!hasChromium) process.stderr.write(`SKIPPED: browsers.long.test.ts needs ${program}\n`);
 
 const WINDOWS = 10;

@@ -1,17 +1,18 @@
 /** Tests the web console in real Chromium against three real orderers. */
 
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { createServer, request } from 'node:http';
 import { join } from 'node:path';
 import { type Browser, type BrowserContext, chromium, type Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { type LocalCluster, startLocalCluster } from '../cli/support.ts';
 import { listenDuringTest } from '../support/listen.ts';
+import { hasProgram } from '../support/programs.ts';
 import { violationsIn } from './accessibility.ts';
 import { startRelay } from './relay.ts';
 
 const program = '/usr/bin/chromium';
-const hasChromium = existsSync(program);
+const hasChromium = hasProgram('chromium');
 if (!hasChromium) process.stderr.write(`SKIPPED: console.long.test.ts needs ${program}\n`);
 
 const ELECTION_TIMEOUT_MS = 20_000;
@@ -86,6 +87,21 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     await page.getByRole('status').filter({ hasText: '3 of 3 up' }).waitFor();
     expect(complaints).toEqual([]);
   }, 90_000);
+
+  test('shows the verdict, problems and next steps that "cairn status" reports', async () => {
+    const { page, show } = await open('/channels/audit/cluster');
+    await show();
+    await page.locator('.health.good', { hasText: 'Healthy' }).waitFor();
+    await cluster.run(['channel', 'freeze', '-c', 'audit']);
+    onTestFinished(async () => void (await cluster.run(['channel', 'unfreeze', '-c', 'audit'])));
+    await page.locator('.health.bad', { hasText: 'Unavailable: Frozen' }).waitFor();
+    const { stdout } = await cluster.run(['status', '-c', 'audit', '--json']);
+    const [{ message, nextStep }] = JSON.parse(stdout).channels[0].problems;
+    expect(await page.locator('.problems').textContent()).toContain(`${message}${nextStep}`);
+    expect(await violationsIn(page)).toEqual([]);
+    await page.goto(`${url}/channels`);
+    await page.locator('.health.bad', { hasText: '1 unavailable, 1 healthy' }).waitFor();
+  }, 60_000);
 
   test('recovers soon after its connections are silently dropped', async () => {
     const { page } = await open('/');

@@ -17,6 +17,7 @@ import {
 } from './browser/places.ts';
 import { findIgnoredFilter } from './compat/ignored-filter.ts';
 import { CertifiedFault } from './components/chain.tsx';
+import { HealthLine } from './components/health.tsx';
 import { type Loaded, useLoaded, WhenLoaded } from './components/loading.tsx';
 import {
   ApiError,
@@ -30,7 +31,7 @@ import {
 import { ChannelWatch, type WatchProps } from './model/watch.ts';
 import { BlockPage } from './pages/block-page.tsx';
 import { ChannelsPage } from './pages/channels-page.tsx';
-import { ClusterPage, healthOf } from './pages/cluster.tsx';
+import { ClusterPage } from './pages/cluster.tsx';
 import { KeyPage } from './pages/key-page.tsx';
 import { Account, Login } from './pages/login.tsx';
 import { ProofPage } from './pages/proof-page.tsx';
@@ -182,14 +183,11 @@ function ChannelPages({ info, channels, place }: ChannelProps & { readonly info:
   useEffect(() => watch.start(), [watch]);
   useDroppedFiles(() => navigate(proofHref(info.channel)));
   useTitle(titleOf(place, info.channel));
-  const health = healthOf(watch);
   const bar = (
     <>
       <ChannelSelector name={info.channel} channels={channels} />
       <Search channel={info.channel} />
-      <p class={`health ${health.tone}`} role="status">
-        {health.text}
-      </p>
+      <HealthLine watch={watch} />
     </>
   );
   return (

@@ -380,6 +380,7 @@ describe('the remaining REST API', () => {
       '/v1/channels/{channel}/log/{channelId}/tile/{tile}',
       '/v1/channels/{channel}/log/{channelId}/update/{size}',
       '/v1/channels/{channel}/proof',
+      '/v1/channels/{channel}/status',
       '/v1/channels/{channel}/transaction-events',
       '/v1/channels/{channel}/transactions',
       '/v1/channels/{channel}/transactions/{id}',

@@ -6,7 +6,15 @@
  * Cross-origin reads and writes are rejected.
  */
 import type { IncomingMessage } from 'node:http';
-import { createClient, discoverOrderers, listChannels, surveyCluster } from '@cairn/client';
+import {
+  type ChannelClient,
+  channelStatus,
+  createClient,
+  discoverOrderers,
+  listChannels,
+  surveyChannel,
+  surveyCluster,
+} from '@cairn/client';
 import type { ServerEnvironment } from '@cairn/http';
 import {
   allowMethods,
@@ -183,6 +191,17 @@ function createSurveys({ bus, subjects, orderer, natsServers }: GatewayOptions) 
       if (isNoneUp) throw cairnError('NO_ANSWER');
       return channels;
     }),
+    surveyChannel: async (channel: ChannelClient) => {
+      const survey = await surveyChannel(
+        { ...ports, channelIdOf: () => channel.channelId },
+        channel.name,
+        [],
+      );
+      // If the channel was re-created, this fails with the new id, which the gateway then uses.
+      if (survey.answers.length === 0 && survey.namesakes)
+        await channel.info({ timeoutMs: SURVEY_TIMEOUT_MS });
+      return channelStatus(survey);
+    },
     surveyCluster: coalesce(() =>
       surveyCluster(ports, natsServers, { channels: known(), orderers: [] }),
     ),

@@ -1,5 +1,5 @@
 /** Types for REST API routes: their OpenAPI description and the arguments that handlers receive. */
-import type { Client, ClusterStatus } from '@cairn/client';
+import type { ChannelClient, ChannelStatus, Client, ClusterStatus } from '@cairn/client';
 import type { Caller } from '@cairn/http';
 import type { HardQuota, InfoReply } from '@cairn/transport';
 import type { z } from 'zod';
@@ -47,6 +47,7 @@ export interface RouteContext {
   readonly channels: Channels;
   readonly listChannels: () => Promise<readonly InfoReply[]>;
   readonly surveyCluster: () => Promise<ClusterStatus>;
+  readonly surveyChannel: (channel: ChannelClient) => Promise<ChannelStatus>;
   readonly liveStates: LiveStates;
   /** For each open event stream, the function that closes it and its Authorization header. */
   readonly streams: Map<() => void, string | undefined>;

@@ -227,42 +227,45 @@ const ordererStatusSchema = registerSchema(
   }),
 );
 
+export const channelStatusSchema = registerSchema(
+  'ChannelStatus',
+  z.strictObject({
+    channel: z.string(),
+    channelId: hash.nullable(),
+    ...leadership,
+    height: count,
+    certifiedHeight: count.optional(),
+    archivedHeight: count.optional(),
+    voters: count,
+    up: count,
+    quorum: count,
+    frozen: z.literal(true).optional(),
+    members: z.array(memberStatusSchema),
+    verdict: z.enum(verdicts),
+    cause: z
+      .string()
+      .nullable()
+      .describe('The code of the problem that best explains the verdict.'),
+    failuresTolerated: count
+      .nullable()
+      .describe('How many more voters can fail before ordering stops.'),
+    problems: z.array(
+      z.strictObject({
+        code: z.string(),
+        message: z.string(),
+        severity: z.enum(severities),
+        members: z.array(z.string()),
+        nextStep: z.string(),
+      }),
+    ),
+  }),
+);
+
 export const clusterSchema = registerSchema(
   'ClusterStatus',
   z.strictObject({
     nats: z.string(),
     orderers: z.array(ordererStatusSchema),
-    channels: z.array(
-      z.strictObject({
-        channel: z.string(),
-        channelId: hash.nullable(),
-        ...leadership,
-        height: count,
-        certifiedHeight: count.optional(),
-        archivedHeight: count.optional(),
-        voters: count,
-        up: count,
-        quorum: count,
-        frozen: z.literal(true).optional(),
-        members: z.array(memberStatusSchema),
-        verdict: z.enum(verdicts),
-        cause: z
-          .string()
-          .nullable()
-          .describe('The code of the problem that best explains the verdict.'),
-        failuresTolerated: count
-          .nullable()
-          .describe('How many more voters can fail before ordering stops.'),
-        problems: z.array(
-          z.strictObject({
-            code: z.string(),
-            message: z.string(),
-            severity: z.enum(severities),
-            members: z.array(z.string()),
-            nextStep: z.string(),
-          }),
-        ),
-      }),
-    ),
+    channels: z.array(channelStatusSchema),
   }),
 );

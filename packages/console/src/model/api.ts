@@ -42,8 +42,7 @@ export type ChannelSummary = Pick<
 >;
 
 /** A channel's status, combined from the reports of all its orderers. */
-export type ChannelStatus = ChannelSummary &
-  Pick<ClusterStatus['channels'][number], 'voters' | 'up' | 'frozen' | 'problems'>;
+export type ChannelStatus = ChannelSummary & ClusterStatus['channels'][number];
 
 /** A local cluster whose processes the console can stop and start. */
 export interface LocalCluster {
@@ -139,6 +138,9 @@ export const channelStatuses = async (): Promise<readonly ChannelStatus[]> =>
 export const channelInfo = (channel: string): Promise<ChannelInfo> => json(channelPath(channel));
 
 type Ledger = Pick<ChannelInfo, 'channel' | 'channelId'>;
+
+export const channelStatus = ({ channel, channelId }: Ledger): Promise<ChannelStatus> =>
+  json(`${channelPath(channel)}/status?channelId=${channelId}`);
 
 /** Fetches the canonical bytes of a block. */
 export async function blockBytes(ledger: Ledger, block: number): Promise<Uint8Array> {

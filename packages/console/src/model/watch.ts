@@ -7,10 +7,11 @@
 import type { HeaderJson } from '@cairn/ledger';
 import type { BlockFill, LiveStep } from '@cairn/transport';
 import { byName } from '../text/text.ts';
-import { type ApiError, type ChannelInfo, channelInfo, timedOut } from './api.ts';
+import { type ApiError, type ChannelInfo, channelInfo, channelStatus, timedOut } from './api.ts';
 import type { Certified } from './certification.ts';
 import { Replay, type Role, type Scene } from './election.ts';
 import { followLive } from './event-stream.ts';
+import { StatusPoller } from './status-poller.ts';
 import { ChannelVerification, type CheckedBlock, faultIn } from './verification.ts';
 
 export interface OrdererState {
@@ -81,6 +82,7 @@ export interface CheckedProps extends WatchProps {
 export class ChannelWatch {
   info: ChannelInfo;
   readonly verification: ChannelVerification;
+  readonly status = new StatusPoller(() => channelStatus(this.info));
   readonly orderers = new Map<string, OrdererState>();
   /** The roles in the slow-motion replay of an election. */
   readonly #replayedRoles = new Map<string, Role>();
@@ -248,7 +250,9 @@ export class ChannelWatch {
         this.outage = error;
       },
     });
+    const stopStatus = this.status.start();
     this.#end = () => {
+      stopStatus();
       stopPolling();
       clearTimeout(this.#refreshTimer);
       clearInterval(certifying);

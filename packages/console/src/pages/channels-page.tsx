@@ -3,8 +3,14 @@ import { useState } from 'preact/hooks';
 import { channelHref } from '../browser/places.ts';
 import { Head } from '../components/fields.tsx';
 import { usePolling } from '../components/loading.tsx';
-import { ApiError, type ChannelSummary, channelStatuses, listChannels } from '../model/api.ts';
-import { byTone, type ChannelHealth, channelHealth, summaryOf } from '../model/channel-health.ts';
+import {
+  ApiError,
+  type ChannelStatus,
+  type ChannelSummary,
+  channelStatuses,
+  listChannels,
+} from '../model/api.ts';
+import { describeHealth, summarizeVerdicts, worstFirst } from '../model/channel-health.ts';
 import { byName, countText, numberText } from '../text/text.ts';
 
 const MINUTE_MS = 60_000;
@@ -15,44 +21,44 @@ interface Height {
   readonly height: number;
 }
 
-/** The placeholder for a user who cannot read the cluster status. */
-const UNKNOWN_HEALTH: ChannelHealth = { tone: 'good', text: '' };
-
 interface Row {
   readonly channel: ChannelSummary;
-  readonly health: ChannelHealth;
+  /** Null until it is loaded, after a failed poll, and for a user who cannot read it. */
+  readonly status: ChannelStatus | null;
   /** Ordered from oldest to newest. */
   readonly heights: readonly Height[];
 }
 
-async function survey(): Promise<readonly (readonly [ChannelSummary, ChannelHealth])[]> {
+async function survey(): Promise<readonly (readonly [ChannelSummary, ChannelStatus | null])[]> {
   try {
-    return (await channelStatuses()).map((channel) => [channel, channelHealth(channel)]);
+    return (await channelStatuses()).map((channel) => [channel, channel]);
   } catch (error) {
     // A user with restricted access can list their channels but cannot read the cluster status.
     if (!(error instanceof ApiError) || error.code !== 'NOT_ALLOWED') throw error;
-    return (await listChannels()).map((channel) => [channel, UNKNOWN_HEALTH]);
+    return (await listChannels()).map((channel) => [channel, null]);
   }
 }
 
 export function ChannelsPage({ first }: { readonly first: readonly ChannelSummary[] }) {
-  const [rows, setRows] = useState(first.map((channel) => rowOf(channel, UNKNOWN_HEALTH, [])));
+  const [rows, setRows] = useState(first.map((channel) => rowOf(channel, null, [])));
   const [problem, setProblem] = useState<string | null>(null);
   usePolling(async () => {
     try {
       const found = await survey();
-      setRows((before) => found.map(([channel, health]) => rowOf(channel, health, before)));
+      setRows((before) => found.map(([channel, status]) => rowOf(channel, status, before)));
       setProblem(null);
     } catch (error) {
+      setRows((before) => before.map((row) => ({ ...row, status: null })));
       setProblem((error as Error).message);
     }
   });
-  const isKnown = rows.some(({ health }) => health !== UNKNOWN_HEALTH);
+  const isKnown = rows.some(({ status }) => status !== null);
   const { tone, text } =
-    problem === null ? summaryOf(rows.map(({ health }) => health)) : { tone: 'bad', text: problem };
+    problem === null ? summarizeVerdicts(rows.map(verdictOf)) : { tone: 'bad', text: problem };
   const sorted = rows.toSorted(
     (one, other) =>
-      byTone(one.health, other.health) || byName(one.channel.channel, other.channel.channel),
+      worstFirst(verdictOf(one), verdictOf(other)) ||
+      byName(one.channel.channel, other.channel.channel),
   );
   return (
     <article class="page">
@@ -63,16 +69,16 @@ export function ChannelsPage({ first }: { readonly first: readonly ChannelSummar
         </p>
       )}
       <table class="channels">
-        <Head names={['name', isKnown && 'orderers', 'leader', 'blocks', RATE_COLUMN]} />
+        <Head names={['name', isKnown && 'health', 'leader', 'blocks', RATE_COLUMN]} />
         <tbody>
-          {sorted.map(({ channel: { channel, leader, height, term }, health, heights }) => (
+          {sorted.map(({ channel: { channel, leader, height, term }, status, heights }) => (
             <tr key={channel}>
               <th scope="row">
                 <a href={channelHref(channel)} translate={false}>
                   {channel}
                 </a>
               </th>
-              {isKnown && <td class={health.tone}>{health.text}</td>}
+              {status !== null && <HealthCell status={status} />}
               <td>{leader === null ? <span class="bad">none</span> : `${leader}, term ${term}`}</td>
               <td class="number">{numberText(height)}</td>
               <td>
@@ -86,11 +92,18 @@ export function ChannelsPage({ first }: { readonly first: readonly ChannelSummar
   );
 }
 
-function rowOf(channel: ChannelSummary, health: ChannelHealth, before: readonly Row[]): Row {
+const verdictOf = ({ status }: Row) => status?.verdict ?? 'unknown';
+
+function HealthCell({ status }: { readonly status: ChannelStatus }) {
+  const { tone, text } = describeHealth(status);
+  return <td class={tone}>{text}</td>;
+}
+
+function rowOf(channel: ChannelSummary, status: ChannelStatus | null, before: readonly Row[]): Row {
   const same = before.find((row) => row.channel.channelId === channel.channelId);
   const atMs = performance.now();
   const recent = (same?.heights ?? []).filter((height) => atMs - height.atMs <= MINUTE_MS);
-  return { channel, health, heights: [...recent, { atMs, height: channel.height }] };
+  return { channel, status, heights: [...recent, { atMs, height: channel.height }] };
 }
 
 const SPARKLINE_WIDTH = 120;

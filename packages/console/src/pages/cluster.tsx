@@ -3,6 +3,7 @@ import { useState } from 'preact/hooks';
 import { settingsHref } from '../browser/places.ts';
 import { Chain } from '../components/chain.tsx';
 import { Head } from '../components/fields.tsx';
+import { Problems, shownStatus } from '../components/health.tsx';
 import { usePolling } from '../components/loading.tsx';
 import { Time } from '../components/time.tsx';
 import {
@@ -13,9 +14,8 @@ import {
   type ProcessState,
   sendLoad,
 } from '../model/api.ts';
-import type { Tone } from '../model/channel-health.ts';
 import type { Arrow } from '../model/election.ts';
-import type { ChannelWatch, WatchProps } from '../model/watch.ts';
+import type { WatchProps } from '../model/watch.ts';
 import { numberText } from '../text/text.ts';
 
 const DIAGRAM_SIZE = 420;
@@ -51,6 +51,7 @@ export function ClusterPage({ watch }: WatchProps) {
       </section>
       <section class="beside">
         <MemberTable watch={watch} controls={controls} />
+        <Problems watch={watch} />
         {controls !== null && <LoadButtons watch={watch} controls={controls} />}
         <RecentEvents watch={watch} />
       </section>
@@ -186,6 +187,9 @@ function MemberTable({ watch, controls }: WatchProps & { readonly controls: Cont
       <tbody>
         {watch.members.map(({ name, role: memberRole }) => {
           const role = watch.roleOf(name);
+          const hasProblem = shownStatus(watch)?.problems.some(({ members }) =>
+            members.includes(name),
+          );
           const known = watch.orderers.get(name)?.height;
           const height = known === undefined ? undefined : Math.min(known, watch.height);
           return (
@@ -194,7 +198,7 @@ function MemberTable({ watch, controls }: WatchProps & { readonly controls: Cont
                 {name}
               </th>
               <td>
-                <span class={`dot ${role}`} aria-hidden="true" />
+                <span class={`dot ${role} ${hasProblem ? 'warning' : ''}`} aria-hidden="true" />
                 {role}
                 {memberRole === 'learner' && ', non-voting'}
               </td>
@@ -216,7 +220,9 @@ function ProcessButtons({ name, watch, controls }: ControlProps & { readonly nam
   const { cluster, settle } = controls;
   const [pending, setPending] = useState<ProcessAction | null>(null);
   const found = cluster.orderers.find((orderer) => orderer.name === name);
-  const isNeeded = watch.voters.includes(name) && watch.isUp(name) && faultTolerance(watch) === 0;
+  const { verdict, failuresTolerated } = watch.status.current ?? {};
+  const hasNoSpare = failuresTolerated === 0 && verdict !== 'unavailable';
+  const isNeeded = watch.voters.includes(name) && watch.isUp(name) && hasNoSpare;
   // Confirm with a second click, because users can suppress dialogs, which then always return
   // false.
   const act = (action: ProcessAction): void => {
@@ -229,8 +235,8 @@ function ProcessButtons({ name, watch, controls }: ControlProps & { readonly nam
     <span class="buttons">
       {pending !== null && isNeeded && (
         <span class="bad" role="alert">
-          Without {name} there is no majority and ordering will stop. Click again to {pending} it
-          anyway.
+          The channel has no spare voter, so ordering may stop without {name}. Click again to{' '}
+          {pending} it anyway.
         </span>
       )}
       {actionsByState[found?.state ?? 'stopped'].map((action) => (
@@ -313,31 +319,4 @@ function RecentEvents({ watch }: WatchProps) {
       </ol>
     </section>
   );
-}
-
-/** Returns how many more voters can fail before ordering stops. */
-function faultTolerance(watch: ChannelWatch): number {
-  const { voters } = watch;
-  const up = voters.filter((name) => watch.isUp(name)).length;
-  return up - (Math.floor(voters.length / 2) + 1);
-}
-
-export function healthOf(watch: ChannelWatch): { tone: Tone | 'quiet'; text: string } {
-  const { voters, outage } = watch;
-  if (outage?.code === 'SLOW') return { tone: 'quiet', text: outage.message };
-  if (outage !== null) return { tone: 'bad', text: outage.message };
-  if (!watch.hasResponded) return { tone: 'quiet', text: 'Connecting …' };
-  const up = voters.filter((name) => watch.isUp(name)).length;
-  const spare = faultTolerance(watch);
-  const start = `${up} of ${voters.length} up`;
-  if (spare < 0) return { tone: 'bad', text: `${start}: no majority, ordering has stopped` };
-  if (watch.info.removed) return { tone: 'warning', text: `${start}; the channel was removed` };
-  if (watch.info.frozen) {
-    return { tone: 'warning', text: `${start}; frozen, not accepting transactions` };
-  }
-  if (spare === 0) return { tone: 'warning', text: `${start}; cannot tolerate another failure` };
-  return {
-    tone: up === voters.length ? 'good' : 'warning',
-    text: `${start}; can tolerate ${spare} ${spare === 1 ? 'failure' : 'failures'}`,
-  };
 }

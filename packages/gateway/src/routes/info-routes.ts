@@ -13,7 +13,13 @@ import {
   parseId,
 } from '../requests/parameters.ts';
 import type { Route, RouteContext, RouteRequest } from '../route.ts';
-import { channelsSchema, clusterSchema, infoSchema, transactionReplySchema } from '../schemas.ts';
+import {
+  channelStatusSchema,
+  channelsSchema,
+  clusterSchema,
+  infoSchema,
+  transactionReplySchema,
+} from '../schemas.ts';
 
 /** If the leader does not respond within this time, the response omits its view of the members. */
 const LEADER_TIMEOUT_MS = 2_000;
@@ -49,6 +55,18 @@ export const infoRoutes: readonly Route[] = [
     content: { [contentTypes.json]: infoSchema },
     errorStatuses: [400, 404, 409, 503],
     handle: getChannel,
+  },
+  {
+    method: 'GET',
+    path: '/v1/channels/{channel}/status',
+    operationId: 'getChannelStatus',
+    summary: 'Get the health verdict and problems of a channel.',
+    parameters: channelParameters,
+    returns: 'One channel of `cairn status --json`, with status 200 whatever the verdict.',
+    content: { [contentTypes.json]: channelStatusSchema },
+    errorStatuses: [400, 404, 409, 503],
+    handle: async ({ channels, surveyChannel }, request) =>
+      json(200, await channels.use(parseChannel(request), surveyChannel)),
   },
   {
     method: 'GET',
