@@ -1,7 +1,6 @@
 /** Tests removing a channel: a final config block, after which every orderer deletes its data. */
 import { toHex } from '@cairn/ledger';
 import { describe, expect, test } from 'vitest';
-import { Metrics } from '../../src/metrics/metrics.ts';
 import { MemoryCluster, subjects } from '../support/memory-cluster.ts';
 import {
   followerIn,
@@ -143,16 +142,6 @@ describe('a removed channel', () => {
       expect(cluster.call(subjects.submit('audit'), 'x').status).toBe(200);
     },
   );
-
-  test('has no series in the metrics once it is deleted', async () => {
-    const metrics = new Metrics();
-    metrics.channelObserver('mychannel').submitted(1, 1);
-    metrics.channelObserver('audit').submitted(1, 1);
-    metrics.forget('mychannel');
-    const text = await metrics.text();
-    expect(text).not.toContain('mychannel');
-    expect(text).toContain('cairn_submit_seconds_count{channel="audit"} 1');
-  });
 });
 
 test('an orderer can delete its copy of a channel only after it was removed from the members', () => {

@@ -1,4 +1,8 @@
+import { writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { recordBackup } from '@cairn/store';
+import { temporaryFolder } from '@cairn/test/support/folder';
 import type { NatsCredentials } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
 import { createHostReadings } from '../../src/metrics/host-readings.ts';
@@ -30,6 +34,16 @@ describe('the environment metrics', () => {
     expect(expiryOf({ kind: 'nkeySeed', nkeySeed: 'SUA...' })).toBe(never);
     expect(expiryOf({ kind: 'none' })).toBe(never);
     expect(expiryOf({ kind: 'credsFile', credsFile: 'no such thing' })).toBe(never);
+  });
+
+  test('report the recorded time of the last backup, unless the record is damaged', () => {
+    const directory = temporaryFolder();
+    const { lastBackupMs } = createHostReadings(directory, { kind: 'none' }, nats);
+    expect(lastBackupMs?.()).toBeNull();
+    recordBackup(directory, 1_900_000_000_000);
+    expect(lastBackupMs?.()).toBe(1_900_000_000_000);
+    writeFileSync(join(directory, 'last-backup'), '2030');
+    expect(lastBackupMs?.()).toBeNull();
   });
 
   test("report the free bytes of the directory's file system", () => {
