@@ -227,7 +227,10 @@ export class ChannelReader {
       if (leaderless.push(info) === NO_LEADER_REPLIES_MAX) return info;
       throw cairnError('NO_LEADER', { channel: pin.channel });
     });
-    const request = { payload: EMPTY_PAYLOAD, read, detour: this.#detour('info'), onRetry };
+    // An orderer without the channel needs the id to report a removal.
+    const headers = orderer === undefined ? {} : pinHeaders(pin);
+    const detour = this.#detour('info');
+    const request = { payload: EMPTY_PAYLOAD, headers, read, detour, onRetry };
     try {
       return await this.#request(this.#source('info', orderer), request, deadline);
     } catch (error) {
