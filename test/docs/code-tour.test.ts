@@ -6,18 +6,18 @@ import { checkout, packageFolders } from './checkout.ts';
 const textOf = (path: string): string => readFileSync(join(checkout, path), 'utf8');
 
 const linked = Array.from(
-  textOf('docs/internals/code-tour.md').matchAll(/\]\(\.\.\/\.\.\/([^)#]+)\)/g),
+  textOf('docs/internals/architecture.md').matchAll(/\]\(\.\.\/\.\.\/([^)#]+)\)/g),
   ([, path = '']) => path,
 );
 
-test('docs/internals/code-tour.md lists 16 files to read, with fewer than 4,000 lines in total', () => {
+test('the code tour lists 16 files to read, with fewer than 4,000 lines in total', () => {
   const files = new Set(linked.filter((path) => path.endsWith('.ts')));
   expect(files.size).toBe(16);
   const lines = Array.from(files, (path) => textOf(path).split('\n').length - 1);
   expect(lines.reduce((sum, each) => sum + each)).toBeLessThan(4_000);
 });
 
-test('docs/internals/code-tour.md describes every other package and orderer directory', () => {
+test('docs/internals/architecture.md describes every other package and orderer directory', () => {
   const foldersIn = (folder: string): string[] =>
     readdirSync(join(checkout, folder), { withFileTypes: true })
       .filter((entry) => entry.isDirectory())

@@ -153,7 +153,7 @@ export async function examineData(
     const remedy =
       code === 'STORE_TOO_NEW'
         ? 'Start the newer version of Cairn that wrote it.'
-        : 'Keep a copy of the directory, check the disk, and see "Troubleshooting" in docs/operations/operate.md.';
+        : 'Keep a copy of the directory, check the disk, and see docs/operations/troubleshooting.md.';
     return report('problem', message, remedy);
   }
 }
