@@ -63,13 +63,13 @@ async function programsOf(page: string): Promise<string[]> {
 
 const hasAge = spawnSync('age', ['--version']).status === 0 && spawnSync('jq', ['-V']).status === 0;
 if (!hasAge)
-  process.stderr.write('SKIPPED: the commands of docs/guides/secrets.md need age and jq\n');
+  process.stderr.write('SKIPPED: the commands of docs/guides/personal-data.md need age and jq\n');
 
-describe('docs/guides/secrets.md', () => {
-  const page = pageAt('guides/secrets.md');
+describe('docs/guides/personal-data.md', () => {
+  const page = pageAt('guides/personal-data.md');
 
   test.skipIf(!hasAge)('has commands that decrypt the payload that they submitted', async () => {
-    const [commands = ''] = fencesIn(page, 'sh');
+    const commands = fencesIn(page, 'sh').find((each) => each.includes('age-keygen')) ?? '';
     expect(await run('bash', '-ec', commands)).toMatch(/\n\{"pay":5\}\n$/);
   });
 });
