@@ -1,9 +1,9 @@
 /**
  * Records when a data directory was last backed up. The time is kept beside the data file, so that
- * it survives restarts, covers offline backups, and is not copied into the backup.
+ * it survives restarts and is not copied into the backup.
  */
-import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { readTextFile } from '@cairn/platform';
 import { FileError, writeFile } from '@cairn/platform/files';
 import { DATA_FILE } from './lmdb/lmdb-file.ts';
 
@@ -24,7 +24,7 @@ export function recordBackup(directory: string, atMs = Date.now()): void {
 /** Returns the time of the last backup in Unix milliseconds, or null if none is recorded. */
 export function lastBackupMs(directory: string): number | null {
   try {
-    const text = readFileSync(join(directory, LAST_BACKUP_FILE), 'utf8').trim();
+    const text = readTextFile(join(directory, LAST_BACKUP_FILE)).trim();
     const time = new Date(text);
     return time.toJSON() === text ? time.getTime() : null;
   } catch {

@@ -7,6 +7,7 @@ import {
   type Connection,
   forEachConcurrently,
   publicKeyOf,
+  readChannelState,
   readGenesisConfig,
   readStoredConfigs,
 } from '@cairn/cluster';
@@ -22,7 +23,7 @@ const CONCURRENT_QUERIES = 32;
 
 /** Omits the channels that do not respond, which the checks of the cluster report. */
 export async function querySettings(
-  { client, timeoutMs }: Connection,
+  connection: Connection,
   channels: readonly string[],
 ): Promise<KnownSettings[]> {
   const found: KnownSettings[] = [];
@@ -30,12 +31,11 @@ export async function querySettings(
   const query = async (name: string): Promise<void> => {
     // A stopped cluster must not cost one timeout for each of its channels.
     if (failuresInARow >= CONCURRENT_QUERIES) return;
-    const settings = await client
-      .channel(name)
-      .configuration({ timeoutMs })
-      .catch(() => null);
-    failuresInARow = settings === null ? failuresInARow + 1 : 0;
-    if (settings !== null) found.push(settings);
+    const state = await readChannelState(name, connection, { waitMs: 0 });
+    const confirmed = state.kind === 'confirmed';
+    failuresInARow = confirmed ? 0 : failuresInARow + 1;
+    if (state.kind !== 'unknown')
+      found.push({ block: state.block, config: state.config, confirmed });
   };
   await forEachConcurrently(channels, query, CONCURRENT_QUERIES);
   return found;
