@@ -22,7 +22,10 @@ import { isOutage } from './versions.ts';
 
 /** Further calls wait, and then share larger batches. */
 const CONCURRENT_BATCHES_MAX = 16;
-const RUNNING_CALLS = { min: 8, max: CONCURRENT_BATCHES_MAX * BATCH_CALLS_MAX };
+/** The limit falls below `usualMin` only once callers give up. */
+const RUNNING_CALLS = { min: 8, usualMin: 2 * BATCH_CALLS_MAX, max: CONCURRENT_BATCHES_MAX * BATCH_CALLS_MAX };
+/** A longer timeout allows no longer backlog, because a signal may hide a short deadline. */
+const PATIENCE_MS_MAX = 4_000;
 /** Unrelated calls are divided among batches, so that the link is busy during a round trip. */
 const BATCHES_PER_LIMIT = 8;
 
@@ -42,7 +45,7 @@ export class Updates {
   #arrived: UpdateCall[] | null = [];
   #openCalls = 0;
   #runningCalls = 0;
-  /** Applies under overload, when more calls would only lengthen the backlog on the link. */
+  /** More calls would only lengthen the backlog on the link. */
   #runningCallsMax = RUNNING_CALLS.max;
   #committedAtMs = Number.NEGATIVE_INFINITY;
   #isDue = false;
@@ -157,14 +160,15 @@ export class Updates {
   #formBatches(calls: Iterable<UpdateCall>, isNewestFirst: boolean): void {
     let batch: UpdateCall[] = [];
     let blocked = 0;
-    const limit = this.#queue.isOverloaded ? this.#runningCallsMax : RUNNING_CALLS.max;
+    const { isOverloaded } = this.#queue;
+    const limit = Math.max(this.#runningCallsMax, RUNNING_CALLS[isOverloaded ? 'min' : 'usualMin']);
     const isFree = (name: string) => (this.#holders.get(name) ?? batch) === batch;
     const launch = (): void => {
       void this.#run(isNewestFirst ? batch.reverse() : batch);
       batch = [];
     };
     for (const call of calls) {
-      const hasItsShare = batch.length >= limit / BATCHES_PER_LIMIT;
+      const hasItsShare = isOverloaded && batch.length >= limit / BATCHES_PER_LIMIT;
       if (hasItsShare && !call.locks.some((name) => this.#holders.has(name))) launch();
       const isFull = this.#runningCalls + batch.length >= limit;
       if (isFull || this.#running.size >= CONCURRENT_BATCHES_MAX) break;
@@ -222,12 +226,15 @@ export class Updates {
       this.#committedAtMs = nowMs;
       time.record(attemptedAtMs, nowMs, load <= RUNNING_CALLS.min);
     }
-    const timeoutMs = Math.min(newest.deadline.atMs - newest.startMs, this.#queue.patienceMs);
+    const timeoutMs = Math.min(newest.deadline.atMs - newest.startMs, this.#queue.patienceMs, PATIENCE_MS_MAX);
+    const tookMs = nowMs - attemptedAtMs;
+    // Batches grow with the backlog, so an unproven limit must fall at the first sign of queuing.
+    const provenLimit = tookMs > time.targetMs(0) ? 0 : this.#runningCallsMax;
     // An attempt has two requests, and each may take the target time.
-    const limit = time.nextLimit(this.#runningCallsMax, load, nowMs - attemptedAtMs, 2 * timeoutMs);
+    const limit = time.nextLimit(provenLimit, load, tookMs, 2 * timeoutMs);
     // A batch that ended without receipts would have taken even longer.
     const limitMax = hasCommitted ? RUNNING_CALLS.max : this.#runningCallsMax;
-    this.#runningCallsMax = Math.min(limitMax, Math.max(RUNNING_CALLS.min, limit));
+    this.#runningCallsMax = Math.min(limitMax, limit);
   }
 }
 
