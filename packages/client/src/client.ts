@@ -27,7 +27,6 @@ import { ChannelClient, type ChannelOptions } from './channel.ts';
 import { channelChecks, checkOptions, duration, malformed, readChecks } from './checks.ts';
 import { connectChecks } from './connect/connect-checks.ts';
 import { connectTarget, permittedUser } from './connect/connect-target.ts';
-import { Connection } from './connect/connection.ts';
 import { signingSeedBeside } from './connect/login.ts';
 import { findTarget } from './connect/target.ts';
 import type {
@@ -40,6 +39,7 @@ import type {
 import { ChannelPin } from './pin.ts';
 import { ChannelReader } from './read/reader.ts';
 import { RetryBudget } from './request/budget.ts';
+import { Connection } from './request/connection.ts';
 import { Deadline } from './request/deadline.ts';
 import { type ClientStats, OpenCalls } from './request/open-calls.ts';
 import { portsForNewCall, type RequestPorts } from './request/retry.ts';

@@ -23,7 +23,11 @@ import { isOutage } from './versions.ts';
 /** Further calls wait, and then share larger batches. */
 const CONCURRENT_BATCHES_MAX = 16;
 /** The limit falls below `usualMin` only once callers give up. */
-const RUNNING_CALLS = { min: 8, usualMin: 2 * BATCH_CALLS_MAX, max: CONCURRENT_BATCHES_MAX * BATCH_CALLS_MAX };
+const RUNNING_CALLS = {
+  min: 8,
+  usualMin: 2 * BATCH_CALLS_MAX,
+  max: CONCURRENT_BATCHES_MAX * BATCH_CALLS_MAX,
+};
 /** A longer timeout allows no longer backlog, because a signal may hide a short deadline. */
 const PATIENCE_MS_MAX = 4_000;
 /** Unrelated calls are divided among batches, so that the link is busy during a round trip. */
@@ -226,7 +230,11 @@ export class Updates {
       this.#committedAtMs = nowMs;
       time.record(attemptedAtMs, nowMs, load <= RUNNING_CALLS.min);
     }
-    const timeoutMs = Math.min(newest.deadline.atMs - newest.startMs, this.#queue.patienceMs, PATIENCE_MS_MAX);
+    const timeoutMs = Math.min(
+      newest.deadline.atMs - newest.startMs,
+      this.#queue.patienceMs,
+      PATIENCE_MS_MAX,
+    );
     const tookMs = nowMs - attemptedAtMs;
     // Batches grow with the backlog, so an unproven limit must fall at the first sign of queuing.
     const provenLimit = tookMs > time.targetMs(0) ? 0 : this.#runningCallsMax;

@@ -44,7 +44,8 @@ export class SharedReads {
         // Another caller's long timeout must not replace this caller's default.
         return await (starter.hasTimeout ? step : own).wait(block);
       } catch (error) {
-        const mayRepeat = starter !== own && !step.hasExpired() && !step.signal?.aborted;
+        const hadLessTime = starter !== own || (own.hasTimeout && this.#expired.has(Object(error)));
+        const mayRepeat = hadLessTime && !step.hasExpired() && !step.signal?.aborted;
         if (!mayRepeat || !isRetryable(error)) throw error;
       } finally {
         if (--download.callers === 0 && this.#forget(number, download)) unneeded.abort();
@@ -62,6 +63,8 @@ export class SharedReads {
 
   /** Like `Deadline.wait`, but repeats `read` if a verification read expires before the caller. */
   waitFor<T>(deadline: Deadline, read: () => Promise<T>): Promise<T> {
+    // Each lookup enforces its own timeout on a download.
+    if (deadline.isShared) return read();
     if (!deadline.hasTimeout) return deadline.wait(read());
     const step = deadline.step();
     return step.wait(read()).catch((error: unknown) => {

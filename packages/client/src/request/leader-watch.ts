@@ -28,14 +28,15 @@ import {
   type RequestOutcome,
   type Subjects,
 } from '@cairn/transport';
-import type { Connection } from '../connect/connection.ts';
 import type { ChannelPin } from '../pin.ts';
 import type { RetryBudget } from './budget.ts';
+import type { Connection } from './connection.ts';
 import { probe, STALE_READ_HEADERS } from './discovery.ts';
 
 /** An orderer that takes longer than this may be paused, so the query is also sent to another. */
 const HEDGE_DELAY_MS = 50;
 const QUERY_REQUESTS_MAX = 5;
+const REFRESH_REQUESTS_MAX = 3;
 /** The silence after its last request at which a query reports that no leader is known. */
 const QUERY_SILENCE_MS = 250;
 /** A request outlasts its query, so that the reply of a distant orderer still counts. */
@@ -125,15 +126,23 @@ export class LeaderWatch {
     return this.#newest;
   }
 
-  /** Updates the hint in the background. One request is enough, because no call waits for it. */
+  /** Updates the hint in the background. No call waits for it, so it sends one request at a time. */
   refresh(): void {
+    if (this.#ports.clock.monotonicMs() >= this.#nextRefreshAtMs) this.#refresh(1);
+  }
+
+  #refresh(count: number): void {
     const { budget, clock } = this.#ports;
-    if (clock.monotonicMs() < this.#nextRefreshAtMs) return;
     this.#nextRefreshAtMs = Number.POSITIVE_INFINITY;
     budget.after(this.#pin.channel, 0, () => {
       const nowMs = clock.monotonicMs();
       this.#nextRefreshAtMs = nowMs + POLL_INTERVAL_MS_MAX;
-      this.#requestInfo((outcome) => this.#compare(this.#leaderIn(outcome, nowMs)));
+      this.#requestInfo((outcome) => {
+        this.#compare(this.#leaderIn(outcome, nowMs));
+        // The request may have reached the same faulty member as the read that needs the hint.
+        const isUnknown = outcome.kind === 'reply' && this.known === null;
+        if (isUnknown && count < REFRESH_REQUESTS_MAX) this.#refresh(count + 1);
+      });
     });
   }
 

@@ -33,11 +33,11 @@ import {
   rejection,
   rejectionIn,
 } from '@cairn/transport';
-import type { Connection } from '../connect/connection.ts';
 import { MISMATCHED_REPLIES_MAX, OPEN_CALLS_MAX, OVERLOADED_AFTER_MS } from '../limits.ts';
 import type { ChannelPin } from '../pin.ts';
 import { backoffMs } from './backoff.ts';
 import type { RetryBudget } from './budget.ts';
+import type { Connection } from './connection.ts';
 import type { Deadline } from './deadline.ts';
 import type { OpenCalls } from './open-calls.ts';
 import { explainAbsence, noReply } from './presence.ts';
@@ -384,8 +384,11 @@ class PendingRequest<T> {
   }
 
   #mayRetryIn(pauseMs: number): boolean {
-    const lastAtMs =
-      this.#first!.atMs + (this.#request.policy.retryForMs ?? Number.POSITIVE_INFINITY);
+    const { policy, detour } = this.#request;
+    // One faulty member can use up all the time that the policy allows.
+    const isLeaderDue = detour?.route.leader != null && this.#mayLeaderKnowBetter;
+    const retryForMs = isLeaderDue ? undefined : policy.retryForMs;
+    const lastAtMs = this.#first!.atMs + (retryForMs ?? Number.POSITIVE_INFINITY);
     return this.#ports.clock.monotonicMs() + pauseMs < Math.min(lastAtMs, this.#deadline.atMs);
   }
 

@@ -24,12 +24,12 @@ import {
   type Subjects,
   type Subscription,
 } from '@cairn/transport';
-import type { ProbedStream, SenderProbes } from '../connect/sender-probes.ts';
 import { type ChannelPin, pinHeaders } from '../pin.ts';
 import { BATCH_BLOCKS_MAX, splitBatch } from '../read/block-batch.ts';
 import { probe, STALE_READ_HEADERS } from '../request/discovery.ts';
 import { checkRemoval } from '../request/removal.ts';
 import { notConnected, type RequestPorts } from '../request/retry.ts';
+import type { ProbedStream, SenderProbes } from '../request/sender-probes.ts';
 
 /** The stream restarts after this much silence. A healthy sender sends a heartbeat within 3 s. */
 const SILENCE_TIMEOUT_MS = 4_000;

@@ -4,7 +4,7 @@
  * each stream checks its own channel, because the orderer may have left only one of them.
  */
 import type { RequestOutcome } from '@cairn/transport';
-import { type DiscoveryPorts, isDenied, probe, STALE_READ_HEADERS } from '../request/discovery.ts';
+import { type DiscoveryPorts, isDenied, probe, STALE_READ_HEADERS } from './discovery.ts';
 
 const PROBE_SPACING_MS = 200;
 const PROBE_TIMEOUT_MS = 2_000;
