@@ -7,8 +7,10 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { dirname, join, resolve } from 'node:path';
 import { rolldown } from 'rolldown';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { anyFreePorts } from '../cli/support.ts';
+import { anyFreePorts, commandsIn } from '../cli/support.ts';
 import { checkout } from '../docs/checkout.ts';
+import { startCluster } from '../support/cluster.ts';
+import { cairn as runProgram } from '../support/command.ts';
 import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-directory.ts';
 import { type GuardedProcess, startGuarded } from '../support/guarded-process.ts';
 import { until } from '../support/until.ts';
@@ -78,7 +80,9 @@ beforeAll(async () => {
   expect(output()).toContain('Ready.');
   const { nats } = JSON.parse(readFileSync(join(project, '.cairn', 'cluster.json'), 'utf8'));
   for (const [i, { code }] of snippets.entries()) {
-    const here = code.replace('nats://127.0.0.1:4222', nats);
+    const here = code
+      .replace('nats://127.0.0.1:4222', nats)
+      .replace(", 'orderer2', 'orderer3'", '');
     for (const end of ['ts', 'js']) writeFileSync(join(project, `snippet${i}.${end}`), here);
   }
 }, 400_000);
@@ -216,3 +220,58 @@ connect(options).then(isUp, (error) => console.log(error instanceof CairnError &
     }
   });
 });
+
+const TENANT_SERVICE = `import { connect } from '@cairn/client';
+const [servers, credentials] = process.argv.slice(2);
+const client = await connect({ servers, credentials });
+const [members, timeoutMs] = [['orderer1', 'orderer2', 'orderer3'], 120_000];
+const ids = [];
+async function addTenant(number) {
+  const name = 'tenant-' + number;
+  const created = await client.createChannel(name, { members, timeoutMs });
+  await client.channel(name, created).submit('welcome', { timeoutMs });
+  ids[number] = created.channelId;
+}
+await Promise.all([0, 1, 2, 3].map(async (lane) => {
+  for (let number = lane; number < 20; number += 4) await addTenant(number);
+}));
+console.log(JSON.stringify(ids));
+await client.close();
+`;
+
+test('two services create the same channels during a restart, and the CLI removes them', async (context) => {
+  const cluster = await startCluster({ orderers: 3 });
+  context.onTestFinished(() => cluster.close());
+  const program = join(project, 'tenant-service.js');
+  writeFileSync(program, TENANT_SERVICE);
+  const serve = (user: string) =>
+    runProgram([cluster.natsUrl, join(cluster.directory, 'keys', `${user}.nk`)], { program });
+  expect((await serve('client')).stderr).toMatch(/requires an administrator login.*NOT_ALLOWED/s);
+
+  const client = await cluster.sdk();
+  const services = Promise.all([serve('admin'), serve('admin')]);
+  await until(
+    'the first tenant exists',
+    async () => (await client.listChannels()).length > 1,
+    60_000,
+  );
+  await cluster.kill('orderer1');
+  expect((await client.listChannels()).length).toBeLessThan(21);
+  await cluster.start('orderer1');
+  const [first, second] = await services;
+  expect(first, first.stderr).toMatchObject({ exitCode: 0 });
+  expect(second).toEqual(first);
+  const ids: string[] = JSON.parse(first.stdout);
+  expect(new Set(ids).size).toBe(20);
+
+  const cli = commandsIn(cluster.directory);
+  for (const [number, channelId] of ids.entries()) {
+    const name = `tenant-${number}`;
+    await cli.done('channel', 'freeze', '-c', name);
+    await cli.done('channel', 'remove', '-c', name, '--yes');
+    await expect(client.channel(name, { channelId }).height()).rejects.toMatchObject({
+      code: 'CHANNEL_REMOVED',
+    });
+  }
+  expect(await client.listChannels()).toEqual(['mychannel']);
+}, 400_000);
