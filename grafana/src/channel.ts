@@ -123,7 +123,11 @@ const traffic: Section = {
           'transactions',
         ],
         // Height is a gauge. After a restore, `rate` would mistake the drop for a counter reset.
-        [medianBy(['channel'], `clamp_min(deriv(${height}[$__rate_interval]), 0)`), 'blocks'],
+        // `and` drops stopped members, whose last samples would keep their slope.
+        [
+          medianBy(['channel'], `clamp_min(deriv(${height}[$__rate_interval]), 0) and ${height}`),
+          'blocks',
+        ],
       ],
     }),
     graph({

@@ -209,6 +209,8 @@ export interface Column {
 export interface Table extends Common {
   /** The label by which the rows of several queries are joined. */
   readonly rowsBy?: string;
+  /** Merges rows that differ only in this column, and lists its values in one cell. */
+  readonly lists?: string;
   /** The columns to show, in order. */
   readonly columns: readonly Column[];
   /** The text to show instead of an empty table. */
@@ -222,7 +224,10 @@ export interface Table extends Common {
  * are joined.
  */
 export function table(panel: Table): PlacedPanel {
-  const { columns, rowsBy, noData, order } = panel;
+  const { rowsBy, noData, order, lists } = panel;
+  const columns = panel.columns.map((column) =>
+    column.field === lists ? { ...column, field: listOf(lists) } : column,
+  );
   // Grafana's default minimum width of 150 pixels would push columns out of view.
   const builder = new TableBuilder().showHeader(true).minWidth(70).align(FieldTextAlignment.Left);
   // Without this mapping, an empty cell would show the text for an empty table.
@@ -232,6 +237,7 @@ export function table(panel: Table): PlacedPanel {
     builder.withTransformation({ id: 'joinByField', options });
   }
   for (const by of order) builder.withTransformation({ id: 'sortBy', options: { sort: [by] } });
+  if (lists !== undefined) mergeRows(builder, panel.columns, lists);
   builder.withTransformation({
     id: 'organize',
     options: {
@@ -243,6 +249,22 @@ export function table(panel: Table): PlacedPanel {
   if (noData !== undefined) builder.noValue(noData);
   for (const column of columns) builder.overrideByName(column.title, propertiesOf(column));
   return placed(builder, panel, (query) => query.instant().format(PromQueryFormat.Table));
+}
+
+/** The name that Grafana gives the aggregated field. */
+const listOf = (field: string): string => `${field} (uniqueValues)`;
+
+function mergeRows(builder: TableBuilder, columns: readonly Column[], listed: string): void {
+  const fields = {
+    ...Object.fromEntries(
+      columns.map(({ field }) => [field, { operation: 'groupby', aggregations: [] }]),
+    ),
+    [listed]: { operation: 'aggregate', aggregations: ['uniqueValues'] },
+  };
+  // Without the conversion, Grafana would show the list as JSON.
+  const conversions = [{ targetField: listOf(listed), destinationType: 'string', joinWith: ', ' }];
+  builder.withTransformation({ id: 'groupBy', options: { fields } });
+  builder.withTransformation({ id: 'convertFieldType', options: { conversions } });
 }
 
 function propertiesOf(column: Column): DynamicConfigValue[] {

@@ -5,7 +5,7 @@ import { causes, ofDeciding, rankOf, reportedVerdict, unscraped } from './health
 import { type PlacedPanel, table } from './panels.ts';
 import { copied, firstOf, labeled, ofChannel } from './selectors.ts';
 
-type Row = Omit<ProblemRow, 'severity' | 'runbook'> & { readonly runbook?: string };
+type Row = Omit<ProblemRow, 'severity' | 'runbook'> & Partial<ProblemRow>;
 
 /** States that no orderer can report. */
 const monitoringRows = {
@@ -36,9 +36,10 @@ const rows = Object.entries<Row>({ ...problemTable, ...monitoringRows });
 /** The runbooks of all problems. A runbook's panel id is its position plus 1. */
 export const runbooks = [...new Set(rows.flatMap(([, { runbook }]) => runbook ?? []))].sort();
 
-function colorOf(code: string, { verdict }: Row): string {
+function colorOf(code: string, { verdict, severity }: Row): string {
   if (code === 'NO_PROBLEMS') return good;
   if (code === 'NOT_REPORTED') return quiet;
+  if (severity === 'error') return bad;
   return { healthy: plain, degraded: warning, unknown: warning, unavailable: bad }[verdict];
 }
 
@@ -97,9 +98,10 @@ export const problemsPanel: PlacedPanel = table({
   // Each column maps its own copy of the code to a text.
   queries: [[withRunbooks(copied(copied(problems, 'code', 'message'), 'code', 'step')), '']],
   order: [{ field: 'member' }, { field: 'Value' }],
+  lists: 'member',
   columns: [
     { field: 'code', title: 'Problem', pixels: 185, mappings: [problemTitles], isColored: true },
-    { field: 'member', title: 'Member', pixels: 110 },
+    { field: 'member', title: 'Members', pixels: 200, wraps: true },
     { field: 'message', title: 'Meaning', mappings: [textsOf('message')], wraps: true },
     { field: 'step', title: 'Next step', mappings: [textsOf('nextStep')], wraps: true },
     {

@@ -106,11 +106,14 @@ describe.runIf(canStage)(
     test.for(incidents)('$name', async (incident, context) => {
       const stage = await open(incident.options ?? {}, context);
       const job = `cairn-${incident.name.replace(/\W+/g, '-')}`;
-      const partial = `${job}.follower`;
+      const jobOf = (name: string): string => `${job}.${name}`;
+      // Either follower may succeed a killed leader.
+      const followers =
+        incident.member === 'leader' ? [stage.observer, stage.follower] : [stage.observer];
       monitor.scrape(job, stage);
-      monitor.scrape(partial, stage, [stage.observer]);
+      for (const name of followers) monitor.scrape(jobOf(name), stage, [name]);
       if (!incident.isIdle) stage.startLoad();
-      for (const each of [job, partial])
+      for (const each of [job, ...followers.map(jobOf)])
         await eventually(() => expectDiagnosis(each, stage, healthy));
       const from = Math.ceil(Date.now() / 1000) + 5;
       await sleep(HEALTHY_MS);
@@ -118,8 +121,10 @@ describe.runIf(canStage)(
       await incident.inject(stage);
       // To show that nobody is paged, the slowest rule group must have been evaluated.
       await sleep(Math.max(INCIDENT_MS, incident.critical.length === 0 ? 20_000 : 0));
-      if (screens !== undefined) await capture(screens, [job, partial], from);
       await eventually(() => expectDiagnosis(job, stage, incident));
+      const leader = await stage.cluster.leader();
+      const partial = jobOf(followers.find((name) => name !== leader) ?? stage.observer);
+      if (screens !== undefined) await capture(screens, [job, partial], from);
       await eventually(() => expectDiagnosis(partial, stage, incident.fromFollower ?? incident));
       const alerts = await eventually(() => expectAlerts(job, incident));
 

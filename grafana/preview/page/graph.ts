@@ -14,7 +14,8 @@ const colorAt = (at: number): string => palette[at % palette.length] ?? '#ccccdc
 
 const axis = { stroke: '#9a9ba3', grid: { stroke: '#2c2e33', width: 1 }, ticks: { show: false } };
 
-const timeOf = (seconds: number): string => new Date(seconds * 1e3).toISOString().slice(11, 19);
+const timeOf = (seconds: number): string =>
+  new Date(seconds * 1e3).toISOString().slice(11, 19).replace(/:00$/, '');
 
 /** Returns a uPlot hook that draws a vertical line at each annotation. */
 function drawMarks(marks: Dashboard['marks']) {
@@ -58,14 +59,14 @@ export function drawGraph(data: Graph, place: Place, { marks }: Dashboard): void
       height: place.height - legendHeight,
       legend: { show: false },
       cursor: { show: false },
-      padding: [8, 28, 0, 0],
+      padding: [8, 16, 0, 0],
       tzDate: (seconds) => uPlot.tzDate(new Date(seconds * 1e3), 'Etc/UTC'),
       scales: {
         x: { range: [from, to] },
         y: { range: [0, data.ticks.at(-1)!.value] },
       },
       axes: [
-        { ...axis, space: 64, size: 28, values: (_, ticks) => ticks.map(timeOf) },
+        { ...axis, space: 44, size: 28, values: (_, ticks) => ticks.map(timeOf) },
         {
           ...axis,
           size: 16 + 7 * Math.max(...data.ticks.map(({ text }) => text.length)),

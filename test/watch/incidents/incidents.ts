@@ -59,12 +59,13 @@ export const incidents: readonly Incident[] = [
     warnings: ['CairnFollowerLags'],
     async inject({ cluster, channel, follower, start, defer }) {
       await cluster.stop(follower);
-      const submit = () => channel.submit(randomBytes(100_000), { timeoutMs: 60_000 });
-      for (let round = 0; round < 100; round++)
-        await Promise.all(Array.from({ length: 25 }, submit));
       const link = await startSlowLink(cluster.natsUrl, MIB);
       defer(link.close);
       await start(follower, through(link));
+      // This burst leaves a backlog that takes the link four minutes.
+      const submit = () => channel.submit(randomBytes(100_000), { timeoutMs: 60_000 });
+      for (let round = 0; round < 100; round++)
+        await Promise.all(Array.from({ length: 25 }, submit));
     },
   },
   {
