@@ -50,7 +50,9 @@ export function withWrongKeys(
   const wrong = members.filter(({ name, key }) => (localKeys.get(name) ?? key) !== key);
   const causes = wrong.map(({ name }) => {
     const message = `${name} has a different signing key than ${status.channel} lists for it, so it can never catch up.`;
-    return describeProblem('WRONG_KEY', message, [name]);
+    const problem = describeProblem('WRONG_KEY', message, [name]);
+    const command = `member replace ${name} NEW -c ${status.channel}`;
+    return { ...problem, nextStep: problem.nextStep.replace('member replace', command) };
   });
   const others = status.problems.filter((each) => !wrong.some(({ name }) => isSymptom(name, each)));
   return withProblems(status, [...causes, ...others]);

@@ -65,6 +65,12 @@ export class HealthSummaries {
     send: (to: Peer, summary: Summary) => boolean,
   ): void {
     for (const peer of new Set([...summaries.keys(), ...this.#sent.keys()])) {
+      // A silent peer may return as an older release, so it gets no more summaries. It may still
+      // be listening, and must not keep relaying the last one.
+      if (!peer.isHeard) {
+        if (this.#sent.delete(peer)) send(peer, []);
+        continue;
+      }
       const summary = summaries.get(peer) ?? [];
       const sent = this.#sent.get(peer);
       const isSame =
@@ -76,6 +82,10 @@ export class HealthSummaries {
       if (send(peer, summary) && !isLast) this.#sent.set(peer, { atMs: nowMs, summary });
       else this.#sent.delete(peer);
     }
+    this.#deleteExpired(nowMs);
+  }
+
+  #deleteExpired(nowMs: number): void {
     for (const [peer, { atMs }] of this.#received) {
       if (nowMs - atMs > SUMMARY_EXPIRY_MS) this.#received.delete(peer);
     }

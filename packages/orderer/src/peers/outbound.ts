@@ -156,12 +156,9 @@ export class Outbound {
     if (peer !== null) getOrCreate(this.#heads, peer, () => []).push(head);
   }
 
-  /**
-   * Sends a health summary, or returns false if the peer might not understand it. A silent peer may
-   * return as an older release.
-   */
+  /** Sends a health summary, or returns false if the peer would not understand or receive it. */
   sendHealth(to: Peer, reports: readonly EncodedHealthReport[]): boolean {
-    if (!to.isHeard || !this.#deps.versions.canExchange(to, 'frames.health')) return false;
+    if (!this.#deps.versions.canExchange(to, 'frames.health')) return false;
     const { store, ports } = this.#orderer;
     if (!ports.memberBus.connected) return false;
     for (const frame of encodeHealth(store.directory, reports, this.#publisher.frameBytesMax(1))) {

@@ -202,6 +202,13 @@ test('a report expires when the summaries stop', () => {
   expect(seenBy(follower)).toBe('unknown ? NOT_REPORTED:leader');
 });
 
+test('a member that can only listen does not keep relaying its last report', () => {
+  const { cluster, follower, seenBy, run } = startCluster();
+  cluster.isCut = (from) => from === follower;
+  run(5_000);
+  expect(seenBy(follower)).toMatch(/^unknown/);
+});
+
 test('a report expires with its term, even if the same member leads again', () => {
   const { cluster, leader, follower, other, seenBy, run, drop } = startCluster();
   drop(follower, 'health');
