@@ -6,6 +6,7 @@ import { atomicMutants } from './atomic-mutants.ts';
 import { certificateMutants } from './certificate-mutants.ts';
 import { diskMutants } from './disk-mutants.ts';
 import { electionMutants } from './election-mutants.ts';
+import { healthMutants } from './health-mutants.ts';
 import { idMutants } from './id-mutants.ts';
 import { invariantMutants } from './invariant-mutants.ts';
 import { logMutants } from './log-mutants.ts';
@@ -32,6 +33,7 @@ export const mutants: readonly Mutant[] = [
   ...archiveMutants,
   ...releaseMutants,
   ...applicationMutants,
+  ...healthMutants,
 ];
 
 export function mutantNamed(name: string): Mutant {

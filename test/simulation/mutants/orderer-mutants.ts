@@ -180,9 +180,9 @@ export const ordererMutants: readonly Mutant[] = [
     bug: 'promise 4',
     does: "info returns a follower's height as the channel's height",
     file: 'packages/orderer/src/endpoints/info.ts',
-    find: 'else if (leaderState.info === null) respondInfo(context, request);',
+    find: 'else if (leaderState.info === null) respondInfo(context, request, withHealth);',
     replace:
-      'else if (leaderState.info === null || leaderState.height > 0) respondInfo(context, request);',
+      'else if (leaderState.info === null || leaderState.height > 0) respondInfo(context, request, withHealth);',
     expects: ['promise 4', 'scenario'],
     scenario: 'height on a lagging follower',
   },

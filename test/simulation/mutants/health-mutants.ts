@@ -1,0 +1,94 @@
+/** Mutants that misreport a channel's health. The numbers refer to the rules in `health-mode.ts`. */
+import type { Mutant } from './mutant.ts';
+
+const rule = (number: number) => ({
+  bug: `health rule ${number}`,
+  expects: ['health'],
+  profile: 'health',
+});
+const verdict = 'packages/transport/src/health/verdict.ts';
+const leaderView = 'packages/orderer/src/health/leader-view.ts';
+const followerView = 'packages/orderer/src/health/follower-view.ts';
+
+export const healthMutants: readonly Mutant[] = [
+  {
+    ...rule(1),
+    name: 'health ignores full disks',
+    does: 'a channel whose majority has no disk space counts as working',
+    file: verdict,
+    find: 'withSpace.length < quorum',
+    replace: 'withSpace.length < 0',
+  },
+  {
+    ...rule(1),
+    name: 'health ignores stalled commits',
+    does: 'a leader that exchanges heartbeats counts as committing',
+    file: 'packages/orderer/src/health/trends.ts',
+    find: 'if (isStalled || this',
+    replace: 'if (isStalled && this',
+  },
+  {
+    ...rule(1),
+    name: 'health ignores a freeze',
+    does: 'a frozen channel counts as working',
+    file: leaderView,
+    find: 'if (config.frozen)',
+    replace: 'if (config.removed)',
+  },
+  {
+    ...rule(1),
+    name: 'health needs no leader',
+    does: 'a member that hears a majority reports a working channel',
+    file: verdict,
+    find: 'leader === null && voterSets.length > 0',
+    replace: 'leader === null && voterSets.length < 0',
+  },
+  {
+    ...rule(2),
+    name: 'health summary not repeated',
+    does: 'an unchanged report expires on the followers',
+    file: 'packages/orderer/src/peers/health-summaries.ts',
+    find: 'isSame && nowMs - sent.atMs < SUMMARY_INTERVAL_MS',
+    replace: 'isSame',
+  },
+  {
+    ...rule(2),
+    name: 'health not relayed by a full member',
+    does: 'a member that has stopped replicating ignores the report of the leader',
+    file: followerView,
+    find: '(name === leader || !isReplicating)',
+    replace: 'name === leader',
+  },
+  {
+    ...rule(3),
+    name: 'health never forgets a slow disk',
+    does: 'a channel stays degraded after a disk has recovered',
+    file: 'packages/orderer/src/health/monitor.ts',
+    find: 'SLOW_DISK_HOLD_MS = 4_000',
+    replace: 'SLOW_DISK_HOLD_MS = 4_000_000',
+  },
+  {
+    ...rule(4),
+    name: 'health always claims a spare',
+    does: 'a channel with a bare quorum claims to tolerate a failure',
+    file: verdict,
+    find: '(each) => each.spares',
+    replace: '(each) => each.spares || 1',
+  },
+  {
+    ...rule(5),
+    name: 'health counts a full voter as a spare',
+    does: 'every voter that responds to heartbeats counts as a spare',
+    file: verdict,
+    find: 'reliable.length - quorum',
+    replace: 'up.length - quorum',
+  },
+  {
+    ...rule(5),
+    name: 'health omits a silent member',
+    does: 'a member that is down is not named',
+    file: leaderView,
+    find: 'if (!isExplained)',
+    replace: 'if (!isExplained && peer.isHeard)',
+  },
+];
