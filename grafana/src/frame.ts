@@ -106,7 +106,8 @@ export function dashboardOf(frame: Frame): Dashboard {
     .timezone('utc')
     .tooltip(DashboardCursorSync.Crosshair)
     .time({ from: 'now-15m', to: 'now' })
-    .refresh('5s')
+    // With 1,000 channels, one refresh of the overview costs Prometheus seconds of CPU time.
+    .refresh(frame.uid === 'cairn-overview' ? '30s' : '5s')
     .withVariable(
       new DatasourceVariableBuilder('datasource').label('Prometheus').type('prometheus'),
     );

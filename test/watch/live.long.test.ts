@@ -59,8 +59,7 @@ async function keepWorking() {
     for (const channel of channels) {
       const { block } = await channel.submit('watched', { timeoutMs: 20_000 });
       await channel.block(block);
-      await channel.submit('watched', { timeoutMs: 20_000 });
-      await channel.submit('refused', { id: 'config-1' }).catch(() => {});
+      await channel.submit(`conflict ${block}`, { id: 'payment-17' }).catch(() => {});
     }
   };
   const working = (async () => {
