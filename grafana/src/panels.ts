@@ -134,7 +134,8 @@ export function graph(panel: Graph): PlacedPanel {
     .min(0)
     .lineWidth(panel.steps ? 2 : 1)
     .fillOpacity(0)
-    .showPoints(VisibilityMode.Never)
+    // An error that occurs in only one step has no line, so it needs a point.
+    .showPoints(VisibilityMode.Auto)
     .lineInterpolation(panel.steps ? LineInterpolation.StepAfter : LineInterpolation.Linear)
     .legend(legend())
     .tooltip(new VizTooltipOptionsBuilder().mode(TooltipDisplayMode.Multi));

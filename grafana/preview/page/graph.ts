@@ -14,8 +14,9 @@ const colorAt = (at: number): string => palette[at % palette.length] ?? '#ccccdc
 
 const axis = { stroke: '#9a9ba3', grid: { stroke: '#2c2e33', width: 1 }, ticks: { show: false } };
 
-const timeOf = (seconds: number): string =>
-  new Date(seconds * 1e3).toISOString().slice(11, 19).replace(/:00$/, '');
+const TICK_SECONDS = [1, 2, 5, 10, 30, 60, 180, 720, 1440, 10_080].map((minutes) => minutes * 60);
+
+const timeOf = (seconds: number): string => new Date(seconds * 1e3).toISOString().slice(11, 16);
 
 /** Returns a uPlot hook that draws a vertical line at each annotation. */
 function drawMarks(marks: Dashboard['marks']) {
@@ -66,7 +67,13 @@ export function drawGraph(data: Graph, place: Place, { marks }: Dashboard): void
         y: { range: [0, data.ticks.at(-1)!.value] },
       },
       axes: [
-        { ...axis, space: 44, size: 28, values: (_, ticks) => ticks.map(timeOf) },
+        {
+          ...axis,
+          space: 48,
+          incrs: TICK_SECONDS,
+          size: 28,
+          values: (_, ticks) => ticks.map(timeOf),
+        },
         {
           ...axis,
           size: 16 + 7 * Math.max(...data.ticks.map(({ text }) => text.length)),
