@@ -13,7 +13,6 @@ export function recordBackup(directory: string, atMs = Date.now()): void {
   try {
     writeFile(join(directory, LAST_BACKUP_FILE), `${new Date(atMs).toISOString()}\n`, {
       like: join(directory, DATA_FILE),
-      unsyncedBecause: 'a lost time only makes the next backup look overdue',
     });
   } catch (error) {
     // A backup of a full or read-only volume is still a good backup.
