@@ -5,6 +5,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { type Bench, say } from '../bench.ts';
 import { etcdVersion } from '../support/etcd-cluster.ts';
+import { syncedJetStreamVersion } from '../support/jetstream-cluster.ts';
 import { format, report } from '../support/report.ts';
 import { type Workspace, withWorkspace } from '../support/workspace.ts';
 import { measureChannels } from './channels.ts';
@@ -76,6 +77,12 @@ function findInstalled(requested: readonly System[]): System[] {
   const tools = [
     { system: 'rest', name: 'wrk', find: wrkVersion, install: 'apt-get install wrk' },
     { system: 'etcd', name: 'etcd', find: etcdVersion, install: 'apt-get install etcd-server' },
+    {
+      system: 'jetstream',
+      name: 'nats-server 2.10 or later',
+      find: syncedJetStreamVersion,
+      install: '.ci/newest-nats DIRECTORY, and set NATS_SERVER_BIN',
+    },
   ] as const;
   const systems = new Set(requested);
   for (const { system, name, find, install } of tools) {

@@ -27,7 +27,7 @@ const LABELS: readonly (readonly [System, string])[] = [
   ['library', 'Cairn submit'],
   ['rest', 'Cairn REST'],
   ['etcd', 'etcd'],
-  ['jetstream', 'JetStream (not synced)'],
+  ['jetstream', 'JetStream (synced)'],
 ];
 
 const STYLE = `

@@ -2,12 +2,13 @@
  * Runs three clustered NATS servers with one file-based JetStream stream of three replicas. It uses
  * the default settings, optionally with the garbage collector tuned as in Cairn's broker.
  *
- * JetStream acknowledges before it syncs, while Cairn syncs first. The client connects to the
- * stream's leader, so that no message needs an extra hop.
+ * By default, JetStream acknowledges before it syncs, while Cairn syncs first. The client connects to
+ * the stream's leader, so that no message needs an extra hop.
  */
+import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { connect, type JetStreamManager, RetentionPolicy, StorageType } from 'nats';
-import { startNatsServer, type TestNatsServer } from '../../support/nats-server.ts';
+import { findNatsServer, startNatsServer, type TestNatsServer } from '../../support/nats-server.ts';
 import { freePorts } from '../../support/ports.ts';
 import { until } from '../../support/until.ts';
 import { numbered, STREAM, SUBJECT } from './load.ts';
@@ -22,11 +23,19 @@ export interface JetStreamOptions {
   readonly streams?: number;
   /** The servers' `GOGC`, or 0 for Go's default. */
   readonly garbagePercent?: number;
+  /** Sets `sync_interval: always`. */
+  readonly isSynced?: boolean;
+}
+
+/** Returns the version of nats-server, or null if it is too old for `isSynced`. */
+export function syncedJetStreamVersion(): string | null {
+  const version = execFileSync(findNatsServer(), ['--version'], { encoding: 'utf8' }).trim();
+  return /v2\.\d\./.test(version) ? null : version;
 }
 
 export async function startJetStream(
   workspace: Workspace,
-  { garbagePercent = 0, streams = 1 }: JetStreamOptions = {},
+  { garbagePercent = 0, streams = 1, isSynced = false }: JetStreamOptions = {},
 ): Promise<PeerCluster> {
   const clusterPorts = await freePorts(NAMES.length);
   const servers: TestNatsServer[] = [];
@@ -34,7 +43,7 @@ export async function startJetStream(
   workspace.defer(() => Promise.all(servers.map((server) => server.stop())));
   for (const [at, name] of NAMES.entries()) {
     const directory = join(workspace.folder, 'jetstream', name);
-    const configuration = configurationOf(name, directory, clusterPorts, at);
+    const configuration = configurationOf(name, directory, clusterPorts, at, isSynced);
     servers.push(await startNatsServer({ configuration, environment }));
   }
   const urls = servers.map(({ url }) => url);
@@ -50,11 +59,13 @@ function configurationOf(
   directory: string,
   clusterPorts: readonly number[],
   own: number,
+  isSynced: boolean,
 ): string {
   const routes = clusterPorts.map((port) => `"nats-route://127.0.0.1:${port}"`);
+  const sync = isSynced ? ', sync_interval: always' : '';
   return `
     server_name: ${name}
-    jetstream { store_dir: "${directory}", max_file_store: 100GB, max_memory_store: 1GB }
+    jetstream { store_dir: "${directory}", max_file_store: 100GB, max_memory_store: 1GB${sync} }
     cluster {
       name: bench
       listen: "127.0.0.1:${clusterPorts[own]}"
