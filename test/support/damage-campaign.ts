@@ -71,12 +71,14 @@ export class DamageCampaign {
     return join(this.cluster.place(name).data, 'data.mdb');
   }
 
-  /** Copies the file of a running orderer, as a crash would leave it. */
+  /** Copies the files of a running orderer, as a crash would leave it. */
   #snapshot(name: string, folder: string): void {
     rmSync(folder, { recursive: true, force: true });
     mkdirSync(folder);
     this.cluster.pause(name);
-    copyFileSync(this.fileOf(name), join(folder, 'data.mdb'));
+    for (const file of ['data.mdb', 'data.wal']) {
+      copyFileSync(join(this.cluster.place(name).data, file), join(folder, file));
+    }
     this.cluster.continue(name);
   }
 

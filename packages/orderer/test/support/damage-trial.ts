@@ -99,12 +99,12 @@ export async function openDamaged(
     },
   );
   const records = disk.range(ALL_KEYS);
-  // These writes touch every page and reuse the free list.
+  // These writes touch every page and reuse the free list. The store record, which is first, stays.
   await commit(disk, [
-    ...records.map(({ key }): DiskOperation => ({ type: 'remove', key })),
+    ...records.slice(1).map(({ key }): DiskOperation => ({ type: 'remove', key })),
     { type: 'put', key: utf8('new'), value: new Uint8Array(20_000) },
   ]);
-  expect(disk.range(ALL_KEYS)).toHaveLength(1);
+  expect(disk.range(ALL_KEYS)).toHaveLength(records.length > 0 ? 2 : 1);
   await disk.close();
   return { outcome, content: new Map(records.map(({ key, value }) => [textOf(key), value])) };
 }
