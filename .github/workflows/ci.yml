@@ -34,8 +34,7 @@ jobs:
       - run: npm ci && npm test
 
   checks:
-    name: All checks
-    if: github.event_name != 'schedule'
+    name: Checks
     runs-on: ubuntu-latest
     timeout-minutes: 120
     steps:
@@ -46,7 +45,7 @@ jobs:
         with: { node-version: 24 }
       - uses: mamba-org/setup-micromamba@v3
       # Root installs the optional tools and creates network namespaces.
-      - run: sudo env "PATH=$PATH" CI=true .ci/run
+      - run: sudo env "PATH=$PATH" CI=true .ci/run ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && '--full' || '' }}
       - if: failure()
         run: sudo chown -R "$USER" .
       - if: failure()
