@@ -71,6 +71,10 @@ describe('members', () => {
       exitCode: 1,
       stderr: expect.stringMatching(/spare is already a member of mychannel/),
     });
+    await done('member', 'add', 'spare', '-c', 'mychannel', '--learner');
+    expect(await statusNow()).toMatchObject({ voters: 3 });
+    await done('member', 'add', 'spare', '-c', 'mychannel');
+    expect(await statusNow()).toMatchObject({ voters: 4 });
     const removal = ['member', 'remove', 'spare', '-c', 'mychannel'];
     expect(await done(...removal, '--dry-run')).toMatch(/would be/);
     await done(...removal);
@@ -157,7 +161,9 @@ test('changes can be restricted to listed administrators, and an administrator c
   expect(await done('admin', 'remove', own, ...channel)).toMatch(/Every administrator/);
   expect(await done('admin', 'add', own, ...channel)).toContain(`${own}  (yours)`);
   expect(await done('admin', 'remove', own, ...channel)).toMatch(/Every administrator/);
-  expect(await here('admin', 'remove', own, ...channel)).toMatchObject({ exitCode: 3 });
+  // Repeating the latest change succeeds, but any other key that is not listed is a mistake.
+  expect(await done('admin', 'remove', own, ...channel)).toMatch(/Every administrator/);
+  expect(await here('admin', 'remove', other, ...channel)).toMatchObject({ exitCode: 3 });
 }, 60_000);
 
 describe('a removed orderer', () => {

@@ -168,6 +168,17 @@ describe.skipIf(!hasOpenSsl3)('in the guide', { timeout: 280_000 }, () => {
       )
       .toEqual(names);
 
+  /** Follows the guide up to the loss, and returns the steps that restore the machine. */
+  async function backUpAndLoseMachine(party: string) {
+    const [backUp, restore] = scriptsIn('Replace a lost machine');
+    await play([backUp!], party);
+    await as(party).done('orderer', 'kill', `${party}-1`);
+    await as(party).done('down');
+    rmSync(dirOf(party), { recursive: true });
+    await untilOrdering();
+    return restore!;
+  }
+
   beforeAll(async () => {
     root = makeGuardedDirectory('cairn-organizations-', { hasDetached: true });
     firstPort = (await freePorts(32))[0]!;
@@ -339,6 +350,16 @@ describe.skipIf(!hasOpenSsl3)('in the guide', { timeout: 280_000 }, () => {
     await untilOrdering();
   });
 
+  test('an organization restores a lost machine without help from the others', async () => {
+    const { nextNodeId } = await infoAt('acme');
+    await play([await backUpAndLoseMachine('globex')]);
+    expect((await infoAt('acme')).nodes).toContainEqual(
+      expect.objectContaining({ name: 'globex-1', id: nextNodeId, votes: true }),
+    );
+    await untilVoters('acme-2', 'globex-1', 'umbrella-1');
+    await as('globex').done('submit', '-c', 'trade', 'restored');
+  });
+
   test('the channel recovers after two of three organizations lose their data', async () => {
     // The last receipts may be for blocks that only the two lost orderers have.
     isLoading = false;
@@ -357,6 +378,16 @@ describe.skipIf(!hasOpenSsl3)('in the guide', { timeout: 280_000 }, () => {
     await untilConnected('globex', 'umbrella');
     await play(rest);
     await untilVoters('acme-2', 'globex-1', 'umbrella-1');
+    await untilOrdering();
+  });
+
+  test('an organization that has also lost its signing seed replaces its orderer', async () => {
+    const [extract, start] = (await backUpAndLoseMachine('umbrella')).script.split('\n');
+    await shell('umbrella', `${extract}\nrm $CAIRN_DIR/keys/umbrella-1.signing.nk\n${start}`);
+    const recast = (text: string) => text.replaceAll('acme', 'umbrella').replace('initech', 'acme');
+    for (const { parties, script } of scriptsIn("Replace an orderer's key"))
+      await play([{ parties: parties.map(recast), script: recast(script) }]);
+    await untilVoters('acme-2', 'globex-1', 'umbrella-2');
     await untilOrdering();
   });
 
