@@ -6,7 +6,7 @@ export interface RetryPolicy {
   readonly isWindowed: boolean;
   /** The silence after which to resend. By default, it depends on the usual latency. */
   readonly resendMs?: number;
-  /** No attempt starts after this time, but a reply that is in transit still counts. */
+  /** After this time, only the leader is still tried. A reply that is in transit still counts. */
   readonly retryForMs?: number;
   /** A normally retryable error that ends the request, unless the leader may know better. */
   readonly finalCode?: ErrorCode;
