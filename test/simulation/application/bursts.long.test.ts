@@ -41,6 +41,11 @@ async function burst(count: number, call: (at: number) => Promise<unknown>) {
   return counts;
 }
 
+function deafenFollower({ cluster: { nodes, network }, leader }: ApplicationRun): void {
+  const deaf = nodes.find((node) => node !== leader)!;
+  for (const { name } of nodes) if (name !== deaf.name) network.setCut(name, deaf.name, true);
+}
+
 const decide = () => ({ payload: 'paid', append: ['+1'] });
 
 scenario('20,000 reads at once succeed, despite a stall', 150, async ({ channel, link }) => {
@@ -159,6 +164,22 @@ scenario(
   },
 );
 
+scenario(
+  'a stream leaves a cut-off member promptly',
+  2,
+  async ({ run, channel, nearby, world }) => {
+    deafenFollower(run);
+    const { block } = await nearby.submit('x');
+    await world.sleep(3_000);
+    await channel.block(block);
+    for (let count = 0; count < 30; count++) {
+      const startMs = world.nowMs;
+      for await (const _ of channel.blocks({ from: block, to: block }));
+      expect(world.nowMs - startMs).toBeLessThan(1_000);
+    }
+  },
+);
+
 scenario('waitMs may exceed the default timeout', 2, async ({ channel, nearby, world }) => {
   const next = await channel.height();
   const waits = [15_000, 25_000].map((waitMs) => outcomeOf(channel.block(next, { waitMs })));
@@ -171,9 +192,7 @@ scenario(
   'a member that lags does not decide that a block is uncertified',
   300,
   async ({ run, client, nearby, world }) => {
-    const { nodes, network } = run.cluster;
-    const deaf = nodes.find((node) => node !== run.leader)!;
-    for (const { name } of nodes) if (name !== deaf.name) network.setCut(name, deaf.name, true);
+    deafenFollower(run);
     await nearby.submit('x');
     await world.sleep(3_000);
     const outcomes = await burst(30, () => {

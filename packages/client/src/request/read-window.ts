@@ -9,6 +9,7 @@
  *   ---------------------------------------------- | --------------------- | ------------------------
  *   for a stream, or for verifying other reads     | first                 | no
  *   under overload, a later step of an open call   | first                 | no
+ *   without overload, a retry                      | first                 | no
  *   any other                                      | see `call-queue.ts`   | yes
  */
 import type { Clock } from '@cairn/platform/clock';
@@ -62,8 +63,10 @@ export class ReadWindow {
   enter(slot: WindowSlot): void {
     if (this.hasRoom) return this.#start(slot);
     const { isEssential, call } = slot.deadline;
-    // Otherwise, each step would be one more chance to be shed, which wastes the earlier steps.
-    if (isEssential || (call.hasProgressed && this.#queue.isOverloaded)) {
+    // Under overload, each step would be one more chance to be shed, which wastes the earlier steps.
+    // In a burst, a retry at the back of the queue would reveal a faulty member only at the end.
+    const hasHadTurn = this.#queue.isOverloaded ? call.hasProgressed : slot.position > 0;
+    if (isEssential || hasHadTurn) {
       slot.place = 'urgent';
       this.#urgent.add(slot);
     } else slot.place = this.#queue.add(slot);
@@ -90,7 +93,8 @@ export class ReadWindow {
     const tookMs = nowMs - sentAtMs;
     const time = this.#serviceTime;
     time.record(sentAtMs, nowMs, position <= OVERLOADED_READS_MIN);
-    const timeoutMs = Math.min(deadline.atMs - startMs, this.#queue.patienceMs);
+    // Until callers give up, a slow reply is more likely jitter, so the target is twice as long.
+    const timeoutMs = Math.min(2 * (deadline.atMs - startMs), this.#queue.patienceMs);
     const targetMs = Math.min(CONGESTED_LATENCY_MS, time.targetMs(timeoutMs));
     // By Little's law, this many reads in flight would take the target time.
     const fitting = (position * targetMs) / tookMs;

@@ -44,6 +44,8 @@ export type Check<T> = (bytes: Uint8Array, number: number, isShared: boolean) =>
 
 /** The bus has no event for a failed reconnection, so a waiting stream polls for the reason. */
 const LOGIN_CHECK_INTERVAL_MS = 1_000;
+/** A stream cannot address the leader, and NATS may pick a cut-off member several times in a row. */
+const PROMPT_RETRIES_MAX = 8;
 
 interface Progress {
   next: number;
@@ -83,7 +85,8 @@ export async function* streamBlocks<T extends Pick<HeaderJson, 'kind'>>(
     ports.calls.retries++;
     // Retry the first interruption immediately, because another orderer can take over.
     if (++progress.failures === 1) continue;
-    const delayMs = backoffMs(random, progress.failures, retryAfterMs);
+    const mayBeOneMember = code === 'NO_LEADER' && progress.failures <= PROMPT_RETRIES_MAX;
+    const delayMs = mayBeOneMember ? 0 : backoffMs(random, progress.failures, retryAfterMs);
     await untilDoneOrAborted([signal], (done) => budget.after(pin.channel, delayMs, done));
   }
 }
