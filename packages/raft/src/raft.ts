@@ -399,7 +399,9 @@ export class RaftCore {
     const { id, role, vote, tracker, transferee } = this.#state;
     const progress = role === 'leader' ? tracker.members.map((member) => member.status) : [];
     const { conf } = tracker;
-    return { ...this.standing, id, vote, conf, transferee, progress };
+    // A spread is much slower here, and a scrape reads the status of every channel several times.
+    const { term, leader, commit, applied, last } = this.standing;
+    return { role, term, leader, commit, applied, last, id, vote, conf, transferee, progress };
   }
 }
 
