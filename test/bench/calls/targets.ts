@@ -154,7 +154,10 @@ export async function startJetStreamTarget(
   { loads: requested, size, blocks }: CallsOptions,
 ): Promise<Target> {
   const loads = requested.filter(SUPPORTS.jetstream);
-  const { url, roles } = await startJetStream(workspace, { streams: channelCountOf(loads) });
+  const { url, roles } = await startJetStream(workspace, {
+    streams: channelCountOf(loads),
+    isSynced: true,
+  });
   const connection = await connect({ servers: url });
   workspace.defer(() => connection.close());
   const { streams } = await connection.jetstreamManager();
