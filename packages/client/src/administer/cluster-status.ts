@@ -591,7 +591,8 @@ function problemsOfMember(
       DATA_LOST: state === 'lost' && `${name} does not have the blocks of this channel: ${remedy}`,
       NO_VOTE:
         role === 'voter' &&
-        !voters.some((voter) => voter.id === id && voter.part !== 'lost') &&
+        // Only a leader can give a vote to a new data directory.
+      !voters.some((voter) => voter.id === id && (voter.part !== 'lost' || leader === null)) &&
         `${name} has no vote yet: it gets one when it has received all blocks. Do not stop another orderer until then.`,
       MEMBER_LAGS:
         lag !== null &&

@@ -291,6 +291,12 @@ describe('the status of a channel', () => {
     expect(status).toMatchObject({ verdict: 'degraded', cause: 'NO_VOTE', failuresTolerated: 1 });
   });
 
+  test('does not tell an only voter with a new identity to wait for its vote', () => {
+    const members = respond('orderer1').info.members.slice(0, 1);
+    const alone = respond('orderer1', { members, voters: members, node: 0, leader: null });
+    expect(codesOf([alone])).toEqual(['MAJORITY_LOST']);
+  });
+
   test('includes the problems that only the leader can observe', () => {
     const problems = [{ code: 'DISK_SLOW' as const, members: ['orderer4'] }];
     const health = assessHealth({ leader: 'orderer2', voterSets: [], learners: [], problems });

@@ -50,7 +50,7 @@ const rows = {
   MAJORITY_LOST: {
     severity: 'error',
     verdict: 'unavailable',
-    title: 'Majority lost its data',
+    title: 'Recovery needed',
     message: 'A majority of the voters has lost its data.',
     nextStep: 'Read docs/operations/recover.md before you change anything.',
     runbook: 'docs/operations/recover.md',
