@@ -1,7 +1,7 @@
 /** Runs the log on a model of LMDB, with every write under the control of the test. */
 import { MemoryDisk } from '@cairn/test/support/memory';
 import { describe, expect, test } from 'vitest';
-import { type Disk, type DiskOperation, remove } from '../../src/disk.ts';
+import { type Disk, type DiskOperation, type DiskRange, remove } from '../../src/disk.ts';
 import { numberedKey, storeKey, TABLES } from '../../src/format/keys.ts';
 import { readGate } from '../../src/wal/gate.ts';
 import {
@@ -17,7 +17,7 @@ import { seededBelow } from '../support/fixture.ts';
 const LOG_ID = new Uint8Array(16).fill(7);
 const RECORD_BYTES = 2 * SECTOR_BYTES;
 const FILE_BYTES = 9 * RECORD_BYTES;
-const EVERYTHING = { from: Uint8Array.of(0), to: Uint8Array.of(0xff), limit: 1_000 };
+const EVERYTHING: DiskRange = { from: Uint8Array.of(0), to: Uint8Array.of(0xff), limit: 1_000 };
 const immediately = { schedule: (action: () => void) => action() };
 
 const keyOf = (number: number) => numberedKey(0, TABLES.log, number);
