@@ -140,7 +140,7 @@ describe.runIf(canStage)(
       const cli = join(place.path, 'cairn-0.9.mjs');
       writeFileSync(cli, `import { main } from '${released}';\nawait main();`);
       const stage = await open({ program: cli }, context);
-      const { cluster, channel } = stage;
+      const { cluster } = stage;
       const job = 'cairn-upgrade';
       monitor.scrape(job, stage);
       stage.startLoad();
@@ -160,7 +160,7 @@ describe.runIf(canStage)(
         await cluster.stop(name);
         cluster.upgrade(name);
         await stage.start(name);
-        await cluster.waitForHeight(await channel.height());
+        await stage.waitForCatchUp(name);
         await sleep(isFull ? 70_000 : 5_000);
       }
       await eventually(() => expectDiagnosis(job, stage, healthy));

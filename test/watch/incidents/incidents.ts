@@ -119,11 +119,11 @@ export const incidents: readonly Incident[] = [
     member: 'follower',
     fromFollower: { verdict: 'degraded', cause: 'MEMBER_DOWN', member: 'follower' },
     critical: ['CairnNatsDisconnected', 'CairnOneFailureFromStopping'],
-    async inject({ cluster, channel, follower, relayTo, start }) {
+    async inject({ cluster, follower, relayTo, start, waitForCatchUp }) {
       const relay = await relayTo(cluster.natsUrl);
       await cluster.stop(follower);
       await start(follower, through(relay));
-      await cluster.waitForHeight(await channel.height());
+      await waitForCatchUp(follower);
       relay.close();
     },
   },

@@ -10,6 +10,7 @@ import { fileURLToPath } from 'node:url';
 import { type ClusterOptions, makeCluster } from '../../support/cluster.ts';
 import { cairnHere } from '../../support/command.ts';
 import { startRelay } from '../../support/relay.ts';
+import { until } from '../../support/until.ts';
 
 export const MIB = 2 ** 20;
 const LOAD_PERIOD_MS = 250;
@@ -86,6 +87,13 @@ export async function startStage(options: StageOptions, defer: (cleanup: () => u
     observer,
     /** Prometheus reaches each orderer through its relay, in the order of `cluster.names`. */
     scrapeRelays,
+    /** On a saturated machine, a restarted orderer can need longer than `waitForHeight` allows. */
+    async waitForCatchUp(name: string): Promise<void> {
+      const height = await channel.height();
+      const sample = 'cairn_ledger_height{channel="mychannel"}';
+      const isDone = async () => ((await cluster.metrics(name))?.get(sample) ?? 0) >= height;
+      await until(`${name} has caught up`, isDone, 60_000);
+    },
     startLoad(): void {
       repeat(LOAD_PERIOD_MS, () => channel.submit('payment', { timeoutMs: 2_000 }));
       repeat(2 * LOAD_PERIOD_MS, () => channel.block(block, { timeoutMs: 2_000 }));
