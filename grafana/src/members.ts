@@ -1,5 +1,5 @@
 /** The Members panel has one row for each member that is scraped, or that a scraped member names. */
-import { bad, good, plain, quiet, warning, words } from './colors.ts';
+import { always, bad, good, plain, quiet, warning, words } from './colors.ts';
 import { ofDeciding, unscraped } from './health.ts';
 import { type PlacedPanel, table } from './panels.ts';
 import { membersAtFault, membersDown } from './problems.ts';
@@ -42,11 +42,15 @@ const ownLag = byMember(
 );
 const writeSeconds = `${rateOf(ofAny('cairn_store_persist_seconds_sum'))} / ${rateOf(ofAny('cairn_store_persist_seconds_count'))}`;
 
+// The limits are those of CairnFollowerLags, CairnSlowDisk and CairnDiskAlmostFull.
+const warningFrom = (from: number) => [...always(plain), { from, color: warning }];
+const lowSpace = [...always(bad), { from: 512 * 2 ** 20, color: plain }];
+
 export const membersPanel = (width: number): PlacedPanel =>
   table({
     title: 'Members',
     description:
-      'Lag is in blocks, and "Disk write" is the mean duration. A dash means that there is no measurement. If the leader is not scraped, another unscraped member is listed only while it has a problem.',
+      '"Disk write" is the mean duration. A dash means that there is no measurement. If the leader is not scraped, another unscraped member is listed only while it has a problem.',
     width,
     unit: 'none',
     rowsBy: 'member',
@@ -66,9 +70,9 @@ export const membersPanel = (width: number): PlacedPanel =>
         mappings: [words(Object.fromEntries(roles.entries()))],
         isColored: true,
       },
-      { field: 'Value #B', title: 'Lag', pixels: 70 },
-      { field: 'Value #C', title: 'Disk free', unit: 'bytes' },
-      { field: 'Value #D', title: 'Disk write', unit: 's' },
+      { field: 'Value #B', title: 'Lag', unit: 'suffix: blocks', thresholds: warningFrom(65) },
+      { field: 'Value #C', title: 'Disk free', unit: 'bytes', thresholds: lowSpace },
+      { field: 'Value #D', title: 'Disk write', unit: 's', thresholds: warningFrom(0.5) },
       {
         field: 'Value #E',
         title: 'NATS',

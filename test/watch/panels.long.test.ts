@@ -160,9 +160,9 @@ describe.skipIf(program === null)('Grafana shows', { timeout: 150_000 }, () => {
       'Members (table)': cluster.names.map((name) => ({
         Member: name,
         Role: name === leader ? 'leader [blue]' : 'follower [blue]',
-        Lag: expect.stringMatching(/^\d+$/),
-        'Disk free': expect.stringMatching(/iB$/),
-        'Disk write': expect.stringMatching(/s$/),
+        Lag: expect.stringMatching(/^\d+ blocks \[blue\]$/),
+        'Disk free': expect.stringMatching(/iB \[blue\]$/),
+        'Disk write': expect.stringMatching(/s \[\w+\]$/),
         NATS: 'connected [green]',
       })),
       'Failures tolerated (stat)': '1 [blue]',
