@@ -29,7 +29,7 @@ export function findSystemdUnit(configFile: string, shell: Environment): Systemd
   const { status, stdout } = spawnSync('systemctl', ['cat', '--no-pager', '--', name], {
     encoding: 'utf8',
     timeout: SYSTEMCTL_TIMEOUT_MS,
-    env: { ...shell },
+    env: { PATH: process.env.PATH, ...shell },
   });
   if (status !== 0) return null;
   const settings = settingsIn(stdout, instance);
