@@ -213,6 +213,10 @@ export const membershipScenarios: readonly Scenario[] = [
       harness.until('orderer1 follows', () => harness.commit('orderer1') >= joint);
       harness.check(!isJoint(harness, 'orderer1'), 'no exchange has begun');
       harness.run(1_000);
+      const { outgoing } = harness.channel('orderer1').status.conf;
+      harness.check(outgoing.length === 0, 'Raft has not applied the overwritten configuration');
+      harness.start('orderer4');
+      harness.until('orderer4 is promoted', () => harness.isSettled('orderer1'));
       harness.finish();
     },
   },
