@@ -70,7 +70,7 @@ export const membersPanel = (width: number): PlacedPanel =>
         mappings: [words(Object.fromEntries(roles.entries()))],
         isColored: true,
       },
-      { field: 'Value #B', title: 'Lag', unit: 'suffix: blocks', thresholds: warningFrom(65) },
+      { field: 'Value #B', title: 'Lag', unit: 'suffix:blocks', thresholds: warningFrom(65) },
       { field: 'Value #C', title: 'Disk free', unit: 'bytes', thresholds: lowSpace },
       { field: 'Value #D', title: 'Disk write', unit: 's', thresholds: warningFrom(0.5) },
       {
