@@ -238,6 +238,9 @@ test('frames match their version', () => {
       const sent = addMacs(nodeCrypto, written, keys, numbers);
       return [kind, hex(joinPieces(sent))] as const;
     });
-    expectKept('frames', number, Object.fromEntries(samples));
+    // Only processes that advertise health frames receive them, so they needed no new version.
+    const { health, ...required } = Object.fromEntries(samples);
+    expectKept('frames', number, required);
+    expectKept('frames', `${number}-health`, { health: health! });
   }
 });

@@ -3,6 +3,7 @@
 import {
   encodeCommitNotice,
   encodeHeads,
+  encodeHealth,
   encodeMemberNotice,
   encodeRaftMessage,
   encodeTraceNotice,
@@ -72,6 +73,8 @@ export function frameOfEachKind(options: SampleOptions): readonly Uint8Array[] {
   const sealed = { directory: 5, member: 4, term: 3, index: 2, seal };
   const [channelId, root, signature] = [heartbeatOf, bytesOf(32, 2), bytesOf(64, 3)];
   const head = { channelId, size: 7, root, time: 1_790_000_000, signature };
+  const rating = { verdict: 'healthy', cause: null, failuresTolerated: 1 };
+  const json = JSON.stringify({ ...rating, leader: 'orderer3', problems: [] });
   return [
     ...ofRaft,
     ...encodeHeartbeatFrames({ ...sender, ...known }, beats, 10_000),
@@ -84,5 +87,6 @@ export function frameOfEachKind(options: SampleOptions): readonly Uint8Array[] {
     encodeCommitNotice(origin, { kind: 'answer', index: 12, term: 3, hash: bytesOf(32, 8) }),
     encodeTraceNotice(origin, { block: 3, trace: { ...trace, traceparent: '', isSampled: true } }),
     ...encodeHeads(directory, [head], 10_000),
+    ...encodeHealth(directory, [{ channelId, term: options.term, json }], 10_000),
   ];
 }

@@ -71,7 +71,7 @@ export function* hostileFrames(
   });
   for (const frame of samples) {
     const { kind } = openFrame(frame) as Frame;
-    const isShared = kind === 'heartbeats' || kind === 'heads';
+    const isShared = kind === 'heartbeats' || kind === 'heads' || kind === 'health';
     const subject = isShared
       ? subjects.heartbeat({ to, from })
       : subjects.raft({ channel: 'mychannel', to, from });

@@ -28,6 +28,7 @@ test("a lone caller's block costs one commit per orderer, an append and two resp
   const costs = cluster.costsOf(() => callInSequence(cluster, 60));
   expect(costs.commits).toBeLessThan(3.1);
   expect(costs.frames).toBeLessThan(3.8);
+  expect(costs.healthFrames, 'one summary for each follower').toBeLessThanOrEqual(2);
   expect(costs.signatures).toBeLessThan(1.3);
 });
 

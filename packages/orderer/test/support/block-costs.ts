@@ -9,6 +9,8 @@ export interface BlockCosts {
   readonly commits: number;
   /** Frames between orderers. A multicast frame counts once. */
   readonly frames: number;
+  /** Health summaries depend on time, so this is a total, and `frames` excludes it. */
+  readonly healthFrames: number;
   /** The leader's signature on the block, and the voters' signatures on checkpoints. */
   readonly signatures: number;
 }
@@ -62,17 +64,21 @@ export class MeteredCluster extends MemoryCluster {
       blocks,
       commits: perBlock('commits'),
       frames: perBlock('frames'),
+      healthFrames: after.healthFrames - before.healthFrames,
       signatures: perBlock('signatures'),
     };
   }
 
   #totals(): BlockCosts {
     const counts = this.nodes.flatMap(({ orderer }) => orderer!.traffic.counts);
+    const sent = counts.filter(({ direction }) => direction === 'out');
+    const healthFrames = sum(sent.map(({ kind, frames }) => (kind === 'health' ? frames : 0)));
     const heightOf = (name: string) => this.channelOf(this.leader(name)!.name, name).height;
     return {
       blocks: sum(this.names.map(heightOf)),
       commits: this.#commits,
-      frames: sum(counts.map(({ direction, frames }) => (direction === 'out' ? frames : 0))),
+      frames: sum(sent.map(({ frames }) => frames)) - healthFrames,
+      healthFrames,
       signatures: this.#signatures,
     };
   }
