@@ -152,7 +152,7 @@ export class ChannelClient {
    * const { block } = await payments.submit('pay 5 to alice', { id: 'payment-17' });
    */
   submit(payload: Uint8Array | string, options: SubmitOptions = {}): Promise<Receipt> {
-    return this.#track(this.#current.writer.submit(payload, options));
+    return this.#current.writer.submit(payload, options);
   }
 
   /**

@@ -125,11 +125,8 @@ export class ChannelKey {
     try {
       const { author, authorship, certified, trace } = options;
       const details = { id, author, authorship, certified, trace };
-      const receipt = await writer.submit(payload, {
-        ...details,
-        signal,
-        timeoutMs: deadline.remainingMs(),
-      });
+      const limits = { signal, timeoutMs: deadline.remainingMs() };
+      const receipt = await writer.submit(payload, { ...details, ...limits }, null);
       // A copy of the receipt would lose its non-enumerable timestamp.
       return Object.assign(receipt, { version });
     } catch (error) {

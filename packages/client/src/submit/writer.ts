@@ -99,9 +99,11 @@ export class ChannelWriter {
     this.#batchSubmitter = new Submitter({ ...options, leaders: reader.leaders }, ports);
   }
 
+  /** Pass null for `calls` if the submission is a step of a call that is already counted. */
   async submit(
     payload: Uint8Array | string,
     options: SubmitOptions & { readonly [LINGER]?: boolean },
+    calls: RequestPorts['calls'] | null = this.#ports.calls,
   ): Promise<Receipt> {
     const { channel, ids } = this.#options;
     checkOptions<SubmitOptions>('submit', options, submitChecks);
@@ -115,17 +117,23 @@ export class ChannelWriter {
     const plain = transactionOf(channel, submission, () => ids.next(), author !== null);
     if (!isTransaction(plain)) throw new CairnError(plain);
     const deadline = Deadline.perCall(this.#ports, options);
-    const transaction = author === null ? plain : await this.#sign(plain, author, deadline);
-    // The signal may have been aborted while the transaction was being signed.
-    throwIfAborted(options.signal);
-    const hasNewId = id === undefined && authorship === undefined;
-    const headers = traceHeaders(options.trace) ?? (options[LINGER] ? lingerHeaders : null);
-    const receipt = await this.#receiptOf(transaction, deadline, { headers, hasNewId });
-    if (options.certified === true) {
-      await withProof(this.#reader.certified, receipt, transaction, deadline);
+    // `OpenCalls.track` would cost a promise for each submission.
+    calls?.begin();
+    try {
+      const transaction = author === null ? plain : await this.#sign(plain, author, deadline);
+      // The signal may have been aborted while the transaction was being signed.
+      throwIfAborted(options.signal);
+      const hasNewId = id === undefined && authorship === undefined;
+      const headers = traceHeaders(options.trace) ?? (options[LINGER] ? lingerHeaders : null);
+      const receipt = await this.#receiptOf(transaction, deadline, { headers, hasNewId });
+      if (options.certified === true) {
+        await withProof(this.#reader.certified, receipt, transaction, deadline);
+      }
+      if (options.certified !== true || receipt.proof === undefined) this.#audit.received(receipt);
+      return receipt;
+    } finally {
+      calls?.end();
     }
-    if (options.certified !== true || receipt.proof === undefined) this.#audit.received(receipt);
-    return receipt;
   }
 
   async submitAtomic(
