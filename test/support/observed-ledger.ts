@@ -26,6 +26,9 @@ export async function startObservedLedger() {
       requests.push(`${subject} ${JSON.stringify(options.headers)} ${text}`);
       return send(isLost(subject) ? 'lost' : subject, payload, options, done);
     };
+    // Discovery publishes its request, because it expects many replies.
+    const publish = bus.publish.bind(bus);
+    bus.publish = (subject, ...rest) => publish(isLost(subject) ? 'lost' : subject, ...rest);
     return { bus, requests };
   };
   return { ...ledger, observe };

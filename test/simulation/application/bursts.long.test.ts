@@ -170,12 +170,13 @@ scenario(
   async ({ run, channel, nearby, world }) => {
     deafenFollower(run);
     const { block } = await nearby.submit('x');
-    await world.sleep(3_000);
+    // The member accepts streams until it has been without a leader for a while.
+    await world.sleep(10_000);
     await channel.block(block);
     for (let count = 0; count < 30; count++) {
       const startMs = world.nowMs;
       for await (const _ of channel.blocks({ from: block, to: block }));
-      expect(world.nowMs - startMs).toBeLessThan(1_000);
+      expect(world.nowMs - startMs).toBeLessThan(250);
     }
   },
 );
