@@ -160,7 +160,7 @@ export class Harness {
     const key = keys.at(-1 - back) ?? this.fail(`${name} has nothing in table ${table}`);
     const value = Uint8Array.from(content.get(Uint8Array.from(Buffer.from(key, 'latin1')))!);
     change(value);
-    content.set(key, value);
+    this.node(name).disk.overwrite(key, value);
   }
 
   get leader(): string | null {

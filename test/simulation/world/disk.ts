@@ -248,9 +248,14 @@ export class SimulatedDisk {
     if (keys.length === 0) return;
     const key = this.#rng.pick(keys);
     const value = this.content.get(Uint8Array.from(Buffer.from(key, 'latin1')))!;
-    this.content.set(key, kind === 'bitFlip' ? this.#flipped(value) : this.#torn(value));
-    this.#logged = null;
+    this.overwrite(key, kind === 'bitFlip' ? this.#flipped(value) : this.#torn(value));
     this.#observer.diskDamaged(this.#node, kind);
+  }
+
+  /** Changes a stored value without a commit, also for a running process. */
+  overwrite(key: string, value: Uint8Array): void {
+    this.content.set(key, value);
+    this.#logged = null;
   }
 
   #flipped(value: Uint8Array): Uint8Array {
