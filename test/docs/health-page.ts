@@ -21,6 +21,17 @@ The leader assesses the channel every second, or up to every 4 seconds with hund
 report. A report expires with its term, or after 10 seconds. The CLI also finds problems that no member can see, such as
 \`RUNS_TWICE\` and \`WRONG_KEY\`. No vote, deletion or membership change depends on a verdict.
 
+## Channels that no orderer serves
+
+Only its members store a channel, so a channel whose members are all down can look like a wrong name. If the channel's id
+is not known, \`cairn status -c NAME\` and \`GET /v1/channels/NAME/status\` fail with one of these errors:
+
+- \`NO_ANSWER\` (exit code 4, HTTP 503, retryable) if a known orderer does not respond. Both know the members of the running
+  channels, and the CLI also knows the orderers in its cluster directory.
+- \`CHANNEL_NOT_FOUND\` (exit code 3, HTTP 404) otherwise. The channel may still exist on an unknown orderer that is down.
+
+Reads and submissions do not check for silent orderers. Pass the channel id or genesis block to keep an outage retryable.
+
 ## Problems
 
 The first matching row determines the verdict, except that a warning about a learner leaves the channel healthy. An error

@@ -106,6 +106,8 @@ export class Client {
   readonly #ids: TransactionIds;
   readonly #closed = new AbortController();
   readonly #channels = new Map<string, ChannelClient>();
+  /** The id that `createChannel` or `channelStatus` last returned for each name. */
+  readonly #reportedIds = new Map<string, string>();
   #closing: Promise<void> | null = null;
 
   constructor(bus: Bus, ports: ClientPorts) {
@@ -159,6 +161,8 @@ export class Client {
       throw malformed('release takes a channel that client.channel returned.');
     }
     for (const [key, known] of this.#channels) if (known === channel) this.#channels.delete(key);
+    if (this.#reportedIds.get(channel.name) === channel.channelId)
+      this.#reportedIds.delete(channel.name);
   }
 
   /** Describes the ledger that currently has this name, ignoring pinned ids. Caches nothing. */
@@ -187,7 +191,11 @@ export class Client {
    */
   async createChannel(name: string, options: CreateChannelOptions): Promise<CreatedChannel> {
     checkChannelName(name);
-    return this.#channelPorts.calls.track(createChannel(this.#administrationPorts, name, options));
+    const created = await this.#channelPorts.calls.track(
+      createChannel(this.#administrationPorts, name, options),
+    );
+    this.#reportedIds.set(name, created.channelId);
+    return created;
   }
 
   /** Returns the sorted names of the channels that at least one running orderer serves. */
@@ -199,15 +207,28 @@ export class Client {
     );
   }
 
-  /** Returns a channel's health verdict, problems and members, as `cairn status` reports them. */
+  /**
+   * Returns a channel's health verdict, problems and members, as `cairn status` reports them. Rejects
+   * with `CHANNEL_REMOVED` if the channel was deleted and this client knows its id.
+   */
   async channelStatus(name: string, options: ReadOptions = {}): Promise<ChannelStatus> {
     checkChannelName(name);
     checkOptions('channelStatus', options, readChecks);
     const ports = this.#administrationPorts;
     const deadline = Deadline.perCall(ports, options);
-    return this.#channelPorts.calls.track(
-      retryAttempts(ports, deadline, (attempt) => readChannelStatus(attempt, name, deadline)),
+    const ids = this.#knownIdsOf(name);
+    const status = await this.#channelPorts.calls.track(
+      retryAttempts(ports, deadline, (attempt) => readChannelStatus(attempt, name, ids, deadline)),
     );
+    if (status.channelId !== null) this.#reportedIds.set(name, status.channelId);
+    return status;
+  }
+
+  #knownIdsOf(name: string): string[] {
+    const ids = new Set([this.#reportedIds.get(name), this.#ports.channelIdOf?.(name)]);
+    for (const channel of this.#channels.values())
+      if (channel.name === name) ids.add(channel.channelId);
+    return [...ids].filter((id) => id != null);
   }
 
   get #administrationPorts() {

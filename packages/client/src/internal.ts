@@ -14,6 +14,7 @@ export {
   isNeeded,
   withProblems,
 } from './administer/cluster-status.ts';
+export { rejectIfRemoved } from './administer/inspect-channels.ts';
 export { placeChannel, siteRisk } from './administer/placement.ts';
 export { requireDiscovery } from './administer/survey.ts';
 export { rejectConditions } from './compat/released-options.ts';

@@ -15,6 +15,7 @@ import {
   surveyChannel,
   surveyCluster,
 } from '@cairn/client';
+import { rejectIfRemoved } from '@cairn/client/internal';
 import type { ServerEnvironment } from '@cairn/http';
 import {
   allowMethods,
@@ -200,6 +201,7 @@ function createSurveys({ bus, subjects, orderer, natsServers }: GatewayOptions) 
       // If the channel was re-created, this fails with the new id, which the gateway then uses.
       if (survey.answers.length === 0 && survey.namesakes)
         await channel.info({ timeoutMs: SURVEY_TIMEOUT_MS });
+      await rejectIfRemoved(ports, survey, [channel.channelId!]);
       return channelStatus(survey);
     },
     surveyCluster: coalesce(() =>

@@ -1,4 +1,4 @@
-import { channelMismatch, headerNames, rejection } from '@cairn/transport';
+import { channelMismatch, headerNames, rejection, serviceName } from '@cairn/transport';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import {
   infoOf,
@@ -175,4 +175,32 @@ test('without a NATS connection, every route responds with 503 immediately', asy
     504,
     { id: 'order-1', error: { code: 'OUTCOME_UNKNOWN', cause: 'DISCONNECTED' } },
   ]);
+});
+
+describe('the status of a channel that no orderer serves', () => {
+  test.each([
+    [['orderer1'], 404, { code: 'CHANNEL_NOT_FOUND', message: expect.stringMatching(/are down/) }],
+    [['orderer1', 'silent'], 503, { code: 'NO_ANSWER', retryable: true }],
+  ])('next to a channel on %j is %i', async (names, status, error) => {
+    const voters = names.map((name, at) => ({ id: at + 1, name }));
+    const metadata = { orderer: 'orderer1', channel };
+    respondOn(served.orderers, `$SRV.PING.${serviceName}`, () => ({ metadata }));
+    respondOn(served.orderers, subjects.infoFrom(channel, 'orderer1'), () => ({
+      ...infoOf(channel, channelId),
+      voters,
+    }));
+    expect(await get('/solo/status')).toMatchObject({ status, json: { error } });
+  });
+
+  test('is a permanent error after a removal', async () => {
+    await served.close();
+    served = await serveGateway({ pinnedIdOf: () => channelId });
+    respondOn(served.orderers, subjects.watch(channel), () =>
+      rejection('CHANNEL_REMOVED', { channel, channelId }),
+    );
+    expect(await get(`/${channel}/status`)).toMatchObject({
+      status: 410,
+      json: { error: { code: 'CHANNEL_REMOVED', retryable: false } },
+    });
+  });
 });

@@ -159,6 +159,24 @@ describe('a deleted channel', () => {
     }
   });
 
+  test('fails channelStatus in every client that knows its id, until the name is reused', async () => {
+    const { cluster, client, run, create, remove } = start(11);
+    const connect = (name: string) => simulatedClient(cluster, cluster.broker.connect({ name }));
+    const [shop, monitor] = [connect('shop'), connect('monitor')];
+    const channel = client.channel('acme', await create());
+    await run(shop.channel('acme').submit('first'));
+    await run(monitor.channelStatus('acme'));
+    await remove(channel);
+    for (const each of [client, shop, monitor])
+      await expect(run(each.channelStatus('acme'))).rejects.toMatchObject(removed);
+
+    const { channelId } = await create({ members: ['orderer4'], reuseName: true });
+    expect(await run(shop.channelStatus('acme'))).toMatchObject({ channelId });
+    cluster.kill('orderer4');
+    for (const each of [client, shop, connect('newcomer')])
+      expect(await run(each.channelStatus('acme'))).toMatchObject({ verdict: 'unknown' });
+  });
+
   test('never denies a generated id whose receipt was lost', async () => {
     const { cluster, client, run, create, remove } = start(8);
     const created = await create();

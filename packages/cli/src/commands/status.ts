@@ -1,7 +1,12 @@
 /** `cairn status`: leaders, heights and problems of all channels. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ChannelStatus, ClusterStatus, MemberStatus } from '@cairn/client';
+import {
+  type ChannelStatus,
+  type ClusterStatus,
+  discoverOrderers,
+  type MemberStatus,
+} from '@cairn/client';
 import { hasReported, isFork } from '@cairn/client/internal';
 import {
   type Connection,
@@ -11,6 +16,7 @@ import {
   fetchReadiness,
   firstProblem,
   isForeignStatus,
+  isRemovedHere,
   readClusterFile,
   surveyCurrentLedgers,
   unfinishedRotations,
@@ -262,6 +268,25 @@ function isUnknownName(
   return orderers.some(({ up }) => up) && status.problems.every((it) => it.code !== 'NO_CONSENT');
 }
 
+/** A channel that was created elsewhere has no file here, so any silent orderer may have it. */
+async function explainUnknownName(
+  channel: string,
+  { orderers }: ClusterStatus,
+  connection: Connection,
+): Promise<Error> {
+  const unseen = orderers.filter(({ up }) => !up).map(({ name }) => name);
+  // An orderer without channels appears only in service discovery.
+  const running = unseen.length === 0 ? [] : await discoverOrderers(connection, unseen);
+  const silent = unseen.filter((name) => !running.includes(name)).join(', ');
+  if (silent !== '' && !isRemovedHere(connection.clusterDir, channel)) {
+    const message = `The state of ${channel} is unknown: no running orderer serves it, but ${silent} did not respond. Check the name, or start ${silent} and repeat the command.`;
+    return cairnError('NO_ANSWER', { channel, message });
+  }
+  return cairnError('CHANNEL_NOT_FOUND', {
+    message: `No orderer serves a channel named ${channel}: it does not exist, or all its members are down. Run "cairn status" to list the channels.`,
+  });
+}
+
 const isOrdering = ({ leader, problems }: ChannelStatus): boolean =>
   leader !== null && problems.every(({ code }) => code !== 'CHANNEL_ID_DIFFERS');
 
@@ -270,9 +295,7 @@ async function showOnce(session: StatusSession): Promise<Result> {
   const { channel: only, json, postgres: address, schema } = session.input;
   let status = await sample(session);
   if (only !== undefined && isUnknownName(only, status, session)) {
-    throw cairnError('CHANNEL_NOT_FOUND', {
-      message: `No orderer serves a channel named ${only}. Run "cairn status" to list the channels.`,
-    });
+    throw await explainUnknownName(only, status, session);
   }
   const tables =
     address === undefined

@@ -1,6 +1,7 @@
 /** Removed, re-created and lost channels in a cluster with one owner, in virtual time. */
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { setChannelsListed } from '@cairn/cluster';
 import { exitCodes } from '@cairn/platform';
 import { deriveDirectoryId, renumberData } from '@cairn/store';
 import { recordingTerminal, run } from '@cairn/test/support/session';
@@ -194,4 +195,32 @@ test('an interrupted backup reports that the orderer continues', async () => {
   const exitCode = await it.host.drive(run(words, { terminal, signal: controller.signal }));
   expect(exitCode).toBe(exitCodes.interrupted);
   expect(notes.join()).toMatch(/orderer1 continues.*its data directory/);
+});
+
+test('status does not deny a channel that a silent orderer may have', async () => {
+  const it = await start();
+  it.write('solo.yaml', 'channel: solo\nmembers: [orderer4]');
+  await it.must('channel create -f @solo.yaml');
+  // A channel that the library creates leaves no trace in the cluster directory.
+  rmSync(it.directory().genesis('solo'));
+  await it.host.drive(setChannelsListed(it.directory(), ['solo'], false));
+  expect((await it.run('status -c typo')).exitCode).toBe(exitCodes.notFound);
+  it.host.kill('orderer4');
+  expect(await expectUnavailable(it, 'status -c solo')).toMatch(/unknown.*but orderer4 did not/);
+});
+
+test('a removal advises removing a restored member, which is already running', async () => {
+  const it = await start();
+  const remove = 'channel remove -c trade --yes';
+  it.host.kill('orderer3');
+  expect(await expectUnavailable(it, remove)).toContain('Start orderer3');
+  await renumberData(it.directory().data('orderer3'), deriveDirectoryId(randomBytes(8)));
+  it.startOrderer('orderer3');
+  it.wait(5_000);
+  const advice = await expectUnavailable(it, remove);
+  expect(advice).toMatch(/after a restore.*member remove orderer3 -c trade/);
+  expect(advice).not.toContain('Start');
+  await it.must('member remove orderer3 -c trade');
+  await it.must(remove);
+  expect(it.storedHeights().size).toBe(0);
 });

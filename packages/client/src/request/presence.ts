@@ -79,6 +79,6 @@ export function noReply(channel: string): Rejection {
 }
 
 function noSuchChannel(channel: string): Rejection {
-  const message = `No orderer serves a channel named ${channel}. \`cairn status\` lists the channels and the running orderers.`;
+  const message = `No orderer serves a channel named ${channel}: it does not exist, or all its members are down. \`cairn status\` lists the channels and the running orderers.`;
   return rejection('CHANNEL_NOT_FOUND', { channel, message });
 }

@@ -37,9 +37,7 @@ export function checkRemoval(
   if (query.removal !== null || nowMs < query.nextAtMs) return query.removal;
   query.nextAtMs = Number.POSITIVE_INFINITY;
   const received = (outcome: RequestOutcome): void => {
-    const reply = outcome.kind === 'reply' ? rejectionIn(outcome.message) : null;
-    if (reply?.error.code === 'CHANNEL_REMOVED' && reply.channelId === pin.channelId)
-      query.removal = reply;
+    query.removal ??= parseRemoval(outcome, pin.channelId);
   };
   // A queued query must not keep the process alive after the client is closed.
   const closing = onAbort(closed, () => turn.cancel());
@@ -49,4 +47,10 @@ export function checkRemoval(
     probe(bus, subjects.watch(pin.channel), QUERY_TIMEOUT_MS, received, pinHeaders(pin));
   });
   return null;
+}
+
+/** Returns the reply to a removal query, if it confirms the removal of this ledger. */
+export function parseRemoval(outcome: RequestOutcome, channelId: string | null): Rejection | null {
+  const reply = outcome.kind === 'reply' ? rejectionIn(outcome.message) : null;
+  return reply?.error.code === 'CHANNEL_REMOVED' && reply.channelId === channelId ? reply : null;
 }

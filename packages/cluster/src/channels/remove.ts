@@ -248,11 +248,16 @@ async function waitUntilRemovalKnown(
   context: Administration,
 ): Promise<string[]> {
   const holders = new Set<string>();
+  const silent = new Set<string>();
   const { channel, channelId, config } = state;
   const { patient, observer } = context;
   const isLate = async (name: string): Promise<boolean> => {
     const reply = await askOrderer(name, channel, context);
-    if (reply === null) return true;
+    if (reply === null) {
+      silent.add(name);
+      return true;
+    }
+    silent.delete(name);
     if (reply.state !== 'active' || reply.channelId !== channelId) return false;
     holders.add(name);
     if (reply.removed) return false;
@@ -271,6 +276,11 @@ async function waitUntilRemovalKnown(
   if (await until(patient.timeoutMs, poll, { everyMs: 250, signal: observer.signal }))
     return [...holders];
   const [names, does] = [late.join(', '), late.length === 1 ? 'does' : 'do'];
-  const message = `${channel} no longer accepts transactions, but ${names} ${does} not know about the removal yet, so no blocks have been deleted. Start ${names} and repeat the command. If a machine is lost, first run "cairn member remove ${late.join(',')} -c ${channel}".`;
+  const down = late.filter((name) => silent.has(name));
+  const advice =
+    down.length > 0
+      ? `Start ${down.join(', ')} and repeat the command. If a machine is lost, first run "cairn member remove ${down.join(',')} -c ${channel}".`
+      : `Repeat the command. If a running member does not catch up, for example after a restore, first run "cairn member remove ${late.join(',')} -c ${channel}".`;
+  const message = `${channel} no longer accepts transactions, but ${names} ${does} not know about the removal yet, so no blocks have been deleted. ${advice}`;
   throw cairnError('NO_ANSWER', { channel, message });
 }

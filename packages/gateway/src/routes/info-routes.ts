@@ -1,8 +1,8 @@
 /** Status routes for the channel list, a single channel, the cluster and a transaction. */
 import { jsonOfCommitted } from '@cairn/client/internal';
 import { json } from '@cairn/http';
-import { BLOCK_BYTES_MAX } from '@cairn/ledger';
-import { cairnError, contentTypes, readableChannels } from '@cairn/transport';
+import { BLOCK_BYTES_MAX, isName } from '@cairn/ledger';
+import { CairnError, cairnError, contentTypes, readableChannels } from '@cairn/transport';
 import { mayRead } from '../access/identity.ts';
 import {
   channelParameters,
@@ -65,8 +65,7 @@ export const infoRoutes: readonly Route[] = [
     returns: 'One channel of `cairn status --json`, with status 200 whatever the verdict.',
     content: { [contentTypes.json]: channelStatusSchema },
     errorStatuses: [400, 404, 409, 503],
-    handle: async ({ channels, surveyChannel }, request) =>
-      json(200, await channels.use(parseChannel(request), surveyChannel)),
+    handle: getChannelStatus,
   },
   {
     method: 'GET',
@@ -119,6 +118,21 @@ function getChannel({ channels }: RouteContext, request: RouteRequest): Promise<
     const { members } = await channel.infoOf(info.leader, options).catch(() => info);
     return json(200, { ...info, members });
   });
+}
+
+async function getChannelStatus(context: RouteContext, request: RouteRequest): Promise<Response> {
+  const selector = parseChannel(request);
+  try {
+    return json(200, await context.channels.use(selector, context.surveyChannel));
+  } catch (error) {
+    const { name } = selector;
+    const isMissing = error instanceof CairnError && error.code === 'CHANNEL_NOT_FOUND';
+    if (!isMissing || !isName(name)) throw error;
+    if ((await context.surveyCluster()).orderers.every(({ up }) => up)) throw error;
+    // The message omits the orderer's name, because this user may not read the cluster status.
+    const message = `The state of ${name} is unknown: an orderer that may have this channel does not respond. Try again, or see \`cairn status\`.`;
+    throw cairnError('NO_ANSWER', { channel: name, message });
+  }
 }
 
 async function getCluster(context: RouteContext, { identity }: RouteRequest): Promise<Response> {
