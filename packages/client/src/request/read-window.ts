@@ -23,6 +23,11 @@ export const READS_INITIAL = 64;
 const READS_MAX = 1_024;
 /** Longer than a linearizable read between continents, so only queuing explains a slower reply. */
 const CONGESTED_LATENCY_MS = 2_500;
+/**
+ * A signal hides its deadline. When the first caller gives up, the reads in flight are too late as
+ * well, and the link is wasted until they drain. Queuing in the link may grow only to this latency.
+ */
+const HIDDEN_DEADLINE_LATENCY_MS = 1_000;
 /** The growth per reply soon after congestion. Doubling again would overshoot the target again. */
 const CAUTIOUS_GROWTH = 1 / 8;
 
@@ -99,7 +104,9 @@ export class ReadWindow {
     // By Little's law, this many reads in flight would take the target time.
     const fitting = (position * targetMs) / tookMs;
     if (tookMs <= targetMs) {
-      const mayGrow = this.#hasQueued && (this.#limit < fitting || !time.isQueuing(tookMs));
+      const ceilingMs = deadline.signal ? Math.min(targetMs, HIDDEN_DEADLINE_LATENCY_MS) : targetMs;
+      const isBelowCeiling = this.#limit < (position * ceilingMs) / tookMs;
+      const mayGrow = this.#hasQueued && (isBelowCeiling || !time.isQueuing(tookMs));
       const growth = nowMs - this.#congestedAtMs < CONGESTED_LATENCY_MS ? CAUTIOUS_GROWTH : 1;
       if (mayGrow) this.#limit = Math.min(READS_MAX, this.#limit + growth);
       return;
