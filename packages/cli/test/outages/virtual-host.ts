@@ -75,9 +75,9 @@ export class VirtualHost {
   #isWoken = false;
   /** The command is dead once this is negative. */
   #stepsLeft = Number.POSITIVE_INFINITY;
-  /** Whether an effect has completed since the command last began to wait. */
-  #hasEffect = false;
-  readonly #abandonedWaits = new WeakSet<object>();
+  /** Whether the command's next wait is a step. */
+  #isAtStep = false;
+  #kills = 0;
 
   /** Replaces the previous host, whose time continues. */
   constructor(seed: number) {
@@ -111,7 +111,7 @@ export class VirtualHost {
    */
   killCommandAt(step: number): void {
     this.#stepsLeft = step;
-    this.#hasEffect = false;
+    this.#isAtStep = false;
   }
 
   /** Advances time until `work` has settled. */
@@ -130,28 +130,36 @@ export class VirtualHost {
       if (this.#waits.size > 0) this.world.runUntil(() => this.#isWoken, 1_000);
       else await new Promise((resolve) => setTimeout(resolve, 1));
     }
-    if (!isSettled) for (const wait of this.#waits) this.#abandonedWaits.add(wait);
     this.#waits.clear();
     this.#stepsLeft = Number.POSITIVE_INFINITY;
-    if (!isSettled) throw new CommandKilled();
-    return await work;
+    if (isSettled) return await work;
+    this.#kills++;
+    throw new CommandKilled();
+  }
+
+  /** Wraps a callback of the current command, so that it cannot revive the command after a kill. */
+  #whileAlive<Value>(callback: (value: Value) => void): (value: Value) => void {
+    const kills = this.#kills;
+    return (value) => {
+      if (kills === this.#kills && this.#stepsLeft >= 0) callback(value);
+    };
   }
 
   #track<Value>(
     done: (value: Value) => void,
     begin: (done: (value: Value) => void) => { cancel(): void },
   ) {
-    if (this.#hasEffect) this.#stepsLeft--;
-    this.#hasEffect = false;
+    if (this.#isAtStep) this.#stepsLeft--;
+    this.#isAtStep = false;
     if (this.#stepsLeft < 0) return { cancel: () => {} };
     const wait = {};
     this.#waits.add(wait);
-    const pending = begin((value) => {
-      if (this.#abandonedWaits.has(wait)) return;
+    const resume = this.#whileAlive((value: Value) => {
       this.#waits.delete(wait);
       this.#isWoken = true;
       done(value);
     });
+    const pending = begin(resume);
     return {
       cancel: () => {
         this.#waits.delete(wait);
@@ -167,12 +175,19 @@ export class VirtualHost {
   connect(): transport.Bus {
     const bus = this.#broker.connect({ name: COMMAND });
     const request = bus.request.bind(bus);
+    const subscribe = bus.subscribe.bind(bus);
+    bus.subscribe = (subject, handle, ...rest) =>
+      subscribe(subject, this.#whileAlive(handle), ...rest);
     bus.request = (subject, payload, options, callback) => {
       const isEffect = mayChangeOrderer(subject, payload);
-      if (isEffect) this.#stepsLeft--;
+      // An operator's unsigned attempt only fetches a challenge, so both attempts count as one.
+      const { challenge } = transport.headerNames;
+      this.#isAtStep ||= isEffect && options.headers?.[challenge] === undefined;
       const receive: typeof callback = (outcome) => {
-        if (isEffect) this.#stepsLeft--;
-        this.#hasEffect ||= isEffect;
+        if (isEffect && !(outcome.kind === 'reply' && outcome.message.header(challenge))) {
+          this.#stepsLeft--;
+          this.#isAtStep = true;
+        }
         if (this.#stepsLeft >= 0) callback(outcome);
       };
       return this.#track(receive, (done) => request(subject, payload, options, done));
@@ -191,7 +206,7 @@ export class VirtualHost {
   /** Takes the arguments of `launch`. NATS servers and consoles are only entries in the table. */
   spawn([, , record, ...words]: readonly string[]): number {
     const pid = this.#nextPid++;
-    this.#hasEffect = true;
+    this.#isAtStep = true;
     this.#processes.set(pid, { name: basename(record!, '.json') });
     if (words.includes('orderer')) this.#startOrderer(pid, words.at(-1)!);
     return pid;
@@ -229,7 +244,7 @@ export class VirtualHost {
     if (found === undefined && pid !== process.pid) {
       throw Object.assign(new Error('No such process'), { code: 'ESRCH' });
     }
-    this.#hasEffect ||= signal === 'SIGTERM';
+    this.#isAtStep ||= signal === 'SIGTERM';
     const exit = () => {
       this.#processes.delete(pid);
       found?.bus?.disconnect();
