@@ -93,7 +93,7 @@ describe('a running cluster', () => {
     const [channel] = status.channels;
     expect(Object.keys(channel)).toEqual([
       ...['channel', 'channelId', 'leader', 'term', 'height', 'certifiedHeight'],
-      ...['voters', 'up', 'quorum', 'members', 'problems'],
+      ...['voters', 'up', 'quorum', 'members', 'verdict', 'cause', 'failuresTolerated', 'problems'],
     ]);
     expect(channel).toMatchObject({ voters: 3, up: 3, quorum: 2, problems: [] });
     const [member] = channel.members;

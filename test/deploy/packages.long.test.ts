@@ -58,6 +58,8 @@ beforeAll(async () => {
   const tarballs = done(process.execPath, ...packing).match(/^.+\.tgz$/gm)!;
   hasOldCompiler = run('npm', ...install, ...tarballs, ...oldCompiler).status === 0;
   if (!hasOldCompiler) done('npm', ...install, ...tarballs);
+  // The example of monitoring imports it.
+  done('npm', ...install, 'prom-client@15.1.3');
   const outputFile = join(directory.path, 'up.log');
   const cairn = join(project, 'node_modules', '.bin', 'cairn');
   up = await startGuarded({
@@ -132,7 +134,8 @@ describe('in an empty project', () => {
       : program;
     const { status, output } = run(command!, ...words);
     expect([status, output]).toEqual([0, expect.stringMatching(/\d/)]);
-    expect(output).not.toMatch(/error|warning|[A-Z]+_[A-Z]+/i);
+    expect(output).not.toMatch(/error|warning/i);
+    expect(output, 'an error code').not.toMatch(/[A-Z]+_[A-Z]+/);
   });
 
   test('the types compile with the current TypeScript', () => {

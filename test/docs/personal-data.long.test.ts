@@ -151,7 +151,8 @@ describe.skipIf(findPostgres() === null)('in the guide', () => {
     connector.signal('SIGKILL');
     await done('submit', '-c', 'mychannel', '--id', 'payment-19', secret);
     await shell(freeze);
-    expect(filesWith(secret, cluster.dir)).toHaveLength(3);
+    // Each orderer has the secret in its data file, and usually in its write-ahead log.
+    expect(filesWith(secret, cluster.dir).length).toBeGreaterThanOrEqual(3);
     writeFileSync(join(project, 'copy.mjs'), fencesIn('personal-data.md', 'js')[0]!);
     await shell(`node copy.mjs\n${remove.trim()} --yes`);
     for (const { name } of cluster.clusterJson().orderers) {

@@ -51,7 +51,9 @@ async function programsOf(page: string): Promise<string[]> {
   const outputs: string[] = [];
   for (const [at, code] of fencesIn(page, 'ts').entries()) {
     const file = join(project, `program-${at}.mjs`);
-    const here = code.replace('nats://127.0.0.1:4222', cluster.clusterJson().nats);
+    const here = code
+      .replace('nats://127.0.0.1:4222', cluster.clusterJson().nats)
+      .replace(", 'orderer2', 'orderer3'", '');
     writeFileSync(file, transformSync('program.ts', here).code);
     const running = outputOf(process.execPath, file);
     if (code.includes('SIGINT'))
@@ -142,6 +144,7 @@ test("every program in the client library's README runs as printed", async () =>
   const outputs = await programsOf(page);
   expect(outputs).toEqual([
     expect.stringMatching(/^height \d+\n$/),
+    expect.stringMatching(/^ledger_calls_queued 0$/m),
     expect.stringMatching(/^block \d+, Unix time \d+ ms\ncommitted\n$/),
     expect.stringMatching(/^account-7@2 \d{4}-\S+Z\n$/),
     'sale-1 seat 1\nsale-2 seat 2\nsale-3 sold out\n',
@@ -153,9 +156,10 @@ test("every program in the client library's README runs as printed", async () =>
     expect.stringMatching(/^\d+ account-7@1 \{ eventId: 'deposit-1', amount: 100 \}\n/m),
     expect.stringMatching(/^followed to block \d+\n$/),
     expect.stringMatching(/^pay 4 to bob: block \d+, signed by 1 voters\n$/),
+    expect.stringMatching(/^acme is healthy, and has 2 blocks$/m),
     'block 1, duplicate: true\n',
   ]);
-}, 60_000);
+}, 180_000);
 
 /** This runs last, because the channel then accepts only signed transactions. */
 describe('docs/guides/writers.md', () => {
