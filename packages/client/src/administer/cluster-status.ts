@@ -592,7 +592,7 @@ function problemsOfMember(
       NO_VOTE:
         role === 'voter' &&
         // Only a leader can give a vote to a new data directory.
-      !voters.some((voter) => voter.id === id && (voter.part !== 'lost' || leader === null)) &&
+        !voters.some((voter) => voter.id === id && (voter.part !== 'lost' || leader === null)) &&
         `${name} has no vote yet: it gets one when it has received all blocks. Do not stop another orderer until then.`,
       MEMBER_LAGS:
         lag !== null &&
