@@ -95,7 +95,8 @@ function mustRun(...words) {
   throw new Error(`cairn ${words.join(' ')} ended with ${status}: ${text}`);
 }
 
-const isFirst = !existsSync(join(checkout, 'packages', 'cli', 'src', 'commands', 'member.ts'));
+/** The manifests of 0.1 to 0.3 all have the same version, but only 0.1 has no gateway. */
+const isFirst = !existsSync(join(checkout, 'packages', 'gateway'));
 
 const LONG = { timeoutMs: 60_000 };
 

@@ -38,9 +38,9 @@ export const openSwitches: Exceptions = {
 /** Sources that read files or standard input directly, and what they read. */
 export const otherReaders: Exceptions = {
   'packages/integrations/archiver/src/archive-id.ts': 'a name that Cairn wrote',
-  'packages/cli/src/commands/guard.ts': 'a pipe from the command that started it',
-  'packages/cli/src/commands/logs.ts': 'a log, which may be cut off anywhere',
-  'packages/cli/src/commands/submit.ts': 'a payload: its bytes are data',
+  'packages/cli/src/commands/local-cluster/guard.ts': 'a pipe from the command that started it',
+  'packages/cli/src/commands/local-cluster/logs.ts': 'a log, which may be cut off anywhere',
+  'packages/cli/src/commands/transactions/submit.ts': 'a payload: its bytes are data',
   'packages/cli/src/framework/confirm.ts': 'an answer that is typed at a terminal',
   'packages/cluster/src/lifecycle/old-keys.ts': 'seeds that Cairn wrote',
   'packages/toolkit/src/files.ts': 'bytes for others, and files that Cairn writes',
@@ -133,7 +133,8 @@ export const foreignNames: Exceptions = {
 export const messageReaders: Exceptions = {
   'packages/transport/src/protocol/batch-frame.ts': 'removes its own prefix, and decides nothing',
   'packages/cli/src/framework/command.ts': "zod's issues",
-  'packages/cli/src/commands/fabric.ts': 'the parse error of a leader from an older release',
+  'packages/cli/src/commands/users-and-integrations/fabric.ts':
+    'the parse error of a leader from an older release',
   'packages/cli/src/doctor/nats.ts': 'an expiry, which OpenSSL or the NATS server may report',
   'packages/client/src/verify/verify-proof.ts': 'the SyntaxError of parseEditedJson',
   'packages/integrations/postgres/src/database.ts': 'errors of `pg` that have no code',

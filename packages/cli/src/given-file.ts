@@ -8,9 +8,10 @@ import { relative, sep } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { clusterDirectoryAt, hashSchema } from '@cairn/cluster';
 import { channelIdOf, decodeGenesis, LedgerError, parsePolicy, toHex } from '@cairn/ledger';
-import { decodeText, genesisIn, nodeCrypto } from '@cairn/platform';
+import { decodeText, nodeCrypto } from '@cairn/platform';
 import {
   everyNameSchema,
+  genesisIn,
   parseJsonFile,
   readFileOrFail,
   readTextOrFail,

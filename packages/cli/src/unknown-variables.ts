@@ -2,8 +2,9 @@
  * Detects misspelled environment variables that would silently leave a listener without HTTPS,
  * tokens or an access log. Other unknown variables are ignored, because scripts define their own.
  */
-import { nearestOf } from '@cairn/client/internal';
+
 import { ordererSettings } from '@cairn/daemon/config';
+import { nearestOf } from '@cairn/platform/nearest';
 import type { Command } from './framework/command.ts';
 
 const SECURITY_VARIABLE = /^CAIRN_(HTTP|.*(TLS|SSL|CERT))/;

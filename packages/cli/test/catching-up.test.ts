@@ -3,7 +3,7 @@ import { type ClusterStatus, channelStatus } from '@cairn/client';
 import type { InfoReply } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
 import { CatchUpTracker } from '../src/catching-up.ts';
-import { statusView } from '../src/commands/status.ts';
+import { statusView } from '../src/commands/monitoring/status.ts';
 import { withoutColor } from '../src/terminal/terminal.ts';
 
 const names = ['orderer1', 'orderer2', 'orderer3'];

@@ -6,9 +6,9 @@
  * `test/inputs.long.test.ts` fails until a probe shows its effect.
  */
 import { asBytes, isPlausibleUnixMs, PUBLIC_KEY_BYTES, SIGNATURE_BYTES } from '@cairn/ledger';
+import { nearestOf } from '@cairn/platform/nearest';
 import { type CairnError, cairnError, isCount } from '@cairn/transport';
 import { rejectConditionOrTypo, releasedCalls } from './compat/released-options.ts';
-import { nearestOf } from './nearest.ts';
 import type {
   BlockOptions,
   BlocksOptions,

@@ -1,6 +1,7 @@
 /**
- * The internals that Cairn's other packages use. `npm run pack` does not publish this entry point,
- * so its exports can change freely. Every export of the other entry points is permanent.
+ * The parts of the client that Cairn's other packages use, but never a general-purpose helper.
+ * `npm run pack` does not publish this entry point, so its exports can change freely. Every export
+ * of the other entry points is permanent.
  */
 
 export { announceChannel } from './administer/bootstrap.ts';
@@ -21,7 +22,6 @@ export { rejectConditions } from './compat/released-options.ts';
 export { connectTarget, permittedUser } from './connect/connect-target.ts';
 export { foreignOwnerOf, localClusterDirectory } from './connect/local-cluster.ts';
 export { findTarget, hasLogin, type Target, targetVariables } from './connect/target.ts';
-export { nearestOf } from './nearest.ts';
 export { jsonOfCommitted } from './read/lookup.ts';
 export { jsonOfGroup } from './stream/transaction-stream.ts';
 export {

@@ -23,14 +23,7 @@ import { countReason, type Logger, Orderer } from '@cairn/orderer';
 import { StartError } from '@cairn/orderer/errors';
 import { createHostReadings, expiriesOf, Metrics } from '@cairn/orderer/metrics';
 import type { ArchiveSettings, Ports } from '@cairn/orderer/ports';
-import {
-  genesisIn,
-  keepFreedMemory,
-  nodeCrypto,
-  readInput,
-  realClock,
-  realRandom,
-} from '@cairn/platform';
+import { keepFreedMemory, nodeCrypto, readInput, realClock, realRandom } from '@cairn/platform';
 import { writeFile } from '@cairn/platform/files';
 import { fastestCrypto } from '@cairn/platform/sodium';
 import { version } from '@cairn/platform/version';
@@ -41,7 +34,7 @@ import {
   openDataDirectory,
   StoreError,
 } from '@cairn/store';
-import { readSeedFile } from '@cairn/toolkit';
+import { genesisIn, readSeedFile } from '@cairn/toolkit';
 import {
   CLOCK_SKEW_MS_MAX,
   connectNatsBus,

@@ -2,7 +2,6 @@ import { Buffer } from 'node:buffer';
 import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { genesisIn } from '../src/genesis-file.ts';
 import { credsIn, seedIn } from '../src/key-files.ts';
 import { decodeText, textParts, trimmed, variableIn, withoutSpaces } from '../src/text.ts';
 
@@ -139,13 +138,4 @@ test('a variable from a file with Windows line endings is read without the carri
   expect(variableIn(environment, 'A')).toBe('nats://a');
   expect(variableIn(environment, 'B')).toBeUndefined();
   expect(variableIn(environment, 'C')).toBeUndefined();
-});
-
-test('block 0 is read from raw bytes, and from base64 or hex saved by a text editor', () => {
-  const block = Buffer.from([1, 0, 255, 254, 10, 13, 0]);
-  expect(genesisIn(block)).toBe(block);
-  const texts = [`\ufeff${block.toString('base64')}\r\n`, `${block.toString('hex')}\n`];
-  for (const text of texts) expect(Buffer.from(genesisIn(utf16le(text)))).toEqual(block);
-  const other = Buffer.from('none of these');
-  expect(genesisIn(other)).toBe(other);
 });

@@ -1,9 +1,10 @@
 /**
- * Code shared by the server's process and the tools: errors with exit codes, the readers of
- * settings and key files, polling and number formats.
+ * The general-purpose helpers that only packages outside the core need: command errors, the readers
+ * of files and streams, polling and number formats.
  */
 export * from './errors.ts';
 export * from './files.ts';
+export * from './genesis-file.ts';
 export * from './interrupt.ts';
 export * from './lines.ts';
 export * from './numbers.ts';
@@ -18,4 +19,5 @@ export {
   type SettingOverrides,
   yamlDocumentIn,
 } from './settings/yaml-file.ts';
+export * from './streams.ts';
 export * from './until.ts';

@@ -1,42 +1,47 @@
-/** The list of all commands. */
+/** The list of all commands. Each topic of `--help` has a directory. */
 
 import type { Command } from '../framework/command.ts';
-import { adminCommand } from './admin.ts';
-import { archiveCommand } from './archive.ts';
-import { backupCommand, restoreCommand } from './backup.ts';
-import { benchCommand } from './bench.ts';
-import { channelCommand } from './channel.ts';
 import { cheatCommand } from './cheat.ts';
-import { configCommand } from './config.ts';
-import { doctorCommand } from './doctor.ts';
-import { downCommand } from './down.ts';
-import { downgradeCommand } from './downgrade.ts';
-import { drainCommand, undrainCommand } from './drain.ts';
-import { explainCommand } from './explain.ts';
-import { fabricCommand } from './fabric.ts';
-import { fetchCommand } from './fetch.ts';
-import { followCommand } from './follow.ts';
-import { gatewayCommand } from './gateway.ts';
-import { guardCommand } from './guard.ts';
-import { historyCommand } from './history.ts';
-import { initCommand } from './init.ts';
-import { logsCommand } from './logs.ts';
-import { memberCommand } from './member.ts';
-import { killCommand, restartCommand, startCommand, stopCommand } from './one-orderer.ts';
-import { ordererCommand } from './orderer.ts';
-import { organizationCommand } from './organization.ts';
-import { postgresCommand } from './postgres.ts';
-import { proveCommand } from './prove.ts';
-import { recoverCommand } from './recover.ts';
-import { statusCommand } from './status.ts';
-import { submitCommand } from './submit.ts';
-import { tourCommand } from './tour.ts';
-import { upCommand } from './up.ts';
-import { userCommand } from './user.ts';
-import { verifyCommand } from './verify.ts';
+import { downCommand } from './local-cluster/down.ts';
+import { guardCommand } from './local-cluster/guard.ts';
+import { initCommand } from './local-cluster/init.ts';
+import { logsCommand } from './local-cluster/logs.ts';
+import { tourCommand } from './local-cluster/tour.ts';
+import { upCommand } from './local-cluster/up.ts';
+import { benchCommand } from './monitoring/bench.ts';
+import { configCommand } from './monitoring/config.ts';
+import { doctorCommand } from './monitoring/doctor.ts';
+import { explainCommand } from './monitoring/explain.ts';
+import { statusCommand } from './monitoring/status.ts';
+import { adminCommand } from './orderers-and-channels/admin.ts';
+import { backupCommand, restoreCommand } from './orderers-and-channels/backup.ts';
+import { channelCommand } from './orderers-and-channels/channel.ts';
+import { downgradeCommand } from './orderers-and-channels/downgrade.ts';
+import { drainCommand, undrainCommand } from './orderers-and-channels/drain.ts';
+import { memberCommand } from './orderers-and-channels/member.ts';
+import {
+  killCommand,
+  restartCommand,
+  startCommand,
+  stopCommand,
+} from './orderers-and-channels/one-orderer.ts';
+import { ordererCommand } from './orderers-and-channels/orderer.ts';
+import { organizationCommand } from './orderers-and-channels/organization.ts';
+import { recoverCommand } from './orderers-and-channels/recover.ts';
+import { writerCommand } from './orderers-and-channels/writer.ts';
+import { fetchCommand } from './transactions/fetch.ts';
+import { followCommand } from './transactions/follow.ts';
+import { historyCommand } from './transactions/history.ts';
+import { proveCommand } from './transactions/prove.ts';
+import { submitCommand } from './transactions/submit.ts';
+import { verifyCommand } from './transactions/verify.ts';
+import { archiveCommand } from './users-and-integrations/archive.ts';
+import { fabricCommand } from './users-and-integrations/fabric.ts';
+import { gatewayCommand } from './users-and-integrations/gateway.ts';
+import { postgresCommand } from './users-and-integrations/postgres.ts';
+import { userCommand } from './users-and-integrations/user.ts';
+import { witnessCommand } from './users-and-integrations/witness.ts';
 import { versionCommand } from './version.ts';
-import { witnessCommand } from './witness.ts';
-import { writerCommand } from './writer.ts';
 
 /** The commands that `--help` lists, in display order. */
 export const topics: Readonly<Record<string, readonly Command[]>> = {

@@ -4,7 +4,7 @@
  */
 
 import { parseArgs } from 'node:util';
-import { nearestOf } from '@cairn/client/internal';
+import { nearestOf } from '@cairn/platform/nearest';
 import { usageError } from '@cairn/toolkit';
 import { OVERRIDABLE_SETTINGS } from '../compat/released-flags.ts';
 import { columns } from '../terminal/present.ts';

@@ -164,7 +164,7 @@ const imports = testedIn('test/cli/submit-input.long');
 const ownTest = testedIn('packages/cli/test/inputs/effects.long');
 const upAndDown = testedIn('test/cli/up-and-down.long');
 const fabric = testedIn('packages/integrations/fabric/test/command.long');
-const organizations = testedIn('packages/cli/test/commands/organization');
+const organizations = testedIn('packages/cli/test/commands/orderers-and-channels/organization');
 const organizationsGuide = testedIn('test/docs/organizations.long');
 const consent = testedIn('packages/cli/test/outages/organizations.long');
 const FUTURE = '2998-01-01';
@@ -289,8 +289,8 @@ const evidence: Readonly<Record<string, Evidence>> = {
   'orderer rotate-key --sign-with': testedIn('test/cli/keys.long'),
   'orderer start --timeout-ms': { unprobed: 'It needs an orderer that never catches up.' },
   'orderer restart --timeout-ms': { unprobed: 'It needs an orderer that never catches up.' },
-  'orderer stop --force': testedIn('packages/cli/test/commands/stop.long'),
-  'orderer restart --force': testedIn('packages/cli/test/commands/stop.long'),
+  'orderer stop --force': testedIn('packages/cli/test/commands/orderers-and-channels/stop.long'),
+  'orderer restart --force': testedIn('packages/cli/test/commands/orderers-and-channels/stop.long'),
   'orderer backup <orderer>': ['orderer1', /orderer1 has written/],
   'orderer backup --to': '{scratch}/moved',
   'orderer restore <backup>': '{missing}',

@@ -5,6 +5,10 @@
 
 export {
   /** @deprecated Internal to Cairn. */
+  nearestOf,
+} from '@cairn/platform/nearest';
+export {
+  /** @deprecated Internal to Cairn. */
   connectTarget,
   /** @deprecated Internal to Cairn. */
   permittedUser,
@@ -27,10 +31,6 @@ export {
   /** @deprecated Internal to Cairn. */
   targetVariables,
 } from '../connect/target.ts';
-export {
-  /** @deprecated Internal to Cairn. */
-  nearestOf,
-} from '../nearest.ts';
 export {
   /** @deprecated Internal to Cairn. */
   jsonOfCommitted,

@@ -7,8 +7,9 @@
  * Everything here is frozen: a change would break released applications, or let a mistake through.
  * A call that is not listed rejects every unknown option, and needs no guessing.
  */
+
+import { editDistance } from '@cairn/platform/nearest';
 import { cairnError, isListOptionName, isVersionName } from '@cairn/transport/errors';
-import { editDistance } from '../nearest.ts';
 
 const PIN_OPTIONS = ['channelid', 'genesis'];
 /**

@@ -1,6 +1,7 @@
 /** Parses the numeric settings for `cairn channel config set`: `batch.maxTransactions=500`. */
-import { nearestOf } from '@cairn/client/internal';
+
 import { type ChannelSettings, LedgerError, numericSettings, readSettings } from '@cairn/ledger';
+import { nearestOf } from '@cairn/platform/nearest';
 import { usageError } from '@cairn/toolkit';
 
 /** Includes optional settings that a channel does not have yet. */

@@ -19,10 +19,10 @@ import {
   sameSettings,
   toHex,
 } from '@cairn/ledger';
-import { genesisIn } from '@cairn/platform';
 import { movePath } from '@cairn/platform/files';
 import {
   type CommandError,
+  genesisIn,
   listFileStems,
   readFileOrFail,
   verificationFailed,

@@ -3,7 +3,8 @@
  * cannot make the gateway flood the provider. `createRemoteJWKSet` of jose guarantees neither.
  */
 import { WatchedFile } from '@cairn/http';
-import { getOrCreate, readAtMost } from '@cairn/platform';
+import { getOrCreate } from '@cairn/platform';
+import { readAtMost } from '@cairn/toolkit';
 import { findKeySetDefect, type KeySet, parseKeySet } from './key-set.ts';
 
 const REFRESH_EVERY_MS = 5 * 60_000;

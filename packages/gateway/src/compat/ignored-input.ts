@@ -1,6 +1,7 @@
 /** Ensures that a route never silently drops a condition or filter of a request. */
-import { nearestOf } from '@cairn/client/internal';
+
 import { getOrCreate } from '@cairn/platform';
+import { nearestOf } from '@cairn/platform/nearest';
 import {
   headerNames,
   isConditionHeader,

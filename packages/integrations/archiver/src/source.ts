@@ -18,10 +18,9 @@ import {
   classifyStatus,
   errorCodeOfStatus,
   type NetworkFailure,
-  readAtMost,
 } from '@cairn/platform';
 import { resolveLinks } from '@cairn/platform/files';
-import { readError } from '@cairn/toolkit';
+import { readAtMost, readError } from '@cairn/toolkit';
 import { CairnError, cairnError } from '@cairn/transport';
 
 export interface ArchiveSource {

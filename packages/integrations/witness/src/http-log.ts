@@ -1,7 +1,7 @@
 /** Reads a channel's transparency log over HTTP, with limits on response size and time. */
 
 import type { LightFetch } from '@cairn/client/verification';
-import { readAtMost } from '@cairn/platform';
+import { readAtMost } from '@cairn/toolkit';
 import { cairnError } from '@cairn/transport';
 
 /**

@@ -3,7 +3,7 @@
 import type { IncomingMessage } from 'node:http';
 import { createServer, type Server } from 'node:https';
 import { CairnError } from '@cairn/client';
-import { readAtMost } from '@cairn/platform';
+import { readAtMost } from '@cairn/toolkit';
 import { isChannelId } from '../configuration/channel.ts';
 import { Rejected } from '../errors.ts';
 import { type Adapter, ChannelExists } from './adapter.ts';

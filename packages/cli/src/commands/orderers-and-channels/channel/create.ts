@@ -1,0 +1,142 @@
+/** `cairn channel create`. Completes an interrupted creation, but never changes a channel. */
+import {
+  type ChannelPlan,
+  type Connection,
+  type CreationReport,
+  type CreationRequest,
+  createPlannedChannels,
+  describeCreation,
+  describeKey,
+  governanceWarnings,
+  knownOrganizations,
+  type Organization,
+  planChannels,
+  proposeChannel,
+  rejectNameConflict,
+  reviewCreation,
+} from '@cairn/cluster';
+import { type ChannelConfig, toHex } from '@cairn/ledger';
+import { writeFile } from '@cairn/platform/files';
+import { usageError } from '@cairn/toolkit';
+import { type Result, type Session, show } from '../../../framework/command.ts';
+import { type ConnectionInput, withAdministration } from '../../../framework/connection.ts';
+import { factTable, tick } from '../../../terminal/present.ts';
+import { progressBar } from '../../../terminal/progress.ts';
+import { warningLine } from '../../../terminal/terminal.ts';
+
+export interface CreateInput extends ConnectionInput, CreationRequest {
+  readonly out?: string | undefined;
+  readonly skipRemoved?: boolean | undefined;
+  readonly json: boolean;
+}
+
+function unreachedWarnings(channel: string, unasked: readonly string[]): string[] {
+  const warning = `${unasked.join(', ')} did not respond, and may already have a channel named ${channel}. Check "cairn status" once all orderers are back, before applications use this name.`;
+  return unasked.length === 0 ? [] : [warningLine(warning)];
+}
+
+function resultOf(report: CreationReport): Result {
+  const { genesis, outcome, silent, unasked } = report;
+  const { channel, members } = genesis.config;
+  const channelId = toHex(genesis.block.hash);
+  // Do not list unresponsive members for a channel that already existed, because its members may
+  // have changed since its creation. `cairn status` reports members that are down.
+  const notes = (outcome === 'existed' ? [] : silent).map(
+    (name) =>
+      `${name} did not respond. If it was prepared for the channel, it will start when another member contacts it.`,
+  );
+  if (outcome !== 'existed' && members.filter(({ role }) => role === 'voter').length === 1) {
+    notes.push(
+      'With a single voter, that one key can forge proofs for anyone who trusts only the genesis block. Once the channel has three voters, give auditors a trusted state.',
+    );
+  }
+  return {
+    json: {
+      channel,
+      channelId,
+      outcome,
+      members: members.map(({ name }) => name),
+      silent,
+      unasked,
+    },
+    text: `${tick} ${describeCreation(report)} (${channelId})`,
+    notes: [...notes, ...(outcome === 'founded' ? unreachedWarnings(channel, unasked) : [])],
+  };
+}
+
+/** Shows everything that an organization agrees to by joining, and the owner of each key. */
+export function describeProposal(
+  organizations: readonly Organization[],
+  channelId: string,
+  config: ChannelConfig,
+): string {
+  const { channel, members, batch, raft, policies } = config;
+  const { admins, writers } = policies;
+  const keyRows = (label: string, keys: readonly string[] = []) =>
+    keys.map((key) => [label, describeKey(organizations, key)]);
+  const numbers = (section: object) =>
+    Object.entries(section)
+      .map((pair) => pair.join('='))
+      .join(' ');
+  const rows = [
+    ['channel', `${channel}${config.frozen ? ' (frozen)' : ''}`],
+    ['channel id', channelId],
+    ...members.flatMap(({ name, role, key }) => keyRows(`${role} ${name}`, [key])),
+    ...keyRows('administrator', admins?.keys),
+    ...(admins ? [['signatures', `${admins.required} of ${admins.keys.length} for a change`]] : []),
+    ...(writers?.keys ?? []).map((key) => ['writer', key]),
+    ['batch', numbers(batch)],
+    ['raft', numbers(raft)],
+  ];
+  const warnings = governanceWarnings(organizations, config).map(warningLine);
+  return [factTable(rows), ...warnings].join('\n');
+}
+
+/** Writes the genesis block to a file for `cairn channel join`, and changes no orderer. */
+async function propose(
+  wishes: readonly ChannelPlan[],
+  out: string,
+  connection: Connection,
+): Promise<Result> {
+  if (wishes.length > 1) throw usageError('--out requires the definition of a single channel.');
+  const unasked = await rejectNameConflict(wishes[0]!, connection);
+  const { block, config } = await proposeChannel(wishes[0]!, connection);
+  const [organizations, channelId] = [knownOrganizations(connection.clusterDir), toHex(block.hash)];
+  writeFile(out, block.bytes);
+  const warnings = governanceWarnings(organizations, config);
+  const json = { channel: config.channel, channelId, file: out, config, warnings, unasked };
+  const done = `${tick} Wrote ${out}. To create the channel, every member's owner, including you, runs "cairn channel join -f ${out}".`;
+  return {
+    json,
+    text: [describeProposal(organizations, channelId, config), done],
+    notes: unreachedWarnings(config.channel, unasked),
+  };
+}
+
+export const createChannels = (input: CreateInput, session: Session): Promise<Result> =>
+  withAdministration(input, session, async (connection) => {
+    const { terminal } = session;
+    if (input.skipRemoved && input.out !== undefined) {
+      throw usageError('--skip-removed cannot be combined with --out.');
+    }
+    const wishes = await planChannels(input, connection, connection.observer);
+    if (input.out !== undefined) return await propose(wishes, input.out, connection);
+    const bar = wishes.length > 1 ? progressBar(terminal, 'channels', wishes.length) : null;
+    const creating = createPlannedChannels(wishes, input, connection, (count) =>
+      bar?.update(count),
+    );
+    const { reports, failure } = await creating.finally(() => bar?.stop());
+    for (const wish of wishes) {
+      const report = reports.get(wish);
+      if (report === undefined) continue;
+      if (report.outcome === 'skipped') {
+        const text = `Skipped ${wish.channel}. ${report.reason}`;
+        show(terminal, { json: { channel: wish.channel, ...report }, text }, input.json);
+        continue;
+      }
+      show(terminal, resultOf(report), input.json);
+      await reviewCreation(report, wish, connection);
+    }
+    if (failure !== undefined) throw failure;
+    return {};
+  });

@@ -1,0 +1,38 @@
+/** `cairn orderer downgrade`: prepares a data directory for a rollback to an earlier release. */
+
+import { downgradeData, emptyLog, StoreError } from '@cairn/store';
+import { rejected } from '@cairn/toolkit';
+import { z } from 'zod';
+import { defineCommand } from '../../framework/command.ts';
+import { argument, commonOptions, option } from '../../framework/options.ts';
+import { tick } from '../../terminal/present.ts';
+import { withProgress } from '../../terminal/progress.ts';
+
+export const downgradeCommand = defineCommand({
+  name: 'orderer downgrade',
+  summary: "Convert a stopped orderer's data for a rollback to an earlier release",
+  examples: {
+    'cairn orderer stop orderer5': 'stop the orderer first',
+    'cairn orderer downgrade .cairn/data/orderer5 --to 0.9': 'after a crash, before you start 0.9',
+    'cairn orderer downgrade .cairn/data/orderer5': 'convert, then start release 0.5',
+    'cairn orderer downgrade .cairn/data/orderer5 --json': 'print the result as JSON',
+  },
+  schema: z.object({
+    data: argument(z.string().min(1), 'Data directory of the orderer'),
+    to: option(
+      z.enum(['0.5', '0.6', '0.7', '0.8', '0.9']).default('0.5'),
+      'Release that must open the data; 0.5 also needs a conversion of the id index',
+    ),
+    ...commonOptions,
+  }),
+  run: async ({ data, to }, { terminal }) => {
+    const downgrading =
+      to === '0.5'
+        ? withProgress(terminal, 'converting ids', 0, (progress) => downgradeData(data, progress))
+        : emptyLog(data);
+    await downgrading.catch((error: unknown) => {
+      throw error instanceof StoreError ? rejected(error.message) : error;
+    });
+    return { json: { data }, text: [`${tick} Release ${to} can now open ${data}.`] };
+  },
+});

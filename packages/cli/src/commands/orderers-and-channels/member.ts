@@ -1,0 +1,228 @@
+/** `cairn member`: changes the members of a channel without interrupting ordering. */
+
+import {
+  type ChannelState,
+  changeMembers,
+  changeMembersEverywhere,
+  channelsOfOrderer,
+  deleteCopies,
+  findUnknownOrderers,
+  type MemberChange,
+  pendingMembershipSteps,
+  planLeave,
+  readAllChannelStates,
+  readClusterFile,
+  readConfirmedState,
+  type SentChange,
+  transferLeadership,
+  withProcessLock,
+} from '@cairn/cluster';
+import { usageError } from '@cairn/toolkit';
+import { z } from 'zod';
+import { type CommandSession, defineCommand, type Result, show } from '../../framework/command.ts';
+import { confirm } from '../../framework/confirm.ts';
+import type { ConnectedSession } from '../../framework/connection.ts';
+import { withAdministration } from '../../framework/connection.ts';
+import {
+  argument,
+  connectionOptions,
+  names,
+  optionalChannelOption,
+  toggle,
+} from '../../framework/options.ts';
+import { quotedCommand } from '../../framework/typed-commands.ts';
+import { tick } from '../../terminal/present.ts';
+import { warningLine } from '../../terminal/terminal.ts';
+import {
+  changeNotes,
+  changeOptions,
+  describeFaultTolerance,
+  outOption,
+  savedChangeResult,
+} from './channel/change.ts';
+
+const schema = z.object({
+  action: argument(
+    z.enum(['add', 'remove', 'replace', 'transfer-leader', 'leave']),
+    'Action: add, remove, replace, transfer-leader or leave',
+  ),
+  orderers: argument(names.optional(), 'Comma-separated orderer names', { words: 'orderers' }),
+  by: argument(names.optional(), 'For replace: the replacement orderers', { words: 'orderers' }),
+  channel: optionalChannelOption,
+  all: toggle(
+    'Apply to every channel that has these orderers as members; for add, to every channel that does not',
+  ),
+  learner: toggle(
+    'Add as a learner, which replicates blocks but does not vote. A learner is always replaced by a learner',
+  ),
+  ...changeOptions,
+  force: toggle(
+    'Proceed even if too few voters are up; ordering may stop until they return. For leave: delete a copy of a channel that has no leader',
+  ),
+  yes: toggle('For leave --force: skip the confirmation prompt'),
+  out: outOption,
+  ...connectionOptions,
+});
+
+type Input = z.output<typeof schema>;
+type MemberSession = ConnectedSession<Input>;
+
+function parseChange({ action, orderers = [], by = [] }: Input): MemberChange {
+  if (action === 'add') return { leaving: [], joining: orderers };
+  if (action !== 'replace') return { leaving: orderers, joining: [] };
+  if (by.length === orderers.length) return { leaving: orderers, joining: by };
+  throw usageError('replace requires the same number of old and new orderers.');
+}
+
+function changeResult(sent: SentChange, session: MemberSession): Result {
+  const saved = savedChangeResult(session, sent);
+  if (saved !== null) return saved;
+  const { before, settings, receipt, isUnchanged, affected, awaitingConsent, warnings } = sent;
+  const { channel, config } = before;
+  const hasWaited = !sent.isPreview && !session.input.detach;
+  const pending = isUnchanged && !hasWaited ? pendingMembershipSteps(config, affected) : [];
+  for (const step of pending) session.observer.onProgress(step);
+  const members = settings.members.map(({ name, role }) => ({ name, role }));
+  const verb = isUnchanged ? 'are already' : receipt === null ? 'would be' : 'are';
+  const done = `${tick} The members of ${channel} ${verb} ${members.map(({ name }) => name).join(', ')}.`;
+  const { dryRun } = session.input;
+  const json = { channel, ...receipt, dryRun, members, awaitingConsent, warnings };
+  return { json, text: [done, `  ${describeFaultTolerance(settings)}`], notes: changeNotes(sent) };
+}
+
+async function changeOne(channel: string, request: MemberChange, session: MemberSession) {
+  const state = await readConfirmedState(channel, session);
+  const result = changeResult(await changeMembers(state, request, session.input, session), session);
+  return await reportLeaving(result, request, [state], session);
+}
+
+async function changeAll(request: MemberChange, session: MemberSession): Promise<Result> {
+  const { input, terminal } = session;
+  const print = (sent: SentChange) => show(terminal, changeResult(sent, session), input.json);
+  const states = await readAllChannelStates(session);
+  const count = await changeMembersEverywhere(states, request, input, session, print);
+  const result = count === 0 ? { text: 'No channels need to be changed.' } : {};
+  return await reportLeaving(result, request, states, session);
+}
+
+/** An unknown name is only a warning, because a repeated removal looks the same as a typo. */
+async function reportLeaving(
+  result: Result,
+  { leaving }: MemberChange,
+  before: readonly ChannelState[],
+  session: MemberSession,
+): Promise<Result> {
+  const { dryRun, out, json } = session.input;
+  const { unknown, known } = await findUnknownOrderers(leaving, before, session);
+  for (const name of unknown) {
+    session.observer.onWarning(
+      `No orderer named ${name} was found. Unless it was already removed, check the spelling. The known orderers are ${known.join(', ')}.`,
+    );
+  }
+  const removed = leaving.filter((name) => !unknown.includes(name));
+  if (removed.length === 0 || dryRun || out !== undefined || json) return result;
+  return { ...result, text: [result.text ?? [], await keyNotes(removed, session)].flat() };
+}
+
+async function leave(
+  channel: string,
+  names: readonly string[],
+  session: MemberSession,
+): Promise<Result> {
+  const { input } = session;
+  const { dryRun, yes } = input;
+  const { deletions, loss } = await planLeave(channel, names, input, session);
+  if (dryRun) {
+    const text = names.map((name) => `${tick} ${name} would delete ${channel}.`);
+    return {
+      json: { channel, dryRun, left: [] },
+      text,
+      notes: loss === null ? [] : [warningLine(loss)],
+    };
+  }
+  if (loss !== null) await confirm(session, { loss, word: channel, yes });
+  await deleteCopies(deletions, input, session);
+  const text = names.map((name) => `${tick} ${name} has deleted ${channel}.`);
+  return { json: { channel, dryRun, left: names }, text };
+}
+
+/** Reports whether each removed member still needs its key for other channels. */
+async function keyNotes(names: readonly string[], session: MemberSession) {
+  const states = await readAllChannelStates(session, { waitMs: 0 });
+  return names.map((name) => {
+    const { serving, unconfirmed } = channelsOfOrderer(name, states, session.clusterDir);
+    const list = (some: readonly ChannelState[]) => some.map(({ channel }) => channel).join(', ');
+    if (serving.length > 0)
+      return `  ${name} keeps its signing key, because it serves ${list(serving)}.`;
+    if (unconfirmed.length > 0)
+      return `  ${name} keeps its signing key, because no leader confirmed the members of ${list(unconfirmed)}.`;
+    return `  ${name} is no longer in any channel. To destroy its signing key, run ${quotedCommand(session.terminal, `cairn orderer remove ${name}`)}.`;
+  });
+}
+
+function validateOptions({ action, orderers, all, channel }: Input): void {
+  const isTransfer = action === 'transfer-leader';
+  if (orderers === undefined && !isTransfer) {
+    throw usageError(`${action} requires an orderer name. See "cairn member --help".`);
+  }
+  if (isTransfer && (orderers?.length ?? 0) > 1) {
+    throw usageError('transfer-leader takes one orderer name, because a channel has one leader.');
+  }
+  if (!all && channel === undefined) {
+    throw usageError('--channel or --all is missing. See "cairn member --help".');
+  }
+}
+
+async function run(input: Input, session: CommandSession): Promise<Result> {
+  validateOptions(input);
+  const { action, channel = '', all, dryRun, out } = input;
+  const request = parseChange(input);
+  const act = (): Promise<Result> =>
+    withAdministration(input, session, async (connection) => {
+      if (action === 'leave') return await leave(channel, request.leaving, connection);
+      if (action === 'transfer-leader') {
+        const leader = await transferLeadership(channel, request.leaving[0] ?? null, connection);
+        return { json: { channel, leader }, text: `${tick} ${leader} leads ${channel}.` };
+      }
+      return await (all ? changeAll(request, connection) : changeOne(channel, request, connection));
+    });
+  const { clusterDir } = session;
+  // Removing a voter takes the cluster lock. Otherwise, another command could stop a second orderer
+  // at the same time, and the channel could lose its quorum.
+  const takesVotes = ['remove', 'replace'].includes(action) && !dryRun && out === undefined;
+  if (!takesVotes || readClusterFile(clusterDir) === null) return await act();
+  return await withProcessLock(clusterDir, act, { patienceMs: LOCK_TIMEOUT_MS });
+}
+
+const LOCK_TIMEOUT_MS = 60_000;
+
+const changeOptionNames = ['signWith', 'dryRun', 'force', 'detach'] as const;
+
+export const memberCommand = defineCommand({
+  name: 'member',
+  summary: 'Change the members or the leader of a channel',
+  examples: {
+    'cairn member add orderer6 -c mychannel': 'add a member, which votes once it has caught up',
+    'cairn member replace orderer2,orderer3 orderer6,orderer7 -c mychannel':
+      'replace two members in one change',
+    'cairn member replace orderer1 orderer6 --all': 'replace orderer1 in all of its channels',
+    'cairn member remove orderer6 -c mychannel --dry-run': 'show what would happen',
+    'cairn member add orderer6 -c mychannel --out change.yaml':
+      'write the change for other administrators to sign; apply it with "cairn channel config apply -f"',
+    'cairn member leave orderer6 -c mychannel': 'delete the blocks that a removed member still has',
+    'cairn member transfer-leader orderer2 -c mychannel':
+      'make orderer2 the leader; omit the name to pick the best follower',
+  },
+  schema,
+  modes: {
+    'add --all': [...changeOptionNames, 'learner'],
+    add: [...changeOptionNames, 'channel', 'out', 'learner'],
+    'remove --all': changeOptionNames,
+    remove: [...changeOptionNames, 'channel', 'out'],
+    'replace --all': [...changeOptionNames, 'by', 'learner'],
+    replace: [...changeOptionNames, 'channel', 'out', 'by', 'learner'],
+    'transfer-leader': ['channel'],
+    leave: ['channel', 'signWith', 'dryRun', 'force', 'yes'],
+  },
+  run,
+});

@@ -1,0 +1,167 @@
+/** `cairn orderer start`, `stop`, `restart` and `kill`. */
+
+import {
+  type ClusterDirectory,
+  describeQuorumRisk,
+  isNatsRunning,
+  type QuorumRisk,
+  requireOrderer,
+  runningProcess,
+  type StopResult,
+  startOrderer,
+  stopOrderer,
+  waitForCatchUp,
+  withProcessLock,
+} from '@cairn/cluster';
+import { nullOnCairnError, unavailable } from '@cairn/toolkit';
+import { cairnError } from '@cairn/transport';
+import { z } from 'zod';
+import { type CommandSession, defineCommand, type Result } from '../../framework/command.ts';
+import {
+  commonOptions,
+  ordererArgument,
+  setting,
+  toggle,
+  wholeNumber,
+} from '../../framework/options.ts';
+import { warningLine } from '../../terminal/terminal.ts';
+
+const options = { orderer: ordererArgument, ...commonOptions };
+
+const resultOf = (orderer: string, state: string): Result => ({
+  json: { orderer, state },
+  text: `${orderer}: ${state}`,
+});
+
+const stopResultTexts: Readonly<Record<StopResult, string>> = {
+  stopped: 'stopped',
+  killed: 'killed',
+  notRunning: 'was not running',
+};
+
+/** Returns why stopping the orderer would halt ordering, or null if it is safe to stop. */
+async function stopRisk(clusterDir: ClusterDirectory, orderer: string): Promise<QuorumRisk | null> {
+  requireOrderer(clusterDir, orderer);
+  const isUp = runningProcess(clusterDir, orderer) !== null && (await isNatsRunning(clusterDir));
+  if (!isUp) return null;
+  // The login fails if another cluster's NATS server has taken the port.
+  return await describeQuorumRisk(clusterDir, orderer).catch(nullOnCairnError('NOT_AUTHENTICATED'));
+}
+
+/** Longer than an orderer takes to stop, so that concurrent commands can run in turn. */
+const LOCK_TIMEOUT_MS = 10_000;
+
+const forceOption = toggle(
+  'Stop even if that halts ordering in a channel, or another command is changing orderers',
+);
+const startTimeoutOption = setting(
+  wholeNumber(1).default(60_000),
+  'Maximum time to wait for the next block or vote, in milliseconds',
+);
+
+const restartSchema = z.object({ ...options, force: forceOption, timeoutMs: startTimeoutOption });
+
+type Input = z.output<typeof restartSchema>;
+
+async function stop(
+  { orderer, force }: Omit<Input, 'timeoutMs'>,
+  { clusterDir }: CommandSession,
+): Promise<Result> {
+  requireOrderer(clusterDir, orderer);
+  const stopIfSafe = async (): Promise<Result> => {
+    const risk = force ? null : await stopRisk(clusterDir, orderer);
+    if (risk === null)
+      return resultOf(orderer, stopResultTexts[await stopOrderer(clusterDir, orderer)]);
+    throw cairnError('QUORUM_AT_RISK', {
+      message: `${risk.reason} ${risk.remedy}, or add --force.`,
+    });
+  };
+  if (force) return await stopIfSafe();
+  // Hold the lock so that no other command stops a voter between the quorum check and the stop.
+  const waiting = { patienceMs: LOCK_TIMEOUT_MS, otherwise: ', or add --force' };
+  return await withProcessLock(clusterDir, stopIfSafe, waiting);
+}
+
+async function start(
+  { orderer, timeoutMs, json }: Omit<Input, 'force'>,
+  session: CommandSession,
+): Promise<Result> {
+  const { clusterDir, terminal } = session;
+  requireOrderer(clusterDir, orderer);
+  const wasRunning = runningProcess(clusterDir, orderer) !== null;
+  if (!(await isNatsRunning(clusterDir))) {
+    const message = `The cluster in ${clusterDir.directory} is down. Start it with "cairn up".`;
+    throw unavailable('NOT_RUNNING', message);
+  }
+  const progress = (step: string): void => {
+    if (!json) terminal.note(`  ${step}`);
+  };
+  const started = await startOrderer(clusterDir, orderer, progress);
+  const wait = { started, timeoutMs, progress };
+  const { standing, stale } = await waitForCatchUp(clusterDir, orderer, wait);
+  for (const sentence of stale) terminal.note(sentence);
+  return resultOf(orderer, `${wasRunning ? 'was already running' : 'started'}${standing}`);
+}
+
+export const stopCommand = defineCommand({
+  name: 'orderer stop',
+  formerly: 'stop',
+  summary: 'Stop an orderer after it hands over leadership',
+  examples: {
+    'cairn orderer stop orderer3': 'stop it and wait for its process to exit',
+    'cairn status': 'show the new leader',
+    'cairn orderer start orderer3': 'let it rejoin',
+  },
+  isDestructive: true,
+  schema: z.object({ ...options, force: forceOption }),
+  run: stop,
+});
+
+export const killCommand = defineCommand({
+  name: 'orderer kill',
+  formerly: 'kill',
+  summary: 'Kill an orderer with SIGKILL to simulate a crash',
+  examples: {
+    'cairn orderer kill orderer3': 'kill it; the others elect a new leader immediately',
+    'cairn status --watch': 'watch the election',
+    'cairn orderer start orderer3': 'let it rejoin',
+  },
+  isDestructive: true,
+  schema: z.object(options),
+  run: async ({ json, orderer }, { clusterDir, terminal }) => {
+    const risk = await stopRisk(clusterDir, orderer);
+    if (risk !== null && !json) terminal.note(warningLine(risk.reason));
+    return resultOf(orderer, stopResultTexts[await stopOrderer(clusterDir, orderer, true)]);
+  },
+});
+
+export const startCommand = defineCommand({
+  name: 'orderer start',
+  formerly: 'start',
+  summary: 'Start an orderer and wait until it has caught up and votes',
+  examples: {
+    'cairn orderer start orderer3':
+      'start it after "cairn orderer stop orderer3" or "cairn orderer kill orderer3"',
+    'cairn orderer start orderer3 --json': 'print the result as JSON',
+    'cairn up': 'start the whole cluster instead',
+  },
+  schema: z.object({ ...options, timeoutMs: startTimeoutOption }),
+  run: start,
+});
+
+export const restartCommand = defineCommand({
+  name: 'orderer restart',
+  formerly: 'restart',
+  summary: 'Restart an orderer, for example to apply new settings',
+  examples: {
+    'cairn orderer restart orderer3': 'restart it and wait until it has caught up and votes',
+    'cairn orderer restart orderer3 --json': 'print the result as JSON',
+    'cairn config print orderer1': 'show the settings of an orderer',
+  },
+  isDestructive: true,
+  schema: restartSchema,
+  run: async (input, session) => {
+    await stop(input, session);
+    return await start(input, session);
+  },
+});

@@ -1,0 +1,243 @@
+/**
+ * `cairn orderer`: runs an orderer in this process, which is how systemd, containers and `cairn up`
+ * start one. SIGHUP reopens the log file. The command can also add an orderer to a cluster, remove
+ * one, or rotate its key.
+ */
+
+import {
+  prefixInEffect,
+  requireAccess,
+  requireClusterFile,
+  requireOrderer,
+  rotateAll,
+  setupOfFile,
+  unfinishedRotations,
+  type Work,
+  withProcessLock,
+} from '@cairn/cluster';
+import { loadOrdererConfig } from '@cairn/daemon/config';
+import { exitCodes } from '@cairn/platform';
+import { describeFailure, unlessInterrupted, untilInterrupted, usageError } from '@cairn/toolkit';
+import { z } from 'zod';
+import {
+  type CommandSession,
+  defineCommand,
+  observerOf,
+  type Result,
+  type Session,
+} from '../../framework/command.ts';
+import { confirm } from '../../framework/confirm.ts';
+import { withAdministration } from '../../framework/connection.ts';
+import {
+  argument,
+  clusterPrefixOption,
+  commonOptions,
+  connectionOptions,
+  optionalOrdererArgument,
+  optionalText,
+  setting,
+  toggle,
+} from '../../framework/options.ts';
+import { quotedCommand, typedCommand } from '../../framework/typed-commands.ts';
+import { tick } from '../../terminal/present.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { changeOptions } from './channel/change.ts';
+
+/**
+ * Exits without running any more code, because that code could acknowledge data that is not on
+ * disk.
+ */
+function exitImmediately(terminal: Terminal, error: unknown): never {
+  const { code, message, exitCode } = describeFailure(error);
+  terminal.note(`cairn: ${message}`);
+  // Use SIGKILL, because any other exit would wait for the thread that is stuck in the write.
+  if (code === 'WRITE_STALLED') process.kill(process.pid, 'SIGKILL');
+  process.exit(exitCode);
+}
+
+/**
+ * Most of these actions are separate commands. They are listed here because a misspelled action is
+ * parsed as an argument of `cairn orderer`.
+ */
+const ACTIONS =
+  'start, stop, restart, kill, drain, undrain, backup, restore, downgrade, add, remove or rotate-key';
+
+const schema = z.object({
+  action: argument(
+    z.enum(['add', 'remove', 'rotate-key'], `must be ${ACTIONS}`).optional(),
+    'Action on the cluster in --dir: add, remove or rotate-key (replace a signing key)',
+  ),
+  name: optionalOrdererArgument('Name of the orderer to act on'),
+  config: setting(optionalText, 'Configuration file (YAML) of the orderer to run'),
+  all: toggle(
+    'For rotate-key: rotate all keys, starting with the named orderer. Without a name, do two rounds, because any key could be the stolen one',
+  ),
+  yes: toggle('For remove: skip the confirmation prompt about withdrawn channels'),
+  ...commonOptions,
+  prefix: clusterPrefixOption,
+  timeoutMs: connectionOptions.timeoutMs,
+  signWith: changeOptions.signWith,
+});
+
+type Input = z.output<typeof schema>;
+
+function ordererNameIn({ name }: Input): string {
+  if (name !== undefined) return name;
+  throw usageError('The name of the orderer is missing.');
+}
+
+async function add(input: Input, { clusterDir, terminal }: CommandSession): Promise<Result> {
+  const name = ordererNameIn(input);
+  const { addOrderer } = await import('@cairn/cluster/orderers');
+  const added = await withProcessLock(clusterDir, () => addOrderer(clusterDir, { ...input, name }));
+  const { configuration, usersFile, isRunning } = added;
+  const start = `  Start it with ${quotedCommand(terminal, 'cairn up')}. If you use external NATS servers, copy ${usersFile} to them.`;
+  const lines = [
+    `${tick} ${name} ${isRunning ? 'is running' : 'is ready to start'}.`,
+    `  configuration  ${configuration}`,
+    ...(isRunning ? [] : [start]),
+    `  next           ${typedCommand(terminal, `cairn member add ${name} -c mychannel`)}`,
+  ];
+  return { json: added, text: lines };
+}
+
+async function withClusterLock<T>(
+  input: Input,
+  session: CommandSession,
+  work: Work<T>,
+): Promise<T> {
+  const { clusterDir } = session;
+  if (input.name !== undefined) requireOrderer(clusterDir, input.name);
+  const prefix = input.prefix ?? prefixInEffect(clusterDir, requireClusterFile(clusterDir));
+  return await withProcessLock(clusterDir, () =>
+    withAdministration({ ...input, prefix }, session, work),
+  );
+}
+
+async function remove(input: Input, session: CommandSession): Promise<Result> {
+  const name = ordererNameIn(input);
+  const { removeOrderer } = await import('@cairn/cluster/orderers');
+  const removed = await withClusterLock(input, session, (connection) =>
+    removeOrderer(name, connection, observerOf(session), (loss) =>
+      confirm(session, { loss, word: name, yes: input.yes }),
+    ),
+  );
+  const text = [`${tick} ${name} is no longer in the cluster.`, `  data  ${removed.kept}`];
+  return { json: removed, text };
+}
+
+async function rotate(input: Input, session: CommandSession): Promise<Result> {
+  const { name, json, config, all } = input;
+  const { terminal } = session;
+  if (name === undefined && !all && config !== undefined) {
+    const { replaceKeyHere } = await import('@cairn/cluster/rotation');
+    // The orderer's systemd unit can override the data directory and keys in its file.
+    const { environment } = setupOfFile(config, terminal.environment);
+    const key = await replaceKeyHere(loadOrdererConfig(config, environment));
+    return { json: { key }, text: `The signing key is ${key}.` };
+  }
+  if (!all) ordererNameIn(input);
+  const rotation = await import('@cairn/cluster/rotation');
+  rotation.rejectRotationInOrganization(session.clusterDir, name);
+  return await withClusterLock(input, session, async (connection) => {
+    const common = { ...connection, input, observer: observerOf(session) };
+    const one = async (orderer: string): Promise<boolean> => {
+      const rotated = await rotation.rotateKey({ ...common, name: orderer });
+      const { key, channels } = rotated;
+      const where = channels.join(', ') || 'no channel';
+      const remoteSteps = `  Stop it on its machine, run ${quotedCommand(terminal, 'cairn orderer rotate-key --config FILE')} there, and start it.
+  Then repeat this command to add the orderer back to its channels.`;
+      const text =
+        key === null
+          ? `${tick} ${orderer} has left ${where}.\n${remoteSteps}`
+          : `${tick} ${orderer} signs with ${key}.\n  member of  ${where}`;
+      terminal.print(json ? JSON.stringify(rotated) : text);
+      return key !== null;
+    };
+    if (all) {
+      await rotateAll(connection.clusterDir, name ?? null, {
+        check: (orderer) => rotation.checkRotation({ ...common, name: orderer }),
+        rotate: (orderer, left) => {
+          terminal.note(`${left} ${left === 1 ? 'key is' : 'keys are'} left to replace.`);
+          return one(orderer);
+        },
+        note: terminal.note,
+      });
+    } else await one(ordererNameIn(input));
+    return {};
+  });
+}
+
+function noteUnfinished({ clusterDir, terminal }: CommandSession): void {
+  for (const { names, command } of unfinishedRotations(clusterDir)) {
+    terminal.note(
+      `The key rotation is incomplete. Run "${command}" to continue with ${names.join(', ')}.`,
+    );
+  }
+}
+
+async function runInForeground(
+  { config: path }: Input,
+  { terminal, signal }: Session,
+): Promise<number> {
+  if (path === undefined) throw usageError('--config is missing. See "cairn orderer --help".');
+  let reopenLog = (): void => {};
+  process.on('SIGHUP', () => reopenLog());
+  // Imported lazily, so that other commands do not pay for loading the orderer.
+  const { runOrderer } = await import('@cairn/daemon');
+  const config = loadOrdererConfig(path, terminal.environment);
+  requireAccess(config.directory);
+  const fatal = (error: Error): void => exitImmediately(terminal, error);
+  const running = await runOrderer(config, { fatal, signal }).catch((error: unknown) => {
+    // A stop request during the data file check is a normal shutdown.
+    if (signal.aborted && error === signal.reason) return null;
+    throw error;
+  });
+  if (running === null) return exitCodes.done;
+  reopenLog = running.reopenLog;
+  await untilInterrupted(signal);
+  await running.stop();
+  return exitCodes.done;
+}
+
+export const ordererCommand = defineCommand({
+  name: 'orderer',
+  summary: 'Run, start, stop, drain, back up, add or remove an orderer',
+  examples: {
+    'cairn orderer --config .cairn/orderers/orderer1.yaml':
+      'run an orderer until SIGTERM or Ctrl-C',
+    'CAIRN_LOG_LEVEL=debug cairn orderer --config orderer.yaml':
+      'override any setting with an environment variable',
+    'CAIRN_CONFIG=/etc/cairn/orderer.yaml cairn orderer':
+      'set the configuration file with a variable',
+    'cairn orderer add orderer6': 'create its keys and configuration, and start it',
+    'cairn member add orderer6 -c mychannel': 'add the new orderer to a channel',
+    'cairn orderer rotate-key orderer1': 'replace its signing key without interrupting ordering',
+    'cairn orderer rotate-key orderer1 --all': 'replace its key after a theft, then all other keys',
+    'cairn orderer rotate-key --config orderer.yaml':
+      'replace the key on the machine of a stopped orderer, after "cairn member remove"',
+    'cairn orderer remove orderer6':
+      'destroy the signing key of an orderer that is in no channel; its data is kept',
+  },
+  handlesInterrupt: true,
+  schema,
+  modes: {
+    add: ['name', 'prefix'],
+    remove: ['name', 'prefix', 'timeoutMs', 'yes'],
+    'rotate-key --all': ['name', 'prefix', 'timeoutMs', 'signWith'],
+    'rotate-key <name>': ['prefix', 'timeoutMs', 'signWith'],
+    'rotate-key --config': [],
+    '--config': [],
+  },
+  run: async (input, session) => {
+    if (input.action === undefined) return await runInForeground(input, session);
+    const act = { add, remove, 'rotate-key': rotate }[input.action];
+    try {
+      return await unlessInterrupted(session.signal, act(input, session));
+    } catch (error) {
+      const isCutShort = session.signal.aborted || describeFailure(error).code === 'INCOMPLETE';
+      if (isCutShort && act === rotate) noteUnfinished(session);
+      throw error;
+    }
+  },
+});

@@ -1,0 +1,173 @@
+/** `cairn organization`: exchanges public files with the other organizations that share a ledger. */
+import {
+  addOrganization,
+  exportOrganization,
+  findRemainingRoles,
+  fingerprintOf,
+  knownOrganizations,
+  type Organization,
+  type OrganizationChange,
+  readOrganizationFiles,
+  removeOrganization,
+  replaceAdministratorKey,
+  requireAddedOrganization,
+  requireOrganization,
+  routeSchema,
+} from '@cairn/cluster';
+import { describeFailure, usageError } from '@cairn/toolkit';
+import { z } from 'zod';
+import { type CommandSession, defineCommand, type Result } from '../../framework/command.ts';
+import { confirm } from '../../framework/confirm.ts';
+import { withConnection } from '../../framework/connection.ts';
+import {
+  argument,
+  connectionOptionNames,
+  connectionOptions,
+  list,
+  option,
+  optionalText,
+  text,
+  toggle,
+} from '../../framework/options.ts';
+import { typedCommand } from '../../framework/typed-commands.ts';
+import { factTable, tick } from '../../terminal/present.ts';
+import { warningLine } from '../../terminal/terminal.ts';
+
+const schema = z.object({
+  action: argument(
+    z.enum(['export', 'add', 'list', 'remove', 'replace-key']),
+    'Action: export, add, list, remove or replace-key',
+  ),
+  target: argument(optionalText, "For add: the organization's file; for remove: its name"),
+  route: option(
+    list.pipe(z.array(routeSchema)).optional(),
+    'For export: comma-separated HOST:PORT at which other organizations reach your NATS servers; default: as in the previous export',
+  ),
+  fingerprint: text('For add: reject the file unless it has this fingerprint'),
+  out: text('For export: the file to write'),
+  yes: toggle('For add, remove and replace-key: skip the confirmation prompt', { alias: 'y' }),
+  ...connectionOptions,
+});
+
+type Input = z.output<typeof schema>;
+
+const describe = (organization: Organization & { readonly routes: readonly string[] }): string =>
+  factTable([
+    ['fingerprint', fingerprintOf(organization)],
+    ['administrator', organization.administrator],
+    ...Object.entries(organization.orderers),
+    ['routes', organization.routes.join(', ') || 'not exported yet'],
+  ]);
+
+function natsNotes({ nats }: OrganizationChange, { clusterDir }: CommandSession): string[] {
+  if (nats === 'unchanged') return [];
+  if (nats === 'restarted') return ['Restarted the NATS server with the new routes.'];
+  return [
+    `"cairn up" will use the new routes. If you run your own NATS servers, copy ${clusterDir.natsRoutes} and ${clusterDir.natsRouteAuthorities} to them, and restart them.`,
+  ];
+}
+
+async function exportOwn({ route, out }: Input, session: CommandSession): Promise<Result> {
+  if (out === undefined) throw usageError('--out is missing. See "cairn organization --help".');
+  const { file, ...change } = await exportOrganization(session.clusterDir, route, out);
+  const json = { ...file, fingerprint: fingerprintOf(file), ...change };
+  const done = `${tick} Wrote ${out}. It holds no secret: send it to every other organization.`;
+  return { json, text: [done, describe(file)], notes: natsNotes(change, session) };
+}
+
+async function replaceKey({ yes, json }: Input, session: CommandSession): Promise<Result> {
+  const name = requireOrganization(session.clusterDir);
+  const loss = `${name} gets a new administrator key and fingerprint, and its orderers restart.`;
+  await confirm(session, { loss, word: name, yes });
+  const progress = (step: string) => void (json || session.terminal.note(`  ${step}`));
+  const report = await replaceAdministratorKey(session.clusterDir, progress);
+  const { key, oldKey, oldSeed, others } = report;
+  const steps = [
+    `cairn organization export --out ${name}.yaml`,
+    `cairn admin add ${name} --replaces ${oldKey} -c CHANNEL --out change.yaml`,
+  ];
+  const done = `${tick} Replaced the administrator key. Each channel accepts the old one until you replace it there too.`;
+  const next = steps.map((step) => ['next', typedCommand(session.terminal, step)]);
+  const facts = factTable([['new key', key], ['old seed', oldSeed ?? 'missing'], ...next]);
+  const warn = (orderer: string) =>
+    `${orderer} is not running here: start it with "${typedCommand(session.terminal, `cairn orderer start ${orderer}`)}". If it runs elsewhere, it obeys the old key until you update "operators" there and restart it.`;
+  return { json: report, text: [done, facts], notes: others.map(warn).map(warningLine) };
+}
+
+async function add(path: string, input: Input, session: CommandSession): Promise<Result> {
+  const { yes, fingerprint } = input;
+  const consent = (word: string, loss: string) => confirm(session, { loss, word, yes });
+  const { file, ...change } = await addOrganization(session.clusterDir, path, fingerprint, consent);
+  const check = `Compare the fingerprint with ${file.name} by phone or in person. If it differs, run "cairn organization remove ${file.name}".`;
+  const json = { ...file, fingerprint: fingerprintOf(file), ...change };
+  const done = `${tick} ${change.isNew ? 'Added' : 'Updated'} ${file.name}.`;
+  const notes = change.isNew && fingerprint === undefined ? [check] : [];
+  return { json, text: [done, describe(file)], notes: [...notes, ...natsNotes(change, session)] };
+}
+
+function listAll({ clusterDir }: CommandSession): Result {
+  const own = requireOrganization(clusterDir);
+  const files = readOrganizationFiles(clusterDir);
+  const organizations = knownOrganizations(clusterDir, files).map(
+    ({ name, administrator, orderers }) => {
+      const { routes = [] } = files.find((file) => file.name === name) ?? {};
+      const fingerprint = fingerprintOf({ name, administrator });
+      return { name, isOwn: name === own, fingerprint, administrator, orderers, routes };
+    },
+  );
+  const sections = organizations.map(
+    (each) => `${each.name}${each.isOwn ? ' (yours)' : ''}\n${describe(each)}`,
+  );
+  return { json: { organizations }, text: sections.join('\n\n') };
+}
+
+async function remove(name: string, input: Input, session: CommandSession): Promise<Result> {
+  const organization = requireAddedOrganization(session.clusterDir, name);
+  const { remaining, unowned } = await withConnection(input, session, (open) =>
+    findRemainingRoles(organization, open),
+  ).catch((error) => ({
+    remaining: [`Cannot check the channels: ${describeFailure(error).message}`],
+    unowned: [],
+  }));
+  for (const warning of unowned) session.terminal.note(warningLine(warning));
+  if (remaining.length > 0) {
+    const loss = `${remaining.join(' ')} Disconnecting a voter can cost a channel its quorum.`;
+    await confirm(session, { loss, word: name, yes: input.yes });
+  }
+  const change = await removeOrganization(session.clusterDir, name);
+  return {
+    json: { name, remaining, ...change },
+    text: `${tick} Removed ${name}. It keeps some access until every other organization has removed it too.`,
+    notes: [...remaining.map(warningLine), ...natsNotes(change, session)],
+  };
+}
+
+export const organizationCommand = defineCommand({
+  name: 'organization',
+  summary: 'Share ledgers with other organizations by exchanging public files',
+  examples: {
+    'cairn organization export --route nats.acme.example:6222 --out acme.yaml':
+      'write your public keys, route and CA certificate to a file',
+    'cairn organization add globex.yaml': "record another organization's keys, and connect to it",
+    'cairn organization list': 'show the fingerprints, keys and routes',
+    'cairn organization remove globex': 'forget its keys, and disconnect it',
+    'cairn organization replace-key': 'replace your administrator key, even if it is lost',
+  },
+  schema,
+  modes: {
+    export: ['route', 'out'],
+    add: ['target', 'fingerprint', 'yes'],
+    list: [],
+    remove: ['target', 'yes', ...connectionOptionNames],
+    'replace-key': ['yes'],
+  },
+  run: async (input, session) => {
+    const { action, target } = input;
+    if (action === 'export') return await exportOwn(input, session);
+    if (action === 'list') return listAll(session);
+    if (action === 'replace-key') return await replaceKey(input, session);
+    if (target === undefined)
+      throw usageError('<target> is missing. See "cairn organization --help".');
+    return await (action === 'add' ? add : remove)(target, input, session);
+  },
+});

@@ -1,0 +1,185 @@
+/** `cairn recover`: shows what a recovery would lose, confirms it, and reports the outcome. */
+
+import {
+  type Connection,
+  collectApprovals,
+  compareRecovery,
+  formatRecoveryFile,
+  organizationOf,
+  planAllRecoveries,
+  planRecovery,
+  type Recovery,
+  recoverChannel,
+  requireApprovals,
+} from '@cairn/cluster';
+import type { Approval } from '@cairn/ledger';
+import { writeOutput } from '@cairn/platform/files';
+import { unavailable, usageError } from '@cairn/toolkit';
+import { CairnError } from '@cairn/transport';
+import { z } from 'zod';
+import { defineCommand, type Result, type Session } from '../../framework/command.ts';
+import { confirm } from '../../framework/confirm.ts';
+import type { ConnectedSession } from '../../framework/connection.ts';
+import { withAdministration } from '../../framework/connection.ts';
+import {
+  connectionOptions,
+  optionalChannelOption,
+  optionalOrdererArgument,
+  toggle,
+} from '../../framework/options.ts';
+import { columns, tick } from '../../terminal/present.ts';
+import { changeOptions, outOption, savedFileResult } from './channel/change.ts';
+import { type Review, reviewSignatures } from './channel/review.ts';
+
+const schema = z.object({
+  orderer: optionalOrdererArgument(
+    'Orderer to recover from; default: the one with the most blocks',
+  ),
+  channel: optionalChannelOption,
+  all: toggle('Recover every channel that has lost its majority'),
+  yes: toggle('Skip the confirmation prompt'),
+  force: toggle('Allow an orderer that has fewer blocks, or a channel that was removed'),
+  signWith: changeOptions.signWith,
+  out: outOption,
+  ...connectionOptions,
+});
+
+type Input = z.output<typeof schema>;
+
+export async function reviewRecovery(
+  plan: Recovery,
+  approvals: readonly Approval[],
+  connection: Connection,
+): Promise<Review> {
+  const { effects, warnings, config } = await compareRecovery(plan, connection);
+  return {
+    effects,
+    ...reviewSignatures(connection.clusterDir, [config, config], approvals, warnings),
+  };
+}
+
+async function saveRecovery(
+  file: string,
+  plan: Recovery,
+  session: ConnectedSession,
+): Promise<Result> {
+  const { channelId, channel, orderer, blocks, hash } = plan.chosen;
+  const { approvals } = await collectApprovals(plan.chosen, session, []);
+  const review = await reviewRecovery(plan, approvals, session);
+  const recovery = { channel, orderer, blocks, hash };
+  writeOutput(file, formatRecoveryFile({ channelId, approvals, recovery }));
+  return savedFileResult(session, file, review);
+}
+
+export async function confirmRecovery(
+  recoveries: readonly Recovery[],
+  { yes, all }: Pick<Input, 'yes' | 'all'>,
+  session: Session,
+): Promise<void> {
+  const rows = recoveries.flatMap(({ channel, survivors }) =>
+    survivors.map(({ orderer, blocks, lastTerm }) => [
+      ...(all ? [`  ${channel}`, orderer] : [`  ${orderer}`]),
+      `${blocks} blocks`,
+      `term ${lastTerm}`,
+    ]),
+  );
+  session.terminal.note(columns(rows));
+  for (const { channel, chosen, abandoned, silent } of recoveries) {
+    if (silent.length > 0) {
+      session.terminal.note(
+        `${silent.join(', ')} did not respond, and may have later blocks of ${channel}.`,
+      );
+    }
+    for (const { orderer, blocks } of abandoned) {
+      const range = `${chosen.blocks} to ${chosen.blocks + blocks - 1}`;
+      session.terminal.note(
+        `This abandons ${blocks} of the blocks of ${channel} on ${orderer} (${range}). They stay in its data directory.`,
+      );
+    }
+  }
+  const describe = ({ channel, chosen }: Recovery): string =>
+    `${chosen.orderer} will continue as the only voter in ${channel}.`;
+  const what = recoveries.map(describe).join(' ');
+  await confirm(session, {
+    loss: recoveries.every(({ isAlone }) => isAlone)
+      ? `${what} Compare the number of blocks with your latest receipt: any later blocks will be lost permanently.`
+      : `${what} Blocks that exist only on other orderers, including any that did not respond, will be lost permanently from the channel, and those orderers must never be restarted with their old data.`,
+    word: all ? 'all' : recoveries[0]!.channel,
+    yes,
+  });
+}
+
+export function describeNextStep(
+  recoveries: readonly Recovery[],
+  { clusterDir }: Connection,
+): string {
+  if (recoveries.every(({ others }) => others.length === 0))
+    return '  Run "cairn verify -c CHANNEL" to find blocks that are missing or damaged.';
+  const join =
+    organizationOf(clusterDir) === null ? '' : 'Each owner must then run "cairn channel join". ';
+  const last = `  ${join}The other members will catch up, and voters will then regain their votes.`;
+  const outdated = [...new Set(recoveries.flatMap((each) => each.outdated))];
+  if (outdated.length === 0) return last;
+  return [
+    `  Old data on ${outdated.join(', ')} could fork a recovered channel, but a data directory also holds the orderer's other channels.`,
+    '  For one orderer at a time, check that each of its other channels has a quorum without it. Only then stop it, rename its data directory, and start it.',
+    '  If another channel needs the orderer, see "Recover from quorum loss" in docs/operations/recover.md.',
+    last,
+  ].join('\n');
+}
+
+async function recover(session: ConnectedSession<Input>): Promise<Result> {
+  const { input, terminal } = session;
+  const { json, all, out, channel: only } = input;
+  const { recoveries, skipped } =
+    all || only === undefined
+      ? await planAllRecoveries(input, session)
+      : { recoveries: [await planRecovery(only, input, session)], skipped: [] };
+  if (recoveries.length === 0) {
+    if (skipped.length === 0) return { text: 'No channels need recovery.' };
+    throw unavailable(
+      'NO_LEADER',
+      `Nothing was recovered, and no leader responds for ${skipped.join(', ')}.`,
+    );
+  }
+  if (out !== undefined) return await saveRecovery(out, recoveries[0]!, session);
+  // Collect the approvals for all channels before changing any of them.
+  const approvals = await Promise.all(recoveries.map((each) => requireApprovals(each, session)));
+  await confirmRecovery(recoveries, input, session);
+  let failure: CairnError | null = null;
+  for (const [at, recovery] of recoveries.entries()) {
+    const { channel, chosen, abandoned } = recovery;
+    try {
+      await recoverChannel(recovery, approvals[at]!, session);
+      const text = `${tick} ${chosen.orderer} leads ${channel}.`;
+      terminal.print(json ? JSON.stringify({ ...chosen, recovered: true, abandoned }) : text);
+    } catch (error) {
+      if (!all || !(error instanceof CairnError)) throw error;
+      terminal.note(`${channel}: ${error.message}`);
+      failure = error;
+    }
+  }
+  if (failure !== null) throw failure;
+  return { text: describeNextStep(recoveries, session) };
+}
+
+export const recoverCommand = defineCommand({
+  name: 'recover',
+  summary: 'Recover a channel that has permanently lost its majority',
+  examples: {
+    'cairn recover -c mychannel':
+      'recover from the orderer with the most blocks, after confirmation',
+    'cairn recover orderer4 -c mychannel --yes': 'recover from orderer4 without confirmation',
+    'cairn recover orderer4 -c mychannel --out change.yaml':
+      'write the recovery to a file for other administrators to sign',
+    'cairn recover --all': 'recover every channel that has lost its majority',
+    'cairn orderer restore PATH orderer4': 'restore first if only a backup remains',
+  },
+  schema,
+  modes: { '--all': [], '--channel': ['out'] },
+  run: (input, session) => {
+    if (input.all || input.channel !== undefined)
+      return withAdministration(input, session, recover);
+    throw usageError('--channel or --all is missing. See "cairn recover --help".');
+  },
+});

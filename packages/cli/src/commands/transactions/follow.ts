@@ -1,0 +1,168 @@
+/** `cairn follow` prints verified blocks or their transactions, in order and exactly once. */
+
+import { KEY_PATTERN } from '@cairn/client';
+import { jsonOfGroup } from '@cairn/client/internal';
+import { type Cancellable, type Clock, exitCodes, realClock } from '@cairn/platform';
+import { usageError } from '@cairn/toolkit';
+import type { Bus } from '@cairn/transport';
+import { z } from 'zod';
+import { defineCommand } from '../../framework/command.ts';
+import { withConnection } from '../../framework/connection.ts';
+import {
+  blockName,
+  channelOption,
+  connectionOptions,
+  option,
+  toggle,
+  wholeNumber,
+} from '../../framework/options.ts';
+import { timeSchema } from '../../since.ts';
+import { blockLine, transactionLine } from '../../terminal/present.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+
+const afterSchema = z
+  .string()
+  .regex(
+    /^(0|[1-9][0-9]{0,14}):[0-9a-f]{64}$/,
+    'must be the number and the hash of a block, as in 41:8742dd…',
+  )
+  .transform((text) => {
+    const [number, hash] = text.split(':') as [string, string];
+    return { number: Number(number), hash };
+  });
+
+const INCOMPLETE_NOTE =
+  'This range is incomplete: no block is at or after --until yet, so blocks can still be added to it. To miss none, continue with --after and the last block that you have read.';
+
+/** Shorter outages, such as a NATS server restart, are not reported. */
+const DISCONNECT_NOTICE_MS = 2_000;
+
+/** Tells the user when the NATS connection is lost and when it is restored. */
+export function noteLostConnection(
+  bus: Pick<Bus, 'onConnectionChange'>,
+  terminal: Pick<Terminal, 'note'>,
+  clock: Pick<Clock, 'after'>,
+): Cancellable {
+  let waiting: Cancellable | null = null;
+  let isReported = false;
+  let isOver = false;
+  const tell = () => {
+    isReported = true;
+    terminal.note(
+      'No connection to NATS: its server is down, or no longer accepts these credentials. Retrying until you press Ctrl-C.',
+    );
+  };
+  bus.onConnectionChange((connected) => {
+    waiting?.cancel();
+    if (isOver) return;
+    waiting = connected ? null : clock.after(DISCONNECT_NOTICE_MS, tell);
+    if (connected && isReported) terminal.note('Connected to NATS again.');
+    if (connected) isReported = false;
+  });
+  const cancel = () => {
+    isOver = true;
+    waiting?.cancel();
+  };
+  return { cancel };
+}
+
+export const followCommand = defineCommand({
+  name: 'follow',
+  summary: 'Print and verify every new block, without gaps, until Ctrl-C',
+  examples: {
+    'cairn follow -c mychannel': 'new blocks from now on',
+    'cairn follow -c mychannel --from 0 --json': 'all blocks, one JSON object per line',
+    'cairn follow -c mychannel --from newest --count 1': 'one block, then exit',
+    'cairn follow -c mychannel --since 1h': 'start with the blocks of the last hour',
+    'cairn follow -c mychannel --since 2026-12-22 --until 2026-12-23 --json':
+      'print all transactions of one day in local time, then exit',
+    'cairn follow -c mychannel --after "$NUMBER:$HASH" --kind data':
+      'continue after the last block that you have processed',
+    'cairn follow -c mychannel --key-prefix account- --from oldest --json':
+      'the versions of some keys, with a position for --after on each line',
+  },
+  handlesInterrupt: true,
+  schema: z.object({
+    channel: channelOption,
+    from: option(
+      blockName('next', 'newest', 'oldest').optional(),
+      'Start at this block: next, newest, oldest or a number; default next',
+    ),
+    after: option(
+      afterSchema.optional(),
+      'Continue after this block, NUMBER:HASH, which the channel must contain',
+    ),
+    since: option(
+      timeSchema.optional(),
+      'Start at this age or time, such as 30m, 2d or 2026-12-24T18:00',
+    ),
+    until: option(
+      timeSchema.optional(),
+      'Exit at this age or time (exclusive), or at the latest block. Starts at the oldest block by default',
+    ),
+    kind: option(z.enum(['data', 'config']).optional(), 'Print only blocks of this kind'),
+    transactions: toggle('Print transactions instead of blocks; not with --until or --kind'),
+    keyPrefix: option(
+      z.string().regex(KEY_PATTERN, 'must be the beginning of a key, such as account-').optional(),
+      'Print only versions of the keys that start with this text; implies --transactions',
+    ),
+    count: option(wholeNumber(1).optional(), 'Exit after printing this many blocks'),
+    ...connectionOptions,
+  }),
+  modes: { '--key-prefix': ['transactions'], '--transactions': [], '': ['until', 'kind'] },
+  run: (input, session) =>
+    withConnection(input, session, async ({ client, bus }) => {
+      const { signal, terminal } = session;
+      const { json, kind, after, since, until, keyPrefix, count } = input;
+      if ([since, after, input.from].filter((start) => start !== undefined).length > 1) {
+        throw usageError('Specify only one of --since, --after and --from.');
+      }
+      if (since !== undefined && until !== undefined && until < since) {
+        throw usageError('--until must not be earlier than --since.');
+      }
+      if (input.from === 'next' && until !== undefined) {
+        throw usageError('--until reads existing blocks, so it cannot start at --from next.');
+      }
+      terminal.endWithReader(exitCodes.done);
+      const lostConnection = noteLostConnection(bus, terminal, realClock);
+      const channel = client.channel(input.channel);
+      let printed = 0;
+      try {
+        let from = after ?? (input.from === 'next' ? undefined : input.from);
+        if (!json && until === undefined) {
+          // Fix the start first, so that every block after this note is printed.
+          if (from === 'newest') from = (await channel.height({ signal })) - 1;
+          else if (since === undefined) from ??= await channel.height({ signal });
+          terminal.note(`Following ${input.channel}. Press Ctrl-C to stop.`);
+        }
+        if (input.transactions || keyPrefix !== undefined) {
+          const groups = channel.followTransactions({ from, since, keyPrefix, signal });
+          for await (const group of groups) {
+            if (json) terminal.print(JSON.stringify(jsonOfGroup(group)));
+            else
+              for (const each of group.transactions) terminal.print(transactionLine(each.id, each));
+            if (group.transactions.length > 0 && ++printed === count) break;
+            await terminal.drain(signal);
+          }
+          return {};
+        }
+        const range = { from, since, kind, signal };
+        const bounded = until === undefined ? null : channel.blocks({ ...range, until });
+        for await (const block of bounded ?? channel.follow(range)) {
+          terminal.print(json ? JSON.stringify(block) : blockLine(block));
+          if (++printed === count) return {};
+          await terminal.drain(signal);
+        }
+        if (printed === 0 && input.from === 'newest') {
+          terminal.note('There are no blocks in this range, which starts at the newest block.');
+        }
+        if (bounded?.complete === false) terminal.note(INCOMPLETE_NOTE);
+        return {};
+      } catch (error) {
+        if (signal.aborted) return { exitCode: exitCodes.interrupted };
+        throw error;
+      } finally {
+        lostConnection.cancel();
+      }
+    }),
+});

@@ -1,0 +1,144 @@
+/** `cairn submit --lines`: runs or previews an import, and reports the result. */
+import type { ChannelClient } from '@cairn/client';
+import type { ImportPlan } from '@cairn/importer';
+import {
+  bothSpellings,
+  excerptOf,
+  headerNameIn,
+  type ImportOptions,
+  type LineInput,
+  LineRun,
+  openLines,
+  prepareImport,
+  rejectUndecided,
+} from '@cairn/importer';
+import { exitCodes } from '@cairn/platform';
+import { formatCount, formatNumber, formatRange, unavailable } from '@cairn/toolkit';
+import { CairnError } from '@cairn/transport';
+import type { Result, Session } from '../../framework/command.ts';
+import { typedCommand } from '../../framework/typed-commands.ts';
+import { progressBar } from '../../terminal/progress.ts';
+
+interface Input extends Omit<ImportOptions, 'signal'> {
+  readonly lines?: string | undefined;
+  readonly json: boolean;
+  readonly timeoutMs: number;
+  readonly unordered: boolean;
+}
+
+function summaryOf(run: LineRun, lines: LineInput): string {
+  const { ordered, rejected, duplicates, skipped, firstBlock, lastBlock } = run;
+  const { emptyRows } = lines.reader();
+  const where = ordered === 0 ? '' : ` in ${formatRange('block', firstBlock, lastBlock)}`;
+  const before =
+    duplicates === 0 ? '' : `, ${formatNumber(duplicates)} of them by an earlier attempt`;
+  const empty = emptyRows === 0 ? '' : `; ${formatCount(emptyRows, 'empty row')} skipped`;
+  const known = skipped === 0 ? '' : `; ${formatCount(skipped, 'record')} skipped`;
+  return `${formatCount(ordered, 'transaction')} ordered${where}${before}; ${formatNumber(rejected)} rejected${known}${empty}.`;
+}
+
+/** Describes the lines that a second run has to complete. */
+function describeRemainingLines({ unknown, open, lastRead, isRead }: LineRun): string {
+  const without = unknown + open.length;
+  const sent = `${formatCount(without, 'line')} with an unknown outcome may have been ordered`;
+  const rest = `lines after ${formatNumber(lastRead)} were not sent`;
+  return [...(without === 0 ? [] : [sent]), ...(isRead ? [] : [rest])].join('; ');
+}
+
+const EMPTY_INPUT_NOTE =
+  'Nothing to submit: the input is empty or has only header rows and blank rows. Check that it is the right file.';
+const REPEATED_NOTE =
+  'Every line was already in a block, so nothing was ordered again. To submit the file a second time, choose a new --id-prefix.';
+
+function nextStepsOf(run: LineRun, lines: LineInput, command: string): string[] {
+  const { ordered, duplicates, duplicateLines, rejected, skipped, skippedLines } = run;
+  // List skipped duplicates, because a genuine second payment looks the same as a repeated row.
+  const exact = `Already in a block, so not ordered again: ${formatCount(duplicates, 'record')} (${duplicateLines}). If an identical line is a new transaction, submit that line alone with a new --id-prefix.`;
+  const reformatted = `Skipped without a receipt, because the ledger has them in another format or spelling: ${formatCount(skipped, 'record')} (${skippedLines}).`;
+  const notes = [...(skipped === 0 ? [] : [reformatted]), ...(duplicates === 0 ? [] : [exact])];
+  if (rejected > 0) return [...notes, `Fix the rejected lines in place, then run: ${command}`];
+  if (skipped > 0) return notes;
+  if (ordered === 0) return [EMPTY_INPUT_NOTE];
+  return lines.lineCount === null || duplicates < ordered ? notes : [REPEATED_NOTE];
+}
+
+/** Lists each record with its action, and fails if the import would fail. */
+async function preview(
+  plan: ImportPlan,
+  lines: LineInput,
+  json: boolean,
+  { terminal, signal }: Session,
+): Promise<Result> {
+  const counts = { submit: 0, duplicate: 0, skip: 0, similar: 0, conflict: 0 };
+  for await (const { number: line, id, action, bytes, earlier } of plan.steps()) {
+    counts[action]++;
+    const differs = earlier !== undefined && action !== 'duplicate';
+    const text = differs ? bothSpellings(bytes, earlier) : `<${excerptOf(bytes)}>`;
+    const entry = {
+      line,
+      id,
+      action,
+      record: `${bytes}`,
+      ...(differs && { earlier: `${earlier}` }),
+    };
+    terminal.print(json ? JSON.stringify(entry) : `${action.padEnd(9)} line ${line}: ${text}`);
+    await terminal.drain(signal);
+  }
+  rejectUndecided(plan, lines);
+  const { submit, duplicate, skip, conflict } = counts;
+  return {
+    text: `Dry run: ${formatCount(submit, 'record')} would be submitted, ${formatNumber(duplicate + skip)} skipped and ${formatNumber(conflict)} rejected.`,
+    exitCode: conflict === 0 ? exitCodes.done : exitCodes.rejected,
+  };
+}
+
+/** `resumeCommand` returns the command that repeats this import with the given id prefix. */
+export async function submitLines(
+  channel: ChannelClient,
+  input: Input,
+  session: Session,
+  resumeCommand: (idPrefix: string | undefined) => string,
+): Promise<Result> {
+  const { terminal, signal } = session;
+  const { lines: path = '-', idColumn, json } = input;
+  const lines = await openLines(path, { ...input, columnName: headerNameIn(idColumn) });
+  const options = { ...input, signal };
+  const { plan, notes } = await prepareImport(channel, lines, options).catch(failLookup);
+  if (json) terminal.endWithReader(exitCodes.unavailable);
+  else for (const note of notes) terminal.note(note);
+  if (input.dryRun) return await preview(plan, lines, json, session);
+  const command = typedCommand(terminal, resumeCommand(lines.idPrefix ?? undefined));
+  const run = new LineRun(plan);
+  const bar = progressBar(terminal, 'submitting', lines.lineCount ?? 0);
+  const reportInterruption = (): void => {
+    bar.stop();
+    terminal.note(`${summaryOf(run, lines)} Interrupted: ${describeRemainingLines(run)}.`);
+    terminal.note(`To resume, run this with the same input: ${command}`);
+  };
+  signal.addEventListener('abort', reportInterruption);
+  try {
+    for await (const { line, outcome } of run.outcomes(channel, input.timeoutMs, input)) {
+      if (json) terminal.print(JSON.stringify(outcome));
+      else if ('error' in outcome && !outcome.error.retryable) {
+        terminal.note(`line ${line}: ${outcome.error.message}`);
+      }
+      bar.update(line);
+      await terminal.drain(signal);
+    }
+  } finally {
+    bar.stop();
+    signal.removeEventListener('abort', reportInterruption);
+  }
+  const { isRead, unknown, exitCode } = run;
+  const text = summaryOf(run, lines);
+  if (isRead && unknown === 0) return { text, notes: nextStepsOf(run, lines, command), exitCode };
+  const sentence = `The run is incomplete: ${describeRemainingLines(run)}. To resume without ordering any line twice, run this with the same input: ${command}`;
+  return { text, failure: unavailable('INCOMPLETE', sentence) };
+}
+
+/** Stops an import whose earlier imports cannot be looked up, because it could order lines twice. */
+function failLookup(error: unknown): never {
+  if (!(error instanceof CairnError && error.retryable)) throw error;
+  const message = `No lines were sent, because the check for an earlier import of this file failed: ${error.message}`;
+  throw unavailable('INCOMPLETE', `${message} Run the same command again.`);
+}

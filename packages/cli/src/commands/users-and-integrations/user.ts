@@ -1,0 +1,250 @@
+/**
+ * `cairn user`: manages one user per application, each with its own key or token. If the directory
+ * has no cluster, prints the entry to add to the NATS server's user list.
+ */
+
+import { existsSync } from 'node:fs';
+import {
+  addHttpUser,
+  addUser,
+  type ClusterDirectory,
+  type ClusterFile,
+  describeAccess,
+  describeExpiry,
+  listUsers,
+  natsUserOf,
+  readClusterFile,
+  readHttpUsers,
+  reloadUsers,
+  removeUser,
+  rotateToken,
+  type UserSpec,
+  userBlock,
+} from '@cairn/cluster';
+import { usageError } from '@cairn/toolkit';
+import type { UserAccess } from '@cairn/transport';
+import { z } from 'zod';
+import { type CommandSession, defineCommand, type Result } from '../../framework/command.ts';
+import { canPrompt, confirm } from '../../framework/confirm.ts';
+import {
+  argument,
+  clusterPrefixOption,
+  commonOptions,
+  names,
+  option,
+  toggle,
+} from '../../framework/options.ts';
+import { quotedCommand, typedCommand } from '../../framework/typed-commands.ts';
+import { durationMsSchema } from '../../since.ts';
+import { columns, tick } from '../../terminal/present.ts';
+import { warningLine } from '../../terminal/terminal.ts';
+
+const DEFAULT_OVERLAP_MS = 3_600_000;
+
+const schema = z.object({
+  action: argument(
+    z.enum(['add', 'list', 'rotate', 'remove']),
+    'Action: add, list, rotate or remove',
+  ),
+  name: argument(z.string().optional(), 'Name of the user'),
+  readOnly: toggle('For add: do not allow the user to submit transactions'),
+  channels: option(
+    names.optional(),
+    'For add: comma-separated channels that the user can access; default: all',
+  ),
+  readChannels: option(
+    names.optional(),
+    'For add: further channels that the user can only read; requires --channels',
+  ),
+  http: toggle('For add: create a REST API token instead of a NATS user'),
+  expires: option(
+    durationMsSchema.refine((ms) => ms !== 0, 'must be longer than 0s').optional(),
+    'For add --http and rotate: lifetime of the new token, such as 90d; default: unlimited',
+  ),
+  overlap: option(
+    durationMsSchema.optional(),
+    'For rotate: how long the old token stays valid, or 0s to revoke it now; default: 1h',
+  ),
+  yes: toggle('For the first --http user: skip the confirmation prompt', { alias: 'y' }),
+  ...commonOptions,
+  prefix: clusterPrefixOption,
+});
+
+const factLines = (facts: Readonly<Record<string, string>>): string[] =>
+  Object.entries(facts).map(([name, value]) => `  ${name.padEnd(5)} ${value}`);
+
+const describeAdded = (name: string, isNew: boolean): string =>
+  `${tick} ${isNew ? `Added user ${name}` : `User ${name} already exists`}.`;
+
+const externalNatsNote = ({ natsUsers }: ClusterDirectory): string =>
+  `If you use external NATS servers, copy ${natsUsers} to them and reload them.`;
+
+async function addNatsUser(
+  { clusterDir, terminal }: CommandSession,
+  cluster: ClusterFile | null,
+  spec: UserSpec,
+): Promise<Result> {
+  const { name, access } = spec;
+  const user = await addUser(clusterDir, spec);
+  const isReloaded = cluster !== null && (await reloadUsers(clusterDir, user));
+  const place = cluster === null ? 'elsewhere' : isReloaded ? 'running' : 'stopped';
+  const { seedFile: login, signingSeedFile: signs, signingKey: key } = user;
+  const facts = factLines({ may: describeAccess(access), login, signs, key });
+  const text = [describeAdded(name, user.isNew), ...facts];
+  if (place === 'elsewhere') {
+    text.push('  Add this to authorization.users of the NATS server, and reload it:\n');
+    text.push(userBlock(natsUserOf(user.prefix, user)));
+  } else {
+    const channel = access.channels?.[0] ?? 'mychannel';
+    const what = access.maySubmit ? `submit -c ${channel} 'hello'` : `fetch newest -c ${channel}`;
+    text.push(...factLines({ try: typedCommand(terminal, `cairn ${what} --user ${name}`) }));
+    const load = `  ${quotedCommand(terminal, 'cairn up')} will load the user.`;
+    if (place === 'stopped') text.push(`${load} ${externalNatsNote(clusterDir)}`);
+  }
+  return { json: { ...user, place }, text, notes: user.warnings.map(warningLine) };
+}
+
+/**
+ * Creating the first REST API token makes authentication mandatory for all callers, so prompt for
+ * confirmation. Scripts have no terminal and proceed without a prompt.
+ */
+async function confirmFirstToken(yes: boolean, session: CommandSession): Promise<void> {
+  const isOpen = !readHttpUsers(session.clusterDir).tokensRequired;
+  if (!isOpen || !canPrompt(session.terminal)) return;
+  const loss =
+    'The REST API and the console are currently open to everyone. Once the first token exists, they reject requests without a token.';
+  await confirm(session, { loss, word: 'yes', yes });
+}
+
+async function addTokenUser(
+  clusterDir: ClusterDirectory,
+  cluster: ClusterFile | null,
+  spec: UserSpec,
+): Promise<Result> {
+  const { name, access } = spec;
+  const user = await addHttpUser(clusterDir, spec);
+  const address = cluster?.orderers[0]?.http ?? 'http://HOST';
+  const path = access.channels === null ? '' : `/${access.channels[0]}`;
+  const request = `curl -H "Authorization: Bearer $(cat ${user.tokenFile})" ${address}/v1/channels${path}`;
+  const facts = factLines({ may: describeAccess(access), token: user.tokenFile, try: request });
+  const text = [describeAdded(name, user.isNew), ...facts];
+  if (user.expiresAt !== undefined) text.push(`  The token ${describeExpiry(user)}.`);
+  if (user.isFirst) text.push('  From now on, every request to the REST API needs a token.');
+  if (cluster === null) {
+    text.push(`  Orderers and gateways need ${user.usersFile} as CAIRN_HTTP_USERS_FILE.`);
+    text.push(...accessFileNote(clusterDir));
+  }
+  return { json: user, text, notes: user.warnings.map(warningLine) };
+}
+
+const accessFileNote = ({ httpAccess }: ClusterDirectory): string[] =>
+  existsSync(httpAccess) ? [`  Wherever you copy the users file, copy ${httpAccess} too.`] : [];
+
+async function rotate(
+  clusterDir: ClusterDirectory,
+  spec: Parameters<typeof rotateToken>[1],
+): Promise<Result> {
+  const rotated = await rotateToken(clusterDir, spec);
+  const endsAt = rotated.rotatedExpireAt.at(-1);
+  const text = [
+    `${tick} Rotated the token of ${spec.name}.`,
+    `  The new token is in ${rotated.tokenFile}, and ${describeExpiry(rotated)}.`,
+    `  The old token ${endsAt === undefined ? 'is no longer valid' : `expires at ${endsAt}`}.`,
+    ...accessFileNote(clusterDir),
+  ];
+  return { json: rotated, text };
+}
+
+function listUsersResult({ clusterDir, terminal }: CommandSession): Result {
+  const users = listUsers(clusterDir);
+  const kinds = { nats: 'NATS', http: 'REST API' };
+  const rows = users.map((user) => {
+    const facts = [`may ${describeAccess(user.access)}`];
+    if (user.expiresAt !== undefined) facts.push(`token ${describeExpiry(user)}`);
+    for (const at of user.rotatedExpireAt ?? []) {
+      facts.push(`old token ${describeExpiry({ expiresAt: at ?? undefined })}`);
+    }
+    return [user.name, kinds[user.kind], facts.join('; ')];
+  });
+  const none = `No users. Add one for an application with ${quotedCommand(terminal, 'cairn user add NAME')}.`;
+  return { json: users, text: users.length === 0 ? none : columns(rows) };
+}
+
+async function remove({ clusterDir, terminal }: CommandSession, name: string): Promise<Result> {
+  const { isLast, ...removed } = await removeUser(clusterDir, name);
+  const { isCutOff, signingKey } = removed;
+  const text = [`${tick} Removed user ${name}.`];
+  if (signingKey !== undefined) {
+    text.push(
+      `  Its signing key is kept in ${clusterDir.removedSigningSeed(signingKey)}.`,
+      `  If a channel lists it as a writer, run ${quotedCommand(terminal, `cairn writer remove ${signingKey} -c CHANNEL`)}`,
+    );
+  }
+  if (!isCutOff) text.push(`  ${externalNatsNote(clusterDir)}`);
+  const notes = [
+    '  No REST API users remain, but a token is still required.',
+    '  To grant access, run "cairn user add NAME --http".',
+    `  To open the API to everyone, set "tokensRequired": false in ${clusterDir.httpUsers}.`,
+    ...(existsSync(clusterDir.httpAccess) ? [`  Then delete ${clusterDir.httpAccess}.`] : []),
+  ];
+  const warnings = removed.warnings.map(warningLine);
+  return { json: { name, ...removed }, text, notes: isLast ? notes : warnings };
+}
+
+function accessOf(input: z.output<typeof schema>): UserAccess {
+  const { readOnly, channels = null, readChannels } = input;
+  if (readChannels === undefined) return { maySubmit: !readOnly, channels };
+  if (channels === null || readOnly) {
+    throw usageError(
+      '--read-channels requires --channels, and cannot be used with --read-only. For a user that only reads, use --read-only --channels.',
+    );
+  }
+  const both = readChannels.find((channel) => channels.includes(channel));
+  if (both === undefined) return { maySubmit: true, channels, readChannels };
+  throw usageError(`${both} is in both --channels and --read-channels. List it only once.`);
+}
+
+async function run(input: z.output<typeof schema>, session: CommandSession): Promise<Result> {
+  const { clusterDir, terminal } = session;
+  const { action, name, prefix, expires: lifetimeMs, overlap = DEFAULT_OVERLAP_MS } = input;
+  if (action === 'list') return listUsersResult(session);
+  if (name === undefined) throw usageError('<name> is missing. See "cairn user --help".');
+  // A prefix that does not match must not keep a user from being removed.
+  if (action === 'remove') return await remove(session, name);
+  if (action === 'rotate')
+    return await rotate(clusterDir, { name, lifetimeMs, overlapMs: overlap });
+  const cluster = readClusterFile(clusterDir);
+  const spec = { name, prefix, access: accessOf(input), lifetimeMs };
+  const channels = [...(input.channels ?? []), ...(input.readChannels ?? [])];
+  const unknown = channels.filter((each) => cluster?.channels.includes(each) === false);
+  for (const channel of unknown) {
+    terminal.note(warningLine(`There is no channel ${channel} yet.`));
+  }
+  if (!input.http) return await addNatsUser(session, cluster, spec);
+  await confirmFirstToken(input.yes, session);
+  return await addTokenUser(clusterDir, cluster, spec);
+}
+
+export const userCommand = defineCommand({
+  name: 'user',
+  summary: 'Add, list, rotate and remove application users',
+  examples: {
+    'cairn user add billing': 'add a NATS user with its own key; safe to repeat',
+    "cairn submit -c mychannel 'hello' --user billing": 'submit as this user',
+    'cairn user add auditor --read-only --channels mychannel,audit':
+      'grant read-only access to two channels',
+    'cairn user add web --http':
+      'create a REST API token; the API then rejects requests without one',
+    'cairn user rotate web --expires 90d': 'replace the token; the old one works for another hour',
+    'cairn user remove billing': 'remove the user and close its connections immediately',
+  },
+  schema,
+  modes: {
+    'add --http': ['name', 'readOnly', 'channels', 'readChannels', 'expires', 'yes'],
+    add: ['name', 'readOnly', 'channels', 'readChannels', 'prefix'],
+    rotate: ['name', 'expires', 'overlap'],
+    remove: ['name'],
+    list: [],
+  },
+  run,
+});
