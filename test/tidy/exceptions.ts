@@ -31,7 +31,7 @@ export const recordHolders: Exceptions = {
 
 /** Sources with a switch over an open set of values, and what those values are. */
 export const openSwitches: Exceptions = {
-  'packages/console/src/model/watch.ts': 'the names of server-sent events',
+  'packages/console/src/model/channel-watch.ts': 'the names of server-sent events',
   'packages/integrations/fabric/src/configuration/principals.ts': 'a number that Fabric defines',
 };
 

@@ -12,7 +12,7 @@ import { CairnError } from '@cairn/transport';
 import { cheatText } from './commands/cheat.ts';
 import { commands, topics } from './commands/index.ts';
 import { cairnVersion } from './commands/version.ts';
-import { type NameKind, type Session, show } from './framework/command.ts';
+import { type NameKind, printResult, type Session } from './framework/command.ts';
 import { parseCommandLine } from './framework/command-line.ts';
 import { withTypedCommands } from './framework/typed-commands.ts';
 import { bypassProxyForLoopback } from './proxy-variables.ts';
@@ -85,7 +85,7 @@ export async function run(given: readonly string[], session: Session): Promise<n
     const names = (kind: NameKind, directory?: string) => namesForCompletion(own, kind, directory);
     // Exit with a usage error, so that a script with an empty command variable fails visibly.
     if (words.length === 0) {
-      return show(
+      return printResult(
         terminal,
         { text: cheatText(terminal), notes: usageNotes, exitCode: exitCodes.usage },
         false,
@@ -93,7 +93,7 @@ export async function run(given: readonly string[], session: Session): Promise<n
     }
     const line = { commands, topics, version: cairnVersion(), terminal, names };
     const parsed = parseCommandLine(line, words);
-    if (parsed.kind === 'print') return show(terminal, parsed, false);
+    if (parsed.kind === 'print') return printResult(terminal, parsed, false);
     const { command, values, typed } = parsed;
     json = values.json === true;
     const { dir } = values;
@@ -109,7 +109,7 @@ export async function run(given: readonly string[], session: Session): Promise<n
     const work = command.execute(values, { terminal, signal, isLongRunning }, typed);
     // Ctrl-C aborts immediately, unless the command handles it and shuts down gracefully.
     const result = await (command.handlesInterrupt ? work : unlessInterrupted(signal, work));
-    return typeof result === 'number' ? result : show(terminal, result, json);
+    return typeof result === 'number' ? result : printResult(terminal, result, json);
   } catch (error) {
     // Do not print a JSON error after a JSON result.
     return report(terminal, error, json && !hasPrinted);

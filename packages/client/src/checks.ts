@@ -72,7 +72,7 @@ export const isTrace = (value: unknown): value is TraceHeaders =>
 
 /** OpenTelemetry injects no headers if there is no active span. */
 const isEmptyTrace = (value: unknown): boolean =>
-  kindOf(value) === 'an object' &&
+  describeType(value) === 'an object' &&
   isPlain(value as object) &&
   Object.keys(value as object).length === 0;
 
@@ -205,7 +205,7 @@ export function checkOptions<Options extends object>(
   const released = releasedCalls[call];
   const isStrict = released === undefined || released.typos !== undefined;
   if (options === null || typeof options !== 'object' || (isStrict && isWrongContainer(options))) {
-    throw malformed(`${call} takes its options as an object, not ${kindOf(options)}.`);
+    throw malformed(`${call} takes its options as an object, not ${describeType(options)}.`);
   }
   // This runs for every submission, so avoid allocating an array of names.
   for (const name in options) {
@@ -299,7 +299,7 @@ export const malformed = (message: string): CairnError =>
   cairnError('MALFORMED_REQUEST', { message });
 
 /** Describes a value by its type, because the value may be large, secret or not printable. */
-export function kindOf(value: unknown): string {
+export function describeType(value: unknown): string {
   if (value === null || value === undefined) return String(value);
   if (Array.isArray(value)) return 'an array';
   if (asBytes(value) !== null) return 'bytes';

@@ -28,7 +28,7 @@ import { channelChecks, checkOptions, duration, malformed, readChecks } from './
 import { connectChecks } from './connect/connect-checks.ts';
 import { connectTarget, permittedUser } from './connect/connect-target.ts';
 import { signingSeedBeside } from './connect/login.ts';
-import { findTarget } from './connect/target.ts';
+import { findTarget } from './connect/resolve-target.ts';
 import type {
   Author,
   ChannelChoice,

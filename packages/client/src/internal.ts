@@ -21,7 +21,7 @@ export { requireDiscovery } from './administer/survey.ts';
 export { rejectConditions } from './compat/released-options.ts';
 export { connectTarget, permittedUser } from './connect/connect-target.ts';
 export { foreignOwnerOf, localClusterDirectory } from './connect/local-cluster.ts';
-export { findTarget, hasLogin, type Target, targetVariables } from './connect/target.ts';
+export { findTarget, hasLogin, type Target, targetVariables } from './connect/resolve-target.ts';
 export { jsonOfCommitted } from './read/lookup.ts';
 export { jsonOfGroup } from './stream/transaction-stream.ts';
 export {

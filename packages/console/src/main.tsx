@@ -28,7 +28,7 @@ import {
   listChannels,
   storeControlsKey,
 } from './model/api.ts';
-import { ChannelWatch, type WatchProps } from './model/watch.ts';
+import { ChannelWatch, type WatchProps } from './model/channel-watch.ts';
 import { BlockPage } from './pages/block-page.tsx';
 import { ChannelsPage } from './pages/channels-page.tsx';
 import { ClusterPage } from './pages/cluster.tsx';

@@ -60,7 +60,7 @@ const KNOWN_IDS_MAX = 10_000;
 /** Returns the only ledger that may serve a name, or null if the name is not pinned. */
 export type PinLookup = (channel: string) => string | null;
 
-export class Channels {
+export class ChannelClientCache {
   readonly #pinnedIdOf: PinLookup;
   readonly #client: Client;
   readonly #orderer: LocalOrderer | null;
@@ -100,7 +100,7 @@ export class Channels {
       const channel = this.#open(name, id);
       try {
         if (channelId === null || channel.channelId === channelId) return await work(channel);
-        // If the cached id is stale, this request fails with the current id, which causes a retry.
+        // Check the cached id first. If it is stale, `info` throws, and the loop tries the new id.
         await channel.info({ timeoutMs: READ_TIMEOUT_MS });
         throw new CairnError(channelMismatch(name, channelId, channel.channelId!));
       } catch (error) {

@@ -41,7 +41,12 @@ import { Hono, type HonoRequest } from 'hono';
 import { HttpUsers } from './access/http-users.ts';
 import { type Identity, rejectedIdentity, rejectionFor } from './access/identity.ts';
 import { CLIENT_CLOSED_STATUS, RequestRecorder } from './access/request-recorder.ts';
-import { Channels, type LocalOrderer, type PinLookup, READ_TIMEOUT_MS } from './channels.ts';
+import {
+  ChannelClientCache,
+  type LocalOrderer,
+  type PinLookup,
+  READ_TIMEOUT_MS,
+} from './channels.ts';
 import { checkIgnoredInput, IGNORED_PARAMETERS_HEADER } from './compat/ignored-input.ts';
 import { consolePaths, serveConsole } from './console.ts';
 import { MethodRouter } from './method-router.ts';
@@ -138,7 +143,7 @@ export class Gateway {
     this.#liveStates = new LiveStates(bus, subjects, realClock);
     this.app = createApp(options, {
       client,
-      channels: new Channels(client, orderer, options.pinnedIdOf),
+      channels: new ChannelClientCache(client, orderer, options.pinnedIdOf),
       ...createSurveys(options),
       liveStates: this.#liveStates,
       streams: this.#streams,

@@ -5,7 +5,7 @@ import type { HardQuota, InfoReply } from '@cairn/transport';
 import type { z } from 'zod';
 import type { HttpUsers } from './access/http-users.ts';
 import type { Identity } from './access/identity.ts';
-import type { Channels } from './channels.ts';
+import type { ChannelClientCache } from './channels.ts';
 import type { LiveStates } from './streams/live-states.ts';
 import type { StreamMemory } from './streams/stream-memory.ts';
 
@@ -44,7 +44,7 @@ export interface Log {
 
 export interface RouteContext {
   readonly client: Client;
-  readonly channels: Channels;
+  readonly channels: ChannelClientCache;
   readonly listChannels: () => Promise<readonly InfoReply[]>;
   readonly surveyCluster: () => Promise<ClusterStatus>;
   readonly surveyChannel: (channel: ChannelClient) => Promise<ChannelStatus>;

@@ -4,7 +4,7 @@ import { isCollected } from '@cairn/test/support/garbage';
 import { MemoryBroker } from '@cairn/test/support/memory';
 import { World } from '@cairn/test/support/world';
 import { afterEach, expect, test, vi } from 'vitest';
-import { Channels, type PinLookup } from '../src/channels.ts';
+import { ChannelClientCache, type PinLookup } from '../src/channels.ts';
 
 const ID = 'ab'.repeat(32);
 
@@ -23,7 +23,7 @@ function gatewayWith(local: ReadonlySet<string>, pinnedIdOf?: PinLookup) {
   const info = vi.spyOn(client, 'info').mockResolvedValue({ channelId: ID } as never);
   const channelIdOf = (name: string) => (local.has(name) ? ID : null);
   const orderer = { name: 'orderer1', channelNames: () => [...local], channelIdOf };
-  const channels = new Channels(client, orderer, pinnedIdOf);
+  const channels = new ChannelClientCache(client, orderer, pinnedIdOf);
   const use = (name: string) =>
     channels.use({ name, channelId: null }, async (channel) => new WeakRef(channel));
   return { channels, use, info };

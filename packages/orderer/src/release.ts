@@ -72,7 +72,7 @@ export interface IncompatibleOrderer {
 }
 
 /** Reports which releases the other members of a channel run. */
-export interface OtherReleases {
+export interface PeerCompatibility {
   /** Returns those of the given orderers whose frames this orderer cannot read. */
   incompatibleAmong(orderers: Iterable<{ readonly name: string }>): readonly IncompatibleOrderer[];
   /**

@@ -7,7 +7,7 @@
  * and subject. Nothing is buffered while disconnected.
  */
 import type { Cancellable } from '@cairn/platform/clock';
-import type { Payload } from './pieces.ts';
+import type { Payload } from './buffer-list.ts';
 
 export type HeaderRecord = Readonly<Record<string, string>>;
 

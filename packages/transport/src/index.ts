@@ -1,5 +1,6 @@
 /** Communication between processes: subjects, errors and the bus. */
 
+export * from './buffer-list.ts';
 export * from './bus/arrival-gate.ts';
 export * from './bus/headers.ts';
 export * from './bus/publish-acknowledgements.ts';
@@ -16,7 +17,6 @@ export * from './nats/expiry.ts';
 export * from './nats/nats-bus.ts';
 export { addressesOf, parseServer } from './nats/server-address.ts';
 export * from './nats/tls-settings.ts';
-export * from './pieces.ts';
 export * from './protocol/batch-frame.ts';
 export * from './protocol/error-table.ts';
 export * from './protocol/info-headers.ts';

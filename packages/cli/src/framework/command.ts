@@ -51,7 +51,7 @@ export interface Result {
   readonly failure?: Error;
 }
 
-export function show(terminal: Terminal, result: Result, asJson: boolean): number {
+export function printResult(terminal: Terminal, result: Result, asJson: boolean): number {
   const { json, text = [], notes = [], exitCode = exitCodes.done, failure } = result;
   if (asJson && json !== undefined) terminal.print(JSON.stringify(json));
   if (!asJson) {

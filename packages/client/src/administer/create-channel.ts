@@ -18,7 +18,7 @@ import {
   channelChecks,
   checkOptions,
   createCheck,
-  kindOf,
+  describeType,
   malformed,
   readChecks,
 } from '../checks.ts';
@@ -81,7 +81,7 @@ function isMember(value: unknown): boolean {
 }
 
 /** The ledger validates the fields. */
-const section = createCheck((value) => kindOf(value) === 'an object', 'an object');
+const section = createCheck((value) => describeType(value) === 'an object', 'an object');
 
 export const createChannelChecks: Checks<CreateChannelOptions> = {
   ...readChecks,

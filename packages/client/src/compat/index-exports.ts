@@ -30,7 +30,7 @@ export {
   type Target,
   /** @deprecated Internal to Cairn. */
   targetVariables,
-} from '../connect/target.ts';
+} from '../connect/resolve-target.ts';
 export {
   /** @deprecated Internal to Cairn. */
   jsonOfCommitted,

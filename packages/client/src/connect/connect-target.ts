@@ -9,7 +9,7 @@ import {
   rejectionIn,
   subjectsOf,
 } from '@cairn/transport';
-import type { OptionNames, Target } from './target.ts';
+import type { OptionNames, Target } from './resolve-target.ts';
 
 export interface ConnectTargetOptions {
   readonly name: string;

@@ -4,7 +4,7 @@ import { BATCH_TRANSACTIONS_MAX, cairnError, type Receipt } from '@cairn/transpo
 import {
   checkOptions,
   createCheck,
-  kindOf,
+  describeType,
   malformed,
   readChecks,
   writeChecks,
@@ -79,10 +79,12 @@ export function decideItems(
   const decision = decide(
     versions.map((each) => each && { version: each.version, payload: Buffer.from(each.payload) }),
   );
-  if (kindOf(decision) !== 'an object') {
+  if (describeType(decision) !== 'an object') {
     // The rejection of an async function would otherwise end the process.
     Promise.resolve(decision).catch(() => {});
-    throw malformed(`decide must return { payload, append? } directly, not ${kindOf(decision)}.`);
+    throw malformed(
+      `decide must return { payload, append? } directly, not ${describeType(decision)}.`,
+    );
   }
   checkOptions<Decision>('A decision', decision, decisionChecks);
   const { payload, append = [] } = decision;

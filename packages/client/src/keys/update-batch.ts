@@ -185,7 +185,7 @@ export class UpdateBatch {
     } else if (isTooLarge && decided.length > 1) {
       this.#queue.callsMax = Math.ceil(decided.length / 2);
     } else {
-      // The rejection may be for a version that `cairn recover` has discarded.
+      // `cairn recover` may have discarded a version that was read, so read all keys again.
       if (rejected?.code === 'VERSION_CONFLICT') for (const call of this.#calls) call.reads.clear();
       for (const call of culprit === undefined ? new Set(owners) : [culprit]) {
         this.#calls.delete(call);

@@ -1,7 +1,7 @@
 /** The rules for key names, versions and events, which appends and atomic batches share. */
 import { asBytes, isReservedId, KEY_PATTERN, utf8, VERSION_MAX } from '@cairn/ledger';
 import { CairnError, cairnError, isCount } from '@cairn/transport';
-import { createCheck, kindOf, malformed } from '../checks.ts';
+import { createCheck, describeType, malformed } from '../checks.ts';
 import { jsonOf } from '../payload.ts';
 import { checkSubmission } from '../submit/transactions.ts';
 
@@ -12,7 +12,7 @@ export const versionCheck = createCheck(
 
 export function checkKeyName(channel: string, name: string): void {
   if (typeof name !== 'string' || !KEY_PATTERN.test(name)) {
-    const shown = typeof name === 'string' ? JSON.stringify(name.slice(0, 64)) : kindOf(name);
+    const shown = typeof name === 'string' ? JSON.stringify(name.slice(0, 64)) : describeType(name);
     const message = `Invalid key: ${shown}. Use 1 to 52 letters, digits or the characters _.:- and start with a letter or digit.`;
     throw cairnError('BAD_ID', { channel, message });
   }

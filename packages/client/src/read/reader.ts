@@ -35,7 +35,7 @@ import {
   type TransactionReply,
   WAIT_MS_MAX,
 } from '@cairn/transport';
-import { kindOf, malformed } from '../checks.ts';
+import { describeType, malformed } from '../checks.ts';
 import { READ_WAIT_MS } from '../limits.ts';
 import type { BlockOptions } from '../options.ts';
 import { type ChannelPin, pinHeaders } from '../pin.ts';
@@ -532,7 +532,10 @@ function requireBytes(message: BusMessage): Uint8Array {
 /** An orderer ignores spaces around an id, and would reply about a different id. */
 function checkId(channel: string, id: string): void {
   if (typeof id !== 'string') {
-    throw cairnError('BAD_ID', { channel, message: `An id must be a string, not ${kindOf(id)}.` });
+    throw cairnError('BAD_ID', {
+      channel,
+      message: `An id must be a string, not ${describeType(id)}.`,
+    });
   }
   const checked = checkTxId(id);
   if (!(checked instanceof LedgerError)) return;
@@ -544,7 +547,7 @@ const blockNames: readonly unknown[] = ['newest', 'oldest', 'config'];
 
 function showBlockName(name: unknown): string {
   if (typeof name === 'number') return String(name);
-  return typeof name === 'string' ? JSON.stringify(name) : kindOf(name);
+  return typeof name === 'string' ? JSON.stringify(name) : describeType(name);
 }
 
 export function checkBlockName(name: BlockName): void {

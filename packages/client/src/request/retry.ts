@@ -91,7 +91,7 @@ export interface DetourOption {
   /** Null if only retries may go to the leader. */
   readonly kind: ReadKind | null;
   readonly subjectOf: (orderer: string) => string;
-  /** Precedes the payload of a request by name. */
+  /** Prepended to the payload when the request is addressed to one orderer. */
   readonly prefix: Uint8Array | undefined;
 }
 

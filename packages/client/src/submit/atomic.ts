@@ -13,7 +13,7 @@ import {
   requiredIdsBytes,
   withItemPrefix,
 } from '@cairn/transport';
-import { type Checks, checkOptions, kindOf, malformed, writeChecks } from '../checks.ts';
+import { type Checks, checkOptions, describeType, malformed, writeChecks } from '../checks.ts';
 import { checkKeyName, requireEventId, versionCheck } from '../keys/versions.ts';
 import type { AtomicOptions } from '../options.ts';
 import { bodyBytesOf } from './pending.ts';
@@ -76,7 +76,7 @@ export function checkItems(
   isSigned: boolean,
 ): CheckedItem[] {
   if (!Array.isArray(items) || items.length === 0) {
-    const found = Array.isArray(items) ? 'an empty array' : kindOf(items);
+    const found = Array.isArray(items) ? 'an empty array' : describeType(items);
     throw malformed(`submitAtomic takes an array of one or more items, not ${found}.`);
   }
   const hasOwnId = items.some((item) => item?.id !== undefined);
@@ -106,7 +106,8 @@ export function checkItems(
 }
 
 export function checkItem(channel: string, item: AtomicItem, isSigned: boolean): CheckedItem {
-  if (kindOf(item) !== 'an object') throw malformed(`${ITEM_SHAPES} This is ${kindOf(item)}.`);
+  if (describeType(item) !== 'an object')
+    throw malformed(`${ITEM_SHAPES} This is ${describeType(item)}.`);
   checkOptions('An item', item, itemChecks);
   const { id, key, after, payload, authorship } = item;
   const isKeyed = key !== undefined;

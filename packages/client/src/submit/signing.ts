@@ -19,7 +19,7 @@ import {
 } from '@cairn/ledger';
 import { exposureOf, seedIn } from '@cairn/platform';
 import type { CairnError } from '@cairn/transport';
-import { isBytes, kindOf, malformed } from '../checks.ts';
+import { describeType, isBytes, malformed } from '../checks.ts';
 import { authorFileOf } from '../connect/local-cluster.ts';
 import { invalid, loginInText, readLoginFile, signingSeedBeside } from '../connect/login.ts';
 import type { Author } from '../options.ts';
@@ -73,7 +73,7 @@ export function signSubmission(
 }
 
 const describeValue = (value: unknown): string =>
-  kindOf(value) === 'bytes' ? `${asBytes(value)!.length} bytes` : kindOf(value);
+  describeType(value) === 'bytes' ? `${asBytes(value)!.length} bytes` : describeType(value);
 
 function notAKey(value: unknown): CairnError {
   const advice =
@@ -84,7 +84,7 @@ function notAKey(value: unknown): CairnError {
 }
 
 function notASignature(value: unknown): CairnError {
-  const isPromise = kindOf(value) === 'a promise';
+  const isPromise = describeType(value) === 'a promise';
   const advice = isPromise
     ? ' Sign before you submit, and pass the signature as `authorship`; docs/reference/format.md describes the bytes to sign.'
     : '';

@@ -8,7 +8,7 @@
  * outcome is returned without waiting, and each transaction costs only the one promise that `for
  * await` requires, with no timer and no copy.
  */
-import { kindOf, malformed } from '../checks.ts';
+import { describeType, malformed } from '../checks.ts';
 import type { OpenCalls } from '../request/open-calls.ts';
 import type { Outcome, Pending } from './pending.ts';
 import type { Submission } from './transactions.ts';
@@ -43,7 +43,9 @@ function iteratorOf(submissions: Submissions): Iterator<Submission> | AsyncItera
     if (Symbol.asyncIterator in submissions) return submissions[Symbol.asyncIterator]();
     if (Symbol.iterator in submissions) return submissions[Symbol.iterator]();
   }
-  throw malformed(`submitMany takes an iterable of { payload, id? }, not ${kindOf(submissions)}.`);
+  throw malformed(
+    `submitMany takes an iterable of { payload, id? }, not ${describeType(submissions)}.`,
+  );
 }
 
 /** Wraps the submissions so that none is read until `ready` is fulfilled. */

@@ -12,7 +12,7 @@ import type { LeaderWatch } from '../request/leader-watch.ts';
 import type { RequestPorts } from '../request/retry.ts';
 import { sheddableFromMs } from '../request/service-time.ts';
 import { closeWhileReachable } from '../request/signals.ts';
-import { DeadlineWatch } from './deadlines.ts';
+import { DeadlineTimer } from './deadline-timer.ts';
 import { FrameSender } from './frame-sender.ts';
 import {
   abandonedOutcome,
@@ -43,7 +43,7 @@ export class Submitter {
   readonly #options: SubmitterOptions;
   readonly #ports: RequestPorts;
   readonly #channel: string;
-  readonly #deadlines: DeadlineWatch;
+  readonly #deadlines: DeadlineTimer;
   readonly #waiting = new WaitingQueue();
   readonly #sender: FrameSender;
 
@@ -56,7 +56,7 @@ export class Submitter {
     const released = () => this.#flushSoon();
     this.#sender = new FrameSender({ subjects, pin, leaders, settle, released }, ports);
     const expired = (pending: Pending) => this.#giveUp(pending, 'DEADLINE_PASSED');
-    this.#deadlines = new DeadlineWatch(ports.clock, expired);
+    this.#deadlines = new DeadlineTimer(ports.clock, expired);
     closeWhileReachable(ports.closed, this, Submitter.#closeOne);
   }
 

@@ -20,7 +20,7 @@ import {
 } from '@cairn/ledger';
 import type { Clock, Random } from '@cairn/platform/clock';
 import { cairnError, libraryAdvice, type Rejection, rejection } from '@cairn/transport';
-import { kindOf, malformed, warnOnce, writeChecks } from '../checks.ts';
+import { describeType, malformed, warnOnce, writeChecks } from '../checks.ts';
 import { findIntendedOption, rejectCondition, releasedItem } from '../compat/released-options.ts';
 
 export interface Submission {
@@ -91,7 +91,9 @@ function rejectForeignSignature({ id, payload }: Transaction, record: Partial<Tr
 export function checkSubmission(submission: Submission): void {
   const isObject = typeof submission === 'object' && submission !== null;
   if (!isObject || asBytes(submission) !== null) {
-    throw malformed(`A submission must be an object { payload, id? }, not ${kindOf(submission)}.`);
+    throw malformed(
+      `A submission must be an object { payload, id? }, not ${describeType(submission)}.`,
+    );
   }
   const { id, payload } = submission;
   const authorship = authorshipOf(submission);
@@ -100,14 +102,14 @@ export function checkSubmission(submission: Submission): void {
   if (wanted !== null) throw malformed(`The field authorship of a submission must be ${wanted}.`);
   if (id === undefined) rejectMisspelledId(submission);
   if (id !== undefined && typeof id !== 'string') {
-    throw cairnError('BAD_ID', { message: `An id must be a string, not ${kindOf(id)}.` });
+    throw cairnError('BAD_ID', { message: `An id must be a string, not ${describeType(id)}.` });
   }
   if (typeof payload === 'string' && /\p{Surrogate}/u.test(payload)) {
     throw malformed('The payload contains a lone surrogate, which cannot be encoded as UTF-8.');
   }
   if (typeof payload === 'string' || asBytes(payload) !== null) return;
   throw malformed(
-    `A payload must be a string or a Uint8Array, not ${kindOf(payload)}. Use JSON.stringify to submit an object.`,
+    `A payload must be a string or a Uint8Array, not ${describeType(payload)}. Use JSON.stringify to submit an object.`,
   );
 }
 

@@ -11,7 +11,7 @@ import { findFreePorts } from '@cairn/test/support/ports';
 import { clientPermissions } from '@cairn/transport';
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 import { localClusterDirectory } from '../../src/connect/local-cluster.ts';
-import { findTarget } from '../../src/connect/target.ts';
+import { findTarget } from '../../src/connect/resolve-target.ts';
 import { type Client, type ConnectOptions, connect } from '../../src/index.ts';
 
 const billing = createNkey();

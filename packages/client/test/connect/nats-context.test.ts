@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { createNkey } from '@cairn/test/support/nkey';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { findTarget, type Target } from '../../src/connect/target.ts';
+import { findTarget, type Target } from '../../src/connect/resolve-target.ts';
 
 const names = { servers: 'servers', credentials: 'credentials', user: 'user' };
 const { seed } = createNkey();

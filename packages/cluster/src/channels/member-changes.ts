@@ -11,7 +11,7 @@ import {
   ordererNames,
 } from './administration.ts';
 import { type ChangeInput, finishChange, type SentChange, sendChange } from './change.ts';
-import { describeKeyMismatches, resolveNewMember } from './members.ts';
+import { describeKeyMismatches, resolveNewMember } from './member-keys.ts';
 import { addedMembers, isInTransition, participantsOf, roleOf } from './plan.ts';
 import { createQueries } from './queries.ts';
 import { isForeignOutage, isRemovedLedger } from './roles.ts';

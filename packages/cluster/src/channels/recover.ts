@@ -28,7 +28,7 @@ import { isRemovedHere, isWithdrawnHere, removedId } from '../directory/genesis.
 import { type Administration, ordererNames, queryOrderers } from './administration.ts';
 import { loadSigners, mergeApprovals, type SignerInput, signingAdvice } from './approvals.ts';
 import type { RecoveryFile } from './change-file.ts';
-import { isForeignOrderer } from './members.ts';
+import { isForeignOrderer } from './member-keys.ts';
 import { participantsOf } from './plan.ts';
 import { isForeignOutage, isRemovedLedger } from './roles.ts';
 import { readOwnCopy } from './stale-copies.ts';

@@ -22,7 +22,7 @@ import { organizationOf } from '../directory/own-organization.ts';
 import type { ClusterDirectory } from '../directory/paths.ts';
 import { type Administration, ordererNames, queryOrderers } from './administration.ts';
 import { type ChangeInput, failureAfterCommit, sendChange } from './change.ts';
-import { isForeignOrderer } from './members.ts';
+import { isForeignOrderer } from './member-keys.ts';
 import { participantsOf } from './plan.ts';
 import {
   assessCopies,

@@ -15,7 +15,7 @@ import {
 import { knownOrganizations, type Organization, ownerOf } from '../directory/organizations.ts';
 import { organizationOf } from '../directory/own-organization.ts';
 import type { ClusterDirectory } from '../directory/paths.ts';
-import { isForeignOrderer } from './members.ts';
+import { isForeignOrderer } from './member-keys.ts';
 import { participantsOf } from './plan.ts';
 import { describeUnownedAdministrators } from './policies.ts';
 import {

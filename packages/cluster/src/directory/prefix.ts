@@ -36,7 +36,7 @@ const mismatch = ({ directory }: ClusterDirectory, prefix: string, requested: st
   `The cluster in ${directory} uses the subject prefix "${prefix}", not "${requested}". Omit --prefix and unset CAIRN_PREFIX. To change the prefix for all users, set "prefix" in every orderer's file and run "cairn init".`;
 
 /** Returns the prefix for a new user or orderer. Throws if `requested` is another cluster's. */
-export function requirePrefix(
+export function resolveSubjectPrefix(
   clusterDir: ClusterDirectory,
   cluster: Orderers | null,
   requested: string | undefined,

@@ -25,7 +25,7 @@ import { writeFile } from '@cairn/platform/files';
 import { readFileOrFail, rejected, until } from '@cairn/toolkit';
 import { cairnError, type JoinReply } from '@cairn/transport';
 import { noReplyError, requestFrom } from '../channels/administration.ts';
-import { isForeignOrderer } from '../channels/members.ts';
+import { isForeignOrderer } from '../channels/member-keys.ts';
 import {
   describeStaleView,
   ELECTION_WAIT_MS,

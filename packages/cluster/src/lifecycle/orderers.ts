@@ -15,7 +15,7 @@ import { dataDirectoryOf, entryOf, writeOrdererFile } from '../directory/orderer
 import { isBuiltInLogin, requireOwnPrefix } from '../directory/own-organization.ts';
 import { type ClusterDirectory, consoleName, natsServerName } from '../directory/paths.ts';
 import { chooseNextPorts } from '../directory/ports.ts';
-import { prefixInEffect, requirePrefix } from '../directory/prefix.ts';
+import { prefixInEffect, resolveSubjectPrefix } from '../directory/prefix.ts';
 import { runningProcess, stopProcess } from '../directory/processes.ts';
 import { listUsers, writeNatsConfiguration } from '../directory/user-lists.ts';
 import type { Observer } from '../observer.ts';
@@ -34,7 +34,7 @@ export async function addOrderer(
   await withFileLock(clusterDir, async () => {
     const before = requireClusterFile(clusterDir);
     requireOrdererName(clusterDir, name);
-    const prefix = requirePrefix(clusterDir, before, requested);
+    const prefix = resolveSubjectPrefix(clusterDir, before, requested);
     const present = before.orderers.find((each) => each.name === name);
     // Generate keys only for a new orderer. If an existing orderer has lost its key, report that
     // instead of replacing the key.

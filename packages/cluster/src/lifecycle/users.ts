@@ -35,7 +35,7 @@ import {
 import { withFileLock } from '../directory/lock.ts';
 import { isBuiltInLogin, requireOwnPrefix } from '../directory/own-organization.ts';
 import { type ClusterDirectory, clientName, natsServerName } from '../directory/paths.ts';
-import { prefixInEffect, requirePrefix } from '../directory/prefix.ts';
+import { prefixInEffect, resolveSubjectPrefix } from '../directory/prefix.ts';
 import { findProcess, runningProcess } from '../directory/processes.ts';
 import {
   type ClientUser,
@@ -72,7 +72,7 @@ export function addUser(clusterDir: ClusterDirectory, spec: UserSpec) {
     const cluster = readClusterFile(clusterDir);
     requireOwnPrefix(clusterDir, name);
     requireUser(clusterDir, cluster, { name, kind: 'nats', access });
-    const prefix = requirePrefix(clusterDir, cluster, spec.prefix);
+    const prefix = resolveSubjectPrefix(clusterDir, cluster, spec.prefix);
     const before = readUsers(clusterDir);
     const generated = generateMissingKeys(clusterDir, [name]);
     const isKnown = before.some((other) => other.name === name);

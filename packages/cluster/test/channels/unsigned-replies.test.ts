@@ -11,7 +11,7 @@ import { cairnError, headerNames, rejection, subjectsOf } from '@cairn/transport
 import { expect, onTestFinished, test } from 'vitest';
 import { loadSigners } from '../../src/channels/approvals.ts';
 import { sendChange } from '../../src/channels/change.ts';
-import { resolveNewMember } from '../../src/channels/members.ts';
+import { resolveNewMember } from '../../src/channels/member-keys.ts';
 import { createQueries } from '../../src/channels/queries.ts';
 import { deleteCopies } from '../../src/channels/stale-copies.ts';
 import { readConfirmedState } from '../../src/channels/state.ts';

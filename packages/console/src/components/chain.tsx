@@ -2,8 +2,8 @@
 import type { HeaderJson } from '@cairn/ledger';
 import { useLayoutEffect } from 'preact/hooks';
 import { blockHref } from '../browser/places.ts';
-import type { WatchProps } from '../model/watch.ts';
-import { agoText, bytesText, countText, numberText, shortHash } from '../text/text.ts';
+import type { WatchProps } from '../model/channel-watch.ts';
+import { agoText, bytesText, countText, numberText, shortHash } from '../text/format.ts';
 import { SaveButton } from './save-button.tsx';
 
 export function Chain({ watch }: WatchProps) {

@@ -1,10 +1,10 @@
 /** Shows what a config block changes and who approved it. */
-import { type ConfigDocument, documentOf, orThrow } from '@cairn/ledger';
+import { type ConfigDocument, orThrow, parseConfigBlock } from '@cairn/ledger';
 import { settingsHref } from '../browser/places.ts';
+import type { CheckedProps } from '../model/channel-watch.ts';
 import { changesBetween, signersOf } from '../model/config-changes.ts';
 import { requireVerified } from '../model/verification.ts';
-import type { CheckedProps } from '../model/watch.ts';
-import { namesText } from '../text/text.ts';
+import { namesText } from '../text/format.ts';
 import { Head } from './fields.tsx';
 import { useLoaded, WhenLoaded } from './loading.tsx';
 
@@ -13,11 +13,11 @@ export function ConfigSection({ watch, checked }: CheckedProps) {
   const { channel } = watch.info;
   const { number } = checked.header!;
   const loaded = useLoaded(`${channel}/${number}/changes`, async () => {
-    const document = orThrow(documentOf(checked.block!));
+    const document = orThrow(parseConfigBlock(checked.block!));
     if (number === 0) return { document, changes: changesBetween(null, document.config) };
     const previous = await verification.check(number - 1);
     const before = await verification.check(requireVerified(previous).header.configNumber);
-    const { config } = orThrow(documentOf(requireVerified(before)));
+    const { config } = orThrow(parseConfigBlock(requireVerified(before)));
     return { document, changes: changesBetween(config, document.config) };
   });
   return (

@@ -2,7 +2,7 @@
 import { clusterHref } from '../browser/places.ts';
 import type { ChannelStatus } from '../model/api.ts';
 import { describeHealth, type HealthLabel, problemTitle } from '../model/channel-health.ts';
-import type { ChannelWatch, WatchProps } from '../model/watch.ts';
+import type { ChannelWatch, WatchProps } from '../model/channel-watch.ts';
 
 /** An unresponsive orderer can also delay the live view, which must not hide the incident. */
 export function shownStatus({ outage, status: { current } }: ChannelWatch): ChannelStatus | null {

@@ -1,6 +1,6 @@
 /** Shows a transaction's payload in the format that the user selects. */
 import { useMemo, useState } from 'preact/hooks';
-import { bytesText, payloadTexts } from '../text/text.ts';
+import { bytesText, payloadTexts } from '../text/format.ts';
 
 export function Payload({ payload }: { readonly payload: Uint8Array }) {
   const [chosen, setChosen] = useState<string | null>(null);

@@ -1,6 +1,6 @@
 /** Buttons that download the files that an auditor needs. */
 import { useState } from 'preact/hooks';
-import type { WatchProps } from '../model/watch.ts';
+import type { WatchProps } from '../model/channel-watch.ts';
 
 /** Saves a blob as a browser download. */
 function saveFile(name: string, content: Blob): void {

@@ -1,7 +1,7 @@
 /** The date field that opens a list at a point in time. */
 import { URL_TIME_RULE } from '@cairn/ledger';
 import { navigate } from '../browser/navigation.ts';
-import { localIsoText } from '../text/text.ts';
+import { localIsoText } from '../text/format.ts';
 
 export const INVALID_TIME_MESSAGE = `The time in this link must be ${URL_TIME_RULE}. Enter a date and time above.`;
 

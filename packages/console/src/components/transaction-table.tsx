@@ -2,10 +2,10 @@
 import { authorsOf, encodeKey, nobleCrypto } from '@cairn/ledger';
 import { useMemo } from 'preact/hooks';
 import { blockHref, transactionHref } from '../browser/places.ts';
+import type { WatchProps } from '../model/channel-watch.ts';
 import type { Row } from '../model/transaction-rows.ts';
 import { faultIn, isCertified } from '../model/verification.ts';
-import type { WatchProps } from '../model/watch.ts';
-import { countText, numberText, zoneText } from '../text/text.ts';
+import { countText, numberText, zoneText } from '../text/format.ts';
 import { Head } from './fields.tsx';
 import { useLoaded } from './loading.tsx';
 import { Time } from './time.tsx';

@@ -4,7 +4,7 @@ import { type BlockJson, isReservedId } from '@cairn/ledger';
 import type { InfoReply, TransactionReply } from '@cairn/transport';
 import { root } from '../browser/places.ts';
 import { readStored, removeStored, writeStored } from '../browser/tab-storage.ts';
-import { byName } from '../text/text.ts';
+import { byName } from '../text/format.ts';
 
 /** An error from the gateway. The code is `SLOW` or `UNREACHABLE` if it did not respond. */
 export class ApiError extends Error {

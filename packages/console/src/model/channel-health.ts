@@ -1,6 +1,6 @@
 /** Words and colors for the verdict that the gateway reports. The console rates nothing itself. */
 import { problemTable, type Verdict, verdicts } from '@cairn/transport/health';
-import { countText } from '../text/text.ts';
+import { countText } from '../text/format.ts';
 import type { ChannelStatus } from './api.ts';
 
 export interface HealthLabel {

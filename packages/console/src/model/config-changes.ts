@@ -5,7 +5,7 @@ import {
   compareSettings,
   settingsOf,
 } from '@cairn/ledger';
-import { byName } from '../text/text.ts';
+import { byName } from '../text/format.ts';
 
 /** Shows each member and each key separately, with paths such as `members.orderer4.role`. */
 function display(value: unknown): string | object {

@@ -5,7 +5,7 @@
  * vote requests from one candidate or the responses to them.
  */
 import type { LiveStep } from '@cairn/transport';
-import { namesText } from '../text/text.ts';
+import { namesText } from '../text/format.ts';
 
 export interface Arrow {
   readonly from: string;

@@ -1,7 +1,7 @@
 /** Finds the blocks, transactions and keys that a query matches. */
 
 import { blockHref, keyHref, searchHref, transactionHref } from '../browser/places.ts';
-import { countText, numberText } from '../text/text.ts';
+import { countText, numberText } from '../text/format.ts';
 import {
   type ChannelInfo,
   type ChannelSummary,

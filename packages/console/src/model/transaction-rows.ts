@@ -1,7 +1,7 @@
 /** Reads pages of transactions from blocks that this browser has verified. */
 import { type Transaction, transactionAt } from '@cairn/ledger';
+import { textOf } from '../text/format.ts';
 import { fieldsOf, type JsonField, previewOf } from '../text/preview.ts';
-import { textOf } from '../text/text.ts';
 import { type ChannelVerification, type CheckedBlock, faultIn } from './verification.ts';
 
 export const PAGE_ROWS = 25;

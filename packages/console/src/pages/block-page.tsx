@@ -8,10 +8,10 @@ import { SaveGenesis } from '../components/save-button.tsx';
 import { Time } from '../components/time.tsx';
 import { Pager, TransactionTable } from '../components/transaction-table.tsx';
 import { channelPath, hasToken } from '../model/api.ts';
+import type { CheckedProps, WatchProps } from '../model/channel-watch.ts';
 import { rowAt, rowCountOf } from '../model/transaction-rows.ts';
 import { type Check, type CheckedBlock, faultIn, isCertified } from '../model/verification.ts';
-import type { CheckedProps, WatchProps } from '../model/watch.ts';
-import { agoText, bytesText, countText, numberText } from '../text/text.ts';
+import { agoText, bytesText, countText, numberText } from '../text/format.ts';
 
 export function BlockPage({ watch, number }: WatchProps & { readonly number: number }) {
   const { channel, channelId } = watch.info;

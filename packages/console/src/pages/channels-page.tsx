@@ -11,7 +11,7 @@ import {
   listChannels,
 } from '../model/api.ts';
 import { describeHealth, summarizeVerdicts, worstFirst } from '../model/channel-health.ts';
-import { byName, countText, numberText } from '../text/text.ts';
+import { byName, countText, numberText } from '../text/format.ts';
 
 const MINUTE_MS = 60_000;
 const RATE_COLUMN = 'blocks per second (last minute)';

@@ -14,9 +14,9 @@ import {
   type ProcessState,
   sendLoad,
 } from '../model/api.ts';
+import type { WatchProps } from '../model/channel-watch.ts';
 import type { Arrow } from '../model/election.ts';
-import type { WatchProps } from '../model/watch.ts';
-import { numberText } from '../text/text.ts';
+import { numberText } from '../text/format.ts';
 
 const DIAGRAM_SIZE = 420;
 const CENTRE = DIAGRAM_SIZE / 2;
@@ -223,8 +223,8 @@ function ProcessButtons({ name, watch, controls }: ControlProps & { readonly nam
   const { verdict, failuresTolerated } = watch.status.current ?? {};
   const hasNoSpare = failuresTolerated === 0 && verdict !== 'unavailable';
   const isNeeded = watch.voters.includes(name) && watch.isUp(name) && hasNoSpare;
-  // Confirm with a second click, because users can suppress dialogs, which then always return
-  // false.
+  // Use a second click instead of `confirm()`, which always returns false once the user has blocked
+  // dialogs.
   const act = (action: ProcessAction): void => {
     const isEnd = action !== 'start' && action !== 'resume';
     const isSure = !isEnd || !isNeeded || pending === action;

@@ -5,10 +5,10 @@ import { useLoaded, WhenLoaded } from '../components/loading.tsx';
 import { INVALID_TIME_MESSAGE, TimeJump } from '../components/time-jump.tsx';
 import { Pager, TransactionTable } from '../components/transaction-table.tsx';
 import { keyPage, newestVersion } from '../model/api.ts';
+import type { ChannelWatch, WatchProps } from '../model/channel-watch.ts';
 import { PAGE_ROWS, type Row, rowAt } from '../model/transaction-rows.ts';
 import { transactionIn } from '../model/verification.ts';
-import type { ChannelWatch, WatchProps } from '../model/watch.ts';
-import { countText, timeText } from '../text/text.ts';
+import { countText, timeText } from '../text/format.ts';
 
 /** Returns the first version on the page, 0 if there is none, or null for the newest. */
 async function findFirstShownVersion(

@@ -4,7 +4,7 @@ import { blockHref, proofHref, verifierHref } from '../browser/places.ts';
 import { useLoaded } from '../components/loading.tsx';
 import { SaveGenesis } from '../components/save-button.tsx';
 import type { ChannelSummary } from '../model/api.ts';
-import type { WatchProps } from '../model/watch.ts';
+import type { WatchProps } from '../model/channel-watch.ts';
 import type { ProofVerdict } from '../proofs/proof-file.ts';
 import type { OpenedFile } from '../proofs/proof-inputs.ts';
 import { ProofVerifier } from '../proofs/proof-verifier.tsx';

@@ -4,8 +4,8 @@ import { useLayoutEffect } from 'preact/hooks';
 import { navigate } from '../browser/navigation.ts';
 import { useLoaded, WhenLoaded } from '../components/loading.tsx';
 import type { ChannelSummary } from '../model/api.ts';
+import type { WatchProps } from '../model/channel-watch.ts';
 import { findElsewhere, findMatches } from '../model/search.ts';
-import type { WatchProps } from '../model/watch.ts';
 
 interface SearchProps extends WatchProps {
   readonly query: string;

@@ -3,11 +3,11 @@ import { configOf, orThrow, settingsOf } from '@cairn/ledger';
 import { blockHref } from '../browser/places.ts';
 import { useLoaded, WhenLoaded } from '../components/loading.tsx';
 import { Time } from '../components/time.tsx';
+import type { WatchProps } from '../model/channel-watch.ts';
 import { headerAt } from '../model/event-stream.ts';
 import { firstBlocksOfTerms, LEADERS_MAX } from '../model/leaders.ts';
 import { requireVerified } from '../model/verification.ts';
-import type { WatchProps } from '../model/watch.ts';
-import { numberText, yamlText } from '../text/text.ts';
+import { numberText, yamlText } from '../text/format.ts';
 
 export function SettingsPage({ watch }: WatchProps) {
   const { info } = watch;

@@ -13,10 +13,10 @@ import {
   isKey,
   transactionProof,
 } from '../model/api.ts';
+import type { WatchProps } from '../model/channel-watch.ts';
 import { findMentions, PAGE_ROWS, type Row, rowAt } from '../model/transaction-rows.ts';
 import { isCertified, transactionIn } from '../model/verification.ts';
-import type { WatchProps } from '../model/watch.ts';
-import { agoText, numberText } from '../text/text.ts';
+import { agoText, numberText } from '../text/format.ts';
 import { NotFound } from './search-page.tsx';
 
 interface TransactionProps extends WatchProps {

@@ -9,9 +9,9 @@ import { useLoaded, WhenLoaded } from '../components/loading.tsx';
 import { createSubmitHandler, INVALID_TIME_MESSAGE, TimeJump } from '../components/time-jump.tsx';
 import { Pager, TransactionTable } from '../components/transaction-table.tsx';
 import { firstBlockSince } from '../model/api.ts';
+import type { ChannelWatch, WatchProps } from '../model/channel-watch.ts';
 import { PAGE_ROWS, type Row, readRows, rowCountOf } from '../model/transaction-rows.ts';
-import type { ChannelWatch, WatchProps } from '../model/watch.ts';
-import { timeText } from '../text/text.ts';
+import { timeText } from '../text/format.ts';
 
 const LIVE_INTERVAL_MS = 500;
 const END = Number.POSITIVE_INFINITY;

@@ -3,8 +3,8 @@ import { nobleCrypto, toHex, type VerifiedProof } from '@cairn/ledger';
 import type { ComponentChildren } from 'preact';
 import { type Field, Fields } from '../components/fields.tsx';
 import { Payload } from '../components/payload.tsx';
+import { bytesText, namesText, numberText, timeText } from '../text/format.ts';
 import { previewOf } from '../text/preview.ts';
-import { bytesText, namesText, numberText, timeText } from '../text/text.ts';
 import type { ProofVerdict } from './proof-file.ts';
 
 /** Longer payloads are abbreviated in print, so that a report fits on one page. */

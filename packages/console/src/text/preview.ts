@@ -1,6 +1,6 @@
 /** Abbreviates payloads for lists and printed reports. A preview marks every omission. */
 import { abbreviate, LOOKAHEAD_CHARACTERS, showSeparators } from '@cairn/ledger';
-import { isJson, jsonTokensOf, payloadTexts, textOf } from './text.ts';
+import { isJson, jsonTokensOf, payloadTexts, textOf } from './format.ts';
 
 export interface Preview {
   readonly form: 'text' | 'hex';

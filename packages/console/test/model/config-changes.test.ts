@@ -1,12 +1,12 @@
 import { readFileSync } from 'node:fs';
-import { decodeBlock, documentOf, fromHex, nobleCrypto, orThrow } from '@cairn/ledger';
+import { decodeBlock, fromHex, nobleCrypto, orThrow, parseConfigBlock } from '@cairn/ledger';
 import { expect, test } from 'vitest';
 import { changesBetween, signersOf } from '../../src/model/config-changes.ts';
 
 const vectors = new URL('../../../../test/vectors/chains.json', import.meta.url);
 const { chain } = JSON.parse(readFileSync(vectors, 'utf8')) as { chain: string[] };
 const documentAt = (number: number) =>
-  orThrow(documentOf(orThrow(decodeBlock(nobleCrypto, orThrow(fromHex(chain[number]!))))));
+  orThrow(parseConfigBlock(orThrow(decodeBlock(nobleCrypto, orThrow(fromHex(chain[number]!))))));
 
 test('a config block shows which settings it changes, and who signed', () => {
   const [first, changed, joined, voting] = [0, 2, 3, 4].map(documentAt);

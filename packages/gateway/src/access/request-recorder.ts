@@ -47,8 +47,8 @@ export class RequestRecorder {
   readonly counts = new Map<string, Map<number, number>>();
   readonly #patterns: readonly (readonly [Route, RegExp])[];
   /**
-   * The submissions in progress, as they would be logged if the process stopped now. This is not a
-   * Map, whose discarded tables keep finished requests alive and double the cost of collection.
+   * Open submissions, to be logged at shutdown. This is an array with free slots, because a Map
+   * keeps finished requests alive, which doubles the time spent in garbage collection.
    */
   readonly #pending: (RecordedRequest | null)[] = [];
   readonly #freeSlots: number[] = [];

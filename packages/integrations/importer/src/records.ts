@@ -21,8 +21,8 @@ export type Rows = AsyncGenerator<Line>;
 export type Texts = AsyncIterable<Buffer> | Iterable<Buffer>;
 
 /**
- * The record format and the number of header rows. If an option is undefined but the input appears
- * to need that option, the input is rejected.
+ * How to split the input. If it looks like CSV or JSON, or seems to have a header row, the matching
+ * option is required.
  */
 export interface Format {
   readonly records?: 'lines' | 'csv' | 'json' | undefined;

@@ -49,7 +49,7 @@ export const isFirstName = (text: string): boolean =>
   isName(text) || NAMES_RESERVED_LATER.includes(text);
 
 /** Whether parsed JSON is a document of version 1, valid or not. */
-export const isFirstDocument = (value: unknown): value is Fields =>
+export const isVersion1Config = (value: unknown): value is Fields =>
   typeof value === 'object' && value !== null && (value as Fields).version === 1;
 
 /** Converts a document to the current format without validating it. Throws `CONFIG_FIELD`. */

@@ -16,7 +16,7 @@
  * validates changes. `first-config.ts` reads version 1 documents.
  */
 
-import { isFirstDocument, isFirstName, withCurrentFields } from '../compat/first-config.ts';
+import { isFirstName, isVersion1Config, withCurrentFields } from '../compat/first-config.ts';
 import { checkPublicKey } from '../crypto.ts';
 import { equalBytes, fromHex, utf8, utf8Decode } from '../encoding/bytes.ts';
 import { canonicalJson, type JsonValue } from '../encoding/canonical-json.ts';
@@ -198,7 +198,7 @@ export function parseConfig(bytes: Uint8Array): ConfigDocument | LedgerError {
   } catch {
     return notJson('a configuration must be one JSON document in UTF-8');
   }
-  const isFirst = isFirstDocument(value);
+  const isFirst = isVersion1Config(value);
   const read = isFirst ? readFirstDocument : readDocument;
   const document = attempt((): ConfigDocument => read(value, 'document'));
   if (document instanceof LedgerError) return document;

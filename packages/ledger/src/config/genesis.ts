@@ -125,14 +125,14 @@ export function channelIdOf(genesis: Block): Hash {
 
 /** Returns a config block's configuration. Rejects a wrong id, an author or an invalid document. */
 export function configOf(block: Block): ChannelConfig | LedgerError {
-  const document = documentOf(block);
+  const document = parseConfigBlock(block);
   return document instanceof LedgerError ? document : document.config;
 }
 
 /** Several rules read the document of the same block, and a block is never modified. */
 const documents = new WeakMap<Block, ConfigDocument | LedgerError>();
 
-export function documentOf(block: Block): ConfigDocument | LedgerError {
+export function parseConfigBlock(block: Block): ConfigDocument | LedgerError {
   const document = documents.get(block) ?? parseDocument(block);
   documents.set(block, document);
   return document;
@@ -164,7 +164,7 @@ export function decodeGenesis(crypto: Crypto, bytes: Uint8Array): Genesis | Ledg
 
 /** Validates a genesis block. Returns its configuration, `BAD_GENESIS` or a configuration error. */
 export function checkGenesis(crypto: Crypto, block: Block): ChannelConfig | LedgerError {
-  const document = documentOf(block);
+  const document = parseConfigBlock(block);
   if (document instanceof LedgerError) return document;
   const broken = brokenGenesisRule(crypto, block, document);
   if (broken === null) return document.config;
@@ -201,6 +201,6 @@ function hasFirstNodes({ members, nodes, nextNodeId }: ChannelConfig): boolean {
 
 /** Returns true for a config block that `cairn recover` created. */
 export function isRecovery(block: Block): boolean {
-  const document = documentOf(block);
+  const document = parseConfigBlock(block);
   return !(document instanceof LedgerError) && document.recovered === true;
 }

@@ -6,7 +6,7 @@ import { verifierOf } from '../blocks/authors.ts';
 import { type Block, type BlockHead, decodeBlock } from '../blocks/block.ts';
 import { withOutgoingNodes } from '../compat/first-changes.ts';
 import { type ChannelConfig, sameSettings } from '../config/config.ts';
-import { checkGenesis, configOf, documentOf, GENESIS_NUMBER } from '../config/genesis.ts';
+import { checkGenesis, configOf, GENESIS_NUMBER, parseConfigBlock } from '../config/genesis.ts';
 import { type ConfigAt, proposersOf } from '../config/membership.ts';
 import type { Crypto } from '../crypto.ts';
 import { equalBytes } from '../encoding/bytes.ts';
@@ -85,7 +85,7 @@ export function configAfter(before: ConfigAt | null, block: Block, held: Channel
   const isSettled = before !== null && sameSettings(before.config, held);
   const settledBy = isSettled ? before.settledBy : block.hash;
   const isFirstVersion =
-    (before?.isFirstVersion ?? true) && orThrow(documentOf(block)).isFirstVersion;
+    (before?.isFirstVersion ?? true) && orThrow(parseConfigBlock(block)).isFirstVersion;
   if (!isFirstVersion) return { number, config: held, settledBy };
   const config = before === null ? held : withOutgoingNodes(before.config, held);
   return { number, config, settledBy, isFirstVersion };

@@ -26,7 +26,7 @@ import { readTransaction } from '../blocks/transaction.ts';
 import { checkFirstSuccession } from '../compat/first-changes.ts';
 import { checkApprovals, checkRecoveryApprovals } from '../config/approvals.ts';
 import { bodyBytesMax, type ChannelConfig, type ConfigDocument } from '../config/config.ts';
-import { documentOf } from '../config/genesis.ts';
+import { parseConfigBlock } from '../config/genesis.ts';
 import {
   type ConfigAt,
   checkRecovery,
@@ -210,7 +210,7 @@ function checkWriteRules({ body }: Block, expected: BlockExpectations): BlockVal
 function checkConfigBlock(block: Block, expected: BlockExpectations): BlockValidity | null {
   const { crypto, state } = expected;
   const { channelId, config: inForce } = state;
-  const next = documentOf(block);
+  const next = parseConfigBlock(block);
   if (next instanceof LedgerError) return fault('CONFIG_SHAPE', next.message);
   const { proposer } = block.header;
   const hasVote = proposersOf(inForce.config).some(({ id }) => id === proposer);

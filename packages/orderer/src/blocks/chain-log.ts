@@ -318,8 +318,8 @@ export class ChainLog {
     const verdict = verifyBlockRules(block, expectations);
     if (!verdict.ok) {
       const { reason, message } = verdict;
-      // An invalid block from a learner must not stop the channel, because a learner is not allowed
-      // to propose anything except a recovery.
+      // Drop an invalid block from a learner, which may propose only a recovery. Only an invalid
+      // block from a voter is a reason to stop the channel.
       const hasVote = expectations.verifierOf(head.header.proposer, 'data') !== undefined;
       if (isMisplaced(reason) || !hasVote) return { kind: 'drop', reason };
       const isBodySigned = equalBytes(block.header.transactionsRoot, rootOf(this.#crypto, block));

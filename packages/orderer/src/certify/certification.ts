@@ -12,12 +12,12 @@ import {
   type Checkpoint,
   type Cosignature,
   cosignerName,
-  documentOf,
   entryTile,
   type Hash,
   isCertified,
   leavingVoters,
   orThrow,
+  parseConfigBlock,
   proposersOf,
   proveConfig,
   proveHeader,
@@ -111,7 +111,7 @@ export class Certification {
   applied(block: Block, previousMs: number): void {
     this.tree.append(block.hash);
     if (block.header.kind === 'config') {
-      const isRecovery = orThrow(documentOf(block)).recovered === true;
+      const isRecovery = orThrow(parseConfigBlock(block)).recovered === true;
       if (isRecovery) this.#schedule.recovered(block.hash);
       this.handovers.applied(this.#channel.log.configAt, isRecovery);
       this.#heldSinceMs = null;

@@ -12,10 +12,10 @@ import {
   type Crypto,
   configAfter,
   configOf,
-  documentOf,
   type Hash,
   LedgerError,
   orThrow,
+  parseConfigBlock,
   resumeChain,
 } from '@cairn/ledger';
 import { type Index, type MemberId, RaftCore, type RaftOptions, toIndex } from '@cairn/raft';
@@ -167,7 +167,7 @@ function recoveriesIn(store: ChannelStore, crypto: Crypto, configs: readonly Con
   return configs
     .filter(({ config }) => config.outgoing.length > 0)
     .map(({ number }) => readBlock(store, crypto, number))
-    .filter((block) => orThrow(documentOf(block)).recovered);
+    .filter((block) => orThrow(parseConfigBlock(block)).recovered);
 }
 
 /** Appends the uncommitted entries up to `last` to the log. */

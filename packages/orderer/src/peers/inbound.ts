@@ -47,13 +47,13 @@ import type { Starts } from '../joining/starts.ts';
 import type { FrameVersion } from '../release.ts';
 import type { LinkDropReason } from '../telemetry.ts';
 import type { ClockExchange } from './clock-exchange.ts';
-import type { NewerConfigs } from './newer-configs.ts';
 import type { OrdererRecord } from './orderer-record.ts';
 import type { Outbound } from './outbound.ts';
 import type { Peer } from './peer.ts';
 import type { PeerTable } from './peer-table.ts';
 import type { PeerVersions } from './peer-versions.ts';
 import type { Probes } from './probes.ts';
+import type { UnknownPeerKeys } from './unknown-peer-keys.ts';
 
 type OrdererRecordSubset = Pick<
   OrdererRecord,
@@ -96,7 +96,7 @@ export interface InboundDependencies {
   readonly probes: Pick<Probes, 'suspectLeader'>;
   readonly lostData: Pick<LostData, 'acknowledged' | 'checkMessage' | 'receiveProof'>;
   readonly invitations: Pick<Invitations, 'received' | 'receivedForUnopened' | 'notifyIfRemoved'>;
-  readonly newerConfigs: Pick<NewerConfigs, 'unauthenticated'>;
+  readonly unknownPeerKeys: Pick<UnknownPeerKeys, 'unauthenticated'>;
 }
 
 /** A frame can hold at most this many heartbeats, plus four for each open channel. */
@@ -182,7 +182,7 @@ export class Inbound {
       if (typeof frame !== 'string' && !channel.membership.isRecipientOf(frame)) return null;
     }
     if (checked === 'badCode' || checked === 'notMember')
-      this.#deps.newerConfigs.unauthenticated(from);
+      this.#deps.unknownPeerKeys.unauthenticated(from);
     return checked;
   }
 
@@ -267,7 +267,7 @@ export class Inbound {
    */
   #isFormerMember(channel: Channel, peer: Peer): boolean {
     if (this.#deps.table.isListed(channel, peer)) return false;
-    this.#deps.newerConfigs.unauthenticated(peer.name);
+    this.#deps.unknownPeerKeys.unauthenticated(peer.name);
     return true;
   }
 
@@ -313,14 +313,14 @@ export class Inbound {
   #receiveInvitation({ channel, from }: RaftAddress, peer: Peer | null, frame: Frame): void {
     const { channelId } = frame;
     const { bootstrap, store } = this.#orderer;
-    const { table, newerConfigs, invitations } = this.#deps;
+    const { table, unknownPeerKeys, invitations } = this.#deps;
     const held = store.channels().find(({ name }) => name === channel);
     if (held === undefined) {
       const isCredible = peer !== null || table.named(from).length === 0;
       bootstrap.invited(from, channel, channelId, isCredible);
     } else if (peer !== null && equalBytes(held.channelId, channelId)) {
       if (table.isLearned(channel, peer)) invitations.receivedForUnopened(channel, from);
-      else newerConfigs.unauthenticated(from);
+      else unknownPeerKeys.unauthenticated(from);
     }
   }
 

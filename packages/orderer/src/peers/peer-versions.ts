@@ -16,7 +16,7 @@ import type {
   FrameVersion,
   IncompatibleOrderer,
   OptionalFrame,
-  OtherReleases,
+  PeerCompatibility,
   Release,
 } from '../release.ts';
 import { type Peer, peerIdOf } from './peer.ts';
@@ -41,7 +41,7 @@ interface IncompatiblePeer {
 const INCOMPATIBLE_EXPIRY_TICKS = 30;
 const FORGET_INCOMPATIBLE_TICKS = 100;
 
-export class PeerVersions implements OtherReleases {
+export class PeerVersions implements PeerCompatibility {
   readonly #release: Release;
   readonly #ordererName: string;
   /** The version that all adjacent releases can read. */

@@ -16,13 +16,13 @@ import { LostData } from '../joining/lost-data.ts';
 import { Starts } from '../joining/starts.ts';
 import { ClockExchange } from './clock-exchange.ts';
 import { Inbound } from './inbound.ts';
-import { NewerConfigs } from './newer-configs.ts';
 import type { OrdererRecord } from './orderer-record.ts';
 import { Outbound } from './outbound.ts';
 import type { Peer } from './peer.ts';
 import { PeerTable } from './peer-table.ts';
 import { PeerVersions } from './peer-versions.ts';
 import { Probes } from './probes.ts';
+import { UnknownPeerKeys } from './unknown-peer-keys.ts';
 
 const FETCH_TIMEOUT_MS_MIN = 2_000;
 const FETCH_TIMEOUT_MS_MAX = 8_000;
@@ -75,10 +75,10 @@ export class Peers {
     const lostData = new LostData(orderer, seal, outbound);
     this.outbound = outbound;
     const invitations = new Invitations(orderer, outbound);
-    const newerConfigs = new NewerConfigs(orderer, this.table, this.fetch.bind(this));
+    const unknownPeerKeys = new UnknownPeerKeys(orderer, this.table, this.fetch.bind(this));
     const probes = new Probes(orderer);
     const clocks = new ClockExchange(orderer, this.table, outbound.heartbeats);
-    const receivers = { outbound, lostData, clocks, probes, invitations, newerConfigs };
+    const receivers = { outbound, lostData, clocks, probes, invitations, unknownPeerKeys };
     this.probes = probes;
     this.#clockExchange = clocks;
     this.#inbound = new Inbound(orderer, { ...common, ...receivers });
@@ -91,7 +91,7 @@ export class Peers {
       invitations,
       probes,
       this.#starts,
-      newerConfigs,
+      unknownPeerKeys,
     ];
   }
 

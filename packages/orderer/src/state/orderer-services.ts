@@ -8,7 +8,7 @@ import type { BlockCache } from '../archive/block-cache.ts';
 import type { FetchCallback } from '../fetch-result.ts';
 import type { CommitNotice, Head } from '../frames/index.ts';
 import type { Signatures } from '../ports.ts';
-import type { OtherReleases } from '../release.ts';
+import type { PeerCompatibility } from '../release.ts';
 import type { BatchPause } from '../resources/batch-pause.ts';
 import type { DiskGrowth } from '../resources/disk-growth.ts';
 import type { DiskReserve } from '../resources/disk-reserve.ts';
@@ -55,7 +55,7 @@ export interface OrdererServices {
 
 /** One channel's connection to its other members. */
 export interface ChannelLink {
-  readonly versions: OtherReleases;
+  readonly versions: PeerCompatibility;
   /**
    * Returns the id of a node's orderer in the tables that all channels share (`diskReserve`,
    * `spread`). A name is not enough, because channels can list the same name with different keys.

@@ -198,7 +198,7 @@ export class SubmissionQueue {
     for (const [user, lane] of this.#lanes) {
       const parts = lane
         .take(lane.count)
-        .flatMap((run) => partsOf(run, (position) => isWanted(run.request, position)));
+        .flatMap((run) => splitRunBy(run, (position) => isWanted(run.request, position)));
       for (const part of parts) if (!part.holds) this.#leave(part);
       lane.putBack(parts.filter(({ holds }) => holds));
       this.#lanes.dropIfEmpty(user);
@@ -209,7 +209,7 @@ export class SubmissionQueue {
 type TestedRun = Run & { readonly holds: boolean };
 
 /** Splits a run where the result of `test` changes. */
-export function partsOf(run: Run, test: (position: number) => boolean): readonly TestedRun[] {
+export function splitRunBy(run: Run, test: (position: number) => boolean): readonly TestedRun[] {
   const parts: TestedRun[] = [];
   let from = run.from;
   for (let position = run.from; position < run.to; position++) {

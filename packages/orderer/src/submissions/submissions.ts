@@ -45,7 +45,7 @@ import { AtomicBatches, brokenBatchRule } from './atomic.ts';
 import { Deadlines } from './deadlines.ts';
 import { Outcomes, type TransactionRejection } from './outcomes.ts';
 import { type Proposal, Proposals } from './proposals.ts';
-import { partsOf, type Run, SubmissionQueue } from './queue.ts';
+import { type Run, SubmissionQueue, splitRunBy } from './queue.ts';
 import type { SubmitRequest, Waiter } from './request.ts';
 import { UnverifiedRequests } from './unverified.ts';
 import { type IdLocation, Waiters } from './waiters.ts';
@@ -293,7 +293,7 @@ export class Submissions {
       const codeAt = (position: number): SubmissionCode | null =>
         brokenRuleIn(request, position, rules, authors)?.code ??
         (this.#deadlines.isAwaited(request, position, nowMs) ? null : 'DEADLINE_PASSED');
-      for (const part of partsOf(run, (position) => codeAt(position) === null)) {
+      for (const part of splitRunBy(run, (position) => codeAt(position) === null)) {
         if (part.holds) due.push(part);
         else this.#rejectQueued(part, (position) => codeAt(position)!);
       }

@@ -81,8 +81,8 @@ test(
         const ports = { bus, subjects, clock, crypto: nodeCrypto, timeoutMs: 5_000 };
         await stagger();
         const spec = { channel: 'acme', members, batch: { timeoutMs } };
-        const founding = foundChannel(spec, { ...ports, kept: null, keep: () => {} });
-        return founding.then(
+        const creation = foundChannel(spec, { ...ports, kept: null, keep: () => {} });
+        return creation.then(
           ({ genesis }) => toHex(genesis.block.hash),
           ({ code }) => code,
         );

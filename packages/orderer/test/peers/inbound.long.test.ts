@@ -168,7 +168,7 @@ function astray() {
       receivedForUnopened: vi.fn(),
       notifyIfRemoved: vi.fn(),
     },
-    newerConfigs: { unauthenticated: vi.fn() },
+    unknownPeerKeys: { unauthenticated: vi.fn() },
   });
   inbound.add(channel);
   const say = (subject: string, frame: Uint8Array) => {

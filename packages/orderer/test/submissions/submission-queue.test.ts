@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Run } from '../../src/submissions/queue.ts';
-import { bodyParts, partsOf, SubmissionQueue } from '../../src/submissions/queue.ts';
+import { bodyParts, SubmissionQueue, splitRunBy } from '../../src/submissions/queue.ts';
 import { SubmitRequest } from '../../src/submissions/request.ts';
 import { encoded, frameOf, idsIn } from '../support/submission-fixture.ts';
 
@@ -183,7 +183,7 @@ describe('a queue that is shared by users', () => {
 describe('a run of adjacent transactions', () => {
   test('is split where the outcome changes', () => {
     const run = { request: requestOf(['a']), from: 2, to: 7 };
-    const parts = partsOf(run, (position) => position === 4 || position > 5);
+    const parts = splitRunBy(run, (position) => position === 4 || position > 5);
     expect(parts.map(({ from, to, holds }) => [from, to, holds])).toEqual([
       [2, 4, false],
       [4, 5, true],

@@ -65,7 +65,7 @@ import type {
   StoredEntry,
 } from '../types.ts';
 import { advance } from './advance.ts';
-import { configBlockFrom, entryFrom, indexOfNumber, numberOfIndex } from './log-places.ts';
+import { configBlockFrom, entryFrom, indexOfNumber, numberOfIndex } from './block-log-index.ts';
 import { operationsFor, putState, putsForBlock, removedFrom } from './operations.ts';
 import {
   nextPruneBoundary,

@@ -24,7 +24,7 @@ import { readChannelState } from '../format/reading.ts';
 import { FORMAT_VERSION, FORMAT_VERSION_CUT, FORMAT_VERSION_RUNS } from '../format/records.ts';
 import { damagedIndex, idOfRecord, putChecked, readChecked, recordEnd } from '../id-index/pages.ts';
 import { prepareDirectory } from '../lmdb/data-directory.ts';
-import { removeUnfinished } from '../lmdb/unfinished.ts';
+import { removeUnfinished } from '../lmdb/partial-copies.ts';
 import { openLmdbDisk, withLmdbDisk } from '../open-disk.ts';
 import type { ChannelPlace, LegacyIndex } from '../types.ts';
 import { isFirstFormat } from './first-release-format.ts';

@@ -12,7 +12,7 @@ import { type FilterBudget, RunFilter } from './filters.ts';
 import { IdHash } from './hash.ts';
 import { isMigrating, LEGACY_PAGE, type Searchable } from './manifest.ts';
 import { findRecord, readChecked } from './pages.ts';
-import { ENTRY_BYTES, highAt, lowAt, pageAt, type Run, viewOf } from './runs.ts';
+import { ENTRY_BYTES, highAt, lowAt, type Run, readEntryPageNumber, viewOf } from './runs.ts';
 
 export class IndexLookup {
   readonly #disk: Disk;
@@ -76,7 +76,7 @@ export class IndexLookup {
       const entries = viewOf(readChecked(this.#disk, this.#channel, TABLES.indexEntries, segment));
       for (let at = 0, end = entries.byteLength; at < end; at += ENTRY_BYTES) {
         if (highAt(entries, at) !== high || lowAt(entries, at) !== low) continue;
-        const record = this.#findInPage(pageAt(entries, at), bytes, start, length);
+        const record = this.#findInPage(readEntryPageNumber(entries, at), bytes, start, length);
         if (record !== null && (found === null || record.block < found.block)) found = record;
       }
     }

@@ -54,7 +54,7 @@ export interface Garbage {
 }
 
 /** Progress in adding entries for the ids of the legacy table to the runs. */
-export interface Migration {
+export interface LegacyIndexMigration {
   /**
    * The last block that the legacy table covered, and the table's size, when the manifest was
    * created.
@@ -102,7 +102,7 @@ export interface Manifest {
   readonly runs: readonly Run[];
   readonly merges: readonly Merge[];
   readonly garbage: readonly Garbage[];
-  readonly migration: Migration;
+  readonly migration: LegacyIndexMigration;
   /**
    * An estimate of the memory that release 0.5 would need after a rollback, to load the blocks that
    * its legacy table does not cover.
@@ -120,7 +120,7 @@ const BACKLOG_BYTES_MAX = 256 * 1024 * 1024;
 
 const run = fields<Run>({ first: u64(), count: u64() });
 
-const migration = fields<Migration>({
+const migration = fields<LegacyIndexMigration>({
   mark: blockMark,
   count: u64(),
   migrated: u64(),

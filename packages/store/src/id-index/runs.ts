@@ -78,7 +78,7 @@ export const viewOf = (bytes: Uint8Array): DataView =>
 
 export const highAt = (entries: DataView, at: number): number => entries.getInt32(at);
 export const lowAt = (entries: DataView, at: number): number => entries.getInt32(at + 4) >>> 8;
-export const pageAt = (entries: DataView, at: number): number =>
+export const readEntryPageNumber = (entries: DataView, at: number): number =>
   entries.getUint8(at + 7) * TWO_POW_32 + entries.getUint32(at + 8);
 
 /** The records of one page, and the page number that their entries refer to. */

@@ -20,8 +20,8 @@ import {
   highAt,
   lowAt,
   mayContain,
-  pageAt,
   type Run,
+  readEntryPageNumber,
   segmentOfBlock,
   segmentsIn,
   viewOf,
@@ -34,7 +34,7 @@ class EntryDigest {
   add(entries: DataView): void {
     this.count += entries.byteLength / ENTRY_BYTES;
     for (let at = 0; at < entries.byteLength; at += ENTRY_BYTES) {
-      const mixed = Math.imul(highAt(entries, at) | 1, pageAt(entries, at) + 1);
+      const mixed = Math.imul(highAt(entries, at) | 1, readEntryPageNumber(entries, at) + 1);
       this.sum = (this.sum + (mixed ^ lowAt(entries, at))) | 0;
     }
   }

@@ -12,7 +12,7 @@ import {
   removeTree,
   writeFile,
 } from '@cairn/platform/files';
-import { isUnfinishedBackup, WRITER_MARKER } from './unfinished.ts';
+import { isUnfinishedBackup, WRITER_MARKER } from './partial-copies.ts';
 
 const ownHost = (): string => encodeURIComponent(hostname());
 

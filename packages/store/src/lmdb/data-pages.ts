@@ -367,7 +367,10 @@ class PageChecker {
     }
   }
 
-  /** Checks I3 for a run of pages. Page numbers can exceed 32 bits, so they are never shifted. */
+  /**
+   * Checks that none of these pages is already referenced (I3). Page numbers can exceed 32 bits, so
+   * they are divided instead of shifted.
+   */
   #markReferenced(number: number, pages: number): void {
     const end = number + pages;
     const isWithin = number >= FIRST_PAGE && pages >= 1 && end - 1 <= this.#meta.lastPage;

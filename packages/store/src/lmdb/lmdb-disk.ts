@@ -60,6 +60,7 @@ import {
   type OpenLmdb,
   unloadFreeList,
 } from './lmdb-file.ts';
+import { removeUnfinished } from './partial-copies.ts';
 import { type SizeLimit, sizeLimitOn } from './size-limit.ts';
 import {
   checkBeforeOpening,
@@ -67,7 +68,6 @@ import {
   type OpenMarker,
   type StartupCheckOptions,
 } from './startup-check.ts';
-import { removeUnfinished } from './unfinished.ts';
 import { causeOf, startWriteTimeout, writeFailedError, writeStalledError } from './write-errors.ts';
 
 const STALL_MS = 30_000;

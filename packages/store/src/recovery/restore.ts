@@ -17,7 +17,7 @@ import { isIndexDamage } from '../id-index/pages.ts';
 import { prepareDirectory } from '../lmdb/data-directory.ts';
 import { lockDirectory } from '../lmdb/directory-lock.ts';
 import { DATA_FILE } from '../lmdb/lmdb-file.ts';
-import { removeUnfinished } from '../lmdb/unfinished.ts';
+import { removeUnfinished } from '../lmdb/partial-copies.ts';
 import { changeData, withLmdbDisk } from '../open-disk.ts';
 import { Store } from '../store.ts';
 import { setLogAside } from '../wal/log-file.ts';

@@ -23,8 +23,8 @@ import {
   verifyNext,
 } from '@cairn/ledger';
 import type { Index, MemberId, Term, TermRun } from '@cairn/raft';
+import { entryFrom, indexOfNumber, numberOfIndex } from '../channel/block-log-index.ts';
 import { NO_WRITES, StoredChannel } from '../channel/channel-store.ts';
-import { entryFrom, indexOfNumber, numberOfIndex } from '../channel/log-places.ts';
 import { putConfigBlock, putState, putsForBlock } from '../channel/operations.ts';
 import type { Disk, DiskOperation } from '../disk.ts';
 import { damagedRecord, StoreError } from '../errors.ts';

@@ -5,8 +5,8 @@
 
 import { readU64 } from '@cairn/ledger';
 import type { Index } from '@cairn/raft';
+import { entryFrom } from '../channel/block-log-index.ts';
 import { NO_WRITES, StoredChannel } from '../channel/channel-store.ts';
-import { entryFrom } from '../channel/log-places.ts';
 import { PRUNE_BATCH_BLOCKS } from '../channel/stored-tree.ts';
 import { FIRST_FORMAT } from '../compat/first-release-format.ts';
 import type { Disk, DiskRecord } from '../disk.ts';

@@ -36,6 +36,7 @@ import {
 } from 'nats';
 import type { Server } from 'nats/lib/nats-base-client/core.js';
 import type { MsgImpl } from 'nats/lib/nats-base-client/msg.js';
+import { bytesIn, isPieces, type Payload } from '../buffer-list.ts';
 import { ArrivalGate, assertSubject, type DropReason } from '../bus/arrival-gate.ts';
 import { formatHeaders, ReceivedMessage } from '../bus/headers.ts';
 import { type BusCore, type CoreSubscription, RequestMux } from '../bus/request-mux.ts';
@@ -50,7 +51,6 @@ import type {
   SubscribeOptions,
   Subscription,
 } from '../bus.ts';
-import { bytesIn, isPieces, type Payload } from '../pieces.ts';
 import { cairnError } from '../protocol/rejections.ts';
 import {
   connectError,

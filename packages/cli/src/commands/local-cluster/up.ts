@@ -15,7 +15,7 @@ import {
 import { exitCodes } from '@cairn/platform';
 import { clusterMismatch, untilInterrupted } from '@cairn/toolkit';
 import { z } from 'zod';
-import { type CommandSession, defineCommand, show } from '../../framework/command.ts';
+import { type CommandSession, defineCommand, printResult } from '../../framework/command.ts';
 import { clusterOptions, natsDownloadOptions, setting } from '../../framework/options.ts';
 import { paint, warningLine } from '../../terminal/terminal.ts';
 import { editedDefinitionNotes } from './init.ts';
@@ -118,7 +118,7 @@ export const upCommand = defineCommand({
       formatFact(channel, `led by ${paint('bold', leader)}`),
     );
     const text = [...addressLines(clusterDir, up.cluster), ...leaders];
-    show(terminal, { json: up.cluster, text }, input.json);
+    printResult(terminal, { json: up.cluster, text }, input.json);
     for (const note of problemNotes(up)) terminal.note(note);
     if (up.releaseGuard === null) {
       return up.leaderless.length === 0 ? exitCodes.done : exitCodes.unavailable;

@@ -19,7 +19,12 @@ import {
 } from '@cairn/cluster';
 import { usageError } from '@cairn/toolkit';
 import { z } from 'zod';
-import { type CommandSession, defineCommand, type Result, show } from '../../framework/command.ts';
+import {
+  type CommandSession,
+  defineCommand,
+  printResult,
+  type Result,
+} from '../../framework/command.ts';
 import { confirm } from '../../framework/confirm.ts';
 import type { ConnectedSession } from '../../framework/connection.ts';
 import { withAdministration } from '../../framework/connection.ts';
@@ -98,7 +103,8 @@ async function changeOne(channel: string, request: MemberChange, session: Member
 
 async function changeAll(request: MemberChange, session: MemberSession): Promise<Result> {
   const { input, terminal } = session;
-  const print = (sent: SentChange) => show(terminal, changeResult(sent, session), input.json);
+  const print = (sent: SentChange) =>
+    printResult(terminal, changeResult(sent, session), input.json);
   const states = await readAllChannelStates(session);
   const count = await changeMembersEverywhere(states, request, input, session, print);
   const result = count === 0 ? { text: 'No channels need to be changed.' } : {};

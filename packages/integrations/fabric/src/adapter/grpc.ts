@@ -12,7 +12,7 @@ import {
 } from 'node:http2';
 import type { TLSSocket } from 'node:tls';
 
-export interface TlsFiles {
+export interface TlsCredentials {
   readonly cert: Buffer;
   readonly key: Buffer;
   /**
@@ -165,7 +165,7 @@ export interface ServerHooks {
 
 /** Creates the server. `methods` is keyed by path, such as `/orderer.AtomicBroadcast/Deliver`. */
 export function createGrpcServer(
-  { cert, key, clientAuthorities }: TlsFiles,
+  { cert, key, clientAuthorities }: TlsCredentials,
   methods: Readonly<Record<string, Method>>,
   { channelAuthorities, onError, onHandshakeError, signal }: ServerHooks,
 ): Http2SecureServer {

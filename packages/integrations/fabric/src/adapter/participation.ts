@@ -8,7 +8,7 @@ import { isChannelId } from '../configuration/channel.ts';
 import { Rejected } from '../errors.ts';
 import { type Adapter, ChannelExists } from './adapter.ts';
 import type { FollowedChannel } from './followed-channel.ts';
-import type { TlsFiles } from './grpc.ts';
+import type { TlsCredentials } from './grpc.ts';
 
 const BASE_PATH = '/participation/v1/channels';
 const BODY_BYTES_MAX = 2 ** 20;
@@ -88,7 +88,7 @@ async function handle(adapter: Adapter, request: IncomingMessage): Promise<Reply
 
 /** Creates the admin server, which requires a TLS client certificate. */
 export function createParticipationServer(
-  { cert, key, clientAuthorities }: Required<TlsFiles>,
+  { cert, key, clientAuthorities }: Required<TlsCredentials>,
   adapter: Adapter,
   onError: (error: unknown) => void,
 ): Server {

@@ -8,7 +8,7 @@ import { Rejected } from '../errors.ts';
 import { Adapter, type AdapterOptions, ChannelExists } from './adapter.ts';
 import { broadcast } from './broadcast.ts';
 import { deliver } from './deliver.ts';
-import { createGrpcServer, type TlsFiles } from './grpc.ts';
+import { createGrpcServer, type TlsCredentials } from './grpc.ts';
 import { logFailure } from './log.ts';
 import { Metrics } from './metrics.ts';
 import { createParticipationServer } from './participation.ts';
@@ -19,7 +19,7 @@ export interface ServeOptions extends AdapterOptions {
   /** The config blocks of the channels to join. Channels that are already joined are skipped. */
   readonly join: readonly { readonly path: string; readonly bytes: Buffer }[];
   readonly listen: Address;
-  readonly tls: TlsFiles;
+  readonly tls: TlsCredentials;
   /** The listener for `osnadmin`, and the CAs that issue administrators' certificates. */
   readonly admin: (Address & { readonly clientAuthorities: readonly Buffer[] }) | null;
   /** The plain HTTP listener for `/metrics` and `/healthz`. */

@@ -18,7 +18,7 @@ import {
 import { type ChannelConfig, toHex } from '@cairn/ledger';
 import { writeFile } from '@cairn/platform/files';
 import { usageError } from '@cairn/toolkit';
-import { type Result, type Session, show } from '../../../framework/command.ts';
+import { printResult, type Result, type Session } from '../../../framework/command.ts';
 import { type ConnectionInput, withAdministration } from '../../../framework/connection.ts';
 import { factTable, tick } from '../../../terminal/present.ts';
 import { progressBar } from '../../../terminal/progress.ts';
@@ -131,10 +131,10 @@ export const createChannels = (input: CreateInput, session: Session): Promise<Re
       if (report === undefined) continue;
       if (report.outcome === 'skipped') {
         const text = `Skipped ${wish.channel}. ${report.reason}`;
-        show(terminal, { json: { channel: wish.channel, ...report }, text }, input.json);
+        printResult(terminal, { json: { channel: wish.channel, ...report }, text }, input.json);
         continue;
       }
-      show(terminal, resultOf(report), input.json);
+      printResult(terminal, resultOf(report), input.json);
       await reviewCreation(report, wish, connection);
     }
     if (failure !== undefined) throw failure;

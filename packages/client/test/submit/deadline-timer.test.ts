@@ -1,7 +1,7 @@
 import { parseTxId, utf8 } from '@cairn/ledger';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { DeadlineWatch } from '../../src/submit/deadlines.ts';
+import { DeadlineTimer } from '../../src/submit/deadline-timer.ts';
 import { type Pending, pendingOf } from '../../src/submit/pending.ts';
 import { VirtualTime } from '../support/virtual-time.ts';
 
@@ -15,7 +15,7 @@ test('each submission expires at its own deadline, regardless of arrival order',
         const time = new VirtualTime();
         const startMs = time.monotonicMs();
         const expiredAtMs = new Map<Pending, number>();
-        const watch: DeadlineWatch = new DeadlineWatch(time, (pending) => {
+        const watch: DeadlineTimer = new DeadlineTimer(time, (pending) => {
           expiredAtMs.set(pending, time.monotonicMs());
           watch.remove(pending);
         });
@@ -34,7 +34,7 @@ test('each submission expires at its own deadline, regardless of arrival order',
 
 test('one timer covers all deadlines', () => {
   const time = new VirtualTime();
-  const watch = new DeadlineWatch(time, () => {});
+  const watch = new DeadlineTimer(time, () => {});
   for (let i = 0; i < 100; i++) watch.add(pendingOf(transaction, 10_000 - i, () => {}));
   expect(time.timerCount).toBe(1);
 });

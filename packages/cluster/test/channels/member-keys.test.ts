@@ -1,6 +1,6 @@
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { expect, test } from 'vitest';
-import { describeKeyMismatches } from '../../src/channels/members.ts';
+import { describeKeyMismatches } from '../../src/channels/member-keys.ts';
 import { generateMissingKeys, publicKeyOf } from '../../src/directory/keys.ts';
 import { clusterDirectoryAt } from '../../src/directory/paths.ts';
 

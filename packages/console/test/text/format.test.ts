@@ -9,7 +9,7 @@ import {
   searchHref,
   transactionHref,
 } from '../../src/browser/places.ts';
-import { namesText, payloadTexts, timeText, yamlText } from '../../src/text/text.ts';
+import { namesText, payloadTexts, timeText, yamlText } from '../../src/text/format.ts';
 
 test.each([
   ['{"a":1}', ['JSON', 'text', 'hex']],

@@ -34,7 +34,7 @@ const CONFIG_WALK_BYTES_MAX = 32 * 1024 * 1024;
 
 type ChannelRef = Pick<ChannelPlace, 'name' | 'channelId'>;
 
-export class NewerConfigs {
+export class UnknownPeerKeys {
   readonly #orderer: OrdererRecordSubset;
   readonly #table: PeerTable;
   readonly #fetch: Fetch;

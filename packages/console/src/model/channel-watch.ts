@@ -6,7 +6,7 @@
  */
 import type { HeaderJson } from '@cairn/ledger';
 import type { BlockFill, LiveStep } from '@cairn/transport';
-import { byName } from '../text/text.ts';
+import { byName } from '../text/format.ts';
 import { type ApiError, type ChannelInfo, channelInfo, channelStatus, timedOut } from './api.ts';
 import type { Certified } from './certification.ts';
 import { Replay, type Role, type Scene } from './election.ts';

@@ -1,21 +1,18 @@
-/** Resolves channel members by name, and transfers leadership. */
+/** Resolves the signing keys of new members, and checks them against the cluster directory. */
 
 import { existsSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { type Member, type MemberRole, parseOrdererName } from '@cairn/ledger';
-import { notFound, rejected, until } from '@cairn/toolkit';
+import { notFound, rejected } from '@cairn/toolkit';
 import { cairnError } from '@cairn/transport';
 import { isMap } from 'yaml';
-import type { Connection } from '../connection.ts';
 import { publicKeyOf, signingKeyOf } from '../directory/keys.ts';
 import { dataDirectoryOf, settingOf } from '../directory/orderer-file.ts';
 import { knownOrganizations, ordererKeyOf, ownerOf } from '../directory/organizations.ts';
 import { organizationOf } from '../directory/own-organization.ts';
 import type { ClusterDirectory } from '../directory/paths.ts';
 import { hasDataFile } from '../directory/stored-data.ts';
-import { requestFrom } from './administration.ts';
 import type { ClusterQueries } from './queries.ts';
-import { readConfirmedState } from './state.ts';
 
 /** Returns whether the orderer is outside the directory's organization. False for a single owner. */
 export function isForeignOrderer(clusterDir: ClusterDirectory, name: string): boolean {
@@ -76,25 +73,4 @@ export function describeKeyMismatches(
     const what = `${name} reports the signing key ${key}, which does not match its key in ${clusterDir.keysDirectory}.`;
     return `${what} Unless its key was rotated, another process is impersonating it. Remove it again with "cairn member remove".`;
   });
-}
-
-/** Returns the name of the new leader. With `to` null, the best follower takes over. */
-export async function transferLeadership(
-  name: string,
-  to: string | null,
-  connection: Connection,
-): Promise<string> {
-  const { orderer: before, channelId } = await readConfirmedState(name, connection);
-  if (before === to) return before;
-  await requestFrom(before, 'transfer', { channel: name, to }, connection.patient);
-  const after = await until(connection.patient.timeoutMs, async () => {
-    const { orderer: leader } = await readConfirmedState(name, connection, { channelId });
-    return leader === before ? null : leader;
-  });
-  if (after !== null && (to === null || after === to)) return after;
-  const message =
-    after === null
-      ? `${before} still leads ${name}: ${to === null ? 'no other voter is caught up and responding' : `${to} has not caught up or is not responding`}.`
-      : `${after} took over ${name} instead of ${to}. Check that ${to} is running and has caught up, and retry.`;
-  throw cairnError('NO_ANSWER', { message });
 }

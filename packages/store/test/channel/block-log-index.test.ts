@@ -1,7 +1,7 @@
 /** Converts between block numbers and log indexes, without a scan of the terms. */
 import type { Index, TermRun } from '@cairn/raft';
 import { expect, test } from 'vitest';
-import { entryFrom, indexOfNumber, numberOfIndex } from '../../src/channel/log-places.ts';
+import { entryFrom, indexOfNumber, numberOfIndex } from '../../src/channel/block-log-index.ts';
 
 const termsAt = (firsts: readonly number[]): TermRun[] =>
   firsts.map((first, at) => ({ first, term: at + 1 }) as TermRun);

@@ -12,7 +12,7 @@ import type { Pending } from './pending.ts';
 const SUBMISSIONS_PER_SPACING_MS = 1_000;
 const SWEEP_SPACING_MS_MAX = 50;
 
-export class DeadlineWatch {
+export class DeadlineTimer {
   readonly #clock: Clock;
   readonly #expired: (pending: Pending) => void;
   readonly #open = new Set<Pending>();
