@@ -143,7 +143,7 @@ ${JSON.stringify(outcomesExample)}
 
 To commit several transactions together or not at all, post them as an atomic batch. Each has an \`id\`, or a \`key\` and the
 newest version \`after\` which to append. The response has \`receipts\`, or a single error. The
-[library's rules and errors](../../packages/client/README.md#atomic-batches) apply, and unknown parameters and fields are rejected.
+[library's rules and errors](library.md#channelclientsubmitatomic) apply, and unknown parameters and fields are rejected.
 
 \`\`\`sh
 curl --data '{"transactions":[{"id":"gift-1","text":"give 5"},{"key":"gifts","after":0,"text":"5"}]}' http://127.0.0.1:8080/v1/channels/mychannel/atomic-batches

@@ -1,4 +1,4 @@
-/** Lists every generated documentation page and other generated file, with its path. */
+/** Lists the generated files with their paths, except the library reference, which needs the compiler. */
 import { cliPage } from './cli-page.ts';
 import { configurationPage } from './configuration-page.ts';
 import { errorsPage } from './errors-page.ts';

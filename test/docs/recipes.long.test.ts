@@ -144,7 +144,6 @@ test("every program in the client library's README runs as printed", async () =>
   const outputs = await programsOf(page);
   expect(outputs).toEqual([
     expect.stringMatching(/^height \d+\n$/),
-    expect.stringMatching(/^ledger_calls_queued 0$/m),
     expect.stringMatching(/^block \d+, Unix time \d+ ms\ncommitted\n$/),
     expect.stringMatching(/^account-7@2 \d{4}-\S+Z\n$/),
     'sale-1 seat 1\nsale-2 seat 2\nsale-3 sold out\n',
@@ -156,6 +155,7 @@ test("every program in the client library's README runs as printed", async () =>
     expect.stringMatching(/^\d+ account-7@1 \{ eventId: 'deposit-1', amount: 100 \}\n/m),
     expect.stringMatching(/^followed to block \d+\n$/),
     expect.stringMatching(/^pay 4 to bob: block \d+, signed by 1 voters\n$/),
+    expect.stringMatching(/^ledger_calls_queued 0$/m),
     expect.stringMatching(/^acme is healthy, and has 2 blocks$/m),
     'block 1, duplicate: true\n',
   ]);

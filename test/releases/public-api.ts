@@ -10,36 +10,20 @@
  *   () and (0)      the result of a call or a constructor, and its first parameter
  *   "NO_LEADER"     a member of a union of strings
  */
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import {
-  API,
   type Checker,
   type Symbol as Declared,
   SignatureKind,
   SymbolFlags,
   type Type,
 } from 'typescript/unstable/sync';
-
-const entryPoints = {
-  client: 'packages/client/src/index.ts',
-  'client/administration': 'packages/client/src/administration.ts',
-  'client/verification': 'packages/client/src/verification.ts',
-  testing: 'packages/testing/src/index.ts',
-};
-
-/** Only the library constructs these classes, from parts that it does not export. */
-const INTERNAL_CONSTRUCTORS = ['ChannelClient', 'ChannelKey'];
+import { INTERNAL_CONSTRUCTORS, isOwn, withPublishedModules } from './entry-points.ts';
 
 /** A module or a type, with the steps that lead on from it. */
 interface ApiNode {
   readonly steps: () => readonly Step[];
 }
 type Step = readonly [name: string, targets: readonly ApiNode[]];
-
-const isOwn = ({ declarations }: Declared): boolean =>
-  !declarations.some(({ path }) => /node_modules|^bundled:/.test(path));
 
 class TypeGraph {
   readonly #checker: Checker;
@@ -111,29 +95,15 @@ class TypeGraph {
 
 /** Calls `use` with the entry points of a checkout, while the compiler is running. */
 function withEntryPoints<T>(checkout: string, use: (entries: readonly Step[]) => T): T {
-  const entries = Object.entries(entryPoints)
-    .map(([name, path]) => ({ name, file: join(checkout, path) }))
-    .filter(({ file }) => existsSync(file));
-  const directory = mkdtempSync(join(tmpdir(), 'cairn-api-'));
-  const compiler = new API({ cwd: checkout });
-  try {
-    const project = join(directory, 'tsconfig.json');
-    const files = entries.map(({ file }) => file);
-    writeFileSync(project, JSON.stringify({ extends: join(checkout, 'tsconfig.json'), files }));
-    const { program, checker } = compiler
-      .updateSnapshot({ openProjects: [project] })
-      .getProjects()[0]!;
+  return withPublishedModules(checkout, (checker, modules) => {
     const graph = new TypeGraph(checker);
     return use(
-      entries.map(({ name, file }) => {
-        const steps = graph.exportsOf(checker.getSymbolAtLocation(program.getSourceFile(file)!)!);
+      [...modules].map(([name, module]) => {
+        const steps = graph.exportsOf(module);
         return [name, [{ steps: () => steps }]];
       }),
     );
-  } finally {
-    compiler.close();
-    rmSync(directory, { recursive: true });
-  }
+  });
 }
 
 /**

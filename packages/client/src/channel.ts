@@ -83,6 +83,25 @@ interface Ledger {
   readonly updates: Updates;
 }
 
+/**
+ * Submits to and reads from one channel. `Client.channel` returns it.
+ *
+ * **Timeouts.** A call ends as soon as its `signal` is aborted, and at most 100 ms after its
+ * `timeoutMs`. The timeout covers the entire call, except in `history`, `firstBlockSince` and
+ * `submitMany`, where it applies to each step. Without a `timeoutMs`, each request of a read has 10
+ * seconds. Raise the timeout if a burst needs longer to cross your link.
+ *
+ * **Missing channels.** A call fails with `CHANNEL_NOT_FOUND` only if orderers are running and none
+ * of them has the channel. If the client knows the channel's id, or cannot list the channels, it
+ * reports a retryable outage, unless the channel was removed.
+ *
+ * **Unknown options.** A call fails with `MALFORMED_REQUEST`, before it sends anything, if ignoring
+ * an option could submit or return the wrong thing. That applies to a clear typo, such as
+ * `timoutMs`, or `idempotencyKey` for `id`. It also applies to an unsupported condition or filter,
+ * such as `after` on `submit` or `limit` on `blocks`, and to the fields of a `submitMany` item.
+ * `history`, `update`, `submitAtomic` and `followTransactions` reject every unknown option. Most
+ * other calls ignore other names, such as `orderId`, with a warning.
+ */
 export class ChannelClient {
   readonly name: string;
   readonly #options: ChannelOptions;
@@ -148,6 +167,9 @@ export class ChannelClient {
    * unknown. After `OUTCOME_UNKNOWN` (504), it is always safe to resubmit with the error's
    * `refusal.id`.
    *
+   * The payload must be at least one byte long. Together with its id, it must fit within the
+   * channel's `batch.maxTransactionBytes`. Do not modify its buffer until the call has completed.
+   *
    * @example
    * const { block } = await payments.submit('pay 5 to alice', { id: 'payment-17' });
    */
@@ -160,6 +182,13 @@ export class ChannelClient {
    * with one receipt per item. Rejects with `BATCH_CONFLICT` if an id or key version is already
    * taken, and the error's `conflicts` lists those items. After `OUTCOME_UNKNOWN`, it is always
    * safe to submit the same batch again, or any other batch that shares an id with it.
+   *
+   * After any error except `OUTCOME_UNKNOWN` and `FALSE_RECEIPT`, no attempt of this call can still
+   * commit. After an abort, the outcome is unknown. If one item caused the error,
+   * `error.refusal.error.item` is its position.
+   *
+   * Each batch is one request. A client has up to 32 requests in flight per channel, and queues the
+   * rest.
    *
    * @example
    * await payments.submitAtomic([
@@ -178,11 +207,15 @@ export class ChannelClient {
   /**
    * Reads the newest version of each key, calls `decide`, and atomically commits the decision under
    * `id`, with the next version of every key or of none. Concurrent calls share atomic batches, so
-   * many callers can change the same key. `decide` must be synchronous and free of side effects,
-   * because it runs again if another client changes a key first.
+   * many callers can change the same key. If one call must be decided before another, await it
+   * first. A timeout, an abort or an invalid decision ends only its own call.
    *
    * If the id is already committed, the call changes nothing, and resolves with `duplicate: true`
-   * and the committed payload. After `OUTCOME_UNKNOWN`, it is always safe to repeat the call.
+   * and the committed payload. Check that this payload describes the same request.
+   *
+   * After `OUTCOME_UNKNOWN` or an abort, repeat the call with the same id for as long as the error
+   * is `retryable`. After any other error, including one that `decide` threw, this call has
+   * committed nothing, but an earlier call with an unknown outcome can still commit.
    *
    * @example
    * const { payload } = await tickets.update({ id: 'sale-17', keys: ['seats'] }, ([seats]) => {
@@ -213,6 +246,20 @@ export class ChannelClient {
    * Nothing is submitted until the outcomes are read. If the input is an array, you can also
    * `await` the result to get an array of outcomes.
    *
+   * The call takes no `signal`. To stop it, leave the loop, which closes the input. An async
+   * generator cannot close while it awaits data, so if its source can be idle, close the source
+   * yourself.
+   *
+   * With `ordered: true`, the call sends one request at a time, of up to 2,000 transactions or 512
+   * KiB, or 64 transactions if they are signed. A duplicate keeps its original position, and an
+   * invalid or conflicting transaction is skipped. Any other failure stops the call, unless
+   * `untilCommitted` retries it. Concurrent calls are not ordered relative to each other.
+   *
+   * A stopped call sends nothing more. Each transaction that was already read gets an outcome, as
+   * does each item of an array. If you chose the id of an unsent transaction, its outcome is
+   * `OUTCOME_UNKNOWN`, because an earlier call may have committed it. To resume, submit the same
+   * ids in the same order, starting no later than the first one that failed.
+   *
    * @example
    * const submissions = [{ id: 'payment-17', payload: 'pay 5' }];
    * for await (const { id, outcome } of payments.submitMany(submissions)) {
@@ -235,8 +282,8 @@ export class ChannelClient {
   }
 
   /**
-   * Fetches and verifies a block. `newest`, `oldest` and `config` are resolved by the responding
-   * orderer. A request for the next block waits for it to be created.
+   * Fetches and verifies a block. A request for the next block waits up to `waitMs` for it to be
+   * created.
    *
    * @example
    * const { transactions } = await payments.block(17);
@@ -324,6 +371,7 @@ export class ChannelClient {
   /**
    * Returns the number of the first block with a timestamp at or after this time, or null if there
    * is no such block yet. Reads a logarithmic number of blocks; `timeoutMs` applies to each read.
+   * Archived blocks are read only if the result may be among them.
    */
   firstBlockSince(since: Time, options: SearchOptions = {}): Promise<number | null> {
     return this.#track(firstBlockSince(this.#current.streams, since, options));
@@ -332,7 +380,20 @@ export class ChannelClient {
   /**
    * Iterates over blocks in order and without gaps, and then waits for new ones. Continues across
    * reconnects and leader changes. The default start, `next`, is the block after the one that is
-   * newest when the iteration begins. Only a leader knows that block, so the iteration waits for one.
+   * newest when the iteration begins. Only a leader knows that block, so the iteration waits for
+   * one.
+   *
+   * A stream from `next` includes the blocks that were committed while it waited. After any retry,
+   * it uses the leader's clock to find them, and may also deliver some older blocks. For an exact
+   * start, pass a number or a position.
+   *
+   * If NATS rejects the client's login, `onConnectionChange` reports `NOT_AUTHENTICATED`. The
+   * stream keeps waiting in case the login is restored, so abort its signal if you would rather
+   * fail.
+   *
+   * Consumers of the same `ChannelClient` share one stream, and a new block is verified once for
+   * all of them. Each receives its own copy of the bytes, and a slow consumer never delays the
+   * others.
    *
    * @example
    * for await (const { transactions } of payments.follow({ from: 'oldest', until: stop.signal })) {
@@ -347,7 +408,12 @@ export class ChannelClient {
    * Like `follow`, but yields the transactions of each block, optionally only those of some keys.
    * Save each item's `position` together with its effects, and pass that position as `from` after a
    * restart. An atomic batch is never split between items. The first item has no transactions, and
-   * neither do the items that report progress past blocks without a match.
+   * neither do the items that report progress past blocks without a match. Those arrive once a
+   * second.
+   *
+   * The client downloads and verifies every block, and filters afterward, so `keyPrefix` saves no
+   * bandwidth. If you widen the prefix, start again from `oldest`. Config blocks contribute no
+   * transactions.
    *
    * @example
    * for await (const { transactions } of payments.followTransactions({ keyPrefix: 'account-' })) {

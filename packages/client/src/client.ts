@@ -50,10 +50,12 @@ import { TransactionIds } from './submit/transactions.ts';
 
 const CONNECT_TIMEOUT_MS_DEFAULT = 5_000;
 
+/** The dependencies of `createClient`, which a simulation can replace. */
 export interface ClientPorts {
   readonly clock: Clock;
   readonly random: Random;
   readonly crypto: Crypto;
+  /** The first token of all subjects. Defaults to `cairn`. */
   readonly prefix?: string | undefined;
   /** The NATS user of the bus, if request subjects must include it. */
   readonly user?: string | undefined;
@@ -74,6 +76,10 @@ const optionNames = { servers: '`servers`', credentials: '`credentials`', user: 
  * Rejects immediately with `MALFORMED_REQUEST`, `CREDENTIALS_INVALID`, `NATS_NOT_TRUSTED`,
  * `NOT_AUTHENTICATED` or `NOT_ALLOWED`, or with `NO_NATS` after `connectTimeoutMs`. Once connected,
  * the client reconnects indefinitely, and keeps the process alive until you call `close`.
+ *
+ * Options take precedence over environment variables. If the client's NATS server cannot reach a
+ * channel's leader for 2 seconds, the client moves to a listed or discovered server that can, and
+ * then retries its pending requests and resumes its streams.
  *
  * @example
  * const client = await connect({ servers: 'nats://10.0.0.1:4222', credentials: 'keys/shop.nk' });
@@ -99,6 +105,12 @@ export function createClient(bus: Bus, ports: ClientPorts): Client {
   return new Client(bus, ports);
 }
 
+/**
+ * One connection to NATS, and the channels that were opened on it. `connect` returns it.
+ *
+ * Frameworks such as Next.js can load several copies of the library in one process. The copies can
+ * share a client, and `instanceof` recognizes the errors and other objects of every copy.
+ */
 export class Client {
   readonly #bus: Bus;
   readonly #ports: ClientPorts;
@@ -110,6 +122,7 @@ export class Client {
   readonly #reportedIds = new Map<string, string>();
   #closing: Promise<void> | null = null;
 
+  /** Use `connect` or `createClient` instead, which validate their options. */
   constructor(bus: Bus, ports: ClientPorts) {
     this.#bus = bus;
     this.#ports = ports;
@@ -125,6 +138,7 @@ export class Client {
     this.#ids = new TransactionIds(clock, random);
   }
 
+  /** Whether the client is connected to a NATS server at this moment. */
   get connected(): boolean {
     return this.#bus.connected;
   }
@@ -133,6 +147,10 @@ export class Client {
    * Returns the client for a channel. Calls with the same arguments return the same
    * `ChannelClient`, so that their submissions are batched together. Pass `genesis` or `channelId`
    * to pin the ledger; otherwise the first reply is trusted.
+   *
+   * If the channel is removed and created again, calls fail with `CHANNEL_MISMATCH`. Without a pin,
+   * later calls then use the new ledger, where old ids are unused. The client keeps every channel
+   * that you open until you call `release`.
    *
    * @example
    * const payments = client.channel('payments', { genesis: await readFile('payments.genesis') });
@@ -185,6 +203,9 @@ export class Client {
    * channel. Rejects with `CHANNEL_EXISTS` if the name belongs to another definition, and with
    * `CHANNEL_REMOVED` if it belonged to a removed channel. The default timeout is 30 seconds.
    *
+   * Always choose the same members for a name. Calls without a member in common can both fail, or
+   * both succeed if they cannot reach each other's members.
+   *
    * @example
    * const members = ['orderer1', 'orderer2', 'orderer3'];
    * const acme = client.channel('acme', await client.createChannel('acme', { members }));
@@ -198,7 +219,10 @@ export class Client {
     return created;
   }
 
-  /** Returns the sorted names of the channels that at least one running orderer serves. */
+  /**
+   * Returns the sorted names of the channels that at least one running orderer serves. It needs no
+   * administrator, but a login that is restricted to some channels gets `NOT_ALLOWED`.
+   */
   async listChannels(options: ReadOptions = {}): Promise<string[]> {
     checkOptions('listChannels', options, readChecks);
     const ports = this.#administrationPorts;
@@ -208,8 +232,10 @@ export class Client {
   }
 
   /**
-   * Returns a channel's health verdict, problems and members, as `cairn status` reports them. Rejects
-   * with `CHANNEL_REMOVED` if the channel was deleted and this client knows its id.
+   * Returns a channel's health verdict, problems and members, as `cairn status` reports them.
+   * Rejects with `CHANNEL_REMOVED` if the channel was deleted and this client knows its id. The
+   * verdict is `unknown` if all members are down, or if this client never learned a removed
+   * channel's id.
    */
   async channelStatus(name: string, options: ReadOptions = {}): Promise<ChannelStatus> {
     checkChannelName(name);
@@ -256,8 +282,12 @@ export class Client {
   }
 
   /**
-   * Accepts no new calls, waits for the open calls to finish, and closes the client. At the timeout,
-   * it acts like `close`. It does not wait for `follow` and its variants, which never finish.
+   * Accepts no new calls, waits for the open calls to finish, and closes the client. At the
+   * timeout, it acts like `close`. It does not wait for `follow` and its variants, which never
+   * finish.
+   *
+   * New calls fail with the code or cause `CLIENT_CLOSED`. Loops over `submitMany`, `blocks` and
+   * `history` count as open calls, but a light client does not.
    *
    * @example
    * process.once('SIGTERM', () => client.drain({ timeoutMs: 20_000 }));

@@ -18,6 +18,7 @@ export type Credentials = string | { readonly nkeySeed: string } | { readonly cr
  */
 export type Author = string | Signer;
 
+/** The options of `connect`. */
 export interface ConnectOptions {
   /**
    * The NATS server URLs, such as `nats://127.0.0.1:4222`. Use `tls://` to require TLS. Defaults to
@@ -41,6 +42,7 @@ export interface ConnectOptions {
   readonly prefix?: string | undefined;
   /** The connection name that appears in NATS server monitoring. */
   readonly name?: string | undefined;
+  /** The implementation of hashes and signatures. Defaults to `node:crypto`. */
   readonly crypto?: Crypto | undefined;
   /** TLS certificates, as paths of PEM files. */
   readonly tls?: NatsTls | undefined;
@@ -48,6 +50,7 @@ export interface ConnectOptions {
   readonly connectTimeoutMs?: number | undefined;
 }
 
+/** The options of `Client.channel`. */
 export interface ChannelChoice {
   /**
    * The hex hash of the genesis block. Defaults to the hash of `genesis`. If both are omitted, the
@@ -68,14 +71,23 @@ export interface ChannelChoice {
   readonly author?: Author | undefined;
 }
 
-/** W3C Trace Context. */
+/**
+ * The values of the W3C Trace Context headers. The library does not read the active OpenTelemetry
+ * span, so inject its context into an object with your propagator, and pass that object. An empty
+ * object means no trace. `update` takes no trace, because its calls share requests.
+ */
 export interface TraceHeaders {
   readonly traceparent: string;
   readonly tracestate?: string | undefined;
 }
 
+/** The options of `ChannelClient.submit`. */
 export interface SubmitOptions {
-  /** The idempotency key: the same id and bytes are ordered at most once. Defaults to a UUIDv7. */
+  /**
+   * The idempotency key: 1 to 64 printable ASCII characters without spaces. `transactionIdOf`
+   * converts any text to a valid id. Defaults to a new UUIDv7, so a repeated call without an id
+   * creates a second transaction.
+   */
   readonly id?: string | undefined;
   /**
    * How long to retry before failing with `OUTCOME_UNKNOWN` or the last rejection. Defaults to
@@ -93,7 +105,8 @@ export interface SubmitOptions {
   readonly authorship?: Authorship | undefined;
   /**
    * If true, waits until a majority of the voters has certified the transaction, and returns the
-   * contents of a `.tlog-proof` file in `receipt.proof`.
+   * contents of a `.tlog-proof` file in `receipt.proof`. If the proof does not arrive in time,
+   * `receipt.unproved` gives the reason.
    */
   readonly certified?: boolean | undefined;
   /** Trace headers for the orderers' logs. A traced transaction is sent in its own request. */
@@ -103,8 +116,13 @@ export interface SubmitOptions {
 /** `author` signs each item that has no `authorship`, and `certified` adds a proof to each receipt. */
 export type AtomicOptions = Omit<SubmitOptions, 'id' | 'authorship'>;
 
+/** The options of `ChannelClient.submitMany`. */
 export interface SubmitManyOptions {
-  /** The timeout for each transaction, counted from when it is read. Defaults to 10,000. */
+  /**
+   * The timeout for each transaction, counted from when it is read. Defaults to 10,000. It includes
+   * waiting behind up to 16 MiB of earlier transactions, so on a slow link, use `untilCommitted` or
+   * lower `concurrency`.
+   */
   readonly timeoutMs?: number | undefined;
   /**
    * The maximum number of transactions in flight. By default it adapts between 8,000 and 64,000: it
@@ -114,18 +132,19 @@ export interface SubmitManyOptions {
   /** If true, retries until a commit or a permanent rejection, and ignores `timeoutMs`. */
   readonly untilCommitted?: boolean | undefined;
   /**
-   * If true, commits new transactions in input order, even across retries and leader changes. The
-   * call sends one request at a time, and `timeoutMs` applies to each request. A transaction that
-   * is rejected as invalid or conflicting is skipped. Any other failure stops the call: nothing
-   * more is sent, and no more input is read. Every transaction that was read gets an outcome, as
-   * does every item of an array. Leaving the loop also stops the call.
+   * If true, commits new transactions in input order, even across retries and leader changes.
+   * `timeoutMs` then applies to each request. `submitMany` describes how such a call fails.
    */
   readonly ordered?: boolean | undefined;
   /** Trace headers for the orderers' logs. They are sent with every request of this call. */
   readonly trace?: TraceHeaders | undefined;
 }
 
-/** The last block that an application has processed. A `VerifiedBlock` or its JSON can be used. */
+/**
+ * The last block that an application has processed. A `VerifiedBlock` or its JSON can be used. A
+ * stream fails with `CHANNEL_MISMATCH` if the channel does not contain this block, because the
+ * channel was re-created or `cairn recover` discarded the block.
+ */
 export interface Place {
   readonly number: number;
   /** The block hash in hex. */
@@ -137,6 +156,7 @@ export interface Place {
 /** A `Date`, or a Unix time in milliseconds. A number that looks like another unit is rejected. */
 export type Time = Date | number;
 
+/** The options of `ChannelClient.blocks`. */
 export interface BlocksOptions {
   /** The first block. `{ number, hash }` starts after that block, which must be in the channel. */
   readonly from?: number | 'oldest' | 'newest' | Place | undefined;
@@ -153,12 +173,14 @@ export interface BlocksOptions {
   readonly stallTimeoutMs?: number | undefined;
   /** Returns only blocks of this kind. Use `data` to skip config blocks. */
   readonly kind?: 'data' | 'config' | undefined;
+  /** Ends the iteration by throwing the signal's reason. */
   readonly signal?: AbortSignal | undefined;
 }
 
 /** Called while the application is waiting for a block. `reason` is null on reconnection. */
 export type ConnectionListener = (connected: boolean, reason: CairnError | null) => void;
 
+/** The options of `ChannelClient.follow` and `ChannelClient.followHeaders`. */
 export interface FollowOptions {
   /**
    * The first block. Defaults to `next`, the next new block. `{ number, hash }` starts after that
@@ -180,11 +202,13 @@ export interface FollowOptions {
   readonly onConnectionChange?: ConnectionListener | undefined;
 }
 
+/** The options of `Client.drain`. */
 export interface DrainOptions {
   /** How long to wait for the open calls before closing the client anyway. Defaults to 10,000. */
   readonly timeoutMs?: number | undefined;
 }
 
+/** The options that most reads accept. */
 export interface ReadOptions {
   /** The timeout for the entire call, including retries. Defaults to 10,000 for each request. */
   readonly timeoutMs?: number | undefined;
@@ -192,14 +216,17 @@ export interface ReadOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** `timeoutMs` applies to each read, not to the entire search. */
+/** The options of `ChannelClient.firstBlockSince`. */
 export interface SearchOptions extends ReadOptions {
   /** The first block to consider. Defaults to 0. */
   readonly from?: number | undefined;
   /** The last block to consider. Defaults to the latest block. */
   readonly to?: number | undefined;
+  /** The timeout for each read, not for the entire search. Defaults to 10,000. */
+  readonly timeoutMs?: number | undefined;
 }
 
+/** The options of `ChannelClient.prove`. */
 export interface ProveOptions extends ReadOptions {
   /**
    * The trusted state (the output of `cairn channel info --state`) that the proof's recipient has.
@@ -209,6 +236,7 @@ export interface ProveOptions extends ReadOptions {
   readonly state?: string | undefined;
 }
 
+/** The options for reading one block. */
 export interface BlockOptions extends ReadOptions {
   /**
    * How long to wait for a block that does not exist yet. Defaults to 1,000. It extends the default
@@ -221,6 +249,7 @@ export interface BlockOptions extends ReadOptions {
 
 export type TreeOptions = Omit<BlockOptions, 'certified'>;
 
+/** The options of `ChannelClient.configure`. */
 export interface ConfigureOptions extends ReadOptions {
   /** The `settledBy` value of the `Configuration` on which the change is based. */
   readonly settledBy: string;

@@ -29,6 +29,7 @@ const CHANNEL_ID = /^[0-9a-f]{64}$/;
 const isChannelId = (value: unknown): value is string =>
   typeof value === 'string' && CHANNEL_ID.test(value);
 
+/** Binds a channel name to one ledger, which is identified by the hash of its genesis block. */
 export class ChannelPin {
   readonly channel: string;
   /** True if the application specified the ledger. */
@@ -39,6 +40,7 @@ export class ChannelPin {
   #height = 0;
   #receiptHeight = 0;
 
+  /** With a `channelId` of null, the first reply sets the pin. */
   constructor(channel: string, channelId: string | null, isGiven = channelId !== null) {
     if (channelId !== null && !CHANNEL_ID.test(channelId)) {
       throw cairnError('MALFORMED_REQUEST', {
@@ -79,6 +81,7 @@ export class ChannelPin {
     return this.#receiptHeight;
   }
 
+  /** Records that this client has a receipt for a transaction in this block. */
   noteReceipt(block: number): void {
     this.noteBlock(block);
     if (block >= this.#receiptHeight) this.#receiptHeight = block + 1;

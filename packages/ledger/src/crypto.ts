@@ -18,9 +18,10 @@ import { toCurrentRealm, toHex } from './encoding/bytes.ts';
 import { errorsOf, LedgerError, orThrow } from './errors.ts';
 import { PUBLIC_KEY_BYTES, SEED_BYTES, SIGNATURE_BYTES } from './limits.ts';
 
+/** An Ed25519 signing key. */
 export interface Signer {
   readonly publicKey: Uint8Array;
-  /** 64 bytes: R | S. */
+  /** Returns the 64-byte signature of the message. */
   sign(message: Uint8Array): Uint8Array;
 }
 

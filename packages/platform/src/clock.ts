@@ -8,6 +8,7 @@ export interface Cancellable {
   cancel(): void;
 }
 
+/** A source of time and timers, which a simulation can replace. */
 export interface Clock {
   /**
    * Returns milliseconds since the Unix epoch. The value can jump, so use it for timestamps but
@@ -22,14 +23,18 @@ export interface Clock {
   soon(callback: () => void): void;
 }
 
+/** A source of random numbers, which a simulation can replace. */
 export interface Random {
+  /** Returns a whole number from 0 to `limit - 1`. */
   below(limit: number): number;
+  /** Returns `count` random bytes. */
   bytes(count: number): Uint8Array;
 }
 
 /** Node.js fires a timer with a longer delay immediately. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
+/** The system's clocks and timers. */
 export const realClock: Clock = {
   wallMs: () => Date.now(),
   monotonicMs: () => performance.now(),
@@ -42,6 +47,7 @@ export const realClock: Clock = {
   },
 };
 
+/** The system's random numbers. */
 export const realRandom: Random = {
   below: (limit) => randomInt(limit),
   bytes: (count) => new Uint8Array(randomBytes(count)),

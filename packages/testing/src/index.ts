@@ -11,11 +11,13 @@ import { createMemoryBroker } from './memory/broker.ts';
 import { startMemoryOrderer } from './memory-orderer.ts';
 import { UnknownOutcomes } from './unknown-outcomes.ts';
 
+/** The options of `startTestLedger`. */
 export interface TestLedgerOptions {
   /** The names of the channels to create. Defaults to `['mychannel']`. */
   readonly channels?: readonly string[] | undefined;
 }
 
+/** A running in-process ledger. */
 export interface TestLedger {
   /** A connected client. */
   readonly client: Client;
@@ -39,6 +41,10 @@ export interface TestLedger {
 /**
  * Starts an empty ledger with one orderer, and resolves when it accepts transactions. Ledgers are
  * independent of each other, so tests can run concurrently.
+ *
+ * The ledger needs real timers. To test dates, fake only `Date` and move it forward, as with
+ * Vitest's `vi.useFakeTimers({ toFake: ['Date'] })`. The packages are ES modules, so Jest needs
+ * `NODE_OPTIONS=--experimental-vm-modules`.
  *
  * @example
  * const ledger = await startTestLedger();

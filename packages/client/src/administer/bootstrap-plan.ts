@@ -29,6 +29,7 @@ import {
 } from '@cairn/ledger';
 import { cairnError, type JoinReply } from '@cairn/transport';
 
+/** The definition of a channel to create. */
 export interface ChannelWish {
   readonly channel: string;
   readonly members: readonly {

@@ -25,6 +25,7 @@ import {
 } from './bootstrap-plan.ts';
 import { type AdministrationPorts, administer } from './requests.ts';
 
+/** The dependencies of `foundChannel`. */
 export interface FoundingPorts extends AdministrationPorts {
   readonly crypto: Crypto;
   /** The genesis block that an earlier call saved, or null if there is none. */
@@ -39,10 +40,12 @@ export interface FoundingPorts extends AdministrationPorts {
   readonly listOrderers?: () => Promise<readonly string[]>;
 }
 
+/** The result of `foundChannel`. */
 export interface FoundingReport {
   readonly genesis: Genesis;
   /** `existed` means that there was nothing to do. */
   readonly outcome: 'founded' | 'finished' | 'existed';
+  /** Members that respond, but no longer have the channel's data. */
   readonly lost: readonly string[];
   /** Members that did not respond. A prepared member starts when another member contacts it. */
   readonly silent: readonly string[];

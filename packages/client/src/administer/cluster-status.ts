@@ -29,6 +29,7 @@ import {
 /** `lost` means that the orderer is running, but its data directory does not have the channel. */
 export type MemberState = RaftState | ConsentState | 'lost' | 'down';
 
+/** One member of a channel. A null field is unknown. */
 export interface MemberStatus {
   readonly name: string;
   readonly id: number;
@@ -36,6 +37,7 @@ export interface MemberStatus {
   readonly state: MemberState;
   readonly term: number | null;
   readonly height: number | null;
+  /** The number of blocks by which the member is behind. */
   readonly lag: number | null;
   /** The oldest block that is still on the orderer's disk. Omitted if nothing has been pruned. */
   readonly kept?: number;
@@ -43,17 +45,20 @@ export interface MemberStatus {
   readonly leaving?: true;
 }
 
+/** A problem of a channel, with the next step for an operator. */
 export interface Problem extends HealthProblem {
   readonly message: string;
   readonly severity: Severity;
   readonly nextStep: string;
 }
 
+/** A channel's verdict, problems and members. `docs/reference/health.md` explains the verdicts. */
 export interface ChannelStatus extends Rating {
   readonly channel: string;
   readonly channelId: string | null;
   readonly leader: string | null;
   readonly term: number;
+  /** The highest number of blocks that any member reported. */
   readonly height: number;
   /** The number of blocks certified by a majority of voters. Omitted if none are known. */
   readonly certifiedHeight?: number;
@@ -63,6 +68,7 @@ export interface ChannelStatus extends Rating {
    */
   readonly archivedHeight?: number;
   readonly voters: number;
+  /** The number of voters that count toward the quorum. */
   readonly up: number;
   /** The number of voters needed to order a transaction. */
   readonly quorum: number;
@@ -97,12 +103,15 @@ export interface DiskStatus {
   readonly daysLeft: number | null;
 }
 
+/** The status of all orderers and channels. */
 export interface ClusterStatus {
+  /** The URLs of the NATS servers, separated by commas. */
   readonly nats: string;
   readonly orderers: readonly OrdererStatus[];
   readonly channels: readonly ChannelStatus[];
 }
 
+/** One orderer's reply to a survey. */
 export interface InfoAnswer {
   readonly orderer: string;
   readonly info: InfoReply;
@@ -114,6 +123,7 @@ export interface InfoAnswer {
   readonly health?: ChannelHealth | null;
 }
 
+/** The replies that `surveyChannel` collected. */
 export interface ChannelAnswers {
   readonly channel: string;
   readonly answers: readonly InfoAnswer[];
@@ -131,6 +141,7 @@ export interface ChannelAnswers {
   readonly runningTwice?: readonly string[];
 }
 
+/** Derives a channel's status from the result of `surveyChannel`. It sends no request. */
 export function channelStatus(survey: ChannelAnswers): ChannelStatus {
   const { channel, answers } = survey;
   const newest = newestReply(answers)?.info;

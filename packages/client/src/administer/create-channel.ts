@@ -40,24 +40,36 @@ import {
 import { canFormQuorum } from './cluster-status.ts';
 import { discoverOrderers, surveyChannel } from './survey.ts';
 
+/**
+ * The options of `Client.createChannel`. `batch`, `raft` and `policies` have the form that
+ * `cairn channel config show --json` prints, and omitted fields get their defaults.
+ */
 export interface CreateChannelOptions
   extends ReadOptions,
     Pick<ChannelWish, 'batch' | 'raft' | 'policies'> {
-  /** The orderers that serve the channel. A name alone stands for a voter. */
+  /**
+   * The orderers that serve the channel. A name alone stands for a voter. Write a learner as
+   * `{ name, role: 'learner' }`.
+   */
   readonly members: readonly (string | ChannelWish['members'][number])[];
   /**
    * The administrators' signing seeds or signers. Any one of them may change the channel, unless
    * `policies.admins` is set. They also sign for orderers that have the `operators` setting.
-   * Defaults to the signing seed next to the login seed, such as `admin.signing.nk`.
+   * Defaults to the signing seed next to the login seed, such as `admin.signing.nk`. The cluster's
+   * spare key is not included.
    */
   readonly signers?: readonly Author[] | undefined;
   /** Allows the name of a removed channel. In the new ledger, all transaction ids are unused. */
   readonly reuseName?: boolean | undefined;
+  /** How long to retry, because a new channel needs all its members. Defaults to 30,000. */
+  readonly timeoutMs?: number | undefined;
 }
 
 /** Pass this to `Client.channel` to pin the ledger. */
 export interface CreatedChannel {
+  /** The hex hash of the genesis block. */
   readonly channelId: string;
+  /** The bytes of block 0, which auditors need to verify proofs. */
   readonly genesis: Uint8Array;
 }
 

@@ -16,6 +16,7 @@ import {
 } from '@cairn/transport';
 import { PING_SUBJECT } from '../request/discovery.ts';
 
+/** The connection and timeouts for requests to a single orderer. */
 export interface AdministrationPorts {
   readonly bus: Pick<Bus, 'request' | 'flush'>;
   readonly subjects: Subjects;
@@ -35,7 +36,10 @@ export interface AdministrationPorts {
 const ATTEMPTS_MAX = 5;
 const RETRY_DELAY_MS = 100;
 
-/** Resolves with the reply, or null if there is none. Rejects with a `CairnError` on an error. */
+/**
+ * Sends an administrative request to one orderer. Resolves with the reply, or null if there is
+ * none. Rejects with a `CairnError` on an error.
+ */
 export async function administer(
   orderer: string,
   verb: 'join' | 'leave' | 'transfer' | 'drain' | 'undrain' | 'backup' | 'recover',

@@ -28,7 +28,9 @@ import { type RequestPorts, requestWithRetries } from '../request/retry.ts';
 import { longPoll } from '../request/retry-policy.ts';
 import { signerOf } from '../submit/signing.ts';
 
+/** The result of `ChannelClient.configuration`. */
 export interface Configuration {
+  /** The number of the config block. */
   readonly block: number;
   /** The hex hash of the block that last changed the settings. Pass it with the next change. */
   readonly settledBy: string;

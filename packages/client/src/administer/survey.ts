@@ -34,6 +34,7 @@ import {
 } from './cluster-status.ts';
 import { requestOnce } from './requests.ts';
 
+/** The connection and timeout for status queries. */
 export interface SurveyPorts extends DiscoveryPorts {
   readonly subjects: Subjects;
   readonly timeoutMs: number;
@@ -194,6 +195,7 @@ export async function surveyChannel(
 const participantsIn = (info: InfoReply | null | undefined): string[] =>
   info == null ? [] : [...new Set([...info.members, ...info.voters].map(({ name }) => name))];
 
+/** Returns one orderer's view of each discovered or `known` channel that responds. */
 export async function listChannels(
   ports: SurveyPorts,
   known: readonly string[],
@@ -203,7 +205,10 @@ export async function listChannels(
   return infos.filter((info) => info !== null);
 }
 
-/** Waits longer for the `expected` orderers, which may be farther away than the first to reply. */
+/**
+ * Returns the names of the channels that running orderers serve. Waits longer for the `expected`
+ * orderers, which may be farther away than the first to reply.
+ */
 export async function discoverChannels(
   ports: DiscoveryPorts,
   expected: readonly string[] = [],

@@ -13,11 +13,17 @@ import type { SubmitOptions } from '../options.ts';
 import { type CheckedItem, checkItem } from '../submit/atomic.ts';
 import { checkKeyName } from './versions.ts';
 
+/** The options of `ChannelClient.update`. */
 export interface UpdateOptions extends Pick<SubmitOptions, 'author' | 'signal' | 'timeoutMs'> {
   /** The id under which the decision is committed, at most once. It must not contain `@`. */
   readonly id: string;
-  /** The keys that the decision reads, and may append to. */
+  /** The keys that the decision reads, and may append to. A call takes up to 1,999 keys. */
   readonly keys: readonly string[];
+  /**
+   * Defaults to 10,000. A timeout always has the code `OUTCOME_UNKNOWN`, and `error.cause` gives
+   * the reason, such as `FROZEN`, or `BATCH_CONFLICT` if another client changed a key first.
+   */
+  readonly timeoutMs?: number | undefined;
 }
 
 /** The newest version of a key. It may come from an earlier decision of the same batch. */
@@ -26,16 +32,32 @@ export interface KeyVersion {
   readonly payload: Uint8Array;
 }
 
+/**
+ * The result of a `Decide` function, which must fit in one atomic batch. With `append`, it commits
+ * only if every version that it saw is still the newest. Without `append`, it rests on versions
+ * that were read during the call, which are not a snapshot.
+ */
 export interface Decision {
   /** The record of the decision, which is committed under the call's id even for a rejection. */
   readonly payload: Uint8Array | string;
-  /** The next version of every key, in the order of `keys`. Omit it to change no key. */
+  /**
+   * The next version of every key, in the order of `keys`. To change no key, omit it or return
+   * `[]`. To depend on a key without changing its value, append the same payload again.
+   */
   readonly append?: readonly (Uint8Array | string)[] | undefined;
 }
 
-/** Receives the newest version of each key, in the order of `keys`, or null for a new key. */
+/**
+ * Receives the newest version of each key, in the order of `keys`, or null for a new key.
+ *
+ * The function must be synchronous and free of side effects. It runs again after a conflict, may
+ * run for an id that is already committed, and may see versions of its batch that are never
+ * committed. Act only on the receipt. It runs in its caller's async context, so it can read an
+ * `AsyncLocalStorage`.
+ */
 export type Decide = (newest: (KeyVersion | null)[]) => Decision;
 
+/** The result of `ChannelClient.update`. */
 export interface UpdateReceipt extends Receipt {
   /** The payload that is committed under the id. With `duplicate`, an earlier call decided it. */
   readonly payload: Uint8Array;

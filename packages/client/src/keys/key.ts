@@ -31,12 +31,13 @@ import { checkKeyName, eventIdIn, isOutage, requireEventId, versionCheck } from 
 
 export type { KeyEntry };
 
+/** The options of `ChannelKey.append`. */
 export interface AppendOptions extends Omit<SubmitOptions, 'id'> {
   /** The newest version of the key that the application has read, or 0 for a new key. */
   readonly after: number;
 }
 
-/** `timeoutMs` applies to each request, not to the entire iteration. */
+/** The options of `ChannelKey.history`, which can be combined. */
 export interface HistoryOptions extends ReadOptions {
   /** Only versions above this version. Defaults to 0, which reads the entire history. */
   readonly after?: number | undefined;
@@ -50,6 +51,8 @@ export interface HistoryOptions extends ReadOptions {
   readonly reverse?: boolean | undefined;
   /** The maximum number of versions. */
   readonly limit?: number | undefined;
+  /** The timeout for each request, not for the entire iteration. Defaults to 10,000. */
+  readonly timeoutMs?: number | undefined;
 }
 
 const appendChecks: Checks<AppendOptions> = { after: versionCheck, ...writeChecks };
@@ -66,6 +69,7 @@ const historyChecks: Checks<HistoryOptions> = {
   ...readChecks,
 };
 
+/** The result of `ChannelKey.append`. */
 export interface KeyReceipt extends Receipt {
   /** The version that was appended: `after` plus one. */
   readonly version: number;
@@ -139,9 +143,16 @@ export class ChannelKey {
   }
 
   /**
-   * Iterates over the versions in order, and ends before the first one that is not committed. Every
-   * entry is verified against its block's header. Payloads are not validated: any writer can submit
-   * any bytes.
+   * Iterates over the versions in order, and ends before the first one that is not committed.
+   * Payloads are not validated: any writer can submit any bytes.
+   *
+   * For each entry, the library verifies that the transaction is in its block and meets the
+   * channel's write rules. It also verifies that the voters certified the block, or the proposer's
+   * signature if the block is not certified yet. It does not fetch the rest of the block.
+   *
+   * The library checks that versions are consecutive, but relies on the orderers for the newest
+   * version and for the ends of a time range. A search by time assumes that versions were written
+   * in order, and a range that ends in the future can still grow.
    *
    * @example
    * for await (const entry of account.history()) console.log(entry.version, jsonOf(entry));
@@ -163,7 +174,8 @@ export class ChannelKey {
 
   /**
    * Returns the version that was the newest at some moment during the call, or null if the key has
-   * no versions.
+   * no versions. It takes one request, and is verified as in `history`. A false report of the
+   * newest version cannot cause a lost update, because the next write then fails with a conflict.
    *
    * @example
    * const after = (await account.newest())?.version ?? 0;

@@ -103,6 +103,7 @@ interface FetchOptions extends Pick<BlockOptions, 'waitMs' | 'certified'> {
 const isFromLeader = ({ leader, state }: InfoReply): boolean =>
   leader !== null && state === 'leader';
 
+/** A block number, or a name. `config` is the newest config block. */
 export type BlockName = number | 'newest' | 'oldest' | 'config';
 
 export interface ReaderOptions {

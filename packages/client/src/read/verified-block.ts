@@ -18,23 +18,28 @@ import {
 } from '@cairn/ledger';
 
 /**
- * A block that has been verified. Hashes and the signature are lowercase hex, `timestampMs` is Unix
- * time, and `proposer` is null in the genesis block.
+ * A block whose signature, link to the previous block, and chain of configurations back to the
+ * genesis block have been verified, as have the channel's rules. Hashes and the signature are
+ * lowercase hex, and `proposer` is null in the genesis block.
  *
- * For a certified block from `block`, `blocks` or `follow`, the proposer's signature may be checked
- * when `signature`, `bytes` or `toJSON` is first used. These throw `VERIFICATION_FAILED` if it is
- * invalid. All other fields are authenticated by a majority of the voters.
+ * For a certified data block from `block`, `blocks` or `follow`, the proposer's signature may be
+ * checked only when you first use `signature`, `bytes` or `toJSON`, or spread the block. That
+ * access throws `VERIFICATION_FAILED` if the signature is invalid. All other fields are
+ * authenticated by a majority of the voters. For audits, the results of `blockOf` and
+ * `block(n, { certified: true })` are checked in full before delivery.
  */
 export interface VerifiedBlock extends HeaderJson {
   /**
    * True if a majority of the voters has certified the block. False for the newest blocks, which
-   * are verified only by the signature of one voter. Always false with `verify: false`.
+   * are verified only by the signature of one voter. Always false with `verify: false`. Voters
+   * normally sign about 50 ms after the receipt, and later if many channels are busy.
    */
   readonly certified: boolean;
   /** The canonical bytes: a 142-byte header, a 64-byte signature, and the body. Do not modify. */
   readonly bytes: Uint8Array;
   /** Decoded on first use. Payloads, authors and signatures are `Buffer` views into `bytes`. */
   readonly transactions: readonly Transaction[];
+  /** Returns the block as the REST API does, with payloads in base64. */
   toJSON(): BlockJson;
 }
 

@@ -22,6 +22,11 @@ import { findFirstSince, streamTimeRange, type TimeRange } from './time-range.ts
 /** Reading a range of blocks fails if no block arrives for this long. */
 const STALL_TIMEOUT_MS_DEFAULT = 30_000;
 
+/**
+ * The result of `ChannelClient.blocks`. A time range can receive blocks after `until` has passed,
+ * because clocks differ and a block gets its timestamp before it is committed. Such a range stays
+ * incomplete while the channel is idle.
+ */
 export interface BlockRange extends AsyncIterableIterator<VerifiedBlock> {
   /**
    * True once the iteration has reached block `to`, or a block at or after `until`. If it is false

@@ -15,14 +15,17 @@ import type { VerifiedBlock } from '../read/verified-block.ts';
 import type { ChannelStreams } from './channel-streams.ts';
 import { followRange, openBlocks, withSignals } from './ranges.ts';
 
+/** The options of `ChannelClient.followTransactions`. */
 export interface FollowTransactionsOptions extends Omit<FollowOptions, 'kind'> {
   /**
-   * Returns only versions of the keys that start with this text. The empty string selects all keys.
-   * By default, transactions with a plain id are returned too.
+   * Returns only versions of the keys that start with this text, so `account-7` also selects
+   * `account-70`. The empty string selects all keys. By default, transactions with a plain id are
+   * returned too.
    */
   readonly keyPrefix?: string | undefined;
 }
 
+/** A transaction from `ChannelClient.followTransactions`. */
 export interface StreamedTransaction extends CommittedTransaction {
   /** The key, if the id has the form `key@version`. */
   readonly key?: string;
@@ -30,6 +33,7 @@ export interface StreamedTransaction extends CommittedTransaction {
   readonly version?: number;
 }
 
+/** One item of `ChannelClient.followTransactions`. */
 export interface TransactionGroup {
   /** The last block that has been read. Pass it as `from` to resume after this group. */
   readonly position: Place;

@@ -30,6 +30,7 @@ interface ItemContent {
 
 /** A transaction with an id that the application chose, such as a payment id. */
 export interface IdItem extends ItemContent {
+  /** Of all batches that contain this id, at most one is committed. */
   readonly id: string;
   readonly key?: undefined;
   readonly after?: undefined;
@@ -38,12 +39,15 @@ export interface IdItem extends ItemContent {
 /** The next version of a key, provided that its newest version is `after` (0 for a new key). */
 export interface KeyItem extends ItemContent {
   readonly key: string;
+  /** To append twice to one key, use consecutive values. */
   readonly after: number;
   readonly id?: undefined;
 }
 
+/** One transaction of an atomic batch. */
 export type AtomicItem = IdItem | KeyItem;
 
+/** The receipt for one item of an atomic batch. */
 export interface AtomicReceipt extends Receipt {
   /** For an item with a key, the version that was appended: `after` plus one. */
   readonly version?: number;

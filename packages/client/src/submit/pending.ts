@@ -141,6 +141,9 @@ export function markSent(pending: Pending, nowMs: number, height: number): void 
   pending.heightThen = height;
 }
 
+/**
+ * Returns true if the transaction is committed, and false for a rejection or an unknown outcome.
+ */
 export function isReceipt(outcome: Outcome): outcome is Receipt {
   return outcome.status === 200;
 }

@@ -15,6 +15,7 @@ import type { Submission } from './transactions.ts';
 
 const OPEN_BYTES_MAX = 16 * 1024 * 1024;
 
+/** The result of `ChannelClient.submitMany` for one transaction. */
 export interface Submitted {
   readonly id: string;
   /** A receipt if `status` is 200. Otherwise a rejection, which may be `OUTCOME_UNKNOWN`. */

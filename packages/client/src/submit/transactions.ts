@@ -23,6 +23,7 @@ import { cairnError, libraryAdvice, type Rejection, rejection } from '@cairn/tra
 import { describeType, malformed, warnOnce, writeChecks } from '../checks.ts';
 import { findIntendedOption, rejectCondition, releasedItem } from '../compat/released-options.ts';
 
+/** One transaction for `ChannelClient.submitMany`. */
 export interface Submission {
   /** 1 to 64 printable ASCII characters, no spaces, not `config-...`. Defaults to a UUIDv7. */
   readonly id?: string | undefined;

@@ -38,6 +38,7 @@ export interface StateSource {
   readonly fetch: LightFetch;
 }
 
+/** The result of `ChannelClient.findState`. */
 export interface FoundState {
   /** The value for the `state` option of verifiers, light clients and channels. */
   readonly state: string;

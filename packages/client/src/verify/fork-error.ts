@@ -10,6 +10,7 @@ export class ForkError extends CairnError {
   /** The input for `cairn verify --evidence`. */
   readonly evidence: string;
 
+  /** Attaches the evidence to a `FORKED` rejection. */
   constructor(rejection: CairnError['refusal'], evidence: string) {
     super(rejection);
     this.evidence = evidence;

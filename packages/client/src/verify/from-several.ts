@@ -3,6 +3,7 @@
  * dishonest orderer cannot decide the outcome.
  */
 
+/** The options of `fromSeveral`. */
 export interface FromSeveralOptions {
   /** The call fails after this many bad replies. */
   readonly answersMax: number;

@@ -53,6 +53,7 @@ import { type FromSeveralOptions, fromSeveral } from './from-several.ts';
 import { blockIn, type LightFetch, readConfigHistory, TreeSource } from './tree-source.ts';
 import { formatState, parseState, parseTrustedCheckpoint, trustIn } from './verify-proof.ts';
 
+/** The options of a `LightClient`. */
 export interface LightClientOptions {
   /** The bytes of the genesis block. */
   readonly genesis: Uint8Array;
@@ -70,6 +71,7 @@ export interface LightClientOptions {
   readonly now?: () => number;
 }
 
+/** The options of `LightClient.update`. */
 export interface UpdateOptions {
   /** The maximum age of the checkpoint's signatures. Defaults to 300,000. */
   readonly maxAgeMs?: number;
@@ -114,6 +116,11 @@ const CHECKPOINT_RETRIES: FromSeveralOptions = {
   saysLittle: (error) => hasCode(error, 'VERIFICATION_FAILED'),
 };
 
+/**
+ * Tracks a channel's certified height, and verifies that the channel has only been appended to.
+ * Create one with `ChannelClient.light`, or with `fetchFromLog` to read from a gateway. Save
+ * `state` between runs. Its calls take no `signal`.
+ */
 export class LightClient {
   readonly #crypto: Crypto;
   readonly #tree: TreeSource;
@@ -212,6 +219,10 @@ export class LightClient {
   /**
    * Fetches and verifies the newest checkpoint. Overlapping calls run one after another, because
    * each checkpoint must be compared with the result of the previous call.
+   *
+   * Rejects with `FORKED` (a `ForkError`) if a majority signed two histories, with `STALE` if no
+   * majority has signed within `maxAgeMs`, and with `PIN_NEEDED` if the voters changed without a
+   * handover, as after `cairn recover`.
    */
   async update(options: UpdateOptions = {}): Promise<CertifiedHead> {
     rejectConditions('update', options, UPDATE_OPTIONS);

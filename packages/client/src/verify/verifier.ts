@@ -54,6 +54,7 @@ export interface BlockExcerpt {
   readonly path: readonly Uint8Array[];
 }
 
+/** The options of a `BlockVerifier`. */
 export interface VerifierOptions {
   readonly channel: string;
   readonly crypto: Crypto;
@@ -72,6 +73,10 @@ export type FetchHistory = (number: number, from: number) => Promise<WalkedBlock
 
 const CACHED_HEADS_MAX = 1_000;
 
+/**
+ * Verifies blocks from an untrusted source against the channel id, and throws `VERIFICATION_FAILED`
+ * for an invalid block. `ChannelClient` already does this for the blocks that it reads.
+ */
 export class BlockVerifier {
   readonly #options: VerifierOptions;
   readonly #fetchHistory: FetchHistory | undefined;
@@ -85,6 +90,7 @@ export class BlockVerifier {
   /** Recent heads of excerpts, by hash and signature, and the state under which each was verified. */
   readonly #signedHeads = new Map<string, ChainState>();
 
+  /** `fetchHistory` saves round trips by fetching several config blocks at once. */
   constructor(options: VerifierOptions, fetchHistory?: FetchHistory) {
     this.#options = options;
     this.#fetchHistory = fetchHistory;

@@ -41,6 +41,7 @@ export interface Witness {
   readonly url?: string;
 }
 
+/** The options of `verifyProof`. */
 export interface VerifyProofOptions {
   /** The bytes of the genesis block (`mychannel.genesis`), obtained from an administrator. */
   readonly genesis: Uint8Array;
@@ -133,11 +134,15 @@ function toLedgerTransaction({
   return { id: parseTxId(id), payload: bytes, ...authorship };
 }
 
+/** The contradiction that the evidence proves. */
 export interface VerifiedEvidence extends Omit<Contradiction, 'liars' | 'others'> {
+  /** The keys that signed both statements. */
   readonly liars: readonly Suspect[];
+  /** The keys that signed only one of the two checkpoints. */
   readonly others: readonly Suspect[];
 }
 
+/** A key that signed a statement in the evidence. */
 export interface Suspect extends Signatory {
   /**
    * True if the key belongs to the channel, or null if no genesis block was given. A key from
@@ -146,6 +151,7 @@ export interface Suspect extends Signatory {
   readonly isMember: boolean | null;
 }
 
+/** The options of `verifyEvidence`. */
 export interface VerifyEvidenceOptions {
   /** The bytes of the genesis block. Without it, the keys cannot be attributed to members. */
   readonly genesis?: Uint8Array;

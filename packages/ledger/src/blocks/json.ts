@@ -42,7 +42,9 @@ export interface HeaderJson {
   readonly term: number;
   /** The name of the leader that created and signed the block. */
   readonly proposer: string | null;
+  /** The proposer's node id. */
   readonly proposerId: number;
+  /** The number of the newest config block at or before this block. */
   readonly configNumber: number;
   readonly signature: string;
 }

@@ -6,7 +6,10 @@
  * logarithmic number of lookups, whatever ids the channel contains.
  */
 
-/** A key, `@` and a version fit into a transaction id, and need no escaping in a URL. */
+/**
+ * Matches the name of a key: 1 to 52 letters, digits or `_.:-`, starting with a letter or digit. A
+ * key, `@` and a version then fit into a transaction id, and need no escaping in a URL.
+ */
 export const KEY_PATTERN = /^[A-Za-z0-9][\w.:-]{0,51}$/;
 export const VERSION_MAX = 9_999_999_999;
 

@@ -33,6 +33,7 @@ export interface Authorship {
   readonly signature: Uint8Array;
 }
 
+/** A transaction, as it is stored in a block. */
 export interface Transaction {
   readonly id: TxId;
   /** At least one byte. Decode it with the client library's `textOf` or `jsonOf`. */

@@ -67,6 +67,7 @@ export interface ProofOptions {
   readonly transaction?: Transaction | undefined;
 }
 
+/** The signer and the time of a valid signature on a checkpoint. */
 export interface ProofSignature {
   /** `cairn/<orderer>`, or the name of a witness. */
   readonly name: string;

@@ -5,6 +5,7 @@
 import { integer, object, optional, type Read, withCheck, wrongField } from '../encoding/fields.ts';
 import { BLOCK_BYTES_MAX, TRANSACTION_BYTES_MIN, TRANSACTIONS_MAX } from '../limits.ts';
 
+/** The limits of a block, as described in `docs/reference/configuration.md#channel-definition`. */
 export interface BatchConfig {
   readonly maxTransactions: number;
   /** The maximum size of a block's body, unless a single transaction is larger. */
@@ -13,6 +14,9 @@ export interface BatchConfig {
   readonly timeoutMs: number;
 }
 
+/**
+ * The timing of elections, as described in `docs/reference/configuration.md#channel-definition`.
+ */
 export interface RaftConfig {
   readonly tickMs: number;
   readonly electionTicks: number;

@@ -369,6 +369,7 @@ const rows = {
   },
 } satisfies Record<string, ProblemRow>;
 
+/** One of the codes in `docs/reference/health.md#problems`. */
 export type ProblemCode = keyof typeof rows;
 
 export const problemTable: Readonly<Record<ProblemCode, ProblemRow>> = rows;

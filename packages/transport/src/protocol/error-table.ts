@@ -511,6 +511,7 @@ const errorTable = {
   },
 } as const satisfies Readonly<Record<string, Row>>;
 
+/** One of the codes in `docs/reference/errors.md`. */
 export type ErrorCode = keyof typeof errorTable;
 
 type Rows = typeof errorTable;

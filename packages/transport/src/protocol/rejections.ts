@@ -131,6 +131,7 @@ export class CairnError extends Error {
     return this.refusal.error.conflicts ?? [];
   }
 
+  /** Returns `name`, `code` and `refusal`, for structured logs. */
   toJSON(): object {
     const { name, code, refusal } = this;
     return { name, code, refusal };

@@ -17,7 +17,12 @@ export interface ChannelReply {
 
 export const channelReplyFields = { status: oneOf([200]), channel: text, channelId: hash };
 
-/** The transaction is committed: a majority of the channel's voters has it on disk. */
+/**
+ * The transaction is committed: a majority of the channel's voters has it on disk.
+ *
+ * In the client library, `timestampMs` is not enumerable. `JSON.stringify` includes it, but
+ * `{ ...receipt }` and `structuredClone` do not.
+ */
 export interface Receipt extends ChannelReply {
   /**
    * The supplied or generated id. Pass it to `transaction(id)` or `prove(id)` at any later time.
@@ -114,6 +119,7 @@ export interface Rejection {
   readonly status: number;
   readonly channel?: string;
   readonly channelId?: string;
+  /** The transaction's id, including one that the library generated. */
   readonly id?: string;
   readonly error: RejectionError;
 }
@@ -188,6 +194,7 @@ export function resultsMax(payloadBytesMax: number, form: keyof typeof RESULT_BY
  */
 export type TransactionState = 'committed' | 'pending' | 'unknown';
 
+/** The result of `ChannelClient.transaction`. */
 export interface TransactionReply extends ChannelReply {
   readonly id: string;
   readonly state: TransactionState;
@@ -231,6 +238,7 @@ export interface InfoVoter {
 export const raftStates = ['follower', 'pre-candidate', 'candidate', 'leader', 'stopped'] as const;
 export type RaftState = (typeof raftStates)[number];
 
+/** One orderer's view of a channel. */
 export interface InfoReply extends ChannelReply {
   /** The number of committed blocks. The newest block's number is `height - 1`. */
   readonly height: number;

@@ -1,0 +1,247 @@
+/** Generates the library reference: one page for each entry point, without deprecated exports. */
+import { readFileSync } from 'node:fs';
+import { join, relative } from 'node:path';
+import type { Checker, Symbol as Declared } from 'typescript/unstable/sync';
+import { withPublishedModules } from '../releases/entry-points.ts';
+import { checkout } from './checkout.ts';
+import {
+  type Declaration,
+  findSourcePath,
+  isDeprecated,
+  readDeclaration,
+  resolveAlias,
+} from './library-declarations.ts';
+import { code, generatedNote, table } from './markdown.ts';
+
+const DIRECTORY = 'docs/reference';
+const GUIDE = '../../packages/client/README.md';
+
+const introductions: Readonly<Record<string, string>> = {
+  client: `Use this page to look up the calls, options and results of the client library. The [guide](${GUIDE})
+has complete programs. Start with [\`connect\`](#connect), which returns a [\`Client\`](#client). Most calls are methods of
+[\`ChannelClient\`](#channelclient), and fail with one of the [error codes](errors.md).
+
+The other entry points are for [verification](library-verification.md), [testing](library-testing.md) and
+[administration](library-administration.md). Deprecated exports keep working, but are not listed.`,
+  'client/administration': `Use this page to look up the fields of a channel's status, and the functions on which the CLI is built.
+\`@cairn/client\` exports the same names. Most of these functions need a message bus, which the library does not export, so
+applications should use [\`createChannel\`](library.md#clientcreatechannel), [\`listChannels\`](library.md#clientlistchannels)
+and [\`channelStatus\`](library.md#clientchannelstatus) on a client.`,
+  'client/verification': `Use this entry point to verify proofs and blocks without a connection to NATS. It also runs in browsers.
+Start with [\`verifyProof\`](#verifyproof) or [\`LightClient\`](#lightclient). [Prove a transaction](../guides/audit.md)
+explains what a proof shows.`,
+  testing: `Use this package to test an application against an in-process ledger. The
+[guide](${GUIDE}#test-your-application) shows how to install it.`,
+};
+
+const sectionTitles = {
+  function: 'Functions',
+  class: 'Classes',
+  type: 'Types',
+  value: 'Constants',
+};
+const SUPPORTING = 'Types that are not exported';
+
+interface Entry {
+  readonly file: string;
+  readonly section: string;
+  readonly declaration: Declaration;
+}
+
+const toFileName = (entryPoint: string): string =>
+  entryPoint === 'client' ? 'library.md' : `library-${entryPoint.replace('client/', '')}.md`;
+
+const isMethod = ({ kind }: Declaration): boolean => kind === 'function';
+
+/** Assigns each export to one page, followed by the data types that the exports mention. */
+function collectEntries(checker: Checker, modules: ReadonlyMap<string, Declared>) {
+  const entries = new Map<Declared, Entry>();
+  // The main entry point comes first, so a name that it only re-exports ends up on the other page.
+  for (const [entryPoint, module] of modules) {
+    for (const exported of checker.getExportsOfModule(module)) {
+      const symbol = resolveAlias(checker, exported);
+      if (isDeprecated(exported) || isDeprecated(symbol)) continue;
+      const declaration = readDeclaration(checker, exported.name, symbol);
+      const section = sectionTitles[declaration.kind];
+      entries.set(symbol, { file: toFileName(entryPoint), section, declaration });
+    }
+  }
+  // The loop also visits the entries that it adds. Outside the main page, those lead into internals.
+  for (const { file, section, declaration: user } of entries.values()) {
+    if (section === SUPPORTING && file !== toFileName('client')) continue;
+    for (const symbol of (user.members ?? [user]).flatMap((each) => [
+      ...each.references.values(),
+    ])) {
+      if (entries.has(symbol)) continue;
+      const declaration = readDeclaration(checker, symbol.name, symbol);
+      if (declaration.members?.some(isMethod)) continue;
+      entries.set(symbol, { file, section: SUPPORTING, declaration });
+    }
+  }
+  return entries;
+}
+
+const paragraphs = (texts: readonly string[]): string =>
+  texts
+    .filter((text) => text !== '')
+    .map((text) => text.trim())
+    .join('\n\n');
+
+const codeBlock = (text: string): string => `\`\`\`ts\n${text}\n\`\`\``;
+
+const toAnchor = (heading: string): string =>
+  `#${heading
+    .toLowerCase()
+    .replace(/[^\w ]/g, '')
+    .replaceAll(' ', '-')}`;
+
+/** Comments give the path of a page, because an editor cannot resolve a relative link. */
+const linkManual = (text: string): string =>
+  text.replace(/`(docs\/[\w/-]+\.md)(#[\w-]+)?`/g, (_, path: string, anchor = '') => {
+    const [, title] = /^# (.+)/m.exec(readFileSync(join(checkout, path), 'utf8')) ?? [];
+    return `[${title}](${relative(DIRECTORY, path)}${anchor})`;
+  });
+
+class Page {
+  readonly #file: string;
+  readonly #entries: ReadonlyMap<Declared, Entry>;
+
+  constructor(file: string, entries: ReadonlyMap<Declared, Entry>) {
+    this.#file = file;
+    this.#entries = entries;
+  }
+
+  render(): string {
+    const own = [...this.#entries.values()]
+      .filter(({ file }) => file === this.#file)
+      .sort((a, b) => a.declaration.name.localeCompare(b.declaration.name, 'en'));
+    const sections = [...Object.values(sectionTitles), SUPPORTING]
+      .map((title) => ({ title, entries: own.filter(({ section }) => section === title) }))
+      .filter(({ entries }) => entries.length > 0);
+    const contents = sections
+      .filter(({ title }) => title !== SUPPORTING)
+      .map(
+        ({ title, entries }) =>
+          `- **${title}:** ${entries.map((each) => this.#link(each)).join(', ')}`,
+      );
+    const bodies = sections.flatMap(({ title, entries }) => [
+      `## ${title}`,
+      ...entries.map((each) => this.#section(`### ${this.#heading(each)}`, each.declaration)),
+    ]);
+    return paragraphs([contents.join('\n'), ...bodies]);
+  }
+
+  /** Anchors ignore case and dots, so `Client.stats` needs a suffix to differ from `ClientStats`. */
+  #disambiguate(heading: string, suffix: string): string {
+    const isTaken = [...this.#entries.values()].some(
+      ({ declaration: { name } }) => name !== heading && toAnchor(name) === toAnchor(heading),
+    );
+    return isTaken ? `${heading} (${suffix})` : heading;
+  }
+
+  #heading({ declaration: { name, kind } }: Entry): string {
+    return kind === 'function' ? this.#disambiguate(name, kind) : name;
+  }
+
+  #link(entry: Entry): string {
+    const file = entry.file === this.#file ? '' : entry.file;
+    return `[${code(entry.declaration.name)}](${file}${toAnchor(this.#heading(entry))})`;
+  }
+
+  /** An internal interface, such as the message bus, is linked to its source. */
+  #linkType(symbol: Declared): string {
+    const entry = this.#entries.get(symbol);
+    if (entry !== undefined) return this.#link(entry);
+    return `[${code(symbol.name)}](${relative(join(checkout, DIRECTORY), findSourcePath(symbol))})`;
+  }
+
+  /** Formats a type as inline code, in which the names of Cairn's types are links. */
+  #inlineType(type: string, { references }: Declaration): string {
+    if (references.size === 0) return code(type);
+    const parts = type.split(new RegExp(`\\b(${[...references.keys()].join('|')})\\b`));
+    const format = (part: string) => {
+      const symbol = references.get(part);
+      return symbol === undefined ? part.replace(/\S(.*\S)?/, code) : this.#linkType(symbol);
+    };
+    return parts.map(format).join('');
+  }
+
+  #section(heading: string, declaration: Declaration): string {
+    const { name, kind, description, examples, signatures, references, members } = declaration;
+    const text = [description, ...examples.map((example) => `Example:\n\n${codeBlock(example)}`)];
+    if (members !== null)
+      return paragraphs([heading, ...text, ...this.#body(declaration, members)]);
+    const prefix = { function: '', class: '', type: `type ${name} = `, value: `const ${name}: ` }[
+      kind
+    ];
+    // The source may know a type by another name than the exported one.
+    const rename = (word: string) => {
+      const symbol = references.get(word);
+      return (symbol && this.#entries.get(symbol)?.declaration.name) ?? word;
+    };
+    const signature = codeBlock(prefix + signatures.join('\n').replace(/\w+/g, rename));
+    const links = [...references.values()].map((symbol) => this.#linkType(symbol));
+    return paragraphs([
+      heading,
+      signature,
+      ...text,
+      links.length > 0 ? `See ${links.join(', ')}.` : '',
+    ]);
+  }
+
+  /** A result links to its base type, but all options of a call are listed in one table. */
+  #body(declaration: Declaration, members: readonly Declaration[]): string[] {
+    const { name, signatures, references } = declaration;
+    const isListed = [...references.values()].every((symbol) => this.#entries.has(symbol));
+    if (signatures.length === 0 || name.endsWith('Options') || !isListed) {
+      return this.#members(name, members);
+    }
+    const bases = signatures.map((base) => this.#inlineType(base, declaration));
+    const own = members.filter(({ owner }) => owner === name);
+    return [`Extends ${bases.join(' and ')}.`, ...this.#members(name, own)];
+  }
+
+  #members(owner: string, members: readonly Declaration[]): string[] {
+    const rows = members
+      .filter((member) => !isMethod(member))
+      .map((field) => {
+        const [type = ''] = field.signatures;
+        const shown = field.name.endsWith('?') ? type.replace(/ \| undefined$/, '') : type;
+        return [code(field.name), this.#inlineType(shown, field), field.description];
+      });
+    const methods = members.filter(isMethod);
+    const title = ({ name }: Declaration) =>
+      name.startsWith('new ') ? name : this.#disambiguate(`${owner}.${name}`, 'method');
+    const links = methods.map((method) => `[${code(method.name)}](${toAnchor(title(method))})`);
+    return [
+      rows.length > 0 ? table(['Field', 'Type', 'Description'], rows) : '',
+      links.length > 3 ? `Methods: ${links.join(', ')}` : '',
+      ...methods.map((method) => this.#section(`#### ${title(method)}`, method)),
+    ];
+  }
+}
+
+/** Returns the path and the text of each page. */
+export function libraryPages(): [string, string][] {
+  return withPublishedModules(checkout, (checker, modules) => {
+    const entries = collectEntries(checker, modules);
+    return [...modules].map(([entryPoint, module]) => {
+      const file = toFileName(entryPoint);
+      const note = generatedNote(`the exports of ${relative(checkout, findSourcePath(module))}`);
+      const body = linkManual(new Page(file, entries).render());
+      const text = paragraphs([`# @cairn/${entryPoint}`, introductions[entryPoint] ?? '', body]);
+      return [`${DIRECTORY}/${file}`, `${note}${text}\n`];
+    });
+  });
+}
+
+/** Returns the exports and their methods that have no doc comment. */
+export function listUndocumented(): string[] {
+  return withPublishedModules(checkout, (checker, modules) =>
+    [...collectEntries(checker, modules).values()]
+      .filter(({ section }) => section !== SUPPORTING)
+      .flatMap(({ declaration }) => [declaration, ...(declaration.members ?? []).filter(isMethod)])
+      .filter(({ description }) => description === '')
+      .map(({ owner, name }) => (owner === null ? name : `${owner}.${name}`)),
+  );
+}
