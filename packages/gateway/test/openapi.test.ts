@@ -1,7 +1,9 @@
 /** Rules for all routes. `test/cli/generated-clients.long.test.ts` runs the generators. */
-import { expect, test } from 'vitest';
+import { rejection } from '@cairn/transport';
+import { expect, onTestFinished, test } from 'vitest';
 import { routes } from '../src/gateway.ts';
 import { openapiOf } from '../src/openapi.ts';
+import { respondOn, serveGateway, subjects } from './support/served-gateway.ts';
 
 type Node = Readonly<Record<string, unknown>>;
 
@@ -43,4 +45,25 @@ test('every request body lists JSON first, because generators encode the first t
   const bodies = nodes.flatMap(({ requestBody }) => requestBody ?? []);
   const firstTypes = bodies.map((body) => Object.keys(Object(body).content)[0]);
   expect(new Set(firstTypes)).toEqual(new Set(['application/json']));
+});
+
+test('every read of a removed channel returns 410, and declares that status', async () => {
+  const [channel, channelId] = ['mychannel', 'ab'.repeat(32)];
+  const served = await serveGateway({ pinnedIdOf: () => channelId });
+  onTestFinished(() => served.close());
+  respondOn(served.orderers, subjects.watch(channel), () =>
+    rejection('CHANNEL_REMOVED', { channel, channelId }),
+  );
+  const values: Record<string, string> = { channel, channelId, tile: '0/000' };
+  const reads = routes.filter(({ method, path }) => method === 'GET' && path.includes('{channel}'));
+  const results = await Promise.all(
+    reads.map(async ({ path, operationId, errorStatuses }) => {
+      const filled = path.replace(/{(\w+)}/g, (_, name) => values[name] ?? '1');
+      const query = operationId.endsWith('ById') ? '?id=1' : '';
+      const response = await fetch(new URL(filled + query, served.url));
+      await response.body?.cancel();
+      return `${path} ${response.status} ${errorStatuses.includes(410)}`;
+    }),
+  );
+  expect(results).toEqual(reads.map(({ path }) => `${path} 410 true`));
 });

@@ -62,7 +62,7 @@ export const blockRoutes: readonly Route[] = [
     returns: 'The block. Its ETag begins with its hash.',
     content: { [contentTypes.json]: blockReplySchema, [contentTypes.bytes]: null },
     hasEtag: true,
-    errorStatuses: [400, 404, 409, 503],
+    errorStatuses: [400, 404, 409, 410, 503],
     handle: getBlock,
   },
   {
@@ -87,7 +87,7 @@ export const blockRoutes: readonly Route[] = [
     returns:
       'The blocks, the value of `from` for the next page, and whether the range is complete. The page is empty if no block is in the time range. If block `from` does not exist after the wait, the response is a retryable 404.',
     content: { [contentTypes.json]: pageSchema },
-    errorStatuses: [400, 404, 409, 429, 503],
+    errorStatuses: [400, 404, 409, 410, 429, 503],
     handle: getBlocks,
   },
 ];

@@ -53,7 +53,7 @@ export const infoRoutes: readonly Route[] = [
     returns:
       'The channel state, from the orderer at this address, or from another orderer if this one does not serve the channel. `members` comes from the leader, if it responds.',
     content: { [contentTypes.json]: infoSchema },
-    errorStatuses: [400, 404, 409, 503],
+    errorStatuses: [400, 404, 409, 410, 503],
     handle: getChannel,
   },
   {
@@ -64,7 +64,7 @@ export const infoRoutes: readonly Route[] = [
     parameters: channelParameters,
     returns: 'One channel of `cairn status --json`, with status 200 whatever the verdict.',
     content: { [contentTypes.json]: channelStatusSchema },
-    errorStatuses: [400, 404, 409, 503],
+    errorStatuses: [400, 404, 409, 410, 503],
     handle: getChannelStatus,
   },
   {
@@ -91,7 +91,7 @@ function transactionRoute(path: string, operationId: string, place: 'path' | 'qu
     parameters: [...channelParameters, idParameter(place), payloadParameter],
     returns: 'The state of the transaction, and its position if it is committed.',
     content: { [contentTypes.json]: transactionReplySchema },
-    errorStatuses: [400, 404, 409, 503],
+    errorStatuses: [400, 404, 409, 410, 503],
     handle: getTransaction,
   };
 }

@@ -122,7 +122,7 @@ const historyRoute: Route = {
   isList: true,
   returns: 'The entries, and the start of the next page. An unused key has no entries.',
   content: { [contentTypes.json]: historySchema },
-  errorStatuses: [400, 404, 409, 429, 503],
+  errorStatuses: [400, 404, 409, 410, 429, 503],
   handle: getHistory,
 };
 

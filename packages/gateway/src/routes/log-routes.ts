@@ -42,7 +42,7 @@ const textRoute = ({ name, last, ...described }: TextResource): Route => ({
   ...described,
   parameters: last ? [...logParameters, last] : logParameters,
   content: { [textType]: null },
-  errorStatuses: [404, 503],
+  errorStatuses: [404, 410, 503],
   handle: async (context, request) =>
     respond(await readLog(context, request, last ? `${name} ${request.path(last.name)}` : name), {
       'Content-Type': `${textType}; charset=utf-8`,
@@ -91,7 +91,7 @@ export const logRoutes: readonly Route[] = [
     returns: 'Up to 256 hashes.',
     content: { [contentTypes.bytes]: null },
     hasEtag: true,
-    errorStatuses: [400, 404, 503],
+    errorStatuses: [400, 404, 410, 503],
     async handle(context, request) {
       const bytes = await readLog(context, request, `tile/${request.path('tile')}`);
       const tag = `"${toHex(nodeCrypto.sha256(bytes))}"`;
@@ -121,7 +121,7 @@ function proofRoute(path: string, operationId: string, place: 'path' | 'query'):
     parameters: [...channelParameters, waitParameter, idParameter(place)],
     returns: 'A .tlog-proof file, which `cairn verify --proof` checks.',
     content: { [textType]: null },
-    errorStatuses: [400, 404, 409, 503],
+    errorStatuses: [400, 404, 409, 410, 503],
     handle: getProof,
   };
 }

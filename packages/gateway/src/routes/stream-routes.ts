@@ -58,7 +58,7 @@ export const streamRoutes: readonly Route[] = [
     returns:
       'One `block` event per block, with the block number as its id and the block JSON as its data. A new stream starts with the id of the newest block, without an event, and requires a leader. If the channel is removed or re-created with the same name, the last event is `ended`, with the error as its data.',
     content: { 'text/event-stream': null },
-    errorStatuses: [400, 404, 409, 429, 503],
+    errorStatuses: [400, 404, 409, 410, 429, 503],
     handle: (context, request) => stream(context, request, false),
   },
   {
@@ -72,7 +72,7 @@ export const streamRoutes: readonly Route[] = [
     returns:
       'The `block` and `ended` events of `/events`, plus three events per orderer: `role` (role, term, leader and height), `vote` (election steps) and `fill` (transactions waiting for the next block). Without a leader, a new stream starts after the newest block of one orderer.',
     content: { 'text/event-stream': null },
-    errorStatuses: [400, 404, 409, 429, 503],
+    errorStatuses: [400, 404, 409, 410, 429, 503],
     handle: (context, request) =>
       isOnce(request) ? recentEvents(context, request) : stream(context, request, true),
   },

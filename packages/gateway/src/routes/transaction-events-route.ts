@@ -49,7 +49,7 @@ export const transactionEventsRoute: Route = {
   returns:
     'One `transactions` event per block with matches, with a `TransactionEvent` as its data. The first event has no transactions, and neither do the events that report progress. After a permanent error, the last event is `ended`, with the error as its data.',
   content: { 'text/event-stream': null },
-  errorStatuses: [400, 404, 409, 429, 503],
+  errorStatuses: [400, 404, 409, 410, 429, 503],
   handle: streamTransactions,
 };
 
