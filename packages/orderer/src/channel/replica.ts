@@ -47,7 +47,6 @@ export class Replica {
   /** Sequence numbers of the latest issued write and the latest durable write. */
   #issuedSeq = 0;
   #persistedSeq = 0;
-  #issuedHard: HardState | null = null;
   /** Messages that are held back until the write with the given sequence number is durable. */
   readonly #held: { readonly seq: number; readonly messages: readonly Message[] }[] = [];
 
@@ -156,15 +155,7 @@ export class Replica {
     assert(seq > this.#issuedSeq, 'writes must be issued in order');
     this.#issuedSeq = seq;
     const stored = entries.map((entry) => storedEntry(log, entry));
-    const isCommitOnly = entries.length === 0 && truncateFrom === 0 && !this.#changesVote(hard);
-    this.#issuedHard = hard ?? this.#issuedHard;
-    const write = { channel: store, hard, truncateFrom, entries: stored, index: null };
-    host.write(seq, write, isCommitOnly);
-  }
-
-  #changesVote(hard: HardState | null): boolean {
-    const issued = this.#issuedHard;
-    return hard !== null && (hard.term !== issued?.term || hard.vote !== issued.vote);
+    host.write(seq, { channel: store, hard, truncateFrom, entries: stored, index: null });
   }
 
   /**
@@ -173,7 +164,7 @@ export class Replica {
   writeIndex(index: IndexBatch): void {
     const { host, store } = this.#channel;
     const write = { channel: store, hard: null, truncateFrom: toIndex(0), entries: [], index };
-    host.write(this.#issuedSeq, write, true);
+    host.write(this.#issuedSeq, write);
   }
 
   /** Sends the messages once all writes issued so far are on disk. */

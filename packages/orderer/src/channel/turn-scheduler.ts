@@ -5,15 +5,10 @@
  * A turn runs after all pending input has been handled. Writes issued while a commit is in progress
  * are batched into the next commit, which gives group commit across all channels.
  *
- * Some writes can wait, such as a commit index that makes a block visible to readers. A commit of
- * only such writes delays any urgent write that arrives before the sync. Once that has happened,
- * they are held for up to `WRITE_HOLD_MS` to share the next commit, until they have waited in vain.
- *
  * Invariant: writes reach the disk in the order in which they were issued, and a channel's
  * `persisted` is called only for writes that are on disk.
  */
 
-import type { Cancellable } from '@cairn/platform';
 import type { HardState, Index } from '@cairn/raft';
 import type { ChannelWrite, Store } from '@cairn/store';
 import { assert } from '../errors.ts';
@@ -24,14 +19,11 @@ import type { Channel } from './channel.ts';
 
 /** Longer than the usual gap between two transactions under normal load. */
 const IDLE_AFTER_MS = 5_000;
-/** Covers the time from a receipt until the next block of a caller on the same network. */
-export const WRITE_HOLD_MS = 3;
 
 interface IssuedWrite {
   readonly channel: Channel;
   readonly seq: number;
   readonly write: ChannelWrite;
-  readonly canWait: boolean;
 }
 
 export interface TurnSchedulerOptions {
@@ -61,10 +53,6 @@ export class TurnScheduler {
   #workedAtMs = 0;
   #afterCommit: (() => void)[] = [];
   #isEnded = false;
-  /** Whether the latest writes that could wait saw an urgent write arrive before their sync. */
-  #expectsUrgentWrite = false;
-  /** Runs while the issued writes are waiting for an urgent write. */
-  #hold: Cancellable | null = null;
 
   constructor(options: TurnSchedulerOptions) {
     this.#options = options;
@@ -89,8 +77,8 @@ export class TurnScheduler {
     this.#run();
   };
 
-  issue(channel: Channel, seq: number, write: ChannelWrite, canWait: boolean): void {
-    this.#issued.push({ channel, seq, write, canWait });
+  issue(channel: Channel, seq: number, write: ChannelWrite): void {
+    this.#issued.push({ channel, seq, write });
   }
 
   /** How long the current commit has been running, or 0 if none is in progress. */
@@ -157,20 +145,12 @@ export class TurnScheduler {
       for (const done of this.#afterCommit.splice(0)) done();
       return;
     }
-    const canWait = issued.every((each) => each.canWait);
-    if (canWait && this.#expectsUrgentWrite) {
-      this.#hold ??= this.#options.clock.after(WRITE_HOLD_MS, this.#endHold);
-      return;
-    }
-    this.#hold?.cancel();
-    this.#hold = null;
     this.#issued = [];
     this.#writing = issued;
     this.#writingSinceMs = this.#options.clock.monotonicMs();
     const synced = (): void => {
       this.#options.observer.persisted(this.writingMs / 1000);
       this.#writing = [];
-      if (canWait) this.#expectsUrgentWrite = this.#issued.some((each) => !each.canWait);
       this.#report(issued);
       this.#run();
     };
@@ -181,11 +161,6 @@ export class TurnScheduler {
       this.#commitWithoutFaulty(issued, error);
     }
   }
-
-  readonly #endHold = (): void => {
-    this.#expectsUrgentWrite = false;
-    this.#commitIssued();
-  };
 
   /**
    * Handles a commit that wrote nothing because one of its writes is invalid or depends on a

@@ -77,7 +77,7 @@ export class HostedChannel {
       observer: telemetry.channelObserver?.(name) ?? silentChannelObserver,
       runOrFail,
       markDirty: () => turns.markDirty(this.channel),
-      write: (seq, write, canWait) => turns.issue(this.channel, seq, write, canWait),
+      write: (seq, write) => turns.issue(this.channel, seq, write),
       ticksChanged: (tickMs) => shared.ticker.retime(this.channel, tickMs),
       runInBackground: (task, ended) =>
         shared.pacer.run(task, (work) => !this.#hasEnded && runOrFail(work), ended),

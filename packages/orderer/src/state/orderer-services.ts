@@ -102,11 +102,8 @@ export interface ChannelHost extends OrdererServices {
   markDirty(): void;
   /** Verifies signatures, and requests a processing pass once the results have been delivered. */
   readonly verifySignatures: Signatures['verify'];
-  /**
-   * Queues a write; `persisted(seq)` follows once it is on disk. A write that no receipt or vote
-   * depends on `canWait` briefly to share the commit of the next write.
-   */
-  write(seq: number, write: ChannelWrite, canWait: boolean): void;
+  /** Queues a write; `persisted(seq)` follows once it is on disk. */
+  write(seq: number, write: ChannelWrite): void;
   /** Returns the highest known commit index, which is the leader's during a catch-up. */
   knownCommit(): number;
   publishEvent(payload: Uint8Array): void;
