@@ -59,6 +59,11 @@ const BATCH_SIZE = 32;
  */
 const BACKLOG_THRESHOLD = 1_024;
 const BACKLOG_BATCH_SIZE = 512;
+/**
+ * The event loop gets a turn after this many results. Their callbacks may process a block for each
+ * result, and the threads can finish several batches in the meantime.
+ */
+const RESULTS_PER_TURN = 512;
 const CACHED_KEYS_MAX = 1_000;
 /** Each thread has its own heap, and a single event loop has to supply all of them with work. */
 const THREADS_MAX = 8;
@@ -115,6 +120,7 @@ export class SignatureThreads implements Signatures {
   readonly #calls: Call[] = [];
   readonly #waiting: Task[] = [];
   readonly #keys = new Map<string, KeyObject | null>();
+  #deliveredCount = 0;
   #isClosed = false;
 
   /** By default, one core is left for the event loop unless there is a backlog. */
@@ -224,9 +230,16 @@ export class SignatureThreads implements Signatures {
   }
 
   #deliverResults(): void {
-    while (this.#calls[0]?.left === 0) {
+    while (this.#calls[0]?.left === 0 && this.#deliveredCount < RESULTS_PER_TURN) {
       const { done, isValid } = this.#calls.shift()!;
+      this.#deliveredCount += isValid.length;
+      if (this.#deliveredCount >= RESULTS_PER_TURN) setImmediate(this.#resumeDelivery);
       done(isValid);
     }
   }
+
+  readonly #resumeDelivery = (): void => {
+    this.#deliveredCount = 0;
+    this.#deliverResults();
+  };
 }

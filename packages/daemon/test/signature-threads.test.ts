@@ -100,3 +100,16 @@ test('64 cores start eight threads, of which one remains when they are idle', as
   expect(threads.threadIds).toHaveLength(1);
   expect(await verify([good, bad])).toEqual([true, false]);
 });
+
+test('the event loop gets a turn between the results of a backlog', async () => {
+  threads = new SignatureThreads(1);
+  // Signatures that are not canonical need no thread, so their results wait behind the first call.
+  const notCanonical = { ...good, signature: new Uint8Array(64).fill(0xff) };
+  const backlog = Array.from({ length: 8 }, () => new Array(256).fill(notCanonical));
+  const events: string[] = [];
+  threads.verify([good], () => setImmediate(() => events.push('turn')));
+  for (const signed of backlog) threads.verify(signed, () => events.push('results'));
+  await verify([]);
+  expect(events).toHaveLength(backlog.length + 1);
+  expect(events.indexOf('turn')).toBe(2);
+});

@@ -212,8 +212,9 @@ function raftOptions(id: MemberId, { raft }: ChannelConfig, link: ChannelLink): 
     appendBytesMax: 512 * 1024,
     appendEntriesMax: 256,
     inflightAppendsMax: 64,
-    // A larger window of small blocks would hold the event loop of a member that is catching up.
-    inflightEntriesMax: 1024,
+    // This keeps the signature threads of a member that catches up busy. A larger window of small
+    // blocks would hold its event loop.
+    inflightEntriesMax: 4096,
     inflightBytesMax: 16 * 1024 * 1024,
     applyBytesMax: 64 * 1024 * 1024,
     catchUpBytesMax: link.catchUpBytesMax,

@@ -77,14 +77,14 @@ test('little data is in flight to an orderer that hangs while catching up', () =
   expect(sentBytes() - beforeBytes - receivedBytes).toBeLessThan(17 * MEBIBYTE);
 });
 
-test('a member that catches up never gets thousands of small blocks at once', () => {
+test('a member that catches up has a limited number of small blocks in flight', () => {
   const cluster = new MemoryCluster({ seed: 74, orderers: 3 });
   cluster.start();
   const leader = cluster.awaitLeader();
   const { name } = cluster.nodes.find((node) => node.name !== leader)!;
   const { nodeId } = cluster.channelOf(name);
   cluster.kill(name);
-  submit(cluster, 2_000);
+  submit(cluster, 5_000);
   const channel = cluster.channelOf(leader);
   cluster.start(name);
   let inflightMax = 0;
@@ -94,7 +94,7 @@ test('a member that catches up never gets thousands of small blocks at once', ()
     return match === channel.status.last;
   };
   expect(cluster.world.runUntil(hasCaughtUp, 20_000)).toBe(true);
-  expect(inflightMax).toBe(1_024);
+  expect(inflightMax).toBe(4_096);
 });
 
 test("an orderer's channels share one limit on catch-up data in flight", () => {
