@@ -5,7 +5,8 @@
  *
  * Rebalancing starts when this orderer leads at least two more channels than another. To keep it
  * stable:
- * - Each transfer is followed by a pause, during which the other orderers report their new counts.
+ * - A round stops at the average count, because other orderers may be closing the gap too.
+ * - Each round is followed by a pause, during which the other orderers report their new counts.
  * - The pause is random, so that two orderers do not repeatedly transfer to the same third one.
  * - A channel that has just changed its leader is not moved again for a while.
  */
@@ -22,6 +23,8 @@ type OrdererRecordSubset = Pick<
 
 const TICK_MS = 100;
 const REBALANCE_PAUSE_MS = 2_000;
+/** Each transfer is an election, and too many at once would delay the other channels. */
+const TRANSFERS_PER_ROUND_MAX = 32;
 /** One second, which is longer than a move to another NATS server takes. */
 const UNREACHABLE_TICKS = 10;
 const LEADER_TENURE_MS_MIN = 5_000;
@@ -119,23 +122,26 @@ export class LeaderTransfers {
     return this.#orderer.channels().filter(({ isLeader }) => isLeader);
   }
 
-  /**
-   * Transfers leadership of one channel if another orderer leads at least two fewer channels than
-   * this one.
-   */
+  /** Transfers channels to orderers that lead at least two fewer channels than this one. */
   #rebalance(): void {
     const { ports, spread } = this.#orderer;
-    const leadsMax = spread.leads - IMBALANCE_MIN;
+    let leadsMax = spread.leads - IMBALANCE_MIN;
     const nowMs = ports.clock.monotonicMs();
     if (nowMs < this.#nextRebalanceAtMs || !spread.hasPeerLeadingAtMost(leadsMax)) return;
     this.#nextRebalanceAtMs = nowMs + REBALANCE_PAUSE_MS + ports.random.below(REBALANCE_PAUSE_MS);
     const ledMs = ({ leader }: Channel): number => leader.knownForMs ?? 0;
-    this.#ledChannels()
+    const movable = this.#ledChannels()
       .filter((channel) => ledMs(channel) >= LEADER_TENURE_MS_MIN)
-      .sort((left, right) => ledMs(right) - ledMs(left))
-      .some((channel) =>
-        this.#attempt(channel, (leadership) => leadership.transferToCaughtUp(leadsMax)),
-      );
+      .sort((left, right) => ledMs(right) - ledMs(left));
+    // Orderers need not share all channels, so even one without a surplus may have to transfer.
+    let remaining = Math.min(TRANSFERS_PER_ROUND_MAX, Math.max(1, spread.surplus));
+    const transfer = (leadership: Leadership) => leadership.transferToCaughtUp(leadsMax);
+    for (const channel of movable) {
+      if (remaining === 0) return;
+      if (!this.#attempt(channel, transfer)) continue;
+      remaining -= 1;
+      leadsMax -= 1;
+    }
   }
 
   /** Returns the result of `action`. If it throws, the channel fails and the result is null. */

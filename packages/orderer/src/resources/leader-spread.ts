@@ -28,6 +28,13 @@ export class LeaderSpread {
     return this.#ledChannels.size;
   }
 
+  /** How many more channels this orderer leads than the average orderer that is not drained. */
+  get surplus(): number {
+    const others = [...this.#others.values()].filter(({ isDrained }) => !isDrained);
+    const total = others.reduce((sum, { leads }) => sum + leads, this.leads);
+    return this.leads - Math.ceil(total / (others.length + 1));
+  }
+
   setLeading(channel: string, leads: boolean): void {
     if (leads) this.#ledChannels.add(channel);
     else this.#ledChannels.delete(channel);

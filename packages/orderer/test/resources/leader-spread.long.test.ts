@@ -50,6 +50,28 @@ describe('leaders', () => {
     expect(leadersOf(cluster, channels)).toEqual(before);
   });
 
+  test.each([3, 5])(
+    'of many channels are balanced soon after one of %i orderers returns',
+    (count) => {
+      const channels = namesOf(75);
+      const cluster = started(606, count, channels);
+      const sumOfTerms = () =>
+        channels.reduce(
+          (sum, name) => sum + cluster.node('orderer1').orderer!.channel(name)!.term,
+          0,
+        );
+      query(cluster, 'orderer1', 'drain');
+      cluster.world.runFor(10_000);
+      const termsBefore = sumOfTerms();
+      query(cluster, 'orderer1', 'undrain');
+      cluster.world.runFor(8_000);
+      const share = channels.length / count;
+      expect(countsOf(cluster, channels)).toEqual(cluster.nodes.map(() => share));
+      // Few channels move more than once.
+      expect(sumOfTerms() - termsBefore).toBeLessThanOrEqual(1.5 * share);
+    },
+  );
+
   test('do not move with only one channel, and never move to a drained or full member', () => {
     const cluster = started(602, 3, ['mychannel']);
     const leader = cluster.awaitLeader();
