@@ -11,6 +11,7 @@ import { payloadOf, timeSeconds } from '../support/load.ts';
 import { type Figures, format, report } from '../support/report.ts';
 import { runRounds } from '../support/rounds.ts';
 import type { Workspace } from '../support/workspace.ts';
+import { balanceLeaders } from './balance.ts';
 import type { CallsOptions } from './flags.ts';
 import { IDLE_AFTER_MS, measureIdle } from './idle.ts';
 import { countMessages, Scraper } from './scrapes.ts';
@@ -65,12 +66,16 @@ export async function measureChannels(
       };
       series.push(...(await compare('one write to each', options.rounds, writeWhenIdle)));
     }
+    for (const { cluster } of sides) await balanceLeaders(cluster);
     series.push(...(await measureIdle(sides, 'idle', options)));
     if (options.parts.includes('scrapes')) {
+      const messages = sides.map(async ({ system, cluster }) => ({
+        system,
+        load: 'idle messages',
+        rounds: [await countMessages(cluster, options.rounds * options.seconds)],
+      }));
       series.push(
-        ...(await compare('idle messages', 1, ({ cluster }) =>
-          countMessages(cluster, options.seconds),
-        )),
+        ...(await Promise.all(messages)),
         ...(await compare('scrape', options.rounds, ({ scraper }) => scraper.measure())),
       );
     }
