@@ -7,8 +7,7 @@ import { startCluster } from '../support/cluster.ts';
 import { cairnHere } from '../support/command.ts';
 import { temporaryFolder } from '../support/folder.ts';
 import { composeServices } from './support/compose.ts';
-import { podOf } from './support/kustomize.ts';
-import { manifestsIn } from './support/manifests.ts';
+import { manifestsIn, podOf } from './support/manifests.ts';
 
 const job = readFileSync(join(checkout, 'deploy/kubernetes/base/founding.yaml'), 'utf8');
 const kubernetes: string[] = podOf(manifestsIn(job)[0]!).containers[0].args;

@@ -14,8 +14,9 @@ import { startCluster, type TestCluster } from '../support/cluster.ts';
 import { cairnHere } from '../support/command.ts';
 import { temporaryFolder } from '../support/folder.ts';
 import { composeServices } from './support/compose.ts';
-import { kustomize, podOf } from './support/kustomize.ts';
-import { faultsOf } from './support/manifests.ts';
+import { hasProgram } from '../support/programs.ts';
+import { kustomize } from './support/overlays.ts';
+import { faultsOf, podOf } from './support/manifests.ts';
 
 const manual = readFileSync(join(checkout, 'docs', 'operations', 'deploy.md'), 'utf8');
 const yamlAfter = (heading: string): string =>
@@ -67,7 +68,8 @@ test('Docker Compose serves HTTPS, requires tokens and logs access', async () =>
   await expectSecured(variables, 'ledger.example.com');
 });
 
-test('Kubernetes serves HTTPS, requires tokens and logs access', async () => {
+test('Kubernetes serves HTTPS, requires tokens and logs access', async ({ skip }) => {
+  skip(!hasProgram('kubectl'));
   const filter = (path: string): boolean => !path.endsWith('/cluster');
   cpSync(join(checkout, 'deploy'), join(folder, 'deploy'), { recursive: true, filter });
   const overlay = join(folder, 'deploy', 'kubernetes', 'overlays', 'development');

@@ -36,6 +36,8 @@ function checkKubernetes() {
 
 /** Returns one message for each missing tool, which says which tests are skipped. */
 export async function findMissingTools() {
+  // This comes first, because it may install the kubectl that the list of programs refers to.
+  const kubernetes = checkKubernetes();
   const { hasProgram, programs } = await import('@cairn/test/support/programs');
   if (mayInstall) (await import('@cairn/grafana')).ensurePrometheus(process.env, say);
   const messages = Object.entries(programs).map(([name, { packages, versionMin, neededFor }]) => {
@@ -43,5 +45,5 @@ export async function findMissingTools() {
     if (mayInstall && packages !== undefined) installWithApt(name, packages);
     return hasProgram(name) ? null : `${name} (${versionMin} or later) is needed for ${neededFor}`;
   });
-  return [...messages, checkKubernetes()].filter((message) => message !== null);
+  return [...messages, kubernetes].filter((message) => message !== null);
 }

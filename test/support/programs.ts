@@ -3,6 +3,15 @@
  * the version that the test was written for.
  */
 import { spawnSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { checkout } from '../docs/checkout.ts';
+
+/** `npm test -- --long --install` installs the Kubernetes programs in the default directory. */
+export const kubernetesBin =
+  process.env.KUBERNETES_BIN ?? join(checkout, 'node_modules', '.cache', 'kubernetes', 'bin');
+
+export const kubectl = [join(kubernetesBin, 'kubectl')].find(existsSync) ?? 'kubectl';
 
 interface Program {
   /** A command that prints the version. */
@@ -75,9 +84,9 @@ export const programs = {
   Go: { probe: ['/usr/bin/go', 'version'], versionMin: '1.18', neededFor: 'the examples in Go' },
   // This version is the first with Kustomize 5. Debian's is older.
   kubectl: {
-    probe: ['kubectl', 'version', '--client'],
+    probe: [kubectl, 'version', '--client'],
     versionMin: '1.27',
-    neededFor: 'the comparison of the rendered Kubernetes overlays',
+    neededFor: 'the tests of the Kubernetes overlays',
   },
 } as const satisfies Record<string, Program>;
 

@@ -7,19 +7,15 @@ import { generateKeyPairSync, randomUUID } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
-import { checkout } from '../../docs/checkout.ts';
 import { makeAuthority } from '../../support/authority.ts';
 import { type GuardedProcess, startGuarded } from '../../support/guarded-process.ts';
 import { findFreePorts } from '../../support/ports.ts';
 import { until } from '../../support/until.ts';
-
-/** `npm test -- --long --install` installs the programs in the default directory. */
-const programs =
-  process.env.KUBERNETES_BIN ?? join(checkout, 'node_modules', '.cache', 'kubernetes', 'bin');
+import { kubernetesBin } from '../../support/programs.ts';
 
 export const missingPrograms = [
   ...['etcd', 'kube-apiserver', 'kube-controller-manager', 'kube-scheduler', 'kubectl'],
-].filter((name) => !existsSync(join(programs, name)));
+].filter((name) => !existsSync(join(kubernetesBin, name)));
 
 export interface ControlPlane {
   /** Runs a shell script in which `kubectl` uses this control plane. Returns all output. */
@@ -54,7 +50,7 @@ export async function startControlPlane(directory: string): Promise<ControlPlane
   );
   // Nothing is inherited, so that no program can find the credentials of a real cluster.
   const env = {
-    PATH: `${programs}${delimiter}/usr/bin${delimiter}/bin`,
+    PATH: `${kubernetesBin}${delimiter}/usr/bin${delimiter}/bin`,
     HOME: directory,
     KUBECONFIG: kubeconfig,
   };
@@ -66,7 +62,7 @@ export async function startControlPlane(directory: string): Promise<ControlPlane
   const start = async (name: string, flags: Readonly<Record<string, string | number>>) => {
     const parameters = Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`);
     const outputFile = join(directory, `${name}.log`);
-    const command = join(programs, name);
+    const command = join(kubernetesBin, name);
     started.push(await startGuarded({ command, parameters, outputFile, environment: env }));
   };
   const stop = async (): Promise<void> => {

@@ -31,6 +31,11 @@ export function manifestsIn(yaml: string): Manifest[] {
     .filter((manifest) => manifest !== null);
 }
 
+/** Returns the manifest's pod template, if it has one. */
+export function podOf({ spec }: Manifest): Manifest['spec'] {
+  return (spec?.jobTemplate?.spec ?? spec)?.template?.spec;
+}
+
 interface ModelClass {
   readonly prototype: { validate(this: unknown): void };
 }

@@ -1,9 +1,12 @@
-/** Prepares the Kubernetes overlays as the deployment guide describes. */
+/** Prepares and renders the Kubernetes overlays as the deployment guide describes. */
+import { execFileSync } from 'node:child_process';
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { checkout } from '../../docs/checkout.ts';
 import { cairnHere } from '../../support/command.ts';
+import { kubectl } from '../../support/programs.ts';
+import { type Manifest, manifestsIn } from './manifests.ts';
 
 /** Each overlay, with its number of orderers. */
 export const overlays = [
@@ -26,4 +29,10 @@ export async function prepareOverlay(
   const words = ['init', '--dir', join(place, 'cluster'), '--orderers', `${count}`];
   expect((await cairnHere([...words, '--channels-dir', channels])).exitCode).toBe(0);
   return place;
+}
+
+/** Renders a directory that has a `kustomization.yaml`. This needs no Kubernetes cluster. */
+export function kustomize(directory: string): Manifest[] {
+  const options = { encoding: 'utf8', timeout: 60_000, maxBuffer: 2 ** 24 } as const;
+  return manifestsIn(execFileSync(kubectl, ['kustomize', directory], options));
 }
