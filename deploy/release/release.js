@@ -12,7 +12,7 @@
  * `--provenance`.
  */
 import { spawnSync } from 'node:child_process';
-import { cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { build, checkout, packageFolders } from '../local/build.js';
@@ -25,8 +25,8 @@ function stop(sentence) {
 }
 
 function run(command, ...words) {
-  const { status, stdout } = spawnSync(command, words, { cwd: checkout, encoding: 'utf8' });
-  if (status !== 0) stop(`${command} ${words.join(' ')} failed.`);
+  const { status, stdout, stderr } = spawnSync(command, words, { cwd: checkout, encoding: 'utf8' });
+  if (status !== 0) stop(`${command} ${words.join(' ')} failed.\n${stderr ?? ''}`);
   return stdout;
 }
 
@@ -46,18 +46,12 @@ function setVersion(version) {
 }
 
 /**
- * Adds this release to test/releases: its data, its public names, and a copy of the previous
- * release's test programs. The tests build its library from the commit that adds the data, so that
- * must be the release commit.
+ * Adds this release to test/releases: its data and its public names. The tests build its library
+ * from the commit that adds the data, so that must be the release commit.
  */
 function keepRelease(version) {
   build();
   const releases = join(checkout, 'test', 'releases');
-  const versions = readdirSync(releases).filter((name) => /^\d+\.\d+\.\d+$/.test(name));
-  versions.sort((one, other) => one.localeCompare(other, 'en', { numeric: true }));
-  const before = join(releases, versions.at(-1), 'programs');
-  const programs = join(releases, version, 'programs');
-  cpSync(before, programs, { recursive: true });
   const data = join(releases, version, 'data');
   run('node', join(releases, 'write-data.js'), '--from', checkout, '--to', data);
   run('node', 'test/dist/releases/record-api.js', version);
@@ -67,6 +61,10 @@ function keepRelease(version) {
 function release(version) {
   if (!/^\d+\.\d+\.\d+$/.test(version)) stop('Give the new version: npm run release -- 0.2.0');
   if (run('git', 'status', '--porcelain') !== '') stop('Commit your changes first.');
+  const program = `test/releases/${version}/programs/library.mjs`;
+  if (version.endsWith('.0') && !existsSync(join(checkout, program))) {
+    stop(`${program} does not exist. Write it with the calls that ${version} introduces.`);
+  }
   const heading = '## Unreleased\n';
   if (/## Unreleased\s+(## |$)/.test(readFileSync(join(checkout, 'CHANGELOG.md'), 'utf8'))) {
     stop('CHANGELOG.md has no entries under "Unreleased".');

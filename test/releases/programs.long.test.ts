@@ -8,7 +8,7 @@
  * with the old users.
  */
 import { execFile } from 'node:child_process';
-import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
 import { loadOrdererConfig } from '@cairn/daemon/config';
@@ -17,11 +17,17 @@ import { checkout } from '../docs/checkout.ts';
 import { startCluster, type TestCluster } from '../support/cluster.ts';
 import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-directory.ts';
 import { releasedCode } from './released-code.ts';
+import { isReleased, releaseNames } from './support.ts';
 
-const releases = readdirSync(import.meta.dirname, { withFileTypes: true })
-  .filter((entry) => entry.isDirectory())
-  .map(({ name }) => ({ name, folder: join(import.meta.dirname, name, 'programs') }))
-  .filter(({ folder }) => readdirSync(join(folder, '..')).includes('programs'));
+const folderOf = (release: string) => join(import.meta.dirname, release, 'programs');
+
+/** A patch release may have no programs. */
+const releases = releaseNames
+  .map((name) => ({ name, folder: folderOf(name) }))
+  .filter(({ folder }) => existsSync(folder));
+
+/** The basic calls, which the library of every later release must also be able to make. */
+const basicProgram = join(folderOf('4d049dd'), 'library.mjs');
 
 const programsOf = (folder: string) => readdirSync(folder).filter((file) => file.endsWith('.mjs'));
 
@@ -58,6 +64,7 @@ function makeProject(name: string, folder: string, releasedLibrary?: string): st
     symlinkSync(releasedLibrary, join(library, 'library.js'));
   }
   symlinkSync(join(checkout, 'node_modules', 'nats'), join(modules, 'nats'));
+  symlinkSync(join(checkout, 'packages', 'testing'), join(modules, '@cairn', 'testing'));
   symlinkSync(cluster.directory, join(project, '.cairn'));
   for (const file of programsOf(folder)) {
     writeFileSync(join(project, file), readFileSync(join(folder, file)));
@@ -82,13 +89,18 @@ describe.each(releases)('programs written against $name', ({ name, folder }) => 
     await run(makeProject(name, folder), ...files);
   });
 
-  test.skipIf(hasOldUsers(folder))('run with the library of their release', async ({ skip }) => {
+  const hasOwnLibrary = isReleased(name) && !hasOldUsers(folder);
+  test.runIf(hasOwnLibrary)('run with the library of their release', async ({ skip }) => {
     const library = await releasedCode(name, 'library', skip);
-    await run(makeProject(name, folder, library), 'library.mjs');
+    const project = makeProject(name, folder, library);
+    writeFileSync(join(project, 'basic.mjs'), readFileSync(basicProgram));
+    await run(project, 'basic.mjs', 'library.mjs');
   });
 });
 
-describe.each(releases)('settings of $name', ({ name, folder }) => {
+const withSettings = releases.filter(({ folder }) => existsSync(join(folder, 'orderer.yaml')));
+
+describe.each(withSettings)('settings of $name', ({ name, folder }) => {
   test('are read from a file and from variables', () => {
     const lines = readFileSync(join(folder, 'settings.env'), 'utf8').trim().split('\n');
     const environment = Object.fromEntries(lines.map((line) => line.split('=')));

@@ -7,7 +7,6 @@
  * configuration field. Without the field, all releases agree, and a release that does not know the
  * field prevents it from being set.
  */
-import { readdirSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 import {
   type Block,
@@ -22,14 +21,11 @@ import {
 import { describe, expect, type TestContext, test } from 'vitest';
 import { releasedCode } from './released-code.ts';
 import { compare, type Difference, type Validator } from './same-rules.ts';
+import { isReleased, releaseNames } from './support.ts';
 
-const folder = import.meta.dirname;
 /** The first release is excluded, because it reads only obsolete configurations. */
-const releases = readdirSync(folder).filter((name) => /^(4d049dd|\d+\.\d+\.\d+)$/.test(name));
-const newest = releases
-  .filter((name) => name.includes('.'))
-  .toSorted((one, other) => one.localeCompare(other, 'en', { numeric: true }))
-  .at(-1)!;
+const releases = releaseNames.filter(isReleased).slice(1);
+const newest = releases.at(-1)!;
 
 async function validatorOf(release: string, skip: TestContext['skip']): Promise<Validator> {
   const file = await releasedCode(release, 'rules', skip);

@@ -1,4 +1,4 @@
-/** Unpacks the data that each release wrote. `README.md` describes the contents of the archives. */
+/** Lists the releases, and unpacks their data. `README.md` describes the contents of the archives. */
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,11 +10,22 @@ const folder = fileURLToPath(new URL('.', import.meta.url));
 
 const archiveOf = (release: string): string => join(folder, release, 'data', 'cluster.tar.gz');
 
+/** The directories of all releases, oldest first. The last one may be the coming release. */
+export const releaseNames: readonly string[] = [
+  'ff68859',
+  '4d049dd',
+  ...readdirSync(folder)
+    .filter((name) => /^\d+\.\d+\.\d+$/.test(name))
+    .sort(new Intl.Collator('en', { numeric: true }).compare),
+];
+
+/** The coming release has only programs, until `npm run release` adds its data. */
+export const isReleased = (release: string): boolean => existsSync(archiveOf(release));
+
 /** RELEASE_DATA replaces the committed data with larger clusters from `write-data.js --keep`. */
 const given = process.env.RELEASE_DATA?.split(',');
 
-export const releases: readonly string[] =
-  given ?? readdirSync(folder).filter((name) => existsSync(archiveOf(name)));
+export const releases: readonly string[] = given ?? releaseNames.filter(isReleased);
 
 export interface KeptReceipt {
   readonly channel: string;

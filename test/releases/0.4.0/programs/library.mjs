@@ -1,38 +1,33 @@
-// The library, as its README described it.
+// Payload helpers, streams that stop without an error, and trusted states.
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { CairnError, clusterStatus, connect, isReceipt } from '@cairn/client';
+import { connect, jsonOf, textOf } from '@cairn/client';
 
-assert.equal(typeof clusterStatus, 'function');
 const { nats, creds } = JSON.parse(readFileSync('.cairn/cluster.json', 'utf8'));
-for (const options of [undefined, { servers: [nats], credentials: creds, user: 'client' }]) {
-  const client = await connect(options);
-  const orders = client.channel('mychannel');
+const client = await connect({ servers: [nats], credentials: creds });
+const channel = client.channel('mychannel');
 
-  const id = `item-${randomUUID()}`;
-  const receipt = await orders.submit('{"item":17}', { id, timeoutMs: 5_000 });
-  assert.equal((await orders.submit('{"item":17}', { id })).duplicate, true);
-  await assert.rejects(orders.submit('{"item":18}', { id }), (error) => {
-    assert(error instanceof CairnError);
-    assert.deepEqual([error.code, error.retryable], ['ID_CONFLICT', false]);
-    return true;
-  });
-  const traceparent = '00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01';
-  assert.equal((await orders.submit('traced', { trace: { traceparent } })).status, 200);
-  const lines = Array.from({ length: 100 }, (_, i) => ({ payload: `line ${i}` }));
-  for await (const { outcome } of orders.submitMany(lines)) assert(isReceipt(outcome));
+const id = `payment-${randomUUID()}`;
+const outcomes = [];
+const submitted = channel.submitMany([{ id, payload: '{"amount":5}' }], { untilCommitted: true });
+for await (const { outcome } of submitted) outcomes.push(outcome);
+const [receipt] = outcomes;
 
-  const numbers = [];
-  for await (const { number } of orders.blocks()) numbers.push(number);
-  assert.deepEqual(numbers, [...numbers.keys()]);
-  for await (const { number } of orders.followHeaders({ from: 0 })) {
-    if (number === receipt.block) break;
-  }
-  const { height, leader } = await client.info('mychannel');
-  assert(height > receipt.block);
-  assert.equal((await orders.infoOf(leader)).channelId, orders.channelId);
-  assert.equal((await orders.blockOf(leader, 'oldest')).number, 0);
-  assert.equal((await orders.transaction(id)).state, 'committed');
-  await client.close();
+const stop = new AbortController();
+const options = { from: receipt.block, until: stop.signal, onConnectionChange: () => {} };
+let transaction;
+for await (const block of channel.follow(options)) {
+  transaction ??= block.transactions[receipt.index];
+  stop.abort();
 }
+assert.deepEqual([textOf(transaction), jsonOf(transaction)], ['{"amount":5}', { amount: 5 }]);
+
+const conflict = await channel.submit('other', { id }).catch((error) => error);
+assert.match(JSON.stringify(conflict.toJSON()), /"code":"ID_CONFLICT"/);
+
+await channel.prove(id);
+const { state, isProved, lost, voters } = await channel.findState();
+assert.deepEqual([isProved, lost, voters[0].name], [true, null, 'orderer1']);
+assert.match(await channel.prove(id, { state }), new RegExp(`^index ${receipt.block}$`, 'm'));
+await client.close();

@@ -1,38 +1,38 @@
-// The library, as its README described it.
+// Keys, lookups with payloads, and reads by time.
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { CairnError, clusterStatus, connect, isReceipt } from '@cairn/client';
+import { connect, textOf } from '@cairn/client';
 
-assert.equal(typeof clusterStatus, 'function');
 const { nats, creds } = JSON.parse(readFileSync('.cairn/cluster.json', 'utf8'));
-for (const options of [undefined, { servers: [nats], credentials: creds, user: 'client' }]) {
-  const client = await connect(options);
-  const orders = client.channel('mychannel');
+const client = await connect({ servers: [nats], credentials: creds });
+const channel = client.channel('mychannel');
 
-  const id = `item-${randomUUID()}`;
-  const receipt = await orders.submit('{"item":17}', { id, timeoutMs: 5_000 });
-  assert.equal((await orders.submit('{"item":17}', { id })).duplicate, true);
-  await assert.rejects(orders.submit('{"item":18}', { id }), (error) => {
-    assert(error instanceof CairnError);
-    assert.deepEqual([error.code, error.retryable], ['ID_CONFLICT', false]);
-    return true;
-  });
-  const traceparent = '00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01';
-  assert.equal((await orders.submit('traced', { trace: { traceparent } })).status, 200);
-  const lines = Array.from({ length: 100 }, (_, i) => ({ payload: `line ${i}` }));
-  for await (const { outcome } of orders.submitMany(lines)) assert(isReceipt(outcome));
+const deposit = '{"eventId":"deposit-1"}';
+const payment = '{"eventId":"payment-17"}';
+const rival = '{"eventId":"payment-18"}';
+const account = channel.key(`account-${randomUUID()}`);
+assert.equal(await account.newest(), null);
+const first = await account.append(deposit, { after: 0 });
+const second = await account.append(payment, { after: first.version });
+await assert.rejects(account.append(rival, { after: 1 }), { code: 'VERSION_CONFLICT' });
+assert.equal((await account.newest()).id, second.id);
+const entries = [];
+for await (const entry of account.history({ after: 1 })) entries.push([entry.version, textOf(entry)]);
+assert.deepEqual(entries, [[2, payment]]);
 
-  const numbers = [];
-  for await (const { number } of orders.blocks()) numbers.push(number);
-  assert.deepEqual(numbers, [...numbers.keys()]);
-  for await (const { number } of orders.followHeaders({ from: 0 })) {
-    if (number === receipt.block) break;
-  }
-  const { height, leader } = await client.info('mychannel');
-  assert(height > receipt.block);
-  assert.equal((await orders.infoOf(leader)).channelId, orders.channelId);
-  assert.equal((await orders.blockOf(leader, 'oldest')).number, 0);
-  assert.equal((await orders.transaction(id)).state, 'committed');
-  await client.close();
+const found = await channel.lookup(first.id);
+assert.deepEqual([textOf(found), found.blockHash], [deposit, first.blockHash]);
+
+const [since, until] = [new Date(first.timestampMs), new Date(first.timestampMs + 1)];
+const numbers = [];
+for await (const block of channel.blocks({ since, until })) {
+  assert.equal(block.timestamp, found.timestamp);
+  numbers.push(block.number);
 }
+assert(numbers.includes(first.block));
+assert.equal(await channel.firstBlockSince(since), numbers[0]);
+
+const [copy] = await channel.batchOf('orderer1', first.block, 1);
+assert(Buffer.from(copy).equals((await channel.block(first.block)).bytes));
+await client.close();

@@ -1,38 +1,35 @@
-// The library, as its README described it.
+// Atomic batches, filtered histories, and final ranges of blocks.
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { CairnError, clusterStatus, connect, isReceipt } from '@cairn/client';
+import { connect } from '@cairn/client';
 
-assert.equal(typeof clusterStatus, 'function');
 const { nats, creds } = JSON.parse(readFileSync('.cairn/cluster.json', 'utf8'));
-for (const options of [undefined, { servers: [nats], credentials: creds, user: 'client' }]) {
-  const client = await connect(options);
-  const orders = client.channel('mychannel');
+const client = await connect({ servers: [nats], credentials: creds });
+const channel = client.channel('mychannel');
 
-  const id = `item-${randomUUID()}`;
-  const receipt = await orders.submit('{"item":17}', { id, timeoutMs: 5_000 });
-  assert.equal((await orders.submit('{"item":17}', { id })).duplicate, true);
-  await assert.rejects(orders.submit('{"item":18}', { id }), (error) => {
-    assert(error instanceof CairnError);
-    assert.deepEqual([error.code, error.retryable], ['ID_CONFLICT', false]);
-    return true;
-  });
-  const traceparent = '00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01';
-  assert.equal((await orders.submit('traced', { trace: { traceparent } })).status, 200);
-  const lines = Array.from({ length: 100 }, (_, i) => ({ payload: `line ${i}` }));
-  for await (const { outcome } of orders.submitMany(lines)) assert(isReceipt(outcome));
+const key = `account-${randomUUID()}`;
+const pay = (id, after) =>
+  channel.submitAtomic([
+    { id, payload: 'pay 5' },
+    { key, after, payload: id },
+  ]);
+const [payment, entry] = await pay(`${key}-a`, 0);
+assert.deepEqual([entry.block, entry.index, entry.version], [payment.block, payment.index + 1, 1]);
+const { code, conflicts } = await pay(`${key}-b`, 0).catch((error) => error);
+assert.equal(code, 'BATCH_CONFLICT');
+assert.deepEqual([conflicts[0].item, conflicts[0].id, conflicts[0].sameBytes], [1, entry.id, false]);
+// The rejected batch did not use up its first id.
+assert.equal((await pay(`${key}-b`, 1))[0].duplicate, false);
+await pay(`${key}-c`, 2);
 
-  const numbers = [];
-  for await (const { number } of orders.blocks()) numbers.push(number);
-  assert.deepEqual(numbers, [...numbers.keys()]);
-  for await (const { number } of orders.followHeaders({ from: 0 })) {
-    if (number === receipt.block) break;
-  }
-  const { height, leader } = await client.info('mychannel');
-  assert(height > receipt.block);
-  assert.equal((await orders.infoOf(leader)).channelId, orders.channelId);
-  assert.equal((await orders.blockOf(leader, 'oldest')).number, 0);
-  assert.equal((await orders.transaction(id)).state, 'committed');
-  await client.close();
-}
+const versions = [];
+const filter = { since: new Date(payment.timestampMs), before: 3, reverse: true, limit: 1 };
+for await (const { version } of channel.key(key).history(filter)) versions.push(version);
+assert.deepEqual(versions, [2]);
+
+const range = channel.blocks({ until: new Date(payment.timestampMs) });
+for await (const { number } of range) assert(number < payment.block);
+assert.equal(range.complete, true);
+assert.equal(await channel.firstBlockSince(new Date(0), { from: payment.block }), payment.block);
+await client.close();

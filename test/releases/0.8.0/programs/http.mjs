@@ -1,43 +1,30 @@
-// Any HTTP client, at any orderer.
+// Content digests, transaction events and the caller's identity.
 import assert from 'node:assert/strict';
-import { randomUUID } from 'node:crypto';
+import { createHash, randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 
-const { orderers } = JSON.parse(readFileSync('.cairn/cluster.json', 'utf8'));
-const [{ http, operations }] = orderers;
+const [{ http }] = JSON.parse(readFileSync('.cairn/cluster.json', 'utf8')).orderers;
 const channel = `${http}/v1/channels/mychannel`;
 const json = async (url, options) => (await fetch(url, options)).json();
 
-const id = `order-${randomUUID()}`;
-const headers = { 'Idempotency-Key': id };
-const receipt = await json(`${channel}/transactions`, { method: 'POST', body: 'hello', headers });
-assert.deepEqual([receipt.status, receipt.id, receipt.duplicate], [200, id, false]);
-const other = await fetch(`${channel}/transactions`, { method: 'POST', body: 'other', headers });
-assert.equal(other.status, 409);
-assert.equal((await other.json()).error.code, 'ID_CONFLICT');
-assert.equal((await json(`${channel}/transactions/${id}`)).block, receipt.block);
+const payment = '{"eventId":"payment-17"}';
+const altered = '{"eventId":"payment-1"}';
+const key = `account-${randomUUID()}`;
+const digest = createHash('sha256').update(payment).digest('base64');
+const headers = { 'Content-Digest': `sha-256=:${digest}:` };
+const append = (body) => json(`${channel}/keys/${key}?after=0`, { method: 'POST', body, headers });
+assert.equal((await append(altered)).error.code, 'BODY_MISMATCH');
+const { block } = await append(payment);
 
-const { block } = await json(`${channel}/blocks/${receipt.block}`);
-assert.equal(block.hash, receipt.blockHash);
-assert.equal(atob(block.transactions[receipt.index].payload), 'hello');
-const { blocks } = await json(`${channel}/blocks?from=0&to=1`);
-assert.deepEqual(
-  blocks.map(({ number }) => number),
-  [0, 1],
-);
-const accept = { headers: { Accept: 'application/octet-stream' } };
-const bytes = await fetch(`${channel}/blocks/0`, accept);
-assert.equal(bytes.headers.get('content-type'), 'application/octet-stream');
-assert.equal((await fetch(`${channel}/blocks/999999`)).status, 404);
+const events = await fetch(`${channel}/transaction-events?keyPrefix=${key}&from=${block}`);
+const dataLine = /^data: (.*"payload".*)\n/m;
+let text = '';
+for await (const part of events.body) {
+  text += Buffer.from(part);
+  if (dataLine.test(text)) break;
+}
+const [entry] = JSON.parse(dataLine.exec(text)[1]).transactions;
+assert.deepEqual([entry.key, entry.version, atob(entry.payload)], [key, 1, payment]);
 
-assert.equal((await json(channel)).channelId, receipt.channelId);
-assert((await json(`${http}/v1/channels`)).channels.some((each) => each.channel === 'mychannel'));
-assert.equal((await json(`${http}/v1/cluster`)).channels[0].members[0].state, 'leader');
-assert('/v1/channels/{channel}/blocks/{block}' in (await json(`${http}/openapi.json`)).paths);
-
-const events = await fetch(`${channel}/events`, { headers: { 'Last-Event-ID': '0' } });
-for await (const part of events.body) if (/^event: block\nid: 1$/m.test(Buffer.from(part))) break;
-
-assert.equal((await json(`${operations}/readyz`)).ready, true);
-const metrics = await (await fetch(`${operations}/metrics`)).text();
-assert.match(metrics, /^cairn_raft_is_leader\{channel="mychannel"\} 1$/m);
+const { status, user, write } = await json(`${http}/v1/whoami`);
+assert.deepEqual([status, user, write], [200, null, null]);

@@ -1,38 +1,47 @@
-// The library, as its README described it.
+// Concurrent updates of a key, a stream of its versions, and ordered submissions.
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { CairnError, clusterStatus, connect, isReceipt } from '@cairn/client';
+import { connect, isReceipt, textOf } from '@cairn/client';
 
-assert.equal(typeof clusterStatus, 'function');
 const { nats, creds } = JSON.parse(readFileSync('.cairn/cluster.json', 'utf8'));
-for (const options of [undefined, { servers: [nats], credentials: creds, user: 'client' }]) {
-  const client = await connect(options);
-  const orders = client.channel('mychannel');
+const client = await connect({ servers: [nats], credentials: creds });
+const channel = client.channel('mychannel');
 
-  const id = `item-${randomUUID()}`;
-  const receipt = await orders.submit('{"item":17}', { id, timeoutMs: 5_000 });
-  assert.equal((await orders.submit('{"item":17}', { id })).duplicate, true);
-  await assert.rejects(orders.submit('{"item":18}', { id }), (error) => {
-    assert(error instanceof CairnError);
-    assert.deepEqual([error.code, error.retryable], ['ID_CONFLICT', false]);
-    return true;
+const key = `seats-${randomUUID()}`;
+const from = await channel.height();
+const sell = (buyer) =>
+  channel.update({ id: `sale-${buyer}-${key}`, keys: [key] }, ([newest]) => {
+    const seat = (newest?.version ?? 0) + 1;
+    return seat > 3 ? { payload: 'sold out' } : { payload: `seat ${seat}`, append: [buyer] };
   });
-  const traceparent = '00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01';
-  assert.equal((await orders.submit('traced', { trace: { traceparent } })).status, 200);
-  const lines = Array.from({ length: 100 }, (_, i) => ({ payload: `line ${i}` }));
-  for await (const { outcome } of orders.submitMany(lines)) assert(isReceipt(outcome));
+assert.equal(textOf(await sell('alice')), 'seat 1');
+const sales = await Promise.all(['bob', 'carol', 'dave'].map(sell));
+assert.deepEqual(sales.map(textOf).sort(), ['seat 2', 'seat 3', 'sold out']);
+const repeated = await sell('alice');
+assert.deepEqual([textOf(repeated), repeated.duplicate], ['seat 1', true]);
+assert(repeated.block >= from && repeated.block < (await channel.height()));
 
-  const numbers = [];
-  for await (const { number } of orders.blocks()) numbers.push(number);
-  assert.deepEqual(numbers, [...numbers.keys()]);
-  for await (const { number } of orders.followHeaders({ from: 0 })) {
-    if (number === receipt.block) break;
+async function readGroup(start) {
+  for await (const group of channel.followTransactions({ from: start, keyPrefix: key })) {
+    if (group.transactions.length > 0) return group;
   }
-  const { height, leader } = await client.info('mychannel');
-  assert(height > receipt.block);
-  assert.equal((await orders.infoOf(leader)).channelId, orders.channelId);
-  assert.equal((await orders.blockOf(leader, 'oldest')).number, 0);
-  assert.equal((await orders.transaction(id)).state, 'committed');
-  await client.close();
 }
+const { position, transactions } = await readGroup(from);
+assert.deepEqual(
+  transactions.map((entry) => [entry.key, entry.version, textOf(entry)]),
+  [[key, 1, 'alice']],
+);
+const saved = JSON.stringify(position);
+assert.equal((await readGroup(JSON.parse(saved))).transactions[0].version, 2);
+
+const lines = Array.from({ length: 20 }, (_, at) => ({ id: `${at}-${key}`, payload: 'line' }));
+const receipts = [];
+for await (const { outcome } of channel.submitMany(lines, { ordered: true })) receipts.push(outcome);
+assert(receipts.every(isReceipt));
+receipts.sort((left, right) => left.block - right.block || left.index - right.index);
+assert.deepEqual(
+  receipts.map(({ id }) => id),
+  lines.map(({ id }) => id),
+);
+await client.close();
