@@ -13,10 +13,10 @@ import { makeAuthority } from '../support/authority.ts';
 import { startCluster, type TestCluster } from '../support/cluster.ts';
 import { cairnHere } from '../support/command.ts';
 import { temporaryFolder } from '../support/folder.ts';
-import { composeServices } from './support/compose.ts';
 import { hasProgram } from '../support/programs.ts';
-import { kustomize } from './support/overlays.ts';
+import { composeServices } from './support/compose.ts';
 import { faultsOf, podOf } from './support/manifests.ts';
+import { kustomize } from './support/overlays.ts';
 
 const manual = readFileSync(join(checkout, 'docs', 'operations', 'deploy.md'), 'utf8');
 const yamlAfter = (heading: string): string =>

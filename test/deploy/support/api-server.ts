@@ -10,8 +10,8 @@ import { promisify } from 'node:util';
 import { makeAuthority } from '../../support/authority.ts';
 import { type GuardedProcess, startGuarded } from '../../support/guarded-process.ts';
 import { findFreePorts } from '../../support/ports.ts';
-import { until } from '../../support/until.ts';
 import { kubernetesBin } from '../../support/programs.ts';
+import { until } from '../../support/until.ts';
 
 export const missingPrograms = [
   ...['etcd', 'kube-apiserver', 'kube-controller-manager', 'kube-scheduler', 'kubectl'],
