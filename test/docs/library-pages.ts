@@ -63,6 +63,8 @@ function collectEntries(checker: Checker, modules: ReadonlyMap<string, Declared>
       if (isDeprecated(exported) || isDeprecated(symbol)) continue;
       const declaration = readDeclaration(checker, exported.name, symbol);
       const section = sectionTitles[declaration.kind];
+      // Keeping the entries in page order puts a shared supporting type on the main page.
+      entries.delete(symbol);
       entries.set(symbol, { file: toFileName(entryPoint), section, declaration });
     }
   }
@@ -189,16 +191,17 @@ class Page {
     ]);
   }
 
-  /** A result links to its base type, but all options of a call are listed in one table. */
+  /** A result links to an exported base type, but all options of a call are listed in one table. */
   #body(declaration: Declaration, members: readonly Declaration[]): string[] {
     const { name, signatures, references } = declaration;
-    const isListed = [...references.values()].every((symbol) => this.#entries.has(symbol));
-    if (signatures.length === 0 || name.endsWith('Options') || !isListed) {
+    const bases = [...references.values()].map((symbol) => this.#entries.get(symbol));
+    const isExported = bases.every((base) => base !== undefined && base.section !== SUPPORTING);
+    if (signatures.length === 0 || name.endsWith('Options') || !isExported) {
       return this.#members(name, members);
     }
-    const bases = signatures.map((base) => this.#inlineType(base, declaration));
+    const links = signatures.map((base) => this.#inlineType(base, declaration));
     const own = members.filter(({ owner }) => owner === name);
-    return [`Extends ${bases.join(' and ')}.`, ...this.#members(name, own)];
+    return [`Extends ${links.join(' and ')}.`, ...this.#members(name, own)];
   }
 
   #members(owner: string, members: readonly Declaration[]): string[] {
