@@ -1,7 +1,9 @@
 /** Free space, and the unit in which a file system counts its blocks. */
-import { execFileSync } from 'node:child_process';
+import childProcess, { execFileSync } from 'node:child_process';
+import fs from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { blockBytesOf, freeBytesAt } from '../src/free-space.ts';
 
 /** A one-terabyte folder that Docker Desktop shares with a container. */
@@ -23,9 +25,27 @@ test('df is not needed if the preferred I/O size equals the block size', () => {
   expect(blockBytesOf({ bsize: 4_096, blocks: 100, bavail: 10 }, never)).toBe(4_096);
 });
 
-test('the preferred I/O size is used as the block size if df is missing or reports no size', () => {
+test('the block size is unknown if df is missing or reports no size', () => {
   const unknown = 'Filesystem 1024-blocks Used Available Capacity Mounted on\nx - - - - /src\n';
-  for (const text of ['', unknown]) expect(blockBytesOf(shared, () => text)).toBe(shared.bsize);
+  for (const text of ['', unknown]) expect(blockBytesOf(shared, () => text)).toBeNull();
+});
+
+test('a failed df is retried with backoff, and only its success is cached', () => {
+  vi.spyOn(fs, 'statfsSync').mockReturnValue(shared as fs.StatsFs);
+  const [df, now] = [vi.spyOn(childProcess, 'spawnSync'), vi.spyOn(performance, 'now')];
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    vi.restoreAllMocks();
+    syncBuiltinESMExports();
+  });
+  const blockBytesAt = (nowMs: number, stdout: string): number => {
+    now.mockReturnValue(nowMs);
+    df.mockReturnValue({ stdout } as childProcess.SpawnSyncReturns<string>);
+    return freeBytesAt('/src') / shared.bavail;
+  };
+  for (const nowMs of [0, 999, 1_000, 2_999]) expect(blockBytesAt(nowMs, '')).toBe(shared.bsize);
+  for (const nowMs of [3_000, 60_000]) expect(blockBytesAt(nowMs, ofShared)).toBe(4_096);
+  expect(df).toHaveBeenCalledTimes(3);
 });
 
 test('df reports the same free space for a directory of this machine', () => {
