@@ -12,7 +12,12 @@ export {
   type DiskRecord,
 } from './disk.ts';
 export { assert, damagedRecord, ID_INDEX, StoreError, type StoreErrorCode } from './errors.ts';
-export { FORMAT_VERSION, FORMAT_VERSION_CUT, FORMAT_VERSION_RUNS } from './format/records.ts';
+export {
+  FORMAT_VERSION,
+  FORMAT_VERSION_CUT,
+  FORMAT_VERSION_LOGGED,
+  FORMAT_VERSION_RUNS,
+} from './format/records.ts';
 export { SCRUB_PARTS, SCRUB_START, type ScrubPosition } from './format/scrub-position.ts';
 export type { IndexStatistics } from './id-index/id-index.ts';
 export { lastBackupMs, recordBackup } from './last-backup.ts';

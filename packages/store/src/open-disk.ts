@@ -44,7 +44,7 @@ function readReplay(dataFile: DataFile, options: DiskOptions): Replay | null {
   const { directory, logDirectory = directory, acceptLostLog } = options;
   const gate = readGate(dataFile);
   if (gate === null) return null;
-  const replay = replayLog(gate, readLogFile(logDirectory));
+  const replay = replayLog(gate, readLogFile(logDirectory, gate.logBytes));
   if (replay.loss === null) return replay;
   const path = join(logDirectory, LOG_FILE);
   const problem = `The write-ahead log ${path} ${LOSS_DESCRIPTIONS[replay.loss]}, so the latest blocks may be missing.`;

@@ -100,6 +100,7 @@ describe.skipIf(!canTrace)('with a write-ahead log', () => {
       data,
       '1000',
       'stop',
+      `${1024 * 1024}`,
       '3000',
     ];
     // strace counts the calls of each thread separately.

@@ -1,23 +1,30 @@
 /** Every way of opening a data directory sees the commits in its write-ahead log. */
+import { createHash } from 'node:crypto';
 import fs, {
   cpSync,
   existsSync,
+  mkdirSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
+  symlinkSync,
   truncateSync,
   writeFileSync,
 } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { realClock } from '@cairn/platform';
 import type { Index, MemberId, Term } from '@cairn/raft';
 import { flipBits, readDataFile, regionsOf } from '@cairn/test/support/bit-flips';
 import { fatal } from '@cairn/test/support/fatal';
 import { temporaryFolder } from '@cairn/test/support/folder';
+import { damageFile } from '@cairn/test/support/page-damage';
 import { pretendPlatform } from '@cairn/test/support/pretend-platform';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { storeKey } from '../src/format/keys.ts';
+import { commitDurably, remove } from '../src/disk.ts';
+import { requireStoreRecord } from '../src/format/catalog.ts';
+import { numberedKey, storeKey, TABLES } from '../src/format/keys.ts';
 import { readIntact, u32 } from '../src/format/records.ts';
 import {
   type Disk,
@@ -27,7 +34,10 @@ import {
   restoreData,
   withLmdbDisk,
 } from '../src/index.ts';
-import { type LmdbDiskOptions, openDataFile } from '../src/lmdb/lmdb-disk.ts';
+import { type DataFile, type LmdbDiskOptions, openDataFile } from '../src/lmdb/lmdb-disk.ts';
+import { LOG_BYTES, setLogAside } from '../src/wal/log-file.ts';
+import { encodeFiller, SECTOR_BYTES } from '../src/wal/log-format.ts';
+import type { LogOptions } from '../src/wal/logged-disk.ts';
 import { firstWrong, nextWrite, openAsOrderer, openStore } from './support/fixture.ts';
 
 const BLOCKS = 12;
@@ -41,11 +51,12 @@ beforeEach(() => {
   vi.spyOn(realClock, 'after').mockReturnValue({ cancel() {} });
 });
 afterEach(() => {
+  vi.useRealTimers();
   vi.restoreAllMocks();
   syncBuiltinESMExports();
 });
 
-async function running(options: Partial<LmdbDiskOptions> = {}) {
+async function running(options: Partial<LmdbDiskOptions & LogOptions> = {}) {
   const directory = temporaryFolder();
   const disk = await openAsOrderer({ directory, fatal, ...options });
   onTestFinished(() => disk.close());
@@ -57,15 +68,28 @@ async function running(options: Partial<LmdbDiskOptions> = {}) {
 }
 
 /** Copies the files of a running orderer, but not the marker that shows a crash. */
-async function crashed(source?: string) {
-  const [from, directory] = [source ?? (await running()).directory, temporaryFolder()];
-  for (const name of ['data.mdb', 'data.wal']) cpSync(join(from, name), join(directory, name));
+function copyFiles(from: string) {
+  const directory = temporaryFolder();
+  for (const name of filesIn(from)) cpSync(join(from, name), join(directory, name));
   return { directory, data: join(directory, 'data.mdb'), log: join(directory, 'data.wal') };
+}
+
+const crashed = async () => copyFiles((await running()).directory);
+
+/** Intercepts the next write to the log. Returns a function that ends it with this outcome. */
+function holdWrite(): (error: Error | null) => void {
+  const spy = vi.spyOn(fs, 'write').mockImplementationOnce(() => {});
+  syncBuiltinESMExports();
+  return (error) => {
+    const [, , , length, , finish] = spy.mock.calls[0] as unknown[];
+    (finish as (error: Error | null, count: unknown) => void)(error, length);
+  };
 }
 
 async function inspect(disk: Disk) {
   const channel = await openStore(disk);
   const blocks = channel.load().newestNumber + 1;
+  expect(requireStoreRecord(disk).directory).toBe(channel.directory);
   return {
     blocks,
     fault: firstWrong(channel, blocks),
@@ -117,6 +141,80 @@ describe('after a crash', () => {
     await action(directory);
     expect([filesIn(directory), await formatOf(directory)]).toEqual([['data.mdb'], 3]);
     expect(await restart(directory)).toEqual(expected);
+  });
+
+  test.each([
+    ['its log', INTACT],
+    ['no log', WITHOUT_LOG],
+  ])('a replay with %s can be interrupted before any transaction', async (which, expected) => {
+    const { directory, log } = await crashed();
+    if (which === 'no log') rmSync(log);
+    const prototype: DataFile = await withLmdbDisk(
+      { directory: temporaryFolder(), fatal },
+      Object.getPrototypeOf,
+    );
+    const { commit } = prototype;
+    const copies: string[] = [];
+    const spy = vi.spyOn(prototype, 'commit').mockImplementation(function (
+      this: DataFile,
+      ...request
+    ) {
+      copies.push(copyFiles(directory).directory);
+      commit.apply(this, request);
+    });
+    await withLmdbDisk({ directory, fatal, acceptLostLog() {} }, () => spy.mockRestore());
+    expect(copies.length).toBeGreaterThan(1);
+    for (const copy of copies) expect(await restart(copy)).toEqual(expected);
+  });
+
+  test.each(['before', 'after'])(
+    'a salvage from the older header keeps the logged blocks %s a replay',
+    async (when) => {
+      const { directory: live, disk, write } = await running();
+      await new Promise<void>((done) => disk.commit([], done, { changesVote: true }));
+      await write(BLOCKS);
+      const { directory, data } = copyFiles(live);
+      if (when === 'after') await emptyLog(directory);
+      damageFile(data, () => 0, [{ target: 'newer header', kind: 'zeroed page' }]);
+      // Before a replay, the direct commit is lost with its header, and the last block is beyond that gap.
+      const blocks = when === 'after' ? BLOCKS + 1 : BLOCKS;
+      expect(await restart(directory)).toEqual({ ...RENUMBERED, blocks });
+    },
+  );
+
+  test('a downgrade to 0.9 converts no record', async () => {
+    const { directory } = await crashed();
+    const everything = { from: Uint8Array.of(0), to: Uint8Array.of(0xff), limit: 1_000 };
+    const readAll = () =>
+      withLmdbDisk({ directory, fatal, readOnly: true }, (disk) =>
+        disk
+          .range(everything)
+          .map(({ key, value }) => createHash('sha256').update(key).update(value).digest('hex')),
+      );
+    const before = await readAll();
+    await emptyLog(directory);
+    expect(await readAll()).toEqual(before);
+  });
+
+  test('a log of another size is replayed', async () => {
+    const { directory } = await running({ logBytes: LOG_BYTES + 2 * SECTOR_BYTES });
+    expect(await restart(copyFiles(directory).directory)).toEqual(INTACT);
+  });
+
+  test('a log that cannot be opened does not count as lost', async () => {
+    const { directory, log } = await crashed();
+    rmSync(log);
+    mkdirSync(log);
+    await expect(restart(directory)).rejects.toMatchObject({ code: 'DATA_FILE_UNUSABLE' });
+    expect(await formatOf(directory)).toBe(6);
+  });
+
+  test('a half-created log is deleted', async () => {
+    const { directory, disk } = await running();
+    await disk.close();
+    const filler = Buffer.alloc(20_000, encodeFiller(new Uint8Array(16).fill(7)));
+    writeFileSync(join(directory, 'data.wal'), filler.fill(0, 0, SECTOR_BYTES));
+    expect([await restart(directory), filesIn(directory)]).toEqual([INTACT, ['data.mdb']]);
   });
 
   test('a reader and a restore see the log, and change neither file', async () => {
@@ -175,6 +273,7 @@ describe('after a crash', () => {
     await restart(directory);
     writeFileSync(log, bytes);
     expect(await restart(directory)).toEqual(WITHOUT_LOG);
+    expect(filesIn(directory)).toHaveLength(2);
     expect(readFileSync(join(directory, filesIn(directory)[1]!)).equals(bytes)).toBe(true);
   });
 });
@@ -200,6 +299,13 @@ describe('a lost log', () => {
     expect(readFileSync(join(directory, kept)).equals(foreign)).toBe(true);
   });
 
+  test('does not replace a log that was kept under the same name', () => {
+    const directory = temporaryFolder();
+    for (const name of ['data.wal', 'damaged-1.wal']) writeFileSync(join(directory, name), name);
+    setLogAside(directory, 'damaged-1');
+    expect(filesIn(directory)).toEqual(['damaged-1-2.wal', 'damaged-1.wal']);
+  });
+
   test('is only a warning for a restore', async () => {
     const [{ directory: from, log }, to] = [await crashed(), temporaryFolder()];
     rmSync(log);
@@ -210,12 +316,18 @@ describe('a lost log', () => {
     ]);
   });
 
-  test('does not take a vote with it', async () => {
+  test.each([
+    ['term', { term: 4 as Term }],
+    ['vote', { vote: 2 as MemberId }],
+  ])('does not take a %s with it', async (_, change) => {
     const { directory: live, channel } = await running();
-    const hard = { ...channel.load().hard, term: 3 as Term, vote: 2 as MemberId };
-    const vote = { channel, hard, truncateFrom: 0 as Index, entries: [], index: null };
-    await new Promise<void>((done) => channel.store.commit([vote], done));
-    const { directory, log } = await crashed(live);
+    const undecided = { ...channel.load().hard, term: 3 as Term, vote: 0 as MemberId };
+    const hard = { ...undecided, ...change };
+    for (const each of [undecided, hard]) {
+      const write = { channel, hard: each, truncateFrom: 0 as Index, entries: [], index: null };
+      await new Promise<void>((done) => channel.store.commit([write], done));
+    }
+    const { directory, log } = copyFiles(live);
     rmSync(log);
     const options = { directory, fatal, readOnly: true, acceptLostLog() {} };
     expect(
@@ -228,15 +340,54 @@ describe('a running log', () => {
   test.each([
     ['deleted', rmSync],
     ['truncated', truncateSync],
+    ['replaced', (log: string) => renameSync(copyFiles(dirname(log)).log, log)],
+    [
+      'unreachable',
+      (log: string) => {
+        rmSync(log);
+        symlinkSync(log, log);
+      },
+    ],
   ])('that is %s is a fatal error, but loses nothing', async (_, damage) => {
     const fatal = vi.fn();
     const { directory, disk } = await running({ fatal });
     damage(join(directory, 'data.wal'));
     disk.freeBytes();
-    await expect.poll(() => fatal.mock.calls).toMatchObject([[{ code: 'DATA_FILE_UNUSABLE' }]]);
+    await disk.close();
+    expect(fatal.mock.calls).toMatchObject([[{ code: 'DATA_FILE_UNUSABLE' }]]);
     const copy = temporaryFolder();
     cpSync(join(directory, 'data.mdb'), join(copy, 'data.mdb'));
     expect(await restart(copy)).toEqual(INTACT);
+  });
+
+  test.each(['WRITE_FAILED', 'WRITE_STALLED'])('acknowledges nothing after %s', async (code) => {
+    const [fatal, done] = [vi.fn(), vi.fn()];
+    const { channel } = await running({ fatal, stallMs: 30_000 });
+    const finishWrite = holdWrite();
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    channel.store.commit([nextWrite(channel, BLOCKS)], done);
+    if (code === 'WRITE_STALLED') vi.advanceTimersByTime(30_000);
+    finishWrite(code === 'WRITE_FAILED' ? new Error('EIO') : null);
+    expect([fatal.mock.calls, done.mock.calls]).toMatchObject([[[{ code }]], []]);
+  });
+
+  test('is kept if a write fails during a stop', async () => {
+    const { directory, disk, write } = await running({ fatal() {} });
+    const finishWrite = holdWrite();
+    void write(BLOCKS);
+    const closing = disk.close();
+    finishWrite(new Error('ENOSPC'));
+    await closing;
+    expect(await restart(copyFiles(directory).directory)).toEqual(INTACT);
+  });
+
+  test('passes a large commit to the data file, with every earlier commit', async () => {
+    const { directory: live, disk } = await running();
+    const key = numberedKey(1, TABLES.block, 0);
+    await commitDurably(disk, [{ type: 'put', key, value: new Uint8Array(128 * 1024) }]);
+    const { directory, log } = copyFiles(live);
+    rmSync(log);
+    expect(await restart(directory)).toEqual(RENUMBERED);
   });
 
   test('resumes a short write', async () => {
@@ -253,21 +404,38 @@ describe('a running log', () => {
     vi.spyOn(fs, 'write').mockImplementation(shortened as typeof fs.write);
     syncBuiltinESMExports();
     await write(BLOCKS);
-    expect(await restart((await crashed(directory)).directory)).toEqual({
+    expect(await restart(copyFiles(directory).directory)).toEqual({
       ...INTACT,
       blocks: BLOCKS + 1,
     });
   });
 
-  test("waits for the drive's cache on macOS", async () => {
-    const [fatal, done] = [vi.fn(), vi.fn()];
-    const { write } = await running({ fatal });
-    pretendPlatform('darwin');
-    vi.spyOn(fs, 'fsync').mockImplementation((_, finish) => finish(new Error('EIO')));
+  test.each(['logged', 'direct'])(
+    "waits for the drive's cache on macOS after a %s commit",
+    async (kind) => {
+      const [fatal, done] = [vi.fn(), vi.fn()];
+      const { disk } = await running({ fatal });
+      pretendPlatform('darwin');
+      vi.spyOn(fs, 'fsync').mockImplementation((_, finish) => finish(new Error('EIO')));
+      syncBuiltinESMExports();
+      disk.commit([remove(numberedKey(1, TABLES.log, 0))], done, {
+        changesVote: kind === 'direct',
+      });
+      await expect.poll(() => fatal.mock.calls.length + done.mock.calls.length).toBe(1);
+      expect(done).not.toHaveBeenCalled();
+    },
+  );
+
+  test('is abandoned if the disk fills up while it is created', async () => {
+    const original = fs.writeFileSync;
+    vi.spyOn(fs, 'writeFileSync').mockImplementation((file, content) => {
+      original(file, content);
+      if (Buffer.byteLength(content) === 2 * SECTOR_BYTES)
+        throw Object.assign(new Error('ENOSPC'), { code: 'ENOSPC' });
+    });
     syncBuiltinESMExports();
-    void write(BLOCKS).then(done);
-    await expect.poll(() => fatal.mock.calls.length + done.mock.calls.length).toBe(1);
-    expect(done).not.toHaveBeenCalled();
+    const { directory, disk } = await running();
+    expect([filesIn(directory), await inspect(disk)]).toEqual([['data.mdb'], INTACT]);
   });
 
   test('does not exist on a nearly full disk', async () => {

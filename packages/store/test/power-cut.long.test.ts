@@ -17,6 +17,7 @@ import { RecordedDisk, STRACE_OPTIONS } from './support/recorded-disk.ts';
 
 const CUTS = process.env.CAIRN_CAMPAIGN === 'full' ? 5_000 : 200;
 const SEED = Number(process.env.CAIRN_SEED ?? 1);
+const SMALL_LOG_BYTES = `${256 * 1024}`;
 
 /** Runs a child once for each list of arguments, always on the same data directory. */
 async function record(child: string, runs: readonly string[][], lmdb?: string) {
@@ -85,12 +86,18 @@ describe.runIf(canTrace)('a power cut', { timeout: CUTS * 2_000 }, () => {
     expect(faults).toContainEqual(expect.stringContaining('an acknowledged commit is lost'));
   });
 
+  test('loses no commit in a short run', async () => {
+    const runs = ['crash', 'stop'].map((ending) => ['4', ending, SMALL_LOG_BYTES]);
+    expect(await cutPower(await record('logged-writer', runs), 40)).toEqual([]);
+  });
+
   test('loses no commit during appends, transfers, replays, starts and stops', async () => {
-    // The long run makes more than one pass over the log.
+    // The long run makes more than one pass over its log, and the next run makes several.
     const runs = [
       ['12', 'crash'],
       ['12', 'stop'],
       ['320', 'crash'],
+      ['40', 'crash', SMALL_LOG_BYTES],
       ['12', 'stop'],
     ];
     const recorded = await record('logged-writer', runs);

@@ -20,6 +20,8 @@ import { type ClusterOptions, MemoryCluster, subjects } from './memory-cluster.t
 
 export const CHANNEL = 'mychannel';
 export const VICTIM = 'orderer1';
+/** Every start fills a new log, so a small log keeps a trial cheap. */
+export const LOG_BYTES = 256 * 1024;
 const ALL_KEYS = { from: Uint8Array.of(0), to: new Uint8Array(16).fill(0xff), limit: 100_000 };
 
 type Content = Map<string, Uint8Array>;
@@ -88,7 +90,7 @@ export async function openDamaged(
   flipBits(path, bits);
   let outcome: Opened['outcome'] = 'opened';
   const disk = await openDataDirectory(
-    { directory, fatal, mapBytes: 2 ** 30 },
+    { directory, fatal, mapBytes: 2 ** 30, logBytes: LOG_BYTES },
     {
       wallMs: () => 1,
       setAside: ({ isSalvaged }) => {

@@ -36,7 +36,7 @@ import {
   type PageMap,
   pageMapOf,
 } from '@cairn/test/support/page-damage';
-import { CHANNEL, createDataFile } from './damage-trial.ts';
+import { CHANNEL, createDataFile, LOG_BYTES } from './damage-trial.ts';
 import { MemoryCluster, subjects } from './memory-cluster.ts';
 
 const BLOCKS = 60;
@@ -181,7 +181,7 @@ class Member {
     let outcome: Outcome = 'opened';
     const draw = () => ++this.#drawn;
     this.#disk = await openDataDirectory(
-      { directory: this.#directory, fatal, mapBytes: MAP_BYTES },
+      { directory: this.#directory, fatal, mapBytes: MAP_BYTES, logBytes: LOG_BYTES },
       {
         wallMs: draw,
         setAside: ({ isSalvaged, isRenumbered }) => {

@@ -23,7 +23,7 @@ import type { FileDisk, LmdbDiskOptions } from '../lmdb/lmdb-disk.ts';
 import { DATA_FILE } from '../lmdb/lmdb-file.ts';
 import { openReplayed } from '../open-disk.ts';
 import { setLogAside } from '../wal/log-file.ts';
-import { startLog } from '../wal/logged-disk.ts';
+import { type LogOptions, startLog } from '../wal/logged-disk.ts';
 import { renumberData } from './restore.ts';
 import { type Salvage, salvageRecords } from './salvage.ts';
 
@@ -54,7 +54,7 @@ export interface DataDirectoryPorts {
  * a new write-ahead log.
  */
 export async function openDataDirectory(
-  options: LmdbDiskOptions,
+  options: LmdbDiskOptions & LogOptions,
   ports: DataDirectoryPorts,
 ): Promise<FileDisk> {
   try {
@@ -117,7 +117,7 @@ export function dataSetAsideMs(directory: string): number | null {
 
 /** Opens the disk and validates the store record, without which no other record can be found. */
 async function openAndValidate(
-  options: LmdbDiskOptions,
+  options: LmdbDiskOptions & LogOptions,
   ports: DataDirectoryPorts,
 ): Promise<FileDisk> {
   const { directory } = options;
@@ -128,7 +128,7 @@ async function openAndValidate(
   try {
     if (isFirstFormat(disk)) await migrate(disk, directory, isLocked, ports);
     readStoreRecord(disk);
-    return startLog(disk, directory, (message) => ports.warn?.(message));
+    return startLog(disk, options, (message) => ports.warn?.(message));
   } catch (error) {
     // `Store.open` reports an unsupported format. The files of such a store must not be touched.
     const { code } = error as StoreError;

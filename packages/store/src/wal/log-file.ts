@@ -24,7 +24,7 @@ import { StoreError } from '../errors.ts';
 import type { DataFile } from '../lmdb/lmdb-disk.ts';
 import { DATA_FILE } from '../lmdb/lmdb-file.ts';
 import { startWriteTimeout, writeFailedError, writeStalledError } from '../lmdb/write-errors.ts';
-import { encodeFiller, LOG_ID_BYTES, SECTOR_BYTES } from './log-format.ts';
+import { encodeFiller, isUnused, LOG_ID_BYTES, SECTOR_BYTES } from './log-format.ts';
 import type { LogDevice } from './write-ahead-log.ts';
 
 export const LOG_FILE = 'data.wal';
@@ -44,20 +44,24 @@ function readInto(file: Buffer, descriptor: number, start: number, end: number):
 }
 
 /** Returns null only if there is no log. A log that cannot be opened may still be intact. */
-export function readLogFile(directory: string): Buffer | null {
+export function readLogFile(directory: string, expectedBytes: number): Buffer | null {
   const path = join(directory, LOG_FILE);
   try {
     return withDescriptor(openFile(path, 'r'), (descriptor) => {
       // The extra byte reveals a file that is too long.
-      const file = Buffer.alloc(Math.min(fstatSync(descriptor).size, LOG_BYTES + 1));
+      const file = Buffer.alloc(Math.min(fstatSync(descriptor).size, expectedBytes + 1));
       readInto(file, descriptor, 0, file.length);
       return file;
     });
   } catch (error) {
     if (errnoOf(error) === 'ENOENT') return null;
-    const message = `The write-ahead log ${path} cannot be used. ${(error as Error).message}`;
-    throw new StoreError('DATA_FILE_UNUSABLE', message, { path }, error);
+    throw unusableLog(path, error);
   }
+}
+
+function unusableLog(path: string, cause: unknown): StoreError {
+  const message = `The write-ahead log ${path} cannot be used. ${(cause as Error).message}`;
+  return new StoreError('DATA_FILE_UNUSABLE', message, { path }, cause);
 }
 
 /** Renames any log to `stem`.wal, and returns that path. It may hold the last copy of a commit. */
@@ -70,22 +74,22 @@ export function setLogAside(directory: string, stem: string): string | null {
   return kept;
 }
 
-/** Deletes a log without records, as an orderer leaves it if it is killed while it starts. */
+/** Deletes a log without records, which remains if a crash or a full disk interrupts a start. */
 export function removeUnusedLog(directory: string): void {
-  const file = readLogFile(directory);
-  const isRepetitive = file?.subarray(SECTOR_BYTES).equals(file.subarray(0, -SECTOR_BYTES));
-  if (isRepetitive) removeFile(join(directory, LOG_FILE));
+  const file = readLogFile(directory, LOG_BYTES);
+  if (file !== null && isUnused(file)) removeFile(join(directory, LOG_FILE));
 }
 
 export class LogFile implements LogDevice {
   readonly logId = randomBytes(LOG_ID_BYTES);
-  readonly bytes = LOG_BYTES;
+  readonly bytes: number;
   readonly #path: string;
   readonly #descriptor: number;
   readonly #dataFile: DataFile;
 
   /** Creates the file. A failure of either file fails `dataFile`, and ends all acknowledgements. */
-  constructor(directory: string, dataFile: DataFile) {
+  constructor(directory: string, dataFile: DataFile, bytes: number) {
+    this.bytes = bytes;
     this.#path = join(directory, LOG_FILE);
     this.#dataFile = dataFile;
     const { mode } = statSync(join(directory, DATA_FILE));
@@ -93,7 +97,7 @@ export class LogFile implements LogDevice {
       // A write to a hole would also wait for the file system's journal. The file is filled in
       // small pieces, because Linux caches a large write in large units, and syncs whole units.
       const filler = encodeFiller(this.logId);
-      for (let at = 0; at < LOG_BYTES; at += filler.length) writeFileSync(descriptor, filler);
+      for (let at = 0; at < bytes; at += filler.length) writeFileSync(descriptor, filler);
     });
     syncPath(this.#path);
     syncPath(directory);
@@ -131,8 +135,12 @@ export class LogFile implements LogDevice {
 
   /** Returns an error if the next start would not find this log. */
   findLoss(): StoreError | null {
-    const named = statSync(this.#path, { throwIfNoEntry: false });
-    if (named?.size === LOG_BYTES && named.ino === fstatSync(this.#descriptor).ino) return null;
+    try {
+      const named = statSync(this.#path, { throwIfNoEntry: false });
+      if (named?.size === this.bytes && named.ino === fstatSync(this.#descriptor).ino) return null;
+    } catch (error) {
+      return unusableLog(this.#path, error);
+    }
     const message = `The write-ahead log ${this.#path} was deleted, replaced or truncated while the orderer was running. It is part of the data, so exclude it from any cleanup of log files. Then start the orderer again.`;
     return new StoreError('DATA_FILE_UNUSABLE', message, { path: this.#path });
   }

@@ -93,6 +93,16 @@ export function encodeRecord(
 export const encodeFiller = (logId: Uint8Array): Buffer =>
   encodeRecord(Buffer.alloc(recordBytesFor(0)), logId, 0, Buffer.alloc(0));
 
+/** Whether a file has only filler, and the holes that a power cut leaves while it is created. */
+export function isUnused(file: Buffer): boolean {
+  const zeros = Buffer.alloc(SECTOR_BYTES);
+  for (let at = 0; at < file.length; at += SECTOR_BYTES) {
+    const content = file.subarray(at + SEQUENCE_AT, at + SECTOR_BYTES);
+    if (!content.equals(zeros.subarray(0, content.length))) return false;
+  }
+  return true;
+}
+
 /** The intact sectors of one log. */
 export class LogSectors {
   /** The highest sequence number in any intact sector, or -1 if there is none. */

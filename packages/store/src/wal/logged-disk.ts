@@ -11,6 +11,12 @@ import { WriteAheadLog } from './write-ahead-log.ts';
 /** With less free space, the data file needs all of it, and the orderer runs without a log. */
 const FREE_BYTES_MIN = 4 * LOG_BYTES;
 
+export interface LogOptions {
+  readonly directory: string;
+  /** For tests: the size of the new log, as a multiple of 8 KiB. */
+  readonly logBytes?: number;
+}
+
 const methodsOf = (dataFile: DataFile): Omit<FileDisk, 'isOpen' | 'get' | 'range'> => ({
   limitBytes: dataFile.limitBytes,
   commit: (operations, done) => dataFile.commit(operations, done),
@@ -36,9 +42,9 @@ export function replayedView(dataFile: DataFile, operations: readonly DiskOperat
   };
 }
 
-function createIfItFits(dataFile: DataFile, directory: string): LogFile | null {
+function createIfItFits(dataFile: DataFile, directory: string, bytes: number): LogFile | null {
   try {
-    return dataFile.freeBytes() < FREE_BYTES_MIN ? null : new LogFile(directory, dataFile);
+    return dataFile.freeBytes() < FREE_BYTES_MIN ? null : new LogFile(directory, dataFile, bytes);
   } catch (error) {
     if (!['ENOSPC', 'EDQUOT', 'EFBIG'].includes(errnoOf(error))) throw error;
     removeUnusedLog(directory);
@@ -49,7 +55,7 @@ function createIfItFits(dataFile: DataFile, directory: string): LogFile | null {
 /** Puts a new log in front of a data file whose gate is lowered. */
 export function startLog(
   dataFile: DataFile,
-  directory: string,
+  { directory, logBytes = LOG_BYTES }: LogOptions,
   warn: (message: string) => void,
 ): FileDisk {
   removeUnusedLog(directory);
@@ -58,7 +64,7 @@ export function startLog(
     warn(
       `The data file does not need the write-ahead log beside it, which was kept as ${kept}. If you replaced the data file by hand, use "cairn orderer restore" instead.`,
     );
-  const file = createIfItFits(dataFile, directory);
+  const file = createIfItFits(dataFile, directory, logBytes);
   if (file === null) {
     warn(
       'The disk has no room for a write-ahead log, so commits are slower. Free some space, and restart the orderer.',

@@ -1,17 +1,20 @@
 /**
  * Writes blocks to a data directory, opened as by an orderer, and prints each block and each start
- * count that becomes durable. Arguments: directory, number of blocks, and `stop` or `crash`.
+ * count that becomes durable. Arguments: directory, number of blocks, `stop` or `crash`, and
+ * optionally the size of the log and the write timeout.
  */
 import { writeSync } from 'node:fs';
+import { LOG_BYTES } from '../../src/wal/log-file.ts';
 import { nextWrite, openAsOrderer, openStore } from '../support/fixture.ts';
 
 const DIRECT_COMMIT_INTERVAL = 97;
 
-const [directory, blocks, ending, stallMs = '30000'] = process.argv.slice(2);
+const [directory, blocks, ending, logBytes = LOG_BYTES, stallMs = '30000'] = process.argv.slice(2);
 const say = (line: string) => writeSync(1, `${line}\n`);
 
 const disk = await openAsOrderer({
   directory: directory!,
+  logBytes: Number(logBytes),
   stallMs: Number(stallMs),
   fatal: (error) => {
     say(`fatal ${error.code} ${error.message}`);

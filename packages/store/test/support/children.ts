@@ -10,13 +10,22 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { rolldown } from 'rolldown';
+import { inject } from 'vitest';
+
+declare module 'vitest' {
+  interface ProvidedContext {
+    /** The source of a mutant by its path, from test/simulation/mutants/wal.long.test.ts. */
+    mutatedSources?: Record<string, string>;
+  }
+}
 
 const LMDB = createRequire(import.meta.url).resolve('lmdb');
 
 /** `lmdb` is the path of the module that the child loads as LMDB. */
 export async function bundleChild(name: string, directory: string, lmdb = LMDB): Promise<string> {
   const input = fileURLToPath(new URL(`../children/${name}.ts`, import.meta.url));
-  const bundle = await rolldown({ input, platform: 'node', external: ['lmdb'] });
+  const plugins = [{ name: 'mutant', load: (path: string) => inject('mutatedSources')?.[path] }];
+  const bundle = await rolldown({ input, platform: 'node', external: ['lmdb'], plugins });
   const file = join(directory, `${name}.mjs`);
   await bundle.write({ file, format: 'esm', paths: { lmdb: pathToFileURL(lmdb).href } });
   await bundle.close();

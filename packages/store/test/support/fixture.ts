@@ -10,6 +10,7 @@ import {
   Store,
 } from '../../src/index.ts';
 import type { LmdbDiskOptions } from '../../src/lmdb/lmdb-disk.ts';
+import type { LogOptions } from '../../src/wal/logged-disk.ts';
 import { sourceOf } from './index-batch.ts';
 
 export const CHANNEL_ID = new Uint8Array(32).fill(0xab);
@@ -36,7 +37,7 @@ const leafOf = (block: number, index: number): Uint8Array =>
 export const TRANSACTIONS_PER_BLOCK = 4;
 
 /** Opens a directory with a write-ahead log, and with repairs. */
-export const openAsOrderer = (options: LmdbDiskOptions) =>
+export const openAsOrderer = (options: LmdbDiskOptions & LogOptions) =>
   openDataDirectory(options, {
     wallMs: () => 1,
     setAside: () => {},

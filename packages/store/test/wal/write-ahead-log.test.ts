@@ -173,19 +173,32 @@ test.each([1, 2, 3])(
   },
 );
 
+test('the first record waits until both headers have the gate', () => {
+  const fixture = new Fixture();
+  const areLogged = [1, 2, 3].map((number) => fixture.isLogged(putNumber(number)));
+  expect(areLogged).toEqual([false, false, true]);
+  expect(recover(fixture.olderContent, null).loss).toBe('missing');
+});
+
+test('the store can rewrite its own record, and never sees the gate', () => {
+  const fixture = started();
+  fixture.isLogged(put(storeKey(), Uint8Array.of(5)));
+  expect(fixture.log.get(storeKey())).toEqual(Uint8Array.of(5));
+  expect(readGate(fixture.database)?.storeRecord).toEqual(Uint8Array.of(5));
+});
+
 test('votes, the catalog, deleted blocks and large commits go straight to the database', () => {
   const fixture = started();
   expect(fixture.isLogged(putNumber(1), true)).toBe(false);
   expect(fixture.isLogged(put(storeKey(), Uint8Array.of(5)))).toBe(false);
   expect(fixture.isLogged(remove(numberedKey(0, TABLES.block, 1)))).toBe(false);
-  expect(fixture.isLogged(put(keyOf(1), new Uint8Array(200_000)))).toBe(false);
+  expect(fixture.isLogged(put(keyOf(1), new Uint8Array(10_000)))).toBe(false);
   expect(fixture.isLogged(putNumber(1))).toBe(true);
-  expect(readGate(fixture.database)?.storeRecord).toEqual(Uint8Array.of(5));
 });
 
 test('a timer transfers the logged commits once, and an idle log writes nothing', () => {
   const fixture = started(1);
-  fixture.timer!();
+  fixture.timer?.();
   fixture.settle();
   expect(fixture.database.get(keyOf(3))).toBeDefined();
   expect(fixture.timer).toBeNull();
@@ -209,6 +222,19 @@ test('after a stop, neither header needs the log', () => {
   fixture.settle();
   for (const each of [fixture.content, fixture.olderContent])
     expect(recover(each, null)).toEqual({ state, loss: null });
+  expect(fixture.isLogged(putNumber(5))).toBe(false);
+  fixture.database.damage(storeKey(), (value) => value.fill(1));
+  expect(readGate(fixture.database)).toBeNull();
+});
+
+test('a stop keeps the gate for an append that is still in progress', () => {
+  const fixture = started(1);
+  fixture.log.commit([putNumber(4)], () => {});
+  fixture.log.stop(() => {});
+  fixture.timer?.();
+  fixture.stepDatabase();
+  fixture.stepLog();
+  expect(recover(fixture.content, fixture.file).state).toContain('4=4/1');
 });
 
 describe('replay', () => {
@@ -223,6 +249,22 @@ describe('replay', () => {
         file[at]! ^= 1 << (offset % 8);
       }
     }
+  });
+
+  test('drops a torn record, and does not report it', () => {
+    const fixture = started(1);
+    const state = describeRange(fixture.log);
+    fixture.log.commit([put(keyOf(4), new Uint8Array(5_000).fill(4))], () => {});
+    const { bytes, offset } = fixture.write!;
+    fixture.file.set(bytes.subarray(0, SECTOR_BYTES + 512), offset);
+    expect(recover(fixture.content, fixture.file)).toEqual({ state, loss: null });
+  });
+
+  test('ignores the records of an earlier pass over the file', () => {
+    const fixture = started(12);
+    fixture.isLogged(remove(keyOf(10)), true);
+    const state = describeRange(fixture.log);
+    expect(recover(fixture.content, fixture.file)).toEqual({ state, loss: null });
   });
 
   test('stops at a lost record, and reports it', () => {
