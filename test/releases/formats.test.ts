@@ -15,10 +15,13 @@ import type { Entry, Index, MemberId, Term } from '@cairn/raft';
 import {
   downgradeSteps,
   type EntryToWrite,
+  encodeFiller,
   FORMAT_VERSION,
   FORMAT_VERSION_CUT,
+  FORMAT_VERSION_LOGGED,
   FORMAT_VERSION_RUNS,
   Store,
+  WriteAheadLog,
 } from '@cairn/store';
 import { MemoryDisk } from '@cairn/testing/memory';
 import { joinPieces } from '@cairn/transport';
@@ -191,6 +194,44 @@ function indexRecords(): Samples {
   return Object.fromEntries(samples.map(({ key, value }) => [hex(key), hex(value)]));
 }
 
+/**
+ * Returns the gate, and the sectors of a log: two short records, a long one, and filler. `0{N}`
+ * stands for N zero digits.
+ */
+function logRecords(): Samples {
+  const disk = new MemoryDisk({ schedule: (action) => action() });
+  const logId = bytesOf(16, 9);
+  const file = Buffer.alloc(256 * 1024, encodeFiller(logId));
+  const write = (bytes: Uint8Array, offset: number, done: () => void): void => {
+    file.set(bytes, offset);
+    done();
+  };
+  const clock = { after: () => ({ cancel() {} }) };
+  const log = new WriteAheadLog(disk, { logId, bytes: file.length, write }, clock);
+  const [key, done] = [Uint8Array.of(0x10, 2, 3), (): void => {}];
+  log.commit([{ type: 'put', key: Uint8Array.of(1), value: bytesOf(8, 1) }], done);
+  log.flush(done);
+  log.commit([{ type: 'put', key, value: bytesOf(5, 2) }], done);
+  log.flush(done);
+  log.commit(
+    [
+      { type: 'remove', key },
+      { type: 'put', key, value: new Uint8Array(0) },
+    ],
+    done,
+  );
+  log.commit([{ type: 'put', key, value: new Uint8Array(5_000).fill(7, 4_050, 4_060) }], done);
+  const gates = disk.range({ from: Uint8Array.of(0), to: key, limit: 10 });
+  const sectors = Array.from({ length: 9 }, (_, at) => [
+    `sector ${at}`,
+    hex(file.subarray(at * 4_096, (at + 1) * 4_096)).replace(
+      /0{64,}/g,
+      (zeros) => `0{${zeros.length}}`,
+    ),
+  ]);
+  return Object.fromEntries([...gates.map(({ key, value }) => [hex(key), hex(value)]), ...sectors]);
+}
+
 const sha256 = (bytes: Uint8Array): string =>
   `sha256 ${createHash('sha256').update(bytes).digest('hex')}`;
 
@@ -217,6 +258,10 @@ test('pruning records match their format version', () => {
 
 test('id index records match their format version', () => {
   expectKept('store', FORMAT_VERSION_RUNS, indexRecords());
+});
+
+test('the write-ahead log and its gate match their format version', () => {
+  expectKept('store', FORMAT_VERSION_LOGGED, logRecords());
 });
 
 test('frames match their version', () => {

@@ -1,5 +1,5 @@
 /** Checks that the data of every release opens intact. */
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { openLmdbDisk, returnToFirstRelease, Store } from '@cairn/store';
 import { afterAll, describe, expect, test } from 'vitest';
@@ -11,6 +11,9 @@ import { releases, unpack } from './support.ts';
 
 /** The orderers that have all blocks of every channel. */
 const COMPLETE = ['orderer1', 'orderer4'];
+
+/** Releases up to 0.9 had no write-ahead log. */
+const WITHOUT_LOG = /^(ff68859|4d049dd|0\.\d\.\d+)$/;
 
 describe.each(releases)('data of release %s', (release) => {
   const data = unpack(release);
@@ -36,6 +39,20 @@ describe.each(releases)('data of release %s', (release) => {
     const { exitCode, stderr } = await cairnHere(['restore', from, '--to', to]);
     expect([exitCode, stderr]).toEqual([0, '']);
     await requireIntact(data, to);
+  });
+
+  if (WITHOUT_LOG.test(release)) return;
+  test('has every receipt after a crash, before and after its log is replayed', async () => {
+    const crashed = join(data.path, 'crashed');
+    const { id, block, blockHash } = data.receipts.at(-1)!.receipt;
+    const orders = { ...data.channels.orders!, height: block + 1, newestHash: blockHash };
+    const noted = { receipts: data.receipts, channels: { orders }, blocks: [] };
+    const isInDataFile = () => readFileSync(join(crashed, 'data.mdb')).includes(id);
+    await requireIntact(noted, crashed);
+    expect(isInDataFile()).toBe(false);
+    await migrateHere(crashed);
+    await requireIntact(noted, crashed);
+    expect(isInDataFile()).toBe(true);
   });
 });
 

@@ -10,6 +10,7 @@
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import {
+  copyFileSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -219,6 +220,7 @@ async function write() {
     const sha256 = createHash('sha256').update(payload).digest('hex');
     receipts.push({ channel: 'orders', sha256, receipt });
   }
+  if (existsSync(join(home, 'data', 'orderer1', 'data.wal'))) await keepCrashed(client, receipts);
   await client.close();
   loseData();
   client = await connected();
@@ -239,6 +241,33 @@ async function write() {
   const lines = receipts.map((each) => `${JSON.stringify(each)}\n`);
   writeFileSync(join(folder, 'receipts.jsonl'), lines.join(''));
   writeFileSync(join(folder, 'channels.json'), `${JSON.stringify(channels, null, 2)}\n`);
+}
+
+/** Copies the files of `orderer1` as a crash leaves them, with the last receipt only in the log. */
+async function keepCrashed(client, receipts) {
+  const { orderers } = JSON.parse(readFileSync(join(home, 'cluster.json'), 'utf8'));
+  const { pid } = orderers.find(({ name }) => name === 'orderer1');
+  const [source, crashed] = [join(home, 'data', 'orderer1'), join(folder, 'crashed')];
+  mkdirSync(crashed);
+  for (let number = 1; number <= 50; number += 1) {
+    const [id, payload] = [`logged-${number}`, `only in the log (${number})`];
+    const receipt = await client.channel('orders').submit(payload, { id, ...LONG });
+    const sha256 = createHash('sha256').update(payload).digest('hex');
+    receipts.push({ channel: 'orders', sha256, receipt });
+    await sleep(50);
+    process.kill(pid, 'SIGSTOP');
+    try {
+      // A write that has begun still finishes.
+      await sleep(100);
+      for (const name of ['data.mdb', 'data.wal'])
+        copyFileSync(join(source, name), join(crashed, name));
+    } finally {
+      process.kill(pid, 'SIGCONT');
+    }
+    const isIn = (name) => readFileSync(join(crashed, name)).includes(payload);
+    if (isIn('data.wal') && !isIn('data.mdb')) return;
+  }
+  throw new Error('No copy of orderer1 had a block that was only in its write-ahead log.');
 }
 
 function keepBackup() {
