@@ -47,7 +47,7 @@ export function placeOf({ name, file, find }: Mutant, source: string): readonly 
   return [first.index, first.index + first[0].length];
 }
 
-const escapeRegExp = (text: string): string => text.replace(/[.*+?^${}()|[\]\\]/g, '\\$&');
+export const escapeRegExp = (text: string): string => text.replace(/[.*+?^${}()|[\]\\]/g, '\\$&');
 
 /** Returns the source with the mutant applied. */
 export function mutated(mutant: Mutant, source: string): string {

@@ -4,6 +4,7 @@ import { invariantMutants } from './invariant-mutants.ts';
 import { compiled, mutated, StaleMutantError } from './mutant.ts';
 import { soundReleases } from './release-mutants.ts';
 import { typeErrors } from './type-check.ts';
+import { walMutants } from './wal-mutants.ts';
 import { witnessMutants } from './witness-mutants.ts';
 
 const mutants = [...catalog, ...soundReleases, ...invariantMutants, ...witnessMutants];
@@ -14,9 +15,12 @@ test('there are at least 45 mutants, and their names are unique', () => {
 });
 
 describe('the mutant', () => {
-  test.each(mutants)('$name changes exactly one place, and compiles', (mutant) => {
-    expect(compiled(mutant)).not.toBe(compiled({ ...mutant, replace: mutant.find }));
-  });
+  test.each([...mutants, ...walMutants])(
+    '$name changes exactly one place, and compiles',
+    (mutant) => {
+      expect(compiled(mutant)).not.toBe(compiled({ ...mutant, replace: mutant.find }));
+    },
+  );
 
   test('is rejected unless its text matches exactly once', () => {
     const mutant = { ...mutants[0]!, find: 'this text', replace: '' };
