@@ -1,7 +1,7 @@
 /** Checks that the data of every release opens intact. */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { openLmdbDisk, returnToFirstRelease, Store } from '@cairn/store';
+import { openLmdbDisk, returnToFirstRelease, Store, withLmdbDisk } from '@cairn/store';
 import { afterAll, describe, expect, test } from 'vitest';
 import { cairnHere } from '../support/command.ts';
 import { fatal } from '../support/fatal.ts';
@@ -50,7 +50,7 @@ describe.each(releases)('data of release %s', (release) => {
     const isInDataFile = () => readFileSync(join(crashed, 'data.mdb')).includes(id);
     await requireIntact(noted, crashed);
     expect(isInDataFile()).toBe(false);
-    await migrateHere(crashed);
+    await withLmdbDisk({ directory: crashed, fatal }, () => {});
     await requireIntact(noted, crashed);
     expect(isInDataFile()).toBe(true);
   });
