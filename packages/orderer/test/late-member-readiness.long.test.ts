@@ -1,6 +1,8 @@
 /** Tests readiness on a channel whose founders, and therefore all of its keys, have been replaced. */
 import { encodeKey, type Member, parseOrdererName } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
+import { renumberData, withLmdbDisk } from '@cairn/store';
+import { temporaryFolder } from '@cairn/test/support/folder';
 import { NORMAL_LAG_MAX } from '@cairn/transport';
 import { beforeEach, expect, test } from 'vitest';
 import { channelFacts, readinessOf } from '../src/readiness.ts';
@@ -61,6 +63,21 @@ function interruptJoin(): void {
   cluster.isCut = (from, to) => from === LATE || to === LATE;
   cluster.world.runFor(3_000);
   expect(height()).toBeLessThan(BLOCKS);
+}
+
+/** Gives the data a new identity, as a restore does. */
+async function renumber(content: Map<string, Uint8Array>, directoryId: number): Promise<void> {
+  const options = { directory: temporaryFolder(), fatal: () => expect.unreachable() };
+  const puts = Array.from(content, ([key, value]) => ({
+    type: 'put' as const,
+    key: Buffer.from(key, 'latin1'),
+    value,
+  }));
+  await withLmdbDisk(options, (disk) => new Promise<void>((done) => disk.commit(puts, done)));
+  await renumberData(options.directory, directoryId);
+  await withLmdbDisk(options, (disk) => {
+    for (const { key } of puts) content.set(key.toString('latin1'), disk.get(key)!);
+  });
 }
 
 beforeEach(() => {
@@ -141,4 +158,38 @@ test('a removed member is ready, except while it catches up after its return', (
   runUntil(() => height() > stoppedAt);
   runUntil(() => readiness().ready);
   expect(height()).toBeGreaterThan(stoppedAt + BLOCKS - NORMAL_LAG_MAX);
+});
+
+test('a member that knows no current member is unready until it is removed', () => {
+  interruptJoin();
+  // Requests pass, but no frames do.
+  cluster.between = (to, frame) => (to === LATE ? [] : [frame]);
+  cluster.isCut = () => false;
+  restart(cluster, LATE);
+  cluster.world.runFor(20_000);
+  expect(readiness().ready).toBe(false);
+  propose(cluster, LATE, 'mychannel');
+  cluster.delayMsOf = ({ to }) => (to === LATE ? 8_000 : 0);
+  runUntil(() => readiness().ready);
+  expect(height()).toBeLessThan(BLOCKS);
+});
+
+test('a former member is ready after a restore, even if it cannot reach the channel', async () => {
+  add(LATE);
+  runUntil(() => readiness().ready);
+  cluster.world.runFor(1_000);
+  remove(cluster, LATE);
+  cluster.kill(LATE);
+  await renumber(cluster.node(LATE).content, 777);
+  writeBlocks();
+  cluster.isCut = (from, to) => from === LATE || to === LATE;
+  cluster.start(LATE);
+  runUntil(() => readiness().ready);
+
+  const stoppedAt = height();
+  cluster.isCut = () => false;
+  add(LATE);
+  runUntil(() => height() > stoppedAt);
+  runUntil(() => readiness().ready);
+  expect(cluster.channelOf(LATE).membership).toMatchObject({ isMember: true, directory: 777 });
 });

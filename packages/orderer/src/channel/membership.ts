@@ -68,14 +68,18 @@ export class Membership {
 
   /**
    * Whether this data directory is still replaying history up to the configuration that lists it.
-   * A directory receives a channel only as a member, so a configuration that omits a directory
-   * shows a removal only if an earlier configuration listed the directory.
+   * A directory receives a channel only as a member, so a configuration that omits this orderer
+   * shows a removal only if an earlier configuration listed the orderer.
    */
   get isJoining(): boolean {
-    const { raft, log } = this.#channel;
+    const { raft, log, nodes, orderer } = this.#channel;
     if (this.isMember || this.#isOutdated || this.isChannelRemoved) return false;
     if (this.#joinCancelledAtHeight === log.height) return false;
-    return raft.id === UNLISTED_NODE_ID || this.isInMembers;
+    if (this.isInMembers) return true;
+    // A restore gives a former member a directory that no configuration lists. Only a leader that
+    // sends more blocks shows that the removal is not the end of this orderer's history.
+    const wasRemoved = nodes.keyOfOrderer(orderer.ordererName) === orderer.publicKey;
+    return raft.id === UNLISTED_NODE_ID && (!wasRemoved || raft.leader !== NO_MEMBER);
   }
 
   /** Whether no leader is sending the rest of the history, possibly because of a removal. */

@@ -22,6 +22,7 @@ import type { Peer } from './peer.ts';
 import { PeerTable } from './peer-table.ts';
 import { PeerVersions } from './peer-versions.ts';
 import { Probes } from './probes.ts';
+import { StalledJoins } from './stalled-joins.ts';
 import { UnknownPeerKeys } from './unknown-peer-keys.ts';
 
 const FETCH_TIMEOUT_MS_MIN = 2_000;
@@ -89,6 +90,7 @@ export class Peers {
       clocks,
       this.#inbound,
       invitations,
+      new StalledJoins(orderer),
       probes,
       this.#starts,
       unknownPeerKeys,
