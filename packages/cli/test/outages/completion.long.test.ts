@@ -69,6 +69,16 @@ test('a new member that is down during the commit joins when it starts', async (
   expect(it.voters).toEqual(['orderer1', 'orderer4']);
 });
 
+test('a new member that is far from the administrator joins', async () => {
+  const it = await Deployment.start('oneOwner');
+  await it.must('member remove {second},{third} -c trade');
+  restartSpare(it);
+  it.host.delayMs = (...ends) => (ends.includes('orderer4') && ends.includes(COMMAND) ? 1_500 : 1);
+  const text = await it.must('member add {spare} -c trade --timeout-ms 20000');
+  expect(text).not.toContain('has not been told');
+  expect(it.voters).toEqual(['orderer1', 'orderer4']);
+});
+
 test('a mistyped name causes a warning that lists the known orderers', async () => {
   const it = await Deployment.start('oneOwner');
   for (const words of [

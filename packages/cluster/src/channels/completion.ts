@@ -102,13 +102,14 @@ class Announcer {
   /** Returns the error, or null on success. */
   async announce(name: string): Promise<CairnError | null> {
     const { before } = this.#change;
+    const { patient } = this.#connection;
     try {
-      const reply = await askOrderer(name, before.channel, this.#connection);
+      const reply = await askOrderer(name, before.channel, patient);
       if (reply === null) return noReplyError(name);
       const hasCopy = reply.state === 'active' && reply.channelId === before.channelId;
       // A withdrawal during the wait is the owner's latest decision.
       const isNeeded = !hasCopy || (reply.withdrawn === true && !this.#reached.has(name));
-      if (isNeeded && (await announceChannel(name, before, this.#connection.patient)) === null)
+      if (isNeeded && (await announceChannel(name, before, patient)) === null)
         return noReplyError(name);
       this.#reached.add(name);
       return null;
