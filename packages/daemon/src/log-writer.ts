@@ -9,6 +9,8 @@ import { errnoOf } from '@cairn/platform/files';
 
 /** The buffer limit for lines that the file or pipe has not accepted. Further lines are dropped. */
 const WAITING_LENGTH_MAX = 8 * 1024 * 1024;
+/** A flush cannot repeat a write in flight, so an exit loses the part that a full pipe rejects. */
+const CHUNK_LENGTH_MAX = 16 * 1024;
 const PIPE_RETRY_MS = 50;
 /** A flush gives up on a pipe that has accepted nothing for this long. */
 const FLUSH_STALL_MS = 2_000;
@@ -29,7 +31,9 @@ export class LogWriter {
   readonly #onWritten: (bytes: number) => void;
   /** The part of the last write that was not accepted. It precedes `#waiting`. */
   #remainder = NO_BYTES;
-  #waiting = '';
+  /** Chunks of complete lines, one for each write. */
+  readonly #waiting: string[] = [];
+  #waitingLength = 0;
   #isWriting = false;
   #isEnding = false;
 
@@ -40,7 +44,7 @@ export class LogWriter {
   }
 
   write(lines: string): void {
-    if (this.#waiting.length + lines.length <= WAITING_LENGTH_MAX) this.#waiting += lines;
+    if (this.#waitingLength + lines.length <= WAITING_LENGTH_MAX) this.#enqueue(lines);
     busyWriters.add(this);
     if (!this.#isWriting) this.#writeNext();
   }
@@ -53,9 +57,8 @@ export class LogWriter {
 
   /** Blocks until the pending lines are written, and drops them if that is not possible. */
   flush(): void {
-    let bytes = Buffer.concat([this.#remainder, Buffer.from(this.#waiting)]);
+    let bytes = Buffer.concat([this.#remainder, this.#takeChunks(this.#waiting.length)]);
     this.#remainder = NO_BYTES;
-    this.#waiting = '';
     let stalledMs = 0;
     while (bytes.length > 0 && stalledMs < FLUSH_STALL_MS) {
       try {
@@ -69,13 +72,23 @@ export class LogWriter {
     }
   }
 
+  #enqueue(lines: string): void {
+    const last = this.#waiting.at(-1);
+    if (last === undefined || last.length + lines.length > CHUNK_LENGTH_MAX)
+      this.#waiting.push(lines);
+    else this.#waiting[this.#waiting.length - 1] = last + lines;
+    this.#waitingLength += lines.length;
+  }
+
+  #takeChunks(count: number): Buffer<ArrayBuffer> {
+    const text = this.#waiting.splice(0, count).join('');
+    this.#waitingLength -= text.length;
+    return Buffer.from(text);
+  }
+
   #writeNext(): void {
-    let bytes = this.#remainder;
+    const bytes = this.#remainder.length > 0 ? this.#remainder : this.#takeChunks(1);
     this.#remainder = NO_BYTES;
-    if (bytes.length === 0) {
-      bytes = Buffer.from(this.#waiting);
-      this.#waiting = '';
-    }
     if (bytes.length === 0) return this.#pause();
     this.#isWriting = true;
     write(this.#descriptor, bytes, (error, writtenBytes) => {

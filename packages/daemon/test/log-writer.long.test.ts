@@ -51,3 +51,19 @@ test('a slow reader receives every line that was waiting at the exit', async () 
   // The first line was already in flight, and may have found the pipe full.
   expect(bytes).toBeGreaterThanOrEqual((LINES - 1) * LINE_BYTES);
 });
+
+test('an exit during a write keeps the backlog behind that write', async () => {
+  // The first line's callback starts the next write, and the process exits before that one ends.
+  const program = `
+    const { LogWriter } = await import(process.argv[1]);
+    const log = new LogWriter(process.stdout.fd, () => queueMicrotask(() => process.exit(0)));
+    for (let line = 0; line < ${LINES}; line++) log.write('x'.repeat(${LINE_BYTES - 1}) + '\\n');`;
+  const module = new URL('../dist/log-writer.js', import.meta.url).href;
+  const child = spawn(process.execPath, ['--input-type=module', '-e', program, module]);
+  let bytes = 0;
+  for await (const chunk of child.stdout) {
+    bytes += (chunk as Buffer).length;
+    await sleep(20);
+  }
+  expect(bytes).toBeGreaterThanOrEqual(LINES * LINE_BYTES - 16 * 1024);
+});
