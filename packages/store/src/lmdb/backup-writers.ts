@@ -2,6 +2,7 @@
  * Tells an abandoned backup from one that is being written. Several orderers and commands can share a
  * directory, so each writer keeps an empty marker file, named after its process, next to its copy.
  */
+import { statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import {
@@ -14,7 +15,16 @@ import {
 } from '@cairn/platform/files';
 import { isUnfinishedBackup, WRITER_MARKER } from './partial-copies.ts';
 
-const ownHost = (): string => encodeURIComponent(hostname());
+/** Containers can share a host name without seeing each other's processes, as in a Kubernetes pod. */
+function ownHost(): string {
+  const host = encodeURIComponent(hostname());
+  try {
+    return `${host}+${statSync('/proc/self/ns/pid').ino}`;
+  } catch {
+    // Only Linux has PID namespaces.
+    return host;
+  }
+}
 
 /** Marks this process as the writer of the unfinished backup at `path` while `write` runs. */
 export async function asBackupWriter<T>(path: string, write: () => Promise<T>): Promise<T> {

@@ -1,5 +1,4 @@
-import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
-import { hostname } from 'node:os';
+import { existsSync, mkdirSync, readdirSync, readlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { expect, test } from 'vitest';
@@ -7,6 +6,12 @@ import { asBackupWriter, removeAbandonedBackups } from '../../src/lmdb/backup-wr
 
 const UNUSED_PID = 2 ** 31 - 1;
 const nameOf = (day: number) => `2026-01-0${day}T00-00-00.000Z.part`;
+
+async function markerOfExitedWriter(copy: string): Promise<string> {
+  const folder = temporaryFolder();
+  const [marker] = await asBackupWriter(join(folder, copy), async () => readdirSync(folder));
+  return marker!.replace(`.${process.pid}@`, `.${UNUSED_PID}@`);
+}
 
 test.each([false, true])(
   'only copies without a live writer are deleted (isOwn: %s)',
@@ -17,13 +22,23 @@ test.each([false, true])(
     for (const name of [live, exited, remote, unmarked, ...unrelated])
       mkdirSync(join(folder, name));
     const remoteMarker = `${remote}.${UNUSED_PID}@another-machine.writer`;
-    for (const marker of [
-      remoteMarker,
-      `${exited}.${UNUSED_PID}@${encodeURIComponent(hostname())}.writer`,
-    ])
+    for (const marker of [remoteMarker, await markerOfExitedWriter(exited)])
       writeFileSync(join(folder, marker), '');
     await asBackupWriter(join(folder, live), () => removeAbandonedBackups(folder, { isOwn }));
     const kept = [live, remote, remoteMarker, ...(isOwn ? [] : [unmarked]), ...unrelated];
     expect(readdirSync(folder).sort()).toEqual(kept);
+  },
+);
+
+test.runIf(existsSync('/proc/self/ns/pid'))(
+  'a copy is kept if its writer is in another container with the same host name',
+  async () => {
+    const [folder, copy] = [temporaryFolder(), nameOf(1)];
+    const namespace = readlinkSync('/proc/self/ns/pid').replace(/\D/g, '');
+    const marker = (await markerOfExitedWriter(copy)).replace(namespace, '1');
+    mkdirSync(join(folder, copy));
+    writeFileSync(join(folder, marker), '');
+    await removeAbandonedBackups(folder);
+    expect(readdirSync(folder).sort()).toEqual([copy, marker]);
   },
 );
