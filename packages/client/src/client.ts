@@ -222,6 +222,7 @@ export class Client {
   /**
    * Returns the sorted names of the channels that at least one running orderer serves. It needs no
    * administrator, but a login that is restricted to some channels gets `NOT_ALLOWED`.
+   * The channels of an orderer that replies more than 750 ms after the others can be missing.
    */
   async listChannels(options: ReadOptions = {}): Promise<string[]> {
     checkOptions('listChannels', options, readChecks);

@@ -66,6 +66,14 @@ describe('createChannel', () => {
     });
   });
 
+  test.each([150, 2_500])('rejects the name of a channel that is %i ms away', async (delayMs) => {
+    const { cluster, create } = start(12);
+    await create({ members: ['orderer4'] });
+    cluster.delayMsOf = ({ from, to }) => ([from, to].includes('orderer4') ? delayMs : 0);
+    await expect(create()).rejects.toMatchObject({ code: 'CHANNEL_EXISTS' });
+    expect(cluster.node('orderer1').orderer!.bootstrap.preparedNames).toEqual([]);
+  });
+
   test('needs all members for a new channel, and a majority for an existing one', async () => {
     const { cluster, create } = start(3);
     await expect(create({ members: ['orderer1', 'typo'], timeoutMs: 5_000 })).rejects.toThrow(
@@ -111,6 +119,13 @@ test('listChannels and channelStatus never take an outage for an empty or health
   cluster.kill('orderer4');
   expect(await run(client.channelStatus('acme'))).toMatchObject({ verdict: 'unknown' });
   await expect(run(client.listChannels())).rejects.toMatchObject({ code: 'NO_ANSWER' });
+});
+
+test('listChannels includes the channels of a distant orderer', async () => {
+  const { cluster, client, run, create } = start(13);
+  await create({ members: ['orderer4'] });
+  cluster.delayMsOf = ({ from, to }) => ([from, to].includes('orderer4') ? 250 : 0);
+  expect(await run(client.listChannels())).toEqual(['acme']);
 });
 
 describe('a deleted channel', () => {

@@ -11,7 +11,13 @@ import {
   type Signer,
   toHex,
 } from '@cairn/ledger';
-import { cairnError, type JoinReply, type Subjects } from '@cairn/transport';
+import {
+  cairnError,
+  infoReplyShape,
+  type JoinReply,
+  jsonIn,
+  type Subjects,
+} from '@cairn/transport';
 import {
   boolean,
   type Checks,
@@ -24,6 +30,7 @@ import {
 } from '../checks.ts';
 import type { Author, ReadOptions } from '../options.ts';
 import { Deadline } from '../request/deadline.ts';
+import { STALE_READ_HEADERS } from '../request/discovery.ts';
 import type { RequestPorts } from '../request/retry.ts';
 import { signerOf } from '../submit/signing.ts';
 import { type AttemptPorts, retryAttempts } from './attempts.ts';
@@ -38,6 +45,7 @@ import {
   rivalError,
 } from './bootstrap-plan.ts';
 import { canFormQuorum } from './cluster-status.ts';
+import { requestOnce } from './requests.ts';
 import { discoverOrderers, surveyChannel } from './survey.ts';
 
 /**
@@ -157,10 +165,7 @@ async function createOnce(
   ports: AttemptPorts & Pick<CreationPorts, 'crypto'>,
 ): Promise<Genesis> {
   const { channel } = spec;
-  const members = spec.members.map(({ name }) => name);
-  // A channel on any other orderer would share this name's subjects.
-  const running = await discoverOrderers(ports, members);
-  const replies = await queryOrderers(channel, running, members, ports);
+  const replies = await queryPossibleHolders(spec, ports);
   // This check follows the first request, so that an ordinary user learns the real cause.
   if (spec.policies?.admins === undefined) {
     throw malformed(
@@ -209,6 +214,26 @@ function rejectDisjointRival(
     const rival = genesisIn(reply, crypto);
     if (rival?.config.members.every(({ name }) => !hasMember(spec, name))) throw rivalError(rival);
   }
+}
+
+/** A channel with this name on any orderer, member or not, would share the new channel's subjects. */
+async function queryPossibleHolders(spec: ChannelWish, ports: AttemptPorts): Promise<JoinReply[]> {
+  const { channel } = spec;
+  const members = spec.members.map(({ name }) => name);
+  const isHolder = ({ state }: JoinReply): boolean => state === 'active';
+  const running = await discoverOrderers(ports, members);
+  const nearby = await queryOrderers(channel, running, members, ports);
+  if (nearby.some(isHolder)) return nearby;
+  // Discovery misses slow orderers, whereas "no responders" does not depend on their distance.
+  const subject = ports.subjects.info(channel);
+  const outcome = await requestOnce(subject, new Uint8Array(0), ports, STALE_READ_HEADERS);
+  if (outcome.kind === 'noResponders') return nearby;
+  const info = outcome.kind === 'reply' ? jsonIn(outcome.message) : null;
+  const serving = infoReplyShape.accepts(info) ? info.members.map(({ name }) => name) : [];
+  const replies = await queryOrderers(channel, running, [...members, ...serving], ports);
+  if (replies.some(isHolder)) return replies;
+  const message = `A channel named ${channel} may already exist, because a subscriber of ${subject} did not describe it in time. Retry; if it persists, see \`cairn status\`.`;
+  throw cairnError('NO_ANSWER', { channel, message });
 }
 
 async function queryOrderers(

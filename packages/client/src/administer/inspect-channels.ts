@@ -2,7 +2,7 @@
 import { CairnError, cairnError } from '@cairn/transport';
 import { pinHeaders } from '../pin.ts';
 import type { Deadline } from '../request/deadline.ts';
-import { joinDiscovery } from '../request/discovery.ts';
+import { ANY_DISTANT_ORDERER, joinDiscovery } from '../request/discovery.ts';
 import { parseRemoval } from '../request/removal.ts';
 import { type ChannelAnswers, type ChannelStatus, channelStatus } from './cluster-status.ts';
 import { requestOnce } from './requests.ts';
@@ -16,7 +16,7 @@ const REMOVAL_WAIT_MS = 750;
 /** Rejects if no orderer replies, because an empty list would claim that there is no channel. */
 export async function readChannelNames(ports: SurveyPorts): Promise<string[]> {
   const names = await new Promise<string[] | null>((resolve) =>
-    joinDiscovery(ports, [], ({ services, isComplete }) =>
+    joinDiscovery(ports, [ANY_DISTANT_ORDERER], ({ services, isComplete }) =>
       resolve(
         isComplete && services.length > 0 ? services.flatMap(({ channel }) => channel ?? []) : null,
       ),

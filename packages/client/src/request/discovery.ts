@@ -40,6 +40,8 @@ const QUIET_MS_MIN = 100;
 const FIRST_REPLY_TIMEOUT_MS = 2_000;
 /** The quiet period while an expected orderer is missing, which may be farther away than the rest. */
 const EXPECTED_QUIET_MS = 750;
+/** No orderer has this name, so expecting it waits for distant orderers whose names are unknown. */
+export const ANY_DISTANT_ORDERER = '*';
 const DISCOVERY_MS_MAX = 15_000;
 /** Spaces out the discoveries of one bus, so that their load does not grow with the channels. */
 const REPLIES_PER_MS_MAX = 4;
