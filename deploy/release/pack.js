@@ -13,164 +13,33 @@
  * Only third-party libraries are listed as dependencies.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
-import {
-  cpSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join, posix, relative, resolve, sep } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { build, checkout, checkTypes, isMain, npmCommand, packageFolders } from '../local/build.js';
+import { build, checkout, checkTypes, isMain, npmCommand } from '../local/build.js';
 import { exitOnUsageError, printHelp } from '../local/help.js';
+import {
+  buildClient,
+  buildTestLedger,
+  clientSources,
+  dependenciesOf,
+  filesIn,
+  manifestOf,
+  readJson,
+  workspacesOf,
+} from './libraries.js';
 import { packedPages } from './manual.js';
 
-const read = (path) => readFileSync(join(checkout, path), 'utf8');
-const folders = packageFolders();
-const manifestOf = (workspace) => JSON.parse(read(`${folders.get(workspace)}/package.json`));
-const dependenciesOf = (workspace) => manifestOf(workspace).dependencies ?? {};
-const filesIn = (folder) =>
-  readdirSync(join(checkout, folder), { recursive: true, withFileTypes: true })
-    .filter((entry) => entry.isFile())
-    .map(({ parentPath, name }) => relative(checkout, join(parentPath, name)).replaceAll(sep, '/'));
-
-/** Returns a package and all Cairn packages that it depends on. */
-export function workspacesOf(workspace, known = new Set()) {
-  if (known.has(workspace)) return known;
-  known.add(workspace);
-  for (const name of Object.keys(dependenciesOf(workspace))) {
-    if (name.startsWith('@cairn/')) workspacesOf(name.slice('@cairn/'.length), known);
-  }
-  return known;
-}
-
-/**
- * Lists the sources, for source maps and editors, and their compiled files. The list is derived
- * from the sources, because `dist` may contain stale output.
- */
-export function libraryFiles(workspace) {
-  const sources = filesIn(`${folders.get(workspace)}/src`);
-  const built = sources.flatMap((path) => {
-    const base = path.replace('/src/', '/dist/').replace(/\.ts$/, '');
-    return [`${base}.js`, `${base}.js.map`, `${base}.d.ts`, `${base}.d.ts.map`];
-  });
-  return [...sources, ...built];
-}
-
-/** Rewrites imports of Cairn packages to relative paths. */
-export function withRelativeImports(path, text) {
-  return text.replace(/(['"])@cairn\/(\w+)(\/[\w-]+)?\1/g, (_, quote, workspace, part = '') => {
-    const file = posix.join(
-      folders.get(workspace),
-      manifestOf(workspace).exports[`.${part}`].default,
-    );
-    const place = posix.relative(posix.dirname(path), file);
-    return `${quote}${place.startsWith('.') ? place : `./${place}`}${quote}`;
-  });
-}
-
-/**
- * Returns the entry file and the chunks that it loads. The directory may also contain stale chunks.
- */
-function bundledFiles(path = 'packages/cli/dist/bundle/main.js', known = new Set()) {
-  if (known.has(path)) return known;
-  known.add(path);
-  for (const [, name] of read(path).matchAll(/["']\.\/([\w.-]+\.js)["']/g)) {
-    const part = posix.join(posix.dirname(path), name);
-    if (existsSync(join(checkout, part))) bundledFiles(part, known);
-  }
-  return known;
-}
-
-/** Lists the exports of one of the library's modules, each with its doc comment. */
-function exportsOf(path) {
-  const text = read(path);
-  const modules = [...text.matchAll(/^export \* from '(.+)';/gm)];
-  const lists = [...text.matchAll(/^export (type )?{([^}]*)}/gm)];
-  return [
-    ...modules.flatMap(([, place]) => exportsOf(posix.join(posix.dirname(path), place))),
-    ...lists.flatMap(([, areTypes, names]) =>
-      Array.from(
-        names.matchAll(/(\/\*\*.*\*\/\s*)?(type )?(?:\w+ as )?(\w+)/g),
-        ([, comment = '', isType, name]) => ({
-          name,
-          comment,
-          isType: Boolean(areTypes ?? isType),
-        }),
-      ),
-    ),
-  ];
-}
-
-/**
- * Generates CommonJS type declarations, because TypeScript with `module: node16` cannot use those
- * of ES modules. Exports with PascalCase names are treated as classes, which are both types and
- * values.
- */
-function commonJsTypes(entry) {
-  const lines = exportsOf(`packages/client/src/${entry}.ts`).flatMap(
-    ({ name, comment, isType }) => {
-      const type = `${comment}export type ${name} = client.${name};`;
-      const value = `${comment}export declare const ${name}: typeof client.${name};`;
-      if (isType) return [type];
-      return /^[A-Z].*[a-z]/.test(name) ? [type, value] : [value];
-    },
-  );
-  const origin = `import type * as client from './${entry}.js' with { 'resolution-mode': 'import' };`;
-  return `${[origin, ...lines].join('\n')}\n`;
-}
-
-/**
- * Generates the entry point for `require`. Node.js 22.0 to 22.11 cannot `require` an ES module, and
- * their own error mentions neither this package nor the version that can.
- */
-function commonJsEntry(name, place) {
-  return `'use strict';
-try {
-  module.exports = require('./${name}.js');
-} catch (error) {
-  if (error.code !== 'ERR_REQUIRE_ESM') throw error;
-  const { node } = process.versions;
-  throw new Error(
-    \`require('${place}') needs Node.js 20.19, 22.12 or newer; this is \${node}. Update it, or write: await import('${place}')\`,
-  );
-}
-`;
-}
-
-/** Returns the library's published exports map, and the generated CommonJS files keyed by path. */
-export function libraryExports() {
-  const exports = {};
-  const written = {};
-  const { './internal': _, ...published } = manifestOf('client').exports;
-  for (const [place, { default: file }] of Object.entries(published)) {
-    const name = posix.basename(file, '.js');
-    const entry = `./packages/client/dist/${name}`;
-    written[`${entry}.d.cts`] = commonJsTypes(name);
-    written[`${entry}.cjs`] = commonJsEntry(name, posix.join('@cairn/client', place));
-    exports[place] = {
-      require: { types: `${entry}.d.cts`, default: `${entry}.cjs` },
-      types: `${entry}.d.ts`,
-      default: `${entry}.js`,
-    };
-  }
-  return { exports, written };
-}
-
-function clientPackage() {
+/** The root manifest describes the library, because an installation from git uses that manifest. */
+async function clientPackage() {
   const workspaces = [...workspacesOf('client')];
   const libraries = workspaces.flatMap((workspace) => Object.entries(dependenciesOf(workspace)));
-  const { exports, written } = libraryExports();
-  const { default: main, types } = exports['.'];
+  const { main, types, exports } = readJson('package.json');
   return {
     workspace: 'client',
-    files: workspaces.flatMap(libraryFiles),
-    written,
+    files: clientSources(),
+    written: await buildClient(),
     manifest: {
       main,
       types,
@@ -184,15 +53,19 @@ function clientPackage() {
 }
 
 function commandPackage() {
+  const bundle = 'packages/cli/dist/bundle';
   const { lmdb } = manifestOf('store').dependencies;
   const { optionalDependencies } = manifestOf('platform');
+  // The CLI reads these fields at run time.
+  const { version, type, engines } = manifestOf('cli');
+  const fields = JSON.stringify({ version, type, engines });
   return {
     workspace: 'cli',
+    written: { 'packages/cli/package.json': fields, 'packages/platform/package.json': fields },
     files: [
-      ...bundledFiles(),
+      ...readJson(`${bundle}/chunks.json`).map((name) => `${bundle}/${name}`),
       ...filesIn('packages/cli/bin'),
-      ...['packages/cli/package.json', 'packages/platform/package.json'],
-      ...['packages/cli/dist/bundle/LICENSES.txt', 'deploy/local/sample.txt'],
+      ...[`${bundle}/LICENSES.txt`, 'deploy/local/sample.txt'],
       ...filesIn('channels'),
     ],
     manifest: {
@@ -203,32 +76,23 @@ function commandPackage() {
   };
 }
 
-/** The test ledger is one module, which loads the application's own copy of the library. */
-function testingPackage() {
-  const options = { encoding: 'utf8', maxBuffer: 64 * 1024 * 1024 };
-  const script = join(checkout, 'packages/testing/bundle.js');
-  const { code, imports } = JSON.parse(execFileSync(process.execPath, [script], options));
+async function testingPackage() {
+  const { contents, imports } = await buildTestLedger();
   const dependencies = [...workspacesOf('testing')]
     .flatMap((workspace) => Object.entries(dependenciesOf(workspace)))
     .filter(([name]) => imports.some((path) => `${path}/`.startsWith(`${name}/`)));
   const { '@cairn/client': clientVersion, ...libraries } = Object.fromEntries(dependencies);
-  const types = read('packages/testing/dist/index.d.ts').replace(/^\/\/# sourceMappingURL.*/m, '');
   return {
     workspace: 'testing',
     files: [],
     libraries,
-    written: {
-      'index.js': code,
-      'index.d.ts': types,
-      'index.cjs': commonJsEntry('index', '@cairn/testing'),
-      'index.d.cts': types,
-    },
+    written: contents,
     manifest: {
       main: './index.js',
-      types: './index.d.ts',
+      types: './index.d.cts',
       exports: {
         require: { types: './index.d.cts', default: './index.cjs' },
-        types: './index.d.ts',
+        types: './index.d.mts',
         default: './index.js',
       },
       dependencies: libraries,
@@ -249,12 +113,14 @@ function repository() {
  *
  * npm's `--omit=dev` would also drop libraries that any other workspace uses for development.
  */
-function billOfMaterials(workspace, libraries, optional) {
+function billOfMaterials({ workspace, libraries, manifest }) {
   const words = ['sbom', '--sbom-format=cyclonedx', '--workspace', `packages/${workspace}`];
   const options = { cwd: checkout, encoding: 'utf8', maxBuffer: 64 * 1024 * 1024 };
   const bill = JSON.parse(execFileSync(...npmCommand(...words), options));
   const workspaces = [...workspacesOf(workspace)];
-  const direct = libraries ?? Object.assign({}, optional, ...workspaces.map(dependenciesOf));
+  const direct =
+    libraries ??
+    Object.assign({}, manifest.optionalDependencies, ...workspaces.map(dependenciesOf));
   const used = new Set([
     ...workspaces.map((each) => `@cairn/${each}@${manifestOf(each).version}`),
     ...Object.entries(direct).map(([name, version]) => `${name}@${version}`),
@@ -270,22 +136,16 @@ function billOfMaterials(workspace, libraries, optional) {
   return `${JSON.stringify(bill, null, 2)}\n`;
 }
 
-/** Writes a bill of materials beside the tarball. Returns the path of the tarball. */
-function pack({ workspace, files, written = {}, manifest, libraries }, target) {
+/** Returns the path of the tarball. */
+export function pack({ workspace, files, written, manifest }, target) {
   const { name, version, description, license, type, engines } = manifestOf(workspace);
   const folder = mkdtempSync(join(tmpdir(), 'cairn-pack-'));
   try {
-    for (const path of files) {
-      mkdirSync(join(folder, dirname(path)), { recursive: true });
-      const isLibrary = /\/dist\/.*\.(js|d\.ts)$/.test(path) && workspace === 'client';
-      if (isLibrary) writeFileSync(join(folder, path), withRelativeImports(path, read(path)));
-      else cpSync(join(checkout, path), join(folder, path));
-    }
+    for (const path of [...files, 'LICENSE']) cpSync(join(checkout, path), join(folder, path));
     for (const [path, text] of Object.entries({ ...written, ...packedPages(workspace) })) {
       mkdirSync(join(folder, dirname(path)), { recursive: true });
       writeFileSync(join(folder, path), text);
     }
-    cpSync(join(checkout, 'LICENSE'), join(folder, 'LICENSE'));
     const about = { name, version, description, license, type, engines, ...repository() };
     const publishConfig = { access: 'public' };
     const keywords = ['ledger', 'blocks', 'ordering', 'raft', 'nats'];
@@ -298,22 +158,26 @@ function pack({ workspace, files, written = {}, manifest, libraries }, target) {
     });
     if (status !== 0) throw new Error(stderr);
     // Derive the file name as npm does, because npm's output differs between versions.
-    const path = join(target, `${name.slice(1).replace('/', '-')}-${version}.tgz`);
-    const bill = billOfMaterials(workspace, libraries, manifest.optionalDependencies);
-    writeFileSync(path.replace(/\.tgz$/, '.cdx.json'), bill);
-    return path;
+    return join(target, `${name.slice(1).replace('/', '-')}-${version}.tgz`);
   } finally {
     rmSync(folder, { recursive: true });
   }
 }
 
-/** Returns the paths of the tarballs. */
-export function packAll(directory) {
+export const buildPackages = () =>
+  Promise.all([clientPackage(), commandPackage(), testingPackage()]);
+
+/** Prints the path of each tarball. */
+async function packAll(directory) {
   const target = resolve(directory);
   mkdirSync(target, { recursive: true });
   const verifier = 'cairn-verifier.html';
   cpSync(join(checkout, 'packages/console/dist', verifier), join(target, verifier));
-  return [clientPackage(), commandPackage(), testingPackage()].map((one) => pack(one, target));
+  for (const built of await buildPackages()) {
+    const path = pack(built, target);
+    writeFileSync(path.replace(/\.tgz$/, '.cdx.json'), billOfMaterials(built));
+    process.stdout.write(`${path}\n`);
+  }
 }
 
 if (isMain(import.meta.url)) {
@@ -323,7 +187,7 @@ if (isMain(import.meta.url)) {
     const { values } = parseArgs({ options });
     if (!values.built) build();
     checkTypes('packages/client', 'packages/testing');
-    for (const path of packAll(values.to)) process.stdout.write(`${path}\n`);
+    await packAll(values.to);
   } catch (error) {
     exitOnUsageError(error);
   }

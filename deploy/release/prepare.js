@@ -7,12 +7,12 @@
  *   npm run prepare                                do nothing
  */
 import { spawnSync } from 'node:child_process';
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import { isAbsolute, join, relative } from 'node:path';
 import { parseArgs } from 'node:util';
 import { build, checkout, checkTypes, npmCommand } from '../local/build.js';
 import { exitOnUsageError, printHelp } from '../local/help.js';
-import { libraryExports, libraryFiles, withRelativeImports, workspacesOf } from './pack.js';
+import { buildClient } from './libraries.js';
 
 /** Returns true if npm was invoked outside this checkout, according to INIT_CWD. */
 function isInstalledElsewhere() {
@@ -33,21 +33,6 @@ function installDependencies() {
   if (status !== 0) process.exit(status ?? 1);
 }
 
-/**
- * Rewrites imports of Cairn packages to relative paths, because the other project has no workspace
- * links.
- */
-function placeLibrary() {
-  const files = [...workspacesOf('client')].flatMap(libraryFiles);
-  for (const path of files.filter((each) => /\/dist\/.*\.(js|d\.ts)$/.test(each))) {
-    const file = join(checkout, path);
-    writeFileSync(file, withRelativeImports(path, readFileSync(file, 'utf8')));
-  }
-  for (const [path, text] of Object.entries(libraryExports().written)) {
-    writeFileSync(join(checkout, path), text);
-  }
-}
-
 if (process.argv.includes('--help')) printHelp('deploy/release/prepare.js');
 try {
   parseArgs({ options: {} });
@@ -58,5 +43,8 @@ if (isInstalledElsewhere()) {
   installDependencies();
   build('packages/cli');
   checkTypes('packages/client');
-  placeLibrary();
+  // The other project has no workspace links, so it needs the published form of the library.
+  for (const [path, text] of Object.entries(await buildClient())) {
+    writeFileSync(join(checkout, path), text);
+  }
 }

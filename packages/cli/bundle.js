@@ -83,6 +83,8 @@ const { output } = await bundle.generate({
 });
 mkdirSync(folder, { recursive: true });
 write('LICENSES.txt', licencesOf(output).join(`\n${'-'.repeat(80)}\n\n`));
+// `npm run pack` needs this list, because the directory also holds chunks of older builds.
+write('chunks.json', JSON.stringify(output.map(({ fileName }) => fileName)));
 // The entry last: a command that starts meanwhile gets files of one build.
 for (const { fileName, code, isEntry } of output) if (!isEntry) write(fileName, code);
 for (const { fileName, code, isEntry } of output) if (isEntry) write(fileName, code);

@@ -29,7 +29,8 @@ function done(project: string, command: string, ...words: readonly string[]): st
 const submitting = `
   const client = await connect();
   const receipt = await client.channel('mychannel').submit('pay 5');
-  console.log(receipt.status);
+  const block = await client.channel('mychannel').block(receipt.block);
+  console.log(receipt.status, new TextDecoder().decode(block?.transactions[0].payload));
   await client.close();
 `;
 const programs = {
@@ -68,7 +69,7 @@ describe.each([
       const form = ['--strict', '--target', 'es2022', '--module', 'node16', ...types];
       done(project, process.execPath, compiler, ...form, 'typed.cts');
       for (const file of ['module.mjs', 'common.cjs', 'typed.cjs']) {
-        expect(done(project, process.execPath, file), file).toBe('200\n');
+        expect(done(project, process.execPath, file), file).toBe('200 pay 5\n');
       }
       // These browser bundles are only inspected here. `test/console/verification.long.test.ts`
       // runs the same kind of bundle in a browser.

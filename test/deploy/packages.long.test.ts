@@ -178,6 +178,49 @@ connect(options).then(isUp, (error) => console.log(error instanceof CairnError &
     expect(done(process.execPath, 'common/index.js')).toBe('0 0\nNO_NATS\n');
   });
 
+  test('require and import submit and fetch, and share one copy of the code and the types', () => {
+    const common = `import { type Client, connect } from '@cairn/client';
+export const open = (): Promise<Client> => connect();
+`;
+    const module = `import { Client, connect, textOf } from '@cairn/client';
+import { open } from './open.cjs';
+const clients: Client[] = [await open(), await connect()];
+for (const [at, client] of clients.entries()) {
+  const channel = client.channel('mychannel');
+  const block = await channel.block((await channel.submit('format ' + at)).block);
+  console.log(client instanceof Client, block?.transactions.map(textOf).join());
+  await client.close();
+}
+`;
+    writeFileSync(join(project, 'open.cts'), common);
+    writeFileSync(join(project, 'both.mts'), module);
+    const compiler = join(checkout, 'node_modules', 'typescript', 'bin', 'tsc');
+    const types = ['--typeRoots', join(checkout, 'node_modules', '@types'), '--types', 'node'];
+    done(process.execPath, compiler, ...strict.slice(0, -1), 'node16', ...types, 'both.mts');
+    expect(done(process.execPath, 'both.mjs')).toBe('true format 0\ntrue format 1\n');
+  });
+
+  test('the CLI submits and fetches', () => {
+    const cairn = (...words: readonly string[]) =>
+      done('node_modules/.bin/cairn', ...words, '-c', 'mychannel', '--dir', '.cairn');
+    const [, block = ''] = /of block ([\d,]+)/.exec(cairn('submit', 'from the CLI')) ?? [];
+    expect(cairn('fetch', block.replaceAll(',', ''))).toContain('from the CLI');
+  });
+
+  test('require reports the Node.js version that it needs if it cannot load ES modules', () => {
+    const words = ['--no-experimental-require-module', '-e', "require('@cairn/client')"];
+    expect(run(process.execPath, ...words).output).toMatch(
+      /Error: require\('@cairn\/client'\) needs Node\.js 20\.19, 22\.12 or newer; this is \d/,
+    );
+  });
+
+  test('the private entry point is not published, and released internals are deprecated', () => {
+    const { output } = run(process.execPath, '-e', "require('@cairn/client/internal')");
+    expect(output).toContain('ERR_PACKAGE_PATH_NOT_EXPORTED');
+    const entry = join(project, 'node_modules/@cairn/client/packages/client/dist/index.d.cts');
+    expect(readFileSync(entry, 'utf8')).toMatch(/@deprecated.*\ndeclare const findTarget:/);
+  });
+
   test('proofs verify in a browser bundle without Node.js APIs', async () => {
     const input = join(project, 'browser.js');
     writeFileSync(
