@@ -4,8 +4,7 @@ import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync } from '
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { checkout } from './docs/checkout.ts';
-import { allFiles } from './tidy/sources.ts';
+import { checkout, listFiles } from './docs/checkout.ts';
 
 const { scripts } = JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8'));
 
@@ -21,6 +20,7 @@ function run(script: string, word: string) {
   });
 }
 
+const allFiles = listFiles();
 const written = (): string[] =>
   allFiles.map((path) => `${path} ${statSync(join(checkout, path)).mtimeMs}`);
 

@@ -34,10 +34,6 @@ const spying = [
 const isolated = [
   // These tests expect warnings that the library emits only once per process.
   'packages/client/test/**/{client,conditions,awaited}.test.ts',
-  // The syntax trees of the whole repository would slow down every later test in the worker.
-  'test/tidy.test.ts',
-  // This test starts a second instance of vitest.
-  'test/simulation/mutants/wal.long.test.ts',
   // Long tests get a new process, except for those that run clusters in virtual time.
   `packages/!(orderer)/${long}`,
   `test/!(simulation)/${long}`,

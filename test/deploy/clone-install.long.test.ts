@@ -30,7 +30,7 @@ const submitting = `
   const client = await connect();
   const receipt = await client.channel('mychannel').submit('pay 5');
   const block = await client.channel('mychannel').block(receipt.block);
-  console.log(receipt.status, new TextDecoder().decode(block?.transactions[0].payload));
+  console.log(receipt.status, new TextDecoder().decode(block.transactions[0].payload));
   await client.close();
 `;
 const programs = {

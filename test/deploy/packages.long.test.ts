@@ -188,7 +188,7 @@ const clients: Client[] = [await open(), await connect()];
 for (const [at, client] of clients.entries()) {
   const channel = client.channel('mychannel');
   const block = await channel.block((await channel.submit('format ' + at)).block);
-  console.log(client instanceof Client, block?.transactions.map(textOf).join());
+  console.log(client instanceof Client, block.transactions.map(textOf).join());
   await client.close();
 }
 `;

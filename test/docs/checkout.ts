@@ -1,4 +1,4 @@
-/** The repository root, whether this file runs from source or from the build. */
+/** The repository root and its files, whether this file runs from source or from the build. */
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -15,3 +15,15 @@ export const packageFolders: ReadonlyMap<string, string> = new Map(
     )
     .filter(([, folder]) => existsSync(join(checkout, folder, 'package.json'))),
 );
+
+/** Directories of generated files and third-party data. */
+const SKIPPED = /^(node_modules|dist|\.git|\.turbo|\.cairn|coverage|data|test-results)$/;
+
+/** Lists paths relative to the root. It does not use git, so it also works in a plain copy. */
+export function listFiles(folder = ''): string[] {
+  return readdirSync(join(checkout, folder), { withFileTypes: true }).flatMap((entry) => {
+    const path = folder === '' ? entry.name : `${folder}/${entry.name}`;
+    if (!entry.isDirectory()) return [path];
+    return SKIPPED.test(entry.name) ? [] : listFiles(path);
+  });
+}

@@ -3,7 +3,6 @@
  * gateway. Commands that need only a part import it from another entry point, which does not load
  * the orderer.
  */
-export { loadOrdererConfig } from './config.ts';
 export { returnToServer } from './preferred-server.ts';
-export { type RunningOrderer, type RunOptions, runOrderer } from './run-orderer.ts';
+export { runOrderer } from './run-orderer.ts';
 export { SignatureThreads } from './signature-threads.ts';

@@ -6,7 +6,7 @@ export * from './certificate.ts';
 export type { EarlyRejection } from './connections.ts';
 export * from './forwarded.ts';
 export * from './hosts.ts';
-export { MemoryQuota, QUOTA_WAIT_MS } from './memory-quota.ts';
+export { MemoryQuota } from './memory-quota.ts';
 export * from './methods.ts';
 export * from './operations.ts';
 export * from './replies.ts';

@@ -1,13 +1,13 @@
 /** The package must run in a browser, without any Node.js API. */
 
-import { fileURLToPath } from 'node:url';
 import { runInNewContext } from 'node:vm';
 import { encodeConfig, toHex } from '@cairn/ledger';
 import { build } from 'vite';
 import { expect, test } from 'vitest';
 import { config, genesis } from './sample.ts';
 
-const entry = fileURLToPath(new URL('../src/index.ts', import.meta.url));
+// With `new URL`, knip would consider every export of this file used.
+const entry = `${import.meta.dirname}/../src/index.ts`;
 
 async function bundleForBrowser(): Promise<string> {
   const result = await build({

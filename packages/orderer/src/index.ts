@@ -10,4 +10,4 @@ export { Orderer, type OrdererOptions } from './orderer.ts';
 export type * from './ports.ts';
 export * from './readiness.ts';
 export { type FrameVersion, type Release, thisRelease } from './release.ts';
-export { countReason, type Logger, type OrdererTelemetry, silentLogger } from './telemetry.ts';
+export { countReason, type Logger, silentLogger } from './telemetry.ts';

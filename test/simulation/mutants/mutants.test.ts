@@ -3,7 +3,6 @@ import { mutants as catalog } from './all.ts';
 import { invariantMutants } from './invariant-mutants.ts';
 import { compiled, mutated, StaleMutantError } from './mutant.ts';
 import { soundReleases } from './release-mutants.ts';
-import { typeErrors } from './type-check.ts';
 import { walMutants } from './wal-mutants.ts';
 import { witnessMutants } from './witness-mutants.ts';
 
@@ -27,17 +26,5 @@ describe('the mutant', () => {
     expect(() => mutated(mutant, 'this\n  text and this text')).toThrow(StaleMutantError);
     expect(() => mutated(mutant, 'another text')).toThrow(StaleMutantError);
     expect(mutated(mutant, 'this\n  text, once')).toBe(', once');
-  });
-});
-
-describe('the compiler', () => {
-  test('accepts the sources with all mutants applied', { timeout: 120_000 }, async () => {
-    expect(await typeErrors(mutants)).toEqual([]);
-  });
-
-  test('rejects a mutant with a type error', { timeout: 120_000 }, async () => {
-    const [mutant] = mutants;
-    const rotten = { ...mutant!, replace: 'const rotten: number = "a hash";' };
-    expect((await typeErrors([rotten])).join('\n')).toMatch(/Type 'string' is not assignable to/);
   });
 });

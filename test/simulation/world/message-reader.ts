@@ -20,11 +20,6 @@ const REASSEMBLY = { frameBytesMax: 4 * 1024 * 1024, partialFramesMax: 64, ageTi
 /** The subject token that replaces the receiver in a frame for several members. */
 export const MEMBERS = 'members';
 
-export interface HeartbeatMessage {
-  readonly channelId: Uint8Array;
-  readonly message: Message;
-}
-
 export interface GroupMessage {
   /** Lists the receivers. */
   readonly frame: Frame;

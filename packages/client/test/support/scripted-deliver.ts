@@ -13,11 +13,6 @@ const LEAVING = {
   [headerNames.error]: 'This orderer is no longer a member of the channel. Its members serve it.',
 };
 
-export interface SentBlock {
-  readonly number: number;
-  readonly bytes: Uint8Array;
-}
-
 export type Fate =
   | 'send'
   | 'lose'

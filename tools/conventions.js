@@ -1,0 +1,118 @@
+/**
+ * Checks the conventions that Biome cannot express. Its plugins do not see comments or Markdown, and
+ * it has no rule for an ordered list of layers.
+ */
+import { readFileSync } from 'node:fs';
+import { posix } from 'node:path';
+import { listFiles } from '../test/dist/docs/checkout.js';
+
+const read = (path) => readFileSync(new URL(`../${path}`, import.meta.url), 'utf8');
+
+/**
+ * The layers within a package, from the entry points down to the shared code. A file may import
+ * only from its own layer and from later ones.
+ */
+const layersWithin = {
+  orderer: [
+    /^(index|readiness)\.ts$/,
+    /^metrics\//,
+    /^orderer\.ts$/,
+    /^hosting\//,
+    /^health\//,
+    /^pruning\//,
+    /^endpoints\//,
+    /^peers\//,
+    /^joining\//,
+    /^channel\//,
+    /^certify\//,
+    /^submissions\//,
+    /^repair\//,
+    /^state\//,
+    /^blocks\//,
+    /^archive\//,
+    /^resources\//,
+    /^[a-z-]+\.ts$/,
+    /^frames\//,
+  ],
+  client: [
+    /^(index|administration|verification|internal|client|channel)\.ts$|^compat\/.*-exports\.ts$/,
+    /^administer\//,
+    /^(keys|submit)\//,
+    /^stream\//,
+    /^read\//,
+    /^verify\//,
+    /^request\//,
+    /^connect\//,
+    /^[a-z-]+\.ts$|^compat\//,
+  ],
+  cli: [
+    /^(index|main|write-schemas)\.ts$/,
+    /^(commands|tour)\//,
+    /^(doctor|logs)\//,
+    /^verify\//,
+    /^[a-z-]+\.ts$/,
+    /^framework\//,
+    /^terminal\//,
+    /^compat\//,
+  ],
+  cluster: [
+    /^(index|rotation)\.ts$/,
+    /^lifecycle\//,
+    /^channels\//,
+    /^[a-z-]+\.ts$/,
+    /^directory\//,
+  ],
+  transport: [
+    /^index\.ts$/,
+    /^(nats|memory)\//,
+    /^(bus|health)\//,
+    /^protocol\//,
+    /^[a-z-]+\.ts$|^compat\//,
+  ],
+};
+
+function findUpwardImport(path, text) {
+  const [, name, file] = /^packages\/(\w+)\/src\/(.+)/.exec(path) ?? [];
+  if (!(name in layersWithin)) return undefined;
+  const layerOf = (module) => layersWithin[name].findIndex((layer) => layer.test(module));
+  return text
+    .match(/(?<=(from |import[ (])')\.[^']+/g)
+    ?.find((target) => layerOf(posix.join(posix.dirname(file), target)) < layerOf(file));
+}
+
+const deprecatedNames = ['index', 'administration', 'verification'].flatMap((entry) =>
+  read(`packages/client/src/compat/${entry}-exports.ts`).match(/(?<=^export \w+ )\w+/gm),
+);
+
+/** Biome's noDeprecatedImports does not report these imports from another package. */
+function findDeprecatedImport(path, text) {
+  if (!/^packages\/.*\/src\//.test(path)) return undefined;
+  return text
+    .match(/^import [^;]* from '@cairn\/client(?!\/internal)/gm)
+    ?.flatMap((statement) => statement.split(/\W+/))
+    .find((name) => deprecatedNames.includes(name));
+}
+
+function* findViolations(path, text) {
+  const upward = findUpwardImport(path, text);
+  if (upward !== undefined) yield `${upward} is in a higher layer. Move the shared code down.`;
+  const internal = findDeprecatedImport(path, text);
+  if (internal !== undefined) yield `Import ${internal} from @cairn/client/internal.`;
+  if (/(?<!\.test|\.d)\.ts$/.test(path) && !/^(#!.*\n)?\/\*\*/.test(text)) {
+    yield 'Start the file with a comment that states its purpose.';
+  }
+  if (/\.(tsx?|js)$/.test(path) && /\b(TODO|FIXME|XXX)\b/.test(text)) {
+    yield 'Resolve the to-do marker, or file an issue instead.';
+  }
+  if (/\/(work|root|home\/\w+|tmp\/cairn)\//.test(text)) {
+    yield "Remove the path from a developer's machine.";
+  }
+}
+
+const texts = listFiles().filter((path) => /\.(tsx?|js|jsonc?|md|ya?ml|txt)$|\/run$/.test(path));
+for (const path of texts.filter((each) => each !== 'tools/conventions.js')) {
+  for (const message of findViolations(path, read(path))) {
+    process.stderr.write(`${path}: ${message}\n`);
+    process.exitCode = 1;
+  }
+}
