@@ -47,7 +47,7 @@ const rowsByTopic: Readonly<Record<string, readonly Row[]>> = {
     ['the gate is lowered during an append', 'wal/write-ahead-log',
       '&& direct !== null', '', model('a stop keeps the gate')],
     ['a failed stop deletes the log', 'wal/logged-disk',
-      'needs the log. return;', '', files('fails during a stop')],
+      'needs the log.\nreturn;', '', files('fails during a stop')],
     ['a downgrade to 0.9 converts the index', 'compat/downgrade',
       'emptyLog(directory: string): Promise<void> {',
       'emptyLog(directory: string) { await downgradeData(directory, () => {});',
