@@ -27,8 +27,8 @@ export const ROUND_TRIPS_MS = [1, 150, 400];
 const GOODPUT_MIN = 0.7;
 /** The share of the calls that must succeed from two timeouts after the disturbance. */
 const RECOVERED_MIN = 0.99;
-const NARROW_LINK_CALLS_PER_MS = 0.1;
-const WAITING_CALLERS = 200;
+export const WIDE_LINK = Number.POSITIVE_INFINITY;
+const WAITING_CALLERS_MAX = 200;
 const CALLS_PER_WAITING_CALLER = 3;
 const GRACE_MS = 100;
 
@@ -40,7 +40,8 @@ export interface Overload {
   readonly limit: keyof ReadOptions;
   /** How often a caller tries before it gives up. */
   readonly tries: number;
-  readonly isLinkNarrow: boolean;
+  /** The calls that the link's bandwidth allows. The CPU time of a run is proportional to it. */
+  readonly linkCallsPerSecond: number;
 }
 
 function overloadOf(seed: number): Overload {
@@ -50,9 +51,13 @@ function overloadOf(seed: number): Overload {
   const { queue, isSerial }: CallKind = callKinds[call];
   // Submissions keep their order, so only a known deadline lets the client skip one.
   const limit = queue !== 'submissions' && rng.happens(0.5) ? 'signal' : 'timeoutMs';
-  const mayBeWide = roundTripMs > 1 && (isSerial === true || disturbance === 'stall');
-  const isLinkNarrow = !mayBeWide || rng.happens(0.5);
-  return { call, roundTripMs, disturbance, limit, tries: rng.pick([1, 1, 3]), isLinkNarrow };
+  // On a wide link, a shorter round trip allows tens of thousands of calls, which is too slow to run.
+  const mayBeWide = roundTripMs === 400 && (isSerial === true || disturbance === 'stall');
+  // These calls lose their initial window, which the link must carry before the measurement ends.
+  const losesWindow = disturbance !== 'stall' && (queue === 'updates' || limit === 'signal');
+  const narrow = losesWindow ? 70 : 30;
+  const linkCallsPerSecond = mayBeWide && rng.happens(0.5) ? WIDE_LINK : narrow;
+  return { call, roundTripMs, disturbance, limit, tries: rng.pick([1, 1, 3]), linkCallsPerSecond };
 }
 
 export function runOverloadMode(
@@ -108,21 +113,22 @@ class OverloadMode {
 
   /** The client first sees a fast link, so its latency estimates start out wrong. */
   async #prepareLink({ name, link, channel }: Application): Promise<void> {
-    const { roundTripMs, isLinkNarrow } = this.#overload;
+    const { roundTripMs, linkCallsPerSecond } = this.#overload;
     await channel.block(1);
     await this.#kind.call({ channel, ...this.#nextCaller(), limits: {} });
     // The network itself takes a millisecond in each direction.
     this.#run.cluster.network.addDelay(name, Math.max(0, roundTripMs / 2 - 1));
-    if (isLinkNarrow) link.bytesPerMs = this.#kind.bytes * NARROW_LINK_CALLS_PER_MS;
+    link.bytesPerMs = (this.#kind.bytes * linkCallsPerSecond) / 1_000;
   }
 
   /** Returns calls per millisecond. The first round trip completes no call, and does not count. */
   async #measureCapacity({ channel }: Application): Promise<number> {
     const { world } = this.#run.cluster;
     const startMs = world.nowMs + this.#overload.roundTripMs;
+    const callersMax = Math.min(WAITING_CALLERS_MAX, 2 * this.#overload.linkCallsPerSecond);
     // More lookups than blocks would share downloads, which calls with a short timeout cannot.
-    const callers = this.#overload.call === 'lookup' ? PREPARED_BLOCKS : WAITING_CALLERS;
-    const calls = WAITING_CALLERS * CALLS_PER_WAITING_CALLER;
+    const callers = this.#overload.call === 'lookup' ? PREPARED_BLOCKS : callersMax;
+    const calls = callersMax * CALLS_PER_WAITING_CALLER;
     await concurrently(callers, async () => {
       for (let count = 0; count < calls / callers; count++) {
         await this.#kind.call({ channel, ...this.#nextCaller(), limits: { timeoutMs: 60_000 } });
@@ -140,10 +146,11 @@ class OverloadMode {
       application.link.stall(1.25 * this.#timeoutMs);
       return void (await this.#arrive(application, capacity / 2, 1.25));
     }
-    await this.#arrive(application, disturbance * capacity, 2);
-    const before = this.#successes;
-    await this.#arrive(application, disturbance * capacity, 3);
-    const goodput = (this.#successes - before) / (3 * this.#timeoutMs * capacity);
+    const { world } = this.#run.cluster;
+    await this.#arrive(application, disturbance * capacity, 2, true);
+    const [before, startMs] = [this.#successes, world.nowMs];
+    await this.#arrive(application, disturbance * capacity, 3, true);
+    const goodput = (this.#successes - before) / ((world.nowMs - startMs) * capacity);
     this.#require(goodput, GOODPUT_MIN, 'of the capacity succeeded during the overload');
   }
 
@@ -164,11 +171,17 @@ class OverloadMode {
   }
 
   /** Starts callers for a number of timeouts, and returns them without waiting for their results. */
-  async #arrive(application: Application, callsPerMs: number, timeouts: number) {
+  async #arrive(application: Application, callsPerMs: number, timeouts: number, isMeasured = false) {
     const { world } = this.#run.cluster;
     const [startMs, first] = [world.nowMs, this.#callers.length];
-    while (world.nowMs < startMs + timeouts * this.#timeoutMs) {
+    const endMs = startMs + timeouts * this.#timeoutMs;
+    // A busy key completes only about five batches in a measurement, which must not split one.
+    const endsWithBatch = isMeasured && this.#overload.call === 'update of one key';
+    let isMidBatch = false;
+    while (world.nowMs < endMs + (isMidBatch ? this.#timeoutMs : 0)) {
+      const before = this.#successes;
       await world.sleep(application.rng.between(1, 20));
+      isMidBatch = endsWithBatch && this.#successes === before;
       const due = first + (world.nowMs - startMs) * callsPerMs;
       while (this.#callers.length < due) this.#callers.push(this.#callWithRetries(application));
     }

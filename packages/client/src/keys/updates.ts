@@ -22,7 +22,7 @@ import { isOutage } from './versions.ts';
 
 /** Further calls wait, and then share larger batches. */
 const CONCURRENT_BATCHES_MAX = 16;
-/** The limit falls below `usualMin` only once callers give up. */
+/** The limit falls below `usualMin` only once callers give up, or the link is congested. */
 const RUNNING_CALLS = {
   min: 8,
   usualMin: 2 * BATCH_CALLS_MAX,
@@ -32,6 +32,8 @@ const RUNNING_CALLS = {
 const PATIENCE_MS_MAX = 4_000;
 /** Unrelated calls are divided among batches, so that the link is busy during a round trip. */
 const BATCHES_PER_LIMIT = 8;
+/** Bounds the error if a read was slow for another reason than distance. */
+const IDLE_SHARE_MAX = 2 / 3;
 
 /** Holds the locks of the calls that are waiting for another lock. */
 const BLOCKED: readonly UpdateCall[] = [];
@@ -51,6 +53,8 @@ export class Updates {
   #runningCalls = 0;
   /** More calls would only lengthen the backlog on the link. */
   #runningCallsMax = RUNNING_CALLS.max;
+  /** Set from when a batch nears its target time until no call waits. */
+  #isCongested = false;
   #committedAtMs = Number.NEGATIVE_INFINITY;
   #isDue = false;
 
@@ -164,7 +168,7 @@ export class Updates {
   #formBatches(calls: Iterable<UpdateCall>, isNewestFirst: boolean): void {
     let batch: UpdateCall[] = [];
     let blocked = 0;
-    const { isOverloaded } = this.#queue;
+    const isOverloaded = this.#isCongested || this.#queue.isOverloaded;
     const limit = Math.max(this.#runningCallsMax, RUNNING_CALLS[isOverloaded ? 'min' : 'usualMin']);
     const isFree = (name: string) => (this.#holders.get(name) ?? batch) === batch;
     const launch = (): void => {
@@ -177,6 +181,8 @@ export class Updates {
       const isFull = this.#runningCalls + batch.length >= limit;
       if (isFull || this.#running.size >= CONCURRENT_BATCHES_MAX) break;
       if (call.entry === null || this.#shedIfLate(call)) continue;
+      // The queue is examined again only when a batch ends.
+      if (this.#runningCalls + batch.length > 0 && this.#isAboutToAbort(call)) continue;
       const isRepeated = this.#holders.has(call.id);
       if (!isRepeated && call.locks.every(isFree)) {
         this.#dequeue(call);
@@ -204,6 +210,17 @@ export class Updates {
     return true;
   }
 
+  /**
+   * A call that is aborted in its batch still commits, and its retry makes a later batch conflict,
+   * which sustains the overload. The call is not shed, because its caller may be more patient.
+   */
+  #isAboutToAbort({ startMs, deadline }: UpdateCall): boolean {
+    if (deadline.signal === undefined) return false;
+    const { patienceMs } = this.#queue;
+    const ageMs = this.ledger.ports.clock.monotonicMs() - startMs;
+    return ageMs > patienceMs / 2 && ageMs <= patienceMs;
+  }
+
   #hold(call: UpdateCall, holder: readonly UpdateCall[]): void {
     for (const name of call.locks) this.#holders.set(name, holder);
   }
@@ -215,7 +232,7 @@ export class Updates {
     const load = this.#runningCalls;
     await batch.run();
     this.#runningCalls -= calls.length;
-    this.#measure(batch, calls.at(-1)!, load);
+    this.#measure(batch, calls, load);
     this.#running.delete(batch);
     this.#arrived = null;
     this.#holders.clear();
@@ -223,13 +240,14 @@ export class Updates {
   }
 
   /** Adapts the limit to a batch that ran with `load` calls in progress, including its own. */
-  #measure({ hasCommitted, attemptedAtMs }: UpdateBatch, newest: UpdateCall, load: number): void {
+  #measure({ hasCommitted, attemptedAtMs }: UpdateBatch, calls: UpdateCall[], load: number): void {
     const nowMs = this.ledger.ports.clock.monotonicMs();
     const time = this.#serviceTime;
     if (hasCommitted) {
       this.#committedAtMs = nowMs;
       time.record(attemptedAtMs, nowMs, load <= RUNNING_CALLS.min);
     }
+    const newest = calls.at(-1)!;
     const timeoutMs = Math.min(
       newest.deadline.atMs - newest.startMs,
       this.#queue.patienceMs,
@@ -238,8 +256,16 @@ export class Updates {
     const tookMs = nowMs - attemptedAtMs;
     // Batches grow with the backlog, so an unproven limit must fall at the first sign of queuing.
     const provenLimit = tookMs > time.targetMs(0) ? 0 : this.#runningCallsMax;
-    // An attempt has two requests, and each may take the target time.
-    const limit = time.nextLimit(provenLimit, load, tookMs, 2 * timeoutMs);
+    // The batches of a busy key run one at a time, so the link is idle for two round trips of each.
+    const ranAlone = load === calls.length && this.#runningCalls === 0;
+    const idleMsMax = IDLE_SHARE_MAX * Math.min(tookMs, timeoutMs);
+    const idleMs = ranAlone ? Math.min(2 * this.reads.latencyMs, idleMsMax) : 0;
+    // An attempt may take the idle time, and half of the rest of the timeout.
+    const limit = time.nextLimit(provenLimit, load, tookMs, 2 * (timeoutMs + idleMs), idleMs);
+    // A busy key's next batch takes the entire backlog, so its limit must apply one batch sooner.
+    const isNearLimit = load > RUNNING_CALLS.min && limit < (ranAlone ? 2 * load : load);
+    if (hasCommitted && isNearLimit) this.#isCongested = true;
+    else if (this.#queue.isEmpty) this.#isCongested = false;
     // A batch that ended without receipts would have taken even longer.
     const limitMax = hasCommitted ? RUNNING_CALLS.max : this.#runningCallsMax;
     this.#runningCallsMax = Math.min(limitMax, limit);

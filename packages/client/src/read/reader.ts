@@ -133,7 +133,7 @@ const LAGGING_REPLIES_MAX = 3;
 export class ChannelReader {
   readonly verifier: ChannelVerifier;
   readonly leaders: LeaderWatch;
-  readonly shared = new SharedReads((number, deadline) => this.knownBlock(number, deadline));
+  readonly shared: SharedReads;
   readonly #options: ReaderOptions;
   readonly #ports: RequestPorts;
   readonly #window: ReadWindow;
@@ -145,6 +145,7 @@ export class ChannelReader {
     this.#ports = ports;
     this.leaders = new LeaderWatch(ports, options.subjects, options.pin);
     this.#window = new ReadWindow(ports.clock);
+    this.shared = new SharedReads(this.#window, (...read) => this.knownBlock(...read));
     this.#route = new ReadRoute(ports.clock, this.leaders);
     const deadline = Deadline.forVerification(ports);
     this.verifier = new ChannelVerifier({

@@ -25,9 +25,10 @@ const READS_MAX = 1_024;
 const CONGESTED_LATENCY_MS = 2_500;
 /**
  * A signal hides its deadline. When the first caller gives up, the reads in flight are too late as
- * well, and the link is wasted until they drain. Queuing in the link may grow only to this latency.
+ * well, and the link is wasted until they and their later steps drain. Queuing in the link may grow
+ * only to this latency.
  */
-const HIDDEN_DEADLINE_LATENCY_MS = 1_000;
+const HIDDEN_DEADLINE_LATENCY_MS = 500;
 /** The growth per reply soon after congestion. Doubling again would overshoot the target again. */
 const CAUTIOUS_GROWTH = 1 / 8;
 
@@ -91,6 +92,12 @@ export class ReadWindow {
   /** Records that the read has expired or was aborted. */
   noteAbandoned({ place, startMs }: WindowSlot): void {
     if (place !== null) this.#queue.noteAbandoned(this.#clock.monotonicMs() - startMs);
+  }
+
+  /** Returns a function to call if a caller gives up on a shared read that it joins now. */
+  join(): () => void {
+    const startMs = this.#clock.monotonicMs();
+    return () => this.#queue.noteAbandoned(this.#clock.monotonicMs() - startMs);
   }
 
   noteReply({ deadline, startMs, position }: WindowSlot, sentAtMs: number): void {

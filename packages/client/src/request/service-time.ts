@@ -58,9 +58,10 @@ export class ServiceTime {
   /**
    * Returns the next limit on the work in flight, after `load` of it took `tookMs`. By Little's law,
    * the result takes the target time. A fast reply under a light load does not lower the limit.
+   * `idleMs` is the part of the time that does not depend on the load.
    */
-  nextLimit(limit: number, load: number, tookMs: number, timeoutMs: number): number {
-    const fitting = (load * this.targetMs(timeoutMs)) / Math.max(1, tookMs);
+  nextLimit(limit: number, load: number, tookMs: number, timeoutMs: number, idleMs = 0): number {
+    const fitting = (load * (this.targetMs(timeoutMs) - idleMs)) / Math.max(1, tookMs - idleMs);
     return fitting < load ? fitting : Math.max(limit, fitting);
   }
 }

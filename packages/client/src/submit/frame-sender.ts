@@ -315,7 +315,7 @@ export class FrameSender {
     const { frame, open } = attempt;
     // The latency of a resend would include an outage, which a smaller window cannot shorten.
     if (frame.attempts === 1 && (outcome.kind === 'reply' || outcome.kind === 'timeout')) {
-      this.#window.noteLatency(frame, this.#ports.clock.monotonicMs());
+      this.#window.noteLatency(frame, this.#ports.clock.monotonicMs(), outcome.kind);
     }
     if (outcome.kind === 'timeout') return this.#handleOverdue(attempt);
     this.#endAttempt(attempt);

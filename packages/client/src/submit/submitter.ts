@@ -163,11 +163,14 @@ export class Submitter {
     const nowMs = clock.monotonicMs();
     const { expectedMs, newFrameLimits } = this.#sender;
     const newestMs = this.#waiting.newest?.deadlineMs ?? 0;
-    const neededMs = Math.min(nowMs + 2 * expectedMs, newestMs - expectedMs);
+    const neededMs = nowMs + 2 * expectedMs;
     const members = this.#waiting.takeFrame(newFrameLimits, (pending) => {
       const { queuedAtMs, deadlineMs } = pending;
       if (queuedAtMs === null || deadlineMs >= neededMs) return;
-      if (nowMs < sheddableFromMs(queuedAtMs, deadlineMs)) return;
+      const fromMs = sheddableFromMs(queuedAtMs, deadlineMs);
+      // An estimate as long as the timeout must not make the entire queue count as one burst.
+      const isSameBurst = newestMs - deadlineMs <= Math.min(expectedMs, fromMs - queuedAtMs);
+      if (nowMs < fromMs || isSameBurst) return;
       if (pending.isCall) calls.shed++;
       this.#giveUp(pending, 'OVERLOADED');
     });

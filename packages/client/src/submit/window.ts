@@ -44,7 +44,8 @@ export class Window {
   }
 
   get frameBytesMax(): number {
-    return this.#bytesMax / FRAMES_PER_BYTE_LIMIT;
+    // After timeouts, a few frames must still be able to carry the entire byte limit.
+    return this.#bytesMax / Math.min(FRAMES_PER_BYTE_LIMIT, Math.floor(this.#framesMax));
   }
 
   /** The number of times the window has shrunk. Each attempt records this value when it starts. */
@@ -63,12 +64,17 @@ export class Window {
   }
 
   /** Adapts the byte limit when a frame has its reply, or when all its callers have timed out. */
-  noteLatency({ sentAtMs, bytes, bytesAhead, timeoutMs }: SentFrame, nowMs: number): void {
+  noteLatency(frame: SentFrame, nowMs: number, outcome: 'reply' | 'timeout'): void {
+    const { sentAtMs, bytes, bytesAhead, timeoutMs } = frame;
     const load = bytesAhead + bytes;
-    const isSmall = load < 2 * BYTES_IN_FLIGHT_MIN;
-    const isAtMinimum = bytesAhead === 0 && this.#bytesMax === BYTES_IN_FLIGHT_MIN;
-    this.serviceTime.record(sentAtMs, nowMs, isSmall || isAtMinimum);
-    const limit = this.serviceTime.nextLimit(this.#bytesMax, load, nowMs - sentAtMs, timeoutMs);
+    // If queuing or a timeout counted as distance, the target would grow with the backlog.
+    const wasUnloaded =
+      this.#bytesMax === BYTES_IN_FLIGHT_MIN
+        ? bytesAhead < BYTES_IN_FLIGHT_MIN
+        : bytesAhead === 0 && bytes < 2 * BYTES_IN_FLIGHT_MIN;
+    this.serviceTime.record(sentAtMs, nowMs, wasUnloaded && outcome === 'reply');
+    let limit = this.serviceTime.nextLimit(this.#bytesMax, load, nowMs - sentAtMs, timeoutMs);
+    if (outcome === 'timeout' && Number.isFinite(timeoutMs)) limit = Math.min(limit, this.#bytesMax, load / 2);
     this.#bytesMax = Math.min(BYTES_IN_FLIGHT_MAX, Math.max(BYTES_IN_FLIGHT_MIN, limit));
   }
 

@@ -19,3 +19,9 @@ test('queuing lowers a limit, but distance and a light load do not', () => {
   expect(time.nextLimit(100, 100, 400, 1_000)).toBe(150);
   expect(time.nextLimit(100, 1, 400, 1_000)).toBe(100);
 });
+
+test('only the time that depends on the load scales a limit', () => {
+  const time = new ServiceTime();
+  time.record(0, 800, true);
+  expect(time.nextLimit(0, 20, 1_200, 8_000, 800)).toBe(60);
+});

@@ -49,3 +49,22 @@ test('the window is closed while too many bytes are in flight', () => {
   window.leave(BYTES_IN_FLIGHT_MAX);
   expect(window.isOpen).toBe(true);
 });
+
+const smallFrame = { sentAtMs: 0, bytes: 1_000, bytesAhead: 0, timeoutMs: 2_000 };
+
+test('a growing backlog is not mistaken for distance', () => {
+  const window = new Window();
+  // The link has a round trip of 400 ms, and carries 25 bytes per millisecond.
+  for (let bytesAhead = 0; bytesAhead < 20_000; bytesAhead += 1_000) {
+    window.noteLatency({ ...smallFrame, bytesAhead }, 440 + bytesAhead / 25, 'reply');
+  }
+  window.enter(15_000);
+  expect(window.isOpen).toBe(false);
+});
+
+test('after timeouts, the byte limit is small, and the only frame may use all of it', () => {
+  const window = new Window();
+  window.noteLatency(smallFrame, 2_000, 'timeout');
+  for (let count = 0; count < 5; count++) window.timedOut(window.shrunk);
+  expect([roomOf(window), window.frameBytesMax]).toEqual([1, 8 * 1024]);
+});
