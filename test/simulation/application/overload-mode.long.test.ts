@@ -16,17 +16,36 @@ const narrow = callNames.flatMap((call, at) => {
   );
   return isFull ? all : [all[(at * 7) % all.length]!];
 });
-const distant = { roundTripMs: 400, limit: 'timeoutMs', tries: 1, linkCallsPerSecond: WIDE_LINK } as const;
+const distant = {
+  roundTripMs: 400,
+  limit: 'timeoutMs',
+  tries: 1,
+  linkCallsPerSecond: WIDE_LINK,
+} as const;
 
 test.each<Overload>([
   ...narrow,
   { ...distant, call: 'update of one key', disturbance: 2 },
   { ...distant, call: 'update of one key', disturbance: 5, limit: 'signal' },
   { ...distant, call: 'submitAtomic', disturbance: 2, tries: 3 },
-  { call: 'update of one key', roundTripMs: 1, disturbance: 5, limit: 'signal', tries: 3, linkCallsPerSecond: 70 },
+  { ...distant, call: 'update of one key', disturbance: 5, tries: 3, linkCallsPerSecond: 70 },
+  {
+    call: 'update of one key',
+    roundTripMs: 1,
+    disturbance: 5,
+    limit: 'signal',
+    tries: 3,
+    linkCallsPerSecond: 70,
+  },
   { ...distant, call: 'lookup', disturbance: 2, limit: 'signal', linkCallsPerSecond: 70 },
   { ...distant, call: 'update of one key', disturbance: 5, linkCallsPerSecond: 30 },
-  { ...distant, call: 'update of separate keys', disturbance: 2, limit: 'signal', linkCallsPerSecond: 30 },
+  {
+    ...distant,
+    call: 'update of separate keys',
+    disturbance: 2,
+    limit: 'signal',
+    linkCallsPerSecond: 30,
+  },
   { ...distant, call: 'submit', disturbance: 5, linkCallsPerSecond: 30 },
 ])(
   '$call keeps succeeding at $roundTripMs ms with a $limit (disturbance: $disturbance, link: $linkCallsPerSecond/s)',

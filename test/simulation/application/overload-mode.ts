@@ -171,7 +171,12 @@ class OverloadMode {
   }
 
   /** Starts callers for a number of timeouts, and returns them without waiting for their results. */
-  async #arrive(application: Application, callsPerMs: number, timeouts: number, isMeasured = false) {
+  async #arrive(
+    application: Application,
+    callsPerMs: number,
+    timeouts: number,
+    isMeasured = false,
+  ) {
     const { world } = this.#run.cluster;
     const [startMs, first] = [world.nowMs, this.#callers.length];
     const endMs = startMs + timeouts * this.#timeoutMs;

@@ -26,7 +26,7 @@ import {
   withoutItemPrefix,
 } from '@cairn/transport';
 import type { ChannelPin } from '../pin.ts';
-import { createLookup } from '../read/lookup.ts';
+import { type CommittedTransaction, createLookup } from '../read/lookup.ts';
 import type { ChannelReader } from '../read/reader.ts';
 import { asBuffer } from '../read/verified-block.ts';
 import { Deadline } from '../request/deadline.ts';
@@ -36,7 +36,7 @@ import { type CheckedItem, checkFrameSize, frameBytesOf } from '../submit/atomic
 import { frameLimits } from '../submit/request.ts';
 import { withBlockTime } from '../submit/timed-receipt.ts';
 import type { ChannelWriter } from '../submit/writer.ts';
-import { decideItems } from './decision.ts';
+import { decideItems, type UpdateReceipt } from './decision.ts';
 import { remainingMsOf, type UpdateCall } from './update-call.ts';
 import { newestVersionsOf, type UpdateReads } from './update-reads.ts';
 
@@ -159,6 +159,7 @@ export class UpdateBatch {
     const { ports, writer } = queue.ledger;
     const limits = { timeoutMs: remainingMsOf(this.#calls), signal: this.#abandoned.signal };
     const deadline = Deadline.perCall(ports, limits, 'updates');
+    for (const { call } of decided) call.wasSent = true;
     const receipts = await writer.commitItems(all, deadline, this.#reservationHeaders());
     this.#firstHeight = null;
     this.hasCommitted = true;
@@ -233,14 +234,18 @@ export class UpdateBatch {
       this.#calls.delete(call);
       lookup(call.id).then((found) => {
         if (found === null) return call.reject(error);
-        const { id, block, index, blockHash, timestampMs, payload } = found;
-        const ledger = { channel: pin.channel, channelId: pin.channelId! };
-        const place = { id, block, index, blockHash, timestampMs };
-        const receipt = withBlockTime({ status: 200, ...ledger, ...place, duplicate: true });
-        call.resolve(Object.assign(receipt, { payload }));
+        call.resolve(duplicateReceiptOf(pin, found));
       }, call.reject);
     }
   }
+}
+
+export function duplicateReceiptOf(pin: ChannelPin, found: CommittedTransaction): UpdateReceipt {
+  const { id, block, index, blockHash, timestampMs, payload } = found;
+  const ledger = { channel: pin.channel, channelId: pin.channelId! };
+  const place = { id, block, index, blockHash, timestampMs };
+  const receipt = withBlockTime({ status: 200, ...ledger, ...place, duplicate: true });
+  return Object.assign(receipt, { payload });
 }
 
 /** The error of a batch has the id of its first call, and an item that no caller can identify. */

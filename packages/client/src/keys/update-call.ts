@@ -32,6 +32,8 @@ export interface UpdateCall {
   lastConflict: CairnError | null;
   /** Set while the call waits for a batch. */
   entry: QueueEntry<UpdateCall> | null;
+  /** Set if this call, or an earlier one that gave up, has submitted the id. */
+  wasSent: boolean;
   hasFailed: boolean;
 }
 

@@ -10,12 +10,18 @@ import { AsyncResource } from 'node:async_hooks';
 import type { Signer } from '@cairn/ledger';
 import { CairnError, cairnError, unknownBecauseOf } from '@cairn/transport';
 import { OPEN_CALLS_MAX, OVERLOADED_AFTER_MS } from '../limits.ts';
+import { createLookup } from '../read/lookup.ts';
 import { CallQueue } from '../request/call-queue.ts';
 import { Deadline } from '../request/deadline.ts';
 import { shedError, wasShed } from '../request/retry.ts';
 import { ServiceTime, sheddableFromMs } from '../request/service-time.ts';
 import { checkUpdate, type Decide, type UpdateOptions, type UpdateReceipt } from './decision.ts';
-import { BATCH_CALLS_MAX, UpdateBatch, type UpdateLedger } from './update-batch.ts';
+import {
+  BATCH_CALLS_MAX,
+  duplicateReceiptOf,
+  UpdateBatch,
+  type UpdateLedger,
+} from './update-batch.ts';
 import type { UpdateCall } from './update-call.ts';
 import { UpdateReads } from './update-reads.ts';
 import { isOutage } from './versions.ts';
@@ -46,6 +52,8 @@ export class Updates {
   readonly #running = new Map<UpdateBatch, readonly UpdateCall[]>();
   /** For each key and id, the calls of the batch that holds it, or `BLOCKED`. */
   readonly #holders = new Map<string, readonly UpdateCall[]>();
+  /** The ids of recent calls that gave up after they were sent. Forgetting one costs only time. */
+  readonly #abandonedIds = new Set<string>();
   readonly #queue: CallQueue<UpdateCall>;
   /** The queued calls that have not been examined. Null if a batch has ended, so that all are due. */
   #arrived: UpdateCall[] | null = [];
@@ -89,13 +97,15 @@ export class Updates {
         batchedAtMs: null,
         lastConflict: null,
         entry: null,
+        wasSent: this.#abandonedIds.delete(id),
         hasFailed: false,
       };
     });
     const isAdmitted = this.#openCalls < OPEN_CALLS_MAX;
     if (isAdmitted) {
       this.#openCalls++;
-      this.#enqueue(call);
+      if (call.wasSent) void this.#enqueueUnlessCommitted(call);
+      else this.#enqueue(call);
     } else ports.clock.after(OVERLOADED_AFTER_MS, () => this.#shed(call));
     try {
       return await deadline.wait(outcome);
@@ -115,6 +125,9 @@ export class Updates {
     const hasExpired = deadline.hasExpired();
     if (hasExpired || deadline.signal?.aborted) {
       this.#queue.noteAbandoned(ports.clock.monotonicMs() - startMs);
+      const ids = this.#abandonedIds;
+      if (call.wasSent) ids.add(call.id);
+      if (ids.size > RUNNING_CALLS.max) ids.delete(ids.values().next().value!);
     }
     // If no batch has committed since the call began, the cause is an outage and not the load.
     const isStarved = call.entry !== null && hasExpired && this.#committedAtMs > startMs;
@@ -124,6 +137,22 @@ export class Updates {
     this.#dequeue(call);
     for (const batch of this.#running.keys()) batch.remove(call);
     return error;
+  }
+
+  /**
+   * One committed id forces its batch to be sent twice. Under overload, the other calls would then
+   * commit without receipts, and their retries would do the same to the next batch.
+   */
+  async #enqueueUnlessCommitted(call: UpdateCall): Promise<void> {
+    const { pin, ports, reader } = this.ledger;
+    const limits = { timeoutMs: call.deadline.remainingMs(), signal: call.deadline.signal };
+    const lookup = createLookup(reader, Deadline.perCall(ports, limits, 'updates'));
+    // The first lookup can arrive directly behind the submission. A batch reports any lasting error.
+    const found = await lookup(call.id)
+      .then((first) => first ?? lookup(call.id))
+      .catch(() => null);
+    if (found !== null) call.resolve(duplicateReceiptOf(pin, found));
+    else if (!call.deadline.hasExpired()) this.#enqueue(call);
   }
 
   #enqueue(call: UpdateCall): void {
@@ -247,17 +276,18 @@ export class Updates {
       this.#committedAtMs = nowMs;
       time.record(attemptedAtMs, nowMs, load <= RUNNING_CALLS.min);
     }
+    const ranAlone = load === calls.length && this.#runningCalls === 0;
     const newest = calls.at(-1)!;
     const timeoutMs = Math.min(
       newest.deadline.atMs - newest.startMs,
       this.#queue.patienceMs,
-      PATIENCE_MS_MAX,
+      // All concurrent batches are lost when a hidden deadline is revealed, so they must be shorter.
+      newest.deadline.signal && !ranAlone ? PATIENCE_MS_MAX / 2 : PATIENCE_MS_MAX,
     );
     const tookMs = nowMs - attemptedAtMs;
     // Batches grow with the backlog, so an unproven limit must fall at the first sign of queuing.
     const provenLimit = tookMs > time.targetMs(0) ? 0 : this.#runningCallsMax;
     // The batches of a busy key run one at a time, so the link is idle for two round trips of each.
-    const ranAlone = load === calls.length && this.#runningCalls === 0;
     const idleMsMax = IDLE_SHARE_MAX * Math.min(tookMs, timeoutMs);
     const idleMs = ranAlone ? Math.min(2 * this.reads.latencyMs, idleMsMax) : 0;
     // An attempt may take the idle time, and half of the rest of the timeout.

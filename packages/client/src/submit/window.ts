@@ -74,7 +74,8 @@ export class Window {
         : bytesAhead === 0 && bytes < 2 * BYTES_IN_FLIGHT_MIN;
     this.serviceTime.record(sentAtMs, nowMs, wasUnloaded && outcome === 'reply');
     let limit = this.serviceTime.nextLimit(this.#bytesMax, load, nowMs - sentAtMs, timeoutMs);
-    if (outcome === 'timeout' && Number.isFinite(timeoutMs)) limit = Math.min(limit, this.#bytesMax, load / 2);
+    if (outcome === 'timeout' && Number.isFinite(timeoutMs))
+      limit = Math.min(limit, this.#bytesMax, load / 2);
     this.#bytesMax = Math.min(BYTES_IN_FLIGHT_MAX, Math.max(BYTES_IN_FLIGHT_MIN, limit));
   }
 

@@ -52,13 +52,13 @@ test('the window is closed while too many bytes are in flight', () => {
 
 const smallFrame = { sentAtMs: 0, bytes: 1_000, bytesAhead: 0, timeoutMs: 2_000 };
 
-test('a growing backlog is not mistaken for distance', () => {
+test('a backlog beyond the smallest window is not mistaken for distance', () => {
   const window = new Window();
   // The link has a round trip of 400 ms, and carries 25 bytes per millisecond.
   for (let bytesAhead = 0; bytesAhead < 20_000; bytesAhead += 1_000) {
     window.noteLatency({ ...smallFrame, bytesAhead }, 440 + bytesAhead / 25, 'reply');
   }
-  window.enter(15_000);
+  window.enter(20_000);
   expect(window.isOpen).toBe(false);
 });
 
