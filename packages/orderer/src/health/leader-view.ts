@@ -24,7 +24,7 @@ import type { LeaderTrends } from './trends.ts';
 /** A single late heartbeat must not change the verdict. */
 const ACTIVE_ELECTIONS = 2;
 /** By then, the other members would have reported the same silence if the peer were down. */
-const ROUTE_SILENT_SECONDS_MIN = 2 * SILENT_SECONDS_MIN;
+const ROUTE_SILENT_SECONDS_MIN = SILENT_SECONDS_MIN + 3;
 
 export function assessAsLeader(view: MemberView, trends: LeaderTrends): ChannelHealth {
   const { channel, self, others } = view;

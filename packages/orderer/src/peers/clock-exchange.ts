@@ -2,7 +2,7 @@
  * Exchanges wall clock readings with the other orderers.
  *
  * Clock readings travel in heartbeat frames. Orderers that have no heartbeats for each other send
- * an empty frame once a second. These frames also advertise the frame versions that an orderer
+ * an empty frame every two seconds. These frames also advertise the frame versions that an orderer
  * reads, and carry the challenge and response that protect against replays (`arrivals.ts`).
  * Because every pair of members exchanges them, their absence reveals a broken route.
  */

@@ -25,8 +25,11 @@ import { PeerClock } from './peer-clock.ts';
 
 export type PeerState = 'silent' | 'open' | 'bound';
 
-/** Members exchange a frame every second or two. */
-export const SILENT_SECONDS_MIN = 3;
+/**
+ * An idle peer sends a frame at least every two seconds. With any jitter, such a gap can include three
+ * of the moments at which the seconds are counted.
+ */
+export const SILENT_SECONDS_MIN = 4;
 
 interface PeerDependencies {
   readonly crypto: Crypto;
