@@ -57,6 +57,12 @@ scenario('60,000 submissions at once succeed', 150, async ({ channel }) => {
   expect(await burst(60_000, () => channel.submit('x'))).toEqual({ ok: 60_000 });
 });
 
+scenario('6,000 updates of separate keys at once succeed', 400, async ({ channel }) => {
+  await channel.block(1);
+  const pay = (at: number) => channel.update({ id: `payment-${at}`, keys: [`${at}`] }, decide);
+  expect(await burst(6_000, pay)).toEqual({ ok: 6_000 });
+});
+
 scenario(
   'steady reads recover from a stall at their start',
   400,

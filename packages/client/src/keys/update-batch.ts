@@ -70,7 +70,10 @@ interface DecidedCall {
 
 export class UpdateBatch {
   hasCommitted = false;
-  /** When the latest attempt began to read. For detached calls, that was in an earlier batch. */
+  /**
+   * When the latest attempt began to read. For detached calls, this is backdated by their reads, but
+   * not by their wait in the queue. A lower limit lengthens that wait, and would then fall further.
+   */
   attemptedAtMs: number;
   /** The calls that still need this batch, oldest first. */
   readonly #calls: Set<UpdateCall>;
@@ -87,7 +90,7 @@ export class UpdateBatch {
     const nowMs = queue.ledger.ports.clock.monotonicMs();
     for (const call of calls) call.batchedAtMs ??= nowMs;
     this.#startMs = Math.min(...calls.map(({ batchedAtMs }) => batchedAtMs!));
-    this.attemptedAtMs = Math.max(...calls.map(({ batchedAtMs }) => batchedAtMs!));
+    this.attemptedAtMs = nowMs - Math.min(...calls.map(({ detachedReadMs }) => detachedReadMs));
     this.#queue = queue;
   }
 

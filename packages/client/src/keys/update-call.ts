@@ -28,6 +28,8 @@ export interface UpdateCall {
   readonly reads: Map<string, KeyRead>;
   /** When the call joined its first batch. */
   batchedAtMs: number | null;
+  /** How long the call's reads took if it was detached, and otherwise 0. */
+  detachedReadMs: number;
   /** The rejection of the last attempt that another client overtook. */
   lastConflict: CairnError | null;
   /** Set while the call waits for a batch. */

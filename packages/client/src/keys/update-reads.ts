@@ -39,6 +39,7 @@ export class UpdateReads {
   readonly #rounds = new Map<UpdateCall, Round>();
   /** The open calls that have ever been detached. */
   readonly #detached = new Set<UpdateCall>();
+  #detachedCount = 0;
   #sequence = 0;
   #latencyMs = 0;
 
@@ -52,6 +53,11 @@ export class UpdateReads {
   /** The time that the fastest read of the latest round took. */
   get latencyMs(): number {
     return this.#latencyMs;
+  }
+
+  /** The number of detached calls that are still reading. */
+  get detachedCount(): number {
+    return this.#detachedCount;
   }
 
   /** Reads the keys that the calls lack. Detached calls are removed from `batch`. */
@@ -120,7 +126,11 @@ export class UpdateReads {
   #leave(round: Round, call: UpdateCall): void {
     this.#rounds.delete(call);
     round.waiting.delete(call);
-    if (round.detached.delete(call)) this.#rejoin(call);
+    if (round.detached.delete(call)) {
+      this.#detachedCount--;
+      call.detachedReadMs = this.#ports.clock.monotonicMs() - round.startMs;
+      this.#rejoin(call);
+    }
     if (round.waiting.size === round.detached.size) round.resume();
     if (round.waiting.size === 0 && round.unfinished > 0) round.unneeded.abort();
   }
@@ -150,6 +160,7 @@ export class UpdateReads {
       if (this.#detached.has(call)) continue;
       this.#detached.add(call);
       round.detached.add(call);
+      this.#detachedCount++;
       batch.delete(call);
     }
     if (round.waiting.size === round.detached.size) round.resume();

@@ -95,6 +95,7 @@ export class Updates {
         reject,
         reads: new Map(),
         batchedAtMs: null,
+        detachedReadMs: 0,
         lastConflict: null,
         entry: null,
         wasSent: this.#abandonedIds.delete(id),
@@ -258,7 +259,9 @@ export class Updates {
     const batch = new UpdateBatch(calls, this);
     this.#running.set(batch, calls);
     this.#runningCalls += calls.length;
-    const load = this.#runningCalls;
+    // Calls that were detached shared the link with those that are still reading.
+    const hasRead = calls.every(({ detachedReadMs }) => detachedReadMs > 0);
+    const load = this.#runningCalls + (hasRead ? this.reads.detachedCount : 0);
     await batch.run();
     this.#runningCalls -= calls.length;
     this.#measure(batch, calls, load);
