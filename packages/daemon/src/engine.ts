@@ -4,8 +4,9 @@
  * Blocks and frames live outside the heap, but V8 counts them when it schedules an old-generation
  * collection. With about 20 MB of objects and 100 MB of buffers per second, an untuned leader marks
  * its whole heap three to four times a second, which takes a fifth of its CPU time. In addition,
- * most orderer functions run only once per frame or block, so by default Node.js 20 optimizes them
- * only after minutes of full load. `npm run bench -- peers` measures both effects.
+ * most orderer functions run only once per frame or block, so by default V8 optimizes them only
+ * after minutes of full load, or after hundreds of sequential transactions. `npm run bench --
+ * peers` measures both effects.
  */
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 
@@ -29,6 +30,19 @@ const HEAP_SAMPLE_COUNT = 15;
 const INTERRUPT_BUDGET_BYTES = 10_000;
 
 /**
+ * From Node.js 24 on, V8 counts calls instead, and uses the fast Maglev compiler before TurboFan.
+ * These are the number of calls before Maglev compiles a function, and the number of calls during
+ * which its argument types must be stable. The V8 defaults are 400 and 500.
+ */
+const CALLS_BEFORE_MAGLEV = 30;
+const TYPE_STABLE_CALLS_BEFORE_MAGLEV = 50;
+/**
+ * The number of calls before TurboFan compiles a function. The V8 default is 3,000. A value as low
+ * as 300 usually reduces throughput under full load.
+ */
+const CALLS_BEFORE_TURBOFAN = 1_000;
+
+/**
  * Returns the flags for this Node.js version. V8 prints a warning for any flag it does not know.
  */
 export function engineFlags(nodeVersion: string): readonly string[] {
@@ -42,9 +56,17 @@ export function engineFlags(nodeVersion: string): readonly string[] {
   ];
   const major = Number.parseInt(nodeVersion, 10);
   if (major <= 20) return [...collection, `--interrupt-budget=${INTERRUPT_BUDGET_BYTES}`];
+  // Node.js 22 counts calls, but has Maglev disabled.
   if (major < 24) return collection;
-  // Without this flag, every 64 MiB of new buffers triggers a collection regardless of the limit.
-  return [...collection, '--external-memory-accounted-in-global-limit'];
+  return [
+    ...collection,
+    // Without this flag, every 64 MiB of new buffers triggers a collection regardless of the limit.
+    '--external-memory-accounted-in-global-limit',
+    '--no-lazy-feedback-allocation',
+    `--invocation-count-for-maglev=${CALLS_BEFORE_MAGLEV}`,
+    `--minimum-invocations-after-ic-update=${TYPE_STABLE_CALLS_BEFORE_MAGLEV}`,
+    `--invocation-count-for-turbofan=${CALLS_BEFORE_TURBOFAN}`,
+  ];
 }
 
 export function heapGrowthPercent(survivingBytes: number): number {

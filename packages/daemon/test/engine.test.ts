@@ -23,7 +23,14 @@ describe('the V8 flags of an orderer', () => {
     expect(names('20.19.0')).toEqual([...common, '--interrupt-budget']);
     expect(names('22.12.0')).toEqual(common);
     for (const version of ['24.0.0', '26.1.0']) {
-      expect(names(version)).toEqual([...common, '--external-memory-accounted-in-global-limit']);
+      expect(names(version)).toEqual([
+        ...common,
+        '--external-memory-accounted-in-global-limit',
+        '--no-lazy-feedback-allocation',
+        '--invocation-count-for-maglev',
+        '--minimum-invocations-after-ic-update',
+        '--invocation-count-for-turbofan',
+      ]);
     }
   });
 });
