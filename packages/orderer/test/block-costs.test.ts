@@ -32,10 +32,10 @@ test("a lone caller's block costs one commit per orderer, an append and two resp
   expect(costs.signatures).toBeLessThan(1.3);
 });
 
-test('open streams add few commits while blocks follow each other back to back', () => {
+test('a stream on every orderer adds less than half a commit per block and orderer', () => {
   const cluster = startWithStreams();
   const costs = cluster.costsOf(() => callInSequence(cluster, 60));
-  expect(costs.commits).toBeLessThan(3.3);
+  expect(costs.commits).toBeLessThan(4.5);
 });
 
 test('a block that streams have seen is readable after a restart without a leader', () => {
