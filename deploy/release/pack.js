@@ -101,10 +101,16 @@ async function testingPackage() {
   };
 }
 
-/** Returns the `repository` field, which npm compares with the provenance statement. */
+/**
+ * Returns the `repository` field, which npm compares with the provenance statement. A local path, or
+ * the credentials in a remote's URL, must not be published.
+ */
 function repository() {
-  const { stdout, status } = spawnSync('git', ['remote', 'get-url', 'origin'], { cwd: checkout });
-  return status === 0 ? { repository: `git+${stdout.toString().trim()}` } : {};
+  const { stdout } = spawnSync('git', ['remote', 'get-url', 'origin'], { cwd: checkout });
+  const hosted = /^(?:https:\/\/(?:[^@/]+@)?|git@)([\w.-]+)[/:]([\w./-]+?)(?:\.git)?\/?$/m;
+  const [, host, path] = hosted.exec(`${stdout}`) ?? [];
+  if (host === undefined) return {};
+  return { repository: { type: 'git', url: `git+https://${host}/${path}.git` } };
 }
 
 /**
