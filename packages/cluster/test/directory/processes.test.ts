@@ -1,3 +1,4 @@
+import { spawnSync } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { temporaryFolder } from '@cairn/test/support/folder';
@@ -25,6 +26,9 @@ function launchNode(clusterDir: ClusterDirectory, name: string, script: string) 
   onTestFinished(() => void stopProcess(clusterDir, name, { isKilled: true }));
   return started;
 }
+
+/** A minimal Debian has no `ps`. */
+const hasPs = spawnSync('ps').error === undefined;
 
 const STAYS = 'process.stdout.write("here\\n"); setInterval(() => {}, 1000)';
 
@@ -94,29 +98,32 @@ test('an unrelated process that has reused the process id is left alone', async 
   expect(await stopProcess(clusterDir, 'orderer1', { isKilled: true })).toBe('notRunning');
 });
 
-test('a process is found by its command line if the file that records it is damaged', async () => {
-  const clusterDir = clusterDirectoryAt(temporaryFolder());
-  const [script, config] = [
-    join(clusterDir.directory, 'stay.js'),
-    clusterDir.ordererFile('orderer1'),
-  ];
-  writeFileSync(script, STAYS);
-  mkdirSync(dirname(config));
-  writeFileSync(config, '');
-  const parameters = [script, 'orderer', '--config', config];
-  const name = 'orderer1';
-  const identity = launch(clusterDir, {
-    name,
-    command: process.execPath,
-    parameters,
-    environment: {},
-  });
-  onTestFinished(async () => void (await stopProcess(clusterDir, name, { identity })));
-  await expect.poll(() => readFileSync(clusterDir.log(name), 'utf8')).toBe('here\n');
-  writeFileSync(clusterDir.run(name), '');
-  expect(await stopProcess(clusterDir, name)).toBe('stopped');
-  expect(isRunning(identity)).toBe(false);
-});
+test.runIf(hasPs)(
+  'a process is found by its command line if the file that records it is damaged',
+  async () => {
+    const clusterDir = clusterDirectoryAt(temporaryFolder());
+    const [script, config] = [
+      join(clusterDir.directory, 'stay.js'),
+      clusterDir.ordererFile('orderer1'),
+    ];
+    writeFileSync(script, STAYS);
+    mkdirSync(dirname(config));
+    writeFileSync(config, '');
+    const parameters = [script, 'orderer', '--config', config];
+    const name = 'orderer1';
+    const identity = launch(clusterDir, {
+      name,
+      command: process.execPath,
+      parameters,
+      environment: {},
+    });
+    onTestFinished(async () => void (await stopProcess(clusterDir, name, { identity })));
+    await expect.poll(() => readFileSync(clusterDir.log(name), 'utf8')).toBe('here\n');
+    writeFileSync(clusterDir.run(name), '');
+    expect(await stopProcess(clusterDir, name)).toBe('stopped');
+    expect(isRunning(identity)).toBe(false);
+  },
+);
 
 test('a damaged record is ignored if no such process is running', () => {
   const clusterDir = clusterDirectoryAt(temporaryFolder());
@@ -138,14 +145,17 @@ test('no process is found for process id 0 or for an unused id', () => {
   expect(statusOf(2 ** 30)).toBeNull();
 });
 
-test('a process is recognized in a process list with another language or time zone', () => {
-  onTestFinished(() => void vi.unstubAllEnvs());
-  const here = statusFromPs(process.pid).startTime;
-  expect(here).toMatch(/^\w{3} \w{3} +\d+ [\d:]{8} \d{4}$/);
-  vi.stubEnv('TZ', 'Asia/Tokyo');
-  vi.stubEnv('LC_ALL', 'de_DE.UTF-8');
-  expect(statusFromPs(process.pid).startTime).toBe(here);
-});
+test.runIf(hasPs)(
+  'a process is recognized in a process list with another language or time zone',
+  () => {
+    onTestFinished(() => void vi.unstubAllEnvs());
+    const here = statusFromPs(process.pid).startTime;
+    expect(here).toMatch(/^\w{3} \w{3} +\d+ [\d:]{8} \d{4}$/);
+    vi.stubEnv('TZ', 'Asia/Tokyo');
+    vi.stubEnv('LC_ALL', 'de_DE.UTF-8');
+    expect(statusFromPs(process.pid).startTime).toBe(here);
+  },
+);
 
 test('native Windows is rejected before any process is started', async () => {
   const clusterDir = clusterDirectoryAt(temporaryFolder());
