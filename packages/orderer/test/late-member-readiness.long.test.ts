@@ -193,3 +193,11 @@ test('a former member is ready after a restore, even if it cannot reach the chan
   runUntil(() => readiness().ready);
   expect(cluster.channelOf(LATE).membership).toMatchObject({ isMember: true, directory: 777 });
 });
+
+test('a backup does not report a joining member without a leader as a former member', () => {
+  interruptJoin();
+  cluster.isCut = (from, to) => [from, to].includes(LATE) && ![from, to].includes('client');
+  expect(cluster.call(subjects.admin(LATE, 'backup'), '').json).toMatchObject({
+    channels: [{ state: 'unconfirmed' }],
+  });
+});

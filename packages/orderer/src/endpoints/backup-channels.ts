@@ -111,7 +111,8 @@ function stateOf(
 ): BackupChannel['state'] {
   if (membership.isChannelRemoved) return 'removed';
   // A new member's own configuration does not list it until it has caught up.
-  if (!(leader?.isMember ?? (membership.isInMembers && !membership.isOutdated))) return 'former';
+  const seemsMember = membership.isJoining || (membership.isInMembers && !membership.isOutdated);
+  if (!(leader?.isMember ?? seemsMember)) return 'former';
   if (problem !== null) return 'stopped';
   if (leader == null) return 'unconfirmed';
   return visible.height >= leader.height ? 'current' : 'behind';
