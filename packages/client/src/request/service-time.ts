@@ -20,6 +20,7 @@ export class ServiceTime {
   /** The last sample of the previous round trip. */
   #previousMs = 0;
   #roundStartMs = Number.NEGATIVE_INFINITY;
+  #recordedAtMs = Number.NEGATIVE_INFINITY;
   #averageMs: number | null = null;
   #unloadedMs = Number.POSITIVE_INFINITY;
 
@@ -33,11 +34,14 @@ export class ServiceTime {
 
   /** `wasUnloaded` means that almost none of the client's own work was ahead of the request. */
   record(sentAtMs: number, nowMs: number, wasUnloaded = false): void {
-    if (sentAtMs >= this.#roundStartMs) {
+    const tookMs = nowMs - sentAtMs;
+    // A stall holds back requests of two round trips, which must count as one.
+    const endsSilence = nowMs - this.#recordedAtMs > tookMs / 2;
+    if (endsSilence || sentAtMs >= this.#roundStartMs) {
       this.#previousMs = this.#latestMs;
       this.#roundStartMs = nowMs;
     }
-    const tookMs = nowMs - sentAtMs;
+    this.#recordedAtMs = nowMs;
     this.#latestMs = tookMs;
     if (wasUnloaded || this.#averageMs === null) this.#averageMs = tookMs;
     this.#averageMs += SMOOTHING * (tookMs - this.#averageMs);

@@ -25,3 +25,15 @@ test('only the time that depends on the load scales a limit', () => {
   time.record(0, 800, true);
   expect(time.nextLimit(0, 20, 1_200, 8_000, 800)).toBe(60);
 });
+
+test.each([1_000, 1_030, 1_060])(
+  'a stall of steady traffic from %i ms does not raise the estimate',
+  (stallAtMs) => {
+    const time = new ServiceTime();
+    for (let sentAtMs = 0; sentAtMs < 2_000; sentAtMs += 10) {
+      const dueMs = sentAtMs + 100;
+      time.record(sentAtMs, dueMs < stallAtMs ? dueMs : 7_000);
+    }
+    expect(time.expectedMs).toBe(100);
+  },
+);
