@@ -76,6 +76,17 @@ scenario(
   },
 );
 
+scenario('a few impatient updates do not starve the others', 150, async ({ channel, world }) => {
+  await channel.block(1);
+  const outcomes = await burst(1_500, async (at) => {
+    await world.sleep(4 * at);
+    const pay = (timeoutMs: number) =>
+      channel.update({ id: `${at}`, keys: ['shop'], timeoutMs }, decide);
+    await (at % 7 === 0 ? outcomeOf(pay(120)) : pay(3_000));
+  });
+  expect(outcomes).toEqual({ ok: 1_500 });
+});
+
 scenario(
   'shed calls name the queue, are counted, and commit nothing',
   400,

@@ -109,7 +109,9 @@ export class Updates {
       else this.#enqueue(call);
     } else ports.clock.after(OVERLOADED_AFTER_MS, () => this.#shed(call));
     try {
-      return await deadline.wait(outcome);
+      const receipt = await deadline.wait(outcome);
+      this.#queue.noteSucceeded(ports.clock.monotonicMs() - call.startMs);
+      return receipt;
     } catch (caught) {
       const error = this.#withdraw(call, caught);
       throw isOutage(error) ? outcomeUnknown(pin.channel, call, error) : error;
@@ -281,8 +283,9 @@ export class Updates {
     }
     const ranAlone = load === calls.length && this.#runningCalls === 0;
     const newest = calls.at(-1)!;
+    const newestTimeoutMs = newest.deadline.atMs - newest.startMs;
     const timeoutMs = Math.min(
-      newest.deadline.atMs - newest.startMs,
+      this.#queue.isUnusuallyShort(newestTimeoutMs) ? PATIENCE_MS_MAX : newestTimeoutMs,
       this.#queue.patienceMs,
       // All concurrent batches are lost when a hidden deadline is revealed, so they must be shorter.
       newest.deadline.signal && !ranAlone ? PATIENCE_MS_MAX / 2 : PATIENCE_MS_MAX,

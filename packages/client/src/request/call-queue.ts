@@ -9,6 +9,9 @@
 import type { Clock } from '@cairn/platform/clock';
 import { TIMEOUT_MS_DEFAULT } from '../limits.ts';
 
+/** More than one batch of updates, whose calls all succeed at the same time. */
+const REMEMBERED_CALLS_MAX = 200;
+
 /** A node of a doubly linked list, because a `Set` cannot be read from its end. */
 export interface QueueEntry<T> {
   readonly call: T;
@@ -18,6 +21,9 @@ export interface QueueEntry<T> {
 
 export class CallQueue<T> {
   readonly #clock: Clock;
+  /** How long each recent call waited for its result, or 0 if its caller gave up. */
+  readonly #waitsMs: number[] = [];
+  #endedCalls = 0;
   #oldest: QueueEntry<T> | null = null;
   #newest: QueueEntry<T> | null = null;
   #overloadedUntilMs = Number.NEGATIVE_INFINITY;
@@ -75,14 +81,32 @@ export class CallQueue<T> {
     entry.newer = null;
   }
 
+  /** Whether most recent calls succeeded, and waited longer than this for their results. */
+  isUnusuallyShort(patienceMs: number): boolean {
+    let longer = 0;
+    for (const waitMs of this.#waitsMs) if (waitMs > patienceMs) longer++;
+    return longer > this.#waitsMs.length / 2;
+  }
+
+  noteSucceeded(afterMs: number): void {
+    this.#remember(afterMs);
+  }
+
   /**
    * Records that a call has expired, or was aborted or shed, after this long. If the overload lasts,
    * another call follows within that time. One impatient caller therefore has only a brief effect.
    */
   noteAbandoned(afterMs: number): void {
+    this.#remember(0);
+    // Serving a minority of impatient callers would starve older calls that could all succeed.
+    if (this.isUnusuallyShort(afterMs)) return;
     const untilMs = this.#clock.monotonicMs() + 2 * Math.min(afterMs, TIMEOUT_MS_DEFAULT);
     if (untilMs < this.#overloadedUntilMs) return;
     this.#overloadedUntilMs = untilMs;
     this.#patienceMs = afterMs;
+  }
+
+  #remember(waitMs: number): void {
+    this.#waitsMs[this.#endedCalls++ % REMEMBERED_CALLS_MAX] = waitMs;
   }
 }

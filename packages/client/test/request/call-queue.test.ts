@@ -17,3 +17,19 @@ test('the newest call goes first for a while after a caller has given up', async
   for (const call of queue) queue.remove(entries[call - 1]!);
   expect(queue.isEmpty).toBe(true);
 });
+
+test('impatient callers reverse the order only once they are no longer a minority', () => {
+  const queue = new CallQueue<number>(new VirtualTime());
+  for (let count = 0; count < 1_000; count++) queue.noteSucceeded(500);
+  for (let count = 0; count < 99; count++) queue.noteAbandoned(100);
+  expect(queue.isOverloaded).toBe(false);
+  queue.noteAbandoned(100);
+  expect(queue.patienceMs).toBe(100);
+});
+
+test('one caller that gives up after a longer wait than usual reverses the order', () => {
+  const queue = new CallQueue<number>(new VirtualTime());
+  for (let count = 0; count < 1_000; count++) queue.noteSucceeded(500);
+  queue.noteAbandoned(600);
+  expect(queue.isOverloaded).toBe(true);
+});
