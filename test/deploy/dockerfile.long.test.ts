@@ -98,10 +98,11 @@ describe('its steps, executed in a clean directory', () => {
     const made = await cairn('init', '--dir', home, '--orderers', '1', '--nats-port', '9');
     expect(made).toMatchObject({ exitCode: 0 });
     expect(made.stdout).toContain('1 orderer, 6 keys created');
-    const dist = join(image, 'opt', 'cairn', 'packages', 'daemon', 'dist', 'index.js');
+    const dist = join(image, 'opt', 'cairn', 'packages', 'daemon', 'dist');
     const config = join(home, 'orderers', 'orderer1.yaml');
     const script = `
-      const { loadOrdererConfig, runOrderer } = await import(${JSON.stringify(dist)});
+      const { runOrderer } = await import(${JSON.stringify(join(dist, 'index.js'))});
+      const { loadOrdererConfig } = await import(${JSON.stringify(join(dist, 'config.js'))});
       const config = loadOrdererConfig(${JSON.stringify(config)}, {});
       process.stdout.write(typeof runOrderer + ' ' + config.name);
     `;
