@@ -55,3 +55,25 @@ test.each<Overload>([
     expect((await runOverloadMode(options, overload)).failure).toBeNull();
   },
 );
+
+test.each([
+  { limit: 'timeoutMs', seed: 4 },
+  { limit: 'signal', seed: 5 },
+] as const)(
+  'updates with a $limit keep succeeding while the first of them are retried',
+  { timeout: 300_000 },
+  async ({ limit, seed }) => {
+    const { failure } = await runOverloadMode(
+      { seed, profile: 'overload', safetyMs: 0 },
+      {
+        ...distant,
+        call: 'update of separate keys',
+        disturbance: 5,
+        limit,
+        tries: 3,
+        linkCallsPerSecond: 70,
+      },
+    );
+    expect(failure).toBeNull();
+  },
+);

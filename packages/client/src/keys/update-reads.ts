@@ -104,8 +104,8 @@ export class UpdateReads {
     for (const call of calls) call.reads.set(key, read);
     const limits = { timeoutMs: remainingMsOf(calls), signal: round.unneeded.signal };
     const deadline = Deadline.perCall(this.#ports, limits, 'updates');
-    // A call that cannot be detached again holds the keys of its batch until this read ends.
-    deadline.call.hasProgressed = calls.some((call) => this.#detached.has(call));
+    // These calls have already had their turn in the queue of updates, and they hold their keys.
+    deadline.call.hasProgressed = true;
     try {
       read.newest = await readNewest(this.#reader, key, deadline);
     } catch (error) {

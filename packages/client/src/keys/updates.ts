@@ -28,10 +28,13 @@ import { isOutage } from './versions.ts';
 
 /** Further calls wait, and then share larger batches. */
 const CONCURRENT_BATCHES_MAX = 16;
-/** The limit falls below `usualMin` only once callers give up, or the link is congested. */
+/**
+ * The limit falls below `usualMin` only once callers give up, or the link is congested. That minimum
+ * leaves room beside a busy key's full batch, but a narrow link must carry it within one timeout.
+ */
 const RUNNING_CALLS = {
   min: 8,
-  usualMin: 2 * BATCH_CALLS_MAX,
+  usualMin: BATCH_CALLS_MAX + 40,
   max: CONCURRENT_BATCHES_MAX * BATCH_CALLS_MAX,
 };
 /** A longer timeout allows no longer backlog, because a signal may hide a short deadline. */
