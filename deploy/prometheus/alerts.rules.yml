@@ -67,13 +67,22 @@ groups:
           runbook_url: docs/operations/alerts.md#cairnchannelunavailable
       # The first case is that no orderer knows a leader and the channel has not been removed. The
       # second is that no orderer reports the channel and at least half of its former members are
-      # unreachable. The members of a removed channel remain reachable.
+      # unreachable. The members of a removed channel remain reachable. A restored member reports a
+      # cluster size of 0, like a removed one, so its NO_VOTE shows that the channel still exists.
       - alert: CairnNoLeader
         expr: |
           (
             max by (job, namespace, cluster, channel, ledger) (cairn_raft_leader_id * ignoring (ledger) group_left (ledger) cairn:member) == 0
               and
-            max by (job, namespace, cluster, channel, ledger) (cairn_raft_cluster_size * ignoring (ledger) group_left (ledger) cairn:member) > 0
+            (
+              max by (job, namespace, cluster, channel, ledger) (cairn_raft_cluster_size * ignoring (ledger) group_left (ledger) cairn:member) > 0
+                or
+              max by (job, namespace, cluster, channel, ledger) (
+                cairn:member
+                  and ignoring (ledger) cairn_channel_health == 2
+                  and ignoring (ledger, code, member, severity) cairn_channel_problem{code="NO_VOTE"}
+              )
+            )
           )
             or
           (

@@ -55,7 +55,15 @@ spec:
             (
               max by (job, namespace, cluster, channel, ledger) (cairn_raft_leader_id * ignoring (ledger) group_left (ledger) cairn:member) == 0
                 and
-              max by (job, namespace, cluster, channel, ledger) (cairn_raft_cluster_size * ignoring (ledger) group_left (ledger) cairn:member) > 0
+              (
+                max by (job, namespace, cluster, channel, ledger) (cairn_raft_cluster_size * ignoring (ledger) group_left (ledger) cairn:member) > 0
+                  or
+                max by (job, namespace, cluster, channel, ledger) (
+                  cairn:member
+                    and ignoring (ledger) cairn_channel_health == 2
+                    and ignoring (ledger, code, member, severity) cairn_channel_problem{code="NO_VOTE"}
+                )
+              )
             )
               or
             (

@@ -1635,3 +1635,28 @@ tests:
         exp_samples:
           - labels: 'cairn:submit_failures:rate2m{job="cairn",channel="mychannel",instance="orderer1"}'
             value: 2
+  - name: a restored member reports a missing leader, unless it is catching up from one
+    interval: 15s
+    input_series:
+      - series: 'cairn_raft_cluster_size{job="cairn",channel="mychannel",instance="orderer1"}'
+        values: "0x20"
+      - series: 'cairn_raft_leader_id{job="cairn",channel="mychannel",instance="orderer1"}'
+        values: "0x20"
+      - series: 'cairn_channel_health{job="cairn",channel="mychannel",instance="orderer1"}'
+        values: "2x20"
+      - series: 'cairn_channel_problem{job="cairn",channel="mychannel",instance="orderer1",code="NO_VOTE",member="orderer1",severity="warning"}'
+        values: "1x20"
+      - series: 'cairn_raft_cluster_size{job="cairn",channel="joining",instance="orderer1"}'
+        values: "0x20"
+      - series: 'cairn_raft_leader_id{job="cairn",channel="joining",instance="orderer1"}'
+        values: "0x20"
+      - series: 'cairn_channel_health{job="cairn",channel="joining",instance="orderer1"}'
+        values: "1x20"
+      - series: 'cairn_channel_problem{job="cairn",channel="joining",instance="orderer1",code="NO_VOTE",member="orderer1",severity="warning"}'
+        values: "1x20"
+    promql_expr_test:
+      - expr: count by (channel) (ALERTS{alertname="CairnNoLeader",alertstate="firing"})
+        eval_time: 2m
+        exp_samples:
+          - labels: '{channel="mychannel"}'
+            value: 1

@@ -36,6 +36,14 @@ export function describeHealth(
   return { tone, text: parts.join(' · ') };
 }
 
+/** Whether the channel has a quorum that one more failure would cost it. */
+export function needsEveryVoter(
+  status: Partial<Pick<ChannelStatus, 'verdict' | 'cause' | 'failuresTolerated'>>,
+): boolean {
+  const { verdict, cause, failuresTolerated } = status;
+  return failuresTolerated === 0 && (verdict !== 'unavailable' || cause === 'FROZEN');
+}
+
 export const worstFirst = (one: Verdict, other: Verdict): number =>
   verdicts.indexOf(other) - verdicts.indexOf(one);
 

@@ -14,6 +14,7 @@ import {
   type ProcessState,
   sendLoad,
 } from '../model/api.ts';
+import { needsEveryVoter } from '../model/channel-health.ts';
 import type { WatchProps } from '../model/channel-watch.ts';
 import type { Arrow } from '../model/election.ts';
 import { numberText } from '../text/format.ts';
@@ -220,8 +221,7 @@ function ProcessButtons({ name, watch, controls }: ControlProps & { readonly nam
   const { cluster, settle } = controls;
   const [pending, setPending] = useState<ProcessAction | null>(null);
   const found = cluster.orderers.find((orderer) => orderer.name === name);
-  const { verdict, failuresTolerated } = watch.status.current ?? {};
-  const hasNoSpare = failuresTolerated === 0 && verdict !== 'unavailable';
+  const hasNoSpare = needsEveryVoter(watch.status.current ?? {});
   const isNeeded = watch.voters.includes(name) && watch.isUp(name) && hasNoSpare;
   // Use a second click instead of `confirm()`, which always returns false once the user has blocked
   // dialogs.

@@ -1,5 +1,9 @@
 import { expect, test } from 'vitest';
-import { describeHealth, summarizeVerdicts } from '../../src/model/channel-health.ts';
+import {
+  describeHealth,
+  needsEveryVoter,
+  summarizeVerdicts,
+} from '../../src/model/channel-health.ts';
 
 test.each([
   ['healthy', null, 1, 'good', 'Healthy · 3 of 3 up · can tolerate 1 failure'],
@@ -13,6 +17,18 @@ test.each([
       tone,
       text,
     });
+  },
+);
+
+test.each([
+  ['degraded', 'MEMBER_DOWN', 0, true],
+  ['unavailable', 'FROZEN', 0, true],
+  ['unavailable', 'FROZEN', 1, false],
+  ['unavailable', 'NO_QUORUM', 0, false],
+] as const)(
+  'a channel that is %s (%s) with %i spares needs every running voter: %s',
+  (verdict, cause, failuresTolerated, expected) => {
+    expect(needsEveryVoter({ verdict, cause, failuresTolerated })).toBe(expected);
   },
 );
 

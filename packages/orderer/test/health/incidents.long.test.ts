@@ -183,7 +183,7 @@ test('overload is a problem, but conflicts are not', () => {
 test('a frozen channel is unavailable', () => {
   const { follower, seenBy, configure } = startCluster();
   configure({ frozen: true });
-  expect(seenBy(follower)).toBe('unavailable 0 FROZEN');
+  expect(seenBy(follower)).toBe('unavailable 1 FROZEN');
 });
 
 test('a removed member gives no verdict, and the others are healthy without a spare', () => {

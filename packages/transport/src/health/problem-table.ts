@@ -30,14 +30,6 @@ const rows = {
     nextStep: 'Start the members that are down, then repeat the removal.',
     runbook: 'docs/operations/operate.md',
   },
-  FROZEN: {
-    severity: 'warning',
-    verdict: 'unavailable',
-    title: 'Frozen',
-    message: 'An administrator has frozen the channel: it serves blocks but rejects transactions.',
-    nextStep: 'To accept transactions again, run "cairn channel unfreeze -c CHANNEL".',
-    runbook: 'docs/operations/alerts.md#cairnchannelunavailable',
-  },
   NOT_FOUNDED: {
     severity: 'error',
     verdict: 'unavailable',
@@ -86,6 +78,15 @@ const rows = {
     message: 'The leader has been unable to commit for several seconds.',
     nextStep: 'Check the disks of the voters, and the network between them.',
     runbook: 'docs/operations/alerts.md#cairnsubmissionsstuck',
+  },
+  // Follows the outages, because unfreezing needs a channel that can commit.
+  FROZEN: {
+    severity: 'warning',
+    verdict: 'unavailable',
+    title: 'Frozen',
+    message: 'An administrator has frozen the channel: it serves blocks but rejects transactions.',
+    nextStep: 'To accept transactions again, run "cairn channel unfreeze -c CHANNEL".',
+    runbook: 'docs/operations/alerts.md#cairnchannelunavailable',
   },
   NATS_DISCONNECTED: {
     severity: 'error',
@@ -272,7 +273,7 @@ const rows = {
     isNoSpare: true,
     title: 'Catching up, no vote yet',
     message: 'The member gets its vote when it has received all blocks.',
-    nextStep: 'Wait. This resolves itself as long as the channel has a leader.',
+    nextStep: 'Wait if the channel has a leader. Otherwise, read docs/operations/recover.md.',
     runbook: 'docs/operations/alerts.md#cairnfollowerlags',
   },
   MEMBER_LAGS: {

@@ -97,6 +97,8 @@ export function rateProblems(
   };
   const cause = problems.filter(affectsVerdict).sort(byTableOrder)[0]?.code ?? null;
   const verdict = cause === null ? 'healthy' : problemTable[cause].verdict;
+  // A frozen channel still has its quorum, which it needs for reads and to be unfrozen.
+  if (cause === 'FROZEN') return { verdict, cause, failuresTolerated: spares ?? 0 };
   if (verdict === 'unavailable') return { verdict, cause, failuresTolerated: 0 };
   if (verdict === 'unknown' || spares === null) {
     return { verdict: 'unknown', cause, failuresTolerated: null };

@@ -39,7 +39,9 @@ test.each([
   ['abc', { DISK_LOW: 'c' }, 'degraded', 'DISK_LOW', 1],
   ['abc', { DISK_FULL: 'bc' }, 'unavailable', 'MAJORITY_FULL', 0],
   ['aBC', { MEMBER_DOWN: 'bc' }, 'unavailable', 'NO_QUORUM', 0],
-  ['abc', { FROZEN: '' }, 'unavailable', 'FROZEN', 0],
+  ['abc', { FROZEN: '' }, 'unavailable', 'FROZEN', 1],
+  ['abC', { FROZEN: '', MEMBER_DOWN: 'c' }, 'unavailable', 'FROZEN', 0],
+  ['aBC', { FROZEN: '', MEMBER_DOWN: 'bc' }, 'unavailable', 'NO_QUORUM', 0],
   ['abc abD', { MEMBER_DOWN: 'd' }, 'degraded', 'MEMBER_DOWN', 0],
   ['abc aDE', { MEMBER_DOWN: 'de' }, 'unavailable', 'NO_QUORUM', 0],
 ])('voters %s with %o are %s', (voters, found, verdict, cause, failuresTolerated) => {
