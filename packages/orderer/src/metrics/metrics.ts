@@ -30,7 +30,14 @@ import {
 import { type Sample, WeightedHistogram } from './weighted-histogram.ts';
 
 /** A commit takes several event loop iterations, and a scrape adds one slice to each of them. */
-const SLICE_MS = 2;
+const SLICE_MS_MIN = 2;
+/**
+ * A slice grows with the other work in its iteration. With fixed slices, the scrape of a busy orderer
+ * would time out, and Prometheus would report the orderer as down.
+ */
+const SLICE_TO_OTHER_WORK_RATIO = 0.5;
+/** Far below an election timeout. */
+const SLICE_MS_MAX = 50;
 
 export class Metrics {
   readonly busDropped: ReasonCounts<DropReason> = new Map();
@@ -87,8 +94,11 @@ export class Metrics {
   async render(): Promise<Buffer<ArrayBuffer>> {
     const steps = this.#renderPage(Buffer.from(await this.#registry.metrics()));
     for (;;) {
+      const yieldedAtMs = performance.now();
       await setImmediate();
-      const endsAtMs = performance.now() + SLICE_MS;
+      const nowMs = performance.now();
+      const shareMs = (nowMs - yieldedAtMs) * SLICE_TO_OTHER_WORK_RATIO;
+      const endsAtMs = nowMs + Math.min(Math.max(shareMs, SLICE_MS_MIN), SLICE_MS_MAX);
       do {
         const step = steps.next();
         if (step.done) return step.value;

@@ -65,3 +65,34 @@ test('a deleted channel has no series, even if it is deleted during the scrape',
   expect(namesIn(during)).toEqual(channels.slice(0, -1));
   expect(namesIn(parsePrometheus(await metrics.text()))).toEqual(channels.slice(1, -1));
 });
+
+test.each([
+  { otherWorkMs: 0, sliceMs: 2 },
+  { otherWorkMs: 40, sliceMs: 20 },
+  { otherWorkMs: 5_000, sliceMs: 50 },
+])(
+  'a scrape runs for $sliceMs ms after $otherWorkMs ms of other work',
+  async ({ otherWorkMs, sliceMs }) => {
+    const stepMs = 0.5;
+    let nowMs = 0;
+    const clock = vi.spyOn(performance, 'now').mockImplementation(() => {
+      nowMs += stepMs;
+      return nowMs;
+    });
+    let resumedAtMs = 0;
+    let longestMs = 0;
+    let pending = setImmediate(function work() {
+      longestMs = Math.max(longestMs, nowMs - resumedAtMs);
+      nowMs += otherWorkMs;
+      resumedAtMs = nowMs;
+      pending = setImmediate(work);
+    });
+    onTestFinished(() => {
+      clearImmediate(pending);
+      clock.mockRestore();
+    });
+    await metrics.text();
+    expect(longestMs).toBeGreaterThanOrEqual(sliceMs);
+    expect(longestMs).toBeLessThanOrEqual(sliceMs + 4 * stepMs);
+  },
+);
