@@ -77,3 +77,18 @@ test.each([
     expect(failure).toBeNull();
   },
 );
+
+test('updates that wait for half of their hidden deadline do not prolong an overload', async () => {
+  const { failure } = await runOverloadMode(
+    { seed: 1_025_000_032, profile: 'overload', safetyMs: 0 },
+    {
+      call: 'update of one key',
+      roundTripMs: 150,
+      disturbance: 5,
+      limit: 'signal',
+      tries: 1,
+      linkCallsPerSecond: 70,
+    },
+  );
+  expect(failure).toBeNull();
+});

@@ -43,6 +43,8 @@ const PATIENCE_MS_MAX = 4_000;
 const BATCHES_PER_LIMIT = 8;
 /** Bounds the error if a read was slow for another reason than distance. */
 const IDLE_SHARE_MAX = 2 / 3;
+/** The next batch may be larger than the recent ones. */
+const SERVICE_TIME_MARGIN = 1.5;
 
 /** Holds the locks of the calls that are waiting for another lock. */
 const BLOCKED: readonly UpdateCall[] = [];
@@ -253,7 +255,9 @@ export class Updates {
     if (deadline.signal === undefined) return false;
     const { patienceMs } = this.#queue;
     const ageMs = this.ledger.ports.clock.monotonicMs() - startMs;
-    return ageMs > patienceMs / 2 && ageMs <= patienceMs;
+    // A skipped call that could have finished would be aborted, and so prolong the overload.
+    const neededMs = Math.min(patienceMs / 2, SERVICE_TIME_MARGIN * this.#serviceTime.expectedMs);
+    return ageMs > patienceMs - neededMs && ageMs <= patienceMs;
   }
 
   #hold(call: UpdateCall, holder: readonly UpdateCall[]): void {
