@@ -157,7 +157,9 @@ test('a known channel whose members are down is unavailable, and a typo is not f
   it.host.kill('acme-1', 'globex-1', 'globex-2');
   for (const line of ['fetch 1', 'status', 'channel info']) {
     expect((await it.run(`${line} -c trade`)).exitCode, line).toBe(exitCodes.unavailable);
-    expect((await it.run(`${line} -c trad`)).exitCode, line).toBe(exitCodes.notFound);
+    // Status knows that acme-1 is silent, and a library may have created the channel there.
+    const expected = line === 'status' ? exitCodes.unavailable : exitCodes.notFound;
+    expect((await it.run(`${line} -c trad`)).exitCode, line).toBe(expected);
   }
 });
 
