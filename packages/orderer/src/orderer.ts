@@ -292,6 +292,7 @@ export class Orderer {
         unacknowledged: new SoftQuota(Number.POSITIVE_INFINITY),
         keyPages: new SoftQuota(OPEN_KEY_PAGES_MAX),
         diskOutlook: () => this.diskOutlook,
+        isUnheard: (channel) => this.#health.isUnheard(channel),
         healthOf: (channel) => this.#health.read(channel)?.health,
         networkView: (channel) => ({
           site: record.site,

@@ -39,6 +39,8 @@ export interface EndpointServices {
   readonly keyPages: SoftQuota;
   readonly diskOutlook: () => DiskOutlook;
   readonly healthOf: (channel: Channel) => ChannelHealth | undefined;
+  /** Whether the channel's leader seems to receive nothing from this orderer. */
+  readonly isUnheard: (channel: Channel) => boolean;
   readonly networkView: (channel: Channel) => NetworkView;
 }
 

@@ -2,7 +2,8 @@
  * Provides this orderer's verdict on each channel, and sends its reports to the other members.
  *
  * Invariant: health is advice. This folder only reads the channels, and never wakes one. Its results
- * reach only the metrics, `info` replies and the monitors of other orderers.
+ * reach only the metrics, `info` replies and the monitors of other orderers, and can send a stream's
+ * reader to another member.
  */
 import type { ChannelConfig } from '@cairn/ledger';
 import { getOrCreate } from '@cairn/platform';
@@ -86,6 +87,21 @@ export class HealthMonitor {
     );
     const health = this.#assess(view, tracked);
     return health && { health, sinceMs: tracked.sinceMs };
+  }
+
+  /**
+   * Whether the leader seems to receive nothing from this follower. It then sends heartbeats, but
+   * stops sending blocks, and only its missing report distinguishes that from an idle channel.
+   */
+  isUnheard(channel: Channel): boolean {
+    const { isLeader, leaderName, leader, config } = channel;
+    if (isLeader || leaderName === null || config.removed === true) return false;
+    if ((leader.knownForMs ?? 0) <= SUMMARY_INTERVAL_MS) return false;
+    const { table, versions } = this.#peers;
+    const peer = table.of(channel, leaderName);
+    if (peer === null || !versions.canExchange(peer, 'frames.health')) return false;
+    const { healthSummaries, ports } = this.#orderer;
+    return healthSummaries.reportOf(peer, channel, ports.clock.monotonicMs()) === undefined;
   }
 
   readUnopened(why: ChannelProblem): HealthReading {

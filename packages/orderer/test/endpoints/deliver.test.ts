@@ -225,6 +225,15 @@ describe('an orderer that has lost its leader', () => {
     expect(readers.map(lastRejection).filter(Boolean)).toEqual(['NO_LEADER', 'NO_LEADER']);
   });
 
+  test('ends its streams if it hears the leader, but the leader does not hear it', () => {
+    const cluster = started(5, ['mychannel']);
+    const name = followerIn(cluster);
+    const readers = range(1, 8).map(() => deliver(cluster, { start: 0 }));
+    cluster.isCut = (from, to) => from === name && to.startsWith('orderer');
+    cluster.world.runFor(10_000);
+    expect(readers.map(lastRejection).filter(Boolean)).toEqual(['NO_LEADER', 'NO_LEADER']);
+  });
+
   test('serves its blocks to new streams, and never sends them a heartbeat', () => {
     const cluster = clusterOf(2, { orderers: 3 });
     cluster.awaitHeight(3);
