@@ -21,3 +21,8 @@ ssize_t pwrite64(int file, const void *bytes, size_t length, off64_t offset) {
   ssize_t (*real)(int, const void *, size_t, off64_t) = dlsym(RTLD_NEXT, "pwrite64");
   return real(file, bytes, length, offset);
 }
+
+/* Some builds of libuv call the same function by this name. */
+ssize_t pwrite(int file, const void *bytes, size_t length, off_t offset) {
+  return pwrite64(file, bytes, length, offset);
+}
