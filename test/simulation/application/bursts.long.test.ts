@@ -76,6 +76,23 @@ scenario(
   },
 );
 
+scenario('a retry gets the receipt of its aborted update', 400, async ({ channel, world }) => {
+  await channel.update({ id: 'first', keys: ['shop'] }, decide);
+  const stop = new AbortController();
+  const payment = { id: 'payment', keys: ['shop'] };
+  const aborted = channel.update({ ...payment, signal: stop.signal }, () => {
+    world.in(300, () => stop.abort('the caller has left'));
+    return decide();
+  });
+  const neighbor = channel.update({ id: 'neighbor', keys: ['shop'] }, decide);
+  await expect(aborted).rejects.toBe('the caller has left');
+  const startMs = world.nowMs;
+  const receipt = await channel.update(payment, () => expect.unreachable());
+  expect(world.nowMs - startMs).toBeLessThan(400);
+  expect(await neighbor).toMatchObject({ block: receipt.block, duplicate: false });
+  expect(receipt).toEqual(await channel.update(payment, decide));
+});
+
 scenario('a few impatient updates do not starve the others', 150, async ({ channel, world }) => {
   await channel.block(1);
   const outcomes = await burst(1_500, async (at) => {

@@ -77,6 +77,9 @@ export class UpdateBatch {
   attemptedAtMs: number;
   /** The calls that still need this batch, oldest first. */
   readonly #calls: Set<UpdateCall>;
+  /** The retries that wait for the receipt of a call that has given up, by id. */
+  readonly #retries = new Map<string, (receipt: UpdateReceipt | null) => void>();
+  #sent: readonly DecidedCall[] = [];
   readonly #queue: UpdateQueue;
   readonly #startMs: number;
   readonly #abandoned = new AbortController();
@@ -101,7 +104,11 @@ export class UpdateBatch {
       await this.#queue.reads.read(this.#calls);
       const decided = await this.#decide();
       if (decided.length === 0) continue;
+      this.#sent = decided;
       await this.#commit(decided).catch((error: unknown) => this.#recover(decided, error));
+      this.#sent = [];
+      for (const resolve of this.#retries.values()) resolve(null);
+      this.#retries.clear();
       this.#lastAttemptMs = clock.monotonicMs() - startMs;
       if (this.#calls.size > 0) this.attemptedAtMs = clock.monotonicMs();
     }
@@ -110,6 +117,15 @@ export class UpdateBatch {
   /** Removes a call that has failed. The requests of the batch end only with its last call. */
   remove(call: UpdateCall): void {
     if (this.#calls.delete(call) && this.#calls.size === 0) this.#abandoned.abort();
+  }
+
+  /**
+   * If the current submission has this id for a call that gave up, returns the result of that
+   * submission for the call's retry. The result is null if the submission ends without a receipt.
+   */
+  takeOver(id: string): Promise<UpdateReceipt | null> | undefined {
+    if (!this.#sent.some(({ call }) => call.id === id && call.hasFailed)) return undefined;
+    return new Promise((resolve) => this.#retries.set(id, resolve));
   }
 
   get #isOverdue(): boolean {
@@ -172,7 +188,9 @@ export class UpdateBatch {
     for (const { call, items } of decided) {
       this.#calls.delete(call);
       const payload = asBuffer(items[0]!.transaction.payload);
-      call.resolve(Object.assign(receipts[at]!, { payload }));
+      const receipt = Object.assign(receipts[at]!, { payload });
+      call.resolve(receipt);
+      this.#retries.get(call.id)?.(Object.assign(receipt, { duplicate: true }));
       at += items.length;
     }
     const written = decided.flatMap(({ call, items }) => (items.length > 1 ? call.keys : []));

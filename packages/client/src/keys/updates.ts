@@ -153,6 +153,12 @@ export class Updates {
    */
   async #enqueueUnlessCommitted(call: UpdateCall): Promise<void> {
     const { pin, ports, reader } = this.ledger;
+    // A lookup downloads the whole block, which takes as long as it took to send the batch.
+    let pending: Promise<UpdateReceipt | null> | undefined;
+    for (const batch of this.#running.keys()) pending ??= batch.takeOver(call.id);
+    const receipt = await pending;
+    if (receipt) return call.resolve(receipt);
+    if (call.hasFailed || call.deadline.hasExpired()) return;
     const limits = { timeoutMs: call.deadline.remainingMs(), signal: call.deadline.signal };
     const lookup = createLookup(reader, Deadline.perCall(ports, limits, 'updates'));
     // The first lookup can arrive directly behind the submission. A batch reports any lasting error.
