@@ -93,6 +93,21 @@ scenario('a retry gets the receipt of its aborted update', 400, async ({ channel
   expect(receipt).toEqual(await channel.update(payment, decide));
 });
 
+scenario('a few updates are not shed after slow batches', 2, async ({ channel, link, world }) => {
+  const pay = (id: string, timeoutMs: number) =>
+    channel.update({ id, keys: ['shop'], timeoutMs }, decide);
+  const paySlowly = (id: string) =>
+    channel.update({ id, keys: ['shop'] }, () => {
+      link.stall(1_000);
+      return decide();
+    });
+  await paySlowly('first');
+  const second = paySlowly('second');
+  await world.sleep(300);
+  expect(await outcomeOf(pay('third', 1_500))).toBe('ok');
+  await second;
+});
+
 scenario('a few impatient updates do not starve the others', 150, async ({ channel, world }) => {
   await channel.block(1);
   const outcomes = await burst(1_500, async (at) => {

@@ -243,6 +243,8 @@ export class Updates {
 
   /** A call that times out in its batch still commits, but its caller gets no receipt. */
   #shedIfLate(call: UpdateCall): boolean {
+    // Shedding one of a few calls would help no other call, and the estimate may be too high.
+    if (this.#openCalls <= RUNNING_CALLS.min) return false;
     const { startMs, deadline } = call;
     const nowMs = this.ledger.ports.clock.monotonicMs();
     const isLate = nowMs + this.#serviceTime.expectedMs >= deadline.atMs;
