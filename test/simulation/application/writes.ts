@@ -157,10 +157,12 @@ async function update(call: Call, keys: readonly string[], id = call.history.cre
 async function updateAgainstRival(call: Call): Promise<void> {
   const keys = [call.history.createId('contended')];
   const rival = { channel: call.rival.channel, cost: { blocks: [], bytes: 0, waitMs: 0 } };
+  // At the longest distance, the default timeout is shorter than this operation's bound.
+  const limits = { timeoutMs: 30_000, ...call.limits };
   let isDone = false;
   await concurrently(2, async (at) => {
     try {
-      if (at === 1) await update(call, keys);
+      if (at === 1) await update({ ...call, limits }, keys);
       else while (!isDone) await update({ ...call.step(), ...rival }, keys);
     } finally {
       isDone = true;
