@@ -111,7 +111,9 @@ export class ReadWindow {
     // By Little's law, this many reads in flight would take the target time.
     const fitting = (position * targetMs) / tookMs;
     if (tookMs <= targetMs) {
-      const ceilingMs = deadline.signal ? Math.min(targetMs, HIDDEN_DEADLINE_LATENCY_MS) : targetMs;
+      // The signal of an update's read is internal, and updates limit their own backlog.
+      const mayHideDeadline = deadline.signal !== undefined && deadline.call.purpose !== 'updates';
+      const ceilingMs = mayHideDeadline ? Math.min(targetMs, HIDDEN_DEADLINE_LATENCY_MS) : targetMs;
       const isBelowCeiling = this.#limit < (position * ceilingMs) / tookMs;
       const mayGrow = this.#hasQueued && (isBelowCeiling || !time.isQueuing(tookMs));
       const growth = nowMs - this.#congestedAtMs < CONGESTED_LATENCY_MS ? CAUTIOUS_GROWTH : 1;
