@@ -9,6 +9,7 @@ import { fabricBench } from './fabric/fabric.ts';
 import { keysBench } from './keys/keys.ts';
 import { mixedBench } from './mixed/mixed.ts';
 import { describeFlags, UsageError } from './options.ts';
+import { overloadBench } from './overload.ts';
 import { peersBench } from './peers.ts';
 import { postgresBench } from './postgres.ts';
 import { profileBench } from './profile/profile.ts';
@@ -19,6 +20,7 @@ import { scaleBench } from './scale/scale.ts';
 const benches: readonly Bench[] = [
   callsBench,
   consumersBench,
+  overloadBench,
   peersBench,
   roundTripsBench,
   restartBench,

@@ -6,8 +6,8 @@ import { freePorts } from '../../support/ports.ts';
 import type { CairnCluster, Orderer } from '../support/cairn-cluster.ts';
 import { cliOf, thisCheckout } from '../support/checkout.ts';
 import { writeUsersFile } from '../support/gateway.ts';
+import { type Link, startLink } from '../support/link.ts';
 import type { Workspace } from '../support/workspace.ts';
-import { type Link, startLink } from './link.ts';
 import { Service, type ServiceDefinition } from './service.ts';
 
 export interface DeploymentPlan {

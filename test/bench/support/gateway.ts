@@ -16,15 +16,20 @@ export function writeUsersFile(path: string, token: string | null): void {
   writeFileSync(path, JSON.stringify({ tokensRequired: token !== null, users }));
 }
 
-export async function startGateway(workspace: Workspace, cluster: CairnCluster, usersFile: string) {
+export async function startGateway(
+  workspace: Workspace,
+  cluster: CairnCluster,
+  usersFile: string,
+  natsUrl = cluster.broker.url,
+) {
   const [port] = await freePorts(1);
   const url = `http://127.0.0.1:${port}`;
-  const settings = ['--server', cluster.broker.url, '--users-file', usersFile];
+  const settings = ['--server', natsUrl, '--users-file', usersFile];
   const gateway = await cluster.startCli('gateway', '--port', String(port), ...settings);
   workspace.defer(() => gateway.kill());
   const isSettled = async () =>
     !gateway.isRunning() || (await fetch(url, { method: 'HEAD' })).status > 0;
   await cluster.orderers[0]!.waitFor('the gateway started', isSettled, 50);
   if (!gateway.isRunning()) throw new Error(`The gateway exited:\n${gateway.output()}`);
-  return { name: 'gateway', url, pid: gateway.pid };
+  return { name: 'gateway', url, pid: gateway.pid, kill: () => gateway.kill() };
 }

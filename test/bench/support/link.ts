@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Workspace } from '../support/workspace.ts';
+import type { Workspace } from './workspace.ts';
 
 export interface LinkSpeed {
   readonly delayMs: number;
