@@ -123,6 +123,20 @@ A definition is rejected if it would allow a block larger than 640 KiB. For vali
 
 `;
 
+const tuning = `
+### Tune block cutting
+
+The defaults rarely need tuning. If no block is in flight, the leader cuts a block without waiting for
+\`batch.timeoutMs\`, so a lone transaction is not delayed. Transactions that arrive in the meantime form the next block.
+The leader cuts it when the previous block commits, when it is full, or after \`batch.timeoutMs\`, whichever comes first.
+
+| Goal | Change |
+|---|---|
+| Higher throughput | Submit more transactions concurrently, to fewer channels. Blocks then fill up by themselves. Raise \`batch.maxTransactions\` only if blocks reach that limit before they reach \`batch.preferredBytes\`. |
+| Lower latency between distant orderers | Set \`batch.timeoutMs\` below their round-trip time, so that more blocks are in flight at once. Each additional block costs CPU time and disk space. |
+| Smaller downloads for \`lookup\`, which fetches a whole block | Lower \`batch.preferredBytes\`, at the cost of bulk throughput. |
+`;
+
 export function configurationPage(): string {
   const orderer = z.toJSONSchema(ordererFileSchema, { io: 'input' }) as Node;
   const channelSchema = join(checkout, 'channels', 'channel.schema.json');
@@ -138,5 +152,5 @@ export function configurationPage(): string {
     ['Key', 'Type', 'Default', 'Description'],
     leavesOf(channel, [], false).map((leaf) => [code(leaf.path.join('.')), ...common(leaf)]),
   );
-  return `${note}${introduction}${ordererTable}${local}${channels}${channelTable}`;
+  return `${note}${introduction}${ordererTable}${local}${channels}${channelTable}${tuning}`;
 }

@@ -17,7 +17,8 @@ line, run \`cairn explain CODE\`.
 
 Resubmitting a transaction with the same id is always safe. A channel commits each id at most once, and a resubmission with
 the same payload returns the original receipt. \`OUTCOME_UNKNOWN\` is retryable unless its \`cause\` is \`CLIENT_CLOSED\` or
-\`CHANNEL_NOT_FOUND\`, in which case you must fix the cause first.
+\`CHANNEL_NOT_FOUND\`, in which case you must fix the cause first. With the cause \`CHANNEL_REMOVED\`, it can be final, so
+always check the error's \`retryable\` field.
 
 `;
 

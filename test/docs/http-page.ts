@@ -123,6 +123,9 @@ curl http://127.0.0.1:8080/v1/channels/mychannel/blocks/newest
 curl -N http://127.0.0.1:8080/v1/channels/mychannel/events
 \`\`\`
 
+A payload can be any bytes, but must not be empty. By default, a transaction is limited to 256 KiB, including its id
+(see [\`batch.maxTransactionBytes\`](configuration.md#channel-definition)). A larger one gets 413 \`TRANSACTION_TOO_LARGE\`.
+
 In every response, \`payload\` is base64-encoded. The first command returns a receipt:
 
 \`\`\`json

@@ -243,7 +243,7 @@ const sections: readonly Section[] = [
 
 const introduction = `# Limits
 
-This page lists Cairn's built-in limits. A request that exceeds a limit is rejected with an error code. It is never truncated.
+This page lists Cairn's built-in limits. Unless its row says otherwise, a request that exceeds a limit is rejected with an error code. Data is never truncated.
 
 `;
 
