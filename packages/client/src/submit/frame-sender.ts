@@ -131,6 +131,7 @@ interface Attempt extends LeaderWait {
 
 interface Pause extends LeaderWait {
   readonly frame: Frame;
+  readonly kind: PauseKind;
   readonly timer: Cancellable;
 }
 
@@ -171,6 +172,11 @@ export class FrameSender {
     return { bodyBytesMax: Math.min(bodyBytesMax, this.#window.frameBytesMax), transactionsMax };
   }
 
+  get awaitsLeader(): boolean {
+    for (const { kind } of this.#pauses) if (kind === 'leader') return true;
+    return false;
+  }
+
   /** The time from sending a frame until its reply. */
   get expectedMs(): number {
     return this.#window.serviceTime.expectedMs;
@@ -192,7 +198,7 @@ export class FrameSender {
       current: null,
       requests: new Set(),
     };
-    this.#window.enter(bytes);
+    this.#window.enter(frame);
     this.#frames.add(frame);
     this.#attempt(frame);
   }
@@ -495,6 +501,7 @@ export class FrameSender {
     const timer = budget.after(this.#channel, delayMs, () => this.#endPause(pause));
     const pause: Pause = {
       frame,
+      kind,
       timer,
       startMs: clock.monotonicMs(),
       leaderThen: this.#leaders.known,

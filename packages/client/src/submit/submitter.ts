@@ -46,6 +46,7 @@ export class Submitter {
   readonly #deadlines: DeadlineTimer;
   readonly #waiting = new WaitingQueue();
   readonly #sender: FrameSender;
+  #lastShedDeadlineMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: SubmitterOptions, ports: RequestPorts) {
     this.#options = options;
@@ -156,22 +157,27 @@ export class Submitter {
 
   /**
    * Submissions keep their order, so under overload each one is sent at the last moment, and needs a
-   * margin. It is shed only in favor of a newer submission, so a single burst is sent in full.
+   * margin. The margin applies only after a submission had too little time even without it, so a
+   * backlog that drains in time loses nothing. A submission is shed only in favor of a newer one, so a
+   * single burst is sent in full.
    */
   #launchNext(): void {
     const { clock, calls } = this.#ports;
     const nowMs = clock.monotonicMs();
     const { expectedMs, newFrameLimits } = this.#sender;
     const newestMs = this.#waiting.newest?.deadlineMs ?? 0;
-    const neededMs = nowMs + 2 * expectedMs;
     const members = this.#waiting.takeFrame(newFrameLimits, (pending) => {
       const { queuedAtMs, deadlineMs } = pending;
-      if (queuedAtMs === null || deadlineMs >= neededMs) return;
+      if (queuedAtMs === null) return;
+      const marginMs = queuedAtMs < this.#lastShedDeadlineMs ? expectedMs : 0;
+      if (deadlineMs >= nowMs + expectedMs + marginMs) return;
       const fromMs = sheddableFromMs(queuedAtMs, deadlineMs);
       // An estimate as long as the timeout must not make the entire queue count as one burst.
       const isSameBurst = newestMs - deadlineMs <= Math.min(expectedMs, fromMs - queuedAtMs);
-      if (nowMs < fromMs || isSameBurst) return;
+      // Without a leader, the cause of the backlog is an outage and not the load.
+      if (nowMs < fromMs || isSameBurst || this.#sender.awaitsLeader) return;
       if (pending.isCall) calls.shed++;
+      this.#lastShedDeadlineMs = deadlineMs;
       this.#giveUp(pending, 'OVERLOADED');
     });
     for (const pending of members) this.#markDequeued(pending);

@@ -8,7 +8,9 @@
  *
  * The byte limit keeps the latency well below the callers' timeout. A longer backlog on the link or in
  * the leader would commit transactions whose callers have given up, so it must wait in the client.
+ * Light traffic cannot show that the congestion has ended, so a limit that goes unused is lifted.
  */
+import { TIMEOUT_MS_DEFAULT } from '../limits.ts';
 import { ServiceTime } from '../request/service-time.ts';
 
 /** Limits on one channel's frames that are waiting for a reply or for a retry. */
@@ -33,6 +35,7 @@ export class Window {
   #bytes = 0;
   #framesMax = FRAMES_IN_FLIGHT_MAX;
   #bytesMax = BYTES_IN_FLIGHT_MAX;
+  #bytesMaxExpiresAtMs = Number.NEGATIVE_INFINITY;
   #shrunk = 0;
 
   get isOpen(): boolean {
@@ -53,9 +56,11 @@ export class Window {
     return this.#shrunk;
   }
 
-  enter(bytes: number): void {
+  enter({ sentAtMs, bytes, timeoutMs }: SentFrame): void {
+    if (sentAtMs > this.#bytesMaxExpiresAtMs) this.#bytesMax = BYTES_IN_FLIGHT_MAX;
     this.#frames++;
     this.#bytes += bytes;
+    if (!this.isOpen) this.#keepByteLimit(sentAtMs, timeoutMs);
   }
 
   leave(bytes: number): void {
@@ -76,7 +81,17 @@ export class Window {
     let limit = this.serviceTime.nextLimit(this.#bytesMax, load, nowMs - sentAtMs, timeoutMs);
     if (outcome === 'timeout' && Number.isFinite(timeoutMs))
       limit = Math.min(limit, this.#bytesMax, load / 2);
+    if (limit < load) {
+      // Even the smallest window would have admitted this load, so the delay had another cause.
+      if (load < BYTES_IN_FLIGHT_MIN) return;
+      this.#keepByteLimit(nowMs, timeoutMs);
+    }
     this.#bytesMax = Math.min(BYTES_IN_FLIGHT_MAX, Math.max(BYTES_IN_FLIGHT_MIN, limit));
+  }
+
+  #keepByteLimit(nowMs: number, timeoutMs: number): void {
+    const untilMs = nowMs + Math.min(timeoutMs, TIMEOUT_MS_DEFAULT);
+    this.#bytesMaxExpiresAtMs = Math.max(this.#bytesMaxExpiresAtMs, untilMs);
   }
 
   onReply(): void {

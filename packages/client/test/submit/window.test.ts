@@ -2,10 +2,12 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { BYTES_IN_FLIGHT_MAX, FRAMES_IN_FLIGHT_MAX, Window } from '../../src/submit/window.ts';
 
+const smallFrame = { sentAtMs: 0, bytes: 1_000, bytesAhead: 0, timeoutMs: 2_000 };
+
 /** Counts how many one-byte frames the window admits, then releases them. */
 function roomOf(window: Window): number {
   let frames = 0;
-  for (; window.isOpen; frames++) window.enter(1);
+  for (; window.isOpen; frames++) window.enter({ ...smallFrame, bytes: 1 });
   for (let i = 0; i < frames; i++) window.leave(1);
   return frames;
 }
@@ -44,13 +46,11 @@ test('the window always admits at least one frame and never more than the maximu
 
 test('the window is closed while too many bytes are in flight', () => {
   const window = new Window();
-  window.enter(BYTES_IN_FLIGHT_MAX);
+  window.enter({ ...smallFrame, bytes: BYTES_IN_FLIGHT_MAX });
   expect(window.isOpen).toBe(false);
   window.leave(BYTES_IN_FLIGHT_MAX);
   expect(window.isOpen).toBe(true);
 });
-
-const smallFrame = { sentAtMs: 0, bytes: 1_000, bytesAhead: 0, timeoutMs: 2_000 };
 
 test('a backlog beyond the smallest window is not mistaken for distance', () => {
   const window = new Window();
@@ -58,13 +58,34 @@ test('a backlog beyond the smallest window is not mistaken for distance', () => 
   for (let bytesAhead = 0; bytesAhead < 20_000; bytesAhead += 1_000) {
     window.noteLatency({ ...smallFrame, bytesAhead }, 440 + bytesAhead / 25, 'reply');
   }
-  window.enter(20_000);
+  window.enter({ ...smallFrame, bytes: 20_000 });
   expect(window.isOpen).toBe(false);
 });
 
 test('after timeouts, the byte limit is small, and the only frame may use all of it', () => {
   const window = new Window();
-  window.noteLatency(smallFrame, 2_000, 'timeout');
+  window.noteLatency({ ...smallFrame, bytesAhead: 10_000 }, 2_000, 'timeout');
   for (let count = 0; count < 5; count++) window.timedOut(window.shrunk);
   expect([roomOf(window), window.frameBytesMax]).toEqual([1, 8 * 1024]);
+});
+
+test('the timeout of a lone small frame does not lower the byte limit', () => {
+  const window = new Window();
+  window.noteLatency(smallFrame, 2_000, 'timeout');
+  window.enter({ ...smallFrame, sentAtMs: 2_000, bytes: 1_000_000 });
+  expect(window.isOpen).toBe(true);
+});
+
+test('a lowered byte limit lasts while it is reached, and is lifted one timeout later', () => {
+  const window = new Window();
+  window.noteLatency({ ...smallFrame, bytesAhead: 100_000 }, 2_000, 'timeout');
+  const isOpenAfter = (sentAtMs: number, bytes: number): boolean => {
+    window.enter({ ...smallFrame, sentAtMs, bytes });
+    const { isOpen } = window;
+    window.leave(bytes);
+    return isOpen;
+  };
+  for (const nowMs of [3_000, 4_500, 6_000]) expect(isOpenAfter(nowMs, 100_000)).toBe(false);
+  expect(isOpenAfter(7_500, 1_000)).toBe(true);
+  expect(isOpenAfter(8_001, 100_000)).toBe(true);
 });
