@@ -5,7 +5,7 @@ import type { Cluster } from '../world/cluster.ts';
 import type { Application } from './application.ts';
 import { ApplicationRun } from './application-run.ts';
 
-interface Stage extends Pick<Application, 'channel' | 'client' | 'link'> {
+interface Stage extends Pick<Application, 'channel' | 'client' | 'link' | 'rng'> {
   readonly run: ApplicationRun;
   readonly world: Cluster['world'];
   /** A channel of another client, next to the broker. */
@@ -75,6 +75,51 @@ scenario(
     expect(new Set(await Promise.all(reads.slice(-375)))).toEqual(new Set(['ok']));
   },
 );
+
+for (const [stallMs, timeoutMs] of [
+  [1_500, 3_000],
+  [6_000, 10_000],
+] as const) {
+  scenario(
+    `steady updates survive a stall of ${stallMs} ms with a timeout of ${timeoutMs} ms`,
+    150,
+    async ({ channel, link, world, rng }) => {
+      await channel.block(1);
+      world.in(2_000, () => link.stall(stallMs));
+      const outcomes = await burst(720, async (at) => {
+        await world.sleep(16 * at);
+        const keys = [`from-${rng.below(400)}`, `to-${rng.below(400)}`];
+        const transfer = () => ({ payload: 'paid', append: ['-1', '+1'] });
+        await Promise.all([
+          channel.update({ id: `${at}`, keys, timeoutMs }, transfer),
+          channel.key('shop').newest({ timeoutMs }),
+        ]);
+      });
+      expect(outcomes).toEqual({ ok: 720 });
+    },
+  );
+}
+
+scenario('a backlog of submissions that drains in time loses none', 40, async (stage) => {
+  const { channel, link, world } = stage;
+  await channel.submit('first');
+  link.bytesPerMs = 100;
+  const submitEvery = (intervalMs: number, count: number, payload: string) =>
+    burst(count, (at) => world.sleep(intervalMs * at).then(() => channel.submit(payload)));
+  const outcomes = [submitEvery(20, 350, 'x'.repeat(4_096)), submitEvery(500, 28, 'x')];
+  expect(await Promise.all(outcomes)).toEqual([{ ok: 350 }, { ok: 28 }]);
+});
+
+scenario('an outage is not reported as overload', 10, async ({ run, channel, client, world }) => {
+  await channel.submit('first');
+  for (const node of run.cluster.nodes.slice(1)) node.crash();
+  const outcomes = await burst(500, async (at) => {
+    await world.sleep(10 * at);
+    await channel.submit('x', { timeoutMs: 3_000 });
+  });
+  expect(outcomes).not.toHaveProperty('OVERLOADED');
+  expect([outcomes.ok, client.stats().shed]).toEqual([undefined, 0]);
+});
 
 scenario('a retry gets the receipt of its aborted update', 400, async ({ channel, world }) => {
   await channel.update({ id: 'first', keys: ['shop'] }, decide);

@@ -69,11 +69,13 @@ export class Updates {
   /** Set from when a batch nears its target time until no call waits. */
   #isCongested = false;
   #committedAtMs = Number.NEGATIVE_INFINITY;
+  /** When the newest batch that has been measured began to read. */
+  #measuredFromMs = Number.NEGATIVE_INFINITY;
   #isDue = false;
 
   constructor(ledger: UpdateLedger) {
     this.ledger = ledger;
-    this.#queue = new CallQueue(ledger.ports.clock);
+    this.#queue = new CallQueue(ledger.ports.clock, ({ startMs }) => startMs);
     this.reads = new UpdateReads(ledger.ports, ledger.reader, (call) => this.#enqueue(call));
   }
 
@@ -247,7 +249,10 @@ export class Updates {
     if (this.#openCalls <= RUNNING_CALLS.min) return false;
     const { startMs, deadline } = call;
     const nowMs = this.ledger.ports.clock.monotonicMs();
-    const isLate = nowMs + this.#serviceTime.expectedMs >= deadline.atMs;
+    const time = this.#serviceTime;
+    // Until a caller gives up, slow batches are more likely to be the backlog of a stall.
+    const neededMsMax = this.#queue.isOverloaded ? Number.POSITIVE_INFINITY : time.targetMs(0);
+    const isLate = nowMs + Math.min(time.expectedMs, neededMsMax) >= deadline.atMs;
     if (!isLate || this.#committedAtMs <= startMs) return false;
     if (nowMs < sheddableFromMs(startMs, deadline.atMs)) return false;
     this.#queue.noteAbandoned(deadline.atMs - startMs);
@@ -281,7 +286,13 @@ export class Updates {
     const load = this.#runningCalls + (hasRead ? this.reads.detachedCount : 0);
     await batch.run();
     this.#runningCalls -= calls.length;
-    this.#measure(batch, calls, load);
+    if (batch.hasCommitted) this.#committedAtMs = this.ledger.ports.clock.monotonicMs();
+    // Reads that a stall held back must not count again after a newer batch has overtaken them.
+    const readFromMs = hasRead
+      ? Math.max(...calls.map(({ batchedAtMs }) => batchedAtMs!))
+      : batch.attemptedAtMs;
+    if (!hasRead || readFromMs >= this.#measuredFromMs) this.#measure(batch, calls, load);
+    if (batch.hasCommitted) this.#measuredFromMs = Math.max(this.#measuredFromMs, readFromMs);
     this.#running.delete(batch);
     this.#arrived = null;
     this.#holders.clear();
@@ -292,10 +303,7 @@ export class Updates {
   #measure({ hasCommitted, attemptedAtMs }: UpdateBatch, calls: UpdateCall[], load: number): void {
     const nowMs = this.ledger.ports.clock.monotonicMs();
     const time = this.#serviceTime;
-    if (hasCommitted) {
-      this.#committedAtMs = nowMs;
-      time.record(attemptedAtMs, nowMs, load <= RUNNING_CALLS.min);
-    }
+    if (hasCommitted) time.record(attemptedAtMs, nowMs, load <= RUNNING_CALLS.min);
     const ranAlone = load === calls.length && this.#runningCalls === 0;
     const newest = calls.at(-1)!;
     const newestTimeoutMs = newest.deadline.atMs - newest.startMs;

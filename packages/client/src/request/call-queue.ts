@@ -4,13 +4,15 @@
  * Normally, the oldest call goes first. Under overload, that call is the one closest to giving up, so
  * all capacity would go to results that nobody receives. A signal hides its deadline, so the only
  * evidence is a caller that has given up. For a while after that, the newest call goes first
- * (adaptive LIFO).
+ * (adaptive LIFO). Calls that have outwaited that caller are evidently more patient, and keep their turn.
  */
 import type { Clock } from '@cairn/platform/clock';
 import { TIMEOUT_MS_DEFAULT } from '../limits.ts';
 
 /** More than one batch of updates, whose calls all succeed at the same time. */
 const REMEMBERED_CALLS_MAX = 200;
+/** Callers with the same deadline do not all give up after exactly the same time. */
+const PATIENCE_MARGIN = 1.25;
 
 /** A node of a doubly linked list, because a `Set` cannot be read from its end. */
 export interface QueueEntry<T> {
@@ -21,6 +23,7 @@ export interface QueueEntry<T> {
 
 export class CallQueue<T> {
   readonly #clock: Clock;
+  readonly #startMsOf: (call: T) => number;
   /** How long each recent call waited for its result, or 0 if its caller gave up. */
   readonly #waitsMs: number[] = [];
   #endedCalls = 0;
@@ -29,8 +32,13 @@ export class CallQueue<T> {
   #overloadedUntilMs = Number.NEGATIVE_INFINITY;
   #patienceMs = 0;
 
-  constructor(clock: Clock) {
+  /**
+   * Omit `startMsOf` if an entry may be only one step of a call, because its age then says nothing
+   * about its caller's patience.
+   */
+  constructor(clock: Clock, startMsOf: (call: T) => number = () => Number.MAX_VALUE) {
     this.#clock = clock;
+    this.#startMsOf = startMsOf;
   }
 
   get isEmpty(): boolean {
@@ -48,17 +56,30 @@ export class CallQueue<T> {
 
   get next(): T | undefined {
     if (this.#oldest === null) return undefined;
-    return (this.isOverloaded ? this.#newest! : this.#oldest).call;
+    return (this.#startMsOf(this.#oldest.call) < this.#cutoffMs ? this.#oldest : this.#newest!)
+      .call;
   }
 
   /** Iterates in the order of service. The current call may be removed. */
   *[Symbol.iterator](): Generator<T, void, undefined> {
-    const { isOverloaded } = this;
-    for (let entry = isOverloaded ? this.#newest : this.#oldest; entry !== null; ) {
-      const { call } = entry;
-      entry = isOverloaded ? entry.older : entry.newer;
+    const cutoffMs = this.#cutoffMs;
+    let oldest = this.#oldest;
+    while (oldest !== null && this.#startMsOf(oldest.call) < cutoffMs) {
+      const { call } = oldest;
+      oldest = oldest.newer;
       yield call;
     }
+    for (let entry = oldest === null ? null : this.#newest; entry !== null; ) {
+      const { call } = entry;
+      entry = entry === oldest ? null : entry.older;
+      yield call;
+    }
+  }
+
+  /** The calls that began before this time are served oldest first, and ahead of all others. */
+  get #cutoffMs(): number {
+    if (!this.isOverloaded) return Number.POSITIVE_INFINITY;
+    return this.#clock.monotonicMs() - PATIENCE_MARGIN * this.#patienceMs;
   }
 
   add(call: T): QueueEntry<T> {

@@ -124,6 +124,9 @@ export class ReadWindow {
       this.#congestedAtMs = nowMs;
       // A limit that was never reached would take too long to shrink one read at a time.
       this.#limit = Math.min(this.#limit, Math.max(READS_INITIAL, this.#inFlight, position));
+    } else if (time.wasStalled(sentAtMs, tookMs)) {
+      // A smaller window would only delay the reads that queued up during the stall.
+      return;
     }
     const readsMin = this.#queue.isOverloaded ? OVERLOADED_READS_MIN : READS_MIN;
     if (this.#limit > Math.max(readsMin, fitting)) this.#limit--;

@@ -21,6 +21,8 @@ export class ServiceTime {
   #previousMs = 0;
   #roundStartMs = Number.NEGATIVE_INFINITY;
   #recordedAtMs = Number.NEGATIVE_INFINITY;
+  /** The latest period in which requests were open, but no reply arrived. */
+  #silence = { fromMs: 0, untilMs: 0 };
   #averageMs: number | null = null;
   #unloadedMs = Number.POSITIVE_INFINITY;
 
@@ -37,6 +39,9 @@ export class ServiceTime {
     const tookMs = nowMs - sentAtMs;
     // A stall holds back requests of two round trips, which must count as one.
     const endsSilence = nowMs - this.#recordedAtMs > tookMs / 2;
+    if (endsSilence) {
+      this.#silence = { fromMs: Math.max(sentAtMs, this.#recordedAtMs), untilMs: nowMs };
+    }
     if (endsSilence || sentAtMs >= this.#roundStartMs) {
       this.#previousMs = this.#latestMs;
       this.#roundStartMs = nowMs;
@@ -47,6 +52,12 @@ export class ServiceTime {
     this.#averageMs += SMOOTHING * (tookMs - this.#averageMs);
     // The average keeps one fast kind of request from making all other kinds look queued.
     this.#unloadedMs = wasUnloaded ? tookMs : Math.min(this.#unloadedMs, this.#averageMs);
+  }
+
+  /** Whether a recorded request spent most of its time in one silence. A queue keeps delivering. */
+  wasStalled(sentAtMs: number, tookMs: number): boolean {
+    const { fromMs, untilMs } = this.#silence;
+    return untilMs - Math.max(fromMs, sentAtMs) > tookMs / 2;
   }
 
   isQueuing(tookMs: number): boolean {

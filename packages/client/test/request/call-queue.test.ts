@@ -2,24 +2,43 @@ import { expect, test } from 'vitest';
 import { CallQueue } from '../../src/request/call-queue.ts';
 import { VirtualTime } from '../support/virtual-time.ts';
 
+interface Call {
+  readonly name: number;
+  readonly startMs: number;
+}
+
+const orderOf = (queue: CallQueue<Call>) => [queue.next?.name, [...queue].map(({ name }) => name)];
+
 test('the newest call goes first for a while after a caller has given up', async () => {
   const time = new VirtualTime();
-  const queue = new CallQueue<number>(time);
-  const entries = [1, 2, 3, 4].map((call) => queue.add(call));
-  queue.remove(entries[1]!);
-  expect([queue.next, [...queue]]).toEqual([1, [1, 3, 4]]);
+  const queue = new CallQueue<Call>(time);
   queue.noteAbandoned(1_000);
   queue.noteAbandoned(5);
   await time.pass(1_999);
-  expect([queue.next, [...queue], queue.patienceMs]).toEqual([4, [4, 3, 1], 1_000]);
+  const entries = [1, 2, 3, 4].map((name) => queue.add({ name, startMs: time.monotonicMs() }));
+  queue.remove(entries[1]!);
+  expect([...orderOf(queue), queue.patienceMs]).toEqual([4, [4, 3, 1], 1_000]);
   await time.pass(1);
-  expect([queue.next, queue.patienceMs]).toEqual([1, Infinity]);
-  for (const call of queue) queue.remove(entries[call - 1]!);
+  expect([...orderOf(queue), queue.patienceMs]).toEqual([1, [1, 3, 4], Infinity]);
+  for (const { name } of queue) queue.remove(entries[name - 1]!);
+  expect(queue.isEmpty).toBe(true);
+});
+
+test('calls that have outwaited the caller that gave up keep their turn', async () => {
+  const time = new VirtualTime();
+  const queue = new CallQueue<Call>(time, ({ startMs }) => startMs);
+  const add = (name: number) => queue.add({ name, startMs: time.monotonicMs() });
+  const entries = [add(1), add(2)];
+  await time.pass(1_000);
+  entries.push(add(3), add(4));
+  queue.noteAbandoned(500);
+  expect(orderOf(queue)).toEqual([1, [1, 2, 4, 3]]);
+  for (const { name } of queue) queue.remove(entries[name - 1]!);
   expect(queue.isEmpty).toBe(true);
 });
 
 test('impatient callers reverse the order only once they are no longer a minority', () => {
-  const queue = new CallQueue<number>(new VirtualTime());
+  const queue = new CallQueue<Call>(new VirtualTime());
   for (let count = 0; count < 1_000; count++) queue.noteSucceeded(500);
   for (let count = 0; count < 99; count++) queue.noteAbandoned(100);
   expect(queue.isOverloaded).toBe(false);
@@ -28,7 +47,7 @@ test('impatient callers reverse the order only once they are no longer a minorit
 });
 
 test('one caller that gives up after a longer wait than usual reverses the order', () => {
-  const queue = new CallQueue<number>(new VirtualTime());
+  const queue = new CallQueue<Call>(new VirtualTime());
   for (let count = 0; count < 1_000; count++) queue.noteSucceeded(500);
   queue.noteAbandoned(600);
   expect(queue.isOverloaded).toBe(true);

@@ -37,3 +37,13 @@ test.each([1_000, 1_030, 1_060])(
     expect(time.expectedMs).toBe(100);
   },
 );
+
+test('a request was stalled if it waited in one silence, and not behind other replies', () => {
+  const [stalled, queued] = [new ServiceTime(), new ServiceTime()];
+  for (let count = 1; count <= 20; count++) {
+    stalled.record(0, 2_000);
+    queued.record(0, 100 * count);
+  }
+  expect([stalled.wasStalled(0, 2_000), queued.wasStalled(0, 2_000)]).toEqual([true, false]);
+  expect(stalled.wasStalled(2_000, 2_000)).toBe(false);
+});
