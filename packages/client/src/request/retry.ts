@@ -157,6 +157,7 @@ class PendingRequest<T> {
   #latest: Attempt | null = null;
   #isLeaderNext = false;
   #hasTriedLeader = false;
+  #wasHedged = false;
   #attempts = 0;
   #unexpectedReplies = 0;
   /** The latest error, or null if there has been only silence. */
@@ -281,6 +282,7 @@ class PendingRequest<T> {
 
   #hedge(): void {
     const { pin } = this.#request;
+    this.#wasHedged = true;
     this.#suspectMember();
     this.#ports.connection.noteFailure(pin, 'NO_ANSWER');
     if (this.#mayRetryIn(0)) this.#retryIn(0);
@@ -320,7 +322,8 @@ class PendingRequest<T> {
     if (detour?.kind) detour.route.noteReply(detour.kind, first.target, nowMs - first.atMs);
     if (attempt !== first) {
       this.#ports.budget.reward();
-      const hasOvertaken = this.#open.size > 0;
+      // A member that reports its lag just before the retry succeeds has delayed the read as much.
+      const hasOvertaken = this.#open.size > 0 || (this.#wasHedged && attempt.target !== null);
       if (first.target !== null && detour?.kind) detour.route.leaveDetour(detour.kind);
       else if (hasOvertaken) detour?.route.startDetour(nowMs - first.atMs);
     }

@@ -1,8 +1,15 @@
-import { subjectsOf } from '@cairn/transport';
+import { type BusMessage, subjectsOf } from '@cairn/transport';
 import { expect, test } from 'vitest';
 import { READS_INITIAL } from '../../src/request/read-window.ts';
 import { CHANNEL } from '../support/sample-channel.ts';
-import { CHANNEL_ID, receiptOf, serveBatch, serveOthers } from '../support/scripted-orderer.ts';
+import {
+  CHANNEL_ID,
+  publishRejection,
+  receiptOf,
+  rejectionOf,
+  serveBatch,
+  serveOthers,
+} from '../support/scripted-orderer.ts';
 import { codeOf } from '../support/scripted-tree.ts';
 import { serveLookups, slowNetwork } from '../support/slow-network.ts';
 
@@ -65,6 +72,25 @@ test.each([50, 400, 60_000])('reads avoid a member that takes %i ms', async (del
   const direct = sent.filter((subject) => subject === subjectsOf().fetchFrom(CHANNEL, 'orderer1'));
   expect(direct.length).toBeGreaterThan(85);
   expect(await reading).toBe('unknown');
+});
+
+test('reads avoid a member that reports its lag just before the retry succeeds', async () => {
+  const { time, channel, read, orderers } = start({ orderer1: 50 });
+  const lagging = orderers[2]!;
+  let rejected = 0;
+  const rejectLate = ({ reply }: BusMessage) => {
+    rejected++;
+    time.after(520, () => publishRejection(lagging, reply!, rejectionOf('NO_LEADER')));
+  };
+  for (const _ of times(30, String)) {
+    lagging.subscribe(subjectsOf().transaction(CHANNEL), rejectLate, { queue: 'q' });
+  }
+  const reading = channel.info().then(async () => {
+    for (let count = 0; count < 10; count++) expect(await read()).toBe('unknown');
+  });
+  await time.pass(10_000);
+  await reading;
+  expect(rejected).toBe(1);
 });
 
 test('a retry goes to the leader, however often NATS picks a silent member', async () => {
