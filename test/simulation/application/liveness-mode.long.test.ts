@@ -7,6 +7,7 @@ test.each([
     'an update of many keys widens the read window, although members differ in latency',
     1_029_000_665,
   ],
+  ['a light client waits for a checkpoint that only a cut-off member has', 1_132_000_125],
 ])('%s', async (_, seed) => {
   const { failure } = await runLivenessMode({ seed, profile: 'liveness', safetyMs: 10_000 });
   expect(failure).toBeNull();

@@ -24,6 +24,12 @@ export const CURRENT_TREE: RetryPolicy = { isWindowed: true, finalCode: 'NOT_CER
  */
 export const SHARED_TREE: RetryPolicy = { ...CURRENT_TREE, isWindowed: false, retryForMs: 1_500 };
 
+/**
+ * Waits for a checkpoint that is known to exist. A member that cannot reach the others can hold one
+ * that even the leader lacks, until the voters sign again.
+ */
+export const PENDING_CHECKPOINT: RetryPolicy = { isWindowed: false, retryForMs: 3_000 };
+
 export const SINGLE_ATTEMPT: RetryPolicy = { isWindowed: false, retryForMs: 0 };
 
 /** The orderer may wait before it replies, which would occupy the window for seconds. */

@@ -24,7 +24,13 @@ import { getOrCreate } from '@cairn/platform';
 import type { Clock } from '@cairn/platform/clock';
 import { CairnError, cairnError } from '@cairn/transport';
 import { Deadline } from '../request/deadline.ts';
-import { CURRENT_TREE, PROMPT, type RetryPolicy, SHARED_TREE } from '../request/retry-policy.ts';
+import {
+  CURRENT_TREE,
+  PENDING_CHECKPOINT,
+  PROMPT,
+  type RetryPolicy,
+  SHARED_TREE,
+} from '../request/retry-policy.ts';
 import { CertifiedHeight } from './certified-height.ts';
 import { type FoundState, findState, type StateSource } from './find-state.ts';
 import { hasCode, isHarmless, unverified } from './fork-error.ts';
@@ -175,7 +181,7 @@ export class CertifiedBlocks {
   }
 
   light(): Promise<LightClient> {
-    this.#light ??= this.openLight({}).catch((error) => {
+    this.#light ??= this.#openLight({}, SHARED_TREE).catch((error) => {
       this.#light = null;
       throw error;
     });
@@ -183,9 +189,18 @@ export class CertifiedBlocks {
   }
 
   /** Creates a separate light client for the application, over the same connection. */
-  async openLight(options: LightOptions): Promise<LightClient> {
+  openLight(options: LightOptions): Promise<LightClient> {
+    return this.#openLight(options, PENDING_CHECKPOINT);
+  }
+
+  /** `updatePolicy` applies to the requests for a checkpoint that extends the client's own. */
+  async #openLight(options: LightOptions, updatePolicy: RetryPolicy): Promise<LightClient> {
     const { state = this.#options.state } = options;
-    return new LightClient({ ...(await this.#source()), ...options, state });
+    const fetch = (request: string) => {
+      const policy = request.startsWith('update') ? updatePolicy : SHARED_TREE;
+      return this.#fetch(request, this.#shared, { waitMs: 0, policy });
+    };
+    return new LightClient({ ...(await this.#source()), fetch, ...options, state });
   }
 
   /**
