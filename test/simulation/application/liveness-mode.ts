@@ -210,8 +210,10 @@ class LivenessMode {
         `transferred ${bytes} bytes, above its bound of ${bytesMax}`,
       );
     }
-    const travelMs = operation.roundTrips * (this.#roundTripMs + PROCESSING_MS);
-    const waitMs = cost.waitMs + TICKS_MS + this.#minority.length * DETECTION_MS;
+    const travelMs = (operation.roundTrips + cost.roundTrips) * (this.#roundTripMs + PROCESSING_MS);
+    // A slow member that replies just before the retry does is noticed only after several requests.
+    const detections = this.#minority.length + this.#slowMembers;
+    const waitMs = cost.waitMs + TICKS_MS + detections * DETECTION_MS;
     const boundMs = Math.ceil(travelMs + bytesMax / bytesPerMs + waitMs);
     const tookMs = record.endMs - record.startMs;
     if (tookMs > boundMs) {

@@ -45,6 +45,8 @@ export interface Cost {
   /** The first block that the call did not consume, but may have received. */
   streamedFrom?: number;
   bytes: number;
+  /** The round trips that depend on the amount of data. */
+  roundTrips: number;
   /** Time spent waiting for the application, for new blocks or for certification. */
   waitMs: number;
 }

@@ -227,7 +227,8 @@ async function readCheckpoint(call: Call): Promise<void> {
 async function synchronizeLightClient(call: Call): Promise<void> {
   const { state } = await call.channel.findState();
   const light = await call.channel.light({ state });
-
+  // The state may come from a member whose checkpoint is ahead of the leader's.
+  call.cost.waitMs += CERTIFICATION_MS;
   const { height, channelId } = await light.update();
   call.expect((ledger) => {
     ledger.checkPlace({ number: 0, hash: channelId });
@@ -237,7 +238,8 @@ async function synchronizeLightClient(call: Call): Promise<void> {
 
 export const audit: Operation = {
   name: 'audit of one orderer',
-  roundTrips: 10,
+  // Two more requests than `block`, whose first call also verifies the configuration.
+  roundTrips: 11,
   obeys: [],
   run: auditOrderer,
 };

@@ -12,6 +12,8 @@ export const PULSE_MS = 400;
 const PROGRESS_MS = 1_000;
 /** The longest time that a reply takes to reach an application, in any profile. */
 const ONE_WAY_MS_MAX = 250;
+/** Each header takes one message, and a stream may have this many unacknowledged. */
+const HEADERS_PER_ROUND_TRIP = 16;
 
 function pickStart({ application, history, rng }: Call): Exclude<Start, 'next'> {
   const { block: number, blockHash: hash } = pickRecent(rng, history.receipts);
@@ -74,6 +76,7 @@ export const followers = {
   async *followHeaders(call, from) {
     for await (const header of call.channel.followHeaders({ from, signal: call.limits.signal })) {
       call.cost.bytes += EXCHANGE_BYTES;
+      call.cost.roundTrips += 1 / HEADERS_PER_ROUND_TRIP;
       yield [header.number, header];
     }
   },

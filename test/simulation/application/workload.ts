@@ -67,7 +67,7 @@ export class Workload {
       endMs: Infinity,
       steps: [],
     };
-    const cost: Cost = { blocks: [], bytes: 0, waitMs: 0 };
+    const cost: Cost = { blocks: [], bytes: 0, roundTrips: 0, waitMs: 0 };
     this.history.calls.push(record);
     this.#trace.called(`${description} begins`);
     let outcome = 'succeeds';

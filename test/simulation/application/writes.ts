@@ -156,7 +156,10 @@ async function update(call: Call, keys: readonly string[], id = call.history.cre
 /** The rival is nearer to the leader, and updates the key without a pause. */
 async function updateAgainstRival(call: Call): Promise<void> {
   const keys = [call.history.createId('contended')];
-  const rival = { channel: call.rival.channel, cost: { blocks: [], bytes: 0, waitMs: 0 } };
+  const rival = {
+    channel: call.rival.channel,
+    cost: { blocks: [], bytes: 0, roundTrips: 0, waitMs: 0 },
+  };
   // At the longest distance, the default timeout is shorter than this operation's bound.
   const limits = { timeoutMs: 30_000, ...call.limits };
   let isDone = false;
