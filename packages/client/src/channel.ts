@@ -428,6 +428,7 @@ export class ChannelClient {
 
   /**
    * Like `follow`, but yields headers. Checks the channel, order and hash chain, not signatures.
+   * At most 16 headers arrive per round trip, so `follow` can be faster over a long distance.
    */
   followHeaders(options: FollowOptions = {}): AsyncIterableIterator<HeaderJson> {
     return followHeaders(this.#current.streams, options);

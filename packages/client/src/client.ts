@@ -288,7 +288,8 @@ export class Client {
    * finish.
    *
    * New calls fail with the code or cause `CLIENT_CLOSED`. Loops over `submitMany`, `blocks` and
-   * `history` count as open calls, but a light client does not.
+   * `history` count as open calls until they end or you call their `return` method, so first end
+   * an endless input of `submitMany`. A light client does not count.
    *
    * @example
    * process.once('SIGTERM', () => client.drain({ timeoutMs: 20_000 }));
