@@ -283,6 +283,21 @@ groups:
           summary: "{{ $labels.channel }} has failed on {{ $labels.instance }}"
           description: "{{ $labels.instance }} has stopped {{ $labels.channel }} because of an invariant violation or damaged data. It no longer votes or acknowledges blocks in this channel."
           runbook_url: docs/operations/alerts.md#cairnchannelfailed
+      # Only a stored channel has a status, which excludes members that report another member's loss.
+      # A leader replaces a missing copy within seconds. This is a warning, because the orderer cannot
+      # tell an outage from a channel that has not been created yet, or has not added it yet.
+      - alert: CairnChannelMissing
+        expr: |
+          group without (code, member, severity) (cairn_channel_problem{code="DATA_LOST"})
+            unless
+          cairn_channel_status
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has no copy of {{ $labels.channel }}"
+          description: "{{ $labels.instance }} is configured to hold {{ $labels.channel }}, but no leader has sent it the channel for two minutes. It cannot tell whether the channel is available."
+          runbook_url: docs/operations/alerts.md#cairnchannelmissing
       - alert: CairnChannelForked
         expr: cairn_channel_forked == 1
         labels:

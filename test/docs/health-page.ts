@@ -21,6 +21,13 @@ The leader assesses the channel every second, or up to every 4 seconds with hund
 report. A report expires with its term, or after 10 seconds. The CLI also finds problems that no member can see, such as
 \`RUNS_TWICE\` and \`WRONG_KEY\`. No vote, deletion or membership change depends on a verdict.
 
+A member cannot tell why another member is silent. The metrics therefore report \`MEMBER_DOWN\` or \`NO_QUORUM\` where
+\`cairn status\`, which queries each orderer, reports \`NO_CONSENT\` or \`MAJORITY_LOST\`.
+
+If an orderer has no copy of a channel in its \`channels\` setting, its metrics report \`unknown\` with \`DATA_LOST\`. After two
+minutes, they raise the warning [\`CairnChannelMissing\`](../operations/alerts.md#cairnchannelmissing). An empty orderer
+without that setting knows no channel, and reports none.
+
 ## Channels that no orderer serves
 
 Only its members store a channel, so a channel whose members are all down can look like a wrong name. If the channel's id

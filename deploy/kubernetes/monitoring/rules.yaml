@@ -253,6 +253,18 @@ spec:
             summary: "{{ $labels.channel }} has failed on {{ $labels.instance }}"
             description: "{{ $labels.instance }} has stopped {{ $labels.channel }} because of an invariant violation or damaged data. It no longer votes or acknowledges blocks in this channel."
             runbook_url: docs/operations/alerts.md#cairnchannelfailed
+        - alert: CairnChannelMissing
+          expr: |
+            group without (code, member, severity) (cairn_channel_problem{code="DATA_LOST"})
+              unless
+            cairn_channel_status
+          for: 2m
+          labels:
+            severity: warning
+          annotations:
+            summary: "{{ $labels.instance }} has no copy of {{ $labels.channel }}"
+            description: "{{ $labels.instance }} is configured to hold {{ $labels.channel }}, but no leader has sent it the channel for two minutes. It cannot tell whether the channel is available."
+            runbook_url: docs/operations/alerts.md#cairnchannelmissing
         - alert: CairnChannelForked
           expr: cairn_channel_forked == 1
           labels:

@@ -160,6 +160,8 @@ tests:
       - eval_time: 50m
         alertname: CairnChannelFailed
       - eval_time: 50m
+        alertname: CairnChannelMissing
+      - eval_time: 50m
         alertname: CairnChannelForked
       - eval_time: 50m
         alertname: CairnContradiction
@@ -1020,6 +1022,38 @@ tests:
               summary: "orderer1 is waiting for its owner's consent"
               runbook_url: docs/operations/alerts.md#cairnawaitingconsent
               description: "orderer1 is invited to a channel, but receives no blocks until its owner joins it."
+  - name: "one emptied orderer stays empty, another is catching up, and a third has its copy"
+    interval: 15s
+    input_series:
+      - series: 'cairn_channel_problem{job="cairn",channel="mychannel",instance="orderer1",code="DATA_LOST",severity="error",member="orderer1"}'
+        values: "1x12"
+      - series: 'cairn_channel_health{job="cairn",channel="mychannel",instance="orderer1"}'
+        values: "2x12"
+      - series: 'cairn_channel_problem{job="cairn",channel="mychannel",instance="orderer2",code="DATA_LOST",severity="error",member="orderer2"}'
+        values: "1x3 stale"
+      - series: 'cairn_channel_status{job="cairn",channel="mychannel",instance="orderer2"}'
+        values: "_x4 2x8"
+      - series: 'cairn_channel_problem{job="cairn",channel="mychannel",instance="orderer3",code="DATA_LOST",severity="error",member="orderer1"}'
+        values: "1x12"
+      - series: 'cairn_channel_status{job="cairn",channel="mychannel",instance="orderer3"}'
+        values: "1x12"
+    alert_rule_test:
+      - eval_time: 1m30s
+        alertname: CairnChannelMissing
+      - eval_time: 3m
+        alertname: CairnChannelUnavailable
+      - eval_time: 3m
+        alertname: CairnChannelMissing
+        exp_alerts:
+          - exp_labels:
+              job: cairn
+              channel: mychannel
+              instance: orderer1
+              severity: warning
+            exp_annotations:
+              summary: "orderer1 has no copy of mychannel"
+              runbook_url: docs/operations/alerts.md#cairnchannelmissing
+              description: "orderer1 is configured to hold mychannel, but no leader has sent it the channel for two minutes. It cannot tell whether the channel is available."
   - name: "a rolling restart of NATS, and then a frozen server"
     interval: 15s
     input_series:

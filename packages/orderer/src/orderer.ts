@@ -327,7 +327,8 @@ export class Orderer {
     const channel = this.channel(name);
     if (channel !== undefined) return this.#health.read(channel);
     const why = this.#registry.unopened.problemOf(name);
-    return why === undefined ? null : this.#health.readUnopened(why);
+    if (why !== undefined) return this.#health.readUnopened(why);
+    return this.consent.isOnlyPinned(name) ? this.#health.readMissing() : null;
   }
 
   /** Returns the channel's pruning state, or undefined if pruning is disabled. */

@@ -109,6 +109,12 @@ export class HealthMonitor {
     return { health: assessUnobserved(null, problems), sinceMs: this.#startedAtMs };
   }
 
+  /** Without a copy, this orderer cannot observe the voters, so its verdict is `unknown`. */
+  readMissing(): HealthReading {
+    const problems = [problem('DATA_LOST', this.#orderer.ordererName)];
+    return { health: assessUnobserved(null, problems), sinceMs: this.#startedAtMs };
+  }
+
   tick(): void {
     const { ports, turns, spread, healthSummaries } = this.#orderer;
     const nowMs = ports.clock.monotonicMs();

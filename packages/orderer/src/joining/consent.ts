@@ -106,6 +106,13 @@ export class Consent {
     return [...this.#pinnedIds.keys()].filter((name) => this.#pinnedId(name) !== undefined);
   }
 
+  /** Returns whether the channel is pinned, but is neither stored nor prepared here. */
+  isOnlyPinned(channel: string): boolean {
+    const store = this.#store;
+    if (this.#pinnedId(channel) === undefined || store.prepared().has(channel)) return false;
+    return !store.channels().some(({ name }) => name === channel);
+  }
+
   /** The channels whose leaders are inviting this orderer without its owner's consent. */
   get awaited(): readonly string[] {
     const oldestMs = this.#clock.monotonicMs() - DECLINED_EXPIRY_MS;

@@ -34,7 +34,8 @@ export class ChannelSeries {
 
   /** Yields after each group, and returns the parts of the text in order. */
   *render(orderer: Orderer): Generator<void, Uint8Array[]> {
-    const names = [...new Set([...orderer.channels.map(({ name }) => name), ...orderer.unopened])];
+    const open = orderer.channels.map(({ name }) => name);
+    const names = [...new Set([...open, ...orderer.unopened, ...orderer.consent.pinned])];
     const parts = this.#metrics.map(({ head }) => [head]);
     const groups = Math.ceil(names.length / GROUP_CHANNELS_MAX);
     this.#caches.length = groups;
@@ -53,8 +54,9 @@ export class ChannelSeries {
 
   #read(orderer: Orderer, name: string, caches: readonly SeriesCache[]): void {
     const channel = orderer.channel(name);
-    // The channel was deleted during the scrape.
-    if (channel === undefined && !orderer.unopened.includes(name)) return;
+    const isHeld = channel !== undefined || orderer.unopened.includes(name);
+    // The channel is prepared or withdrawn, or was deleted during the scrape.
+    if (!isHeld && !orderer.consent.isOnlyPinned(name)) return;
     const snapshot = channel && takeSnapshot(orderer, channel);
     let at = 0;
     const emit: Emit = (value, ...labelValues) => caches[at]!.add(name, labelValues, value);
@@ -63,8 +65,9 @@ export class ChannelSeries {
       if (values instanceof Map) {
         const histogram = values.get(name);
         if (histogram !== undefined) caches[at]!.add(name, [], histogram);
-      } else if (snapshot === undefined) values.readUnopened?.(emit, orderer.healthOf(name));
-      else values.readChannel(snapshot, emit);
+      } else if (snapshot !== undefined) values.readChannel(snapshot, emit);
+      else if (isHeld) values.readUnopened?.(emit, orderer.healthOf(name));
+      else values.readMissing?.(emit, orderer.healthOf(name));
     }
   }
 }

@@ -10,6 +10,7 @@ const perVerdict = (
 ): ChannelRow => ({
   ...perChannelSeries(labels, help, ({ health }, emit) => health && read(health, emit)),
   readUnopened: (emit, health) => health && read(health, emit),
+  readMissing: (emit, health) => health && read(health, emit),
 });
 
 export const healthMetricTable = {

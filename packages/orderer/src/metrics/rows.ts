@@ -51,6 +51,8 @@ export interface ChannelRow extends Row {
   readChannel(snapshot: ChannelSnapshot, emit: Emit): void;
   /** Reports the series of a channel that is too damaged to open. By default, it has none. */
   readUnopened?(emit: Emit, health: HealthReading | null): void;
+  /** Reports the series of a pinned channel that is not on this disk. By default, it has none. */
+  readMissing?(emit: Emit, health: HealthReading | null): void;
 }
 
 export interface HistogramRow extends Row {
