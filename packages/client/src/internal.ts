@@ -13,6 +13,7 @@ export {
   hasVote,
   isFork,
   isNeeded,
+  newestReply,
   withProblems,
 } from './administer/cluster-status.ts';
 export { rejectIfRemoved } from './administer/inspect-channels.ts';

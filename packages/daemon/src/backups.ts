@@ -56,15 +56,23 @@ export class OnlineBackups implements Backups {
     return this.#progress;
   }
 
-  create(offered: string | null, done: (outcome: BackupOutcome) => void): void {
+  create(
+    offered: string | null,
+    done: (outcome: BackupOutcome) => void,
+    hasChannels: boolean,
+  ): void {
     this.#progress = new Progress('Writing the backup', this.#log);
-    void this.#write(offered, this.#progress).then((outcome) => {
+    void this.#write(offered, this.#progress, hasChannels).then((outcome) => {
       this.#progress = null;
       done(outcome);
     });
   }
 
-  async #write(offered: string | null, progress: Progress): Promise<BackupOutcome> {
+  async #write(
+    offered: string | null,
+    progress: Progress,
+    hasChannels: boolean,
+  ): Promise<BackupOutcome> {
     const path =
       offered?.slice(0, -PARTIAL_SUFFIX.length) ??
       join(this.#directory, BACKUPS_DIRECTORY, newBackupName());
@@ -90,7 +98,7 @@ export class OnlineBackups implements Backups {
       await asBackupWriter(`${path}${PARTIAL_SUFFIX}`, () =>
         this.#disk.copyTo(path, progress.update, cancel.signal),
       );
-      recordBackup(this.#directory);
+      if (hasChannels) recordBackup(this.#directory);
       progress.finish();
       return { path };
     } catch (error) {

@@ -35,8 +35,8 @@ function setUp(freeMiB: number) {
     diskBytes: () => sizes.diskMiB * MEBIBYTE,
     reusableBytes: () => 100 * MEBIBYTE,
   });
-  const backUp = (offered: string | null = null) =>
-    new Promise<BackupOutcome>((resolve) => backups.create(offered, resolve));
+  const backUp = (offered: string | null = null, hasChannels = true) =>
+    new Promise<BackupOutcome>((resolve) => backups.create(offered, resolve, hasChannels));
   const advance = async (copiedMiB: number, grownMiB: number): Promise<void> => {
     await copying;
     Object.assign(sizes, { freeMiB: freeMiB - copiedMiB - grownMiB, diskMiB: 108 + grownMiB });
@@ -56,6 +56,15 @@ test('a backup that failed for lack of space succeeds once space is available', 
   await finish();
   expect(await outcome).toEqual({ path: expect.stringContaining(join(directory, 'backups')) });
   expect(lastBackupMs(directory)).toBeGreaterThan(0);
+});
+
+test('a backup without channels is not recorded as the last backup', async () => {
+  const { backUp, finish } = setUp(100);
+  const beforeMs = lastBackupMs(directory);
+  const outcome = backUp(null, false);
+  await finish();
+  expect(await outcome).toHaveProperty('path');
+  expect(lastBackupMs(directory)).toBe(beforeMs);
 });
 
 test('an abandoned copy is deleted before the free space is checked', async () => {

@@ -6,8 +6,15 @@
  * Every wait is limited, because a backup matters most when the cluster is failing.
  */
 import { toHex } from '@cairn/ledger';
-import { type BackupChannel, infoReplyShape, jsonIn, subjectsOf } from '@cairn/transport';
+import {
+  type BackupChannel,
+  type BackupReply,
+  infoReplyShape,
+  jsonIn,
+  subjectsOf,
+} from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
+import type { Consent } from '../joining/consent.ts';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
 import { leaderStateIn } from './linearizable-reads.ts';
 
@@ -105,8 +112,23 @@ function describeAll({ store, channels }: BackupSource, copies: readonly Copy[])
   });
 }
 
+/** Describes the channels that this orderer knows of, but has no copy to back up. */
+export function describeAbsent(
+  { store }: BackupSource,
+  consent: Consent,
+): Pick<BackupReply, 'expected' | 'unreadable'> {
+  const replaced = store.left().filter(({ channelId }) => store.isReplacing(channelId));
+  const expected = new Set([
+    ...consent.pinned,
+    ...store.prepared().keys(),
+    ...replaced.map(({ name }) => name),
+  ]);
+  for (const { name } of store.channels()) expected.delete(name);
+  return { expected: [...expected], unreadable: store.unreadable.length };
+}
+
 function stateOf(
-  { membership, problem, visible }: Channel,
+  { membership, problem, visible, damage }: Channel,
   leader: Copy['leader'],
 ): BackupChannel['state'] {
   if (membership.isChannelRemoved) return 'removed';
@@ -114,6 +136,7 @@ function stateOf(
   const seemsMember = membership.isJoining || (membership.isInMembers && !membership.isOutdated);
   if (!(leader?.isMember ?? seemsMember)) return 'former';
   if (problem !== null) return 'stopped';
+  if (damage.affectsChain) return 'damaged';
   if (leader == null) return 'unconfirmed';
   return visible.height >= leader.height ? 'current' : 'behind';
 }

@@ -11,8 +11,9 @@ import {
   jsonIn,
   type ServiceRequest,
 } from '@cairn/transport';
+import type { Consent } from '../joining/consent.ts';
 import type { Peers } from '../peers/peers.ts';
-import { type BackupSource, settleChannels } from './backup-channels.ts';
+import { type BackupSource, describeAbsent, settleChannels } from './backup-channels.ts';
 import { respondRejection } from './replies.ts';
 
 export type BackupOutcome = { readonly path: string } | { readonly fault: string };
@@ -20,9 +21,14 @@ export type BackupOutcome = { readonly path: string } | { readonly fault: string
 export interface Backups {
   /**
    * Copies the data to `offered`, or to a place of its own choice if that is null. It is not called
-   * again before `done`.
+   * again before `done`. A copy without channels protects nothing, so it is not recorded as the last
+   * backup.
    */
-  create(offered: string | null, done: (outcome: BackupOutcome) => void): void;
+  create(
+    offered: string | null,
+    done: (outcome: BackupOutcome) => void,
+    hasChannels: boolean,
+  ): void;
   /** Null unless a backup is running. */
   readonly progress: { readonly doneBytes: number; readonly totalBytes: number } | null;
 }
@@ -34,13 +40,15 @@ export class BackupEndpoint {
   readonly #orderer: BackupSource;
   readonly #backups: Backups | undefined;
   readonly #peers: Peers;
+  readonly #consent: Consent;
   /** The first entry is running. */
   readonly #queue: (() => void)[] = [];
 
-  constructor(orderer: BackupSource, backups: Backups | undefined, peers: Peers) {
+  constructor(orderer: BackupSource, backups: Backups | undefined, peers: Peers, consent: Consent) {
     this.#orderer = orderer;
     this.#backups = backups;
     this.#peers = peers;
+    this.#consent = consent;
   }
 
   handleProgress(request: ServiceRequest): void {
@@ -66,8 +74,9 @@ export class BackupEndpoint {
   }
 
   #run(backups: Backups, to: string | null, request: ServiceRequest): void {
-    settleChannels(this.#orderer, (channels) =>
-      backups.create(to, (outcome) => {
+    settleChannels(this.#orderer, (channels) => {
+      const contents = { channels, ...describeAbsent(this.#orderer, this.#consent) };
+      const finish = (outcome: BackupOutcome): void => {
         if ('fault' in outcome) {
           respondRejection(request, {}, 'BACKUP_FAILED', { message: outcome.fault });
           return this.#runNext();
@@ -80,11 +89,12 @@ export class BackupEndpoint {
         // Before replying, make sure that the backup will be recognized as stale if it is ever
         // restored.
         this.#peers.outdateCopies(() => {
-          if (!respond(request, { ...reply, channels })) respond(request, reply);
+          if (!respond(request, { ...reply, ...contents })) respond(request, reply);
           this.#runNext();
         });
-      }),
-    );
+      };
+      backups.create(to, finish, channels.length > 0);
+    });
   }
 
   #runNext(): void {

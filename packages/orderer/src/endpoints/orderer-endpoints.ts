@@ -155,7 +155,7 @@ function serveEndpoints(admin: AdminContext): Subscription {
   });
   const drain = (isDrained: boolean) => (request: ServiceRequest) =>
     respond(request, admin.transfers.drain(isDrained));
-  const backup = new BackupEndpoint(admin.orderer, admin.backups, admin.peers);
+  const backup = new BackupEndpoint(admin.orderer, admin.backups, admin.peers, admin.consent);
   return ports.bus.serve({
     version,
     description: 'Cairn: an orderer, independent of its channels',

@@ -1,8 +1,9 @@
+import { StoreError } from '@cairn/store';
 import { jsonIn } from '@cairn/transport';
 import { expect, test } from 'vitest';
 import { PENDING_BACKUPS_MAX } from '../../src/endpoints/backup.ts';
 import { type MemoryCluster, subjects } from '../support/memory-cluster.ts';
-import { followerIn, NAMES, remove, started } from '../support/removal.ts';
+import { followerIn, NAMES, remove, restart, started } from '../support/removal.ts';
 
 const PAYLOAD = new Uint8Array(10_000);
 const submit = (cluster: MemoryCluster) => cluster.call(subjects.submit('mychannel'), PAYLOAD).json;
@@ -29,6 +30,26 @@ test('a backup of any member has the block of a receipt that was just issued', (
     const channels = [{ channel: 'mychannel', height, leaderHeight: height, state: 'current' }];
     expect(backUp(cluster, name)).toMatchObject([{ channels }]);
   }
+});
+
+test('a pinned channel is reported as expected only while the orderer has no copy', () => {
+  const cluster = started(604, ['mychannel']);
+  const genesis = cluster.genesis.get('mychannel')!.bytes;
+  cluster.pins.set('orderer1', [{ name: 'mychannel', genesis }]);
+  restart(cluster, 'orderer1');
+  expect(backUp(cluster, 'orderer1')).toMatchObject([{ expected: [], unreadable: 0 }]);
+  for (const name of NAMES) cluster.kill(name);
+  cluster.wipe('orderer1');
+  cluster.start('orderer1');
+  expect(backUp(cluster, 'orderer1')).toMatchObject([{ channels: [], expected: ['mychannel'] }]);
+});
+
+test('a copy with a record that is known to be damaged is not reported as current', () => {
+  const cluster = started(605, ['mychannel']);
+  for (const name of NAMES.slice(1)) cluster.kill(name);
+  const error = new StoreError('RECORD_DAMAGED', 'Damaged.', { record: 'entry', number: 1 });
+  cluster.channelOf('orderer1').damage.note(error);
+  expect(backUp(cluster, 'orderer1')).toMatchObject([{ channels: [{ state: 'damaged' }] }]);
 });
 
 test('concurrent requests get one copy each, up to a limit', () => {

@@ -392,7 +392,14 @@ export interface BackupChannel {
   /** The height that the leader confirmed, or null if no leader did. */
   readonly leaderHeight: number | null;
   /** Only a `current` copy is known to have every block that had a receipt before the request. */
-  readonly state: 'current' | 'behind' | 'unconfirmed' | 'former' | 'removed' | 'stopped';
+  readonly state:
+    | 'current'
+    | 'behind'
+    | 'unconfirmed'
+    | 'former'
+    | 'removed'
+    | 'stopped'
+    | 'damaged';
 }
 
 /** The reply to `backup`, sent when the copy of the data directory is complete. */
@@ -403,6 +410,13 @@ export interface BackupReply {
   readonly path: string;
   /** Releases up to 0.9 omit it, as does a reply that would exceed the NATS message size. */
   readonly channels?: readonly BackupChannel[];
+  /**
+   * The channels that are pinned, prepared or awaiting the replacement of a damaged copy, and are not
+   * in `channels`. A pin does not prove membership. Omitted whenever `channels` is.
+   */
+  readonly expected?: readonly string[];
+  /** The number of channels whose names are too damaged to read. Omitted whenever `channels` is. */
+  readonly unreadable?: number;
 }
 
 /** The reply to `recover`. It describes an orderer's log, including uncommitted entries. */

@@ -5,13 +5,14 @@ import {
   backUp,
   type ClusterDirectory,
   dataDirectoryOf,
+  findMissingChannels,
   readClusterFile,
   requireOrderer,
 } from '@cairn/cluster';
 import { realRandom } from '@cairn/platform';
 import { deriveDirectoryId, LOST_RECORDS, restoreData, StoreError } from '@cairn/store';
 import { formatCount, rejected, usageError } from '@cairn/toolkit';
-import type { BackupChannel } from '@cairn/transport';
+import type { BackupChannel, BackupReply } from '@cairn/transport';
 import { z } from 'zod';
 import { defineCommand, quoteForShell } from '../../framework/command.ts';
 import { withAdministration } from '../../framework/connection.ts';
@@ -49,6 +50,8 @@ function warningFor(orderer: string, copy: BackupChannel): string | null {
       return `${orderer} could not reach a leader of ${channel}, so the backup may lack newer blocks. ${check}`;
     case 'stopped':
       return `${orderer} is not serving ${channel}, so its copy may be outdated or damaged. ${check}`;
+    case 'damaged':
+      return `${orderer} has damaged records in ${channel}, so the backup may lack blocks. ${check}`;
     case 'former':
       return `${orderer} is no longer a member of ${channel}, so its backups get no new blocks. Back up a current member.`;
     case 'removed':
@@ -56,13 +59,29 @@ function warningFor(orderer: string, copy: BackupChannel): string | null {
   }
 }
 
-function warningsFor(orderer: string, channels: readonly BackupChannel[] | null): string[] {
-  if (channels === null)
+function warningsFor(
+  orderer: string,
+  { channels, unreadable = 0 }: BackupReply,
+  missing: readonly string[],
+): string[] {
+  if (channels === undefined)
     return [
       `${orderer} did not report the backup's heights. Before release 0.10, an orderer can also return a backup that began before this command.`,
     ];
-  if (channels.length === 0) return [`${orderer} has no channels, so the backup has no blocks.`];
-  return channels.flatMap((copy) => warningFor(orderer, copy) ?? []);
+  const warnings = channels.flatMap((copy) => warningFor(orderer, copy) ?? []);
+  if (channels.length === 0)
+    warnings.push(`${orderer} has no channels, so the backup has no blocks.`);
+  for (const channel of missing) {
+    warnings.push(
+      `${orderer} should hold ${channel}, but the backup has no usable copy of it. See "cairn status -c ${channel}", or back up another member.`,
+    );
+  }
+  if (unreadable > 0) {
+    warnings.push(
+      `${orderer} has ${formatCount(unreadable, 'channel')} too damaged to identify, so the backup is incomplete. Check the log of ${orderer}, and back up another member.`,
+    );
+  }
+  return warnings;
 }
 
 export const backupCommand = defineCommand({
@@ -88,20 +107,16 @@ export const backupCommand = defineCommand({
       session.terminal.note(
         `Backing up ${orderer}. This can take hours, and ordering continues in the meantime.`,
       );
-      const { path, channels = null } = await withProgress(
-        session.terminal,
-        'backing up (MiB)',
-        1,
-        (progress) => {
-          const onProgress = (doneBytes: number, totalBytes: number): void =>
-            progress(Math.floor(doneBytes / MEBIBYTE), Math.ceil(totalBytes / MEBIBYTE));
-          return backUp({ orderer, to, onProgress }, connection);
-        },
-      );
+      const reply = await withProgress(session.terminal, 'backing up (MiB)', 1, (progress) => {
+        const onProgress = (doneBytes: number, totalBytes: number): void =>
+          progress(Math.floor(doneBytes / MEBIBYTE), Math.ceil(totalBytes / MEBIBYTE));
+        return backUp({ orderer, to, onProgress }, connection);
+      });
+      const { path, channels = null } = reply;
       const where = to === undefined ? 'Move it to another machine. ' : '';
       const next = `  ${where}To verify it, run "cairn verify --data ${quoteForShell(path)}".`;
       const done = `${tick} ${orderer} has written ${path}`;
-      const warnings = warningsFor(orderer, channels);
+      const warnings = warningsFor(orderer, reply, await findMissingChannels(reply, connection));
       for (const warning of warnings) connection.observer.onWarning(warning);
       return {
         json: { orderer, path, channels, warnings },
