@@ -62,12 +62,15 @@ export function closeWhileReachable<T extends object>(
   target: T,
   close: (target: T) => void,
 ): void {
+  if (closed.aborted) return;
   const reference = new WeakRef(target);
   const listener = onAbort(closed, () => {
+    // The finalizer holds the signal, whose reason has a stack trace that leads back to the target.
+    listenerFinalizer.unregister(reference);
     const reachable = reference.deref();
     if (reachable !== undefined) close(reachable);
   });
-  listenerFinalizer.register(target, listener);
+  listenerFinalizer.register(target, listener, reference);
 }
 
 export interface EitherSignal {

@@ -38,3 +38,15 @@ test('closing reaches an object that is still in use, and does not keep an unuse
   controller.abort();
   expect(closed).toEqual([used]);
 });
+
+test('a closed target is collected, even if the reason refers to it', async () => {
+  const watchAndClose = (): WeakRef<object> => {
+    const [controller, target] = [new AbortController(), {}];
+    closeWhileReachable(controller.signal, target, Object.freeze);
+    // The stack trace of an error refers to the client in the same way.
+    controller.abort({ target });
+    closeWhileReachable(controller.signal, target, Object.freeze);
+    return new WeakRef(target);
+  };
+  expect(await isCollected(watchAndClose())).toBe(true);
+});
