@@ -4,7 +4,15 @@
  * Applications use `connect`. `createClient` takes its dependencies as arguments, for tests, the
  * simulator, and processes that already have a bus.
  */
-import { type Crypto, decodeGenesis, isName, LedgerError, shareClass, toHex } from '@cairn/ledger';
+import {
+  type Crypto,
+  decodeGenesis,
+  isName,
+  LedgerError,
+  NAME_RULE,
+  shareClass,
+  toHex,
+} from '@cairn/ledger';
 import { getOrCreate, nodeCrypto } from '@cairn/platform';
 import { type Clock, type Random, realClock, realRandom } from '@cairn/platform/clock';
 import {
@@ -364,11 +372,11 @@ function checkPrefix(prefix: string | undefined): void {
 }
 
 function checkUser(user: string | undefined): void {
-  const rule = 'is not a valid user name: use a-z, 0-9 and -, starting with a letter.';
+  const rule = `is not a valid user name: ${NAME_RULE}.`;
   requireArgument(user === undefined || isName(user), user, rule);
 }
 
 function checkChannelName(name: string): void {
-  const rule = 'is not a valid channel name: use a-z, 0-9 and -, starting with a letter.';
+  const rule = `is not a valid channel name: ${NAME_RULE}.`;
   requireArgument(typeof name === 'string' && isName(name), name, rule);
 }

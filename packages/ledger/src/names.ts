@@ -44,6 +44,7 @@ export const RESERVED_NAMES: readonly string[] = [
 export const NAME_PATTERN = /^[a-z][a-z0-9-]{0,62}$/;
 const ID_PATTERN = /^[\x21-\x7e]{1,64}$/;
 
+export const NAME_RULE = `use up to 63 characters from a-z, 0-9 and -, starting with a letter. These names are reserved: ${RESERVED_NAMES.join(', ')}`;
 export const ID_RULE = 'a transaction id must be 1 to 64 printable ASCII characters with no spaces';
 
 export const CONFIG_ID_PREFIX = 'config-';
@@ -55,9 +56,7 @@ export function isName(text: string): boolean {
 function parseName(text: string, code: LedgerErrorCode, kind: string): string {
   if (isName(text)) return text;
   const shown = JSON.stringify(text.slice(0, ID_BYTES_MAX));
-  const reserved = RESERVED_NAMES.join(', ');
-  const rule = `use up to 63 characters from a-z, 0-9 and -, starting with a letter. These names are reserved: ${reserved}`;
-  throw new LedgerError(code, `${shown} is not ${kind} name: ${rule}`);
+  throw new LedgerError(code, `${shown} is not ${kind} name: ${NAME_RULE}`);
 }
 
 export const parseChannelName = (text: string): ChannelName =>
