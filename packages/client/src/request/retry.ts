@@ -157,7 +157,6 @@ class PendingRequest<T> {
   #latest: Attempt | null = null;
   #isLeaderNext = false;
   #hasTriedLeader = false;
-  #wasHedged = false;
   #attempts = 0;
   #unexpectedReplies = 0;
   /** The latest error, or null if there has been only silence. */
@@ -282,7 +281,6 @@ class PendingRequest<T> {
 
   #hedge(): void {
     const { pin } = this.#request;
-    this.#wasHedged = true;
     this.#suspectMember();
     this.#ports.connection.noteFailure(pin, 'NO_ANSWER');
     if (this.#mayRetryIn(0)) this.#retryIn(0);
@@ -322,10 +320,11 @@ class PendingRequest<T> {
     if (detour?.kind) detour.route.noteReply(detour.kind, first.target, nowMs - first.atMs);
     if (attempt !== first) {
       this.#ports.budget.reward();
-      // A member that reports its lag just before the retry succeeds has delayed the read as much.
-      const hasOvertaken = this.#open.size > 0 || (this.#wasHedged && attempt.target !== null);
+      // A member that takes this long to report its lag delays a read as much as a silent one.
+      const wasDelayed = attempt.target !== null && attempt.atMs - first.atMs >= HEDGE_MS_MIN;
+      const hasOvertaken = this.#open.size > 0;
       if (first.target !== null && detour?.kind) detour.route.leaveDetour(detour.kind);
-      else if (hasOvertaken) detour?.route.startDetour(nowMs - first.atMs);
+      else if (hasOvertaken || wasDelayed) detour?.route.startDetour(nowMs - first.atMs);
     }
     this.#release();
     this.#caller.resolve(value);

@@ -74,13 +74,13 @@ test.each([50, 400, 60_000])('reads avoid a member that takes %i ms', async (del
   expect(await reading).toBe('unknown');
 });
 
-test('reads avoid a member that reports its lag just before the retry succeeds', async () => {
+test.each([490, 520])('reads avoid a member that reports its lag after %i ms', async (delayMs) => {
   const { time, channel, read, orderers } = start({ orderer1: 50 });
   const lagging = orderers[2]!;
   let rejected = 0;
   const rejectLate = ({ reply }: BusMessage) => {
     rejected++;
-    time.after(520, () => publishRejection(lagging, reply!, rejectionOf('NO_LEADER')));
+    time.after(delayMs, () => publishRejection(lagging, reply!, rejectionOf('NO_LEADER')));
   };
   for (const _ of times(30, String)) {
     lagging.subscribe(subjectsOf().transaction(CHANNEL), rejectLate, { queue: 'q' });
