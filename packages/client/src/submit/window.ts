@@ -19,6 +19,8 @@ export const BYTES_IN_FLIGHT_MAX = 16 * 1024 * 1024;
 const BYTES_IN_FLIGHT_MIN = 8 * 1024;
 /** The byte limit is divided among several frames, so that the link is busy during a round trip. */
 const FRAMES_PER_BYTE_LIMIT = 8;
+/** The factor by which the byte limit may grow in a round trip in which frames wait on the link. */
+const GROWTH_WHILE_QUEUING = 1.25;
 
 /** A frame as it entered the window. */
 export interface SentFrame {
@@ -79,6 +81,9 @@ export class Window {
         : bytesAhead === 0 && bytes < 2 * BYTES_IN_FLIGHT_MIN;
     this.serviceTime.record(sentAtMs, nowMs, wasUnloaded && outcome === 'reply');
     let limit = this.serviceTime.nextLimit(this.#bytesMax, load, nowMs - sentAtMs, timeoutMs);
+    // The bytes ahead may already have crossed the link, so one fast reply can overstate its speed.
+    if (this.serviceTime.isQueuing(nowMs - sentAtMs))
+      limit = Math.min(limit, Math.max(this.#bytesMax, GROWTH_WHILE_QUEUING * load));
     if (outcome === 'timeout' && Number.isFinite(timeoutMs))
       limit = Math.min(limit, this.#bytesMax, load / 2);
     if (limit < load) {

@@ -89,3 +89,12 @@ test('a lowered byte limit lasts while it is reached, and is lifted one timeout 
   expect(isOpenAfter(7_500, 1_000)).toBe(true);
   expect(isOpenAfter(8_001, 100_000)).toBe(true);
 });
+
+test('one fast reply does not multiply the byte limit of a narrow link', () => {
+  const window = new Window();
+  window.noteLatency(smallFrame, 35, 'reply');
+  window.noteLatency({ ...smallFrame, bytesAhead: 29_000 }, 1_000, 'reply');
+  window.noteLatency({ ...smallFrame, sentAtMs: 1_000, bytesAhead: 9_000 }, 1_100, 'reply');
+  window.enter({ ...smallFrame, sentAtMs: 1_100, bytes: 20_000 });
+  expect(window.isOpen).toBe(false);
+});
