@@ -136,7 +136,7 @@ export async function follow(call: Call, follower: Follower, from: Start): Promi
     // The orderer has sent ahead, and continues until it learns that the stream is closed.
     cost.streamedFrom = next;
     // After a retry, the library searches backward for the first block that is new enough.
-    if (from === 'next') cost.blocks.push(...range(Math.max(0, 2 * known - next - 1), start - 1));
+    if (from === 'next') cost.blocks.push(...range(Math.max(0, 2 * known - next - 1), next - 1));
     return start;
   }
   throw new Error('The stream ended by itself.');

@@ -207,7 +207,8 @@ export const fillBlock: Operation = {
 
 export const updateManyKeys: Operation = {
   name: 'update of 1,000 keys',
-  roundTrips: 18,
+  // The read window takes five rounds to widen, and a follower's read up to three round trips.
+  roundTrips: 20,
   obeys: ALL_LIMITS,
   run: (call) =>
     update(
