@@ -50,6 +50,7 @@ export function engineFlags(nodeVersion: string): readonly string[] {
     `--heap-growing-percent=${HEAP_GROWTH_PERCENT_INITIAL}`,
     // Requests that wait for a commit survive a collection, so V8 would allocate later ones in the
     // old generation, where they keep everything they refer to alive until a full collection.
+    // This helps only as long as the HTTP server also keeps no request in a `WeakMap`.
     '--no-allocation-site-pretenuring',
     // The young generation holds too little to be worth waking several threads.
     '--no-parallel-scavenge',

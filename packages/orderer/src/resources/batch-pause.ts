@@ -9,7 +9,8 @@
  * socket write and a disk commit.
  *
  * Invariant: A timer ends each pause, and a block waits for at most one pause. No channel ever waits
- * for another channel's commit, so a slow or distant channel cannot hold up the others.
+ * for another channel's commit, so a slow or distant channel cannot hold up the others. Such a wait
+ * would also gain no throughput.
  */
 import type { Clock } from '../ports.ts';
 

@@ -9,7 +9,8 @@
  * A damaged filter is rewritten from its entries. Any other damage starts a rebuild: a new index
  * takes the ids of new blocks, while the caller feeds it the old blocks from block 0 on. Until the
  * new index has all the old blocks, a lookup must also search the damaged index before it reports
- * an id as absent.
+ * an id as absent. Only intact records can show that, so damage can delay an answer, but never
+ * cause a duplicate.
  */
 
 import { legacyPageOf } from '../compat/id-table.ts';
