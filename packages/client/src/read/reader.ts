@@ -66,7 +66,11 @@ import {
   type RetryPolicy,
   SINGLE_ATTEMPT,
 } from '../request/retry-policy.ts';
-import type { CertifiedBlocks, TreeReadOptions } from '../verify/certified-blocks.ts';
+import {
+  type CertifiedBlocks,
+  RECOVERY_WAIT_MS,
+  type TreeReadOptions,
+} from '../verify/certified-blocks.ts';
 import {
   ChannelVerifier,
   type Verification,
@@ -410,15 +414,34 @@ export class ChannelReader {
   }
 
   #readVerified<T>(kind: ReadKind, deadline: Deadline, read: () => Promise<T>): Promise<T> {
-    const { recoveries } = this.certified;
-    return this.shared.waitFor(deadline, read).catch((error: unknown) => {
+    const { generation } = this.verifier;
+    return this.shared.waitFor(deadline, read).catch(async (error: unknown) => {
       if (!hasCode(error, 'VERIFICATION_FAILED')) throw error;
       // The next read must be able to reach another orderer.
       this.#route.leaveDetour(kind);
-      if (recoveries === this.certified.recoveries) throw error;
-      // The data may have arrived before a recovery discarded it.
+      if (!(await this.hasRecoveredSince(generation, deadline))) throw error;
       return this.shared.waitFor(deadline, read);
     });
+  }
+
+  /**
+   * Returns true if the verifier knows of a recovery that it did not know at `generation`. Data that
+   * failed verification may then have arrived before the recovery discarded it, and is worth
+   * requesting once more. The search is brief, so that a forger cannot delay the alarm by silence.
+   */
+  async hasRecoveredSince(generation: number, deadline: Deadline): Promise<boolean> {
+    if (generation === this.verifier.generation) {
+      const brief = deadline.step(RECOVERY_WAIT_MS);
+      await brief.wait(this.findRecoveries(brief)).catch(() => {});
+    }
+    return generation !== this.verifier.generation;
+  }
+
+  /** Verifies the latest config block, which makes the verifier discover every recovery before it. */
+  async findRecoveries(deadline: Deadline): Promise<void> {
+    const { configNumber } = await this.info(deadline);
+    const fetching = this.#fetch(configNumber, deadline, { exists: true });
+    await this.verifier.verify(fetching, configNumber, deadline);
   }
 
   toVerifiedBlock(block: Block, { after, certified, checkSignature }: Verification): VerifiedBlock {

@@ -178,7 +178,7 @@ export class ChannelStreams {
     const verify = verifier.createStreamVerifier(({ number, hash }) =>
       this.#requireNotLost({ number, hash: toHex(hash) }),
     );
-    let { recoveries } = verifier.certified;
+    let { generation } = verifier;
     return async (bytes, number, isShared) => {
       const block = this.#sharedBlocks.get(bytes) ?? verifier.signatures.read(bytes, number);
       if (isShared) this.#sharedBlocks.set(bytes, block);
@@ -192,10 +192,10 @@ export class ChannelStreams {
         const verification = await verify(block, isShared);
         return this.reader.toVerifiedBlock(isShared ? copyOf(block) : block, verification);
       } catch (error) {
-        const isSameHistory = recoveries === verifier.certified.recoveries;
-        if (isSameHistory || !hasCode(error, 'VERIFICATION_FAILED')) throw error;
-        // The block may have arrived before a recovery discarded it, so request it once more.
-        recoveries = verifier.certified.recoveries;
+        if (!hasCode(error, 'VERIFICATION_FAILED')) throw error;
+        const deadline = Deadline.perStep(this.ports, {}, 'stream');
+        if (!(await this.reader.hasRecoveredSince(generation, deadline))) throw error;
+        generation = verifier.generation;
         return null;
       }
     };
@@ -227,8 +227,7 @@ export class ChannelStreams {
     const { reader } = this;
     const deadline = Deadline.perStep(this.ports, {}, 'stream');
     try {
-      // Verify the latest config block, which makes the verifier discover every recovery before it.
-      await reader.knownBlock((await reader.info(deadline)).configNumber, deadline);
+      await reader.findRecoveries(deadline);
       if (reader.verifier.signatures.recoveryUpTo(place.number) === null) return;
       const present = await reader.knownBlock(place.number, deadline).catch(nullIfMissing);
       if (present?.hash !== place.hash) throw this.#notInThisLedger(place, present?.hash ?? null);

@@ -82,7 +82,8 @@ export interface TransactionPlace {
 const NO_WAIT: TreeReadOptions = { waitMs: 0, policy: CURRENT_TREE };
 const BRIEF_RETRY: TreeReadOptions = { waitMs: 0, policy: SHARED_TREE };
 
-const RECOVERY_WAIT_MS = 4_000;
+/** The longest that a search for a recovery delays a verification error. */
+export const RECOVERY_WAIT_MS = 4_000;
 const RECOVERY_POLL_MS = 500;
 
 const TREE_RETRIES: FromSeveralOptions = {

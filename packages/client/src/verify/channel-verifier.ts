@@ -97,6 +97,11 @@ export class ChannelVerifier {
     this.signatures = new BlockVerifier({ ...options, fetch }, fetchHistory);
   }
 
+  /** Changes whenever either mechanism learns of a `cairn recover`. */
+  get generation(): number {
+    return this.certified.recoveries + this.signatures.generation;
+  }
+
   /**
    * Waits for a block and verifies it. If the block's number is known in advance, its tile is
    * fetched in the meantime. Rejects with `VERIFICATION_FAILED` if the block is invalid. The

@@ -97,6 +97,14 @@ export class BlockVerifier {
   }
 
   /**
+   * Changes whenever verification comes across a `cairn recover` that was not known yet.
+   * @internal
+   */
+  get generation(): number {
+    return this.#generation;
+  }
+
+  /**
    * Decodes a block and checks its number and channel id, but not its transactions or signatures.
    */
   read(bytes: Uint8Array, number: number | null): Block {

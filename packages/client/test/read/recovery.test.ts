@@ -208,6 +208,50 @@ describe('an application that has seen certified blocks accepts a recovery', () 
   });
 });
 
+describe('if a recovery discards a config block between its arrival and its verification', () => {
+  /** The block is not certified, so only the hash chain can reveal the recovery. */
+  function interleaved() {
+    const before = grown(6);
+    before.exchange([...firstVoters, [4, 0]]);
+    const after = recovered().after;
+    after.grow(4);
+    const world = stage();
+    const script = play(world, after);
+    script.certified = 0;
+    return { before, after, world, script, number: before.size - 1 };
+  }
+
+  test('a read returns the block that replaced it', async () => {
+    const { before, after, world, script, number } = interleaved();
+    script.served = before;
+    world.ordererBus.subscribe(subjectsOf().fetch(CHANNEL), () => {
+      script.served = after;
+    });
+    const block = await settled(world, world.client.channel(CHANNEL).block(number));
+    expect(block).toMatchObject({ hash: toHex(after.blocks[number]!.hash) });
+  });
+
+  test('a stream delivers the block that replaced it', async () => {
+    const { before, after, world, number } = interleaved();
+    const served = { blocks: before.blocks };
+    serveDeliver(world, served);
+    world.ordererBus.subscribe(subjectsOf().fetch(CHANNEL), () => {
+      served.blocks = after.blocks;
+    });
+    const first = world.client.channel(CHANNEL).follow({ from: number }).next();
+    expect(await settled(world, first)).toMatchObject({
+      value: { hash: toHex(after.blocks[number]!.hash) },
+    });
+  });
+
+  test('an orderer that keeps serving the discarded block still causes an error', async () => {
+    const { before, world, number } = interleaved();
+    serveDeliver(world, { blocks: before.blocks });
+    const first = world.client.channel(CHANNEL).follow({ from: number }).next();
+    expect(codeOf(await settled(world, first))).toBe('VERIFICATION_FAILED');
+  });
+});
+
 test('after a recovery, a verifier replaces only the cached configurations that were discarded', async () => {
   const lost = grown(3, []);
   lost.exchange([...firstVoters, [4, 0]]);
