@@ -126,9 +126,14 @@ export class ChannelVerifier {
     const known = mayBeLazy ? await range?.catch(() => null) : null;
     const isLazy = known != null && isInRange(this.#options.crypto, known, header.number, hash);
     const after = await this.signatures.verify(block, isLazy);
-    const certified = await this.#isCertified(block, deadline, mustBeCertified, range);
-    const checkSignature = isLazy ? () => this.signatures.checkSignature(after, block) : undefined;
-    return [block, { after, certified, checkSignature }];
+    if (!isLazy) {
+      const certified = await this.#isCertified(block, deadline, mustBeCertified, range);
+      return [block, { after, certified }];
+    }
+    // The hash is already known to be in the tree, but a recovery may have lowered the height.
+    const height = await this.certified.height.heightFor(header.number);
+    const checkSignature = () => this.signatures.checkSignature(after, block);
+    return [block, { after, certified: height !== null && header.number < height, checkSignature }];
   }
 
   /**

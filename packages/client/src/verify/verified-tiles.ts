@@ -74,8 +74,9 @@ export class VerifiedTiles {
     tile: HashTile,
     fetch: LightFetch,
   ): Promise<Uint8Array | null> {
-    const cached = this.#tiles.get(tilePath(tile));
-    if (cached !== undefined) return this.#store(tile, cached);
+    const path = tilePath(tile);
+    const cached = this.#tiles.get(path);
+    if (cached !== undefined) return this.#store(path, cached);
     const { level, index, width } = tile;
     if (width < TILE_WIDTH) return (await this.#verifyEdge(checkpoint, fetch))?.[level] ?? null;
     const parentTile = tileAt(checkpoint, level + 1, Math.floor(index / TILE_WIDTH));
@@ -85,7 +86,7 @@ export class VerifiedTiles {
     ]);
     if (parent === null || hashes === null) return null;
     const root = merkleRoot(this.#crypto, hashes, TILE_WIDTH);
-    return equalBytes(root, hashAt(parent, index % TILE_WIDTH)) ? this.#store(tile, hashes) : null;
+    return equalBytes(root, hashAt(parent, index % TILE_WIDTH)) ? this.#store(path, hashes) : null;
   }
 
   /** Returns the partial tile of each level. The root depends on every hash in these tiles. */
@@ -106,7 +107,7 @@ export class VerifiedTiles {
     const read = (level: number, first: number, count: number) =>
       hashAt(loaded[level]!, first % TILE_WIDTH, count);
     if (!equalBytes(treeRoot(this.#crypto, read, size), root)) return null;
-    return edge.map((tile) => this.#store(tile, loaded[tile.level]!));
+    return edge.map((tile) => this.#store(tilePath(tile), loaded[tile.level]!));
   }
 
   /** Fetches a tile without verifying it. Returns null if it is missing or has the wrong length. */
@@ -125,8 +126,7 @@ export class VerifiedTiles {
     return bytes?.length === tile.width * HASH_BYTES ? new Uint8Array(bytes) : null;
   }
 
-  #store(tile: HashTile, hashes: Uint8Array): Uint8Array {
-    const path = tilePath(tile);
+  #store(path: string, hashes: Uint8Array): Uint8Array {
     this.#tiles.delete(path);
     this.#tiles.set(path, hashes);
     if (this.#tiles.size > CACHED_TILES_MAX) this.#tiles.delete(this.#tiles.keys().next().value!);
