@@ -37,6 +37,14 @@ function isOutage(error: CairnError, operation: Operation): boolean {
   return error.retryable || hasCode(error, 'OUTCOME_UNKNOWN', 'QUORUM_AT_RISK');
 }
 
+/**
+ * A call that does not know the channel's id reports a missing channel if the only orderers that it
+ * can reach do not have it, such as one with a new disk while all other members are down.
+ */
+const looksMissing = (error: CairnError, { cluster }: ApplicationRun): boolean =>
+  hasCode(error, 'CHANNEL_NOT_FOUND') &&
+  cluster.alive.some((node) => node.channel(cluster.channels[0]!) === undefined);
+
 export function runClientMode(options: RunOptions): Promise<RunResult> {
   const { seed, safetyMs } = options;
   const rng = createRng(seed, 'client');
@@ -66,7 +74,8 @@ export function runClientMode(options: RunOptions): Promise<RunResult> {
       new ExitChecker(budget, run, (name) => nemesis.mayBeRemovedFromAll(name)),
       nemesis,
     ]);
-    workload.isExcused = isOutage;
+    workload.isExcused = (error, operation) =>
+      isOutage(error, operation) || looksMissing(error, run);
     nemesis.follow(actions.map(([timeMs, action]) => [world.nowMs + timeMs, action]));
     disconnectRandomly(run, rng, safetyMs);
     await callRandomly(run, rng, safetyMs);

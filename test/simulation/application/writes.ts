@@ -153,6 +153,15 @@ async function update(call: Call, keys: readonly string[], id = call.history.cre
   expectReceipt(call, receipt, id, decode(receipt.payload));
 }
 
+/**
+ * For an update that waits for other updates. At the longest distance, the default timeout is shorter
+ * than the bound of such an operation, which the `liveness` profile checks separately.
+ */
+const withLongTimeout = (call: Call): Call => ({
+  ...call,
+  limits: { timeoutMs: 30_000, ...call.limits },
+});
+
 /** The rival is nearer to the leader, and updates the key without a pause. */
 async function updateAgainstRival(call: Call): Promise<void> {
   const keys = [call.history.createId('contended')];
@@ -160,12 +169,10 @@ async function updateAgainstRival(call: Call): Promise<void> {
     channel: call.rival.channel,
     cost: { blocks: [], bytes: 0, roundTrips: 0, waitMs: 0 },
   };
-  // At the longest distance, the default timeout is shorter than this operation's bound.
-  const limits = { timeoutMs: 30_000, ...call.limits };
   let isDone = false;
   await concurrently(2, async (at) => {
     try {
-      if (at === 1) await update({ ...call, limits }, keys);
+      if (at === 1) await update(withLongTimeout(call), keys);
       else while (!isDone) await update({ ...call.step(), ...rival }, keys);
     } finally {
       isDone = true;
@@ -262,7 +269,9 @@ export const writes: readonly Operation[] = [
     run: (call) =>
       concurrently(4, async () => {
         const keys = [call.application.keys[0]!, call.history.createId('customer')];
-        for (let round = 0; round < BUSY_ROUNDS; round++) await update(call.step(), keys);
+        for (let round = 0; round < BUSY_ROUNDS; round++) {
+          await update(withLongTimeout(call.step()), keys);
+        }
       }),
   },
 
