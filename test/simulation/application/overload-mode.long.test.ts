@@ -58,6 +58,7 @@ test.each<Overload>([
 
 test.each([
   { limit: 'timeoutMs', seed: 4 },
+  { limit: 'timeoutMs', seed: 1_137_000_135 },
   { limit: 'signal', seed: 5 },
 ] as const)(
   'updates with a $limit keep succeeding while the first of them are retried',

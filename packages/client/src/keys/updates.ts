@@ -8,9 +8,10 @@
  */
 import { AsyncResource } from 'node:async_hooks';
 import type { Signer } from '@cairn/ledger';
+import { getOrCreate } from '@cairn/platform';
 import { CairnError, cairnError, unknownBecauseOf } from '@cairn/transport';
-import { OPEN_CALLS_MAX, OVERLOADED_AFTER_MS } from '../limits.ts';
-import { createLookup } from '../read/lookup.ts';
+import { OPEN_CALLS_MAX, OVERLOADED_AFTER_MS, TIMEOUT_MS_DEFAULT } from '../limits.ts';
+import { type CommittedTransaction, createLookup } from '../read/lookup.ts';
 import { CallQueue } from '../request/call-queue.ts';
 import { Deadline } from '../request/deadline.ts';
 import { shedError, wasShed } from '../request/retry.ts';
@@ -59,6 +60,8 @@ export class Updates {
   readonly #holders = new Map<string, readonly UpdateCall[]>();
   /** The ids of recent calls that gave up after they were sent. Forgetting one costs only time. */
   readonly #abandonedIds = new Set<string>();
+  /** The running lookups of such ids. */
+  readonly #lookups = new Map<string, Promise<CommittedTransaction | null>>();
   readonly #queue: CallQueue<UpdateCall>;
   /** The queued calls that have not been examined. Null if a batch has ended, so that all are due. */
   #arrived: UpdateCall[] | null = [];
@@ -154,21 +157,31 @@ export class Updates {
    * commit without receipts, and their retries would do the same to the next batch.
    */
   async #enqueueUnlessCommitted(call: UpdateCall): Promise<void> {
-    const { pin, ports, reader } = this.ledger;
     // A lookup downloads the whole block, which takes as long as it took to send the batch.
     let pending: Promise<UpdateReceipt | null> | undefined;
     for (const batch of this.#running.keys()) pending ??= batch.takeOver(call.id);
     const receipt = await pending;
     if (receipt) return call.resolve(receipt);
     if (call.hasFailed || call.deadline.hasExpired()) return;
-    const limits = { timeoutMs: call.deadline.remainingMs(), signal: call.deadline.signal };
-    const lookup = createLookup(reader, Deadline.perCall(ports, limits, 'updates'));
-    // The first lookup can arrive directly behind the submission. A batch reports any lasting error.
-    const found = await lookup(call.id)
-      .then((first) => first ?? lookup(call.id))
-      .catch(() => null);
-    if (found !== null) call.resolve(duplicateReceiptOf(pin, found));
+    const found = await getOrCreate(this.#lookups, call.id, () => this.#lookUp(call));
+    if (found !== null) call.resolve(duplicateReceiptOf(this.ledger.pin, found));
     else if (!call.deadline.hasExpired()) this.#enqueue(call);
+  }
+
+  /** The lookup outlives the call, or each further retry would download the block again. */
+  async #lookUp({ id, deadline }: UpdateCall): Promise<CommittedTransaction | null> {
+    const { ports, reader } = this.ledger;
+    const timeoutMs = Math.max(deadline.remainingMs(), TIMEOUT_MS_DEFAULT);
+    const lookup = createLookup(reader, Deadline.perCall(ports, { timeoutMs }, 'updates'));
+    try {
+      // The first lookup can arrive directly behind the submission.
+      return (await lookup(id)) ?? (await lookup(id));
+    } catch {
+      // A batch reports any lasting error.
+      return null;
+    } finally {
+      this.#lookups.delete(id);
+    }
   }
 
   #enqueue(call: UpdateCall): void {
