@@ -41,8 +41,10 @@ const SETTLE_MS = 3_000;
 
 type Impair = (node: SimulatedNode, cluster: Cluster, rng: Rng) => void;
 
+const SLOW_LINK_DELAYS_MS = [150, 400];
+
 const slowDownLink: Impair = ({ name }, { network }, rng) =>
-  network.addDelay(name, rng.pick([150, 400]));
+  network.addDelay(name, rng.pick(SLOW_LINK_DELAYS_MS));
 
 const minorityFaults: Readonly<Record<string, Impair>> = {
   'has a slow link': slowDownLink,
@@ -186,7 +188,8 @@ class LivenessMode {
       const call = await workload.perform(application, operation);
       if (opening === fillBlock) call.cost.bytes += AUDIT_BYTES;
       // Replies to abandoned requests count for the call that sent those requests.
-      await world.sleep(this.#roundTripMs + rng.around(500));
+      const slowReplyMs = this.#slowMembers > 0 ? 2 * Math.max(...SLOW_LINK_DELAYS_MS) : 0;
+      await world.sleep(this.#roundTripMs + slowReplyMs + rng.around(500));
       if (operation === updateManyKeys) await world.sleep(LATE_ERRORS_MS);
       while (link.backlogMs > 0) await world.sleep(link.backlogMs);
       const traffic = { bytes: link.bytes - before, bytesPerMs: link.bytesPerMs };
