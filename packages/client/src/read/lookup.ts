@@ -44,19 +44,25 @@ export type Lookup = (id: string) => Promise<CommittedTransaction | null>;
 /** Consecutive and concurrent lookups in the same block fetch and verify that block only once. */
 export function createLookup(reader: ChannelReader, deadline: Deadline): Lookup {
   let last: { readonly number: number; readonly block: Promise<VerifiedBlock> } | null = null;
-  return async (id) => {
+  let { generation } = reader.verifier;
+  return async function lookup(id): Promise<CommittedTransaction | null> {
+    const generationBefore = generation;
     const { state, block: number, index } = await reader.transaction(id, deadline);
     if (state !== 'committed' || number === undefined || index === undefined) return null;
     if (last?.number !== number) last = { number, block: reader.shared.block(number, deadline) };
     const block = await last.block;
-    if (block.transactions[index]?.id !== id) {
-      const { channel } = block;
-      const message =
-        `An orderer reported that ${id} is transaction ${index} of block ${number} of ${channel}, but the ` +
-        'block does not contain it at that position. Compare the members with `cairn verify`.';
-      throw cairnError('VERIFICATION_FAILED', { channel, id, message });
+    if (block.transactions[index]?.id === id) return committedAt(reader, block, index);
+    // Either the position or the block may be from before a recovery.
+    if (await reader.hasRecoveredSince(generationBefore, deadline)) {
+      generation = reader.verifier.generation;
+      last = null;
+      return lookup(id);
     }
-    return committedAt(reader, block, index);
+    const { channel } = block;
+    const message =
+      `An orderer reported that ${id} is transaction ${index} of block ${number} of ${channel}, but the ` +
+      'block does not contain it at that position. Compare the members with `cairn verify`.';
+    throw cairnError('VERIFICATION_FAILED', { channel, id, message });
   };
 }
 

@@ -76,7 +76,7 @@ import {
   type Verification,
   type VerifiedExcerpt,
 } from '../verify/channel-verifier.ts';
-import { hasCode } from '../verify/fork-error.ts';
+import { hasCode, isAlarm } from '../verify/fork-error.ts';
 import { splitBatch, splitHistory } from './block-batch.ts';
 import { createKeyReplyParser, type KeyPage } from './key-replies.ts';
 import { SharedReads } from './shared-reads.ts';
@@ -432,7 +432,9 @@ export class ChannelReader {
   async hasRecoveredSince(generation: number, deadline: Deadline): Promise<boolean> {
     if (generation === this.verifier.generation) {
       const brief = deadline.step(RECOVERY_WAIT_MS);
-      await brief.wait(this.findRecoveries(brief)).catch(() => {});
+      await brief.wait(this.findRecoveries(brief)).catch((error: unknown) => {
+        if (isAlarm(error)) throw error;
+      });
     }
     return generation !== this.verifier.generation;
   }

@@ -15,7 +15,7 @@ import { Deadline } from '../request/deadline.ts';
 import { headerIn } from '../request/replies.ts';
 import type { RequestPorts } from '../request/retry.ts';
 import { findLast } from '../search.ts';
-import { hasCode } from '../verify/fork-error.ts';
+import { hasCode, isAlarm } from '../verify/fork-error.ts';
 import { nullIfMissing } from '../verify/tree-source.ts';
 import type { LiveStream } from './live-stream.ts';
 import { type Check, type StreamRange, streamBlocks } from './stream.ts';
@@ -232,8 +232,10 @@ export class ChannelStreams {
       const present = await reader.knownBlock(place.number, deadline).catch(nullIfMissing);
       if (present?.hash !== place.hash) throw this.#notInThisLedger(place, present?.hash ?? null);
     } catch (error) {
+      // `PIN_NEEDED` reports a recovery that no administrator approved.
+      if (isAlarm(error) || hasCode(error, 'PIN_NEEDED')) throw error;
       // After an outage, the stream repeats this check. Otherwise the caller rejects the block.
-      if (isMismatch(error) || (error instanceof CairnError && error.retryable)) throw error;
+      if (error instanceof CairnError && error.retryable) throw error;
     }
   }
 

@@ -126,10 +126,12 @@ export class ChannelWriter {
       const hasNewId = id === undefined && authorship === undefined;
       const headers = traceHeaders(options.trace) ?? (options[LINGER] ? lingerHeaders : null);
       const receipt = await this.#receiptOf(transaction, deadline, { headers, hasNewId });
-      if (options.certified === true) {
-        await withProof(this.#reader.certified, receipt, transaction, deadline);
-      }
-      if (options.certified !== true || receipt.proof === undefined) this.#audit.received(receipt);
+      const { certified } = this.#reader;
+      const { recoveries } = certified;
+      if (options.certified === true) await withProof(certified, receipt, transaction, deadline);
+      // A recovery during the wait for the proof may have discarded the block.
+      const needsAudit = options.certified !== true || receipt.proof === undefined;
+      if (needsAudit && recoveries === certified.recoveries) this.#audit.received(receipt);
       return receipt;
     } finally {
       calls?.end();

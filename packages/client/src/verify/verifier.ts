@@ -210,10 +210,10 @@ export class BlockVerifier {
     const verdict = advanceChain(this.#options.crypto, state, block);
     if (!verdict.ok) throw this.#failed(verdict.number, verdict.message, verdict.reason);
     const next = verdict.state;
-    if (block.header.kind === 'config') {
-      const recoveries = isRecovery(block) ? [[next.number, next.hash] as const] : [];
-      this.#cache([next], new Map(recoveries));
-    }
+    if (block.header.kind !== 'config') return next;
+    if (isRecovery(block)) this.#cache([next], new Map([[next.number, next.hash]]));
+    // After a recovery, `state` may belong to the discarded history, as in a stream that lags.
+    else if (this.recoveryUpTo(next.number) === null) this.#cache([next], new Map());
     return next;
   }
 

@@ -208,6 +208,63 @@ describe('an application that has seen certified blocks accepts a recovery', () 
   });
 });
 
+test('a stream on a channel without administrators requests a new state after a recovery', async () => {
+  const { before, after } = recovered([]);
+  after.grow(11);
+  const world = stage();
+  const script = play(world, before);
+  const served = { blocks: before.blocks };
+  const log = serveDeliver(world, served);
+  const stream = world.client.channel(CHANNEL).follow({ from: before.size - 1 });
+  await settled(world, stream.next());
+  recover(script, after);
+  served.blocks = after.blocks;
+  log.announce();
+  expect(codeOf(await settled(world, stream.next()))).toBe('PIN_NEEDED');
+});
+
+test('a lookup requests the position again if a recovery has replaced its block', async () => {
+  const { before, after } = recovered();
+  const world = stage();
+  const script = play(world, before);
+  const channel = world.client.channel(CHANNEL);
+  await settled(world, channel.block(1));
+  const id = 'lost-payment';
+  world.ordererBus.subscribe(subjectsOf().transaction(CHANNEL), ({ reply }) => {
+    const place = { block: 7, index: 0, blockHash: toHex(before.blocks[7]!.hash) };
+    const state =
+      script.channel === before
+        ? { state: 'committed', ...place, height: 8 }
+        : { state: 'unknown', height: after.size };
+    const body = { status: 200, channel: CHANNEL, channelId: before.channelId, id, ...state };
+    world.ordererBus.publish(reply!, utf8(JSON.stringify(body)));
+    recover(script, after);
+  });
+  expect(await settled(world, channel.lookup(id))).toBeNull();
+});
+
+test('a receipt is not called false if a recovery discards it while its proof is awaited', async () => {
+  const { before, after } = recovered();
+  const world = stage();
+  const script = play(world, before);
+  script.certified = 7;
+  const channel = world.client.channel(CHANNEL);
+  await settled(world, channel.block(1));
+  serveBatch(world, ({ ids }) =>
+    ids.map((id) => receiptOf(id, { channelId: before.channelId, block: 12 })),
+  );
+  const submission = channel.submit('x', { certified: true });
+  await world.time.pass(100);
+  recover(script, after);
+  await settled(world, channel.block(6));
+  expect(await submission).toMatchObject({ block: 12, unproved: {} });
+  after.grow(6);
+  recover(script, after);
+  for (let read = 0; read < 3; read++) {
+    expect(await settled(world, channel.block(1))).toMatchObject({ number: 1 });
+  }
+});
+
 describe('if a recovery discards a config block between its arrival and its verification', () => {
   /** The block is not certified, so only the hash chain can reveal the recovery. */
   function interleaved() {
@@ -283,6 +340,32 @@ test('after a recovery, a verifier replaces only the cached configurations that 
   expect(await verify(lost)).toBe(lost.size - 1);
   expect(await verify(kept)).toBe(kept.size - 1);
   expect(verifier.recoveryUpTo(100)).toBe(4);
+});
+
+test('a verifier does not cache a discarded config block that a lagging stream passes', async () => {
+  const lost = grown(6, []);
+  lost.exchange([...firstVoters, [4, 0]]);
+  const number = lost.size - 1;
+  const kept = grown(3, []);
+  kept.recover(1);
+  const recovery = kept.blocks.at(-1)!;
+  kept.grow(number + 1 - kept.size - 3);
+  kept.exchange([...firstVoters, [5, 0]]);
+  const source = { channel: lost };
+  const verifier = new BlockVerifier({
+    channel: CHANNEL,
+    crypto: nodeCrypto,
+    genesis: lost.genesis,
+    pin: new ChannelPin(CHANNEL, lost.channelId),
+    fetch: async (each) => source.channel.blocks[each]!.bytes,
+  });
+  const state = await verifier.verify(lost.blocks[6]!);
+  source.channel = kept;
+  await verifier.verify(recovery);
+  lost.blocks.slice(7).reduce((before, block) => verifier.advance(before, block), state);
+  for (const block of kept.blocks.slice(7)) {
+    expect((await verifier.verify(block)).hash).toEqual(block.hash);
+  }
 });
 
 test("the reported height always includes the blocks of the client's own receipts", async () => {
