@@ -37,6 +37,7 @@ import {
   type BlockExcerpt,
   BlockVerifier,
   type FetchHistory,
+  generationOf,
   type VerifierOptions,
 } from './verifier.ts';
 
@@ -99,7 +100,7 @@ export class ChannelVerifier {
 
   /** Changes whenever either mechanism learns of a `cairn recover`. */
   get generation(): number {
-    return this.certified.recoveries + this.signatures.generation;
+    return this.certified.recoveries + generationOf(this.signatures);
   }
 
   /**

@@ -74,6 +74,12 @@ export type FetchHistory = (number: number, from: number) => Promise<WalkedBlock
 const CACHED_HEADS_MAX = 1_000;
 
 /**
+ * Changes whenever the verifier comes across a `cairn recover` that it did not know. This is not a
+ * method, because the class is public.
+ */
+export let generationOf: (verifier: BlockVerifier) => number;
+
+/**
  * Verifies blocks from an untrusted source against the channel id, and throws `VERIFICATION_FAILED`
  * for an invalid block. `ChannelClient` already does this for the blocks that it reads.
  */
@@ -96,12 +102,8 @@ export class BlockVerifier {
     this.#fetchHistory = fetchHistory;
   }
 
-  /**
-   * Changes whenever verification comes across a `cairn recover` that was not known yet.
-   * @internal
-   */
-  get generation(): number {
-    return this.#generation;
+  static {
+    generationOf = (verifier) => verifier.#generation;
   }
 
   /**
