@@ -92,8 +92,9 @@ interface Ledger {
  * seconds. Raise the timeout if a burst needs longer to cross your link.
  *
  * **Missing channels.** A call fails with `CHANNEL_NOT_FOUND` only if orderers are running and none
- * of them has the channel. If the client knows the channel's id, or cannot list the channels, it
- * reports a retryable outage, unless the channel was removed.
+ * of them has the channel, or if its last member stops while the client lists the channels. If the
+ * client knows the channel's id, or cannot list the channels, it reports a retryable outage, unless
+ * the channel was removed.
  *
  * **Unknown options.** A call fails with `MALFORMED_REQUEST`, before it sends anything, if ignoring
  * an option could submit or return the wrong thing. That applies to a clear typo, such as

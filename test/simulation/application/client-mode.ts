@@ -39,11 +39,13 @@ function isOutage(error: CairnError, operation: Operation): boolean {
 
 /**
  * A call that does not know the channel's id reports a missing channel if the only orderers that it
- * can reach do not have it, such as one with a new disk while all other members are down.
+ * can reach do not have it, such as one with a new disk while all other members are down. It does the
+ * same if the last orderer stops between its replies to one discovery.
  */
 const looksMissing = (error: CairnError, { cluster }: ApplicationRun): boolean =>
   hasCode(error, 'CHANNEL_NOT_FOUND') &&
-  cluster.alive.some((node) => node.channel(cluster.channels[0]!) === undefined);
+  (cluster.alive.length === 0 ||
+    cluster.alive.some((node) => node.channel(cluster.channels[0]!) === undefined));
 
 export function runClientMode(options: RunOptions): Promise<RunResult> {
   const { seed, safetyMs } = options;

@@ -33,7 +33,7 @@ export function createPresenceCheck(ports: RemovalPorts, subjects: Subjects, pin
     const removal = isGone ? checkRemoval(ports, subjects, pin) : null;
     if (removal !== null) settleAll(removal);
     else if (!isGone || pin.served) settleAll(noLeader(pin.channel, isGone));
-    else explainAbsence(ports, pin, settleAll);
+    else explainAbsence(ports, pin, subjects.info(pin.channel), settleAll);
   };
   return (done: AbsenceCallback): void => {
     if (waiting.push(done) > 1) return;
@@ -50,20 +50,27 @@ function noLeader(channel: string, isGone: boolean): Rejection {
 }
 
 /**
- * Determines why a channel has no responders. The channel is missing only if its id is unknown, and
- * a complete discovery finds orderers, none of which advertises it. Anything else is an outage.
+ * Determines why a channel's subject has no responders. The channel is missing only if its id is
+ * unknown, a complete discovery finds orderers, none of which advertises it, and the subject still has
+ * no responders afterward. Anything else is an outage.
  */
 export function explainAbsence(
   ports: DiscoveryPorts,
   { channel, channelId }: ChannelPin,
+  subject: string,
   done: AbsenceCallback,
 ): Cancellable {
   if (channelId !== null) return ports.clock.after(0, () => done(noReply(channel)));
-  return joinDiscovery(ports, [], ({ services, isComplete }) => {
-    const isMissing =
+  let step = joinDiscovery(ports, [], ({ services, isComplete }) => {
+    const isUnlisted =
       isComplete && services.length > 0 && services.every((each) => each.channel !== channel);
-    done(isMissing ? noSuchChannel(channel) : noReply(channel));
+    if (!isUnlisted) return done(noReply(channel));
+    // An orderer may have started meanwhile, and a discovery cannot tell that a reply is late.
+    step = probe(ports.bus, subject, PROBE_TIMEOUT_MS, ({ kind }) =>
+      done((kind === 'noResponders' ? noSuchChannel : noReply)(channel)),
+    );
   });
+  return { cancel: () => step.cancel() };
 }
 
 /**

@@ -359,12 +359,12 @@ class PendingRequest<T> {
 
   /** A channel is not reported missing while its orderers are starting. */
   #explainNoResponders(): void {
-    const { pin, unserved } = this.#request;
+    const { pin, subject, unserved } = this.#request;
     const why = unserved();
     if (why.error.code !== 'CHANNEL_NOT_FOUND') return this.#failed(why);
     this.#stopWaiting();
     this.#failure = noReply(pin.channel);
-    this.#next = explainAbsence(this.#ports, pin, (rejection) => this.#failed(rejection));
+    this.#next = explainAbsence(this.#ports, pin, subject, (rejection) => this.#failed(rejection));
   }
 
   #failed(why: Rejection, isUnexpected = false): void {

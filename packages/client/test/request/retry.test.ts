@@ -143,3 +143,13 @@ test.each([
   await world.time.pass(11_000);
   expect(await Promise.all(errors)).toMatchObject([{ code: 'NO_ANSWER' }, { retryable: true }]);
 });
+
+test('a channel that starts during a discovery is not reported missing', async () => {
+  const world = slowNetwork();
+  serveOthers(world);
+  const state = world.client.channel(CHANNEL).transaction('a');
+  world.time.after(50, () => serveLookups(world));
+  const result = state.catch(codeOf);
+  await world.time.pass(1_000);
+  expect(await result).toMatchObject({ id: 'a' });
+});
