@@ -190,10 +190,10 @@ describe.skipIf(program === null).sequential('Prometheus next to a cluster', () 
       ({ expr }) => expr.match(/\b(cairn|nodejs|process)_\w+/g) ?? [],
     );
     const missing = requested.filter(
-      // The incident tests cover the cause, which a healthy channel does not have.
+      // The incident tests cover causes and problems, which a healthy channel does not have.
       (name) =>
         !names.has(name) &&
-        name !== 'cairn_channel_health_cause' &&
+        !['cairn_channel_health_cause', 'cairn_channel_problem'].includes(name) &&
         !absentHere.some((each) => name.startsWith(each)),
     );
     expect(missing).toEqual([]);
