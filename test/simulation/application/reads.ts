@@ -168,7 +168,10 @@ async function readInfo(call: Call): Promise<void> {
 }
 
 async function readConfiguration(call: Call): Promise<void> {
+  const { tip } = call.history;
   const { block, config, confirmed } = await call.channel.configuration(call.limits);
+  // A concurrent change takes two proofs and a tile to follow, and two more blocks to verify.
+  if (block > tip.number) call.cost.roundTrips += 5;
   call.expect((ledger, heightMin) => {
     ledger.checkNewestConfig(block, confirmed ? heightMin : 0);
     deepStrictEqual(config, ledger.configIn(block));
