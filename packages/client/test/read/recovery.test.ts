@@ -309,6 +309,19 @@ describe('if a recovery discards a config block between its arrival and its veri
   });
 });
 
+/** The verifier fetches from `channel` until the test replaces it in `source`. */
+function createVerifier(channel: ModelChannel) {
+  const source = { channel };
+  const verifier = new BlockVerifier({
+    channel: CHANNEL,
+    crypto: nodeCrypto,
+    genesis: channel.genesis,
+    pin: new ChannelPin(CHANNEL, channel.channelId),
+    fetch: async (number) => source.channel.blocks[number]!.bytes,
+  });
+  return { source, verifier };
+}
+
 test('after a recovery, a verifier replaces only the cached configurations that were discarded', async () => {
   const lost = grown(3, []);
   lost.exchange([...firstVoters, [4, 0]]);
@@ -318,14 +331,7 @@ test('after a recovery, a verifier replaces only the cached configurations that 
   kept.grow(1);
   const forged = grown(4, []);
   forged.exchange([...firstVoters, [5, 0]]);
-  const source = { channel: lost };
-  const verifier = new BlockVerifier({
-    channel: CHANNEL,
-    crypto: nodeCrypto,
-    genesis: lost.genesis,
-    pin: new ChannelPin(CHANNEL, lost.channelId),
-    fetch: async (number) => source.channel.blocks[number]!.bytes,
-  });
+  const { source, verifier } = createVerifier(lost);
   const verify = async (channel: ModelChannel): Promise<unknown> => {
     source.channel = channel;
     const newest = channel.blocks.at(-1)!;
@@ -351,14 +357,7 @@ test('a verifier does not cache a discarded config block that a lagging stream p
   const recovery = kept.blocks.at(-1)!;
   kept.grow(number + 1 - kept.size - 3);
   kept.exchange([...firstVoters, [5, 0]]);
-  const source = { channel: lost };
-  const verifier = new BlockVerifier({
-    channel: CHANNEL,
-    crypto: nodeCrypto,
-    genesis: lost.genesis,
-    pin: new ChannelPin(CHANNEL, lost.channelId),
-    fetch: async (each) => source.channel.blocks[each]!.bytes,
-  });
+  const { source, verifier } = createVerifier(lost);
   const state = await verifier.verify(lost.blocks[6]!);
   source.channel = kept;
   await verifier.verify(recovery);
