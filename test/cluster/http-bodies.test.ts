@@ -4,7 +4,7 @@
  */
 import { createCipheriv, createHash } from 'node:crypto';
 import { Agent, request } from 'node:http';
-import { setImmediate } from 'node:timers/promises';
+import { setImmediate, setTimeout } from 'node:timers/promises';
 import { TRANSACTION_BYTES_MAX } from '@cairn/ledger';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { seededBelow } from '../support/bit-flips.ts';
@@ -138,6 +138,19 @@ test.each(Object.keys(routes))('%s commits nothing if Content-Digest differs', a
   expect(await (await cluster.sdk()).channel('mychannel').lookup(id)).toBeNull();
 });
 
+/**
+ * NATS drops an orderer that the machine has stalled for two seconds. Until it has reconnected, it
+ * rejects the requests that it accepted in the meantime, without running their routes.
+ */
+async function readWhileConnected(path: string): Promise<Sent> {
+  for (;;) {
+    const reply = await send(path, null, () => 1);
+    const error = reply.status === 503 ? JSON.parse(reply.text).error : null;
+    if (error?.code !== 'DISCONNECTED') return reply;
+    await setTimeout(error.retryAfterMs);
+  }
+}
+
 test('256 concurrent small reads from one address all succeed', async () => {
   const { path, body } = routes.keys!('small@1', 30);
   const { block } = JSON.parse((await send(path, body, () => 1)).text);
@@ -148,7 +161,8 @@ test('256 concurrent small reads from one address all succeed', async () => {
     `blocks?from=${block}&limit=1`,
   ];
   const replies = await Promise.all(
-    Array.from({ length: 256 }, (_, at) => send(reads[at % reads.length]!, null, () => 1)),
+    Array.from({ length: 256 }, (_, at) => readWhileConnected(reads[at % reads.length]!)),
   );
-  expect(replies.filter(({ status }) => status !== 200)).toEqual([]);
+  const errors = replies.filter(({ status }) => status !== 200).map(({ text }) => text);
+  expect(errors, errors[0]).toEqual([]);
 });
