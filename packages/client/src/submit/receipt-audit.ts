@@ -11,8 +11,9 @@
  */
 
 import type { Clock } from '@cairn/platform/clock';
-import { CairnError, cairnError, type Receipt } from '@cairn/transport';
+import { type CairnError, cairnError, type Receipt } from '@cairn/transport';
 import type { CertifiedBlocks } from '../verify/certified-blocks.ts';
+import { hasCode } from '../verify/fork-error.ts';
 import { isReceipt, type Outcome } from './pending.ts';
 
 /** A block is typically certified about 50 ms after its receipt is issued. */
@@ -87,7 +88,7 @@ export class ReceiptAudit {
       (next) => this.#scheduleNextProof(next),
       (error) => {
         // Other errors do not indicate that the receipt is false.
-        if (error instanceof CairnError && isFinding(error)) this.#finding = error;
+        if (isFinding(error)) this.#finding = error;
         this.#scheduleNextProof(null);
       },
     );
@@ -101,7 +102,7 @@ export class ReceiptAudit {
 
   /** Resolves with the sample if it must be checked again later, and otherwise with null. */
   async #prove({ receipt, recoveries, missedAtMs }: Sample): Promise<Sample | null> {
-    const height = await this.#blocks.height.heightFor(receipt.block);
+    const height = await this.#blocks.height.heightFor(receipt.block, isFinding);
     // Losing a block through `cairn recover` does not make its receipt false.
     if (height === null || recoveries !== this.#blocks.recoveries) return null;
     if (receipt.block < height) {
@@ -118,4 +119,5 @@ export class ReceiptAudit {
   }
 }
 
-const isFinding = ({ code }: CairnError): boolean => code === 'FALSE_RECEIPT' || code === 'FORKED';
+const isFinding = (error: unknown): error is CairnError =>
+  hasCode(error, 'FALSE_RECEIPT', 'FORKED');

@@ -56,12 +56,18 @@ export class CertifiedHeight {
 
   /**
    * Returns the certified height, refreshing it if it does not cover this block. Returns null if
-   * the channel has no verifiable checkpoint.
+   * the channel has no verifiable checkpoint. A late failure is thrown only once, so a caller that
+   * discards some errors must say which ones it reports.
    */
-  async heightFor(number: number): Promise<number | null> {
+  async heightFor(
+    number: number,
+    isReported: (error: unknown) => boolean = () => true,
+  ): Promise<number | null> {
     const missed = this.#lateFailure;
-    this.#lateFailure = null;
-    if (missed !== null) throw missed.error;
+    if (missed !== null && isReported(missed.error)) {
+      this.#lateFailure = null;
+      throw missed.error;
+    }
     if (this.covers(number)) return this.head!.height;
     if (this.#clock.monotonicMs() - this.#requestedAtMs >= this.#intervalMs) {
       this.#pendingRequest ??= this.#request().finally(() => {
