@@ -76,9 +76,11 @@ scenario(
   },
 );
 
-for (const [stallMs, timeoutMs] of [
-  [1_500, 3_000],
-  [6_000, 10_000],
+for (const [stallMs, timeoutMs, failuresMax] of [
+  [1_500, 3_000, 0],
+  // The oldest calls have only six round trips left, and must share them with the whole backlog.
+  [2_000, 3_000, 10],
+  [6_000, 10_000, 0],
 ] as const) {
   scenario(
     `steady updates survive a stall of ${stallMs} ms with a timeout of ${timeoutMs} ms`,
@@ -95,7 +97,7 @@ for (const [stallMs, timeoutMs] of [
           channel.key('shop').newest({ timeoutMs }),
         ]);
       });
-      expect(outcomes).toEqual({ ok: 720 });
+      expect(outcomes.ok, JSON.stringify(outcomes)).toBeGreaterThanOrEqual(720 - failuresMax);
     },
   );
 }

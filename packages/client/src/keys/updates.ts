@@ -265,7 +265,9 @@ export class Updates {
     const time = this.#serviceTime;
     // Until a caller gives up, slow batches are more likely to be the backlog of a stall.
     const neededMsMax = this.#queue.isOverloaded ? Number.POSITIVE_INFINITY : time.targetMs(0);
-    const isLate = nowMs + Math.min(time.expectedMs, neededMsMax) >= deadline.atMs;
+    // A call that was detached during its reads needs only the second of its two round trips.
+    const share = call.keys.every((key) => call.reads.has(key)) ? 1 / 2 : 1;
+    const isLate = nowMs + share * Math.min(time.expectedMs, neededMsMax) >= deadline.atMs;
     if (!isLate || this.#committedAtMs <= startMs) return false;
     if (nowMs < sheddableFromMs(startMs, deadline.atMs)) return false;
     this.#queue.noteAbandoned(deadline.atMs - startMs);
@@ -317,6 +319,12 @@ export class Updates {
     const nowMs = this.ledger.ports.clock.monotonicMs();
     const time = this.#serviceTime;
     if (hasCommitted) time.record(attemptedAtMs, nowMs, load <= RUNNING_CALLS.min);
+    const tookMs = nowMs - attemptedAtMs;
+    // A lower limit would only delay the calls that queued up during a stall. The maximum is no
+    // measurement of the link, so it must fall even if the silence was a sudden rise in latency.
+    const isWithinLimit =
+      calls.length < this.#runningCallsMax && this.#runningCallsMax < RUNNING_CALLS.max;
+    if (hasCommitted && isWithinLimit && time.wasOnlyStalled(attemptedAtMs, tookMs)) return;
     const ranAlone = load === calls.length && this.#runningCalls === 0;
     const newest = calls.at(-1)!;
     const newestTimeoutMs = newest.deadline.atMs - newest.startMs;
@@ -326,7 +334,6 @@ export class Updates {
       // All concurrent batches are lost when a hidden deadline is revealed, so they must be shorter.
       newest.deadline.signal && !ranAlone ? PATIENCE_MS_MAX / 2 : PATIENCE_MS_MAX,
     );
-    const tookMs = nowMs - attemptedAtMs;
     // Batches grow with the backlog, so an unproven limit must fall at the first sign of queuing.
     const provenLimit = tookMs > time.targetMs(0) ? 0 : this.#runningCallsMax;
     // The batches of a busy key run one at a time, so the link is idle for two round trips of each.

@@ -116,8 +116,7 @@ export class ReadWindow {
       const ceilingMs = mayHideDeadline ? Math.min(targetMs, HIDDEN_DEADLINE_LATENCY_MS) : targetMs;
       const isBelowCeiling = this.#limit < (position * ceilingMs) / tookMs;
       const mayGrow = this.#hasQueued && (isBelowCeiling || !time.isQueuing(tookMs));
-      const growth = nowMs - this.#congestedAtMs < CONGESTED_LATENCY_MS ? CAUTIOUS_GROWTH : 1;
-      if (mayGrow) this.#limit = Math.min(READS_MAX, this.#limit + growth);
+      if (mayGrow) this.#grow(nowMs);
       return;
     }
     if (time.expectedMs > targetMs) {
@@ -126,10 +125,16 @@ export class ReadWindow {
       this.#limit = Math.min(this.#limit, Math.max(READS_INITIAL, this.#inFlight, position));
     } else if (time.wasStalled(sentAtMs, tookMs)) {
       // A smaller window would only delay the reads that queued up during the stall.
+      if (this.#hasQueued && time.wasOnlyStalled(sentAtMs, tookMs)) this.#grow(nowMs);
       return;
     }
     const readsMin = this.#queue.isOverloaded ? OVERLOADED_READS_MIN : READS_MIN;
     if (this.#limit > Math.max(readsMin, fitting)) this.#limit--;
+  }
+
+  #grow(nowMs: number): void {
+    const growth = nowMs - this.#congestedAtMs < CONGESTED_LATENCY_MS ? CAUTIOUS_GROWTH : 1;
+    this.#limit = Math.min(READS_MAX, this.#limit + growth);
   }
 
   get #hasQueued(): boolean {

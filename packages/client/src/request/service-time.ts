@@ -9,6 +9,8 @@ const TARGET_SHARE_OF_TIMEOUT = 1 / 4;
 const TARGET_MS_MIN = 100;
 /** A latency up to this many times the unloaded latency is distance, and not queuing. */
 const QUEUING_RATIO = 1.5;
+/** A stall multiplies the latency by more than this from one round trip to the next. */
+const STALL_RATIO = 2;
 const SMOOTHING = 1 / 8;
 
 /** A younger call is sent whatever the estimate says, so that a stale estimate recovers. */
@@ -58,6 +60,13 @@ export class ServiceTime {
   wasStalled(sentAtMs: number, tookMs: number): boolean {
     const { fromMs, untilMs } = this.#silence;
     return untilMs - Math.max(fromMs, sentAtMs) > tookMs / 2;
+  }
+
+  /** Whether a stalled request was the first slow one, after a round trip without any queuing. */
+  wasOnlyStalled(sentAtMs: number, tookMs: number): boolean {
+    const { expectedMs } = this;
+    const isSudden = tookMs > STALL_RATIO * expectedMs && !this.isQueuing(expectedMs);
+    return isSudden && this.wasStalled(sentAtMs, tookMs);
   }
 
   isQueuing(tookMs: number): boolean {

@@ -47,3 +47,12 @@ test('a request was stalled if it waited in one silence, and not behind other re
   expect([stalled.wasStalled(0, 2_000), queued.wasStalled(0, 2_000)]).toEqual([true, false]);
   expect(stalled.wasStalled(2_000, 2_000)).toBe(false);
 });
+
+test('only the first slow round trip after a fast one is attributed to a stall', () => {
+  const time = new ServiceTime();
+  time.record(0, 100, true);
+  time.record(100, 2_100);
+  expect(time.wasOnlyStalled(100, 2_000)).toBe(true);
+  time.record(2_100, 4_100);
+  expect([time.wasStalled(2_100, 2_000), time.wasOnlyStalled(2_100, 2_000)]).toEqual([true, false]);
+});
