@@ -6,6 +6,8 @@
  * Rebalancing starts when this orderer leads at least two more channels than another. To keep it
  * stable:
  * - A round stops at the average count, because other orderers may be closing the gap too.
+ * - Rounds start with one transfer and then double. The usual target has just restarted, and
+ *   elections would keep it from becoming ready.
  * - Each round is followed by a pause, during which the other orderers report their new counts.
  * - The pause is random, so that two orderers do not repeatedly transfer to the same third one.
  * - A channel that has just changed its leader is not moved again for a while.
@@ -70,6 +72,8 @@ export class LeaderTransfers {
   #isStalled = false;
   #unreachableTicks = 0;
   #nextRebalanceAtMs = 0;
+  /** The number of channels that the last round transferred. */
+  #transferred = 0;
   #isStopping = false;
 
   constructor(orderer: OrdererRecordSubset) {
@@ -127,19 +131,22 @@ export class LeaderTransfers {
     const { ports, spread } = this.#orderer;
     let leadsMax = spread.leads - IMBALANCE_MIN;
     const nowMs = ports.clock.monotonicMs();
-    if (nowMs < this.#nextRebalanceAtMs || !spread.hasPeerLeadingAtMost(leadsMax)) return;
+    if (nowMs < this.#nextRebalanceAtMs) return;
+    const roundMax = Math.min(TRANSFERS_PER_ROUND_MAX, 2 * this.#transferred);
+    this.#transferred = 0;
+    if (!spread.hasPeerLeadingAtMost(leadsMax)) return;
     this.#nextRebalanceAtMs = nowMs + REBALANCE_PAUSE_MS + ports.random.below(REBALANCE_PAUSE_MS);
     const ledMs = ({ leader }: Channel): number => leader.knownForMs ?? 0;
     const movable = this.#ledChannels()
       .filter((channel) => ledMs(channel) >= LEADER_TENURE_MS_MIN)
       .sort((left, right) => ledMs(right) - ledMs(left));
     // Orderers need not share all channels, so even one without a surplus may have to transfer.
-    let remaining = Math.min(TRANSFERS_PER_ROUND_MAX, Math.max(1, spread.surplus));
+    const wanted = Math.max(1, Math.min(roundMax, spread.surplus));
     const transfer = (leadership: Leadership) => leadership.transferToCaughtUp(leadsMax);
     for (const channel of movable) {
-      if (remaining === 0) return;
+      if (this.#transferred === wanted) return;
       if (!this.#attempt(channel, transfer)) continue;
-      remaining -= 1;
+      this.#transferred += 1;
       leadsMax -= 1;
     }
   }

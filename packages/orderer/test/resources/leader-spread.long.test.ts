@@ -64,7 +64,10 @@ describe('leaders', () => {
       cluster.world.runFor(10_000);
       const termsBefore = sumOfTerms();
       query(cluster, 'orderer1', 'undrain');
-      cluster.world.runFor(8_000);
+      // The first rounds are small, so that a restarted orderer can become ready.
+      cluster.world.runFor(1_500);
+      expect(countsOf(cluster, channels)[0]).toBeLessThan(count);
+      cluster.world.runFor(18_500);
       const share = channels.length / count;
       expect(countsOf(cluster, channels)).toEqual(cluster.nodes.map(() => share));
       // Few channels move more than once.
