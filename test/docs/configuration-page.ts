@@ -28,19 +28,31 @@ interface Leaf {
   readonly path: readonly string[];
   readonly node: Node;
   readonly required: boolean;
+  /** Whether the section that contains the leaf may be omitted. */
+  readonly isInOptional: boolean;
 }
 
-function leavesOf(node: Node, path: readonly string[], required: boolean): Leaf[] {
+function leavesOf(
+  node: Node,
+  path: readonly string[],
+  required: boolean,
+  isInOptional = false,
+): Leaf[] {
   const { properties } = node;
   if (properties === undefined) {
-    const own = path.length === 0 ? [] : [{ path, node, required }];
+    const own = path.length === 0 ? [] : [{ path, node, required, isInOptional }];
     const item = node.items;
     if (item?.properties === undefined) return own;
     const inside = [...path.slice(0, -1), `${path.at(-1) ?? ''}[]`];
     return [...own, ...leavesOf(item, inside, required)];
   }
   return Object.entries(properties).flatMap(([key, inner]) =>
-    leavesOf(inner, [...path, key], node.required?.includes(key) ?? false),
+    leavesOf(
+      inner,
+      [...path, key],
+      node.required?.includes(key) ?? false,
+      path.length > 0 && !required,
+    ),
   );
 }
 
@@ -61,8 +73,9 @@ function rangeOf({ minimum, maximum }: Node): string {
   return isSafe(minimum) ? `, at least ${minimum}` : '';
 }
 
-function defaultOf({ node, required }: Leaf): string {
-  if (node.default === undefined) return required ? 'required' : 'none';
+function defaultOf({ path, node, required, isInOptional }: Leaf): string {
+  const condition = isInOptional ? ` if ${code(path.slice(0, -1).join('.'))} is set` : '';
+  if (node.default === undefined) return required ? `required${condition}` : 'none';
   return code(typeof node.default === 'string' ? node.default : JSON.stringify(node.default));
 }
 

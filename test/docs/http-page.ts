@@ -115,7 +115,8 @@ Blocks and tiles have an \`ETag\`. A read returns 304 if \`If-None-Match\` lists
 
 ## Examples
 
-These commands submit a transaction, fetch the latest block, and stream events:
+These commands submit a transaction, fetch the latest block, and stream events. The default port is 8080,
+but the orderers of a local cluster listen on 8081 and above:
 
 \`\`\`sh
 curl --data 'pay 5 to alice' -H 'Idempotency-Key: payment-17' http://127.0.0.1:8080/v1/channels/mychannel/transactions
@@ -123,8 +124,8 @@ curl http://127.0.0.1:8080/v1/channels/mychannel/blocks/newest
 curl -N http://127.0.0.1:8080/v1/channels/mychannel/events
 \`\`\`
 
-A payload can be any bytes, but must not be empty. By default, a transaction is limited to 256 KiB, including its id
-(see [\`batch.maxTransactionBytes\`](configuration.md#channel-definition)). A larger one gets 413 \`TRANSACTION_TOO_LARGE\`.
+A payload can be any bytes, but must not be empty. By default, a transaction is limited to 256 KiB, including its id and
+[encoding](format.md#block-layout) (see [\`batch.maxTransactionBytes\`](configuration.md#channel-definition)). A larger one gets 413 \`TRANSACTION_TOO_LARGE\`.
 
 In every response, \`payload\` is base64-encoded. The first command returns a receipt:
 

@@ -175,7 +175,7 @@ const ordererFields = z.strictObject({
   hosts: hostNamesSchema
     .default([])
     .describe(
-      'Host names that both HTTP listeners accept in addition to localhost and IP addresses. `*.example.com` matches every subdomain of example.com.',
+      'Host names that both HTTP listeners accept in addition to localhost, IP addresses and the name of the orderer. `*.example.com` matches every subdomain of example.com.',
     ),
   http: listenerSchema(8080)
     .extend({
