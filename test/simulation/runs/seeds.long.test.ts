@@ -17,7 +17,8 @@ async function importWorkerPool(): Promise<typeof import('./worker-pool.ts')> {
 const firstSeeds = (count: number): number[] => Array.from({ length: count }, (_, at) => at + 1);
 
 test.each([
-  { profile: 'light', seeds: firstSeeds(8), seconds: 120 },
+  // Seed 88 replays a multicast frame that its receiver ignored before it joined the channel.
+  { profile: 'light', seeds: [...firstSeeds(8), 88], seconds: 120 },
   // Seed 322 signs with real Ed25519, as one seed in a hundred does.
   { profile: 'swarm', seeds: [1, 322], seconds: 120 },
   { profile: 'client', seeds: firstSeeds(10), seconds: 10 },

@@ -34,6 +34,8 @@ export interface MemberEndpoint {
   receive(work: () => void, passage: Passage | null): void;
   /** The number of frames that the process has dropped, or null if it has exited. */
   dropped(): number | null;
+  /** Whether the process is a current member. Others ignore multicast frames without counting them. */
+  isMemberOf(channel: string): boolean;
   /**
    * Called before each send, where a crash can be injected. Returns false if the process has
    * exited.
@@ -340,7 +342,7 @@ export class MemberNetwork {
 
   /**
    * Saves a frame for the attacker to replay. If the receiver dropped the frame because the
-   * handshake was not complete, it is allowed to accept the replay.
+   * handshake was not complete, or it had not yet joined, it is allowed to accept the replay.
    */
   #noteArrived(frame: Frame, hasCounted: boolean): void {
     if (!hasMacs(frame.payload)) return;
@@ -419,7 +421,10 @@ export class MemberNetwork {
       if (frame.isAttack === true && droppedBefore !== null) {
         this.#checkDropped(frame, endpoint, droppedBefore);
       }
-      if (isKept) this.#noteArrived(frame, endpoint.dropped() === droppedBefore);
+      if (!isKept) return;
+      const { channel } = this.#addressIn(frame.subject);
+      const mayBeIgnored = frame.isForSeveral && !endpoint.isMemberOf(channel);
+      this.#noteArrived(frame, !mayBeIgnored && endpoint.dropped() === droppedBefore);
     }, passage);
   }
 

@@ -310,6 +310,7 @@ export class SimulatedNode {
         if (orderer === null || this.#process !== process) return null;
         return [...orderer.traffic.dropped.values()].reduce((sum, count) => sum + count, 0);
       },
+      isMemberOf: (channel) => process.orderer?.channel(channel)?.membership.isCurrent === true,
       mayPublish: () => this.#mayPublish(process),
       nodeId: nodeNamed,
       channelNamed: this.#options.channelNamed,
