@@ -72,6 +72,13 @@ describe('drain', () => {
     expect(await following).toBe('CLIENT_CLOSED');
   });
 
+  test('does not blame the orderers for a status that its timeout interrupts', async () => {
+    const { client } = open(() => true);
+    const status = client.channelStatus('mychannel');
+    void client.drain({ timeoutMs: 20 });
+    await expect(status).rejects.toMatchObject({ code: 'CLIENT_CLOSED' });
+  });
+
   test('acts like close at its timeout, and accepts no call on a new channel', async () => {
     const { client, channel } = open(() => true);
     const stuck = [channel.submit('x'), channel.height()];

@@ -38,7 +38,10 @@ export async function retryAttempts<T>(
     const timeoutMs = Math.min(attempt * REPLY_TIMEOUT_MS, deadline.remainingMs());
     try {
       if (!connection.connected) throw new CairnError(notConnected(connection));
-      return await deadline.wait(work({ bus, guardedBus, clock, subjects, timeoutMs }));
+      const result = await deadline.wait(work({ bus, guardedBus, clock, subjects, timeoutMs }));
+      // A closed client hears no replies, which the work may have mistaken for silent orderers.
+      throwIfAborted(closed);
+      return result;
     } catch (error) {
       throwIfAborted(closed);
       if (!(error instanceof CairnError) || !error.retryable) throw error;
