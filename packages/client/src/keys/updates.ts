@@ -14,8 +14,8 @@ import { OPEN_CALLS_MAX, OVERLOADED_AFTER_MS, TIMEOUT_MS_DEFAULT } from '../limi
 import { type CommittedTransaction, createLookup } from '../read/lookup.ts';
 import { CallQueue } from '../request/call-queue.ts';
 import { Deadline } from '../request/deadline.ts';
-import { shedError, wasShed } from '../request/retry.ts';
 import { ServiceTime, sheddableFromMs } from '../request/service-time.ts';
+import { shedError, wasShed } from '../request/shed-error.ts';
 import { checkUpdate, type Decide, type UpdateOptions, type UpdateReceipt } from './decision.ts';
 import {
   BATCH_CALLS_MAX,
@@ -78,7 +78,7 @@ export class Updates {
 
   constructor(ledger: UpdateLedger) {
     this.ledger = ledger;
-    this.#queue = new CallQueue(ledger.ports.clock, ({ startMs }) => startMs);
+    this.#queue = new CallQueue(ledger.ports.clock);
     this.reads = new UpdateReads(ledger.ports, ledger.reader, (call) => this.#enqueue(call));
   }
 
@@ -145,7 +145,6 @@ export class Updates {
     // If no batch has committed since the call began, the cause is an outage and not the load.
     const isStarved = call.entry !== null && hasExpired && this.#committedAtMs > startMs;
     const error = isStarved && isOutage(caught) ? shedError(pin.channel, 'updates') : caught;
-    if (error instanceof CairnError && wasShed(error)) ports.calls.shed++;
     call.hasFailed = true;
     this.#dequeue(call);
     for (const batch of this.#running.keys()) batch.remove(call);

@@ -57,7 +57,6 @@ import {
   type DetourOption,
   type RequestPorts,
   requestWithRetries,
-  wasShed,
 } from '../request/retry.ts';
 import {
   longPoll,
@@ -66,6 +65,7 @@ import {
   type RetryPolicy,
   SINGLE_ATTEMPT,
 } from '../request/retry-policy.ts';
+import { wasShed } from '../request/shed-error.ts';
 import {
   type CertifiedBlocks,
   RECOVERY_WAIT_MS,

@@ -21,9 +21,8 @@ export interface QueueEntry<T> {
   newer: QueueEntry<T> | null;
 }
 
-export class CallQueue<T> {
+export class CallQueue<T extends { readonly startMs: number }> {
   readonly #clock: Clock;
-  readonly #startMsOf: (call: T) => number;
   /** How long each recent call waited for its result, or 0 if its caller gave up. */
   readonly #waitsMs: number[] = [];
   #endedCalls = 0;
@@ -31,14 +30,11 @@ export class CallQueue<T> {
   #newest: QueueEntry<T> | null = null;
   #overloadedUntilMs = Number.NEGATIVE_INFINITY;
   #patienceMs = 0;
+  /** The wait that shows that a call is more patient than the caller that gave up. */
+  #outwaitedMs = 0;
 
-  /**
-   * Omit `startMsOf` if an entry may be only one step of a call, because its age then says nothing
-   * about its caller's patience.
-   */
-  constructor(clock: Clock, startMsOf: (call: T) => number = () => Number.MAX_VALUE) {
+  constructor(clock: Clock) {
     this.#clock = clock;
-    this.#startMsOf = startMsOf;
   }
 
   get isEmpty(): boolean {
@@ -56,15 +52,14 @@ export class CallQueue<T> {
 
   get next(): T | undefined {
     if (this.#oldest === null) return undefined;
-    return (this.#startMsOf(this.#oldest.call) < this.#cutoffMs ? this.#oldest : this.#newest!)
-      .call;
+    return (this.#oldest.call.startMs < this.#cutoffMs ? this.#oldest : this.#newest!).call;
   }
 
   /** Iterates in the order of service. The current call may be removed. */
   *[Symbol.iterator](): Generator<T, void, undefined> {
     const cutoffMs = this.#cutoffMs;
     let oldest = this.#oldest;
-    while (oldest !== null && this.#startMsOf(oldest.call) < cutoffMs) {
+    while (oldest !== null && oldest.call.startMs < cutoffMs) {
       const { call } = oldest;
       oldest = oldest.newer;
       yield call;
@@ -79,7 +74,7 @@ export class CallQueue<T> {
   /** The calls that began before this time are served oldest first, and ahead of all others. */
   get #cutoffMs(): number {
     if (!this.isOverloaded) return Number.POSITIVE_INFINITY;
-    return this.#clock.monotonicMs() - PATIENCE_MARGIN * this.#patienceMs;
+    return this.#clock.monotonicMs() - this.#outwaitedMs;
   }
 
   add(call: T): QueueEntry<T> {
@@ -116,8 +111,9 @@ export class CallQueue<T> {
   /**
    * Records that a call has expired, or was aborted or shed, after this long. If the overload lasts,
    * another call follows within that time. One impatient caller therefore has only a brief effect.
+   * The time of a later step excludes the earlier steps, so no wait shows that a call is more patient.
    */
-  noteAbandoned(afterMs: number): void {
+  noteAbandoned(afterMs: number, isLaterStep = false): void {
     this.#remember(0);
     // Serving a minority of impatient callers would starve older calls that could all succeed.
     if (this.isUnusuallyShort(afterMs)) return;
@@ -125,6 +121,7 @@ export class CallQueue<T> {
     if (untilMs < this.#overloadedUntilMs) return;
     this.#overloadedUntilMs = untilMs;
     this.#patienceMs = afterMs;
+    this.#outwaitedMs = isLaterStep ? Number.POSITIVE_INFINITY : PATIENCE_MARGIN * afterMs;
   }
 
   #remember(waitMs: number): void {

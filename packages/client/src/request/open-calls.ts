@@ -1,5 +1,6 @@
 /** Counts the calls of one client, for `Client.stats` and `Client.drain`. */
 import type { Cancellable } from '@cairn/platform/clock';
+import { wasShed } from './shed-error.ts';
 
 /** A snapshot of a client's load. The last four fields are totals since it connected. */
 export interface ClientStats {
@@ -46,6 +47,11 @@ export class OpenCalls {
     if (--this.#count === 0) for (const callback of this.#idleCallbacks) callback();
   }
 
+  /** Counts by the caller's error, because a shed request may serve many calls, or be optional. */
+  noteFailure(error: unknown): void {
+    if (wasShed(error)) this.shed++;
+  }
+
   /** Calls back whenever the last open call ends. */
   onIdle(callback: () => void): Cancellable {
     this.#idleCallbacks.add(callback);
@@ -58,6 +64,7 @@ export class OpenCalls {
   };
 
   readonly #rejected = (error: unknown): never => {
+    this.noteFailure(error);
     this.end();
     throw error;
   };

@@ -90,14 +90,15 @@ export class ReadWindow {
   }
 
   /** Records that the read has expired or was aborted. */
-  noteAbandoned({ place, startMs }: WindowSlot): void {
-    if (place !== null) this.#queue.noteAbandoned(this.#clock.monotonicMs() - startMs);
+  noteAbandoned({ place, startMs, deadline }: WindowSlot): void {
+    if (place === null) return;
+    this.#queue.noteAbandoned(this.#clock.monotonicMs() - startMs, deadline.call.hasProgressed);
   }
 
   /** Returns a function to call if a caller gives up on a shared read that it joins now. */
   join(): () => void {
     const startMs = this.#clock.monotonicMs();
-    return () => this.#queue.noteAbandoned(this.#clock.monotonicMs() - startMs);
+    return () => this.#queue.noteAbandoned(this.#clock.monotonicMs() - startMs, true);
   }
 
   noteReply({ deadline, startMs, position }: WindowSlot, sentAtMs: number): void {
@@ -115,8 +116,10 @@ export class ReadWindow {
       const mayHideDeadline = deadline.signal !== undefined && deadline.call.purpose !== 'updates';
       const ceilingMs = mayHideDeadline ? Math.min(targetMs, HIDDEN_DEADLINE_LATENCY_MS) : targetMs;
       const isBelowCeiling = this.#limit < (position * ceilingMs) / tookMs;
-      const mayGrow = this.#hasQueued && (isBelowCeiling || !time.isQueuing(tookMs));
-      if (mayGrow) this.#grow(nowMs);
+      // Under overload, doubling past the target would fail every call of several steps.
+      const mayOvershoot = this.#queue.isOverloaded && this.#limit >= fitting;
+      const isOnlyDistant = !time.isQueuing(tookMs) && !mayOvershoot;
+      if (this.#hasQueued && (isBelowCeiling || isOnlyDistant)) this.#grow(nowMs);
       return;
     }
     if (time.expectedMs > targetMs) {
@@ -157,7 +160,8 @@ export class ReadWindow {
       this.leave(slot);
       if (slot === urgent || this.#canFinish(slot)) this.#start(slot);
       else {
-        this.#queue.noteAbandoned(slot.deadline.atMs - slot.startMs);
+        const { atMs, call } = slot.deadline;
+        this.#queue.noteAbandoned(atMs - slot.startMs, call.hasProgressed);
         slot.shed();
       }
     }

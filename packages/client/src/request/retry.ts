@@ -26,7 +26,6 @@ import {
   cairnError,
   type ErrorCode,
   type HeaderRecord,
-  libraryAdvice,
   matchesRequest,
   type Rejection,
   type RequestOutcome,
@@ -44,6 +43,7 @@ import { explainAbsence, noReply } from './presence.ts';
 import type { ReadKind, ReadRoute } from './read-route.ts';
 import type { ReadWindow, WindowSlot } from './read-window.ts';
 import type { RetryPolicy } from './retry-policy.ts';
+import { shedError } from './shed-error.ts';
 import { onAbort, reasonOf } from './signals.ts';
 
 /** The bounds of the silence after which a prompt request is sent again. */
@@ -434,13 +434,10 @@ class PendingRequest<T> {
   }
 
   #explainFailure(isShed = this.#wasStarved): CairnError {
-    const { calls, connection } = this.#ports;
+    const { connection } = this.#ports;
     const { pin, subject } = this.#request;
     if (!connection.connected) return new CairnError(notConnected(connection));
-    if (isShed && this.#failure === null) {
-      if (this.#deadline.call.purpose === 'call') calls.shed++;
-      return shedError(pin.channel, 'reads');
-    }
+    if (isShed && this.#failure === null) return shedError(pin.channel, 'reads');
     const message = `No reply arrived on ${subject} in time. Retry; if it persists, see \`cairn status\`.`;
     const why = this.#failure ?? rejection('NO_ANSWER', { message });
     if (!isShed) connection.noteFailure(pin, why.error.code);
@@ -539,16 +536,6 @@ function explainUnexpectedReply(pin: ChannelPin, found: Rejection): Rejection {
 
 export const notConnected = ({ disconnectReason }: Connection): Rejection =>
   rejection('DISCONNECTED', { message: disconnectReason });
-
-/** All shed calls share their cause, because an overloaded process has no time for stack traces. */
-const OVERLOADED = cairnError('OVERLOADED', { message: 'A queue in this client is overloaded.' });
-
-export function shedError(channel: string, queue: 'reads' | 'updates'): CairnError {
-  const message = `Too many ${queue} of ${channel} are waiting in the queue of ${libraryAdvice.shed}`;
-  return cairnError('NO_ANSWER', { channel, cause: 'OVERLOADED', message }, OVERLOADED);
-}
-
-export const wasShed = (error: CairnError): boolean => error.cause === OVERLOADED;
 
 function requestTooLarge({ length }: Uint8Array, { payloadBytesMax }: Bus): CairnError {
   const message = `The request has ${length} bytes, but the max_payload of this NATS server is ${payloadBytesMax}. Check the arguments of the call.`;

@@ -118,6 +118,7 @@ export function abortOnReturn<T>(
     try {
       yield* open(either.signal);
     } catch (error) {
+      calls?.noteFailure(error);
       if (!ends.some((end) => end?.aborted && error === end.reason)) throw error;
     } finally {
       either.release();

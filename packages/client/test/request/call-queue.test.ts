@@ -26,7 +26,7 @@ test('the newest call goes first for a while after a caller has given up', async
 
 test('calls that have outwaited the caller that gave up keep their turn', async () => {
   const time = new VirtualTime();
-  const queue = new CallQueue<Call>(time, ({ startMs }) => startMs);
+  const queue = new CallQueue<Call>(time);
   const add = (name: number) => queue.add({ name, startMs: time.monotonicMs() });
   const entries = [add(1), add(2)];
   await time.pass(1_000);
@@ -35,6 +35,15 @@ test('calls that have outwaited the caller that gave up keep their turn', async 
   expect(orderOf(queue)).toEqual([1, [1, 2, 4, 3]]);
   for (const { name } of queue) queue.remove(entries[name - 1]!);
   expect(queue.isEmpty).toBe(true);
+});
+
+test('no call outwaits a caller that gave up in a later step', async () => {
+  const time = new VirtualTime();
+  const queue = new CallQueue<Call>(time);
+  for (const name of [1, 2]) queue.add({ name, startMs: time.monotonicMs() });
+  await time.pass(1_000);
+  queue.noteAbandoned(500, true);
+  expect(orderOf(queue)).toEqual([2, [2, 1]]);
 });
 
 test('impatient callers reverse the order only once they are no longer a minority', () => {
