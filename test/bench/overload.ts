@@ -6,6 +6,7 @@
 import { randomUUID } from 'node:crypto';
 import { Agent, request } from 'node:http';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Bench } from './bench.ts';
 import { dataFolder, parseChoice, parseCounts, readFlags, type Values } from './options.ts';
@@ -19,8 +20,9 @@ import { ownMemoryMiB } from './support/resources.ts';
 import { runRounds, type Trial } from './support/rounds.ts';
 import { type Workspace, withWorkspace } from './support/workspace.ts';
 
-const CALLS = ['block', 'update', 'rest-block', 'rest-submit'] as const;
+const CALLS = ['block', 'update', 'rest-block', 'rest-submit', 'rest-batch'] as const;
 type CallName = (typeof CALLS)[number];
+type RestCallName = Exclude<CallName, 'block' | 'update'>;
 
 const flags = {
   calls: { value: CALLS.join(), meaning: 'kinds of call' },
@@ -188,34 +190,50 @@ async function startLibraryCaller(
   };
 }
 
+function restRequestOf(name: RestCallName): { path: string; body?: Uint8Array | string } {
+  switch (name) {
+    case 'rest-block':
+      return { path: `blocks/${randomBlock()}` };
+    case 'rest-submit':
+      return { path: 'transactions', body: PAYLOAD };
+    case 'rest-batch': {
+      const payload = Buffer.from(PAYLOAD).toString('base64');
+      const transactions = [{ id: randomUUID(), payload }];
+      return { path: 'batches', body: JSON.stringify({ transactions }) };
+    }
+  }
+}
+
 /** A read has no timeout header, so the gateway learns of its deadline when the caller hangs up. */
 async function startRestCaller(
   workspace: Workspace,
   cluster: CairnCluster,
   natsUrl: string,
-  name: 'rest-block' | 'rest-submit',
+  name: RestCallName,
 ): Promise<Caller> {
   const usersFile = join(cluster.folder, 'users.json');
   writeUsersFile(usersFile, null);
   const gateway = await startGateway(workspace, cluster, usersFile, natsUrl);
   const agent = new Agent({ keepAlive: true });
-  const isRead = name === 'rest-block';
   const call = (timeoutMs: number) =>
     new Promise<void>((resolve, reject) => {
-      const path = isRead ? `blocks/${randomBlock()}` : 'transactions';
-      const headers = { 'Cairn-Timeout-Ms': timeoutMs, 'Content-Type': 'application/octet-stream' };
+      const { path, body } = restRequestOf(name);
+      const type = name === 'rest-batch' ? 'application/json' : 'application/octet-stream';
+      const headers = { 'Cairn-Timeout-Ms': timeoutMs, 'Content-Type': type };
       const settings = {
         agent,
         signal: AbortSignal.timeout(timeoutMs),
-        ...(!isRead && { method: 'POST', headers }),
+        ...(body !== undefined && { method: 'POST', headers }),
       };
       request(`${gateway.url}/v1/channels/${CHANNEL}/${path}`, settings, (response) => {
         const { statusCode = 0 } = response;
-        const settle = () => (statusCode < 300 ? resolve() : reject(new Error(`${statusCode}`)));
-        response.on('error', reject).on('end', settle).resume();
+        // The reply to a batch has the status 200 even if its transactions have failed.
+        const settle = (reply: string) =>
+          statusCode < 300 && !reply.includes('"error"') ? resolve() : reject(new Error(reply));
+        text(response).then(settle, reject);
       })
         .on('error', reject)
-        .end(isRead ? undefined : PAYLOAD);
+        .end(body);
     });
   return {
     pid: gateway.pid,

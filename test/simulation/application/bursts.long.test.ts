@@ -112,6 +112,40 @@ scenario('a backlog of submissions that drains in time loses none', 40, async (s
   expect(await Promise.all(outcomes)).toEqual([{ ok: 350 }, { ok: 28 }]);
 });
 
+for (const [bytes, bytesPerMs, load] of [
+  [100_000, 250, 0.9],
+  [100_000, 250, 2],
+  [10_000, 100, 5],
+] as const) {
+  scenario(
+    `transactions of ${bytes} bytes keep a link busy at ${load} times its capacity`,
+    300,
+    async ({ channel, link, world }) => {
+      const [payload, turns] = ['x'.repeat(bytes), 160];
+      await channel.submit('first');
+      link.bytesPerMs = bytesPerMs;
+      let lateSuccesses = 0;
+      await burst(turns * load, async (at) => {
+        await world.sleep((at * bytes) / (bytesPerMs * load));
+        await channel.submit(payload, { timeoutMs: 2_000 });
+        if (at >= (turns * load) / 2) lateSuccesses++;
+      });
+      expect(lateSuccesses).toBeGreaterThanOrEqual(((load < 1 ? load : 0.8) * turns) / 2);
+    },
+  );
+}
+
+scenario('large transactions survive a rise in the round trip', 100, async (stage) => {
+  const { run, channel, world } = stage;
+  await channel.submit('first');
+  world.in(3_000, () => run.cluster.network.addDelay(run.workload.applications[0]!.name, 200));
+  const outcomes = await burst(150, async (at) => {
+    await world.sleep(100 * at);
+    await channel.submit('x'.repeat(50_000), { timeoutMs: 1_500 });
+  });
+  expect(outcomes).toEqual({ ok: 150 });
+});
+
 scenario('an outage is not reported as overload', 10, async ({ run, channel, client, world }) => {
   await channel.submit('first');
   for (const node of run.cluster.nodes.slice(1)) node.crash();
@@ -165,6 +199,49 @@ scenario('a few impatient updates do not starve the others', 150, async ({ chann
   });
   expect(outcomes).toEqual({ ok: 1_500 });
 });
+
+for (const limit of ['timeoutMs', 'signal']) {
+  scenario(`a few impatient reads do not starve those with a ${limit}`, 40, async (stage) => {
+    const { channel, nearby, link, world } = stage;
+    const { block } = await nearby.submit('x'.repeat(3_000));
+    await channel.block(block);
+    link.bytesPerMs = 100;
+    const outcomes = await burst(400, async (at) => {
+      await world.sleep(20 * at);
+      if (at % 50 === 0) void outcomeOf(channel.height({ timeoutMs: 1_000 }));
+      const stop = new AbortController();
+      world.in(8_000, () => stop.abort({ code: 'aborted' }));
+      await channel.block(
+        block,
+        limit === 'signal' ? { signal: stop.signal } : { timeoutMs: 8_000 },
+      );
+    });
+    expect(outcomes).toEqual({ ok: 400 });
+  });
+}
+
+for (const name of ['lookup', 'certified submit', 'history'] as const) {
+  scenario(`stats counts only the shed errors that callers of ${name} see`, 40, async (stage) => {
+    const { channel, client, nearby, link, world } = stage;
+    const key = nearby.key('account');
+    for (let after = 0; after < 60; after++) {
+      await key.append(JSON.stringify({ eventId: 'x'.repeat(3_000) }), { after });
+    }
+    await channel.block(1);
+    link.bytesPerMs = 30;
+    const limits = { timeoutMs: 1_500 };
+    const outcomes = await burst(600, async (at) => {
+      await world.sleep(10 * at);
+      if (name === 'lookup') await channel.lookup(`account@${1 + (at % 60)}`, limits);
+      else if (name === 'history') {
+        for await (const _ of channel.key('account').history({ limit: 2, ...limits }));
+      } else await channel.submit('x', { certified: true, ...limits });
+    });
+    const seen = (outcomes['NO_ANSWER OVERLOADED'] ?? 0) + (outcomes.OVERLOADED ?? 0);
+    expect(client.stats().shed, JSON.stringify(outcomes)).toBe(seen);
+    if (name !== 'certified submit') expect(seen).toBeGreaterThan(0);
+  });
+}
 
 scenario(
   'shed calls name the queue, are counted, and commit nothing',

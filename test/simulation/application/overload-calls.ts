@@ -1,5 +1,6 @@
 /** The kinds of call that the `overload` profile makes at a fixed rate. */
-import type { ChannelClient, ReadOptions } from '@cairn/client';
+import { CairnError, type ChannelClient, isReceipt, type ReadOptions } from '@cairn/client';
+import { ONE_DEADLINE } from '@cairn/transport';
 
 export const PAYLOAD = JSON.stringify({ eventId: 'event', note: '.'.repeat(900) });
 /** Reads cycle through this many blocks, so that lookups cannot share most of their downloads. */
@@ -30,6 +31,17 @@ const read = (bytes: number, call: CallKind['call']): CallKind => ({ queue: 'rea
 const preparedId = (version: number) => `${PREPARED_KEY}@${version}`;
 const update = ({ channel, id, limits }: Arrival, key: string) =>
   channel.update({ id, keys: [key], ...limits }, () => ({ payload: PAYLOAD, append: ['+1'] }));
+
+/** Submits as the gateway's `/batches` route does. The last transaction has the caller's id. */
+async function submitBatch({ channel, id, limits }: Arrival): Promise<void> {
+  const submissions = [
+    { id: `${id}-first`, payload: 'first' },
+    { id, payload: PAYLOAD },
+  ];
+  const options = { ...limits, ordered: true, [ONE_DEADLINE]: true };
+  const { outcome } = (await channel.submitMany(submissions, options)).at(-1)!;
+  if (!isReceipt(outcome)) throw new CairnError(outcome);
+}
 
 export const callKinds = {
   block: read(1_400, ({ channel, version, limits }) => channel.block(version, limits)),
@@ -71,6 +83,7 @@ export const callKinds = {
     bytes: 1_200,
     call: (arrival) => update(arrival, arrival.id),
   },
+  'REST batch': { queue: 'submissions', bytes: 1_050, call: submitBatch },
 } satisfies Record<string, CallKind>;
 
 export type CallName = keyof typeof callKinds;

@@ -79,6 +79,17 @@ test.each([
   },
 );
 
+test.each([
+  { limit: 'signal', linkCallsPerSecond: 70, seed: 1_143_000_005 },
+  { limit: 'timeoutMs', linkCallsPerSecond: 30, seed: 1_143_000_002 },
+] as const)('reads of two steps keep succeeding with a $limit', async ({ seed, ...overload }) => {
+  const { failure } = await runOverloadMode(
+    { seed, profile: 'overload', safetyMs: 0 },
+    { ...distant, call: 'prove', disturbance: 2, ...overload },
+  );
+  expect(failure).toBeNull();
+});
+
 test('updates that wait for half of their hidden deadline do not prolong an overload', async () => {
   const { failure } = await runOverloadMode(
     { seed: 1_025_000_032, profile: 'overload', safetyMs: 0 },

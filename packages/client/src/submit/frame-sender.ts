@@ -83,6 +83,7 @@ import {
   requestLimits,
   requestOf,
 } from './request.ts';
+import type { UnresolvedIds } from './unresolved-ids.ts';
 import { type AttemptResult, type Verdict, verdictOf } from './verdict.ts';
 import { WaitingQueue } from './waiting-queue.ts';
 import { type SentFrame, Window } from './window.ts';
@@ -97,6 +98,7 @@ export interface FrameSenderDependencies {
   readonly subjects: Subjects;
   readonly pin: ChannelPin;
   readonly leaders: LeaderWatch;
+  readonly unresolvedIds: UnresolvedIds;
   /** Settles a submission. The submission can also be settled by its deadline at any time. */
   readonly settle: (pending: Pending, outcome: Outcome) => void;
   /** Called when a frame leaves the window. */
@@ -182,15 +184,20 @@ export class FrameSender {
     return this.#window.serviceTime.expectedMs;
   }
 
+  noteOverload(timeoutMs: number): void {
+    this.#window.noteOverload(this.#ports.clock.monotonicMs(), timeoutMs);
+  }
+
   /** Sends a new frame. The caller flushes the bus, so that several frames go out together. */
   launch(members: readonly Pending[], attempts = 0): void {
     if (members.length === 0) return;
     const bytes = bytesOf(members);
-    const { deadlineMs, queuedAtMs } = members.at(-1)!;
+    const { deadlineMs, queuedAtMs, group } = members.at(-1)!;
     const frame: Frame = {
       members,
       bytes,
       bytesAhead: this.#window.bytes,
+      isIndivisible: members.length <= (group?.count ?? 1),
       sentAtMs: this.#ports.clock.monotonicMs(),
       timeoutMs: queuedAtMs === null ? Number.POSITIVE_INFINITY : deadlineMs - queuedAtMs,
       attempts,
@@ -200,6 +207,7 @@ export class FrameSender {
     };
     this.#window.enter(frame);
     this.#frames.add(frame);
+    this.#deps.unresolvedIds.addFrame(members);
     this.#attempt(frame);
   }
 
@@ -217,6 +225,7 @@ export class FrameSender {
   #remove(frame: Frame): void {
     if (!this.#frames.delete(frame)) return;
     this.#window.leave(frame.bytes);
+    this.#deps.unresolvedIds.removeFrame(frame.members);
     if (frame.current !== null) this.#endAttempt(frame.current);
     for (const request of frame.requests) request.cancel();
   }

@@ -60,7 +60,7 @@ export interface Pending {
   readonly bodyBytes: number;
   /** The `atMs` of the call's deadline. A bulk load needs no `Deadline` for each transaction. */
   readonly deadlineMs: number;
-  /** When the submission was queued. Null for an item of `submitMany`, which is never shed. */
+  /** When the submission was queued. Null for an item of a bulk load, which is never skipped. */
   readonly queuedAtMs: number | null;
   /** Whether the submission is a call of the application, and not a part or a batch of calls. */
   readonly isCall: boolean;
@@ -72,8 +72,8 @@ export interface Pending {
   readonly done: (outcome: Outcome) => void;
   outcome: Outcome | null;
   settled: boolean;
-  /** Set while the submission counts as a queued call. */
-  isQueuedCall: boolean;
+  /** Set while the submission is open and waits for its first frame. */
+  isQueued: boolean;
   inFlight: boolean;
   mayBeOrdered: boolean;
   lastRejection: Rejection | null;
@@ -119,7 +119,7 @@ export function pendingOf(
     done,
     outcome: null,
     settled: false,
-    isQueuedCall: false,
+    isQueued: false,
     inFlight: false,
     mayBeOrdered: false,
     lastRejection: null,
@@ -128,6 +128,8 @@ export function pendingOf(
     heightThen: 0,
   };
 }
+
+export const idsOf = ({ id, batch }: Pending): readonly string[] => batch?.ids ?? [id];
 
 /** Whether the submission is from `untilCommitted`, which never ends with a retryable error. */
 export const isUnlimited = ({ deadlineMs }: Pending): boolean =>

@@ -42,6 +42,8 @@ export interface SequenceOptions {
   readonly headers: HeaderRecord | null;
   /** Each group is one step. */
   readonly deadline: Deadline;
+  /** When the call began, if its groups may be shed like single submissions. Otherwise null. */
+  readonly queuedAtMs: number | null;
   /** Called when a failure has stopped the sequence. */
   readonly stopped: () => void;
 }
@@ -100,7 +102,7 @@ export class Sequence {
   }
 
   #send(entries: readonly Entry[]): void {
-    const { headers } = this.#options;
+    const { headers, queuedAtMs } = this.#options;
     const count = entries.length;
     const positionsMax = Math.min(...entries.map(orderedPositionsMax));
     const group: Group = { count, bytes: bytesOf(entries), positionsMax, failure: null };
@@ -114,7 +116,7 @@ export class Sequence {
         if (--open === 0) this.#ended(group);
       };
       const { transaction, hasNewId } = entry;
-      return pendingOf(transaction, deadlineMs, done, { headers, hasNewId, group });
+      return pendingOf(transaction, deadlineMs, done, { headers, hasNewId, group, queuedAtMs });
     });
     this.#submitter.addGroup(this.#current, count < this.#entries.length);
   }

@@ -16,6 +16,7 @@ import { DeadlineTimer } from './deadline-timer.ts';
 import { FrameSender } from './frame-sender.ts';
 import {
   abandonedOutcome,
+  idsOf,
   isUnlimited,
   lastKnownOutcome,
   type Outcome,
@@ -30,6 +31,8 @@ import { WaitingQueue } from './waiting-queue.ts';
 
 /** The limit on queued bytes, beyond which submissions are rejected with 503 `OVERLOADED`. */
 const WAITING_BYTES_MAX = 64 * 1024 * 1024;
+/** Removing settled submissions visits the entire queue, so it waits until there are enough. */
+const SETTLED_SHARE_MAX = 1 / 4;
 
 export interface SubmitterOptions {
   readonly subjects: Subjects;
@@ -46,17 +49,18 @@ export class Submitter {
   readonly #deadlines: DeadlineTimer;
   readonly #waiting = new WaitingQueue();
   readonly #sender: FrameSender;
+  /** The size of the open submissions in `#waiting`. */
+  #queuedBytes = 0;
   #lastShedDeadlineMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: SubmitterOptions, ports: RequestPorts) {
     this.#options = options;
     this.#ports = ports;
-    const { subjects, pin, leaders } = options;
-    this.#channel = pin.channel;
+    this.#channel = options.pin.channel;
     const settle = (pending: Pending, outcome: Outcome) => this.#settle(pending, outcome);
     const released = () => this.#flushSoon();
-    this.#sender = new FrameSender({ subjects, pin, leaders, settle, released }, ports);
-    const expired = (pending: Pending) => this.#giveUp(pending, 'DEADLINE_PASSED');
+    this.#sender = new FrameSender({ ...options, settle, released }, ports);
+    const expired = (pending: Pending) => this.#runOutOfTime(pending, 'DEADLINE_PASSED');
     this.#deadlines = new DeadlineTimer(ports.clock, expired);
     closeWhileReachable(ports.closed, this, Submitter.#closeOne);
   }
@@ -70,14 +74,14 @@ export class Submitter {
   }
 
   add(pending: Pending): void {
-    this.#enqueue(pending, this.#waiting.bytes + pending.bodyBytes > WAITING_BYTES_MAX);
+    this.#enqueue(pending, !this.#makeRoom(pending.bodyBytes));
     this.#sendQueued(this.#waiting.isFrameFull);
   }
 
   /** Adds all members of a group, or none. `isFull` means that waiting would not fill the frame. */
   addGroup(members: readonly Pending[], isFull: boolean): void {
     const group = members[0]!.group!;
-    const isOverloaded = this.#waiting.bytes + group.bytes > WAITING_BYTES_MAX;
+    const isOverloaded = !this.#makeRoom(group.bytes);
     for (const pending of members) this.#enqueue(pending, isOverloaded);
     if (group.failure !== null) this.giveUpAfter(members, group.failure);
     this.#sendQueued(isFull);
@@ -91,6 +95,13 @@ export class Submitter {
     }
   }
 
+  /** Returns false if the queue is full. In an outage, no frame takes the settled submissions out. */
+  #makeRoom(bytes: number): boolean {
+    const settledBytes = this.#waiting.bytes - this.#queuedBytes;
+    if (settledBytes > SETTLED_SHARE_MAX * this.#queuedBytes) this.#waiting.removeSettled();
+    return this.#queuedBytes + bytes <= WAITING_BYTES_MAX;
+  }
+
   #enqueue(pending: Pending, isOverloaded: boolean): void {
     const { pin, unresolvedIds } = this.#options;
     const mismatch = unresolvedIds.mismatchOf(pending.id, pin);
@@ -100,11 +111,9 @@ export class Submitter {
     const obstacle = this.#obstacleTo(pending) ?? (isShed ? 'OVERLOADED' : null);
     if (obstacle !== null) {
       const rejected = ownRejection(obstacle, pin.channel, pending);
-      const { id } = pending;
-      // While the client drains, an open call may be committing the same id.
-      const mayBeOpen = this.#ports.calls.draining !== null && !pending.hasNewId;
-      const isKnown = !mayBeOpen && !unresolvedIds.mayBeOrdered(id);
-      const outcome = isKnown ? rejected : unknownBecauseOf(rejected, pin.channel, id);
+      const outcome = this.#mayShareId(pending)
+        ? unknownBecauseOf(rejected, pin.channel, pending.id)
+        : rejected;
       if (obstacle !== 'OVERLOADED') return this.#settle(pending, outcome);
       if (pending.isCall) this.#ports.calls.shed++;
       this.#ports.clock.after(OVERLOADED_AFTER_MS, () => {
@@ -114,13 +123,24 @@ export class Submitter {
     }
     this.#deadlines.add(pending);
     this.#waiting.push(pending);
-    pending.isQueuedCall = pending.isCall;
+    pending.isQueued = true;
+    this.#queuedBytes += pending.bodyBytes;
     if (pending.isCall) this.#ports.calls.queued++;
   }
 
+  /** Whether another submission may put one of the same ids in a block. */
+  #mayShareId(pending: Pending): boolean {
+    if (pending.hasNewId) return false;
+    // While the client drains, an open call may be about to send the same id.
+    if (this.#ports.calls.draining !== null) return true;
+    return idsOf(pending).some((id) => this.#options.unresolvedIds.mayBeOrdered(id));
+  }
+
   #markDequeued(pending: Pending): void {
-    if (pending.isQueuedCall) this.#ports.calls.queued--;
-    pending.isQueuedCall = false;
+    if (!pending.isQueued) return;
+    pending.isQueued = false;
+    this.#queuedBytes -= pending.bodyBytes;
+    if (pending.isCall) this.#ports.calls.queued--;
   }
 
   #obstacleTo({ bodyBytes }: Pending): OwnRejection | null {
@@ -135,7 +155,7 @@ export class Submitter {
     this.#markDequeued(pending);
     this.#deadlines.remove(pending);
     const { unresolvedIds, pin } = this.#options;
-    for (const id of pending.batch?.ids ?? [pending.id]) unresolvedIds.add(id, pin, true);
+    for (const id of idsOf(pending)) unresolvedIds.add(id, pin, true);
   }
 
   #close(): void {
@@ -167,8 +187,9 @@ export class Submitter {
     const { expectedMs, newFrameLimits } = this.#sender;
     const newestMs = this.#waiting.newest?.deadlineMs ?? 0;
     const members = this.#waiting.takeFrame(newFrameLimits, (pending) => {
-      const { queuedAtMs, deadlineMs } = pending;
+      const { queuedAtMs, deadlineMs, group } = pending;
       if (queuedAtMs === null) return;
+      if (group?.failure) return this.giveUpAfter([pending], group.failure);
       const marginMs = queuedAtMs < this.#lastShedDeadlineMs ? expectedMs : 0;
       if (deadlineMs >= nowMs + expectedMs + marginMs) return;
       const fromMs = sheddableFromMs(queuedAtMs, deadlineMs);
@@ -178,7 +199,7 @@ export class Submitter {
       if (nowMs < fromMs || isSameBurst || this.#sender.awaitsLeader) return;
       if (pending.isCall) calls.shed++;
       this.#lastShedDeadlineMs = deadlineMs;
-      this.#giveUp(pending, 'OVERLOADED');
+      this.#runOutOfTime(pending, 'OVERLOADED');
     });
     for (const pending of members) this.#markDequeued(pending);
     this.#sender.launch(members);
@@ -195,6 +216,12 @@ export class Submitter {
   readonly #launchQueued = (): void => {
     while (!this.#waiting.isEmpty && this.#sender.hasRoom) this.#launchNext();
   };
+
+  #runOutOfTime(pending: Pending, why: 'OVERLOADED' | 'DEADLINE_PASSED'): void {
+    const { deadlineMs, queuedAtMs } = pending;
+    if (queuedAtMs !== null) this.#sender.noteOverload(deadlineMs - queuedAtMs);
+    this.#giveUp(pending, why);
+  }
 
   #giveUp(pending: Pending, why: OwnRejection): void {
     const otherwise = ownRejection(why, this.#channel, pending);

@@ -6,7 +6,7 @@
 
 import { BATCH_BYTES_MAX, BATCH_TRANSACTIONS_MAX } from '@cairn/transport';
 import type { Pending } from './pending.ts';
-import type { FrameLimits } from './request.ts';
+import { bytesOf, type FrameLimits } from './request.ts';
 
 const canShareFrame = (first: Pending, next: Pending): boolean =>
   first.headers === next.headers && first.batch === null && next.batch === null;
@@ -42,6 +42,12 @@ export class WaitingQueue {
   push(pending: Pending): void {
     this.#items.push(pending);
     this.#bytes += pending.bodyBytes;
+  }
+
+  removeSettled(): void {
+    this.#items = this.#items.slice(this.#head).filter(({ settled }) => !settled);
+    this.#head = 0;
+    this.#bytes = bytesOf(this.#items);
   }
 
   /**

@@ -133,6 +133,9 @@ export class ChannelWriter {
       const needsAudit = options.certified !== true || receipt.proof === undefined;
       if (needsAudit && recoveries === certified.recoveries) this.#audit.received(receipt);
       return receipt;
+    } catch (error) {
+      calls?.noteFailure(error);
+      throw error;
     } finally {
       calls?.end();
     }
@@ -229,6 +232,8 @@ export class ChannelWriter {
         ? new Sequence(this.#submitter, clock, {
             headers,
             deadline,
+            // The callers of a REST API do not slow down with the system, as a bulk load does.
+            queuedAtMs: options[ONE_DEADLINE] ? clock.monotonicMs() : null,
             // An array is finite, so each of its items gets an outcome.
             stopped: () => isList(submissions) || submitted.endInput(),
           })

@@ -744,6 +744,55 @@ describe('the send window', () => {
     expect(outcomes[0]!.error).toBeUndefined();
   });
 
+  test.each(['submit', 'submitMany', 'submitAtomic'] as const)(
+    'does not report an id as rejected while %s has it in flight',
+    async (method) => {
+      const world = stage();
+      serveBatch(world, () => 'silence');
+      const channel = world.client.channel(CHANNEL);
+      const items = ['other', 'sent'].map((id) => ({ id, payload: 'x' }));
+      if (method === 'submit') submit(world, { id: 'sent' });
+      else Promise.resolve(channel[method](items)).catch(() => {});
+      await world.time.pass(10);
+      const payload = 'x'.repeat(250 * 1024);
+      for (let i = 0; i < 400; i++) submit(world, {}, payload);
+      const [retry, fresh] = ['sent', 'fresh'].map((id) => submit(world, { id }, payload));
+      await world.time.pass(10);
+      expect(retry!.error).toMatchObject({
+        code: 'OUTCOME_UNKNOWN',
+        cause: { code: 'OVERLOADED' },
+      });
+      expect(fresh!.error?.code).toBe('OVERLOADED');
+    },
+  );
+
+  test('does not report an atomic batch as rejected if any of its ids may be in a block', async () => {
+    const world = stage();
+    serveBatch(world, () => 'silence');
+    const channel = world.client.channel(CHANNEL);
+    submit(world, { id: 'sent' });
+    await world.time.pass(10);
+    await world.client.close();
+    const batch = channel.submitAtomic(['fresh', 'sent'].map((id) => ({ id, payload: 'x' })));
+    await expect(batch).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' });
+  });
+
+  test.each(['expired', 'aborted'])('frees the queue of %s submissions', async (how) => {
+    const world = stage();
+    serveBatch(world, () => 'silence');
+    const payload = 'x'.repeat(250 * 1024);
+    // These fill the window, and stay at the head of the queue.
+    for (let i = 0; i < 80; i++) submit(world, { timeoutMs: 60_000 }, payload);
+    for (let round = 0; round < 4; round++) {
+      const stop = new AbortController();
+      const limit = how === 'expired' ? { timeoutMs: 100 } : { signal: stop.signal };
+      for (let i = 0; i < 100; i++) submit(world, limit, payload);
+      await world.time.pass(100);
+      stop.abort();
+    }
+    expect(world.client.stats().shed).toBe(0);
+  });
+
   test('keeps delivering receipts even if callers that it rejects retry immediately', async () => {
     const world = stage();
     serveBatch(world, accept);

@@ -2,7 +2,13 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { BYTES_IN_FLIGHT_MAX, FRAMES_IN_FLIGHT_MAX, Window } from '../../src/submit/window.ts';
 
-const smallFrame = { sentAtMs: 0, bytes: 1_000, bytesAhead: 0, timeoutMs: 2_000 };
+const smallFrame = {
+  sentAtMs: 0,
+  bytes: 1_000,
+  bytesAhead: 0,
+  isIndivisible: false,
+  timeoutMs: 2_000,
+};
 
 /** Counts how many one-byte frames the window admits, then releases them. */
 function roomOf(window: Window): number {
@@ -97,4 +103,44 @@ test('one fast reply does not multiply the byte limit of a narrow link', () => {
   window.noteLatency({ ...smallFrame, sentAtMs: 1_000, bytesAhead: 9_000 }, 1_100, 'reply');
   window.enter({ ...smallFrame, sentAtMs: 1_100, bytes: 20_000 });
   expect(window.isOpen).toBe(false);
+});
+
+const largeFrame = { ...smallFrame, bytes: 100_000, isIndivisible: true };
+
+/** Counts how many large frames the window admits, then releases them. */
+function largeRoomOf(window: Window, sentAtMs: number): number {
+  let frames = 0;
+  for (; window.isOpen; frames++) window.enter({ ...largeFrame, sentAtMs });
+  for (let i = 0; i < frames; i++) window.leave(largeFrame.bytes);
+  return frames;
+}
+
+test('under overload, a slow reply costs a large frame until the distance is measured again', () => {
+  const window = new Window();
+  window.noteLatency(smallFrame, 35, 'reply');
+  window.noteOverload(0, 2_000);
+  const roomAfterReply = (framesAhead: number): number => {
+    window.noteLatency({ ...largeFrame, bytesAhead: framesAhead * largeFrame.bytes }, 510, 'reply');
+    return largeRoomOf(window, 510);
+  };
+  expect([2, 1, 0, 1].map(roomAfterReply)).toEqual([2, 1, 2, 3]);
+});
+
+test('large frames regain a second slot after a pause, which doubles with each timeout', () => {
+  const window = new Window();
+  const timeOut = (atMs: number) =>
+    window.noteLatency(
+      { ...largeFrame, sentAtMs: atMs - 2_000, bytesAhead: 100_000 },
+      atMs,
+      'timeout',
+    );
+  const roomAfterReply = (atMs: number): number => {
+    window.noteOverload(atMs, 2_000);
+    window.noteLatency({ ...largeFrame, sentAtMs: atMs - 900 }, atMs, 'reply');
+    return largeRoomOf(window, atMs);
+  };
+  timeOut(2_000);
+  expect([3_000, 4_000].map(roomAfterReply)).toEqual([1, 2]);
+  timeOut(6_000);
+  expect([7_000, 8_000, 9_000, 10_000].map(roomAfterReply)).toEqual([1, 1, 1, 2]);
 });
