@@ -114,6 +114,13 @@ describe('An orderer that cannot start reports why', () => {
     kept = `${data}.kept`;
   });
 
+  async function startUntilReady(): Promise<void> {
+    await cluster.start(follower);
+    await until(`${follower} is ready`, async () => {
+      return (await cluster.readiness(follower))?.ready === true;
+    });
+  }
+
   /** Runs the orderer, and returns its exit code and any output other than log lines. */
   async function attempt(environment: NodeJS.ProcessEnv = {}) {
     const parameters = ['orderer', '--config', cluster.place(follower).config];
@@ -170,11 +177,12 @@ describe('An orderer that cannot start reports why', () => {
     const file = join(data, 'data.mdb');
     truncateSync(file, 20_000);
     const before = readFileSync(file);
-    await cluster.start(follower);
+    // The orderer listens before it checks the data file, and stopping it would cancel the check.
+    await startUntilReady();
     await cluster.stop(follower);
     const aside = readdirSync(data).find((name) => name.startsWith('damaged-'))!;
     expect(readFileSync(join(data, aside)).equals(before)).toBe(true);
-  });
+  }, 60_000);
 
   test('a foreign data file causes exit code 5, and is not modified', async () => {
     const file = join(data, 'data.mdb');
@@ -199,10 +207,7 @@ describe('An orderer that cannot start reports why', () => {
 
   test('an orderer with an empty directory catches up and votes again', async () => {
     rmSync(data, { recursive: true });
-    await cluster.start(follower);
-    await until(`${follower} is ready`, async () => {
-      return (await cluster.readiness(follower))?.ready === true;
-    });
+    await startUntilReady();
     // With the other follower stopped, a commit needs this follower's acknowledgement.
     const other = cluster.names.find((name) => name !== follower && name !== leader)!;
     await cluster.stop(other);
