@@ -247,6 +247,10 @@ export class ChannelClient {
    * Nothing is submitted until the outcomes are read. If the input is an array, you can also
    * `await` the result to get an array of outcomes.
    *
+   * With an `author`, the call first reads the channel's id if it is unknown. An outage during that
+   * read throws `OUTCOME_UNKNOWN`, and leaves the input unread. For an array without ids, the call
+   * throws the error of the read.
+   *
    * The call takes no `signal`. To stop it, leave the loop, which closes the input. An async
    * generator cannot close while it awaits data, so if its source can be idle, close the source
    * yourself.

@@ -25,6 +25,7 @@ export { foreignOwnerOf, localClusterDirectory } from './connect/local-cluster.t
 export { findTarget, hasLogin, type Target, targetVariables } from './connect/resolve-target.ts';
 export { jsonOfCommitted } from './read/lookup.ts';
 export { jsonOfGroup } from './stream/transaction-stream.ts';
+export { isOutage } from './submit/pending.ts';
 export {
   type CertifiedCopy,
   CopyAudit,

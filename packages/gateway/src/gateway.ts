@@ -143,6 +143,7 @@ export class Gateway {
     this.#liveStates = new LiveStates(bus, subjects, realClock);
     this.app = createApp(options, {
       client,
+      isLoginRejected: () => bus.isLoginRejected === true,
       channels: new ChannelClientCache(client, orderer, options.pinnedIdOf),
       ...createSurveys(options),
       liveStates: this.#liveStates,
@@ -343,7 +344,7 @@ async function handleRoute(
   try {
     const ignored = checkIgnoredInput(route, request);
     // Fail fast. Nothing has been sent, so the caller can try another gateway.
-    if (!context.client.connected) return rejectionResponse(disconnected(route, request));
+    if (!context.client.connected) return rejectionResponse(disconnected(route, context, request));
     const response = await route.handle(context, request);
     if (ignored !== '') response.headers.set(IGNORED_PARAMETERS_HEADER, ignored);
     // HEAD requests run the GET handler. Cancel the body so that no event stream waits for a reader.
@@ -363,10 +364,16 @@ function internalError(log: Log, { stack, message }: Error): Response {
 }
 
 /** If the caller chose the id, the outcome is unknown: an earlier attempt may have committed. */
-function disconnected(route: Route, request: RouteRequest): Rejection {
-  const rejected = rejection('DISCONNECTED');
+function disconnected(route: Route, context: RouteContext, request: RouteRequest): Rejection {
+  // The bus's own explanation contains addresses and paths, which are not meant for callers.
+  const message = context.isLoginRejected()
+    ? "NATS refuses this gateway's login. Try another gateway, or check this gateway's credentials."
+    : undefined;
+  const rejected = rejection('DISCONNECTED', { message });
   const key = route.transactionIdOf?.(request);
-  return key === undefined ? rejected : unknownBecauseOf(rejected, request.path('channel'), key);
+  // The ids of an atomic batch are in its body, which has not been read.
+  const hasChosenId = key !== undefined || route === atomicRoute;
+  return hasChosenId ? unknownBecauseOf(rejected, request.path('channel'), key) : rejected;
 }
 
 /** Uses the headers that Node.js has parsed, because building web `Headers` validates them again. */

@@ -44,6 +44,7 @@ export interface Log {
 
 export interface RouteContext {
   readonly client: Client;
+  readonly isLoginRejected: () => boolean;
   readonly channels: ChannelClientCache;
   readonly listChannels: () => Promise<readonly InfoReply[]>;
   readonly surveyCluster: () => Promise<ClusterStatus>;

@@ -177,6 +177,16 @@ test('without a NATS connection, every route responds with 503 immediately', asy
   ]);
 });
 
+test('without a NATS connection, an atomic batch has an unknown outcome', async () => {
+  served.broker.stop();
+  const body = JSON.stringify({ transactions: [{ id: 'payment-17', text: 'pay' }] });
+  const response = await fetch(`${served.url}/${channel}/atomic-batches`, { method: 'POST', body });
+  expect([response.status, await response.json()]).toMatchObject([
+    504,
+    { error: { code: 'OUTCOME_UNKNOWN', cause: 'DISCONNECTED' } },
+  ]);
+});
+
 describe('the status of a channel that no orderer serves', () => {
   test.each([
     [['orderer1'], 404, { code: 'CHANNEL_NOT_FOUND', message: expect.stringMatching(/are down/) }],

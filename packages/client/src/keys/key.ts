@@ -7,7 +7,7 @@
  * because it orders an id at most once.
  */
 import { isUnixMs, shareClass, TIMESTAMP_MS_MAX, VERSION_MAX, versionId } from '@cairn/ledger';
-import { CairnError, cairnError, isCount, type Receipt, unknownBecauseOf } from '@cairn/transport';
+import { CairnError, cairnError, isCount, type Receipt } from '@cairn/transport';
 import {
   boolean,
   type Checks,
@@ -25,9 +25,10 @@ import type { ChannelReader } from '../read/reader.ts';
 import { Deadline } from '../request/deadline.ts';
 import type { RequestPorts } from '../request/retry.ts';
 import { abortOnReturn } from '../request/signals.ts';
+import { errorOfPreparation } from '../submit/pending.ts';
 import type { ChannelWriter } from '../submit/writer.ts';
 import { type KeyEntry, KeyHistory, readNewest } from './key-history.ts';
-import { checkKeyName, eventIdIn, isOutage, requireEventId, versionCheck } from './versions.ts';
+import { checkKeyName, eventIdIn, requireEventId, versionCheck } from './versions.ts';
 
 export type { KeyEntry };
 
@@ -189,10 +190,7 @@ export class ChannelKey {
   async #requireVersion(reader: ChannelReader, after: number, deadline: Deadline): Promise<void> {
     const request = reader.transaction(this.#idOf(after), deadline);
     const { state } = await request.catch((error: unknown) => {
-      if (!isOutage(error)) throw error;
-      // The outcome is unknown: this call has submitted nothing, but the transaction of an earlier
-      // identical call may still be ordered.
-      throw new CairnError(unknownBecauseOf(error.refusal, this.#channel, this.#idOf(after + 1)));
+      throw errorOfPreparation(this.#channel, { id: this.#idOf(after + 1) }, error);
     });
     if (state !== 'committed') throw this.#conflict(after, `has no version ${after}`);
   }

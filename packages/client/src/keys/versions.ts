@@ -1,6 +1,6 @@
 /** The rules for key names, versions and events, which appends and atomic batches share. */
 import { asBytes, isReservedId, KEY_PATTERN, utf8, VERSION_MAX } from '@cairn/ledger';
-import { CairnError, cairnError, isCount } from '@cairn/transport';
+import { cairnError, isCount } from '@cairn/transport';
 import { createCheck, describeType, malformed } from '../checks.ts';
 import { jsonOf } from '../payload.ts';
 import { checkSubmission } from '../submit/transactions.ts';
@@ -43,10 +43,4 @@ export function requireEventId(payload: Uint8Array | string): string {
   );
 }
 
-/** Whether an error leaves it open that an earlier call with the same id has been committed. */
-export const isOutage = (error: unknown): error is CairnError =>
-  error instanceof CairnError &&
-  (error.retryable ||
-    // A rejection with an id comes from a leader that has looked the id up.
-    (error.code === 'CHANNEL_REMOVED' && error.refusal.id === undefined) ||
-    ['OUTCOME_UNKNOWN', 'CHANNEL_NOT_FOUND', 'CLIENT_CLOSED'].includes(error.code));
+export { isOutage } from '../submit/pending.ts';

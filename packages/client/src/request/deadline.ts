@@ -10,6 +10,7 @@ const GRACE_MS = 100;
 
 export interface DeadlinePorts {
   readonly clock: Clock;
+  readonly connection?: { readonly connected: boolean; readonly disconnectReason: string };
   /** The timeout of a call that does not specify one. */
   readonly timeoutMs?: number | undefined;
 }
@@ -87,7 +88,7 @@ export class Deadline {
     if (options.timeoutMs !== undefined) return Deadline.perCall(ports, options);
     if (typeof options.waitMs !== 'number') return Deadline.perStep(ports, options);
     const timeoutMs = (ports.timeoutMs ?? TIMEOUT_MS_DEFAULT) + options.waitMs;
-    return Deadline.perStep({ clock: ports.clock, timeoutMs }, options);
+    return Deadline.perStep({ ...ports, timeoutMs }, options);
   }
 
   static forVerification(ports: DeadlinePorts): Deadline {
@@ -150,7 +151,12 @@ export class Deadline {
         reject(error);
       };
       const abort = () => fail(reasonOf(signal!));
-      const expire = () => fail(cairnError('NO_ANSWER', { message: TIMED_OUT_MESSAGE }));
+      const expire = () => {
+        const { connection } = this.#ports;
+        const message =
+          connection?.connected === false ? connection.disconnectReason : TIMED_OUT_MESSAGE;
+        fail(cairnError('NO_ANSWER', { message }));
+      };
       const timer = hasTimeout
         ? this.#ports.clock.after(this.remainingMs() + GRACE_MS, expire)
         : null;

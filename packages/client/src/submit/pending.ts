@@ -5,17 +5,17 @@
  * `mayBeOrdered` is never reset: once an attempt may have reached a block, only a receipt or an id
  * conflict can settle the submission.
  *
- * A submission that ends without a receipt or a final rejection gets this outcome:
+ * A submission that ends without a receipt or a final rejection gets its outcome from `outcomeOfFailure`:
  *
  *   id source    last known state                        outcome
  *   -----------  --------------------------------------  -------------------------------
  *   any          an attempt may be in a block            OUTCOME_UNKNOWN
  *   generated    anything else                           that rejection (not in a block)
  *   application  the leader rejected this id             that rejection (not in a block)
- *   application  other, e.g. no leader or no connection  OUTCOME_UNKNOWN with a `cause`
+ *   application  other, e.g. no leader or a full queue   OUTCOME_UNKNOWN with a `cause`
  *
  * An id chosen by the application may have been submitted before, even by another process, and that
- * submission may still be ordered.
+ * submission may still be ordered. `Submitter.#rejectUsage` has the two exceptions.
  */
 import type { Transaction, TxId } from '@cairn/ledger';
 import { encodedTransactionBytes, TRANSACTION_PREFIX_BYTES } from '@cairn/ledger';
@@ -31,6 +31,7 @@ import {
   rejection,
   unknownBecauseOf,
 } from '@cairn/transport';
+import { wasShed } from '../request/shed-error.ts';
 import { withBlockTime } from './timed-receipt.ts';
 
 /** A receipt or a rejection. With `OUTCOME_UNKNOWN`, the transaction may still be in a block. */
@@ -85,6 +86,9 @@ export interface Pending {
   heightThen: number;
 }
 
+/** The facts that decide an outcome. A submission that was never queued has only its id. */
+export type SubmissionState = Partial<Omit<Pending, 'id'>> & { readonly id: string | undefined };
+
 export type PendingDetails = Partial<
   Pick<Pending, 'headers' | 'hasNewId' | 'batch' | 'group' | 'queuedAtMs' | 'isCall'>
 >;
@@ -132,7 +136,7 @@ export function pendingOf(
 export const idsOf = ({ id, batch }: Pending): readonly string[] => batch?.ids ?? [id];
 
 /** Whether the submission is from `untilCommitted`, which never ends with a retryable error. */
-export const isUnlimited = ({ deadlineMs }: Pending): boolean =>
+export const isUnlimited = ({ deadlineMs }: SubmissionState): boolean =>
   deadlineMs === Number.POSITIVE_INFINITY;
 
 /** Records that an attempt was sent. `height` is the channel height known at that time. */
@@ -178,23 +182,41 @@ export function errorOf(rejected: Rejection, { lastRejection }: Pending): CairnE
   return new CairnError(rejected, { cause: why });
 }
 
-/** Returns the outcome of a submission that reached its deadline or whose client was closed. */
-export function lastKnownOutcome(
+/** Whether an error leaves it open that an earlier call with the same id has been committed. */
+export const isOutage = (error: unknown): error is CairnError =>
+  error instanceof CairnError &&
+  (error.retryable ||
+    // A rejection with an id comes from a leader that has looked the id up.
+    (error.code === 'CHANNEL_REMOVED' && error.refusal.id === undefined) ||
+    ['OUTCOME_UNKNOWN', 'CHANNEL_NOT_FOUND', 'CLIENT_CLOSED'].includes(error.code));
+
+/** Implements the table at the top of this file. `failure` is the reason why the client gives up. */
+export function outcomeOfFailure(
   channel: string,
-  pending: Pending,
-  otherwise: Rejection,
+  state: SubmissionState,
+  failure: Rejection,
 ): Rejection {
-  const isAmbiguous = pending.inFlight || pending.mayBeOrdered;
-  if (isUnlimited(pending)) {
-    const isUnordered = !isAmbiguous && (pending.hasNewId || pending.isRejectionOfId);
-    return isUnordered ? otherwise : unknownBecauseOf(otherwise, channel, pending.id);
-  }
-  if (isAmbiguous) return outcomeUnknown(channel, pending);
-  const last = pending.lastRejection ?? otherwise;
-  const { cause, message } = last.error;
-  const { id, hasNewId, isRejectionOfId } = pending;
-  if (hasNewId) return cause === undefined ? last : rejection(cause, { channel, id, message });
-  return isRejectionOfId ? last : unknownBecauseOf(last, channel, id);
+  const { id, hasNewId, isRejectionOfId } = state;
+  const isAmbiguous = state.inFlight || state.mayBeOrdered;
+  // The errors of earlier attempts are retryable, so they must not end an unlimited submission.
+  if (isAmbiguous && !isUnlimited(state)) return outcomeUnknown(channel, state);
+  const last = isUnlimited(state) ? failure : (state.lastRejection ?? failure);
+  if (isAmbiguous || !(hasNewId || isRejectionOfId)) return unknownBecauseOf(last, channel, id);
+  // An orderer cannot know that the client generated the id.
+  const { code, cause, message } = last.error;
+  return code === 'OUTCOME_UNKNOWN' && cause ? rejection(cause, { channel, id, message }) : last;
+}
+
+/** Returns the error of a call that failed in a read, before it could submit anything. */
+export function errorOfPreparation(
+  channel: string,
+  state: SubmissionState,
+  error: unknown,
+): unknown {
+  if (!isOutage(error)) return error;
+  const outcome = outcomeOfFailure(channel, state, error.refusal);
+  if (outcome === error.refusal) return error;
+  return new CairnError(outcome, { cause: wasShed(error) ? error.cause : error });
 }
 
 /** Returns the outcome of a submission that is given up because one before it has failed. */
@@ -206,15 +228,15 @@ export function abandonedOutcome(
   const reason = error.cause ?? error.code;
   const code = isErrorCode(reason) && reason !== 'OUTCOME_UNKNOWN' ? reason : 'NO_ANSWER';
   const message = `The transaction was held back to keep the order, because ${id} failed with ${code}.`;
-  return lastKnownOutcome(channel, pending, rejection(code, { channel, id: pending.id, message }));
+  return outcomeOfFailure(channel, pending, rejection(code, { channel, id: pending.id, message }));
 }
 
-export function outcomeUnknown(channel: string, pending: Pending): Rejection {
+export function outcomeUnknown(channel: string, pending: SubmissionState): Rejection {
   // Omit a timeout error from the message. It describes only one attempt, and would contradict the
   // rest of the message.
   const isLate = pending.lastRejection?.status === 504;
   const last = isLate ? undefined : pending.lastRejection?.error.message;
-  const { id, batch } = pending;
+  const { id, batch = null } = pending;
   const advice =
     batch === null
       ? `Transaction ${id} may or may not be in a block: an attempt received no reply. Submit it again under the same id, which is always safe.`
@@ -238,6 +260,11 @@ const messages = {
     'The timeout expired before the transaction was sent: it will never be in a block. Submit it again.',
 } as const;
 
-export function ownRejection(code: OwnRejection, channel: string, { id }: Pending): Rejection {
-  return rejection(code, { channel, id, message: messages[code] });
+export function ownRejection(
+  code: OwnRejection,
+  channel: string,
+  { id }: Pending,
+  reason = '',
+): Rejection {
+  return rejection(code, { channel, id, message: `${reason} ${messages[code]}`.trimStart() });
 }

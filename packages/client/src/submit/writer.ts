@@ -42,10 +42,12 @@ import { OpenLimit } from './open-limit.ts';
 import {
   bodyBytesOf,
   errorOf,
+  errorOfPreparation,
   isReceipt,
   type Outcome,
   type PendingDetails,
   pendingOf,
+  type SubmissionState,
 } from './pending.ts';
 import { withProof, withProofs } from './proof-of-receipt.ts';
 import type { ReceiptAudit } from './receipt-audit.ts';
@@ -60,7 +62,7 @@ import {
   type Submissions,
   type Submitted,
 } from './submit-many.ts';
-import { Submitter } from './submitter.ts';
+import { isAfterClose, Submitter } from './submitter.ts';
 import {
   isTransaction,
   type Submission,
@@ -120,10 +122,11 @@ export class ChannelWriter {
     // `OpenCalls.track` would cost a promise for each submission.
     calls?.begin();
     try {
-      const transaction = author === null ? plain : await this.#sign(plain, author, deadline);
+      const hasNewId = id === undefined && authorship === undefined;
+      const transaction =
+        author === null ? plain : await this.#sign(plain, author, deadline, hasNewId);
       // The signal may have been aborted while the transaction was being signed.
       throwIfAborted(options.signal);
-      const hasNewId = id === undefined && authorship === undefined;
       const headers = traceHeaders(options.trace) ?? (options[LINGER] ? lingerHeaders : null);
       const receipt = await this.#receiptOf(transaction, deadline, { headers, hasNewId });
       const { certified } = this.#reader;
@@ -213,7 +216,6 @@ export class ChannelWriter {
     keepFreedMemory();
     const { clock, timeoutMs: defaultMs = TIMEOUT_MS_DEFAULT } = this.#ports;
     const { channel, pin, ids, author, crypto } = this.#options;
-    let { channelId } = pin;
     const { concurrency, untilCommitted = false } = options;
     if (untilCommitted && options.timeoutMs !== undefined) {
       warnOnce(
@@ -242,7 +244,7 @@ export class ChannelWriter {
       const plain = transactionOf(channel, submission, freshId, author !== null);
       if (!isTransaction(plain)) return { id: plain.id ?? '', bodyBytes: 0, outcome: plain };
       const isReady = author === null || plain.signature !== undefined;
-      const transaction = isReady ? plain : signSubmission(crypto, author, channelId!, plain);
+      const transaction = isReady ? plain : signSubmission(crypto, author, pin.channelId!, plain);
       const hasNewId = submission.id === undefined;
       if (sequence !== null) {
         return sequence.add(transaction, hasNewId, this.#audit.observe(settled));
@@ -257,11 +259,10 @@ export class ChannelWriter {
       concurrency === undefined
         ? (open, openBytes) => limit.hasRoom(open, openBytes)
         : (open) => open < Math.max(1, concurrency);
-    const readChannelId = async () => {
-      ({ channelId } = await this.#reader.info(deadline.step()));
-    };
-    const canStart = author === null || channelId !== null;
-    const input = canStart ? submissions : readAfter(readChannelId(), submissions);
+    const input =
+      author !== null && pin.channelId === null
+        ? readAfter(this.#readChannelId(stateOfUnread(submissions), deadline.step()), submissions)
+        : submissions;
     const submitted: OrderedSubmissions = isList(submissions)
       ? new AwaitableSubmissions(submissions, input, begin, hasRoom)
       : new OrderedSubmissions(input, begin, hasRoom);
@@ -271,11 +272,20 @@ export class ChannelWriter {
     return submitted;
   }
 
+  /** The first reply pins the channel id. */
+  async #readChannelId(state: SubmissionState, deadline: Deadline): Promise<void> {
+    const isUsageError = isAfterClose(this.#ports);
+    await this.#reader.info(deadline).catch((error: unknown) => {
+      throw isUsageError ? error : errorOfPreparation(this.#options.channel, state, error);
+    });
+  }
+
   /** The signature covers the channel id, so this fetches the id first if it is unknown. */
-  async #sign(transaction: Transaction, author: Signer, deadline: Deadline) {
+  async #sign(transaction: Transaction, author: Signer, deadline: Deadline, hasNewId = false) {
     const { pin, crypto } = this.#options;
-    const channelId = pin.channelId ?? (await this.#reader.info(deadline)).channelId;
-    return signSubmission(crypto, author, channelId, transaction);
+    if (pin.channelId === null)
+      await this.#readChannelId({ id: transaction.id, hasNewId }, deadline);
+    return signSubmission(crypto, author, pin.channelId!, transaction);
   }
 
   #authorOf({ author, authorship }: SubmitOptions): Signer | null {
@@ -312,6 +322,12 @@ export class ChannelWriter {
 
 const isList = (submissions: Submissions): submissions is readonly Submission[] =>
   Array.isArray(submissions);
+
+/** Only an array can be searched for ids without consuming it. Its items are not validated yet. */
+const stateOfUnread = (submissions: Submissions): SubmissionState => ({
+  id: undefined,
+  hasNewId: isList(submissions) && submissions.every((each) => each?.id === undefined),
+});
 
 const lingerHeaders: HeaderRecord = { [headerNames.linger]: 'true' };
 

@@ -740,7 +740,7 @@ describe('the send window', () => {
       submit(world, { id: `t${i}` }, 'x'.repeat(250 * 1024)),
     );
     await world.time.pass(10);
-    expect(outcomes.at(-1)!.error?.code).toBe('OVERLOADED');
+    expect(outcomes.at(-1)!.error?.cause).toMatchObject({ code: 'OVERLOADED' });
     expect(outcomes[0]!.error).toBeUndefined();
   });
 
@@ -756,7 +756,7 @@ describe('the send window', () => {
       await world.time.pass(10);
       const payload = 'x'.repeat(250 * 1024);
       for (let i = 0; i < 400; i++) submit(world, {}, payload);
-      const [retry, fresh] = ['sent', 'fresh'].map((id) => submit(world, { id }, payload));
+      const [retry, fresh] = ['sent', undefined].map((id) => submit(world, { id }, payload));
       await world.time.pass(10);
       expect(retry!.error).toMatchObject({
         code: 'OUTCOME_UNKNOWN',

@@ -1,5 +1,6 @@
 /** The route that submits one transaction. The client library handles retries. */
 import type { ChannelClient, SubmitOptions } from '@cairn/client';
+import { isOutage } from '@cairn/client/internal';
 import { json, rejectionResponse } from '@cairn/http';
 import { isName, TRANSACTION_BYTES_MAX } from '@cairn/ledger';
 import {
@@ -37,7 +38,7 @@ export const traceHeaders: readonly RouteParameter[] = [
   parameter(
     'header',
     headerNames.traceparent,
-    'W3C Trace Context. The trace appears in the orderer logs. An invalid value is ignored.',
+    'W3C Trace Context. The trace appears in the orderer logs, unless it is dropped under load. An invalid value is ignored.',
   ),
   parameter('header', headerNames.tracestate, 'Vendor data that accompanies traceparent.'),
 ];
@@ -104,11 +105,8 @@ function requirePayload(payload: Uint8Array | null): Uint8Array {
 }
 
 /** Returns true for an error that says nothing about earlier submissions with the same id. */
-export function isInconclusive(error: CairnError, channel: string): boolean {
-  if (error.code === 'CHANNEL_REMOVED') return error.refusal.id === undefined;
-  // The channel's orderers may be down and still have an earlier submission on disk.
-  return error.retryable || (error.code === 'CHANNEL_NOT_FOUND' && isName(channel));
-}
+export const isInconclusive = (error: CairnError, channel: string): boolean =>
+  isName(channel) && isOutage(error);
 
 async function submit(context: RouteContext, request: RouteRequest): Promise<Response> {
   const payload = await readPayload(request);

@@ -500,8 +500,7 @@ const errorTable = {
   },
   CLIENT_CLOSED: {
     status: 503,
-    meaning:
-      'The client was closed before the request was sent: the transaction will never be in a block.',
+    meaning: 'The client was closed before the request was sent.',
     whatToDo: 'Submit again under the same id with a new client.',
   },
   INTERNAL: {

@@ -45,20 +45,27 @@ const definedFields = <T extends object>(fields: T): DefinedFields<T> =>
 /** Causes that retrying the same request cannot fix. */
 const permanentCauses = new Set<ErrorCode | undefined>(['CLIENT_CLOSED', 'CHANNEL_NOT_FOUND']);
 
-/** Converts a rejection to `OUTCOME_UNKNOWN` when an earlier submission may still be ordered. */
-export function unknownBecauseOf({ error }: Rejection, channel: string, id: string): Rejection {
+/**
+ * Converts a rejection to `OUTCOME_UNKNOWN` when an earlier submission may still be ordered. The id is
+ * undefined if the call failed before its transactions were read.
+ */
+export function unknownBecauseOf(
+  { error }: Rejection,
+  channel: string,
+  id: string | undefined,
+): Rejection {
   const cause = error.cause ?? error.code;
   if (cause === 'CHANNEL_REMOVED' && !error.retryable) return unknownAfterRemoval(channel, id);
   const submit = permanentCauses.has(cause) ? 'once this is fixed, submit' : 'submit';
   const message =
-    `${messageWithoutGuarantee(error)} An earlier submission of ${id} may still be in a block: ` +
+    `${messageWithoutGuarantee(error)} An earlier submission of ${id ?? 'any transaction'} may still be in a block: ` +
     `${submit} it again under the same id, which is always safe.`;
   return rejection('OUTCOME_UNKNOWN', { channel, id, cause, leader: error.leader, message });
 }
 
 /** This is final, whereas a leader that reports the same cause can still look the id up. */
-function unknownAfterRemoval(channel: string, id: string): Rejection {
-  const message = `Channel ${channel} was removed, and its blocks were deleted. Only a backup or an archive can show whether ${id} was ordered before the removal.`;
+function unknownAfterRemoval(channel: string, id: string | undefined): Rejection {
+  const message = `Channel ${channel} was removed, and its blocks were deleted. Only a backup or an archive can show whether ${id ?? 'a transaction'} was ordered before the removal.`;
   const [code, cause] = ['OUTCOME_UNKNOWN', 'CHANNEL_REMOVED'] as const;
   return { ...rejection(code, { channel, id }), error: { code, message, retryable: false, cause } };
 }

@@ -113,7 +113,10 @@ export interface RejectionError {
   readonly conflicts?: readonly BatchConflict[];
 }
 
-/** A failed request. The transaction is in no block, unless `error.code` is `OUTCOME_UNKNOWN`. */
+/**
+ * A failed request. Unless `error.code` is `OUTCOME_UNKNOWN`, it has committed nothing. A few errors
+ * say nothing about earlier submissions of the same id: see `docs/reference/errors.md#earlier-submissions`.
+ */
 export interface Rejection {
   /** The HTTP status code, from 400 to 599. */
   readonly status: number;
