@@ -109,7 +109,7 @@ export interface SubmitOptions {
    * `receipt.unproved` gives the reason.
    */
   readonly certified?: boolean | undefined;
-  /** Trace headers for the orderers' logs. A traced transaction is sent in its own request. */
+  /** Trace headers for the orderers' logs. Under load, the client drops traces rather than delay calls. */
   readonly trace?: TraceHeaders | undefined;
 }
 

@@ -33,6 +33,7 @@ import {
 } from '@cairn/transport';
 import { wasShed } from '../request/shed-error.ts';
 import { withBlockTime } from './timed-receipt.ts';
+import type { ForwardedTrace } from './traces.ts';
 
 /** A receipt or a rejection. With `OUTCOME_UNKNOWN`, the transaction may still be in a block. */
 export type Outcome = Receipt | Rejection;
@@ -67,6 +68,7 @@ export interface Pending {
   readonly isCall: boolean;
   /** Extra request headers. Submissions share a frame only if this is the same object, or null. */
   readonly headers: HeaderRecord | null;
+  readonly trace: ForwardedTrace | null;
   /** Set if this submission stands for an atomic batch, whose first item is `transaction`. */
   readonly batch: AtomicBatch | null;
   readonly group: Group | null;
@@ -90,7 +92,7 @@ export interface Pending {
 export type SubmissionState = Partial<Omit<Pending, 'id'>> & { readonly id: string | undefined };
 
 export type PendingDetails = Partial<
-  Pick<Pending, 'headers' | 'hasNewId' | 'batch' | 'group' | 'queuedAtMs' | 'isCall'>
+  Pick<Pending, 'headers' | 'trace' | 'hasNewId' | 'batch' | 'group' | 'queuedAtMs' | 'isCall'>
 >;
 
 export const bodyBytesOf = (transaction: Transaction): number =>
@@ -102,6 +104,7 @@ export function pendingOf(
   done: (outcome: Outcome) => void,
   {
     headers = null,
+    trace = null,
     hasNewId = false,
     batch = null,
     group = null,
@@ -118,6 +121,7 @@ export function pendingOf(
     queuedAtMs,
     isCall,
     headers,
+    trace,
     batch,
     group,
     done,

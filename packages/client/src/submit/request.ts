@@ -22,6 +22,7 @@ import {
 import { ENVELOPE_BYTES } from '../limits.ts';
 import { type ChannelPin, pinHeaders } from '../pin.ts';
 import type { Pending } from './pending.ts';
+import { chooseTrace } from './traces.ts';
 
 export interface FrameRequest {
   readonly subject: string;
@@ -124,6 +125,7 @@ export function requestOf(
     ...pinHeaders(pin),
     ...(sentWithinMs !== null && { [headerNames.sentWithinMs]: String(sentWithinMs) }),
     ...first?.headers,
+    ...chooseTrace(members)?.headers,
   };
   if (first !== undefined && first.batch === null && first.bodyBytes > bodyBytesMax) {
     return {

@@ -11,7 +11,7 @@
  */
 import type { Transaction } from '@cairn/ledger';
 import type { Clock } from '@cairn/platform/clock';
-import { type ErrorCode, type HeaderRecord, type Rejection, rejection } from '@cairn/transport';
+import { type ErrorCode, type Rejection, rejection } from '@cairn/transport';
 import type { Deadline } from '../request/deadline.ts';
 import {
   bodyBytesOf,
@@ -24,6 +24,7 @@ import {
 import { bytesOf, orderedPositionsMax, prefixThatFits } from './request.ts';
 import type { StartedSubmission } from './submit-many.ts';
 import type { Submitter } from './submitter.ts';
+import type { ForwardedTrace } from './traces.ts';
 
 /**
  * These rejections concern only their own transaction, so they hold nothing back. The others, such
@@ -39,7 +40,7 @@ const SKIPPED_CODES: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
 ]);
 
 export interface SequenceOptions {
-  readonly headers: HeaderRecord | null;
+  readonly trace: ForwardedTrace | null;
   /** Each group is one step. */
   readonly deadline: Deadline;
   /** When the call began, if its groups may be shed like single submissions. Otherwise null. */
@@ -102,7 +103,7 @@ export class Sequence {
   }
 
   #send(entries: readonly Entry[]): void {
-    const { headers, queuedAtMs } = this.#options;
+    const { trace, queuedAtMs } = this.#options;
     const count = entries.length;
     const positionsMax = Math.min(...entries.map(orderedPositionsMax));
     const group: Group = { count, bytes: bytesOf(entries), positionsMax, failure: null };
@@ -116,7 +117,7 @@ export class Sequence {
         if (--open === 0) this.#ended(group);
       };
       const { transaction, hasNewId } = entry;
-      return pendingOf(transaction, deadlineMs, done, { headers, hasNewId, group, queuedAtMs });
+      return pendingOf(transaction, deadlineMs, done, { trace, hasNewId, group, queuedAtMs });
     });
     this.#submitter.addGroup(this.#current, count < this.#entries.length);
   }

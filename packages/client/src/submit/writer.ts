@@ -13,14 +13,7 @@ import {
   ONE_DEADLINE,
   type Receipt,
 } from '@cairn/transport';
-import {
-  checkOptions,
-  isTrace,
-  malformed,
-  submitChecks,
-  submitManyChecks,
-  warnOnce,
-} from '../checks.ts';
+import { checkOptions, malformed, submitChecks, submitManyChecks, warnOnce } from '../checks.ts';
 import type { UpdateOptions } from '../keys/decision.ts';
 import { TIMEOUT_MS_DEFAULT } from '../limits.ts';
 import type { AtomicOptions, SubmitManyOptions, SubmitOptions } from '../options.ts';
@@ -63,6 +56,7 @@ import {
   type Submitted,
 } from './submit-many.ts';
 import { isAfterClose, Submitter } from './submitter.ts';
+import { parseTrace } from './traces.ts';
 import {
   isTransaction,
   type Submission,
@@ -127,8 +121,9 @@ export class ChannelWriter {
         author === null ? plain : await this.#sign(plain, author, deadline, hasNewId);
       // The signal may have been aborted while the transaction was being signed.
       throwIfAborted(options.signal);
-      const headers = traceHeaders(options.trace) ?? (options[LINGER] ? lingerHeaders : null);
-      const receipt = await this.#receiptOf(transaction, deadline, { headers, hasNewId });
+      const headers = options[LINGER] ? lingerHeaders : null;
+      const trace = parseTrace(options.trace);
+      const receipt = await this.#receiptOf(transaction, deadline, { headers, trace, hasNewId });
       const { certified } = this.#reader;
       const { recoveries } = certified;
       if (options.certified === true) await withProof(certified, receipt, transaction, deadline);
@@ -157,7 +152,8 @@ export class ChannelWriter {
     let checked = checkItems(this.#options.channel, items, author !== null);
     checkFrameSize(checked, author !== null, frameLimits(bus.payloadBytesMax));
     if (author !== null) checked = await this.signItems(checked, author, deadline);
-    const receipts = await this.commitItems(checked, deadline, traceHeaders(options.trace));
+    const headers = parseTrace(options.trace)?.headers ?? null;
+    const receipts = await this.commitItems(checked, deadline, headers);
     if (options.certified !== true) return receipts;
     const source = { reader: this.#reader, crypto: this.#options.crypto };
     const transactions = checked.map(({ transaction }) => transaction);
@@ -223,7 +219,7 @@ export class ChannelWriter {
       );
     }
     const timeoutMs = untilCommitted ? Number.POSITIVE_INFINITY : (options.timeoutMs ?? defaultMs);
-    const headers = traceHeaders(options.trace);
+    const trace = parseTrace(options.trace);
     const limit = new OpenLimit(clock);
     const freshId = () => ids.next();
     const deadline = options[ONE_DEADLINE]
@@ -232,7 +228,7 @@ export class ChannelWriter {
     const sequence =
       options.ordered === true
         ? new Sequence(this.#submitter, clock, {
-            headers,
+            trace,
             deadline,
             // The callers of a REST API do not slow down with the system, as a bulk load does.
             queuedAtMs: options[ONE_DEADLINE] ? clock.monotonicMs() : null,
@@ -251,7 +247,7 @@ export class ChannelWriter {
       }
       const done = this.#audit.observe(limit.sampleLatency(settled));
       const deadlineMs = clock.monotonicMs() + timeoutMs;
-      const pending = pendingOf(transaction, deadlineMs, done, { headers, hasNewId });
+      const pending = pendingOf(transaction, deadlineMs, done, { trace, hasNewId });
       this.#submitter.add(pending);
       return pending;
     };
@@ -297,10 +293,17 @@ export class ChannelWriter {
   #receiptOf(
     transaction: Transaction,
     { atMs, signal, call }: Deadline,
-    { headers = null, hasNewId = false, batch = null }: PendingDetails,
+    { headers = null, trace = null, hasNewId = false, batch = null }: PendingDetails,
   ): Promise<Receipt> {
     const queuedAtMs = this.#ports.clock.monotonicMs();
-    const details = { headers, hasNewId, batch, queuedAtMs, isCall: call.purpose === 'call' };
+    const details = {
+      headers,
+      trace,
+      hasNewId,
+      batch,
+      queuedAtMs,
+      isCall: call.purpose === 'call',
+    };
     const submitter = batch === null ? this.#submitter : this.#batchSubmitter;
     return new Promise((resolve, reject) => {
       const done = (outcome: Outcome) => {
@@ -330,12 +333,3 @@ const stateOfUnread = (submissions: Submissions): SubmissionState => ({
 });
 
 const lingerHeaders: HeaderRecord = { [headerNames.linger]: 'true' };
-
-function traceHeaders(trace: SubmitOptions['trace']): HeaderRecord | null {
-  if (!isTrace(trace)) return null;
-  const { traceparent, tracestate } = trace;
-  return {
-    [headerNames.traceparent]: traceparent,
-    ...(tracestate !== undefined && { [headerNames.tracestate]: tracestate }),
-  };
-}

@@ -94,7 +94,9 @@ test('a late receipt or conflict counts, and ends the resends', async () => {
   const heard = serveSlowly(world, 5_000, (id) =>
     id === 'a' ? receiptOf(id) : rejectionOf('ID_CONFLICT'),
   );
-  const [a, b] = ['a', 'b'].map((id) => submit(world, { id, trace: { traceparent: id } }));
+  const [a, b] = ['a', 'b'].map((id) =>
+    submit(world, { id, trace: { traceparent: `00-${id.repeat(32)}-${id.repeat(16)}-01` } }),
+  );
   await world.time.pass(5_001);
   expect([a!.receipt, b!.error?.code]).toEqual([receiptOf('a'), 'ID_CONFLICT']);
   const { length } = heard;

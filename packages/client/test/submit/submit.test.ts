@@ -709,9 +709,10 @@ describe('the send window', () => {
       silent ? 'silence' : ids.map((id) => receiptOf(id)),
     );
     const burst = (name: string) => {
-      // A traced transaction gets its own frame.
-      const trace = { traceparent: '00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01' };
-      for (let i = 0; i < 40; i++) submit(world, { id: `${name}${i}`, trace });
+      // An atomic batch gets its own frame.
+      const channel = world.client.channel(CHANNEL);
+      for (let i = 0; i < 40; i++)
+        channel.submitAtomic([{ id: `${name}${i}`, payload: 'x' }]).catch(() => {});
     };
     burst('first');
     await world.time.pass(10);
