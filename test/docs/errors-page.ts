@@ -25,6 +25,22 @@ always check the error's \`retryable\` field.
 const exits = `
 The last column is the CLI's [exit code](cli.md). The CLI has additional error codes for local problems, such as a port
 that is in use or an unreadable file. Those errors use the same set of exit codes.
+
+## Earlier submissions
+
+If you chose a transaction's id, a [final rejection](nats.md#final-rejections) by the leader also covers earlier
+submissions of that transaction. The following errors mean only that this call committed nothing, because no leader has
+looked up the id. Before you treat the transaction as failed, fix the cause and submit it again under the same id.
+
+| Error | Situation |
+|---|---|
+| \`CLIENT_CLOSED\` | The client received the transaction after \`close()\`. |
+| \`NOT_AUTHENTICATED\`, \`NOT_ALLOWED\`, \`AUTH_UNAVAILABLE\` | The login or token lacks access, or cannot be checked. |
+| \`TRANSACTION_TOO_LARGE\`, \`BATCH_TOO_LARGE\` | The request exceeds the \`max_payload\` of this NATS server. |
+| \`CHANNEL_MISMATCH\` | The channel's name now belongs to another ledger. |
+| \`MALFORMED_REQUEST\`, \`BAD_HEADER\`, \`CREDENTIALS_INVALID\` | An option, a header or the author's key is invalid. |
+| \`BAD_REPLY\`, \`VERIFICATION_FAILED\` | A read before the submission returned invalid data. |
+| Any REST error without an \`id\` | The gateway rejected the whole request, for example with \`THROTTLED\`, or a request to \`/batches\` with \`DISCONNECTED\`. |
 `;
 
 export function errorsPage(): string {

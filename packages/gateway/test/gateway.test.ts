@@ -177,6 +177,13 @@ test('without a NATS connection, every route responds with 503 immediately', asy
   ]);
 });
 
+test('a refused NATS login is reported to callers', async () => {
+  served.broker.stop();
+  Object.assign(served.bus, { isLoginRejected: true });
+  const json = { error: { message: expect.stringContaining("refuses this gateway's login") } };
+  expect([await get(`/${channel}`), await submit(100)]).toMatchObject([{ json }, { json }]);
+});
+
 test('without a NATS connection, an atomic batch has an unknown outcome', async () => {
   served.broker.stop();
   const body = JSON.stringify({ transactions: [{ id: 'payment-17', text: 'pay' }] });

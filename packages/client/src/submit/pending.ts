@@ -179,7 +179,8 @@ export function outcomeFor(pending: Pending, outcome: Outcome, channelId: string
  */
 export function errorOf(rejected: Rejection, { lastRejection }: Pending): CairnError {
   const { code, cause } = rejected.error;
-  if (code !== 'OUTCOME_UNKNOWN' || cause !== undefined) return new CairnError(rejected);
+  const hasOtherCause = cause !== undefined && cause !== lastRejection?.error.code;
+  if (code !== 'OUTCOME_UNKNOWN' || hasOtherCause) return new CairnError(rejected);
   const isReply = lastRejection !== null && lastRejection.error.code !== 'OUTCOME_UNKNOWN';
   const message = lastRejection?.error.message ?? 'No reply arrived in time.';
   const why = isReply ? new CairnError(lastRejection) : cairnError('NO_ANSWER', { message });

@@ -16,6 +16,7 @@ export const subjects = subjectsOf('cairn');
 export interface ServedGateway {
   readonly gateway: Gateway;
   readonly orderers: MemoryBus;
+  readonly bus: GatewayOptions['bus'];
   readonly broker: MemoryBroker;
   /** The URL of `/v1/channels`. */
   readonly url: string;
@@ -28,8 +29,9 @@ export async function serveGateway(options: Partial<GatewayOptions> = {}): Promi
     setTimer: (delayMs, fire) => realClock.after(delayMs, fire),
     schedule: (deliver) => queueMicrotask(deliver),
   });
+  const bus = broker.connect({ name: 'gateway' });
   const gateway = new Gateway({
-    bus: broker.connect({ name: 'gateway' }),
+    bus,
     subjects,
     name: 'test',
     version: '0.0.0',
@@ -47,7 +49,7 @@ export async function serveGateway(options: Partial<GatewayOptions> = {}): Promi
     await server.close();
   };
   const url = `http://127.0.0.1:${server.port}/v1/channels`;
-  return { gateway, orderers: broker.connect({ name: 'orderers' }), broker, url, close };
+  return { gateway, bus, orderers: broker.connect({ name: 'orderers' }), broker, url, close };
 }
 
 export function infoOf(channel: string, channelId: string): object {
