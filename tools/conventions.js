@@ -36,6 +36,7 @@ const layersWithin = {
   ],
   client: [
     /^(index|administration|verification|internal|client|channel)\.ts$|^compat\/.*-exports\.ts$/,
+    /^supporting-types\//,
     /^administer\//,
     /^(keys|submit)\//,
     /^stream\//,

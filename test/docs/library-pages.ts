@@ -22,9 +22,10 @@ has complete programs. Start with [\`connect\`](#connect), which returns a [\`Cl
 [\`ChannelClient\`](#channelclient), and fail with one of the [error codes](errors.md).
 
 The other entry points are for [verification](library-verification.md), [testing](library-testing.md) and
-[administration](library-administration.md). Deprecated exports keep working, but are not listed.`,
+[administration](library-administration.md). Each entry point exports all the types that its signatures use.
+Deprecated exports keep working, but are not listed.`,
   'client/administration': `Use this page to look up the fields of a channel's status, and the functions on which the CLI is built.
-\`@cairn/client\` exports the same names. Most of these functions need a message bus, which the library does not export, so
+\`@cairn/client\` exports the same names. Most of these functions need a message bus, which the library does not provide, so
 applications should use [\`createChannel\`](library.md#clientcreatechannel), [\`listChannels\`](library.md#clientlistchannels)
 and [\`channelStatus\`](library.md#clientchannelstatus) on a client.`,
   'client/verification': `Use this entry point to verify proofs and blocks without a connection to NATS. It also runs in browsers.
@@ -40,7 +41,7 @@ const sectionTitles = {
   type: 'Types',
   value: 'Constants',
 };
-const SUPPORTING = 'Types that are not exported';
+const SUPPORTING = 'Supporting types';
 
 interface Entry {
   readonly file: string;
@@ -61,6 +62,7 @@ function collectEntries(checker: Checker, modules: ReadonlyMap<string, Declared>
     for (const exported of checker.getExportsOfModule(module)) {
       const symbol = resolveAlias(checker, exported);
       if (isDeprecated(exported) || isDeprecated(symbol)) continue;
+      if (findSourcePath(exported).includes('/supporting-types/')) continue;
       const declaration = readDeclaration(checker, exported.name, symbol);
       const section = sectionTitles[declaration.kind];
       // Keeping the entries in page order puts a shared supporting type on the main page.

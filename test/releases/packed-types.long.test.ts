@@ -47,6 +47,20 @@ export async function check(file: File, bytes: ArrayBuffer, receipt: Receipt, in
 }
 `;
 
+/** The compiler must name each inferred type, and can use only the entry point that is imported. */
+const inferringProgram = `
+import type { ChannelClient, Client } from '@cairn/client';
+
+export const block = async (channel: ChannelClient) => (await channel.block(1)).toJSON();
+export const ids = async (channel: ChannelClient) => (await channel.block(1)).transactions.map(({ id }) => id);
+export const info = async (channel: ChannelClient) => ({ ...(await channel.info()) });
+export const config = async (channel: ChannelClient) => ({ ...(await channel.configuration()).config });
+export const load = async (channel: ChannelClient) => channel.submitMany([]);
+export const light = (channel: ChannelClient) => channel.light();
+export const head = async (channel: ChannelClient) => (await channel.light()).update();
+export const status = async (client: Client) => ({ ...(await client.channelStatus('a')) });
+`;
+
 let directory: GuardedDirectory;
 
 beforeAll(() => {
@@ -81,23 +95,26 @@ const forBrowser = {
 };
 
 test.each([
-  ['Node.js', nodeProgram, forNode],
-  ['a browser, without the types of Node.js', browserProgram, forBrowser],
+  ['Node.js', nodeProgram, forNode, 'program.ts'],
+  ['CommonJS, with inferred types,', inferringProgram, forNode, 'program.cts'],
+  ['ES modules, with inferred types,', inferringProgram, forNode, 'program.mts'],
+  ['a browser, without the types of Node.js', browserProgram, forBrowser, 'program.ts'],
 ])(
   'a program for %s compiles with the strictest settings',
-  (_, program, environment) => {
+  (_, program, environment, file) => {
     const compilerOptions = {
       ...environment,
       target: 'es2022',
-      noEmit: true,
+      declaration: true,
+      outDir: 'out',
       strict: true,
       skipLibCheck: false,
       exactOptionalPropertyTypes: true,
       noUncheckedIndexedAccess: true,
     };
     const project = join(directory.path, 'tsconfig.json');
-    writeFileSync(project, JSON.stringify({ compilerOptions, files: ['program.ts'] }));
-    writeFileSync(join(directory.path, 'program.ts'), program);
+    writeFileSync(project, JSON.stringify({ compilerOptions, files: [file] }));
+    writeFileSync(join(directory.path, file), program);
     const compiler = join(checkout, 'node_modules', 'typescript', 'bin', 'tsc');
     const { status, stdout } = spawnSync(process.execPath, [compiler, '-p', project], {
       encoding: 'utf8',

@@ -37,3 +37,4 @@ export {
   surveyCluster,
 } from './administer/survey.ts';
 export * from './compat/administration-exports.ts';
+export type * from './supporting-types/administration.ts';

@@ -75,4 +75,5 @@ export type { AtomicItem, AtomicReceipt, IdItem, KeyItem } from './submit/atomic
 export { isReceipt, type Outcome } from './submit/pending.ts';
 export type { Submissions, Submitted } from './submit/submit-many.ts';
 export { type Submission, transactionIdOf } from './submit/transactions.ts';
+export type * from './supporting-types/index.ts';
 export type { FoundState } from './verify/find-state.ts';

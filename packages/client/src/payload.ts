@@ -5,7 +5,7 @@
 import { type Transaction, utf8Decode } from '@cairn/ledger';
 import { parseJson } from '@cairn/transport';
 
-type WithPayload = Pick<Transaction, 'payload'>;
+export type WithPayload = Pick<Transaction, 'payload'>;
 
 /** Returns the payload as a string, or undefined if it is not valid UTF-8. */
 export const textOf = ({ payload }: WithPayload): string | undefined =>

@@ -2,6 +2,7 @@
 export type { ProofSignature, VerifiedProof } from '@cairn/ledger';
 export * from './compat/verification-exports.ts';
 export { ChannelPin } from './pin.ts';
+export type * from './supporting-types/verification.ts';
 export { ForkError } from './verify/fork-error.ts';
 export { type FromSeveralOptions, fromSeveral } from './verify/from-several.ts';
 export {

@@ -10,7 +10,7 @@ import { CairnError, cairnError, isRejection } from '@cairn/transport/errors';
 import type { LightFetch } from './tree-source.ts';
 
 // This file runs in both browsers and Node.js, so it uses only APIs that both provide.
-type Fetch = (url: string) => Promise<Response>;
+export type Fetch = (url: string) => Promise<Response>;
 
 /** Requests need a timeout because a connection can fail silently. */
 const FETCH_TIMEOUT_MS = 10_000;
