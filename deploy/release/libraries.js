@@ -65,6 +65,20 @@ try {
 `;
 }
 
+/**
+ * The plugin loses the `type` modifier of a re-export from another chunk. Without it, a program could
+ * compile although it constructs a class that the entry point does not export at runtime.
+ */
+function markTypeExports(declarations, values) {
+  const mark = (specifier) =>
+    specifier.startsWith('type ') || values.includes(specifier.split(' ').at(-1))
+      ? specifier
+      : `type ${specifier}`;
+  return declarations.replace(/(?<=^export \{ ).+(?= \};$)/m, (list) =>
+    list.split(', ').map(mark).join(', '),
+  );
+}
+
 /** Bundles the declarations that `checkTypes` wrote, and adds the wrappers for the other format. */
 async function buildEntryPoints(workspace, subpaths, folder) {
   const { dts } = await import('rolldown-plugin-dts');
@@ -108,6 +122,10 @@ export async function buildClient() {
   });
   const subpaths = Object.keys(readJson('package.json').exports);
   const entryPoints = await buildEntryPoints('client', subpaths, 'packages/client/dist');
+  for (const { fileName, exports } of modules) {
+    const path = fileName.replace(/\.js$/, '.d.cts');
+    if (path in entryPoints) entryPoints[path] = markTypeExports(entryPoints[path], exports);
+  }
   return { ...contentsOf(modules), ...entryPoints };
 }
 

@@ -49,7 +49,10 @@ export async function check(file: File, bytes: ArrayBuffer, receipt: Receipt, in
 
 /** The compiler must name each inferred type, and can use only the entry point that is imported. */
 const inferringProgram = `
-import type { ChannelClient, Client } from '@cairn/client';
+import { type ChannelClient, type Client, LightClient } from '@cairn/client';
+
+// @ts-expect-error This entry point exports only the type of the class.
+console.log(LightClient);
 
 export const block = async (channel: ChannelClient) => (await channel.block(1)).toJSON();
 export const ids = async (channel: ChannelClient) => (await channel.block(1)).transactions.map(({ id }) => id);
