@@ -42,5 +42,3 @@ export function requireEventId(payload: Uint8Array | string): string {
     'The payload of an append must be a JSON object with a non-empty string eventId, such as {"eventId":"payment-17","amount":-5}. The eventId distinguishes a retry from another writer\'s event.',
   );
 }
-
-export { isOutage } from '../submit/pending.ts';

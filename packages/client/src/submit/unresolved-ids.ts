@@ -3,8 +3,8 @@
  * resubmit.
  *
  * The client needs this record for two reasons:
- * - It rejects some submissions without sending them. If an earlier submission with the same id is in
- *   flight, or had an unknown outcome, the rejection must not claim that the transaction is in no block.
+ * - It rejects a submission that is too large, or that follows `close`, without sending it. That
+ *   rejection must not contradict the unknown outcome of an earlier submission with the same id.
  * - The channel may have been re-created since the id was first submitted. The first resubmission
  *   then fails, so that the application notices before the id is ordered in the new ledger.
  *
@@ -13,7 +13,7 @@
  */
 import { channelMismatch, type Rejection } from '@cairn/transport';
 import type { ChannelPin } from '../pin.ts';
-import { idsOf, isReceipt, type Outcome, type Pending } from './pending.ts';
+import { isReceipt, type Outcome } from './pending.ts';
 
 export const UNRESOLVED_IDS_MAX = 100_000;
 
@@ -24,30 +24,11 @@ interface UnresolvedId {
 
 export class UnresolvedIds {
   readonly #ids = new Map<string, UnresolvedId>();
-  /** The frames in the window. Their ids are indexed on demand, because rejections are rare. */
-  readonly #frames = new Map<readonly Pending[], ReadonlySet<string> | null>();
   #hasForgotten = false;
 
   /** Whether an earlier submission with this id may be in a block. */
   mayBeOrdered(id: string): boolean {
-    return this.#hasForgotten || this.#ids.get(id)?.isUnknown === true || this.#isInFrame(id);
-  }
-
-  addFrame(members: readonly Pending[]): void {
-    this.#frames.set(members, null);
-  }
-
-  removeFrame(members: readonly Pending[]): void {
-    this.#frames.delete(members);
-  }
-
-  #isInFrame(id: string): boolean {
-    for (const [members, indexed] of this.#frames) {
-      const ids = indexed ?? new Set(members.flatMap(idsOf));
-      if (indexed === null) this.#frames.set(members, ids);
-      if (ids.has(id)) return true;
-    }
-    return false;
+    return this.#hasForgotten || this.#ids.get(id)?.isUnknown === true;
   }
 
   /** Returns the rejection for an id that was previously submitted to another ledger than `pin`. */

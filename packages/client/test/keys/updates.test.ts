@@ -508,3 +508,15 @@ describe('unknown outcomes', () => {
     expect((await waiting).message).toContain('(CLIENT_CLOSED)');
   });
 });
+
+test('a call reports a login that NATS refuses after the keys were read', async () => {
+  const { bus } = ledger.observe();
+  const other = createClient(bus, { clock: realClock, random: realRandom, crypto: nodeCrypto });
+  onTestFinished(() => other.close());
+  const problem = 'The server refuses the login.';
+  const call = other.channel('mychannel').update({ id: 'a', keys: ['k'], timeoutMs: 1_000 }, () => {
+    Object.assign(bus, { problem }).disconnect();
+    return { payload: 'paid' };
+  });
+  await expect(call).rejects.toThrow(problem);
+});
