@@ -38,3 +38,31 @@ test('one timer covers all deadlines', () => {
   for (let i = 0; i < 100; i++) watch.add(pendingOf(transaction, 10_000 - i, () => {}));
   expect(time.timerCount).toBe(1);
 });
+
+test('a long sweep yields to the event loop, and misses no deadline', async () => {
+  let expired = 0;
+  class BusyTime extends VirtualTime {
+    override monotonicMs(): number {
+      return super.monotonicMs() + expired / 100;
+    }
+  }
+  const time = new BusyTime();
+  const timer: DeadlineTimer = new DeadlineTimer(time, (pending) => {
+    expired++;
+    timer.remove(pending);
+  });
+  const add = (delayMs: number) =>
+    timer.add(pendingOf(transaction, time.monotonicMs() + delayMs, () => {}));
+  add(500);
+  for (let count = 0; count < 5_000; count++) add(10);
+  let expiredInFirstSlice = 0;
+  time.after(10, () => {
+    expiredInFirstSlice = expired;
+    add(200);
+  });
+  await time.pass(300);
+  expect(expiredInFirstSlice).toBeLessThan(1_000);
+  expect(expired).toBe(5_001);
+  await time.pass(300);
+  expect([expired, time.timerCount]).toEqual([5_002, 0]);
+});

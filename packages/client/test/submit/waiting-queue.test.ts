@@ -8,6 +8,19 @@ const pending = (id: string, payload: Uint8Array): Pending =>
   pendingOf({ id: parseTxId(id), payload }, 0, () => {});
 
 describe('the waiting queue', () => {
+  test('removes a long run of expired submissions in parts, and then the scattered ones', () => {
+    const queue = new WaitingQueue();
+    const all = Array.from({ length: 3_000 }, () => pending('t', utf8('x')));
+    for (const [at, item] of all.entries()) {
+      queue.push(item);
+      item.settled = at < 2_000 || at % 2 === 0;
+    }
+    for (const remaining of [2_000, 1_000, 500]) {
+      queue.removeSettled();
+      expect(queue.bytes).toBe(remaining * all[0]!.bodyBytes);
+    }
+  });
+
   test('returns each submission once and in order, in frames that respect the limits', () => {
     const sizes = fc.array(fc.integer({ min: 1, max: 400 }), { maxLength: 1_200 });
     fc.assert(
