@@ -146,6 +146,42 @@ scenario('large transactions survive a rise in the round trip', 100, async (stag
   expect(outcomes).toEqual({ ok: 150 });
 });
 
+for (const [name, roundTripMs, intervalMs, timeoutMs, count] of [
+  ['submissions', 600, 20, 2_000, 600],
+  ['reads', 900, 5, 2_000, 1_200],
+  ['reads', 3_000, 40, 10_000, 600],
+] as const) {
+  scenario(`steady ${name} survive a rise to ${roundTripMs} ms`, 100, async (stage) => {
+    const { run, channel, world } = stage;
+    await channel.submit('first');
+    const { cluster, workload } = run;
+    const addedMs = (roundTripMs - 100) / 2;
+    world.in(2_000, () => cluster.network.addDelay(workload.applications[0]!.name, addedMs));
+    const outcomes = await burst(count, async (at) => {
+      await world.sleep(intervalMs * at);
+      if (name === 'reads') await channel.transaction('payment-1', { timeoutMs });
+      else await channel.submit('x'.repeat(4_000), { timeoutMs });
+    });
+    expect(outcomes).toEqual({ ok: count });
+  });
+}
+
+scenario('transfers between a few accounts recover from a long stall', 400, async (stage) => {
+  const { channel, link, world, rng } = stage;
+  await channel.block(1);
+  world.in(2_000, () => link.stall(11_000));
+  const outcomes = await burst(1_600, async (at) => {
+    await world.sleep(25 * at);
+    const from = rng.below(60);
+    const keys = [`account-${from}`, `account-${(from + rng.between(1, 59)) % 60}`];
+    const transfer = () => ({ payload: 'paid', append: ['-1', '+1'] });
+    const receipt = channel.update({ id: `${at}`, keys }, transfer);
+    // Only the calls from 12 seconds after the stall must succeed.
+    await (at < 1_000 ? outcomeOf(receipt) : receipt);
+  });
+  expect(outcomes).toEqual({ ok: 1_600 });
+});
+
 scenario('an outage is not reported as overload', 10, async ({ run, channel, client, world }) => {
   await channel.submit('first');
   for (const node of run.cluster.nodes.slice(1)) node.crash();

@@ -1,4 +1,4 @@
-/** The kinds of call that the `overload` profile makes at a fixed rate. */
+/** The kinds of call that the `overload` profile and the traffic generator make. */
 import { CairnError, type ChannelClient, isReceipt, type ReadOptions } from '@cairn/client';
 import { ONE_DEADLINE } from '@cairn/transport';
 
@@ -13,6 +13,7 @@ export interface Arrival {
   readonly id: string;
   /** A version of `PREPARED_KEY`, which is also the number of a block. */
   readonly version: number;
+  readonly payload: string;
   readonly limits: ReadOptions;
 }
 
@@ -29,14 +30,14 @@ export interface CallKind {
 
 const read = (bytes: number, call: CallKind['call']): CallKind => ({ queue: 'reads', bytes, call });
 const preparedId = (version: number) => `${PREPARED_KEY}@${version}`;
-const update = ({ channel, id, limits }: Arrival, key: string) =>
-  channel.update({ id, keys: [key], ...limits }, () => ({ payload: PAYLOAD, append: ['+1'] }));
+const update = ({ channel, id, payload, limits }: Arrival, key: string) =>
+  channel.update({ id, keys: [key], ...limits }, () => ({ payload, append: ['+1'] }));
 
 /** Submits as the gateway's `/batches` route does. The last transaction has the caller's id. */
-async function submitBatch({ channel, id, limits }: Arrival): Promise<void> {
+async function submitBatch({ channel, id, payload, limits }: Arrival): Promise<void> {
   const submissions = [
     { id: `${id}-first`, payload: 'first' },
-    { id, payload: PAYLOAD },
+    { id, payload },
   ];
   const options = { ...limits, ordered: true, [ONE_DEADLINE]: true };
   const { outcome } = (await channel.submitMany(submissions, options)).at(-1)!;
@@ -58,19 +59,20 @@ export const callKinds = {
   submit: {
     queue: 'submissions',
     bytes: 1_000,
-    call: ({ channel, id, limits }) => channel.submit(PAYLOAD, { id, ...limits }),
+    call: ({ channel, id, payload, limits }) => channel.submit(payload, { id, ...limits }),
   },
   append: {
     queue: 'submissions',
     bytes: 1_000,
     writtenId: (id) => `${id}@1`,
-    call: ({ channel, id, limits }) => channel.key(id).append(PAYLOAD, { after: 0, ...limits }),
+    call: ({ channel, id, payload, limits }) =>
+      channel.key(id).append(payload, { after: 0, ...limits }),
   },
   submitAtomic: {
     queue: 'submissions',
     bytes: 1_100,
     isSerial: true,
-    call: ({ channel, id, limits }) => channel.submitAtomic([{ id, payload: PAYLOAD }], limits),
+    call: ({ channel, id, payload, limits }) => channel.submitAtomic([{ id, payload }], limits),
   },
   'update of one key': {
     queue: 'updates',

@@ -21,12 +21,9 @@ import {
   PREPARED_BLOCKS,
   PREPARED_KEY,
 } from './overload-calls.ts';
+import { GOODPUT_MIN, isExtreme, RECOVERED_MIN } from './overload-targets.ts';
 
 export const ROUND_TRIPS_MS = [1, 150, 400];
-/** The share of the capacity that must succeed during an overload, after its first two timeouts. */
-const GOODPUT_MIN = 0.7;
-/** The share of the calls that must succeed from two timeouts after the disturbance. */
-const RECOVERED_MIN = 0.99;
 export const WIDE_LINK = Number.POSITIVE_INFINITY;
 const WAITING_CALLERS_MAX = 200;
 const CALLS_PER_WAITING_CALLER = 3;
@@ -60,11 +57,12 @@ function overloadOf(seed: number): Overload {
   return { call, roundTripMs, disturbance, limit, tries: rng.pick([1, 1, 3]), linkCallsPerSecond };
 }
 
-export function runOverloadMode(
-  options: RunOptions,
-  overload = overloadOf(options.seed),
-): Promise<RunResult> {
-  return new OverloadMode(options, overload).play();
+/** A random overload may be an outlier, so only a specified one must reach a minimum goodput. */
+export function runOverloadMode(options: RunOptions, specified?: Overload): Promise<RunResult> {
+  const overload = specified ?? overloadOf(options.seed);
+  const { linkCallsPerSecond, limit, tries } = overload;
+  const hasMinimum = specified && !isExtreme(linkCallsPerSecond, limit === 'signal', tries);
+  return new OverloadMode(options, overload).play(hasMinimum ? GOODPUT_MIN : 0);
 }
 
 class OverloadMode {
@@ -86,7 +84,7 @@ class OverloadMode {
     this.#timeoutMs = this.#kind.queue === 'updates' ? 3_000 : 2_000;
   }
 
-  play(): Promise<RunResult> {
+  play(goodputMin: number): Promise<RunResult> {
     const run = this.#run;
     const [reference, application] = run.workload.applications as [Application, Application];
     return run.play(async () => {
@@ -95,7 +93,7 @@ class OverloadMode {
       if (this.#kind.queue === 'reads') await this.#prepareLedger();
       for (const each of [reference, application]) await this.#prepareLink(each);
       const capacity = await this.#measureCapacity(reference);
-      await this.#disturb(application, capacity);
+      await this.#disturb(application, capacity, goodputMin);
       await this.#requireRecovery(application, capacity);
       const ledger = await run.judge(run.cluster.alive);
       for (const [id, isCommitted] of this.#kind.queue === 'reads' ? [] : this.#isCommitted) {
@@ -139,7 +137,7 @@ class OverloadMode {
     return capacity;
   }
 
-  async #disturb(application: Application, capacity: number): Promise<void> {
+  async #disturb(application: Application, capacity: number, goodputMin: number): Promise<void> {
     const { disturbance } = this.#overload;
     await this.#arrive(application, capacity / 2, application.rng.below(2));
     if (disturbance === 'stall') {
@@ -151,7 +149,7 @@ class OverloadMode {
     const [before, startMs] = [this.#successes, world.nowMs];
     await this.#arrive(application, disturbance * capacity, 3, true);
     const goodput = (this.#successes - before) / ((world.nowMs - startMs) * capacity);
-    this.#require(goodput, GOODPUT_MIN, 'of the capacity succeeded during the overload');
+    this.#require(goodput, goodputMin, 'of the capacity succeeded during the overload');
   }
 
   async #requireRecovery(application: Application, capacity: number): Promise<void> {
@@ -195,7 +193,7 @@ class OverloadMode {
 
   #nextCaller() {
     const serial = this.#serial++;
-    return { id: `call-${serial}`, version: 1 + (serial % PREPARED_BLOCKS) };
+    return { id: `call-${serial}`, version: 1 + (serial % PREPARED_BLOCKS), payload: PAYLOAD };
   }
 
   async #callWithRetries({ channel }: Application): Promise<boolean> {

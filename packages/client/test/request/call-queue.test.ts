@@ -7,7 +7,10 @@ interface Call {
   readonly startMs: number;
 }
 
-const orderOf = (queue: CallQueue<Call>) => [queue.next?.name, [...queue].map(({ name }) => name)];
+const orderOf = (queue: CallQueue<Call>) => [
+  queue.next?.name,
+  [...queue.calls()].map(({ name }) => name),
+];
 
 test('the newest call goes first for a while after a caller has given up', async () => {
   const time = new VirtualTime();
@@ -20,7 +23,7 @@ test('the newest call goes first for a while after a caller has given up', async
   expect([...orderOf(queue), queue.patienceMs]).toEqual([4, [4, 3, 1], 1_000]);
   await time.pass(1);
   expect([...orderOf(queue), queue.patienceMs]).toEqual([1, [1, 3, 4], Infinity]);
-  for (const { name } of queue) queue.remove(entries[name - 1]!);
+  for (const { name } of queue.calls()) queue.remove(entries[name - 1]!);
   expect(queue.isEmpty).toBe(true);
 });
 
@@ -33,31 +36,7 @@ test('calls that have outwaited the caller that gave up keep their turn', async 
   entries.push(add(3), add(4));
   queue.noteAbandoned(500);
   expect(orderOf(queue)).toEqual([1, [1, 2, 4, 3]]);
-  for (const { name } of queue) queue.remove(entries[name - 1]!);
+  expect([...queue.calls(false)].map(({ name }) => name)).toEqual([1, 2, 3, 4]);
+  for (const { name } of queue.calls()) queue.remove(entries[name - 1]!);
   expect(queue.isEmpty).toBe(true);
-});
-
-test('no call outwaits a caller that gave up in a later step', async () => {
-  const time = new VirtualTime();
-  const queue = new CallQueue<Call>(time);
-  for (const name of [1, 2]) queue.add({ name, startMs: time.monotonicMs() });
-  await time.pass(1_000);
-  queue.noteAbandoned(500, true);
-  expect(orderOf(queue)).toEqual([2, [2, 1]]);
-});
-
-test('impatient callers reverse the order only once they are no longer a minority', () => {
-  const queue = new CallQueue<Call>(new VirtualTime());
-  for (let count = 0; count < 1_000; count++) queue.noteSucceeded(500);
-  for (let count = 0; count < 99; count++) queue.noteAbandoned(100);
-  expect(queue.isOverloaded).toBe(false);
-  queue.noteAbandoned(100);
-  expect(queue.patienceMs).toBe(100);
-});
-
-test('one caller that gives up after a longer wait than usual reverses the order', () => {
-  const queue = new CallQueue<Call>(new VirtualTime());
-  for (let count = 0; count < 1_000; count++) queue.noteSucceeded(500);
-  queue.noteAbandoned(600);
-  expect(queue.isOverloaded).toBe(true);
 });

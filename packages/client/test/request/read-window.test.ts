@@ -9,8 +9,8 @@ test('verification, streams and retries do not queue behind a burst', () => {
   const sent: string[] = [];
   const enter = (name: string, purpose?: Purpose): WindowSlot => {
     const deadline = Deadline.perCall({ clock }, {}, purpose);
-    const callbacks = { send: () => void sent.push(name), shed: () => {} };
-    const slot = { deadline, startMs: clock.monotonicMs(), ...callbacks, place: null, position: 0 };
+    const send = () => void sent.push(name);
+    const slot = { deadline, startMs: clock.monotonicMs(), send, place: null, position: 0 };
     window.enter(slot);
     return slot;
   };

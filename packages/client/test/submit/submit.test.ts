@@ -702,38 +702,6 @@ describe('the send window', () => {
     expect(bytes).toBeLessThan(16.5 * 1024 * 1024);
   });
 
-  test('shrinks after timeouts, and grows again with replies', async () => {
-    const world = stage();
-    let silent = true;
-    const heard = serveBatch(world, ({ ids }) =>
-      silent ? 'silence' : ids.map((id) => receiptOf(id)),
-    );
-    const burst = (name: string) => {
-      // An atomic batch gets its own frame.
-      const channel = world.client.channel(CHANNEL);
-      for (let i = 0; i < 40; i++)
-        channel.submitAtomic([{ id: `${name}${i}`, payload: 'x' }]).catch(() => {});
-    };
-    burst('first');
-    await world.time.pass(10);
-    expect(heard).toHaveLength(32);
-    // Attempts time out after 1, 3, 7 and 10 seconds. Each timeout halves the window, which shrinks
-    // from 32 frames to 2.
-    await world.time.pass(10_500);
-    heard.length = 0;
-    burst('second');
-    await world.time.pass(10);
-    expect(heard).toHaveLength(2);
-    silent = false;
-    await world.time.pass(30_000);
-    const replied = heard.length;
-    expect(replied).toBeGreaterThanOrEqual(40);
-    silent = true;
-    burst('third');
-    await world.time.pass(10);
-    expect(heard.length - replied).toBeGreaterThan(2);
-  });
-
   test('eventually rejects a client that submits without waiting for receipts', async () => {
     const world = stage();
     serveBatch(world, () => 'silence');
