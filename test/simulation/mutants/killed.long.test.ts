@@ -1,9 +1,10 @@
 import { availableParallelism } from 'node:os';
+import { getOrCreate } from '@cairn/platform';
 import { afterAll, describe, expect, test } from 'vitest';
 import { mutantNamed, mutants } from './all.ts';
 import { readInvariantPage } from './invariant-page.ts';
 import { readKills } from './report.ts';
-import type { Trial } from './trial.ts';
+import type { Detection, Trial } from './trial.ts';
 import { WorkerHandle } from './worker-handle.ts';
 
 const known = readKills();
@@ -28,6 +29,20 @@ const releaseWorker = (worker: WorkerHandle): void => {
   else next(worker);
 };
 
+/** Many mutants share a trial, so each control runs only once. */
+const controls = new Map<string, Promise<Detection | null>>();
+
+/** Throws unless the original code passes the trial. A kill would otherwise prove nothing. */
+async function requireControl(worker: WorkerHandle, trial: Trial): Promise<void> {
+  // A control checks every invariant. Only determinism (I-22) needs a different kind of run.
+  const { onlyInvariant, ...unrestricted } = trial;
+  const control = onlyInvariant === 'I-22' ? trial : unrestricted;
+  const key = JSON.stringify(control);
+  const found = await getOrCreate(controls, key, () => worker.call(null, control));
+  if (found === null) return;
+  throw new Error(`${key} violates ${found.by} even without a mutant: ${found.sentence}`);
+}
+
 /**
  * Returns whether any of the trials detects the mutant. One is enough, because a code change can
  * shift a seed's random draws and make the other trials miss.
@@ -38,7 +53,9 @@ async function isKilled(name: string, trials: readonly Trial[]): Promise<boolean
     for (const order of trials) {
       const found = await worker.call(name, order);
       if (found === null || found.by === 'vacuity') continue;
-      if (order.onlyInvariant === undefined || found.by === order.onlyInvariant) return true;
+      if (found.by !== (order.onlyInvariant ?? found.by)) continue;
+      await requireControl(worker, order);
+      return true;
     }
     return false;
   } finally {

@@ -5,16 +5,18 @@
 import { Orderer } from '@cairn/orderer';
 import { mutantNamed } from './all.ts';
 import { importWithMutant, loadedMutant } from './register.ts';
-import type { Detection, Trial } from './trial.ts';
+import { type Detection, runTrial, type Trial } from './trial.ts';
 
 export interface TrialRequest {
-  readonly mutant: string;
+  /** Null runs the original code. */
+  readonly mutant: string | null;
   readonly order: Trial;
 }
 
 const loaded = new Map<string, typeof import('./trial.ts')>();
 
 async function respond({ mutant, order }: TrialRequest): Promise<Detection | null> {
+  if (mutant === null) return runTrial(order);
   let code = loaded.get(mutant);
   if (code === undefined) {
     const url = new URL('./trial.js', import.meta.url);

@@ -16,7 +16,7 @@ const TIMEOUT_MS = 180_000;
 export class WorkerHandle {
   #child: ChildProcess | null = null;
 
-  call(mutant: string, order: Trial): Promise<Detection | null> {
+  call(mutant: TrialRequest['mutant'], order: Trial): Promise<Detection | null> {
     this.#child ??= fork(workerScript, [], { execArgv: ['--max-semi-space-size=32'] });
     const child = this.#child;
     return new Promise((resolve, reject) => {
@@ -35,7 +35,7 @@ export class WorkerHandle {
       );
       child.once('exit', (code) => {
         this.#child = null;
-        settle(() => reject(new Error(`${mutant}: its process ended with ${code}`)));
+        settle(() => reject(new Error(`${mutant ?? 'control'}: its process ended with ${code}`)));
       });
       const request: TrialRequest = { mutant, order };
       child.send(request);
