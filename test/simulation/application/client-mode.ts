@@ -19,6 +19,7 @@ import type { SimulatedNode } from '../world/node.ts';
 import { clockOf } from '../world/node-clock.ts';
 import { createRng, type Rng } from '../world/random.ts';
 import { ApplicationRun } from './application-run.ts';
+import type { CallRecord } from './history.ts';
 import { type Call, concurrently, hasCode, type Operation } from './operation.ts';
 import { audit } from './reads.ts';
 import { follow, followers } from './streams.ts';
@@ -29,6 +30,8 @@ const CALL_EVERY_MS = 200;
 const DISCONNECT_EVERY_MS = 5_000;
 /** Long enough for an election, or for a member to notice that the others are gone. */
 const SETTLE_MS = 4_000;
+/** Much shorter than the discovery that precedes `CHANNEL_NOT_FOUND`. */
+const ABSENCE_SAMPLE_MS = 10;
 
 function isOutage(error: CairnError, operation: Operation): boolean {
   // A specific orderer may be down, or may have lost its data.
@@ -38,14 +41,21 @@ function isOutage(error: CairnError, operation: Operation): boolean {
 }
 
 /**
- * A call that does not know the channel's id reports a missing channel if the only orderers that it
- * can reach do not have it, such as one with a new disk while all other members are down. It does the
- * same if the last orderer stops between its replies to one discovery.
+ * Returns a function that decides whether a call may report the channel as missing. That requires a
+ * call that does not know the channel's id, and a moment during the call when no connected orderer
+ * had the channel.
  */
-const looksMissing = (error: CairnError, { cluster }: ApplicationRun): boolean =>
-  hasCode(error, 'CHANNEL_NOT_FOUND') &&
-  (cluster.alive.length === 0 ||
-    cluster.alive.some((node) => node.channel(cluster.channels[0]!) === undefined));
+function watchAbsence({ cluster }: ApplicationRun): (call: CallRecord) => boolean {
+  const { world, nodes, channels } = cluster;
+  let absentAtMs = Number.NEGATIVE_INFINITY;
+  const sample = (): void => {
+    const isServed = nodes.some((node) => node.isConnected && node.channel(channels[0]!));
+    if (!isServed) absentAtMs = world.nowMs;
+    world.in(ABSENCE_SAMPLE_MS, sample);
+  };
+  sample();
+  return ({ knowsChannelId, startMs }) => !knowsChannelId && absentAtMs >= startMs;
+}
 
 export function runClientMode(options: RunOptions): Promise<RunResult> {
   const { seed, safetyMs } = options;
@@ -76,8 +86,9 @@ export function runClientMode(options: RunOptions): Promise<RunResult> {
       new ExitChecker(budget, run, (name) => nemesis.mayBeRemovedFromAll(name)),
       nemesis,
     ]);
-    workload.isExcused = (error, operation) =>
-      isOutage(error, operation) || looksMissing(error, run);
+    const mayLookMissing = watchAbsence(run);
+    workload.isExcused = (error, operation, call) =>
+      isOutage(error, operation) || (hasCode(error, 'CHANNEL_NOT_FOUND') && mayLookMissing(call));
     nemesis.follow(actions.map(([timeMs, action]) => [world.nowMs + timeMs, action]));
     disconnectRandomly(run, rng, safetyMs);
     await callRandomly(run, rng, safetyMs);

@@ -21,6 +21,8 @@ export interface CallRecord {
   readonly startMs: number;
   /** Infinite while the call is running. */
   endMs: number;
+  /** Without the channel's id, a call cannot always tell an outage from a missing channel. */
+  knowsChannelId: boolean;
   /** The expectations of each step. */
   readonly steps: Check[][];
 }

@@ -15,6 +15,7 @@ import type { Application } from './application.ts';
 import { ApplicationRun } from './application-run.ts';
 import type { LedgerModel } from './ledger-model.ts';
 import { concurrently, type Operation } from './operation.ts';
+import { MARGIN } from './round-trips.ts';
 import { type FinishedCall, operations, pickOperation } from './workload.ts';
 import { contendedUpdate, fillBlock, LARGE_BYTES, updateManyKeys } from './writes.ts';
 
@@ -123,6 +124,7 @@ class LivenessMode {
       const openings = await this.#prepareLoad();
       this.#addDistance();
       this.#impairMinority();
+      workload.boundMsOf = (roundTrips) => this.#boundMsOf(roundTrips);
       await cluster.world.sleep(SETTLE_MS);
       const { applications } = workload;
       const work = concurrently(applications.length, (at) =>
@@ -198,6 +200,14 @@ class LivenessMode {
     }
   }
 
+  /** The part of a time bound that does not depend on the amount of data. */
+  #boundMsOf(roundTrips: number): number {
+    const travelMs = (roundTrips + MARGIN) * (this.#roundTripMs + PROCESSING_MS);
+    // A slow member that replies just before the retry does is noticed only after several requests.
+    const detections = this.#minority.length + this.#slowMembers;
+    return travelMs + TICKS_MS + detections * DETECTION_MS;
+  }
+
   #checkBounds(measurement: Measurement, { blocks }: LedgerModel): void {
     const { operation, record, cost, bytes, bytesPerMs, height } = measurement;
     const neededBytes = [
@@ -213,11 +223,8 @@ class LivenessMode {
         `transferred ${bytes} bytes, above its bound of ${bytesMax}`,
       );
     }
-    const travelMs = (operation.roundTrips + cost.roundTrips) * (this.#roundTripMs + PROCESSING_MS);
-    // A slow member that replies just before the retry does is noticed only after several requests.
-    const detections = this.#minority.length + this.#slowMembers;
-    const waitMs = cost.waitMs + TICKS_MS + detections * DETECTION_MS;
-    const boundMs = Math.ceil(travelMs + bytesMax / bytesPerMs + waitMs);
+    const travelMs = this.#boundMsOf(operation.roundTrips + cost.roundTrips);
+    const boundMs = Math.ceil(travelMs + bytesMax / bytesPerMs + cost.waitMs);
     const tookMs = record.endMs - record.startMs;
     if (tookMs > boundMs) {
       this.#run.report('progress', record, `took ${tookMs} ms, above its bound of ${boundMs} ms`);

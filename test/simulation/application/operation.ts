@@ -3,13 +3,13 @@ import { CairnError, type ChannelClient, type ErrorCode, type ReadOptions } from
 import type { Cluster } from '../world/cluster.ts';
 import type { Rng } from '../world/random.ts';
 import type { Application } from './application.ts';
-import type { Expectation, History } from './history.ts';
+import type { CallRecord, Expectation, History } from './history.ts';
 
 export interface Operation {
   readonly name: string;
   /** The relative frequency. The default is 1. */
   readonly weight?: number;
-  /** The permitted duration, not counting transfer time. */
+  /** The sum over its consecutive requests, without a margin. See `round-trips.ts`. */
   readonly roundTrips: number;
   /** The fields of `Call.limits` that apply to the operation as a whole. */
   readonly obeys: readonly (keyof ReadOptions)[];
@@ -33,6 +33,9 @@ export interface Call {
   /** False if the channel has a leader for the whole call. */
   readonly mayBeInterrupted: boolean;
   readonly cost: Cost;
+  readonly record: CallRecord;
+  /** Returns the time that this many round trips may take, or 0 if the profile has no bounds. */
+  boundMsOf(roundTrips: number): number;
   expect(expectation: Expectation): void;
   /** Returns this call for a step that begins now, and must reflect all receipts so far. */
   step(): Call;

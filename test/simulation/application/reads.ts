@@ -1,6 +1,6 @@
 /** The operations that read a bounded result. */
 import { deepStrictEqual, ok } from 'node:assert';
-import type { BlockName, InfoReply, VerifiedBlock } from '@cairn/client';
+import type { BlockName, InfoReply, Receipt, VerifiedBlock } from '@cairn/client';
 import { verifyProof } from '@cairn/client/verification';
 import { versionId } from '@cairn/ledger';
 import {
@@ -13,8 +13,22 @@ import {
   type Operation,
   pickRecent,
 } from './operation.ts';
+import {
+  COMMIT,
+  CONFIG_CHANGE,
+  LEADER_READ,
+  LINEARIZABLE_READ,
+  LOOKUP,
+  PROOF,
+  READ,
+  searchAmong,
+  TRUST,
+  VERIFICATION,
+  VERIFIED_READ,
+} from './round-trips.ts';
 
 const SPREAD_MS_MAX = 1_000;
+const SEARCHED_BLOCKS = 9;
 
 const pickReceipt = ({ rng, history }: Call) => pickRecent(rng, history.receipts);
 
@@ -49,6 +63,14 @@ export function expectProof(call: Call, id: string, proof: string): void {
     const { block, index } = ledger.positions.get(id) ?? {};
     deepStrictEqual([proved.block, proved.index], [block, index]);
   });
+}
+
+/** A read may deny a receipt only if a recovery has discarded its block. Rethrows other errors. */
+function expectDiscarded(call: Call, receipt: Receipt, error: unknown): null {
+  if (!hasCode(error, 'BLOCK_NOT_FOUND')) throw error;
+  const { block: number, blockHash: hash } = receipt;
+  call.expect((ledger) => ok(!ledger.hasPlace({ number, hash }), `it denied block ${number}`));
+  return null;
 }
 
 /** Returns the newest version, or 0 for a new key. */
@@ -130,15 +152,14 @@ async function readState(call: Call): Promise<void> {
 }
 
 async function readBlock(call: Call): Promise<void> {
-  const { block: number, blockHash: hash } = pickReceipt(call);
+  const receipt = pickReceipt(call);
+  const number = receipt.block;
   const name = call.rng.pick<BlockName>([number, number, 'newest', 'oldest', 'config']);
   const certified = call.rng.happens(0.2);
   if (certified) call.cost.waitMs += CERTIFICATION_MS;
   const block = await call.channel.block(name, { certified, ...call.limits }).catch((error) => {
-    if (name !== number || !hasCode(error, 'BLOCK_NOT_FOUND')) throw error;
-    // Only a recovery can discard a block that has a receipt.
-    call.expect((ledger) => ok(!ledger.hasPlace({ number, hash }), `it denied block ${number}`));
-    return null;
+    if (name !== number) throw error;
+    return expectDiscarded(call, receipt, error);
   });
   if (block === null) return;
   // A second attempt may be served a newer block.
@@ -161,7 +182,9 @@ function expectInfo(call: Call, info: InfoReply, isConfirmed: boolean): void {
 
 async function readInfo(call: Call): Promise<void> {
   const { application, channel, limits, rng } = call;
-  const info = await (rng.happens(0.5)
+  const usesHandle = rng.happens(0.5);
+  if (!usesHandle) call.record.knowsChannelId = false;
+  const info = await (usesHandle
     ? channel.info(limits)
     : application.client.info(channel.name, limits));
   expectInfo(call, info, info.leader !== null);
@@ -170,8 +193,7 @@ async function readInfo(call: Call): Promise<void> {
 async function readConfiguration(call: Call): Promise<void> {
   const { tip } = call.history;
   const { block, config, confirmed } = await call.channel.configuration(call.limits);
-  // A concurrent change takes two proofs and a tile to follow, and two more blocks to verify.
-  if (block > tip.number) call.cost.roundTrips += 5;
+  if (block > tip.number) call.cost.roundTrips += CONFIG_CHANGE;
   call.expect((ledger, heightMin) => {
     ledger.checkNewestConfig(block, confirmed ? heightMin : 0);
     deepStrictEqual(config, ledger.configIn(block));
@@ -192,7 +214,7 @@ async function requireBlock(call: Call): Promise<void> {
 async function searchByTime(call: Call): Promise<void> {
   const sinceMs = pickReceipt(call).timestampMs! + call.rng.below(2);
   // A search may probe any block of its range.
-  const from = Math.max(0, call.history.tip.number - 8);
+  const from = Math.max(0, call.history.tip.number + 1 - SEARCHED_BLOCKS);
   const found = await call.channel.firstBlockSince(sinceMs, { from, ...call.limits });
   for (let number = from; number <= call.history.tip.number; number++)
     call.cost.blocks.push(number);
@@ -204,9 +226,12 @@ async function searchByTime(call: Call): Promise<void> {
 }
 
 async function prove(call: Call): Promise<void> {
-  const { id } = pickReceipt(call);
+  const receipt = pickReceipt(call);
   call.cost.waitMs += CERTIFICATION_MS;
-  expectProof(call, id, await call.channel.prove(id, call.limits));
+  const proof = await call.channel
+    .prove(receipt.id, call.limits)
+    .catch((error) => expectDiscarded(call, receipt, error));
+  if (proof !== null) expectProof(call, receipt.id, proof);
 }
 
 async function auditOrderer(call: Call): Promise<void> {
@@ -241,8 +266,7 @@ async function synchronizeLightClient(call: Call): Promise<void> {
 
 export const audit: Operation = {
   name: 'audit of one orderer',
-  // Two more requests than `block`, whose first call also verifies the configuration.
-  roundTrips: 11,
+  roundTrips: LEADER_READ + READ + VERIFICATION + READ,
   obeys: [],
   run: auditOrderer,
 };
@@ -250,22 +274,49 @@ export const audit: Operation = {
 export const reads: readonly Operation[] = [
   {
     name: 'newest',
-    roundTrips: 8,
+    roundTrips: VERIFIED_READ,
     obeys: ALL_LIMITS,
     run: async (call) => void (await readNewest(call, call.rng.pick(call.keys))),
   },
-  { name: 'height', roundTrips: 6, obeys: ALL_LIMITS, run: readHeight },
-  { name: 'overlapping reads', roundTrips: 15, obeys: [], run: readOverlapping },
-  { name: 'history', roundTrips: 14, obeys: ['signal'], run: readHistory },
-  { name: 'lookup', roundTrips: 9, obeys: ALL_LIMITS, run: lookUp },
-  { name: 'transaction', roundTrips: 6, obeys: ALL_LIMITS, run: readState },
-  { name: 'block', weight: 2, roundTrips: 9, obeys: ALL_LIMITS, run: readBlock },
-  { name: 'info', roundTrips: 6, obeys: ALL_LIMITS, run: readInfo },
-  { name: 'configuration', roundTrips: 10, obeys: ALL_LIMITS, run: readConfiguration },
-  { name: 'requireBlock', roundTrips: 6, obeys: ALL_LIMITS, run: requireBlock },
-  { name: 'firstBlockSince', roundTrips: 24, obeys: ['signal'], run: searchByTime },
-  { name: 'prove', roundTrips: 10, obeys: ALL_LIMITS, run: prove },
-  { name: 'readTree', weight: 0.5, roundTrips: 6, obeys: ALL_LIMITS, run: readCheckpoint },
-  { name: 'light client', weight: 0.5, roundTrips: 14, obeys: [], run: synchronizeLightClient },
+  { name: 'height', roundTrips: LEADER_READ, obeys: ALL_LIMITS, run: readHeight },
+  {
+    name: 'overlapping reads',
+    roundTrips: LEADER_READ + COMMIT + VERIFIED_READ,
+    obeys: [],
+    run: readOverlapping,
+  },
+  // The second page needs its own tile.
+  {
+    name: 'history',
+    roundTrips: VERIFIED_READ + LINEARIZABLE_READ + READ,
+    obeys: ['signal'],
+    run: readHistory,
+  },
+  { name: 'lookup', roundTrips: LOOKUP + VERIFICATION, obeys: ALL_LIMITS, run: lookUp },
+  { name: 'transaction', roundTrips: LINEARIZABLE_READ, obeys: ALL_LIMITS, run: readState },
+  { name: 'block', weight: 2, roundTrips: VERIFIED_READ, obeys: ALL_LIMITS, run: readBlock },
+  { name: 'info', roundTrips: LEADER_READ, obeys: ALL_LIMITS, run: readInfo },
+  {
+    name: 'configuration',
+    roundTrips: LEADER_READ + READ + VERIFICATION,
+    obeys: ALL_LIMITS,
+    run: readConfiguration,
+  },
+  { name: 'requireBlock', roundTrips: LEADER_READ, obeys: ALL_LIMITS, run: requireBlock },
+  {
+    name: 'firstBlockSince',
+    roundTrips: LEADER_READ + searchAmong(SEARCHED_BLOCKS) + VERIFICATION,
+    obeys: ['signal'],
+    run: searchByTime,
+  },
+  { name: 'prove', roundTrips: LINEARIZABLE_READ + PROOF, obeys: ALL_LIMITS, run: prove },
+  { name: 'readTree', weight: 0.5, roundTrips: READ, obeys: ALL_LIMITS, run: readCheckpoint },
+  {
+    name: 'light client',
+    weight: 0.5,
+    roundTrips: TRUST + READ,
+    obeys: [],
+    run: synchronizeLightClient,
+  },
   audit,
 ];

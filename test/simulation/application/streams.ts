@@ -3,6 +3,7 @@ import { deepStrictEqual, ok } from 'node:assert';
 import type { FollowOptions, Place } from '@cairn/client';
 import { type Call, EXCHANGE_BYTES, type Operation, pickRecent } from './operation.ts';
 import { expectBlock } from './reads.ts';
+import { COMMIT, LEADER_READ, READ, VERIFICATION } from './round-trips.ts';
 
 type Start = NonNullable<FollowOptions['from']>;
 
@@ -14,6 +15,10 @@ const PROGRESS_MS = 1_000;
 const ONE_WAY_MS_MAX = 250;
 /** Each header takes one message, and a stream may have this many unacknowledged. */
 const HEADERS_PER_ROUND_TRIP = 16;
+/** A saved position must exist, and its block must have the same hash. */
+const POSITION_CHECK = LEADER_READ + READ + VERIFICATION;
+/** The height, the position, the request that opens the stream, and the tile of its blocks. */
+const STREAM = LEADER_READ + POSITION_CHECK + 2 * READ;
 
 function pickStart({ application, history, rng }: Call): Exclude<Start, 'next'> {
   const { block: number, blockHash: hash } = pickRecent(rng, history.receipts);
@@ -143,11 +148,11 @@ export async function follow(call: Call, follower: Follower, from: Start): Promi
 }
 
 export const streams: readonly Operation[] = [
-  { name: 'blocks', roundTrips: 18, obeys: ['signal'], run: readRange },
+  { name: 'blocks', roundTrips: STREAM, obeys: ['signal'], run: readRange },
   ...Object.entries(followers).map(
     ([name, follower]): Operation => ({
       name,
-      roundTrips: 18,
+      roundTrips: STREAM + COMMIT,
       obeys: ['signal'],
       async run(call) {
         await follow(call, follower, call.rng.happens(0.25) ? 'next' : pickStart(call));

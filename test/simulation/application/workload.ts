@@ -34,7 +34,8 @@ export class Workload {
   /** The orderers that calls may address by name. */
   orderers: readonly string[];
   /** Returns whether the current faults explain an error. Null if every call must succeed. */
-  isExcused: ((error: CairnError, operation: Operation) => boolean) | null = null;
+  isExcused: ((error: CairnError, operation: Operation, call: CallRecord) => boolean) | null = null;
+  boundMsOf: Call['boundMsOf'] = () => 0;
   readonly #cluster: Cluster;
   readonly #trace: Trace;
   readonly #report: Report;
@@ -65,6 +66,7 @@ export class Workload {
       description,
       startMs: world.nowMs,
       endMs: Infinity,
+      knowsChannelId: application.channel.channelId !== null,
       steps: [],
     };
     const cost: Cost = { blocks: [], bytes: 0, roundTrips: 0, waitMs: 0 };
@@ -76,7 +78,7 @@ export class Workload {
     } catch (error) {
       outcome = `fails with ${error instanceof CairnError ? `${error.code}: ${error.message}` : error}`;
       const isAborted = limits.signal?.aborted && error === limits.signal.reason;
-      const isExcused = error instanceof CairnError && this.isExcused?.(error, operation);
+      const isExcused = error instanceof CairnError && this.isExcused?.(error, operation, record);
       if (!isAborted && !isExcused) this.#report('progress', record, outcome);
     }
     record.endMs = world.nowMs;
@@ -103,7 +105,8 @@ export class Workload {
     const checks: Check[] = [];
     record.steps.push(checks);
     return {
-      ...{ application, channel, rng, limits, history, orderers, rival, cost },
+      ...{ application, channel, rng, limits, history, orderers, rival, cost, record },
+      boundMsOf: this.boundMsOf,
       cluster: this.#cluster,
       mayBeInterrupted: this.isExcused !== null,
       keys: this.applications.flatMap(({ keys }) => keys),

@@ -15,10 +15,31 @@ import {
   pickRecent,
 } from './operation.ts';
 import { expectProof, readNewest } from './reads.ts';
+import {
+  COMMIT,
+  LEADER_READ,
+  LINEARIZABLE_READ,
+  LOOKUP,
+  PROOF,
+  READ,
+  SUBMISSION,
+  VERIFICATION,
+  VERIFIED_READ,
+} from './round-trips.ts';
 
 /** Two such transactions fill a block. */
 export const LARGE_BYTES = 250_000;
 const BUSY_ROUNDS = 8;
+/** The library's documented default. */
+const TIMEOUT_MS_DEFAULT = 10_000;
+/** A read window that starts at 64 and doubles takes this many rounds for 1,000 keys. */
+const MANY_KEYS_ROUNDS = 5;
+
+const UPDATE = VERIFIED_READ + COMMIT;
+/** The client already has a checkpoint, so verifying the keys takes only a tile. */
+const REPEATED_ATTEMPT = LINEARIZABLE_READ + READ + COMMIT;
+/** The first attempt loses, the second reserves the key, and the third wins. */
+const CONTENDED_UPDATE = UPDATE + 2 * REPEATED_ATTEMPT;
 
 function expectReceipt(call: Call, receipt: Receipt, id: string, payload: string): void {
   call.history.acknowledge(receipt);
@@ -153,14 +174,11 @@ async function update(call: Call, keys: readonly string[], id = call.history.cre
   expectReceipt(call, receipt, id, decode(receipt.payload));
 }
 
-/**
- * For an update that waits for other updates. At the longest distance, the default timeout is shorter
- * than the bound of such an operation, which the `liveness` profile checks separately.
- */
-const withLongTimeout = (call: Call): Call => ({
-  ...call,
-  limits: { timeoutMs: 30_000, ...call.limits },
-});
+/** Raises the timeout of an update only if the default would end the update within its bound. */
+function withTimeoutFor(call: Call, roundTrips: number): Call {
+  const timeoutMs = call.boundMsOf(roundTrips);
+  return timeoutMs > TIMEOUT_MS_DEFAULT ? { ...call, limits: { timeoutMs, ...call.limits } } : call;
+}
 
 /** The rival is nearer to the leader, and updates the key without a pause. */
 async function updateAgainstRival(call: Call): Promise<void> {
@@ -172,7 +190,7 @@ async function updateAgainstRival(call: Call): Promise<void> {
   let isDone = false;
   await concurrently(2, async (at) => {
     try {
-      if (at === 1) await update(withLongTimeout(call), keys);
+      if (at === 1) await update(withTimeoutFor(call, CONTENDED_UPDATE), keys);
       else while (!isDone) await update({ ...call.step(), ...rival }, keys);
     } finally {
       isDone = true;
@@ -200,22 +218,21 @@ async function configure(call: Call): Promise<void> {
 export const submit: Operation = {
   name: 'submit',
   weight: 2,
-  roundTrips: 5,
+  roundTrips: SUBMISSION,
   obeys: ALL_LIMITS,
   run: (call) => submitNew(call, call.rng.below(300)),
 };
 
 export const fillBlock: Operation = {
   name: 'submit of a full block',
-  roundTrips: 6,
+  roundTrips: SUBMISSION,
   obeys: ALL_LIMITS,
   run: (call) => concurrently(2, () => submitNew(call, LARGE_BYTES)),
 };
 
 export const updateManyKeys: Operation = {
   name: 'update of 1,000 keys',
-  // The read window takes five rounds to widen, and a follower's read up to three round trips.
-  roundTrips: 20,
+  roundTrips: MANY_KEYS_ROUNDS * LINEARIZABLE_READ + SUBMISSION,
   obeys: ALL_LIMITS,
   run: (call) =>
     update(
@@ -227,36 +244,46 @@ export const updateManyKeys: Operation = {
 export const contendedUpdate: Operation = {
   name: 'update against a rival',
   weight: 0.5,
-  roundTrips: 30,
+  roundTrips: CONTENDED_UPDATE,
   obeys: ['signal'],
   run: updateAgainstRival,
 };
 
 export const writes: readonly Operation[] = [
   submit,
-  { name: 'submit of a used id', roundTrips: 5, obeys: ALL_LIMITS, run: resubmit },
+  { name: 'submit of a used id', roundTrips: SUBMISSION, obeys: ALL_LIMITS, run: resubmit },
   {
     name: 'certified submit',
-    roundTrips: 10,
+    roundTrips: SUBMISSION + PROOF,
     obeys: ALL_LIMITS,
     run(call) {
       call.cost.waitMs += CERTIFICATION_MS;
       return submitNew(call, 0, true);
     },
   },
-  { name: 'submitMany', roundTrips: 8, obeys: [], run: submitMany },
-  { name: 'append', roundTrips: 16, obeys: ['signal'], run: (call) => append(call, false) },
-  { name: 'submitAtomic', roundTrips: 12, obeys: ['signal'], run: (call) => append(call, true) },
+  { name: 'submitMany', roundTrips: SUBMISSION, obeys: [], run: submitMany },
+  {
+    name: 'append',
+    roundTrips: VERIFIED_READ + COMMIT + LOOKUP,
+    obeys: ['signal'],
+    run: (call) => append(call, false),
+  },
+  {
+    name: 'submitAtomic',
+    roundTrips: VERIFIED_READ + COMMIT,
+    obeys: ['signal'],
+    run: (call) => append(call, true),
+  },
   {
     name: 'update',
     weight: 2,
-    roundTrips: 12,
+    roundTrips: UPDATE,
     obeys: ALL_LIMITS,
     run: (call) => update(call, call.application.keys.slice(call.rng.below(2))),
   },
   {
     name: 'update of a used id',
-    roundTrips: 16,
+    roundTrips: UPDATE + LOOKUP,
     obeys: ALL_LIMITS,
     run: (call) =>
       update(call, call.application.keys, pickRecent(call.rng, call.history.submissions).id),
@@ -264,16 +291,22 @@ export const writes: readonly Operation[] = [
   {
     name: 'updates of a busy key',
     weight: 0.3,
-    roundTrips: 8 * BUSY_ROUNDS,
+    roundTrips: UPDATE + BUSY_ROUNDS * REPEATED_ATTEMPT,
     obeys: ['signal'],
     run: (call) =>
       concurrently(4, async () => {
         const keys = [call.application.keys[0]!, call.history.createId('customer')];
         for (let round = 0; round < BUSY_ROUNDS; round++) {
-          await update(withLongTimeout(call.step()), keys);
+          await update(withTimeoutFor(call.step(), UPDATE + REPEATED_ATTEMPT), keys);
         }
       }),
   },
 
-  { name: 'configure', weight: 0.3, roundTrips: 14, obeys: ['signal'], run: configure },
+  {
+    name: 'configure',
+    weight: 0.3,
+    roundTrips: LEADER_READ + READ + VERIFICATION + COMMIT,
+    obeys: ['signal'],
+    run: configure,
+  },
 ];

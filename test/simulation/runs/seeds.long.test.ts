@@ -1,6 +1,6 @@
 /**
  * Runs a few fixed seeds of the main profiles.
- * `.ci/run` runs more of them, and `npm run sim` runs a campaign of new seeds.
+ * `.ci/run --full` runs more of them, and `npm run sim` runs a campaign of new seeds.
  */
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -21,7 +21,9 @@ test.each([
   { profile: 'light', seeds: [...firstSeeds(8), 88], seconds: 120 },
   // Seed 322 signs with real Ed25519, as one seed in a hundred does.
   { profile: 'swarm', seeds: [1, 322], seconds: 120 },
-  { profile: 'client', seeds: firstSeeds(10), seconds: 10 },
+  // In seed 1009355034, a recovery discards a transaction while `prove` waits for it.
+  { profile: 'client', seeds: [...firstSeeds(10), 1_009_355_034], seconds: 10 },
+  { profile: 'health', seeds: firstSeeds(10), seconds: 10 },
   { profile: 'liveness', seeds: firstSeeds(10), seconds: 10 },
 ])(
   '$seeds.length seeds of $profile keep every guarantee for $seconds seconds',

@@ -115,6 +115,10 @@ export class SimulatedNode {
     return this.#life;
   }
 
+  get isConnected(): boolean {
+    return this.#process?.clientBus.connected ?? false;
+  }
+
   get isPaused(): boolean {
     return this.#paused;
   }
