@@ -11,31 +11,18 @@ import { openLmdbDisk, Store, StoreError } from '../src/index.ts';
 import { bundleChild } from './support/children.ts';
 import { type Job, type Outcome, runJobs } from './support/damage.ts';
 import { nextWrite, openStore } from './support/fixture.ts';
+import { createDataFile } from './support/page-sizes.ts';
 
 const BLOCKS = 60;
-const PAGE_BYTES = 4096;
+/** x86-64 and Apple silicon. With larger pages, most bit flips would hit unused space. */
+const PAGE_SIZES = [4_096, 16_384];
+const FOREIGN_PAGE_BYTES = 4096;
 const directory = temporaryFolder(afterAll);
-const original = `${directory}/original.mdb`;
 let reader = '';
-let liveBytes = 0;
 
 beforeAll(async () => {
   reader = await bundleChild('reader', directory);
-  const disk = await openLmdbDisk({ directory: `${directory}/data`, mapBytes: 2 ** 34, fatal });
-  const channel = await openStore(disk);
-  for (let number = 1; number < BLOCKS; number += 1) {
-    await new Promise<void>((done) => channel.store.commit([nextWrite(channel, number)], done));
-  }
-  await disk.close();
-  copyFileSync(`${directory}/data/data.mdb`, original);
-  const header = readFileSync(original);
-  const lastPages = [0, 1].map((page) => header.readBigUInt64LE(page * PAGE_BYTES + 144));
-  liveBytes = (Math.max(...lastPages.map(Number)) + 1) * PAGE_BYTES;
-  truncateSync(original, liveBytes);
 });
-
-const run = (jobs: readonly Job[]): Promise<Outcome[]> =>
-  runJobs(reader, directory, original, BLOCKS, jobs);
 
 const count = (outcomes: readonly Outcome[], result: Outcome['result']): number =>
   outcomes.filter((outcome) => outcome.result === result).length;
@@ -55,7 +42,29 @@ function places(total: number, below: number): number[] {
   );
 }
 
-describe('a damaged data file', () => {
+describe.each(PAGE_SIZES)('a damaged data file with pages of %i bytes', (pageBytes) => {
+  const original = `${directory}/original-${pageBytes}.mdb`;
+  let liveBytes = 0;
+
+  beforeAll(async () => {
+    const data = emptyDirectory();
+    await createDataFile(data, pageBytes);
+    const disk = await openLmdbDisk({ directory: data, mapBytes: 2 ** 34, fatal });
+    const channel = await openStore(disk);
+    for (let number = 1; number < BLOCKS; number += 1) {
+      await new Promise<void>((done) => channel.store.commit([nextWrite(channel, number)], done));
+    }
+    await disk.close();
+    copyFileSync(`${data}/data.mdb`, original);
+    const header = readFileSync(original);
+    const lastPages = [0, 1].map((page) => header.readBigUInt64LE(page * pageBytes + 144));
+    liveBytes = (Math.max(...lastPages.map(Number)) + 1) * pageBytes;
+    truncateSync(original, liveBytes);
+  });
+
+  const run = (jobs: readonly Job[]): Promise<Outcome[]> =>
+    runJobs(reader, directory, original, BLOCKS, jobs);
+
   test('reads back unchanged if nothing was damaged', async () => {
     expect(await run([{}])).toEqual([{ job: 0, result: 'same' }]);
   });
@@ -71,7 +80,17 @@ describe('a damaged data file', () => {
   }, 60_000);
 
   test('that was truncated anywhere is rejected with a message, without a crash', async () => {
-    const lengths = [1, 23, 167, 168, 4095, 4096, 4263, 8191, 8192, liveBytes - 1];
+    const inSecondHeader = [pageBytes, pageBytes + 167, 2 * pageBytes - 1];
+    const lengths = [
+      1,
+      23,
+      167,
+      168,
+      pageBytes - 1,
+      ...inSecondHeader,
+      2 * pageBytes,
+      liveBytes - 1,
+    ];
     const jobs = [...lengths, ...places(40, liveBytes)].map((truncateTo) => ({ truncateTo }));
     const outcomes = await run(jobs);
     expect(outcomes.filter(({ result }) => result !== 'refused')).toEqual([]);
@@ -82,7 +101,7 @@ describe('a damaged data file', () => {
   }, 30_000);
 
   test('never returns wrong bytes after a bit flip in its headers', async () => {
-    const offsets = [0, PAGE_BYTES].flatMap((page) => places(60, 168).map((at) => page + at));
+    const offsets = [0, pageBytes].flatMap((page) => places(60, 168).map((at) => page + at));
     const jobs = offsets.map((offset, at) => ({ flip: { offset, bit: at % 8 } }));
     const outcomes = await run(jobs);
     expect(outcomes.filter(({ result }) => result === 'wrong' || result === 'error')).toEqual([]);
@@ -92,7 +111,7 @@ describe('a damaged data file', () => {
 describe("another application's file", () => {
   const foreign = {
     text: Buffer.from('root:x:0:0\n'.repeat(2_000)),
-    zeros: Buffer.alloc(3 * PAGE_BYTES),
+    zeros: Buffer.alloc(3 * FOREIGN_PAGE_BYTES),
     'a database of another format': otherFormat(),
     'a database of another byte order': Buffer.from(header(0xdec0efbe)),
   };
@@ -118,18 +137,18 @@ describe("another application's file", () => {
 });
 
 function header(magic: number): Buffer {
-  const bytes = Buffer.alloc(4 * PAGE_BYTES);
-  for (const page of [0, PAGE_BYTES]) {
+  const bytes = Buffer.alloc(4 * FOREIGN_PAGE_BYTES);
+  for (const page of [0, FOREIGN_PAGE_BYTES]) {
     bytes.writeUInt16LE(8, page + 18);
     bytes.writeUInt32LE(magic, page + 24);
     bytes.writeUInt32LE(2, page + 28);
-    bytes.writeUInt32LE(PAGE_BYTES, page + 48);
+    bytes.writeUInt32LE(FOREIGN_PAGE_BYTES, page + 48);
   }
   return bytes;
 }
 
 function otherFormat(): Buffer {
   const bytes = header(0xbeefc0de);
-  for (const page of [0, PAGE_BYTES]) bytes.writeUInt32LE(1, page + 28);
+  for (const page of [0, FOREIGN_PAGE_BYTES]) bytes.writeUInt32LE(1, page + 28);
   return bytes;
 }
