@@ -86,6 +86,17 @@ describe('createChannel', () => {
     await expect(create()).rejects.toThrow(/a majority of its voters is not running/);
   });
 
+  test('does not count a member that has lost its data toward the majority', async () => {
+    const { cluster, create } = start(14);
+    await create();
+    cluster.kill('orderer1');
+    cluster.kill('orderer2');
+    cluster.wipe('orderer2');
+    cluster.world.runFor(5_000);
+    cluster.start('orderer2');
+    await expect(create()).rejects.toThrow(/a majority of its voters is not running/);
+  });
+
   test('signs for orderers that have operators', async () => {
     const { create } = start(4, [encodeKey(administrator.publicKey)]);
     const signers = [nodeCrypto.createSigner(new Uint8Array(32))];

@@ -39,6 +39,14 @@ test.each([
   expect(await warningsOf(it)).toEqual(MISSING);
 });
 
+test('a backup warns about a lost copy even if it cannot query the other members', async () => {
+  const it = await start('organizations');
+  it.host.kill(it.names.third);
+  loseFirstDisk(it);
+  it.host.deniedSubjects = /\.trade\.info/;
+  expect(await warningsOf(it)).toEqual(MISSING);
+});
+
 test.each(['oneOwner', 'organizations'] as const)(
   'a former member that has lost its disk gets no warning (%s)',
   async (layout) => {

@@ -57,6 +57,13 @@ const mayChangeOrderer = (subject: string, payload: transport.Payload): boolean 
 
 let current: VirtualHost;
 
+function denialOf(subject: string): transport.RequestOutcome {
+  const why = transport.explainDeniedRequest(subject);
+  const { payload, headers } = transport.rejectionMessage('NOT_ALLOWED', why);
+  const header = (name: string) => headers[name];
+  return { kind: 'reply', message: { subject, payload, reply: null, header } };
+}
+
 export class VirtualHost {
   readonly world: World;
   /** The contents of each orderer's data file. */
@@ -66,6 +73,8 @@ export class VirtualHost {
   delayMs: (from: string | null, to: string) => number | null = () => 1;
   /** Receives the first requests of each command that any member could serve. */
   respondsFirst: string | null = null;
+  /** NATS denies a command's requests to the subjects that match. */
+  deniedSubjects: RegExp | null = null;
   readonly #broker: MemoryBroker;
   readonly #processes = new Map<number, VirtualProcess>();
   #nextPid = FIRST_PID;
@@ -179,6 +188,9 @@ export class VirtualHost {
     bus.subscribe = (subject, handle, ...rest) =>
       subscribe(subject, this.#whileAlive(handle), ...rest);
     bus.request = (subject, payload, options, callback) => {
+      if (this.deniedSubjects?.test(subject)) {
+        return this.#track(callback, (done) => this.world.after(1, () => done(denialOf(subject))));
+      }
       const isEffect = mayChangeOrderer(subject, payload);
       // An operator's unsigned attempt only fetches a challenge, so both attempts count as one.
       const { challenge } = transport.headerNames;
