@@ -33,4 +33,4 @@ export const PROOF = 1 + 2 * READ;
 export const searchAmong = (blocks: number): number => 2 * Math.ceil(Math.log2(blocks + 1)) * READ;
 
 /** The only margin, which every operation gets once: one request may be repeated at the leader. */
-export const MARGIN = LEADER_READ;
+export const MARGIN = 2;
