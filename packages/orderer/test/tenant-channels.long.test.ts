@@ -132,6 +132,22 @@ test('listChannels and channelStatus never take an outage for an empty or health
   await expect(run(client.listChannels())).rejects.toMatchObject({ code: 'NO_ANSWER' });
 });
 
+test('channelStatus does not blame the orderers if its own connection drops', async () => {
+  const { cluster, client, run, create } = start(15);
+  await run(client.channel('acme', await create()).submit('first'));
+  cluster.world.runFor(8_000);
+  const bus = cluster.broker.connect({ name: 'monitor' });
+  const monitor = simulatedClient(cluster, bus);
+  const interruptedStatus = () => {
+    const status = monitor.channelStatus('acme');
+    bus.disconnect();
+    return run(status);
+  };
+  cluster.world.after(500, () => bus.reconnect());
+  expect(await interruptedStatus()).toMatchObject({ verdict: 'healthy' });
+  await expect(interruptedStatus()).rejects.toMatchObject({ code: 'DISCONNECTED' });
+});
+
 test('listChannels includes the channels of a distant orderer', async () => {
   const { cluster, client, run, create } = start(13);
   await create({ members: ['orderer4'] });

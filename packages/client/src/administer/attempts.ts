@@ -28,6 +28,10 @@ export async function retryAttempts<T>(
     throwIfAborted(deadline.signal);
     if (deadline.hasExpired()) throw failure;
   };
+  const requireConnectionSince = (reconnects: number): void => {
+    if (connection.connected && connection.reconnects === reconnects) return;
+    throw new CairnError(notConnected(connection));
+  };
   const request: Bus['request'] = (...parameters) => {
     throwIfEnded();
     return bus.request(...parameters);
@@ -37,10 +41,12 @@ export async function retryAttempts<T>(
     throwIfEnded();
     const timeoutMs = Math.min(attempt * REPLY_TIMEOUT_MS, deadline.remainingMs());
     try {
-      if (!connection.connected) throw new CairnError(notConnected(connection));
+      const { reconnects } = connection;
+      requireConnectionSince(reconnects);
       const result = await deadline.wait(work({ bus, guardedBus, clock, subjects, timeoutMs }));
-      // A closed client hears no replies, which the work may have mistaken for silent orderers.
+      // A closed or disconnected client misses replies, which the work may mistake for silent orderers.
       throwIfAborted(closed);
+      requireConnectionSince(reconnects);
       return result;
     } catch (error) {
       throwIfAborted(closed);

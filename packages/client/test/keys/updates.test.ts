@@ -520,3 +520,17 @@ test('a call reports a login that NATS refuses after the keys were read', async 
   });
   await expect(call).rejects.toThrow(problem);
 });
+
+test('a call that expires in the queue of a disconnected client has that cause', async () => {
+  const { bus } = ledger.observe();
+  const other = createClient(bus, { clock: realClock, random: realRandom, crypto: nodeCrypto });
+  onTestFinished(() => other.close());
+  bus.disconnect();
+  const pay = (id: string, timeoutMs: number) =>
+    other.channel('mychannel').update({ id, keys: ['k'], timeoutMs }, () => ({ payload: 'paid' }));
+  pay('patient', 60_000).catch(() => {});
+  await expect(pay('impatient', 50)).rejects.toMatchObject({
+    code: 'OUTCOME_UNKNOWN',
+    cause: { code: 'DISCONNECTED' },
+  });
+});
