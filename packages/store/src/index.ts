@@ -39,6 +39,7 @@ export type {
   GrowthRecord,
   IndexBatch,
   IndexSource,
+  InnerNodesRecord,
   PeerStart,
   StoredEntry,
   SubtreeRoot,

@@ -23,6 +23,13 @@ export interface SubtreeRoot {
   readonly root: Uint8Array;
 }
 
+/** The inner nodes of the subtree with the same `level` and `index`, encoded by the orderer. */
+export interface InnerNodesRecord {
+  readonly level: number;
+  readonly index: number;
+  readonly nodes: Uint8Array;
+}
+
 export type HashAt = Required<Pick<StoredBlock, 'number' | 'hash'>>;
 
 /** Merkle tree records of committed blocks that are missing or incorrect on disk. */

@@ -1,4 +1,4 @@
-/** Messages that carry several blocks: a batch of consecutive blocks, or a configuration history. */
+/** Messages that carry more than one block: a batch, a configuration history or an inclusion path. */
 import {
   BODY_OFFSET,
   blockHash,
@@ -7,6 +7,8 @@ import {
   decodeHeader,
   HEADER_BYTES,
   LedgerError,
+  numberIn,
+  viewOf,
   type WalkedBlock,
 } from '@cairn/ledger';
 import { type BusMessage, headerNames } from '@cairn/transport';
@@ -51,6 +53,16 @@ export function splitHistory(crypto: Crypto, message: BusMessage) {
     rest = rest.subarray('bytes' in block ? block.bytes.length : HEADER_BYTES);
   }
   return { bytes: payload.subarray(0, end), history };
+}
+
+/** Splits a reply into the block's bytes and the unverified inclusion path, if one follows them. */
+export function splitPath(message: BusMessage): { bytes: Uint8Array; path?: Uint8Array } {
+  const { payload } = message;
+  const text = message.header(headerNames.pathBytes);
+  if (text === undefined) return { bytes: payload };
+  const end = payload.length - numberIn(text);
+  if (!(end >= 0)) throw badReply(`${headerNames.pathBytes} is not the length of a part of it`);
+  return { bytes: viewOf(payload, 0, end), path: viewOf(payload, end, payload.length) };
 }
 
 function firstInHistory(crypto: Crypto, bytes: Uint8Array): WalkedBlock | LedgerError {

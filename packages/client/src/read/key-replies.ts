@@ -1,14 +1,15 @@
 /** Decodes the reply to a key request. `ChannelVerifier` then verifies each excerpt. */
 import {
+  base64In,
   type Crypto,
   decodeBlockHead,
   decodeKey,
   encodeTransaction,
   fromBase64,
   fromHex,
-  HASH_BYTES,
   LedgerError,
   orThrow,
+  splitHashes,
   type Transaction,
   type TxId,
   toHex,
@@ -22,7 +23,7 @@ import {
 } from '@cairn/transport';
 import type { ChannelPin } from '../pin.ts';
 import { badReply, fieldsIn, laggingError } from '../request/replies.ts';
-import type { BlockExcerpt } from '../verify/verifier.ts';
+import type { FetchedExcerpt } from '../verify/channel-verifier.ts';
 
 export interface KeyPage<Entry> {
   /** Consecutive versions. There is at least one if the page is truncated. */
@@ -36,7 +37,7 @@ export interface KeyPage<Entry> {
  */
 export function createKeyReplyParser(crypto: Crypto, pin: ChannelPin, query: KeyQuery) {
   const knownHeight = pin.height;
-  return (message: BusMessage): KeyPage<BlockExcerpt> => {
+  return (message: BusMessage): KeyPage<FetchedExcerpt> => {
     const reply = fieldsIn(message, pin);
     if (!keyReplyShape.accepts(reply) || reply.key !== query.key) {
       throw badReply('a field of the key reply is missing or malformed');
@@ -75,11 +76,11 @@ function decodeEntry(crypto: Crypto, pin: ChannelPin, key: string, entry: KeyRep
       payload: fromBase64(entry.payload),
       ...(author && { author: orThrow(decodeKey(author)), signature: fromHex(signature) }),
     };
-    const hashes = fromBase64(entry.path);
-    const path = Array.from({ length: Math.ceil(hashes.length / HASH_BYTES) }, (_, at) =>
-      hashes.subarray(at * HASH_BYTES, (at + 1) * HASH_BYTES),
-    );
-    return { version, head, index, transaction, bytes: encodeTransaction(transaction), path };
+    const path = splitHashes(fromBase64(entry.path));
+    // Like any other wrong path, a malformed one is replaced by the block's tile.
+    const treePath = (entry.treePath && base64In(entry.treePath)) || undefined;
+    const bytes = encodeTransaction(transaction);
+    return { version, head, index, transaction, bytes, path, treePath };
   } catch (error) {
     if (!(error instanceof LedgerError)) throw error;
     throw badReply(`version ${version} of ${key} is malformed (${error.message})`);

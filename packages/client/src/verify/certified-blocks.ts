@@ -2,6 +2,10 @@
  * Checks blocks and receipts against the Merkle tree that a majority of the voters has certified,
  * and fetches proofs from that tree. `channel-verifier.ts` decides which blocks are checked.
  *
+ * A block is checked with the inclusion path in its reply, or with the tile that holds its hash. A
+ * path is cheaper for scattered reads, and a tile for reads that are close together. A missing or
+ * wrong path decides nothing: the block is then checked with its tile.
+ *
  * After `cairn recover`, the voters sign a new history, and no proof signed by the previous voters
  * (a handover) links it to the old history. A reader that has verified the old history switches to
  * the new one if the channel's administrators approved the recovery (see `findState`). Without
@@ -10,15 +14,20 @@
  * `PIN_NEEDED`.
  */
 import {
+  blockLeaf,
+  type Checkpoint,
   type Crypto,
+  checkPosition,
   checkProof,
   equalBytes,
   type Hash,
   LedgerError,
-  type Root,
+  splitHashes,
   type Transaction,
   toHex,
   utf8Decode,
+  verifyInclusion,
+  type WalkedBlock,
 } from '@cairn/ledger';
 import { getOrCreate } from '@cairn/platform';
 import type { Clock } from '@cairn/platform/clock';
@@ -79,6 +88,19 @@ export interface TransactionPlace {
   readonly timestampMs?: number;
 }
 
+/** The verified checkpoint against which the paths in a reply are checked. */
+export interface PathAnchor {
+  readonly light: LightClient;
+  readonly checkpoint: Checkpoint;
+}
+
+/** The work that was started for a block's check before the block itself was requested. */
+export interface PlannedCheck {
+  /** If set, the request should ask for the block's inclusion path. */
+  readonly anchor?: PathAnchor | undefined;
+  readonly range?: Promise<CertifiedRange | null> | undefined;
+}
+
 const NO_WAIT: TreeReadOptions = { waitMs: 0, policy: CURRENT_TREE };
 const BRIEF_RETRY: TreeReadOptions = { waitMs: 0, policy: SHARED_TREE };
 
@@ -105,6 +127,10 @@ export class CertifiedBlocks {
   #genesis: Promise<Uint8Array> | null = null;
   #following: Promise<Recovery> | null = null;
   #recoveries = 0;
+  /** The light client that verified `height`. */
+  #current: LightClient | null = null;
+  /** False while replies lack the requested path, as those of orderers up to release 0.10 do. */
+  #expectsPaths = true;
 
   constructor(options: CertifiedBlocksOptions) {
     this.#options = options;
@@ -127,6 +153,7 @@ export class CertifiedBlocks {
 
   async #update(light: LightClient): Promise<void> {
     const { height, signedAtMs } = await light.update({ maxAgeMs: Number.POSITIVE_INFINITY });
+    this.#current = light;
     this.height.head = { height, signedAtMs, configNumber: light.trust.number };
   }
 
@@ -240,12 +267,74 @@ export class CertifiedBlocks {
       return fetching.finally(() => this.#tileFetches.delete(path));
     });
 
+  /** Chooses between a path and a tile for a block that is about to be requested. */
+  planCheck(number: number): PlannedCheck {
+    const anchor = this.#anchor;
+    if (anchor === undefined || !this.height.covers(number)) return {};
+    if (this.#prefersTile(anchor, number)) return { range: this.#prefetchRange(number) };
+    // Keep asking for paths, in order to notice when they become available.
+    return this.#expectsPaths ? { anchor } : { anchor, range: this.#prefetchRange(number) };
+  }
+
   /**
-   * Starts fetching the tile of a certified block, as a first attempt for `requireHash`. Returns
-   * undefined if the block is not known to be certified.
+   * Returns the first attempt for `requireHash` once the block has arrived, or undefined if the
+   * block was not known to be certified.
    */
-  prefetchRange(number: number): Promise<CertifiedRange | null> | undefined {
-    if (!this.height.covers(number)) return undefined;
+  completeCheck(
+    { anchor, range }: PlannedCheck,
+    block: WalkedBlock,
+    path: Uint8Array | undefined,
+  ): Promise<CertifiedRange | null> | undefined {
+    if (anchor === undefined) return range;
+    const proved = this.#rangeFromPath(anchor, block, path);
+    this.#expectsPaths = proved !== undefined;
+    return proved ?? range ?? this.#prefetchRange(block.header.number);
+  }
+
+  /** Returns the anchor for a request whose blocks are unknown, unless tiles will probably do. */
+  planExcerpts(): PathAnchor | undefined {
+    const anchor = this.#anchor;
+    return anchor && this.#tilesOf(anchor.light).isWarm ? undefined : anchor;
+  }
+
+  /** Returns the first attempt for `requireHash`, or undefined if the block's tile should be used. */
+  checkExcerpt(
+    anchor: PathAnchor | undefined,
+    head: WalkedBlock,
+    path: Uint8Array | undefined,
+  ): Promise<CertifiedRange> | undefined {
+    const current = this.#anchor;
+    const { number } = head.header;
+    if (current === undefined || !this.height.covers(number)) return undefined;
+    if (this.#prefersTile(current, number) || anchor === undefined) return undefined;
+    return this.#rangeFromPath(anchor, head, path);
+  }
+
+  get #anchor(): PathAnchor | undefined {
+    const light = this.#current;
+    return light?.checkpoint ? { light, checkpoint: light.checkpoint } : undefined;
+  }
+
+  #prefersTile({ light, checkpoint }: PathAnchor, number: number): boolean {
+    return this.#tilesOf(light).countRead(checkpoint, number);
+  }
+
+  /** Returns a range of just this block if the path leads from the block to the anchor's root. */
+  #rangeFromPath(
+    { light, checkpoint: { size: treeSize, root } }: PathAnchor,
+    { header: { number: index }, hash }: WalkedBlock,
+    path: Uint8Array | undefined,
+  ): Promise<CertifiedRange> | undefined {
+    // A recovery that was accepted since the request may have discarded the anchor's blocks.
+    if (path === undefined || light !== this.#current) return undefined;
+    const { crypto } = this.#options;
+    const leaf = blockLeaf(crypto, hash);
+    const claim = { leaf, index, treeSize, proof: splitHashes(path), root };
+    if (!verifyInclusion(crypto, claim)) return undefined;
+    return Promise.resolve({ first: index, leaves: leaf });
+  }
+
+  #prefetchRange(number: number): Promise<CertifiedRange | null> {
     const range = this.#fetchRange(number, this.#fetchSharedTile);
     // If the block itself cannot be fetched, nobody awaits the range.
     range.catch(() => {});
@@ -254,9 +343,11 @@ export class CertifiedBlocks {
 
   async #fetchRange(number: number, fetch: LightFetch): Promise<CertifiedRange | null> {
     const light = await this.light();
-    const tiles = this.#tiles.get(light) ?? new VerifiedTiles(this.#options.crypto);
-    this.#tiles.set(light, tiles);
-    return tiles.rangeOf(light.checkpoint!, number, fetch);
+    return this.#tilesOf(light).rangeOf(light.checkpoint!, number, fetch);
+  }
+
+  #tilesOf(light: LightClient): VerifiedTiles {
+    return getOrCreate(this.#tiles, light, () => new VerifiedTiles(this.#options.crypto));
   }
 
   /**
@@ -342,14 +433,12 @@ export class CertifiedBlocks {
     deadline: Deadline,
     state?: string,
   ): Promise<string> {
-    const { channel, crypto } = this.#options;
+    const { channel } = this.#options;
     const given = await this.#proofOf(`${place.block} ${place.index}`, deadline, 'proof');
-    const genesis = await this.#readGenesis();
-    const [text, root] = await (state === undefined
-      ? proofFrom(light, place.block, given)
-      : this.#proofSince(state, genesis, given));
-    const wanted = { crypto, genesis, state: root };
-    const verdict = checkProof(text, { ...wanted, transaction });
+    const { text, check } = await (state === undefined
+      ? this.#proofFrom(light, place.block, given)
+      : this.#proofSince(state, given));
+    const verdict = check(transaction);
     const { id, block, index } = place;
     const falseReceipt = (certified: string): CairnError => {
       const message =
@@ -360,7 +449,7 @@ export class CertifiedBlocks {
     if (verdict instanceof LedgerError) {
       // If the proof is valid without the expected content, the voters certified a transaction with
       // different content.
-      const isOther = transaction && !(checkProof(text, wanted) instanceof LedgerError);
+      const isOther = transaction && !(check() instanceof LedgerError);
       if (isOther) throw falseReceipt(`different content at that position: ${verdict.message}`);
       const message = `The proof of ${id} in ${channel} is not valid: ${verdict.message}.`;
       throw cairnError('VERIFICATION_FAILED', { channel, id, message });
@@ -374,12 +463,26 @@ export class CertifiedBlocks {
     throw falseReceipt(`a different timestamp for this block: ${timestampMs}`);
   }
 
+  /** The light client verifies the checkpoint's signatures, once for all proofs that contain them. */
+  async #proofFrom(light: LightClient, block: number, text: string): Promise<ProofToCheck> {
+    const { trust, proof } = await light.verifyBlock(block, text);
+    const check = (transaction?: Transaction) => {
+      const found = checkPosition(this.#options.crypto, proof, trust, transaction);
+      return found instanceof LedgerError ? found : { id: found.transaction.id, ...found.place };
+    };
+    return { text, check };
+  }
+
   /** Adapts a proof for a recipient whose newest trusted state is `state`. */
-  async #proofSince(state: string, genesis: Uint8Array, text: string): Promise<[string, Root]> {
+  async #proofSince(state: string, given: string): Promise<ProofToCheck> {
     const { channel, crypto } = this.#options;
+    const genesis = await this.#readGenesis();
     try {
       const root = parseState(crypto, trustIn(crypto, genesis), state);
-      return [await proofSince(root, text, this.#tree), root];
+      const text = await proofSince(root, given, this.#tree);
+      const check = (transaction?: Transaction) =>
+        checkProof(text, { crypto, genesis, state: root, transaction });
+      return { text, check };
     } catch (error) {
       throw unverified(`Cannot build a proof in ${channel} from the given state`, error, channel);
     }
@@ -398,9 +501,10 @@ export class CertifiedBlocks {
   }
 }
 
-async function proofFrom(light: LightClient, block: number, text: string): Promise<[string, Root]> {
-  const { trust, proof } = await light.verifyBlock(block, text);
-  return [text, { trust, checkpoint: proof.checkpoint }];
+interface ProofToCheck {
+  readonly text: string;
+  /** Verifies the proof, and that it contains this transaction if one is given. */
+  check(transaction?: Transaction): Required<TransactionPlace> | LedgerError;
 }
 
 /** `unproved` means that the new history is valid, but no administrator approved the recovery. */

@@ -31,7 +31,11 @@ import {
 } from '@cairn/ledger';
 import { Deadline } from '../request/deadline.ts';
 import { ReadWindow, type WindowSlot } from '../request/read-window.ts';
-import { CertifiedBlocks, type CertifiedBlocksOptions } from './certified-blocks.ts';
+import {
+  CertifiedBlocks,
+  type CertifiedBlocksOptions,
+  type PathAnchor,
+} from './certified-blocks.ts';
 import { type CertifiedRange, isInRange } from './verified-tiles.ts';
 import {
   type BlockExcerpt,
@@ -57,6 +61,17 @@ export interface Verification {
   readonly certified: boolean;
   /** Set if the proposer's signature has not been checked yet. Throws if it is invalid. */
   readonly checkSignature?: (() => void) | undefined;
+}
+
+/** An unverified block, and its inclusion path if the orderer sent one. */
+export interface FetchedBlock {
+  readonly block: Block;
+  readonly path?: Uint8Array | undefined;
+}
+
+/** An unverified excerpt, and its block's inclusion path if the orderer sent one. */
+export interface FetchedExcerpt extends BlockExcerpt {
+  readonly treePath?: Uint8Array | undefined;
 }
 
 export interface VerifiedExcerpt extends BlockExcerpt {
@@ -104,24 +119,25 @@ export class ChannelVerifier {
   }
 
   /**
-   * Waits for a block and verifies it. If the block's number is known in advance, its tile is
-   * fetched in the meantime. Rejects with `VERIFICATION_FAILED` if the block is invalid. The
-   * signature is never checked lazily with `certified: true`, or if the block is the copy of a named
-   * orderer, because audits use these.
+   * Fetches a block and verifies it. If the block's number is known in advance, either its tile is
+   * fetched in the meantime, or `fetch` gets the size of the tree in which to request its path.
+   * Rejects with `VERIFICATION_FAILED` if the block is invalid. The signature is never checked lazily
+   * with `certified: true`, or if the block is the copy of a named orderer, because audits use these.
    */
   async verify(
-    fetching: Promise<Block>,
+    fetch: (treeSize?: number) => Promise<FetchedBlock>,
     number: number | null,
     deadline: Deadline,
     { isNamed = false, mustBeCertified = false } = {},
   ): Promise<[Block, Verification]> {
     if (!this.#options.verify) {
-      const block = await fetching;
+      const { block } = await fetch();
       this.signatures.checkRoot(block);
       return [block, { after: null, certified: false }];
     }
-    const range = number === null ? undefined : this.certified.prefetchRange(number);
-    const block = await fetching;
+    const planned = number === null ? {} : this.certified.planCheck(number);
+    const { block, path } = await fetch(planned.anchor?.checkpoint.size);
+    const range = this.certified.completeCheck(planned, block, path);
     const { header, hash } = block;
     const mayBeLazy = header.kind === 'data' && !isNamed && !mustBeCertified;
     const known = mayBeLazy ? await range?.catch(() => null) : null;
@@ -139,16 +155,23 @@ export class ChannelVerifier {
 
   /**
    * Verifies single transactions without the rest of their blocks. Rejects with
-   * `VERIFICATION_FAILED` if an excerpt is invalid.
+   * `VERIFICATION_FAILED` if an excerpt is invalid. `anchor` is the one that the request specified.
    */
-  async verifyExcerpts<T extends BlockExcerpt>(excerpts: readonly T[], deadline: Deadline) {
+  async verifyExcerpts<T extends FetchedExcerpt>(
+    excerpts: readonly T[],
+    deadline: Deadline,
+    anchor?: PathAnchor,
+  ) {
     const { signatures } = this;
     for (const excerpt of excerpts) signatures.checkInclusion(excerpt);
     if (!this.#options.verify) return excerpts.map((each) => ({ ...each, certified: false }));
     const isSameBlock = ({ head }: T, at: number): boolean =>
       at > 0 && equalBytes(excerpts[at - 1]!.head.hash, head.hash);
     const heads = excerpts.map(({ head }) => head);
-    const checks = checkConcurrently(heads, (head) => this.#isCertified(head, deadline));
+    const checks = checkConcurrently(heads, (head, at) => {
+      const range = this.certified.checkExcerpt(anchor, head, excerpts[at]!.treePath);
+      return this.#isCertified(head, deadline, false, range);
+    });
     const certified = await Promise.all(checks);
     for (const [at, excerpt] of excerpts.entries()) {
       await signatures.verifyExcerpt(excerpt, certified[at]! || isSameBlock(excerpt, at));
@@ -246,13 +269,13 @@ export class ChannelVerifier {
  */
 function checkConcurrently(
   blocks: readonly WalkedBlock[],
-  isCertified: (block: WalkedBlock) => Promise<boolean>,
+  isCertified: (block: WalkedBlock, at: number) => Promise<boolean>,
 ): Promise<boolean>[] {
   const checks: Promise<boolean>[] = [];
   const latestByTile = new Map<number, Promise<boolean>>();
   for (const [at, block] of blocks.entries()) {
     const tile = Math.floor(block.header.number / TILE_WIDTH);
-    const check = () => isCertified(block);
+    const check = () => isCertified(block, at);
     const last = blocks[at - 1];
     if (last && equalBytes(last.hash, block.hash)) checks.push(checks[at - 1]!);
     else if (last && equalBytes(last.header.previousHash, block.hash)) {

@@ -98,6 +98,8 @@ export interface CertifiedBlock {
 }
 
 const CHECKPOINT_AGE_MS_MAX = 300_000;
+/** Each member adds its own signature, so one checkpoint arrives in as many notes as members. */
+const VERIFIED_NOTES_MAX = 32;
 export const UPDATE_OPTIONS: readonly (keyof UpdateOptions)[] = ['maxAgeMs'];
 export const LIGHT_OPTIONS: readonly (keyof LightClientOptions)[] = [
   'genesis',
@@ -129,10 +131,11 @@ export class LightClient {
   readonly #genesis: Trust;
   #state: Root;
   /**
-   * The last note whose signatures were verified, and the voters trusted at that time. The note is
-   * cached because successive proofs contain the same note.
+   * Recent notes whose signatures were verified, by their full text, and the voters trusted at that
+   * time. Successive proofs from one orderer contain the same note.
    */
-  #certified: (Certified & { readonly note: string; readonly before: Trust }) | null = null;
+  readonly #verifiedNotes = new Map<string, Certified & { readonly before: Trust }>();
+  #certifiedTrust: Trust | null = null;
   /** A checkpoint supplied by the application, whose configuration has not been fetched yet. */
   #supplied: SignedCheckpoint | null;
   /** Resolves when all updates that have been requested so far have ended. */
@@ -208,7 +211,7 @@ export class LightClient {
 
   /** The voters that signed the most recently verified checkpoint. */
   get certifiedTrust(): Trust {
-    return this.#certified?.trust ?? this.#state.trust;
+    return this.#certifiedTrust ?? this.#state.trust;
   }
 
   /** Reads the tree from the same servers. Verify the results against `checkpoint`. */
@@ -304,11 +307,16 @@ export class LightClient {
   async #certify(checkpoint: SignedCheckpoint): Promise<Certified> {
     const { trust: before } = this.#state;
     const note = formatNote(checkpoint);
-    const known = this.#certified;
-    if (known?.note === note && known.before === before) return known;
+    const known = this.#verifiedNotes.get(note);
+    if (known?.before === before) {
+      this.#certifiedTrust = known.trust;
+      return known;
+    }
     const { found, last } = await this.#tree.certify(this.#state, checkpoint, this.#signatures);
     if (!(found instanceof LedgerError)) {
-      this.#certified = { ...found, note, before };
+      if (this.#verifiedNotes.size >= VERIFIED_NOTES_MAX) this.#verifiedNotes.clear();
+      this.#verifiedNotes.set(note, { ...found, before });
+      this.#certifiedTrust = found.trust;
       return found;
     }
     // Too few signatures do not prove that the voters changed, because one orderer might have

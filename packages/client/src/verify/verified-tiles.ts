@@ -24,6 +24,8 @@ import { type LightFetch, nullIfMissing } from './tree-source.ts';
 
 /** Limits the cache of one channel to 512 KiB. */
 const CACHED_TILES_MAX = 64;
+/** Serving and verifying a tile costs about as much as this many inclusion paths. */
+const PATHS_PER_TILE = 16;
 
 interface HashTile {
   readonly level: number;
@@ -50,11 +52,38 @@ export function isInRange(
 
 export class VerifiedTiles {
   readonly #crypto: Crypto;
-  /** Tiles by path, least recently used first. */
+  /** Tiles by `keyOf`, least recently used first. */
   readonly #tiles = new Map<string, Uint8Array>();
+  /** The recent reads in each tile of leaves that is not cached, by index. */
+  readonly #misses = new Map<number, number>();
+  #consecutiveHits = 0;
 
   constructor(crypto: Crypto) {
     this.#crypto = crypto;
+  }
+
+  /** Whether recent reads suggest that the next block's tile is cached, whichever block it is. */
+  get isWarm(): boolean {
+    return this.#consecutiveHits >= PATHS_PER_TILE;
+  }
+
+  /**
+   * Counts a read of a block. Returns true if its tile is cached, or if the tile's blocks are read
+   * so often that fetching the tile is cheaper than verifying a path for each.
+   */
+  countRead(checkpoint: Checkpoint, number: number): boolean {
+    const index = Math.floor(number / TILE_WIDTH);
+    if (this.#tiles.has(keyOf(tileAt(checkpoint, 0, index)))) {
+      this.#consecutiveHits++;
+      this.#misses.delete(index);
+      return true;
+    }
+    this.#consecutiveHits = 0;
+    const misses = (this.#misses.get(index) ?? 0) + 1;
+    // Reads that spread over more tiles than the cache holds would only evict each other's tiles.
+    if (misses === 1 && this.#misses.size >= CACHED_TILES_MAX) this.#misses.clear();
+    this.#misses.set(index, misses);
+    return misses > PATHS_PER_TILE;
   }
 
   /** Returns the range that contains the block, or null if a tile is missing or does not verify. */
@@ -74,9 +103,9 @@ export class VerifiedTiles {
     tile: HashTile,
     fetch: LightFetch,
   ): Promise<Uint8Array | null> {
-    const path = tilePath(tile);
-    const cached = this.#tiles.get(path);
-    if (cached !== undefined) return this.#store(path, cached);
+    const key = keyOf(tile);
+    const cached = this.#tiles.get(key);
+    if (cached !== undefined) return this.#store(key, cached);
     const { level, index, width } = tile;
     if (width < TILE_WIDTH) return (await this.#verifyEdge(checkpoint, fetch))?.[level] ?? null;
     const parentTile = tileAt(checkpoint, level + 1, Math.floor(index / TILE_WIDTH));
@@ -86,7 +115,7 @@ export class VerifiedTiles {
     ]);
     if (parent === null || hashes === null) return null;
     const root = merkleRoot(this.#crypto, hashes, TILE_WIDTH);
-    return equalBytes(root, hashAt(parent, index % TILE_WIDTH)) ? this.#store(path, hashes) : null;
+    return equalBytes(root, hashAt(parent, index % TILE_WIDTH)) ? this.#store(key, hashes) : null;
   }
 
   /** Returns the partial tile of each level. The root depends on every hash in these tiles. */
@@ -100,14 +129,14 @@ export class VerifiedTiles {
       edge.map(async (tile) =>
         tile.width === 0
           ? new Uint8Array(0)
-          : (this.#tiles.get(tilePath(tile)) ?? this.#load(tile, fetch)),
+          : (this.#tiles.get(keyOf(tile)) ?? this.#load(tile, fetch)),
       ),
     );
     if (!loaded.every((hashes) => hashes !== null)) return null;
     const read = (level: number, first: number, count: number) =>
       hashAt(loaded[level]!, first % TILE_WIDTH, count);
     if (!equalBytes(treeRoot(this.#crypto, read, size), root)) return null;
-    return edge.map((tile) => this.#store(tilePath(tile), loaded[tile.level]!));
+    return edge.map((tile) => this.#store(keyOf(tile), loaded[tile.level]!));
   }
 
   /** Fetches a tile without verifying it. Returns null if it is missing or has the wrong length. */
@@ -126,13 +155,15 @@ export class VerifiedTiles {
     return bytes?.length === tile.width * HASH_BYTES ? new Uint8Array(bytes) : null;
   }
 
-  #store(path: string, hashes: Uint8Array): Uint8Array {
-    this.#tiles.delete(path);
-    this.#tiles.set(path, hashes);
+  #store(key: string, hashes: Uint8Array): Uint8Array {
+    this.#tiles.delete(key);
+    this.#tiles.set(key, hashes);
     if (this.#tiles.size > CACHED_TILES_MAX) this.#tiles.delete(this.#tiles.keys().next().value!);
     return hashes;
   }
 }
+
+const keyOf = ({ level, index, width }: HashTile): string => `${level} ${index} ${width}`;
 
 function tileAt({ size }: Checkpoint, level: number, index: number): HashTile {
   return { level, index, width: tileWidthAt(size, { level, index }) };

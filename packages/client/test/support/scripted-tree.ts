@@ -1,5 +1,5 @@
 /** Scripted replies, true or false, about a model channel's blocks and Merkle tree. */
-import { utf8, utf8Decode } from '@cairn/ledger';
+import { concatBytes, utf8, utf8Decode } from '@cairn/ledger';
 import { type ModelChannel, repliesOf, type Serve } from '@cairn/test/support/model-channel';
 import {
   type BusMessage,
@@ -27,6 +27,8 @@ export interface Script {
   hangs?: boolean;
   /** Orderers serve no tiles of block hashes. */
   lacksHashes?: boolean;
+  /** Returns the inclusion path to send with a block. By default, orderers send none. */
+  pathOf?: (number: number, treeSize: number) => Uint8Array;
   /** The latency of each reply. */
   delayMs?: number;
 }
@@ -62,8 +64,14 @@ export function serve({ ordererBus, time }: Stage, script: Script): void {
     const found = isEarly && block === undefined ? null : (block?.bytes ?? tree(wanted));
     if (found === null)
       return reject(kind.startsWith('tile') ? 'BLOCK_NOT_FOUND' : 'NOT_CERTIFIED');
-    ordererBus.publish(message.reply!, typeof found === 'string' ? utf8(found) : found, {
-      headers: { [headerNames.contentType]: 'application/octet-stream' },
+    const bytes = typeof found === 'string' ? utf8(found) : found;
+    const treeSize = message.header(headerNames.treeSize);
+    const path = treeSize === undefined ? undefined : script.pathOf?.(Number(wanted), +treeSize);
+    ordererBus.publish(message.reply!, path ? concatBytes(bytes, path) : bytes, {
+      headers: {
+        [headerNames.contentType]: 'application/octet-stream',
+        ...(path && { [headerNames.pathBytes]: `${path.length}` }),
+      },
     });
   };
   ordererBus.subscribe(subjectsOf().fetchFrom(CHANNEL, 'orderer1'), respond);

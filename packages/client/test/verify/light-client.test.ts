@@ -8,10 +8,13 @@ import {
   formatUpdate,
   judgeEvidence,
   orThrow,
+  proveHeader,
   proveTransaction,
+  type SignedCheckpoint,
   toHex,
   treeRoot,
   utf8,
+  type Verifier,
   votersOf,
 } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
@@ -253,6 +256,31 @@ describe('without signatures from a majority', () => {
     expect(() => verifyProof(proof, { genesis })).toThrow(/0 of the 3 voters/);
     expect(verifyProof(proof, { genesis, state: next.state }).block).toBe(channel.size - 1);
   });
+});
+
+test("a light client verifies each member's note once, and an altered note again", async () => {
+  const channel = new ModelChannel();
+  channel.grow(3);
+  let verifications = 0;
+  const createVerifier = (key: Uint8Array): Verifier => {
+    const { publicKey, verify } = crypto.createVerifier(key);
+    return { publicKey, verify: (...signed) => ++verifications > 0 && verify(...signed) };
+  };
+  const client = lightClient(channel, honest(channel), { crypto: { ...crypto, createVerifier } });
+  const proofWith = (checkpoint: SignedCheckpoint): string =>
+    proveHeader({ crypto, read: channel.read, checkpoint }, channel.blocks[2]!);
+  const voters = votersOf(channel.config);
+  // The first of the signers also signs as the log.
+  const notes = [voters, voters.toReversed()].map((by) => channel.checkpoint({ by }));
+  for (const note of notes) await client.verifyBlock(2, proofWith(note));
+  expect(verifications).toBe(8);
+  for (const note of notes) await client.verifyBlock(2, proofWith(note));
+  expect(verifications).toBe(8);
+
+  const [first, ...others] = notes[0]!.signatures;
+  const altered = { ...first!, signature: first!.signature.toReversed() };
+  const proof = proofWith({ ...notes[0]!, signatures: [altered, ...others] });
+  expect((await errorOf(client.verifyBlock(2, proof))).code).toBe('VERIFICATION_FAILED');
 });
 
 test('a light client reads a channel over HTTP, as gateways serve it', async () => {

@@ -9,7 +9,7 @@
 
 import type { Crypto } from '../crypto.ts';
 import { ByteWriter } from '../encoding/byte-writer.ts';
-import { concatBytes, equalBytes } from '../encoding/bytes.ts';
+import { concatBytes, equalBytes, viewOf } from '../encoding/bytes.ts';
 import { assert, LedgerError } from '../errors.ts';
 import { HASH_BYTES } from '../limits.ts';
 import { asHash, type Hash } from '../names.ts';
@@ -151,12 +151,33 @@ export interface InclusionClaim {
 export function verifyInclusion(crypto: Crypto, claim: InclusionClaim): boolean {
   const { leaf, index, treeSize, proof, root } = claim;
   if (!isSize(index) || !isSize(treeSize) || index >= treeSize) return false;
-  if (![leaf, root, ...proof].every(isHash)) return false;
-  const ranges = inclusionRanges(index, treeSize);
-  return (
-    ranges.length === proof.length &&
-    equalBytes(hashUpToRoots(crypto, leaf, ranges, proof)[1], root)
-  );
+  if (!isHash(leaf) || !proof.every(isHash)) return false;
+  // Every block that is read passes through this loop, so it hashes in place.
+  const input = new Uint8Array(NODE_INPUT_BYTES);
+  input[0] = NODE_PREFIX;
+  const node = new Uint8Array(leaf);
+  let used = 0;
+  for (let width = 1; width < treeSize; width *= 2) {
+    const position = Math.floor(index / width);
+    const isRightChild = position % 2 === 1;
+    // The last node of a level has no sibling, and is promoted unchanged.
+    if (!isRightChild && (position + 1) * width >= treeSize) continue;
+    const sibling = proof[used++];
+    if (sibling === undefined) return false;
+    input.set(isRightChild ? sibling : node, 1);
+    input.set(isRightChild ? node : sibling, 1 + HASH_BYTES);
+    crypto.sha256Into(input, node, 0);
+  }
+  return used === proof.length && equalBytes(node, root);
+}
+
+/** Splits concatenated hashes. If the length is wrong, the last one is short and never verifies. */
+export function splitHashes(bytes: Uint8Array): Uint8Array[] {
+  const hashes: Uint8Array[] = [];
+  for (let at = 0; at < bytes.length; at += HASH_BYTES) {
+    hashes.push(viewOf(bytes, at, Math.min(at + HASH_BYTES, bytes.length)));
+  }
+  return hashes;
 }
 
 /**

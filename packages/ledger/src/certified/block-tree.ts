@@ -23,7 +23,7 @@ import { asHash, type Hash } from '../names.ts';
 
 /** The fan-out between stored levels, which is also the width of a full tile. */
 export const TILE_WIDTH = 256;
-const TILE_HEIGHT = 8;
+export const TILE_HEIGHT = 8;
 /** An entry is a u16 length followed by the block hash. */
 const ENTRY_BYTES = 2 + HASH_BYTES;
 
@@ -148,6 +148,11 @@ export class Frontier {
 
   get size(): number {
     return this.#size;
+  }
+
+  /** The roots of the complete subtrees that make up the tree, largest first. */
+  get roots(): readonly Hash[] {
+    return this.#roots;
   }
 
   /** Appends the next block and returns the roots of the tiles that it completes, usually none. */

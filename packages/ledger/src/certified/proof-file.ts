@@ -188,11 +188,11 @@ function readTransactionContent(bytes: Uint8Array): TransactionContent {
   return { kind: 'transaction', header, position, path, handovers, transaction };
 }
 
-export interface ProofSource {
+/** A checkpoint, with either the hashes of its tree or the block's inclusion path in that tree. */
+export type ProofSource = {
   readonly crypto: Crypto;
-  readonly read: ReadHashes;
   readonly checkpoint: SignedCheckpoint;
-}
+} & ({ readonly read: ReadHashes } | { readonly inclusion: readonly Hash[] });
 
 type HeaderBytes = Pick<Block, 'header' | 'bytes'>;
 
@@ -228,9 +228,12 @@ export function proveHeader(source: ProofSource, block: HeaderBytes): string {
 }
 
 function proofOf(source: ProofSource, block: HeaderBytes, content: ProofContent): string {
-  const { crypto, read, checkpoint } = source;
+  const { crypto, checkpoint } = source;
   const { number } = block.header;
-  const inclusion = blockInclusion(crypto, read, number, checkpoint.size);
+  const inclusion =
+    'inclusion' in source
+      ? source.inclusion
+      : blockInclusion(crypto, source.read, number, checkpoint.size);
   return formatProof(crypto, { number, inclusion, checkpoint, content });
 }
 

@@ -123,11 +123,11 @@ function check(text: string, options: ProofOptions): VerifiedProof {
   const first = orThrow(trustGenesis(crypto, genesis));
   const policy = options.policy === undefined ? null : orThrow(parsePolicy(crypto, options.policy));
   const proof = orThrow(parseProof(crypto, text));
-  const { content, checkpoint } = proof;
-  if (content.kind !== 'transaction') throw invalidProof('it proves a block, not a transaction');
-  const { bytes, transaction } = transactionIn(content, options.transaction);
-  const place = verifiedPositionOf(crypto, proof, content, bytes, first);
-  const certified = certify(options, first, content.handovers, checkpoint, transaction);
+  const { checkpoint } = proof;
+  const { transaction, place, handovers } = orThrow(
+    checkPosition(crypto, proof, first, options.transaction),
+  );
+  const certified = certify(options, first, handovers, checkpoint, transaction);
   const trusts = [first, state?.trust ?? first, certified.trust];
   const { id, payload, author } = transaction;
   const isSigned = authorsOf(crypto).isSigned(transaction, first.channelId);
@@ -144,6 +144,32 @@ function check(text: string, options: ProofOptions): VerifiedProof {
     ...checkWitnesses(options, policy, checkpoint, trusts),
     restsOn: certified.weakest && keysIn(certified.weakest),
   };
+}
+
+export interface IncludedTransaction {
+  readonly transaction: Transaction;
+  readonly place: TransactionPosition;
+  /** The handovers in the proof, which have not been verified. */
+  readonly handovers: readonly string[];
+}
+
+/**
+ * Verifies the links from the transaction to the proof's checkpoint. The caller must verify that
+ * the voters signed that checkpoint. `channel` only identifies the channel.
+ */
+export function checkPosition(
+  crypto: Crypto,
+  proof: ParsedProof,
+  channel: Trust,
+  given?: Transaction,
+): IncludedTransaction | LedgerError {
+  const { content } = proof;
+  if (content.kind !== 'transaction') return invalidProof('it proves a block, not a transaction');
+  return attempt(() => {
+    const { bytes, transaction } = transactionIn(content, given);
+    const place = verifiedPositionOf(crypto, proof, content, bytes, channel);
+    return { transaction, place, handovers: content.handovers };
+  });
 }
 
 /** Describes the trust assumption of a proof in human-readable form. */

@@ -6,13 +6,12 @@
 import {
   type Block,
   blockConsistency,
-  blockInclusion,
   blockLeaf,
   type ChannelConfig,
-  type Checkpoint,
   type Cosignature,
   cosignerName,
   entryTile,
+  equalBytes,
   type Hash,
   isCertified,
   leavingVoters,
@@ -25,10 +24,10 @@ import {
   type SignedCheckpoint,
   TILE_WIDTH,
   type Tile,
-  verifyInclusion,
 } from '@cairn/ledger';
 import type { MemberId } from '@cairn/raft';
 import type { InfoDelay } from '@cairn/transport';
+import { unlessDamaged } from '../blocks/damage.ts';
 import { type WaitCallback, WaitingReads, type WaitRejection } from '../blocks/visible.ts';
 import type { Head } from '../frames/index.ts';
 import { sleep, type Task } from '../resources/task.ts';
@@ -41,6 +40,8 @@ import {
 } from './checkpoint-signatures.ts';
 import { Contradictions, type ForkSuspicions } from './contradictions.ts';
 import { Handovers } from './handovers.ts';
+import { InclusionPaths } from './inclusion-paths.ts';
+import { InnerNodeStore } from './inner-node-store.ts';
 import { SigningSchedule } from './signing-schedule.ts';
 
 export type Proof =
@@ -59,6 +60,8 @@ const HANDOVER_AWAITED_MESSAGE =
 
 export class Certification {
   readonly tree: ChannelTree;
+  readonly innerNodes: InnerNodeStore;
+  readonly #paths: InclusionPaths;
   readonly #channel: ChannelRecord;
   readonly #cosignatures: CheckpointSignatures;
   readonly #schedule: SigningSchedule;
@@ -78,6 +81,10 @@ export class Certification {
     this.#waiting = new WaitingReads(channel);
     const hashOf = (number: number): Hash => blocks.hashOf(number);
     this.tree = new ChannelTree({ crypto, stored: store.tree, hashOf }, log.height);
+    const { host, damage } = channel;
+    const { tree } = this;
+    this.innerNodes = new InnerNodeStore({ crypto, clock, host, damage, tree, stored: store.tree });
+    this.#paths = new InclusionPaths(crypto, tree, this.innerNodes);
     this.#cosignatures = new CheckpointSignatures(channel, (from, head, own) =>
       this.contradictions.suspect(from, head, own),
     );
@@ -143,6 +150,7 @@ export class Certification {
    */
   #distrust(): void {
     this.tree.distrust();
+    this.#paths.forget();
     this.#cosignatures.forget();
     this.#schedule.forget();
   }
@@ -305,12 +313,15 @@ export class Certification {
     const { number, kind } = block.header;
     if (collected === null || number >= collected.checkpoint.size) return { code: 'NOT_CERTIFIED' };
     if (position !== null && position >= block.body.count) return { code: 'BAD_NUMBER' };
-    if (!this.#isIncluded(block, collected.checkpoint)) {
+    const { size, root } = collected.checkpoint;
+    const found = this.#paths.find(number, size);
+    const leaf = blockLeaf(crypto, block.hash);
+    if (found === null || !equalBytes(found.leaf, leaf) || !equalBytes(found.root, root)) {
       this.#distrust();
       return { code: 'NOT_CERTIFIED' };
     }
     const checkpoint = this.#cosignatures.signedCheckpointOf(collected);
-    const source = { crypto, read: this.tree.read, checkpoint };
+    const source = { crypto, inclusion: found.path, checkpoint };
     if (position !== null) {
       const handovers = this.handovers.chainTo(checkpoint, collected.found);
       if (handovers === null) return { code: 'NOT_CERTIFIED', message: HANDOVER_AWAITED_MESSAGE };
@@ -319,11 +330,20 @@ export class Certification {
     return { text: kind === 'config' ? proveConfig(source, block) : proveHeader(source, block) };
   }
 
-  #isIncluded({ header, hash }: Block, { size: treeSize, root }: Checkpoint): boolean {
-    const { crypto } = this.#channel;
-    const proof = blockInclusion(crypto, this.tree.read, header.number, treeSize);
-    const leaf = blockLeaf(crypto, hash);
-    return verifyInclusion(crypto, { leaf, index: header.number, treeSize, proof, root });
+  /**
+   * Returns a block's inclusion path in the tree of the first `size` blocks, or null if the path is
+   * unavailable or would be expensive. The reader then uses tiles.
+   */
+  pathOf(number: number, size: number): readonly Hash[] | null {
+    const { visible, damage } = this.#channel;
+    if (number >= size || size > visible.height) return null;
+    if (!this.tree.isComplete || this.innerNodes.isBehind) return null;
+    // The damaged hash of a neighboring block must not fail the read of this block.
+    return unlessDamaged(() => {
+      const found = this.#paths.find(number, size);
+      if (found === null) this.#distrust();
+      return found?.path ?? null;
+    }, damage);
   }
 
   /** Returns a tile's hashes, or null if one of the local hashes is wrong. */

@@ -1,6 +1,6 @@
 /**
  * Drives certification for all channels of an orderer. It lets each channel sign in rotation,
- * resumes the backfill of Merkle trees after an interruption, and sends three kinds of
+ * starts writing the records that their Merkle trees lack, and sends three kinds of
  * requests to other orderers, at most one of each kind at a time:
  *
  * - Contradictions: finds out why another voter signed a different tree (`contradictions.ts`).
@@ -73,6 +73,7 @@ export class Certifier<Channel extends CertifiedChannel> {
       if (certification.isDue(nowMs)) runOrFail(channel, () => certification.tick(nowMs));
       if (certification.contradictions.isDue(nowMs)) this.#investigate(channel);
       if (!certification.tree.isStored) certification.completeSoon();
+      else certification.innerNodes.writeIfDue();
     }
     this.#requestHandovers();
   }

@@ -91,6 +91,12 @@ export class ChannelTree {
     return this.#frontier.root(this.#deps.crypto);
   }
 
+  /** The roots of the complete subtrees that make up the tree, largest first. */
+  get peaks(): readonly Hash[] {
+    assert(this.#frontier !== null && this.isComplete, 'an incomplete tree has no peaks');
+    return this.#frontier.roots;
+  }
+
   /** Computes the root at a given size from stored hashes only. */
   storedRootAt(size: number): Hash {
     return treeRoot(this.#deps.crypto, this.read, size);

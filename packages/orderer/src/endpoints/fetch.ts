@@ -23,6 +23,7 @@ import { BAD_BLOCKS_MAX_MESSAGE, fillBatch, readBlocksMax } from './block-batch.
 import { respondWhenVisible } from './block-reads.ts';
 import { BAD_HISTORY_FROM_MESSAGE, historyOf, readHistoryFrom } from './config-history.ts';
 import { type EndpointContext, type PendingRead, senderOf } from './context.ts';
+import { BAD_TREE_SIZE_MESSAGE, readTreeSize, respondWithPath } from './inclusion-path.ts';
 import { KeyRead } from './key-reads.ts';
 import type { ReadRequest } from './read-request.ts';
 import { respondJson, respondRejection } from './replies.ts';
@@ -90,6 +91,11 @@ export function handleFetch(
   if (historyFrom !== null && (Number.isNaN(historyFrom) || !wantsBytes || blocksMax > 1)) {
     return respondRejection(request, identity, 'BAD_HEADER', { message: BAD_HISTORY_FROM_MESSAGE });
   }
+  const treeSize = readTreeSize(request);
+  const isOneBlock = treeRead === null && wantsBytes && blocksMax === 1 && historyFrom === null;
+  if (treeSize !== null && (Number.isNaN(treeSize) || !(isOneBlock || keyQuery !== null))) {
+    return respondRejection(request, identity, 'BAD_HEADER', { message: BAD_TREE_SIZE_MESSAGE });
+  }
   // Treat a forwarded request like one sent to any orderer. Orderers of release 0.3 forward a
   // request if their own copy of the block is damaged.
   const isShared = whyLeft !== null || request.header(headerNames.damagedOn) !== undefined;
@@ -97,10 +103,10 @@ export function handleFetch(
   const pending = { context, request, user, isShared, waitMs, whyLeft: whyLeft ?? (() => null) };
   request.release();
   if (treeRead !== null) return handleTreeRead(pending, treeRead);
-  if (keyQuery !== null) return new KeyRead(pending, keyQuery).start();
+  if (keyQuery !== null) return new KeyRead(pending, keyQuery, treeSize).start();
   const respond = (known: number): void =>
     respondWhenVisible(pending, known, () => {
-      if (wantsBytes) return respondBytes(pending, known, blocksMax, historyFrom);
+      if (wantsBytes) return respondBytes(pending, known, blocksMax, historyFrom, treeSize);
       const reply = blockReply(visible.with(known).blockOf(known), context.channel.naming);
       request.blockCount = 1;
       respondJson(request, identity, reply);
@@ -118,12 +124,15 @@ function respondBytes(
   number: number,
   blocksMax: number,
   historyFrom: number | null,
+  treeSize: number | null,
 ): void {
-  const { identity, visible } = context.channel;
+  const { identity, visible, certification } = context.channel;
   const { payload, count } = fillBatch(context, number, visible.bytesOf(number), blocksMax);
   const history = historyFrom === null ? [] : historyOf(context, payload, historyFrom);
   const headers = { [headerNames.contentType]: contentTypes.bytes };
   request.blockCount = count;
+  const path = treeSize === null ? null : certification.pathOf(number, treeSize);
+  if (path !== null && respondWithPath(request, payload, path)) return;
   if (count > 1) request.respond(payload, { ...headers, [headerNames.blockCount]: `${count}` });
   else if (history.length > 0) {
     const reply = concatBytes(payload, ...history);

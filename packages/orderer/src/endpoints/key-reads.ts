@@ -6,6 +6,7 @@
  * depends on a missing version is located after a quorum check (`linearizable-reads.ts`), once this
  * orderer has every block that the leader had committed. All other pages need no leader.
  */
+import { concatBytes, toBase64 } from '@cairn/ledger';
 import type { KeyQuery, KeyReply, KeyReplyEntry } from '@cairn/transport';
 import type { LocatedVersions } from '../blocks/key-versions.ts';
 import { assert } from '../errors.ts';
@@ -18,7 +19,7 @@ import { whenCaughtUp } from './transaction.ts';
 export const OPEN_KEY_PAGES_MAX = 64;
 /** Only a page with a single entry can be larger. */
 const PAGE_BYTES_MAX = 256 * 1024;
-/** An upper bound on an entry's JSON without the payload. */
+/** An upper bound on an entry's JSON without the payload and the tree path. */
 const ENTRY_OVERHEAD_BYTES = 1_400;
 /** A page is truncated after this time, well before the client library's first attempt expires. */
 const PAGE_MS_MAX = 250;
@@ -31,15 +32,17 @@ const LAGGING_MESSAGE =
 export class KeyRead {
   readonly #reader: PendingRead;
   readonly #query: KeyQuery;
+  readonly #treeSize: number | null;
   readonly #entries: KeyReplyEntry[] = [];
   #bytes = 0;
   /** The channel's height when the versions were located after a quorum check. */
   #confirmedHeight: number | null = null;
 
-  constructor(pending: PendingRead, query: KeyQuery) {
+  constructor(pending: PendingRead, query: KeyQuery, treeSize: number | null) {
     // Orderers never send key requests, so other members may always be queried for a block.
     this.#reader = { ...pending, isShared: true };
     this.#query = query;
+    this.#treeSize = treeSize;
   }
 
   start(): void {
@@ -117,13 +120,16 @@ export class KeyRead {
    * whether it is truncated. Adds nothing if it throws.
    */
   #addBlock({ places, isTruncated }: LocatedVersions): boolean | null {
-    const { keys } = this.#reader.context.channel;
+    const { keys, certification } = this.#reader.context.channel;
     const rest = places.slice(this.#entries.length);
     const number = rest[0]?.block;
     if (number === undefined || keys.isPastEnd(this.#query, number)) return false;
     const end = rest.findIndex(({ block }) => block !== number);
-    for (const entry of keys.prove(this.#query.key, number, end < 0 ? rest : rest.slice(0, end))) {
-      this.#bytes += entry.payload.length + ENTRY_OVERHEAD_BYTES;
+    const entries = keys.prove(this.#query.key, number, end < 0 ? rest : rest.slice(0, end));
+    const path = this.#treeSize === null ? null : certification.pathOf(number, this.#treeSize);
+    if (path !== null) entries[0] = { ...entries[0]!, treePath: toBase64(concatBytes(...path)) };
+    for (const entry of entries) {
+      this.#bytes += entry.payload.length + (entry.treePath?.length ?? 0) + ENTRY_OVERHEAD_BYTES;
       if (this.#bytes > PAGE_BYTES_MAX && this.#entries.length > 0) return true;
       this.#entries.push(entry);
     }

@@ -1,14 +1,15 @@
 /**
- * The stored part of a channel's Merkle tree: block hashes, roots of complete subtrees, and the
- * proofs of membership changes (handovers). All of this data can be derived from the blocks or
- * fetched from other members. A damaged record is therefore treated as missing and rewritten.
- * Records that are absent because an older release had no Merkle tree are filled in the same way.
+ * The stored part of a channel's Merkle tree: block hashes, the roots and inner nodes of complete
+ * subtrees, and the proofs of membership changes (handovers). All of this data can be derived from
+ * the blocks or fetched from other members. A damaged record is therefore treated as missing and
+ * rewritten. Records that an older release did not write are filled in the same way.
  */
 import { equalBytes, HASH_BYTES, readU64 } from '@cairn/ledger';
 import { type Disk, type DiskOperation, remove } from '../disk.ts';
 import { assert } from '../errors.ts';
 import {
   blocksUpTo,
+  innerNodesKey,
   KEY_SUFFIX_OFFSET,
   numberedKey,
   SUBTREE_WIDTH,
@@ -18,7 +19,7 @@ import {
 } from '../format/keys.ts';
 import { lastIntactKey, readAllIn, recordsIn } from '../format/reading.ts';
 import { CODECS, hashesBetween, hasValidChecksum, put, readIntact } from '../format/records.ts';
-import type { ChannelPlace, HashAt, SubtreeRoot, TreePart } from '../types.ts';
+import type { ChannelPlace, HashAt, InnerNodesRecord, SubtreeRoot, TreePart } from '../types.ts';
 
 export interface TreeChannel extends ChannelPlace {
   /** The number of the latest committed block on disk. */
@@ -48,7 +49,16 @@ export class TreeStore {
 
   /** The number of blocks for which the roots of all complete subtrees have been written. */
   get covered(): number {
-    const last = lastIntactKey(this.#disk, this.#channel.slot, TABLES.subtree);
+    return this.#endOf(TABLES.subtree);
+  }
+
+  /** The number of blocks up to the end of the last subtree whose inner nodes are stored. */
+  get innerNodesEnd(): number {
+    return this.#endOf(TABLES.innerNodes);
+  }
+
+  #endOf(table: (typeof TABLES)['subtree' | 'innerNodes']): number {
+    const last = lastIntactKey(this.#disk, this.#channel.slot, table);
     return last === null ? 0 : blocksUpTo(last);
   }
 
@@ -82,6 +92,23 @@ export class TreeStore {
     return readIntact(this.#disk, subtreeKey(this.#channel.slot, level, index), CODECS.subtree);
   }
 
+  /**
+   * Returns the inner nodes of a subtree, or null if the record is missing or damaged. Older
+   * releases do not maintain these records, so even an intact one may be wrong.
+   */
+  innerNodes(level: number, index: number): Uint8Array | null {
+    const key = innerNodesKey(this.#channel.slot, level, index);
+    return readIntact(this.#disk, key, CODECS.innerNodes);
+  }
+
+  keepInnerNodes(records: readonly InnerNodesRecord[], done: () => void): void {
+    const operations = records.map(({ level, index, nodes }) => {
+      assertCommitted(level, index, this.committed);
+      return put(innerNodesKey(this.#channel.slot, level, index), CODECS.innerNodes, nodes);
+    });
+    this.#disk.commit(operations, done);
+  }
+
   /** Writes missing or incorrect tree records for committed blocks. */
   complete({ hashes, roots }: TreePart, done: () => void): void {
     const committed = this.committed;
@@ -104,11 +131,11 @@ export class TreeStore {
   }
 
   /**
-   * Deletes damaged roots and handovers, and yields the size of each record read. They already count
+   * Deletes damaged nodes and handovers, and yields the size of each record read. They already count
    * as missing, and a record whose key is damaged would never be overwritten.
    */
   *sweep(): Generator<number, void> {
-    for (const table of [TABLES.subtree, TABLES.handover]) {
+    for (const table of [TABLES.innerNodes, TABLES.subtree, TABLES.handover]) {
       for (const { key, value } of recordsIn(this.#disk, this.#channel, table, 1)) {
         if (!hasValidChecksum(key, value)) this.#disk.commit([remove(key)], () => {});
         yield key.length + value.length;
@@ -142,10 +169,14 @@ export function operationsForRoots(
   committed: number,
 ): DiskOperation[] {
   return roots.map(({ level, index, root }) => {
-    const end = (index + 1) * SUBTREE_WIDTH ** level;
-    assert(end <= committed + 1, 'a stored subtree may cover only committed blocks');
+    assertCommitted(level, index, committed);
     return put(subtreeKey(slot, level, index), CODECS.subtree, root);
   });
+}
+
+function assertCommitted(level: number, index: number, committed: number): void {
+  const end = (index + 1) * SUBTREE_WIDTH ** level;
+  assert(end <= committed + 1, 'a stored subtree may cover only committed blocks');
 }
 
 /**

@@ -76,7 +76,7 @@ function channelRollbackOperations(disk: Disk, place: ChannelPlace): DiskOperati
   const snapshot = { snapshotIndex: 1, snapshotTerm: 1, adoptedBlocks: 0 };
   const [termCount, configCount] = [state.terms.length, state.configBlocks.length];
   const first = { ...state, termCount, configCount, ...snapshot };
-  const tables = [TABLES.fork, TABLES.subtree, TABLES.handover];
+  const tables = [TABLES.fork, TABLES.innerNodes, TABLES.subtree, TABLES.handover];
   const removals = tables.flatMap((table) => removalsOf(disk, tableRange(place.slot, table)));
   return [put(singletonKey(place.slot, TABLES.state), firstState, first), ...removals];
 }

@@ -39,6 +39,7 @@ export const TABLES = {
   missingInArchive: 0x44, // D
   hashes: 0x45, // E
   fork: 0x46, // F
+  innerNodes: 0x47, // G
   subtree: 0x48, // H
   kept: 0x4b, // K
   log: 0x4c, // L
@@ -141,14 +142,19 @@ export const SUBTREE_WIDTH = 256;
 /** Levels cover 256, 65,536, ... blocks. With this limit, key numbers remain safe integers. */
 const SUBTREE_LEVELS = 8;
 
-/**
- * Returns the key for the root of `SUBTREE_WIDTH ** level` blocks. The key encodes the subtree's
- * end and level.
- */
-export function subtreeKey(slot: number, level: number, index: number): Uint8Array {
+/** Encodes the end and the level of a subtree of `SUBTREE_WIDTH ** level` blocks. */
+function subtreeNumber(level: number, index: number): number {
   const end = (index + 1) * SUBTREE_WIDTH ** (level - 1);
-  return numberedKey(slot, TABLES.subtree, end * SUBTREE_LEVELS + level - 1);
+  return end * SUBTREE_LEVELS + level - 1;
 }
+
+/** Returns the key for the root of a subtree. */
+export const subtreeKey = (slot: number, level: number, index: number): Uint8Array =>
+  numberedKey(slot, TABLES.subtree, subtreeNumber(level, index));
+
+/** Returns the key for the nodes between the root of a subtree and the level below. */
+export const innerNodesKey = (slot: number, level: number, index: number): Uint8Array =>
+  numberedKey(slot, TABLES.innerNodes, subtreeNumber(level, index));
 
 export function subtreeOf(key: Uint8Array): { readonly level: number; readonly index: number } {
   const number = readU64(key, KEY_SUFFIX_OFFSET);

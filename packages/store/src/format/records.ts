@@ -84,6 +84,11 @@ export class RecordReader {
     return copy;
   }
 
+  /** Returns the rest of the payload, without copying it. */
+  rest(): Uint8Array {
+    return this.#source.subarray(this.#position, this.#source.length - CHECKSUM_BYTES);
+  }
+
   skip(length: number): void {
     this.#position += length;
   }
@@ -370,6 +375,11 @@ export const CODECS = {
   /** The block number at which the channel forked. */
   fork: u64(),
   subtree: bytes(HASH_BYTES),
+  /** Releases up to 0.10 ignore these records. */
+  innerNodes: {
+    write: (record, nodes) => void record.put(nodes),
+    read: (payload) => payload.rest(),
+  } satisfies Codec<Uint8Array>,
   handover: lengthPrefixed,
   growth,
 } as const;

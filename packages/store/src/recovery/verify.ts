@@ -14,7 +14,7 @@ import { damagedRecord, StoreError } from '../errors.ts';
 import { currentFormatView, readCatalog, requireStoreRecord } from '../format/catalog.ts';
 import { KEY_SUFFIX_OFFSET, SUBTREE_WIDTH, subtreeOf, TABLES } from '../format/keys.ts';
 import { readChannelState, recordsIn, requireLogRecord } from '../format/reading.ts';
-import { CODECS, type LogRecord, open } from '../format/records.ts';
+import { CODECS, hasValidChecksum, type LogRecord, open } from '../format/records.ts';
 import { verifyIndex } from '../id-index/verify.ts';
 import type { ChannelPlace, ChannelState, ChannelView, SubtreeRoot } from '../types.ts';
 
@@ -92,6 +92,12 @@ function* verifyChannel(
   for (const record of recordsIn(disk, channel, TABLES.subtree)) {
     yield runCheck(() => readIntactSubtree(channel, record));
   }
+  // The orderer verifies inner nodes whenever it uses them, so only their checksums matter here.
+  for (const { key, value } of recordsIn(disk, channel, TABLES.innerNodes)) {
+    if (hasValidChecksum(key, value)) continue;
+    const error = recoverableDamageError(channel, `record of inner nodes for ${blocksUnder(key)}`);
+    yield { type: 'damage', error };
+  }
   for (const record of recordsIn(disk, channel, TABLES.handover)) {
     yield runCheck(() => readIntactHandover(channel, record));
   }
@@ -147,13 +153,16 @@ function follows(before: LogRecord, entry: LogRecord): boolean {
   return entry.term >= before.term && entry.newestNumber === before.newestNumber + step;
 }
 
-function readIntactSubtree(channel: ChannelPlace, { key, value }: DiskRecord): StoreFinding {
-  const { level, index } = subtreeOf(key);
+function blocksUnder(subtreeKey: Uint8Array): string {
+  const { level, index } = subtreeOf(subtreeKey);
   const width = SUBTREE_WIDTH ** level;
+  return `blocks ${index * width} to ${(index + 1) * width - 1}`;
+}
+
+function readIntactSubtree(channel: ChannelPlace, { key, value }: DiskRecord): StoreFinding {
   const root = open(key, value, CODECS.subtree);
-  const what = `root of blocks ${index * width} to ${(index + 1) * width - 1}`;
-  if (root === null) throw recoverableDamageError(channel, what);
-  return { type: 'subtree', channel, level, index, root };
+  if (root === null) throw recoverableDamageError(channel, `root of ${blocksUnder(key)}`);
+  return { type: 'subtree', channel, ...subtreeOf(key), root };
 }
 
 function readIntactHandover(channel: ChannelPlace, { key, value }: DiskRecord): StoreFinding {

@@ -65,6 +65,8 @@ export interface KeyReplyEntry extends TransactionJson {
   readonly head: string;
   /** The hashes of the Merkle path, leaf first, concatenated and in base64. */
   readonly path: string;
+  /** The block's inclusion path in the tree that `Cairn-Tree-Size` specifies, encoded like `path`. */
+  readonly treePath?: string;
 }
 
 export interface KeyReply extends ChannelReply {
@@ -92,6 +94,7 @@ export const keyReplyShape = object<KeyReply>({
       timestampMs: count,
       head: text,
       path: text,
+      treePath: text.optional(),
     }),
   ),
   truncated: boolean,

@@ -48,6 +48,10 @@ export const headerNames = {
   historyFrom: 'Cairn-History-From',
   /** The number of bytes at the end of a reply that hold the configuration history. */
   historyBytes: 'Cairn-History-Bytes',
+  /** In `fetch` requests, asks for each block's inclusion path in the tree of this many blocks. */
+  treeSize: 'Cairn-Tree-Size',
+  /** The number of bytes at the end of a reply that hold the inclusion path. */
+  pathBytes: 'Cairn-Path-Bytes',
   /** In `deliver` requests, `true` adapts the window to the rate of acknowledgments. */
   paced: 'Cairn-Paced',
   sequence: 'Cairn-Sequence',
