@@ -13,12 +13,14 @@ import { overloadBench } from './overload.ts';
 import { peersBench } from './peers.ts';
 import { postgresBench } from './postgres.ts';
 import { profileBench } from './profile/profile.ts';
+import { readsBench } from './reads/reads.ts';
 import { restartBench } from './restart.ts';
 import { roundTripsBench } from './round-trips.ts';
 import { scaleBench } from './scale/scale.ts';
 
 const benches: readonly Bench[] = [
   callsBench,
+  readsBench,
   consumersBench,
   overloadBench,
   peersBench,

@@ -213,7 +213,7 @@ async function startRestCaller(
 ): Promise<Caller> {
   const usersFile = join(cluster.folder, 'users.json');
   writeUsersFile(usersFile, null);
-  const gateway = await startGateway(workspace, cluster, usersFile, natsUrl);
+  const gateway = await startGateway(workspace, cluster, usersFile, { natsUrl });
   const agent = new Agent({ keepAlive: true });
   const call = (timeoutMs: number) =>
     new Promise<void>((resolve, reject) => {

@@ -10,9 +10,10 @@ import { freePorts } from '../../support/ports.ts';
 import { Orderer } from '../support/cairn-cluster.ts';
 import { cliOf } from '../support/checkout.ts';
 import { childrenCpuSeconds, cpuSecondsOf, type NamedProcess } from '../support/cpu-time.ts';
+import { copyDataFile } from '../support/ledger/data-files.ts';
+import { LEARNER, seedOf, VOTER } from '../support/ledger/history.ts';
 import { sum } from '../support/statistics.ts';
-import { LEARNER, seedOf, VOTER } from './history.ts';
-import { copyDataFile, type Ledger, type LedgerPlan, ledgerOf } from './ledgers.ts';
+import { type Ledger, type LedgerPlan, ledgerOf } from './ledgers.ts';
 
 const HOLD_PROBE = new URL('./hold-probe.js', import.meta.url).href;
 /** Commands draw a progress bar only on a terminal. */

@@ -6,11 +6,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type Disk, renumberData, SCRUB_PARTS, Store, withLmdbDisk } from '@cairn/store';
 import { fatal as rethrow } from '../../support/fatal.ts';
 import type { Orderer } from '../support/cairn-cluster.ts';
+import { copyDataFile } from '../support/ledger/data-files.ts';
+import { keyOf, unverifiedRecord } from '../support/ledger/records.ts';
 import { evictFromCache, ioBytes } from '../support/resources.ts';
 import { spreadOf } from '../support/statistics.ts';
-import { copyDataFile, earlierCopyOf } from './ledgers.ts';
+import { earlierCopyOf } from './ledgers.ts';
 import { type Cost, type OldCluster, outputOf } from './old-cluster.ts';
-import { keyOf, unverifiedRecord } from './records.ts';
 import type { Figures } from './results.ts';
 
 const HEIGHT = 'cairn_ledger_height';

@@ -4,14 +4,13 @@
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { type Bench, say } from '../bench.ts';
-import { etcdVersion } from '../support/etcd-cluster.ts';
-import { syncedJetStreamVersion } from '../support/jetstream-cluster.ts';
+import { findInstalled } from '../support/installed.ts';
 import { format, report } from '../support/report.ts';
 import { type Workspace, withWorkspace } from '../support/workspace.ts';
 import { measureChannels } from './channels.ts';
 import { drawChart, type Results } from './chart.ts';
 import { measureFailover } from './failover.ts';
-import { type CallsOptions, flags, parseOptions, type System } from './flags.ts';
+import { type CallsOptions, flags, parseOptions } from './flags.ts';
 import { measureIdle } from './idle.ts';
 import {
   type CairnSide,
@@ -21,11 +20,10 @@ import {
   type Target,
 } from './targets.ts';
 import { measureLoads } from './throughput.ts';
-import { wrkVersion } from './wrk.ts';
 
 export const callsBench: Bench = {
   name: 'calls',
-  summary: 'single calls beside etcd and JetStream; reads, idle cost, failover and many channels',
+  summary: 'single calls beside etcd and JetStream; idle cost, failover and many channels',
   flags,
   async run(words) {
     const options = parseOptions(words);
@@ -70,28 +68,6 @@ function publish(results: Results, { json, chart }: CallsOptions): void {
   report('Calls', results.series);
   if (json !== '') writeFileSync(json, `${JSON.stringify(results, null, 2)}\n`);
   if (chart !== '') writeFileSync(chart, drawChart(results));
-}
-
-/** Prints the version of each external program, and drops the systems whose program is missing. */
-function findInstalled(requested: readonly System[]): System[] {
-  const tools = [
-    { system: 'rest', name: 'wrk', find: wrkVersion, install: 'apt-get install wrk' },
-    { system: 'etcd', name: 'etcd', find: etcdVersion, install: 'apt-get install etcd-server' },
-    {
-      system: 'jetstream',
-      name: 'nats-server 2.10 or later',
-      find: syncedJetStreamVersion,
-      install: '.ci/newest-nats DIRECTORY, and set NATS_SERVER_BIN',
-    },
-  ] as const;
-  const systems = new Set(requested);
-  for (const { system, name, find, install } of tools) {
-    if (!systems.has(system)) continue;
-    const version = find();
-    say(version ?? `Skipping ${system}, because ${name} is not installed. Run: ${install}`);
-    if (version === null) systems.delete(system);
-  }
-  return [...systems];
 }
 
 function describeSettings(options: CallsOptions): string {

@@ -1,26 +1,20 @@
 /** Calls each system through the Node.js client that an application would use. */
-import { randomInt, randomUUID } from 'node:crypto';
+import { randomUUID } from 'node:crypto';
 import type { ChannelClient } from '@cairn/client';
 import { connect } from 'nats';
+import type { Call } from '../support/callers.ts';
 import { connectWith } from '../support/checkout.ts';
-import { CHANNEL, numbered, payloadOf, STREAM, SUBJECT } from '../support/load.ts';
-
-export const READ_CHANNEL = 'small-blocks';
+import { CHANNEL, numbered, payloadOf, SUBJECT } from '../support/load.ts';
 
 export type ClientPlan = {
   readonly url: string;
   readonly sizeBytes: number;
-  /** The number of blocks or messages that can be read. */
-  readonly blocks: number;
 } & (
   | { readonly system: 'library'; readonly checkout: string }
   | { readonly system: 'etcd' | 'jetstream' }
 );
 
-export type Operation = 'write' | 'read' | 'certify' | 'deliver';
-
-/** Makes one call to the channel or stream with this number, and rejects unless it had its effect. */
-export type Call = (channel: number) => Promise<unknown>;
+export type Operation = 'write' | 'certify' | 'deliver';
 
 /** Each function prepares the calls of one measurement, which ends when `until` is aborted. */
 export type Operations = Partial<Record<Operation, (until: AbortSignal) => Call | Promise<Call>>>;
@@ -38,20 +32,18 @@ export function connectClient(plan: ClientPlan): Promise<Operations> {
 }
 
 async function connectCairn(
-  { url, blocks }: ClientPlan,
+  { url }: ClientPlan,
   checkout: string,
   payload: Buffer,
 ): Promise<Operations> {
   const client = await connectWith(checkout, url);
   const channels: ChannelClient[] = [];
   const channelAt = (at: number) => (channels[at] ??= client.channel(numbered(CHANNEL, at)));
-  const small = client.channel(READ_CHANNEL);
   return {
     write: () => async (at) => {
       const { duplicate } = await channelAt(at).submit(payload, { id: randomUUID() });
       if (duplicate) throw new Error('Cairn reported a new id as a duplicate.');
     },
-    read: () => () => small.block(1 + randomInt(blocks)),
     certify: () => (at) => channelAt(at).submit(payload, { id: randomUUID(), certified: true }),
     deliver: (until) => startConsumer(channelAt(0), payload, until),
   };
@@ -94,16 +86,14 @@ async function connectEtcd({ url }: ClientPlan, payload: Buffer): Promise<Operat
   };
 }
 
-async function connectJetStream({ url, blocks }: ClientPlan, payload: Buffer): Promise<Operations> {
+async function connectJetStream({ url }: ClientPlan, payload: Buffer): Promise<Operations> {
   const connection = await connect({ servers: url, noAsyncTraces: true });
   const stream = connection.jetstream();
-  const { streams } = await connection.jetstreamManager();
   return {
     write: () => async (at) => {
       const options = { msgID: randomUUID() };
       const { duplicate } = await stream.publish(numbered(SUBJECT, at), payload, options);
       if (duplicate) throw new Error('JetStream reported a new id as a duplicate.');
     },
-    read: () => () => streams.getMessage(STREAM, { seq: 1 + randomInt(blocks) }),
   };
 }

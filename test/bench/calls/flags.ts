@@ -11,37 +11,36 @@ import {
 import { checkoutsOf, otherCheckout } from '../support/checkout.ts';
 import { formatLoad, type Load, loadOf, parseLoad } from './loads.ts';
 
-const PARTS = ['write', 'read', 'idle', 'failover', 'channels', 'scrapes'] as const;
+const PARTS = ['write', 'idle', 'failover', 'channels', 'scrapes'] as const;
 const SYSTEMS = ['library', 'rest', 'etcd', 'jetstream'] as const;
 const REST_SERVERS = ['gateway', 'leader', 'follower'] as const;
 
 export type System = (typeof SYSTEMS)[number];
 
 export const flags = {
-  parts: { value: 'write,read', meaning: `parts to run, from ${PARTS.join(', ')}` },
+  parts: { value: 'write', meaning: `parts to run, from ${PARTS.join(', ')}` },
   systems: { value: SYSTEMS.join(), meaning: 'systems to measure, separated by commas' },
   against: otherCheckout,
   callers: { value: '1,16,256', meaning: 'write: concurrent callers, separated by commas' },
   channels: { value: '1', meaning: 'write: channels or streams that share the callers' },
-  readers: { value: '256', meaning: 'read: concurrent callers, separated by commas' },
-  processes: { value: '1,4', meaning: 'write, read: processes that share the callers' },
+  processes: { value: '1,4', meaning: 'write: processes that share the callers' },
   loads: {
     value: '',
-    meaning: 'replaces the four options above, as in "callers=1 rate=400,channels=32"',
+    meaning: 'replaces the three options above, as in "callers=1 rate=400,channels=32"',
   },
   'idle-channels': { value: '500,1000', meaning: 'channels, scrapes: counts, separated by commas' },
   rounds: { value: 5, meaning: 'measurements of each load on each system' },
   seconds: { value: 2, meaning: 'duration of one measurement' },
   'warm-up': { value: 4, meaning: 'unmeasured seconds of each kind of load before round 1' },
   'lone-warm-up': { value: 3_000, meaning: 'unmeasured sequential writes, for a lone caller' },
-  blocks: { value: 10_000, meaning: 'one-transaction blocks to read; writing them warms up V8' },
+  blocks: { value: 10_000, meaning: 'unmeasured one-transaction blocks, which warm up V8' },
   size: { value: 256, meaning: 'payload size in bytes' },
   'rest-server': {
     value: 'gateway',
     meaning: `process that serves REST: ${REST_SERVERS.join(', ')}`,
   },
   token: { value: false, meaning: 'require a bearer token for REST' },
-  json: { value: '', meaning: 'write, read: save the figures of every round to this file' },
+  json: { value: '', meaning: 'write: save the figures of every round to this file' },
   chart: { value: '', meaning: 'write an SVG chart of the write throughput to this file' },
   from: { value: '', meaning: 'load the figures from this --json file instead of measuring' },
   folder: dataFolder,
@@ -63,7 +62,7 @@ export function parseOptions(words: readonly string[]) {
     parts,
     checkouts: checkoutsOf(values.against),
     systems: values.systems.split(',').map((name) => parseChoice('systems', name, SYSTEMS)),
-    loads: [...distinct.values()].filter(({ read }) => parts.includes(read ? 'read' : 'write')),
+    loads: parts.includes('write') ? [...distinct.values()] : [],
     'idle-channels': parseCounts('idle-channels', values['idle-channels']).sort((a, b) => a - b),
     'rest-server': parseChoice('rest-server', values['rest-server'], REST_SERVERS),
   };
@@ -71,13 +70,12 @@ export function parseOptions(words: readonly string[]) {
 
 /** Returns every combination of the counts, with no more channels or processes than callers. */
 function combine(values: Values<typeof flags>): Load[] {
-  const countsOf = (flag: 'callers' | 'readers' | 'channels' | 'processes', max = Infinity) =>
+  const countsOf = (flag: 'callers' | 'channels' | 'processes', max = Infinity) =>
     parseCounts(flag, values[flag]).map((count) => Math.min(count, max));
   const writes = countsOf('callers').flatMap((callers) =>
     countsOf('channels', callers).map((channels) => ({ callers, channels })),
   );
-  const reads = countsOf('readers').map((callers) => ({ callers, read: true }));
-  return [...writes, ...reads].flatMap((fields) =>
+  return writes.flatMap((fields) =>
     countsOf('processes', fields.callers).map((processes) => loadOf({ ...fields, processes })),
   );
 }

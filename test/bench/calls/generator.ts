@@ -1,8 +1,10 @@
 /** The interface of a load generator, and the generator that runs Node.js callers. */
+
+import type { CallerReport } from '../support/callers.ts';
 import { type LatencyReport, latencyReportOf, sum } from '../support/statistics.ts';
 import { startWorker } from '../support/worker.ts';
 import type { Workspace } from '../support/workspace.ts';
-import type { CallerReport, CallerRequest } from './caller-process.ts';
+import type { CallerRequest } from './caller-process.ts';
 import type { ClientPlan } from './clients.ts';
 import type { Load } from './loads.ts';
 
@@ -47,7 +49,7 @@ export async function startCallers(
       const [firstCaller, callers] = [nextCaller, Math.floor((load.callers + at) / processes)];
       nextCaller += callers;
       const share = { firstCaller, callers, rate: load.rate / processes };
-      return worker.request({ ...common, ...share, operation: load.read ? 'read' : 'write' });
+      return worker.request({ ...common, ...share, operation: 'write' });
     });
     const observe = () =>
       observer!.request({

@@ -2,7 +2,7 @@
 import { UsageError } from '../options.ts';
 
 const COUNTS = { callers: 0, rate: 0, channels: 1, processes: 1 };
-const SWITCHES = { random: false, read: false, certified: false, consumer: false };
+const SWITCHES = { random: false, certified: false, consumer: false };
 
 export interface Load {
   /** Each caller makes its next call when the previous one returns. It is 0 if `rate` is set. */
@@ -13,8 +13,6 @@ export interface Load {
   readonly processes: number;
   /** Each call picks a random channel. Otherwise, each caller stays on one channel. */
   readonly random: boolean;
-  /** Reads random blocks instead of writing. */
-  readonly read: boolean;
   /** Adds a process that waits for certified receipts on the same channels. */
   readonly certified: boolean;
   /** Adds a process that writes to the first channel, and waits until its consumer has the block. */
@@ -38,9 +36,6 @@ export function parseLoad(text: string): Load {
   }
   if (load.certified && load.consumer) {
     throw new UsageError(`Split "${text}" into one load with certified and one with consumer.`);
-  }
-  if (load.read && (load.channels > 1 || load.certified || load.consumer)) {
-    throw new UsageError(`Remove channels, certified and consumer from the read load "${text}".`);
   }
   return load;
 }

@@ -10,16 +10,17 @@ import type { ProcessGroups } from '../support/cpu-time.ts';
 import { startEtcd } from '../support/etcd-cluster.ts';
 import { startGateway, writeUsersFile } from '../support/gateway.ts';
 import { startJetStream } from '../support/jetstream-cluster.ts';
-import { CHANNEL, numbered, payloadOf, STREAM, SUBJECT, submitAll } from '../support/load.ts';
+import { CHANNEL, numbered, STREAM, submitAll } from '../support/load.ts';
 import { format, systemOf } from '../support/report.ts';
 import { waitUntilQuiet } from '../support/resources.ts';
 import { sum } from '../support/statistics.ts';
 import type { Workspace } from '../support/workspace.ts';
-import { READ_CHANNEL } from './clients.ts';
+import { prepareWrk } from '../support/wrk.ts';
 import type { CallsOptions, System } from './flags.ts';
 import { type LoadGenerator, startCallers } from './generator.ts';
 import type { Load } from './loads.ts';
-import { prepareWrk } from './wrk.ts';
+
+const WARM_UP_CHANNEL = 'small-blocks';
 
 export const SYSTEM_NAMES: Readonly<Record<System, string>> = {
   library: 'Cairn library',
@@ -31,7 +32,7 @@ export const SYSTEM_NAMES: Readonly<Record<System, string>> = {
 const SUPPORTS: Readonly<Record<System, (load: Load) => boolean>> = {
   library: () => true,
   rest: (load) => isPlain(load) && load.channels === 1 && load.processes === 1 && load.rate === 0,
-  etcd: (load) => isPlain(load) && load.channels === 1 && !load.read,
+  etcd: (load) => isPlain(load) && load.channels === 1,
   jetstream: (load) => isPlain(load),
 };
 
@@ -84,35 +85,32 @@ export async function startCairnSide(
     readCounters: () => readCairnCounters(cluster),
   });
   const [library, rest] = [describe('library'), describe('rest')];
-  const plan = { url: cluster.broker.url, checkout: checkout.path, sizeBytes, blocks };
+  const plan = { url: cluster.broker.url, checkout: checkout.path, sizeBytes };
   const generator = await startCallers(workspace, { system: 'library', ...plan }, library.loads);
   const targets: Target[] = [{ ...library, generator, servers }];
   if (rest.loads.length > 0) {
     const role = options['rest-server'];
     const gateway = role === 'gateway' ? await startGateway(workspace, cluster, usersFile) : null;
-    const urlOf = async (channel: string) => {
-      const { leader, followers } = await cluster.findRoles(channel);
-      const url = gateway?.url ?? (role === 'leader' ? leader : followers)[0]!.http;
-      return `${url}/v1/channels/${channel}`;
-    };
-    const channelUrls = { write: await urlOf(CHANNEL), read: await urlOf(READ_CHANNEL) };
+    const { leader, followers } = await cluster.findRoles(CHANNEL);
+    const url = gateway?.url ?? (role === 'leader' ? leader : followers)[0]!.http;
+    const wrk = prepareWrk({ url: `${url}/v1/channels/${CHANNEL}`, token, folder: cluster.folder });
     targets.push({
       ...rest,
-      generator: prepareWrk({ channelUrls, token, blocks, sizeBytes, folder: cluster.folder }),
+      generator: ({ callers }, seconds) => wrk({ write: sizeBytes }, callers, seconds),
       servers: { ...servers, ...(gateway && { gateway: [gateway] }) },
     });
   }
   return { system: systemOf('Cairn', checkout), cluster, servers, targets };
 }
 
-/** The small blocks are written even if nothing reads them, to warm up the per-block code. */
+/** Also writes small blocks, to warm up the code that runs once per block. */
 async function createChannels(cluster: CairnCluster, { blocks, size, loads }: CallsOptions) {
   for (let at = 0; at < channelCountOf(loads); at++) {
     await cluster.addChannel(numbered(CHANNEL, at));
   }
-  await cluster.addChannel(READ_CHANNEL, { batch: { maxTransactions: 1 } });
+  await cluster.addChannel(WARM_UP_CHANNEL, { batch: { maxTransactions: 1 } });
   const client = await cluster.connect();
-  await submitAll(client.channel(READ_CHANNEL), blocks, size);
+  await submitAll(client.channel(WARM_UP_CHANNEL), blocks, size);
   await client.close();
   await waitUntilQuiet(cluster.orderers);
 }
@@ -136,7 +134,7 @@ export async function startEtcdTarget(
 ): Promise<Target> {
   const { url, roles } = await startEtcd(workspace);
   const loads = options.loads.filter(SUPPORTS.etcd);
-  const plan = { system: 'etcd', url, sizeBytes: options.size, blocks: 0 } as const;
+  const plan = { system: 'etcd', url, sizeBytes: options.size } as const;
   return {
     system: SYSTEM_NAMES.etcd,
     loads,
@@ -151,7 +149,7 @@ export async function startEtcdTarget(
 
 export async function startJetStreamTarget(
   workspace: Workspace,
-  { loads: requested, size, blocks }: CallsOptions,
+  { loads: requested, size }: CallsOptions,
 ): Promise<Target> {
   const loads = requested.filter(SUPPORTS.jetstream);
   const { url, roles } = await startJetStream(workspace, {
@@ -161,10 +159,7 @@ export async function startJetStreamTarget(
   const connection = await connect({ servers: url });
   workspace.defer(() => connection.close());
   const { streams } = await connection.jetstreamManager();
-  const payload = payloadOf(size);
-  const messages = loads.some(({ read }) => read) ? blocks : 0;
-  for (let at = 0; at < messages; at++) await connection.jetstream().publish(SUBJECT, payload);
-  const plan = { system: 'jetstream', url, sizeBytes: size, blocks } as const;
+  const plan = { system: 'jetstream', url, sizeBytes: size } as const;
   let leader: string | undefined;
   let leaderChanges = 0;
   return {

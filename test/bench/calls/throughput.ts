@@ -1,4 +1,4 @@
-/** The `write` and `read` parts of `calls`: throughput, latency and CPU time under each load. */
+/** The `write` part of `calls`: throughput, latency and CPU time under each load. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { say } from '../bench.ts';
 import { startCpuMeter } from '../support/cpu-time.ts';
@@ -40,8 +40,8 @@ async function warmUp(targets: readonly Target[], options: CallsOptions): Promis
   const { 'warm-up': seconds, 'lone-warm-up': loneCalls } = options;
   for (const { system, loads, generator } of seconds > 0 ? targets : []) {
     const processes = Math.max(...loads.map((load) => load.processes));
-    const kinds = loads.map(({ channels, read, certified, consumer }) =>
-      loadOf({ callers: WARM_UP_CALLERS, channels, processes, read, certified, consumer }),
+    const kinds = loads.map(({ channels, certified, consumer }) =>
+      loadOf({ callers: WARM_UP_CALLERS, channels, processes, certified, consumer }),
     );
     for (const [name, load] of new Map(kinds.map((load) => [formatLoad(load), load]))) {
       say(`Warming up: ${name}, ${system}`);
@@ -51,7 +51,7 @@ async function warmUp(targets: readonly Target[], options: CallsOptions): Promis
   // Concurrent calls share commits, so they rarely run the code that dominates a lone call.
   await Promise.all(
     targets.map(async ({ system, loads, generator }) => {
-      if (!loads.some(({ callers, read }) => callers === 1 && !read)) return;
+      if (!loads.some(({ callers }) => callers === 1)) return;
       say(`Warming up: callers=1, ${system}`);
       for (let calls = 0; calls < loneCalls; ) {
         calls += (await generator(loadOf({ callers: 1 }), 1)).calls;

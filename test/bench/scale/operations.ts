@@ -160,7 +160,7 @@ async function measureArchive(ledger: Ledger): Promise<void> {
     cluster.offlineCli('verify', '--archive', directory, '--genesis', genesis, '--state', state),
   );
   const address = `127.0.0.1:${(await freePorts(1))[0]}`;
-  const server = await cluster.startCli('archive', '--to', directory, '--serve', address);
+  const server = await cluster.startCli(['archive', '--to', directory, '--serve', address]);
   try {
     await voter.stop();
     await voter.startPruning(`http://${address}`);

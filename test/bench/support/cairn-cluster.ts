@@ -116,6 +116,8 @@ export interface ClusterOptions {
   readonly limits?: Readonly<Record<string, number>>;
   /** Returns the Node.js options for an orderer's first start. */
   readonly nodeOptions?: (name: string) => readonly string[];
+  /** Runs before an orderer's first start, for example to provide its data. */
+  readonly prepare?: (orderer: Orderer) => Promise<void>;
   /** The round-trip time between orderers, which covers four hops to or from the broker. */
   readonly apartMs?: number;
 }
@@ -189,7 +191,8 @@ export class CairnCluster {
     orderers.push(
       ...NAMES.map((name) => new Orderer(name, url, this.#options, ports.splice(0, 2))),
     );
-    const { nodeOptions } = this.#options;
+    const { nodeOptions, prepare } = this.#options;
+    for (const orderer of orderers) await prepare?.(orderer);
     await Promise.all(orderers.map((each) => each.start(checkout, nodeOptions?.(each.name))));
     await Promise.all(orderers.map((orderer) => orderer.waitForProbe('/livez')));
   }
@@ -252,10 +255,10 @@ export class CairnCluster {
   }
 
   /** Starts a command that runs until it is killed. */
-  startCli(...words: readonly string[]): Promise<GuardedProcess> {
+  startCli(words: readonly string[], nodeOptions: readonly string[] = []): Promise<GuardedProcess> {
     return startGuarded({
       command: process.execPath,
-      parameters: [cliOf(this.checkout), ...words, '--dir', this.folder],
+      parameters: [...nodeOptions, cliOf(this.checkout), ...words, '--dir', this.folder],
       outputFile: join(this.folder, `${words[0]}.log`),
     });
   }

@@ -16,20 +16,33 @@ export function writeUsersFile(path: string, token: string | null): void {
   writeFileSync(path, JSON.stringify({ tokensRequired: token !== null, users }));
 }
 
+export interface GatewayOptions {
+  /** Defaults to the cluster's NATS server. */
+  readonly natsUrl?: string;
+  readonly nodeOptions?: readonly string[];
+}
+
 export async function startGateway(
   workspace: Workspace,
   cluster: CairnCluster,
   usersFile: string,
-  natsUrl = cluster.broker.url,
+  { natsUrl = cluster.broker.url, nodeOptions = [] }: GatewayOptions = {},
 ) {
   const [port] = await freePorts(1);
   const url = `http://127.0.0.1:${port}`;
   const settings = ['--server', natsUrl, '--users-file', usersFile];
-  const gateway = await cluster.startCli('gateway', '--port', String(port), ...settings);
+  const gateway = await cluster.startCli(
+    ['gateway', '--port', String(port), ...settings],
+    nodeOptions,
+  );
   workspace.defer(() => gateway.kill());
   const isSettled = async () =>
     !gateway.isRunning() || (await fetch(url, { method: 'HEAD' })).status > 0;
   await cluster.orderers[0]!.waitFor('the gateway started', isSettled, 50);
   if (!gateway.isRunning()) throw new Error(`The gateway exited:\n${gateway.output()}`);
-  return { name: 'gateway', url, pid: gateway.pid, kill: () => gateway.kill() };
+  const stop = () => {
+    gateway.signal('SIGTERM');
+    return gateway.ended;
+  };
+  return { name: 'gateway', url, pid: gateway.pid, stop, kill: () => gateway.kill() };
 }

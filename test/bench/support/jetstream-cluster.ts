@@ -25,6 +25,8 @@ export interface JetStreamOptions {
   readonly garbagePercent?: number;
   /** Sets `sync_interval: always`. */
   readonly isSynced?: boolean;
+  /** The servers' data, which may be left from an earlier run. Defaults to a new directory. */
+  readonly folder?: string;
 }
 
 /** Returns the version of nats-server, or null if it is too old for `isSynced`. */
@@ -35,14 +37,16 @@ export function syncedJetStreamVersion(): string | null {
 
 export async function startJetStream(
   workspace: Workspace,
-  { garbagePercent = 0, streams = 1, isSynced = false }: JetStreamOptions = {},
+  options: JetStreamOptions = {},
 ): Promise<PeerCluster> {
+  const { garbagePercent = 0, streams = 1, isSynced = false } = options;
+  const { folder = join(workspace.folder, 'jetstream') } = options;
   const clusterPorts = await freePorts(NAMES.length);
   const servers: TestNatsServer[] = [];
   const environment = garbagePercent > 0 ? { GOGC: String(garbagePercent) } : {};
   workspace.defer(() => Promise.all(servers.map((server) => server.stop())));
   for (const [at, name] of NAMES.entries()) {
-    const directory = join(workspace.folder, 'jetstream', name);
+    const directory = join(folder, name);
     const configuration = configurationOf(name, directory, clusterPorts, at, isSynced);
     servers.push(await startNatsServer({ configuration, environment }));
   }

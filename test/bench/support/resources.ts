@@ -9,9 +9,6 @@ import { settleDisk } from './machine.ts';
 import { sum } from './statistics.ts';
 
 const SECTOR_BYTES = 512;
-const QUIET_WINDOW_MS = 250;
-const QUIET_CORES_MAX = 0.2;
-const QUIET_TIMEOUT_MS = 60_000;
 
 export function cpuSeconds(orderers: readonly Orderer[]): number {
   return sum([...cpuSecondsOf(orderers).values()]);
@@ -69,13 +66,16 @@ export function evictFromCache(directory: string): void {
   }
 }
 
-/** Waits up to a minute for background work to finish, and returns how many seconds it took. */
-export async function waitUntilQuiet(orderers: readonly Orderer[]): Promise<number> {
+/** Waits for background work to finish, or for the timeout, and returns how many seconds it took. */
+export async function waitUntilQuiet(
+  orderers: readonly Orderer[],
+  { windowMs = 250, coresMax = 0.2, timeoutMs = 60_000 } = {},
+): Promise<number> {
   let waitedMs = 0;
-  for (; waitedMs < QUIET_TIMEOUT_MS; waitedMs += QUIET_WINDOW_MS) {
+  for (; waitedMs < timeoutMs; waitedMs += windowMs) {
     const before = cpuSeconds(orderers);
-    await sleep(QUIET_WINDOW_MS);
-    if ((cpuSeconds(orderers) - before) * 1_000 <= QUIET_CORES_MAX * QUIET_WINDOW_MS) break;
+    await sleep(windowMs);
+    if ((cpuSeconds(orderers) - before) * 1_000 <= coresMax * windowMs) break;
   }
   return waitedMs / 1_000;
 }

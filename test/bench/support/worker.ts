@@ -35,6 +35,7 @@ export async function startWorker<Request extends object, Reply>(
       return reply;
     },
     async stop() {
+      if (!child.connected) return;
       const exited = once(child, 'exit');
       child.disconnect();
       await exited;

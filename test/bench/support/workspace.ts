@@ -15,11 +15,22 @@ export async function withWorkspace<Result>(
   work: (workspace: Workspace) => Promise<Result>,
 ): Promise<Result> {
   const { path, remove } = makeFolder(parent);
-  const cleanUps: (() => unknown)[] = [remove];
-  try {
+  return withCleanUp(path, (workspace) => {
+    workspace.defer(remove);
     for (const line of describeMachine(parent)) say(line);
     if (isMemory(path)) say('WARNING: this folder is in memory, not on a disk.');
-    return await work({ folder: path, defer: (cleanUp) => void cleanUps.push(cleanUp) });
+    return work(workspace);
+  });
+}
+
+/** Runs `work` in a directory that outlives it. */
+export async function withCleanUp<Result>(
+  folder: string,
+  work: (workspace: Workspace) => Promise<Result>,
+): Promise<Result> {
+  const cleanUps: (() => unknown)[] = [];
+  try {
+    return await work({ folder, defer: (cleanUp) => void cleanUps.push(cleanUp) });
   } finally {
     for (const cleanUp of cleanUps.toReversed()) await cleanUp();
   }

@@ -4,8 +4,8 @@ import { randomInt } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { startGuarded } from '../../support/guarded-process.ts';
-import { payloadOf } from '../support/load.ts';
-import type { LoadGenerator, LoadReport } from './generator.ts';
+import { payloadOf } from './load.ts';
+import type { LatencyReport } from './statistics.ts';
 
 /** wrk omits slower responses from its latencies, so this exceeds the gateway's own timeout. */
 const TIMEOUT = '30s';
@@ -17,8 +17,8 @@ function setup(thread) table.insert(threads, thread) end
 
 function init(args)
   math.randomseed(tonumber(args[1]))
-  part, blocks = args[2], tonumber(args[3])
-  payload = args[4]:gsub("..", function(hex) return string.char(tonumber(hex, 16)) end)
+  if args[2] == "read" then blocks = tonumber(args[3])
+  else payload = args[3]:gsub("..", function(hex) return string.char(tonumber(hex, 16)) end) end
   failures, firstFailure = 0, ""
 end
 
@@ -30,7 +30,7 @@ local function uuid()
 end
 
 function request()
-  if part == "read" then return wrk.format("GET", wrk.path .. "/blocks/" .. math.random(blocks)) end
+  if blocks then return wrk.format("GET", wrk.path .. "/blocks/" .. math.random(blocks)) end
   wrk.headers["Idempotency-Key"] = uuid()
   return wrk.format("POST", wrk.path .. "/transactions", nil, payload)
 end
@@ -54,14 +54,21 @@ end
 `;
 
 export interface WrkPlan {
-  readonly channelUrls: { readonly write: string; readonly read: string };
+  /** The URL of the channel. */
+  readonly url: string;
   readonly token: string | null;
-  readonly blocks: number;
-  readonly sizeBytes: number;
   readonly folder: string;
 }
 
-type WrkResult = LoadReport & { failures: number; socketErrors: number };
+/** Either writes payloads of this many bytes, or reads random blocks from 1 to this number. */
+export type WrkCall = { readonly write: number } | { readonly read: number };
+
+export interface WrkReport extends LatencyReport {
+  readonly calls: number;
+  readonly seconds: number;
+}
+
+type WrkResult = WrkReport & { failures: number; socketErrors: number };
 
 /** Returns null if wrk is not installed. */
 export function wrkVersion(): string | null {
@@ -69,17 +76,19 @@ export function wrkVersion(): string | null {
   return error === undefined ? stdout.split(' ', 2).join(' ') : null;
 }
 
-export function prepareWrk(plan: WrkPlan): LoadGenerator {
-  const { channelUrls, token, blocks, folder } = plan;
+/** Returns a function that runs wrk, and rejects if any call fails. */
+export function prepareWrk({ url, token, folder }: WrkPlan) {
   const script = join(folder, 'calls.lua');
   writeFileSync(script, SCRIPT);
-  const payload = Buffer.from(payloadOf(plan.sizeBytes)).toString('hex');
-  return async ({ callers, read }, seconds) => {
-    const part = read ? 'read' : 'write';
+  return async (call: WrkCall, callers: number, seconds: number): Promise<WrkReport> => {
+    const scriptArguments =
+      'read' in call
+        ? ['read', String(call.read)]
+        : ['write', Buffer.from(payloadOf(call.write)).toString('hex')];
     const parameters = [
       ...['-t1', `-c${callers}`, `-d${seconds}s`, '--timeout', TIMEOUT, '-s', script],
       ...(token === null ? [] : ['-H', `Authorization: Bearer ${token}`]),
-      ...[channelUrls[part], '--', String(randomInt(2 ** 47)), part, String(blocks), payload],
+      ...[url, '--', String(randomInt(2 ** 47)), ...scriptArguments],
     ];
     const outputFile = join(folder, 'wrk.log');
     const wrk = await startGuarded({ command: 'wrk', parameters, outputFile });
@@ -88,7 +97,7 @@ export function prepareWrk(plan: WrkPlan): LoadGenerator {
   };
 }
 
-function parseOutput(output: string): LoadReport {
+function parseOutput(output: string): WrkReport {
   const json = /^RESULT (.*)$/m.exec(output)?.[1];
   if (json === undefined) throw new Error(`wrk failed:\n${output}`);
   const { failures, socketErrors, ...report } = JSON.parse(json) as WrkResult;

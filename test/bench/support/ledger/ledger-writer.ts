@@ -22,9 +22,9 @@ import {
   Store,
   type SubtreeRoot,
 } from '@cairn/store';
-import { fatal as rethrow } from '../../support/fatal.ts';
-import { CHANNEL } from '../support/load.ts';
-import { crypto, type History, VOTER_DIRECTORY } from './history.ts';
+import { fatal as rethrow } from '../../../support/fatal.ts';
+import { CHANNEL } from '../load.ts';
+import { crypto, directoryOf, type History, VOTER } from './history.ts';
 import { keptBlockRecords, logRecords, prunedTileRecords, pruningRecords } from './records.ts';
 
 const BATCH_BLOCKS = 5_000;
@@ -45,7 +45,7 @@ const sourcesOf = (block: Block): IndexSource[] =>
     : [];
 
 const openStore = (disk: Disk) =>
-  Store.open(disk, { directory: () => VOTER_DIRECTORY, randomBytes, filterCacheBytes: 0 });
+  Store.open(disk, { directory: () => directoryOf(VOTER), randomBytes, filterCacheBytes: 0 });
 
 export class LedgerWriter {
   readonly #disk: Disk;

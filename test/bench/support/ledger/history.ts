@@ -1,6 +1,6 @@
 /**
- * The history of an old channel with one voter and one learner: ten blocks per second, each with one
- * transaction, and evenly spaced elections and changes of settings.
+ * The history of an old channel: ten blocks per second, each with one transaction, and evenly spaced
+ * elections and changes of settings. The first member proposes every block.
  */
 import { createHash, randomUUID } from 'node:crypto';
 import {
@@ -22,12 +22,13 @@ import {
   parseTxId,
 } from '@cairn/ledger';
 import { fastestCrypto } from '@cairn/platform/sodium';
-import { CHANNEL, payloadOf } from '../support/load.ts';
+import { CHANNEL, payloadOf } from '../load.ts';
 
-export const VOTER = 'orderer1';
-export const LEARNER = 'orderer2';
-/** The number that identifies the voter's data directory. */
-export const VOTER_DIRECTORY = 1;
+const nameOf = (at: number) => `orderer${at + 1}`;
+export const VOTER = nameOf(0);
+export const LEARNER = nameOf(1);
+/** Returns the number that identifies a member's data directory. */
+export const directoryOf = (name: string): number => Number(name.slice('orderer'.length));
 export const PAYLOAD_BYTES = 256;
 const BLOCK_INTERVAL_MS = 100;
 
@@ -42,9 +43,14 @@ export interface HistoryPlan {
   readonly height: number;
   readonly terms: number;
   readonly changes: number;
+  /** The roles of `orderer1`, `orderer2` and so on. Defaults to one voter and one learner. */
+  readonly roles?: readonly ('voter' | 'learner')[];
+  /** Returns the id of a block's transaction. Defaults to a random id. */
+  readonly idOf?: (number: number) => string;
 }
 
 export class History {
+  readonly height: number;
   readonly genesis: Block;
   /** The first block of each term. The genesis block has term 1, and block 1 has term 2. */
   readonly termStarts: readonly number[];
@@ -53,10 +59,13 @@ export class History {
   readonly #voter = signerOf(VOTER);
   readonly #administrator = signerOf('administrator');
   readonly #payload = payloadOf(PAYLOAD_BYTES);
+  readonly #idOf: (number: number) => string;
   #config: ChannelConfig;
   #configBlock: Block;
 
-  constructor({ height, terms, changes }: HistoryPlan) {
+  constructor({ height, terms, changes, roles = ['voter', 'learner'], idOf }: HistoryPlan) {
+    this.height = height;
+    this.#idOf = idOf ?? (() => randomUUID());
     const spread = (count: number, offset: number) =>
       Array.from({ length: count }, (_, at) => 1 + Math.floor(((at + offset) * height) / count));
     this.termStarts = spread(terms, 0);
@@ -64,13 +73,14 @@ export class History {
     const definition = {
       channel: parseChannelName(CHANNEL),
       createdMs: Date.now() - height * BLOCK_INTERVAL_MS,
-      members: [
-        { name: parseOrdererName(VOTER), key: keyOf(VOTER), role: 'voter' },
-        { name: parseOrdererName(LEARNER), key: keyOf(LEARNER), role: 'learner' },
-      ] as const,
+      members: roles.map((role, at) => ({
+        name: parseOrdererName(nameOf(at)),
+        key: keyOf(nameOf(at)),
+        role,
+      })),
       policies: { admins: { keys: [keyOf('administrator')], required: 1 } },
     };
-    this.#config = initialConfig(definition, (name) => VOTER_DIRECTORY + Number(name !== VOTER));
+    this.#config = initialConfig(definition, directoryOf);
     this.genesis = genesisBlock(this.#config, crypto);
     this.#configBlock = this.genesis;
   }
@@ -102,14 +112,14 @@ export class History {
         proposer: 1,
         configNumber: isConfig ? number : this.#configBlock.header.number,
       },
-      parts: [isConfig ? this.#changeSettings(number) : this.#transaction()],
+      parts: [isConfig ? this.#changeSettings(number) : this.#transaction(number)],
     });
     if (isConfig) this.#configBlock = block;
     return block;
   }
 
-  #transaction(): Uint8Array {
-    return encodeBodyTransaction({ id: parseTxId(randomUUID()), payload: this.#payload });
+  #transaction(number: number): Uint8Array {
+    return encodeBodyTransaction({ id: parseTxId(this.#idOf(number)), payload: this.#payload });
   }
 
   #changeSettings(number: BlockNumber): Uint8Array {
