@@ -61,8 +61,8 @@ export const applicationMutants: readonly Mutant[] = [
     name: 'slow member not avoided',
     does: 'reads keep going to a slow member',
     file: 'packages/client/src/request/read-route.ts',
-    find: 'detour.untilMs ? this.leader : null;',
-    replace: '0 ? this.leader : null;',
+    find: 'detour.untilMs ? detour : null;',
+    replace: '0 ? detour : null;',
   },
   {
     ...slow,

@@ -4,8 +4,11 @@
  * NATS normally picks any member, which spreads the load and prefers the local site. A slow member
  * then shows as a steady share of slow replies, or as a request that its own retry overtakes. Reads
  * then take a detour: they are addressed to the leader for a while, because the leader is responsive
- * as long as the channel commits. A kind of read leaves the detour if the leader fails it, or is no
- * faster.
+ * as long as the channel commits. A kind of read leaves the detour if the leader fails it.
+ *
+ * Load also causes slow replies, and a reply does not identify its sender, so only a comparison can
+ * tell the two apart. Reads follow a detour only while the leader halves their average delay, which
+ * is the time that a reply takes beyond the baseline of its kind.
  */
 import { getOrCreate } from '@cairn/platform';
 import type { Clock } from '@cairn/platform/clock';
@@ -19,6 +22,8 @@ const SLOWNESS_SCORE_MAX = 20;
 /** A detour lasts this many slow replies, so that trying the slow member again costs little. */
 const DETOUR_DURATION_FACTOR = 100;
 const SLOW_REPLY_MS_MAX = 300;
+/** The averages span round trips, not replies, because one pause delays every read in flight. */
+const AVERAGED_ROUND_TRIPS = 32;
 
 export type ReadKind =
   | 'info'
@@ -33,13 +38,15 @@ export type ReadKind =
 interface Latency {
   /** The latency of the fastest recent replies. It falls immediately, and rises gradually. */
   usualMs: number;
+  /** Like `usualMs`, but rises too slowly to absorb a queue or a distant leader. */
+  baselineMs: number;
   score: number;
 }
 
 interface Detour {
   readonly untilMs: number;
-  /** The average delay that the slow member caused. The leader must add less than this. */
-  readonly savedMs: number;
+  /** The average delay of the reads that were addressed to the leader. */
+  delayMs: number;
   readonly excluded: Set<ReadKind>;
 }
 
@@ -49,6 +56,8 @@ export class ReadRoute {
   readonly leaders: LeaderView;
   readonly #clock: Clock;
   readonly #latencies = new Map<ReadKind, Latency>();
+  /** The average delay of the reads for which NATS picked the member. */
+  #spreadDelayMs = 0;
   #detour: Detour | null = null;
 
   constructor(clock: Clock, leaders: LeaderView) {
@@ -67,30 +76,50 @@ export class ReadRoute {
 
   /** Returns the orderer for a first attempt, or null to let NATS choose. */
   targetOf(kind: ReadKind): string | null {
-    const detour = this.#detour;
-    if (detour === null || detour.excluded.has(kind)) return null;
-    return this.#clock.monotonicMs() < detour.untilMs ? this.leader : null;
+    const detour = this.#detourOf(kind);
+    return detour !== null && detour.delayMs <= this.#spreadDelayMs / 2 ? this.leader : null;
   }
 
-  /** `target` is where the read was first sent, and `tookMs` includes its retries. */
-  noteReply(kind: ReadKind, target: string | null, tookMs: number): void {
-    const latency = getOrCreate(this.#latencies, kind, () => ({ usualMs: tookMs, score: 0 }));
+  #detourOf(kind: ReadKind): Detour | null {
+    const detour = this.#detour;
+    if (detour === null || detour.excluded.has(kind)) return null;
+    return this.#clock.monotonicMs() < detour.untilMs ? detour : null;
+  }
+
+  /**
+   * `target` is where the read was first sent, `tookMs` includes its retries, and `concurrency` is
+   * the number of reads that were in flight with it.
+   */
+  noteReply(kind: ReadKind, target: string | null, tookMs: number, concurrency: number): void {
+    const create = () => ({ usualMs: tookMs, baselineMs: tookMs, score: 0 });
+    const latency = getOrCreate(this.#latencies, kind, create);
     latency.usualMs = Math.min(tookMs, latency.usualMs * 1.1 + 0.1);
     // The time for a page of history depends on how many blocks the orderer must read and hash.
-    if (kind === 'history' || target !== this.targetOf(kind)) return;
-    const toleratedMs = target === null ? 0 : this.#detour!.savedMs;
-    const isSlow = tookMs > 2 * latency.usualMs + JITTER_MS + toleratedMs;
+    if (kind === 'history') return;
+    const weight = 1 / (AVERAGED_ROUND_TRIPS * concurrency);
+    latency.baselineMs = Math.min(tookMs, latency.baselineMs * (1 + weight));
+    // One outlier, such as a large block on a slow link, must not decide the comparison.
+    const outlierMs = Math.max(SLOW_REPLY_MS_MAX, 4 * this.#spreadDelayMs);
+    const delayMs = Math.min(tookMs - latency.baselineMs, outlierMs);
+    const detour = this.#detourOf(kind);
+    if (target === null) this.#spreadDelayMs += weight * (delayMs - this.#spreadDelayMs);
+    else if (detour !== null) detour.delayMs += weight * (delayMs - detour.delayMs);
+    // Starting again would discard the evidence that the leader is no faster.
+    if (target !== null || detour !== null) return;
+    const isSlow = tookMs > 2 * latency.usualMs + JITTER_MS;
     latency.score = Math.max(0, latency.score + (isSlow ? SLOW_REPLY_SCORE : -1));
     if (latency.score < SLOWNESS_SCORE_MAX) return;
     latency.score = 0;
-    if (target === null) this.startDetour(tookMs);
-    else this.leaveDetour(kind);
+    this.startDetour(tookMs, concurrency);
   }
 
-  startDetour(slowReplyMs: number): void {
+  startDetour(slowReplyMs: number, concurrency: number): void {
     const slowMs = Math.min(slowReplyMs, SLOW_REPLY_MS_MAX);
     const untilMs = this.#clock.monotonicMs() + DETOUR_DURATION_FACTOR * slowMs;
-    this.#detour = { untilMs, savedMs: slowMs / 3, excluded: new Set() };
+    // A lone caller has too few replies for an average, so assume that one member in three is slow.
+    this.#spreadDelayMs = Math.max(this.#spreadDelayMs, slowMs / 3 / concurrency);
+    // The leader starts halfway to its limit, which keeps a useless detour short.
+    this.#detour = { untilMs, delayMs: this.#spreadDelayMs / 4, excluded: new Set() };
     this.leaders.refresh();
   }
 
