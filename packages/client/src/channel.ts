@@ -364,7 +364,9 @@ export class ChannelClient {
    * `to`), by time (`since`, `until`) or both. The default range is from the oldest block to the
    * newest. Blocks are fetched only as the iteration advances. Afterward, `complete` reports whether
    * the range is final. Without a leader, a range that ends at the newest block yields the blocks
-   * that are known to exist, and then fails with `NO_LEADER`.
+   * that are known to exist, and then fails with `NO_LEADER`. If `to` is a block that does not exist
+   * yet, the iteration waits for each further block. After `stallTimeoutMs`, it fails with
+   * `NO_ANSWER`, and `refusal.error.height` has the channel's height if the leader has confirmed it.
    *
    * @example
    * for await (const { number } of payments.blocks({ from: 5, to: 9 })) console.log(number);

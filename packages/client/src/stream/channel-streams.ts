@@ -47,7 +47,8 @@ export class ChannelStreams {
     this.reader = reader;
     this.ports = ports;
     this.#pin = pin;
-    const idle = { ports, subjects, pin, live: null, cursors: 0 };
+    const readHeight = (deadline: Deadline) => reader.height(deadline);
+    const idle = { ports, subjects, pin, readHeight, live: null, cursors: 0 };
     this.#live = { bytes: { ...idle, content: 'bytes' }, header: { ...idle, content: 'header' } };
   }
 

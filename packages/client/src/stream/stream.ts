@@ -13,6 +13,7 @@ import type { FollowOptions, Place } from '../options.ts';
 import { isMismatch } from '../pin.ts';
 import { backoffMs } from '../request/backoff.ts';
 import { Deadline } from '../request/deadline.ts';
+import { HeightCheck } from '../request/height-check.ts';
 import { notConnected, type RequestPorts } from '../request/retry.ts';
 import { onAbort, untilDoneOrAborted } from '../request/signals.ts';
 import { interrupted, noReply } from './delivery.ts';
@@ -134,17 +135,12 @@ async function* readStream<T extends Pick<HeaderJson, 'kind'>>(
 ): AsyncGenerator<T, Rejection | null, undefined> {
   const { budget, clock } = shared.ports;
   const cursor = new Cursor(shared, progress.next, to, progress.failures > 0);
-  // A stream on an idle channel never fails by itself.
-  const stall = () => {
-    cursor.distrust();
-    cursor.close(noReply(`No block arrived within ${stallTimeoutMs} ms.`));
-  };
   const listener = onAbort(signal, () => cursor.close());
   try {
     while (to === null || progress.next <= to) {
-      const timer = stallTimeoutMs === null ? null : clock.after(stallTimeoutMs, stall);
-      const arrival = await cursor.next(progress.next);
-      timer?.cancel();
+      const arrival = await (stallTimeoutMs === null
+        ? cursor.next(progress.next)
+        : nextInTime(shared, cursor, progress.next, stallTimeoutMs));
       signal.throwIfAborted();
       if (arrival.kind === 'end') return arrival.why;
       if (!progress.connected) {
@@ -181,4 +177,21 @@ async function* readStream<T extends Pick<HeaderJson, 'kind'>>(
     listener.cancel();
     cursor.close();
   }
+}
+
+/** A stream on an idle channel never fails by itself, so a timeout ends the wait. */
+async function nextInTime(shared: LiveStream, cursor: Cursor, number: number, timeoutMs: number) {
+  const heightCheck = new HeightCheck(shared, number, timeoutMs);
+  let pastEnd: Rejection | null = null;
+  const timer = shared.ports.clock.after(timeoutMs, () => {
+    pastEnd = heightCheck.explain();
+    if (pastEnd === null) cursor.distrust();
+    cursor.close(pastEnd ?? noReply(`No block arrived within ${timeoutMs} ms.`));
+  });
+  const arrival = await cursor.next(number);
+  timer.cancel();
+  heightCheck.cancel();
+  // Nothing has failed, so there is no reason to try another orderer or NATS server.
+  if (pastEnd !== null) throw new CairnError(pastEnd);
+  return arrival;
 }
