@@ -240,7 +240,8 @@ export interface ProveOptions extends ReadOptions {
 export interface BlockOptions extends ReadOptions {
   /**
    * How long to wait for a block that does not exist yet. Defaults to 1,000. It extends the default
-   * timeout, but not a `timeoutMs`.
+   * timeout, but not a `timeoutMs`. The call fails with `BLOCK_NOT_FOUND` after the wait, or with
+   * `NO_ANSWER` if `timeoutMs` expires first. Both errors report the height if a leader confirms it.
    */
   readonly waitMs?: number | undefined;
   /** If true, waits until a majority of the voters has certified the block. */
