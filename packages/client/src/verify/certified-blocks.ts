@@ -463,7 +463,7 @@ export class CertifiedBlocks {
     throw falseReceipt(`a different timestamp for this block: ${timestampMs}`);
   }
 
-  /** The light client verifies the checkpoint's signatures, once for all proofs that contain them. */
+  /** The light client verifies the block, and each note's signatures only once. */
   async #proofFrom(light: LightClient, block: number, text: string): Promise<ProofToCheck> {
     const { trust, proof } = await light.verifyBlock(block, text);
     const check = (transaction?: Transaction) => {

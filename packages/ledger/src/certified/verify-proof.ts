@@ -17,9 +17,10 @@ import {
   type Transaction,
 } from '../blocks/transaction.ts';
 import type { Crypto } from '../crypto.ts';
-import { equalBytes, isZero, toHex } from '../encoding/bytes.ts';
+import { equalBytes, fromHex, isZero, toHex } from '../encoding/bytes.ts';
 import { encodeKey } from '../encoding/nkey.ts';
 import { attempt, errorsOf, LedgerError, orThrow } from '../errors.ts';
+import { asHash } from '../names.ts';
 import {
   type Cosignature,
   type Cosigner,
@@ -127,6 +128,9 @@ function check(text: string, options: ProofOptions): VerifiedProof {
   const { transaction, place, handovers } = orThrow(
     checkPosition(crypto, proof, first, options.transaction),
   );
+  if (!isInTree(crypto, proof, asHash(fromHex(place.blockHash)))) {
+    throw alteredError(`the checkpoint covers a different block ${place.block}`);
+  }
   const certified = certify(options, first, handovers, checkpoint, transaction);
   const trusts = [first, state?.trust ?? first, certified.trust];
   const { id, payload, author } = transaction;
@@ -154,8 +158,8 @@ export interface IncludedTransaction {
 }
 
 /**
- * Verifies the links from the transaction to the proof's checkpoint. The caller must verify that
- * the voters signed that checkpoint. `channel` only identifies the channel.
+ * Verifies the links from the transaction to the header in the proof. The caller must verify that
+ * the voters certified that header. `channel` only identifies the channel.
  */
 export function checkPosition(
   crypto: Crypto,
@@ -219,9 +223,6 @@ function verifiedPositionOf(
   const hash = blockHash(crypto, bytes);
   const belongs = isZero(header.channelId) ? hash : header.channelId;
   if (!equalBytes(belongs, trust.channelId)) throw wrongChannel(proof, belongs, trust);
-  if (!isInTree(crypto, proof, hash)) {
-    throw alteredError(`the checkpoint covers a different block ${header.number}`);
-  }
   const { number: block, timestampMs } = header;
   return { block, index: position, blockHash: toHex(hash), timestampMs };
 }

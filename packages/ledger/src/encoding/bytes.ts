@@ -127,11 +127,14 @@ export function fromHex(text: string): Uint8Array {
   return hexToBytes(text);
 }
 
+const ASCII_CODES = 128;
+
 /** Creates an unpadded RFC 4648 codec with `width` bits per character. */
 export function createRadixCodec(alphabet: string, width: number) {
   const codes = utf8(alphabet);
   const mask = codes.length - 1;
-  const values = new Map([...codes].map((code, value) => [code, value]));
+  const values = new Int8Array(ASCII_CODES).fill(-1);
+  for (const [value, code] of codes.entries()) values[code] = value;
   return {
     write(bytes: Uint8Array): string {
       const text = new Uint8Array(Math.ceil((bytes.length * 8) / width));
@@ -155,8 +158,8 @@ export function createRadixCodec(alphabet: string, width: number) {
       let bits = 0;
       let offset = 0;
       for (let i = 0; i < text.length; i++) {
-        const value = values.get(text.charCodeAt(i));
-        if (value === undefined) return null;
+        const value = values[text.charCodeAt(i)] ?? -1;
+        if (value < 0) return null;
         buffered = ((buffered << width) | value) & 0xffff;
         bits += width;
         if (bits < 8) continue;
@@ -179,7 +182,8 @@ export const toBase64 = (bytes: Uint8Array): string =>
 
 /** Accepts only canonical base64, with padding and zero unused bits. Throws `BAD_BASE64`. */
 export function fromBase64(text: string): Uint8Array {
-  const bytes = text.length % 4 === 0 ? base64.read(text.replace(/={1,2}$/, '')) : null;
+  const padding = text.endsWith('==') ? 2 : Number(text.endsWith('='));
+  const bytes = text.length % 4 === 0 ? base64.read(text.slice(0, text.length - padding)) : null;
   if (bytes !== null) return bytes;
   throw new LedgerError('BAD_BASE64', 'not canonical base64 (RFC 4648 section 4)');
 }
