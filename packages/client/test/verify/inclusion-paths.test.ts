@@ -1,7 +1,7 @@
 /** A path in a reply certifies a block only if it leads to a checkpoint that the client verified. */
 import { blockInclusion, concatBytes, TILE_WIDTH, utf8Decode } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
-import { firstVoters, ModelChannel } from '@cairn/test/support/model-channel';
+import { firstVoters, ModelChannel, signerOf } from '@cairn/test/support/model-channel';
 import { subjectsOf } from '@cairn/transport';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { CHANNEL } from '../support/sample-channel.ts';
@@ -70,4 +70,32 @@ describe.each(Object.keys(wrongPaths))('with a path that is %s', (kind) => {
 
 test('a forged block is rejected with the path of the true block', async () => {
   expect((await read(forged, pathIn(channel, NUMBER))).outcome).toBe('VERIFICATION_FAILED');
+});
+
+test('a path to a discarded history certifies nothing once the recovery is known', async () => {
+  const administrators = [signerOf(101)];
+  const [before, after] = [SIZE - 1, 5].map((blocks) => {
+    const model = new ModelChannel(firstVoters, CHANNEL, administrators);
+    model.grow(blocks);
+    return model;
+  }) as [ModelChannel, ModelChannel];
+  after.recover(1);
+  after.grow(SIZE);
+  const world = stage();
+  const script: Script = { channel: before, certified: SIZE };
+  serve(world, script);
+  const client = world.client.channel(CHANNEL);
+  await settled(world, client.block(SIZE - 1));
+
+  // An orderer that still has the old data replies late, while the client learns of the recovery.
+  const pathOf = () => pathIn(before, NUMBER);
+  Object.assign(script, { channel: after, certified: after.size, pathOf, delayMs: 900 });
+  const late = client.block(NUMBER).catch(codeOf);
+  await world.time.pass(1);
+  script.delayMs = 0;
+  const recovered = client.block(after.size - 1);
+  await world.time.pass(800);
+  expect(await recovered).toMatchObject({ certified: true });
+  script.served = before;
+  expect(await settled(world, late)).not.toMatchObject({ certified: true });
 });
