@@ -1,6 +1,7 @@
 /** Builds the long chain and the JetStream stream, or reuses those of an earlier run. */
-import { existsSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { type Block, blockFilePath, formatBlockLengths, TILE_WIDTH, toHex } from '@cairn/ledger';
 import { connect } from 'nats';
 import { until } from '../../support/until.ts';
 import { say } from '../bench.ts';
@@ -11,21 +12,53 @@ import { History, PAYLOAD_BYTES } from '../support/ledger/history.ts';
 import { payloadOf, STREAM, SUBJECT } from '../support/load.ts';
 import { format } from '../support/report.ts';
 import { withCleanUp } from '../support/workspace.ts';
-import { idOf } from './ids.ts';
+import { idOf, serialOf } from './ids.ts';
 
 const PUBLISHERS = 1_000;
 const PUBLISH_TIMEOUT_MS = 60_000;
 
-/** Returns the data directory of a channel with three voters, whose last block is `blocks`. */
-export async function ledgerOf(parent: string, blocks: number): Promise<string> {
-  const directory = join(parent, `reads-${blocks}-blocks`);
+/** Pruning always keeps at least this many blocks. */
+export const UNPRUNED_BLOCKS = TILE_WIDTH;
+
+export interface ChainPlan {
+  /** The number of the last block. */
+  readonly blocks: number;
+  /** The transactions in each block. */
+  readonly transactions: number;
+  /** Whether all but the latest blocks are only in an archive. */
+  readonly pruned: boolean;
+}
+
+export const archiveOf = (ledger: string): string => join(ledger, 'archive');
+
+/** Returns the data directory of a channel with three voters. */
+export async function ledgerOf(parent: string, plan: ChainPlan): Promise<string> {
+  const { blocks, transactions, pruned } = plan;
+  const variant = `${transactions > 1 ? `-of-${transactions}` : ''}${pruned ? '-pruned' : ''}`;
+  const directory = join(parent, `reads-${blocks}-blocks${variant}`);
   await buildOnce(directory, (unfinished) => {
     say(`Building a ledger of ${format(blocks)} blocks.`);
-    const roles = ['voter', 'voter', 'voter'] as const;
-    const history = new History({ height: blocks + 1, terms: 1, changes: 0, roles, idOf });
-    return writeLedger(unfinished, history, (writer) => writer.append(history.height));
+    const height = blocks + 1;
+    const history = new History({
+      ...{ height, transactions, terms: 1, changes: 0, roles: ['voter', 'voter', 'voter'] },
+      idOf: (block, index) => idOf(serialOf(block, index, transactions)),
+    });
+    const kept = TILE_WIDTH * Math.floor((height - UNPRUNED_BLOCKS) / TILE_WIDTH);
+    const archive = join(archiveOf(unfinished), toHex(history.genesis.hash));
+    return writeLedger(unfinished, history, (writer) =>
+      pruned
+        ? writer.appendPruned(kept, height, (tile, all) => writeBlockFile(archive, tile, all))
+        : writer.append(height),
+    );
   });
   return directory;
+}
+
+function writeBlockFile(archive: string, index: number, blocks: readonly Block[]): void {
+  const file = join(archive, blockFilePath({ index, width: TILE_WIDTH }));
+  const lengths = formatBlockLengths(blocks.map(({ bytes }) => bytes.length));
+  mkdirSync(dirname(file), { recursive: true });
+  writeFileSync(file, Buffer.concat([lengths, ...blocks.map(({ bytes }) => bytes)]));
 }
 
 /** Returns the directory that holds the data of three JetStream servers. */

@@ -5,7 +5,7 @@ import { type CallerPlan, type CallerReport, runCallers } from '../support/calle
 import { connectWith } from '../support/checkout.ts';
 import { CHANNEL, payloadOf, STREAM, SUBJECT } from '../support/load.ts';
 import { serve } from '../support/worker.ts';
-import { idOf, keyOf } from './ids.ts';
+import { idOf, keyOf, serialOf } from './ids.ts';
 import type { Load } from './loads.ts';
 
 /** One call of the `stream` load reads this many consecutive blocks. */
@@ -16,6 +16,8 @@ export interface ClientPlan {
   /** The checkout whose library connects, or null for JetStream. */
   readonly checkout: string | null;
   readonly sizeBytes: number;
+  /** The transactions in each block. */
+  readonly transactions: number;
 }
 
 export interface ClientRequest extends CallerPlan {
@@ -38,15 +40,23 @@ function expectBlock(actual: number | undefined, expected: number): void {
   if (actual !== expected) throw new Error(`Expected block ${expected}, but got ${actual}.`);
 }
 
-async function connectCairn(url: string, checkout: string, payload: Uint8Array) {
+async function connectCairn(
+  { url, transactions }: ClientPlan,
+  checkout: string,
+  payload: Uint8Array,
+) {
+  const pickFrom = (block: number) => serialOf(block, randomInt(transactions), transactions);
   const channel = (await connectWith(checkout, url)).channel(CHANNEL);
   return {
     write: () => channel.submit(payload, { id: randomUUID() }),
     block: (number) => channel.block(number),
-    lookup: async (number) => expectBlock((await channel.lookup(idOf(number)))?.block, number),
-    prove: (number) => channel.prove(idOf(number)),
+    lookup: async (number) =>
+      expectBlock((await channel.lookup(idOf(pickFrom(number))))?.block, number),
+    transaction: async (number) =>
+      expectBlock((await channel.transaction(idOf(pickFrom(number)))).block, number),
+    prove: (number) => channel.prove(idOf(pickFrom(number))),
     async key(number) {
-      const key = keyOf(number);
+      const key = keyOf(pickFrom(number));
       if ((await channel.key(key).newest()) === null) throw new Error(`${key} was not found.`);
     },
     async stream(from, to) {
@@ -74,11 +84,12 @@ async function connectJetStream(url: string, payload: Uint8Array) {
   } satisfies Operations;
 }
 
-await serve(async ({ url, checkout, sizeBytes }: ClientPlan) => {
+await serve(async (plan: ClientPlan) => {
+  const { url, checkout, sizeBytes } = plan;
   const payload = payloadOf(sizeBytes);
   const operations: Operations = await (checkout === null
     ? connectJetStream(url, payload)
-    : connectCairn(url, checkout, payload));
+    : connectCairn(plan, checkout, payload));
   return async (request: ClientRequest): Promise<ClientReport> => {
     const { operation, blocks } = request;
     const run = operations[operation]!;

@@ -1,7 +1,7 @@
 /** The loads of the `reads` benchmark, and their notation, such as `block,range=10000`. */
 import { parseChoice, UsageError } from '../options.ts';
 
-export const READS = ['block', 'lookup', 'key', 'prove', 'stream'] as const;
+export const READS = ['block', 'lookup', 'transaction', 'key', 'prove', 'stream'] as const;
 
 export interface Load {
   readonly read: (typeof READS)[number];

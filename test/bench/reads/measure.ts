@@ -5,7 +5,7 @@ import type { CairnCluster } from '../support/cairn-cluster.ts';
 import { startCpuMeter } from '../support/cpu-time.ts';
 import { CHANNEL } from '../support/load.ts';
 import type { Figures } from '../support/report.ts';
-import { evictFromCache, ioBytes } from '../support/resources.ts';
+import { evictFromCache, ioBytes, loadIntoCache } from '../support/resources.ts';
 import { sum } from '../support/statistics.ts';
 import type { ReadsOptions } from './flags.ts';
 import type { Load } from './loads.ts';
@@ -61,7 +61,7 @@ async function startOrdererMeter(cluster: CairnCluster) {
     );
   const readDiskBytes = () => sum(orderers.map(({ pid }) => ioBytes(pid, 'read_bytes')));
   const [before, diskBytesBefore] = [await readRequests(), readDiskBytes()];
-  return async (calls: number, isCold: boolean): Promise<Figures> => {
+  return async (calls: number): Promise<Figures> => {
     const requests = (await readRequests()).map((count, at) => count - before[at]!);
     const shares = requests.map((count, at) => [
       `Share of ${at === 0 ? 'the leader' : `follower ${at}`}, %`,
@@ -70,13 +70,14 @@ async function startOrdererMeter(cluster: CairnCluster) {
     return {
       'Requests per read': sum(requests) / calls,
       ...Object.fromEntries(shares),
-      ...(isCold && { 'Disk, KiB/read': (readDiskBytes() - diskBytesBefore) / 1_024 / calls }),
+      'Disk, KiB/read': (readDiskBytes() - diskBytesBefore) / 1_024 / calls,
     };
   };
 }
 
 export async function measure(target: Target, load: Load, options: ReadsOptions): Promise<Figures> {
   if (options.cold) await evictLedger(target, options.blocks);
+  else for (const { directory } of target.cluster?.orderers ?? []) loadIntoCache(directory);
   const readOrderers = target.cluster && (await startOrdererMeter(target.cluster));
   const readCpuUs = startCpuMeter(target.servers);
   const [reads, writes] = await run(target, load, options.blocks, options.seconds);
@@ -91,6 +92,6 @@ export async function measure(target: Target, load: Load, options: ReadsOptions)
       Object.fromEntries(serverCpuUs.map(([kind, us]) => [`CPU of ${kind}`, us]))),
     ...(load.read !== 'stream' && { 'p50, ms': reads.p50, 'p99, ms': reads.p99 }),
     ...(writes && { 'Writer p50, ms': writes.p50, 'Writer p99, ms': writes.p99 }),
-    ...(await readOrderers?.(calls, options.cold)),
+    ...(await readOrderers?.(calls)),
   };
 }

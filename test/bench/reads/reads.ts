@@ -34,19 +34,21 @@ export const readsBench: Bench = {
 };
 
 async function startTargets(workspace: Workspace, options: ReadsOptions): Promise<Target[]> {
-  const { systems, blocks, cold } = options;
+  const { systems, blocks, cold, pruned, transactions } = options;
   const parent = resolve(options.ledgers || workspace.folder);
   const targets: Target[] = [];
   for (const checkout of systems.some((name) => name !== 'jetstream') ? options.checkouts : []) {
-    const ledger = await ledgerOf(parent, blocks);
+    const ledger = await ledgerOf(parent, options);
     targets.push(...(await startCairnTargets(workspace, checkout, ledger, options)));
   }
   // The same client of both checkouts runs back to back.
   targets.sort((a, b) => a.system.localeCompare(b.system, 'en'));
   const loads = options.loads.filter(isJetStreamLoad);
   if (systems.includes('jetstream') && loads.length > 0) {
-    if (cold) say('Skipping jetstream, because --cold applies only to Cairn.');
-    else targets.push(await startJetStreamTarget(workspace, await streamOf(parent, blocks), loads));
+    if (cold || pruned || transactions > 1) {
+      say('Skipping jetstream, because --cold, --pruned and --transactions apply only to Cairn.');
+    } else
+      targets.push(await startJetStreamTarget(workspace, await streamOf(parent, blocks), loads));
   }
   if (targets.length > 0) return targets;
   throw new UsageError('None of the --systems can run these loads.');
@@ -54,7 +56,9 @@ async function startTargets(workspace: Workspace, options: ReadsOptions): Promis
 
 async function compare(workspace: Workspace, options: ReadsOptions): Promise<void> {
   const { blocks, rounds, seconds, cold, loads } = options;
-  const title = `${format(blocks)} blocks, ${cold ? 'cold' : 'warm'} page cache`;
+  const size = options.transactions > 1 ? ` of ${format(options.transactions)} transactions` : '';
+  const chain = `${format(blocks)} ${options.pruned ? 'pruned ' : ''}blocks${size}`;
+  const title = `${chain}, ${cold ? 'cold' : 'warm'} page cache`;
   say(`${title}; ${rounds} rounds of ${seconds} s; REST through a ${options['rest-server']}`);
   const targets = await startTargets(workspace, options);
   settleDisk();

@@ -1,6 +1,7 @@
 /** Starts the clusters that `reads` compares on copies of the long chain, and their clients. */
 import { cpSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { freePorts } from '../../support/ports.ts';
 import { say } from '../bench.ts';
 import { type CairnCluster, startCairn } from '../support/cairn-cluster.ts';
 import type { Checkout } from '../support/checkout.ts';
@@ -16,6 +17,7 @@ import { type LatencyReport, latencyReportOf } from '../support/statistics.ts';
 import { startWorker } from '../support/worker.ts';
 import type { Workspace } from '../support/workspace.ts';
 import { prepareWrk } from '../support/wrk.ts';
+import { archiveOf } from './chains.ts';
 import type { ClientPlan, ClientReport, ClientRequest } from './client-process.ts';
 import type { ReadsOptions } from './flags.ts';
 import type { Load } from './loads.ts';
@@ -95,19 +97,34 @@ export async function startCairnTargets(
       : [];
   const usersFile = join(workspace.folder, 'users.json');
   writeUsersFile(usersFile, null);
+  const address = options.pruned ? `127.0.0.1:${(await freePorts(1))[0]}` : null;
   const cluster = await startCairn(workspace, checkout, {
+    archive: address === null ? undefined : [`http://${address}`],
     usersFile,
     nodeOptions,
     prepare: (orderer) => installLedger(ledger, orderer),
   });
+  const archive =
+    address === null
+      ? null
+      : await cluster.startCli(['archive', '--to', archiveOf(ledger), '--serve', address]);
+  workspace.defer(() => archive?.kill());
   // A process writes its profile only when it exits normally.
   if (isProfiled) workspace.defer(() => cluster.stopAll());
   const seconds = await waitUntilSettled(cluster, isProfiled ? SETTLED_WITH_PROFILER : SETTLED);
   const { leader, followers } = await cluster.findRoles(CHANNEL);
   say(`Cairn in ${checkout.path}: settled in ${format(seconds)} s, led by ${leader[0].name}`);
-  const plan = { url: cluster.broker.url, checkout: checkout.path };
+  const plan = {
+    url: cluster.broker.url,
+    checkout: checkout.path,
+    transactions: options.transactions,
+  };
   const write = hasWriter(loads) ? await startClient(workspace, plan) : null;
-  const servers = { orderers: cluster.orderers, NATS: [cluster.broker] };
+  const servers = {
+    orderers: cluster.orderers,
+    NATS: [cluster.broker],
+    ...(archive && { archive: [archive] }),
+  };
   const targets: Target[] = [];
   if (systems.includes('library')) {
     const read = await startClient(workspace, plan, nodeOptions('client'));
@@ -147,7 +164,7 @@ export async function startJetStreamTarget(
   const folder = join(workspace.folder, 'jetstream');
   cpSync(stream, folder, { recursive: true });
   const { url, roles } = await startJetStream(workspace, { folder, isSynced: true });
-  const start = () => startClient(workspace, { url, checkout: null });
+  const start = () => startClient(workspace, { url, checkout: null, transactions: 1 });
   return {
     system: 'JetStream',
     loads,

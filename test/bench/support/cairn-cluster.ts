@@ -48,6 +48,7 @@ export class Orderer extends OrdererProcess {
       http: { port: ports[0], usersFile: options.usersFile },
       operations: { port: ports[1] },
       limits: options.limits,
+      archive: options.archive,
     };
     writeFileSync(this.place.config, JSON.stringify(config));
   }
@@ -114,6 +115,8 @@ export interface ClusterOptions {
   readonly usersFile?: string;
   /** The `limits` settings of every orderer. */
   readonly limits?: Readonly<Record<string, number>>;
+  /** The URLs from which every orderer reads pruned blocks. */
+  readonly archive?: readonly string[] | undefined;
   /** Returns the Node.js options for an orderer's first start. */
   readonly nodeOptions?: (name: string) => readonly string[];
   /** Runs before an orderer's first start, for example to provide its data. */

@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { DATA_FILE } from '@cairn/store';
 import type { Orderer } from './cairn-cluster.ts';
 import { cpuSecondsOf } from './cpu-time.ts';
 import { settleDisk } from './machine.ts';
@@ -64,6 +65,11 @@ export function evictFromCache(directory: string): void {
   for (const file of filesIn(directory)) {
     execFileSync('dd', [`if=${file}`, 'iflag=nocache', 'count=0', 'status=none']);
   }
+}
+
+/** Reads a data file into the page cache. Some virtual machines reclaim pages that are idle. */
+export function loadIntoCache(directory: string): void {
+  execFileSync('cat', [join(directory, DATA_FILE)], { stdio: 'ignore' });
 }
 
 /** Waits for background work to finish, or for the timeout, and returns how many seconds it took. */

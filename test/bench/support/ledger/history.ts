@@ -1,6 +1,6 @@
 /**
- * The history of an old channel: ten blocks per second, each with one transaction, and evenly spaced
- * elections and changes of settings. The first member proposes every block.
+ * The history of an old channel: ten blocks per second, and evenly spaced elections and changes of
+ * settings. The first member proposes every block.
  */
 import { createHash, randomUUID } from 'node:crypto';
 import {
@@ -45,12 +45,15 @@ export interface HistoryPlan {
   readonly changes: number;
   /** The roles of `orderer1`, `orderer2` and so on. Defaults to one voter and one learner. */
   readonly roles?: readonly ('voter' | 'learner')[];
-  /** Returns the id of a block's transaction. Defaults to a random id. */
-  readonly idOf?: (number: number) => string;
+  /** The transactions in each data block. Defaults to 1. */
+  readonly transactions?: number;
+  /** Returns the id of the transaction at a position. Defaults to a random id. */
+  readonly idOf?: (number: number, index: number) => string;
 }
 
 export class History {
   readonly height: number;
+  readonly transactions: number;
   readonly genesis: Block;
   /** The first block of each term. The genesis block has term 1, and block 1 has term 2. */
   readonly termStarts: readonly number[];
@@ -59,11 +62,13 @@ export class History {
   readonly #voter = signerOf(VOTER);
   readonly #administrator = signerOf('administrator');
   readonly #payload = payloadOf(PAYLOAD_BYTES);
-  readonly #idOf: (number: number) => string;
+  readonly #idOf: (number: number, index: number) => string;
   #config: ChannelConfig;
   #configBlock: Block;
 
-  constructor({ height, terms, changes, roles = ['voter', 'learner'], idOf }: HistoryPlan) {
+  constructor(plan: HistoryPlan) {
+    const { height, terms, changes, roles = ['voter', 'learner'], transactions = 1, idOf } = plan;
+    this.transactions = transactions;
     this.height = height;
     this.#idOf = idOf ?? (() => randomUUID());
     const spread = (count: number, offset: number) =>
@@ -112,14 +117,16 @@ export class History {
         proposer: 1,
         configNumber: isConfig ? number : this.#configBlock.header.number,
       },
-      parts: [isConfig ? this.#changeSettings(number) : this.#transaction(number)],
+      parts: isConfig ? [this.#changeSettings(number)] : this.#transactionsOf(number),
     });
     if (isConfig) this.#configBlock = block;
     return block;
   }
 
-  #transaction(number: number): Uint8Array {
-    return encodeBodyTransaction({ id: parseTxId(this.#idOf(number)), payload: this.#payload });
+  #transactionsOf(number: number): Uint8Array[] {
+    return Array.from({ length: this.transactions }, (_, index) =>
+      encodeBodyTransaction({ id: parseTxId(this.#idOf(number, index)), payload: this.#payload }),
+    );
   }
 
   #changeSettings(number: BlockNumber): Uint8Array {

@@ -27,7 +27,7 @@ import { CHANNEL } from '../load.ts';
 import { crypto, directoryOf, type History, VOTER } from './history.ts';
 import { keptBlockRecords, logRecords, prunedTileRecords, pruningRecords } from './records.ts';
 
-const BATCH_BLOCKS = 5_000;
+const BATCH_TRANSACTIONS = 5_000;
 const BATCH_PRUNED_BLOCKS = 256 * TILE_WIDTH;
 const ID_BYTES = 36;
 const ID_LENGTHS = Uint8Array.of(ID_BYTES);
@@ -46,6 +46,8 @@ const sourcesOf = (block: Block): IndexSource[] =>
 
 const openStore = (disk: Disk) =>
   Store.open(disk, { directory: () => directoryOf(VOTER), randomBytes, filterCacheBytes: 0 });
+
+type ArchiveTile = (tile: number, blocks: readonly Block[]) => void;
 
 export class LedgerWriter {
   readonly #disk: Disk;
@@ -84,10 +86,14 @@ export class LedgerWriter {
     return this.#store.channel(this.#history.genesis.hash);
   }
 
+  get #batchBlocks(): number {
+    return Math.ceil(BATCH_TRANSACTIONS / this.#history.transactions);
+  }
+
   /** Appends signed blocks up to `height`, and waits until the id index needs no more merges. */
   async append(height: number): Promise<void> {
     while (this.#height < height) {
-      const length = Math.min(BATCH_BLOCKS, height - this.#height);
+      const length = Math.min(this.#batchBlocks, height - this.#height);
       const blocks = Array.from({ length }, () => this.#buildNext());
       await this.#commit(
         blocks.flatMap((block) => this.#entriesOf(block)),
@@ -104,16 +110,18 @@ export class LedgerWriter {
 
   /**
    * Writes what pruning leaves of the blocks below `kept`, and then appends blocks up to `height`.
-   * Only the blocks that pruning keeps are built. The others get an invented hash and a random id.
+   * If `archive` is given, it receives the blocks of each pruned tile. Otherwise, only the blocks that
+   * pruning keeps are built, and the others get an invented hash and a random id.
    */
-  async appendPruned(kept: number, height: number): Promise<void> {
+  async appendPruned(kept: number, height: number, archive?: ArchiveTile): Promise<void> {
     const records = logRecords(this.#disk, this.#history, kept - 1);
     await new Promise<void>((done) => this.#disk.commit(records, done));
     this.#store = openStore(this.#disk);
+    const batchBlocks = archive ? this.#batchBlocks : BATCH_PRUNED_BLOCKS;
     while (this.#height < kept) {
-      const end = Math.min(kept, this.#height + BATCH_PRUNED_BLOCKS);
+      const end = Math.min(kept, this.#height + batchBlocks);
       const sources: IndexSource[] = [];
-      while (this.#height < end) this.#addPrunedTile(sources);
+      while (this.#height < end) this.#addPrunedTile(sources, archive);
       await this.#commit([], sources);
     }
     await this.append(height);
@@ -121,16 +129,17 @@ export class LedgerWriter {
     await new Promise<void>((done) => this.#disk.commit(pruning, done));
   }
 
-  #addPrunedTile(sources: IndexSource[]): void {
+  #addPrunedTile(sources: IndexSource[], archive: ArchiveTile | undefined): void {
     const { configNumbers } = this.#history;
     const tile = Math.floor(this.#height / TILE_WIDTH);
     const bytes = Buffer.from(randomBytes((TILE_WIDTH * ID_BYTES) / 2).toString('hex'));
     const hashes = [...this.#edge[0]!];
-    const keptBlocks: Block[] = [];
+    const built: Block[] = [];
+    const isKept = (number: number) => configNumbers.has(number) || configNumbers.has(number + 1);
     while (hashes.length < TILE_WIDTH) {
-      if (configNumbers.has(this.#height) || configNumbers.has(this.#height + 1)) {
-        keptBlocks.push(this.#buildNext());
-        sources.push(...sourcesOf(keptBlocks.at(-1)!));
+      if (archive !== undefined || isKept(this.#height)) {
+        built.push(this.#buildNext());
+        sources.push(...sourcesOf(built.at(-1)!));
       } else {
         const ids = { bytes, count: 1, idStarts: ID_STARTS[hashes.length]!, idLengths: ID_LENGTHS };
         sources.push({ block: this.#height, ids, leaves: INVENTED_HASH });
@@ -138,6 +147,8 @@ export class LedgerWriter {
       }
       hashes.push(this.#newestHash);
     }
+    archive?.(tile, tile === 0 ? [this.#history.genesis, ...built] : built);
+    const keptBlocks = built.filter(({ header }) => isKept(header.number));
     const records = keptBlocks.flatMap((block) => keptBlockRecords(this.#history, block));
     this.#disk.commit([...prunedTileRecords(tile, hashes), ...records], () => {});
   }
