@@ -38,7 +38,7 @@ export class TransactionLookup {
   readonly #chain: ChainRecord;
   readonly #blocks: ChannelBlocks;
   readonly #configNumbers = new Set<number>();
-  /** A cache of the blocks that hold the originals of recently resubmitted transactions. */
+  /** A cache of the blocks whose transactions were recently looked up or resubmitted. */
   readonly #heads = new Map<number, Pick<TransactionLocation, 'blockHash' | 'timestampMs'>>();
 
   constructor(chain: ChainRecord, blocks: ChannelBlocks) {
@@ -112,9 +112,10 @@ export class TransactionLookup {
 
   #summaryOf(number: number): Pick<TransactionLocation, 'blockHash' | 'timestampMs'> {
     const read = () => {
-      const blockHash = toHex(this.#blocks.hashOf(number));
-      if (this.#chain.store.isPruned(number)) return { blockHash, timestampMs: 0 };
-      const head = unlessDamaged(() => this.#blocks.headOf(number));
+      // Reading a head checks the whole record, so the hash and the time share one read.
+      const isPruned = this.#chain.store.isPruned(number);
+      const head = isPruned ? null : unlessDamaged(() => this.#blocks.headOf(number));
+      const blockHash = toHex(head?.hash ?? this.#blocks.hashOf(number));
       return { blockHash, timestampMs: head?.header.timestampMs ?? 0 };
     };
     return getOrCreate(this.#heads, number, read, CACHED_HEADS_MAX);
