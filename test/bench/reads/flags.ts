@@ -9,8 +9,6 @@ const SYSTEMS = ['library', 'rest', 'jetstream'] as const;
 /** More would exceed the default limit on the size of a block. */
 const TRANSACTIONS_MAX = 1_800;
 
-export type System = (typeof SYSTEMS)[number];
-
 export const flags = {
   loads: {
     value: 'block,range=10000 block lookup key prove stream block,writer=25 prove,writer=25',
