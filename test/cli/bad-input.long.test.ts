@@ -78,6 +78,7 @@ test.each([
   'verify --genesis @genesis --proof @proof --witnesses @{}',
   'config print --config @{}',
   'orderer restore @{} --to @restored',
+  'orderer accept-log-loss @{}',
   'orderer downgrade @{}',
   'channel create --dry-run -f @{}',
   'channel config diff -c mychannel -f @{}',

@@ -26,7 +26,7 @@ export type { FileDisk } from './lmdb/lmdb-disk.ts';
 export { DATA_FILE } from './lmdb/lmdb-file.ts';
 export { BACKUPS_DIRECTORY, isUnfinishedBackup, newBackupName } from './lmdb/partial-copies.ts';
 export { type DiskOptions, openLmdbDisk, withLmdbDisk } from './open-disk.ts';
-export { dataSetAsideMs, openDataDirectory } from './recovery/damaged-data.ts';
+export { acceptLogLoss, dataSetAsideMs, openDataDirectory } from './recovery/damaged-data.ts';
 export { LOST_RECORDS, renumberData, restoreData } from './recovery/restore.ts';
 export type { UnverifiedMark } from './recovery/unverified.ts';
 export { type StoreFinding, verifyStore } from './recovery/verify.ts';

@@ -24,15 +24,19 @@ import { type LogLoss, type Replay, replayLog } from './wal/replay.ts';
 export interface DiskOptions extends LmdbDiskOptions {
   /**
    * Called if commits may be missing from the log. Unless the disk is read-only, the data then gets
-   * a new identity. Without this option, opening fails instead, and nothing is changed.
+   * a new identity. Without this option, or if it throws, opening fails and nothing is changed.
+   * `remaining` shows the data with the commits that could be replayed.
    */
-  readonly acceptLostLog?: ((error: StoreError) => void) | undefined;
+  readonly acceptLostLog?: ((error: StoreError, remaining: Disk) => void) | undefined;
+  /** Reports read errors, including those that the second copy of a record makes up for. */
+  readonly warn?: ((message: string) => void) | undefined;
   /** For a working copy: the directory of the original, whose log is read but not modified. */
   readonly logDirectory?: string;
 }
 
 const LOSS_DESCRIPTIONS: Readonly<Record<LogLoss, string>> = {
   missing: 'is missing',
+  unreadable: 'cannot be read',
   foreign: 'does not belong to this data file',
   damaged: 'is damaged',
   outdated: 'is older than the data file',
@@ -44,15 +48,18 @@ function readReplay(dataFile: DataFile, options: DiskOptions): Replay | null {
   const { directory, logDirectory = directory, acceptLostLog } = options;
   const gate = readGate(dataFile);
   if (gate === null) return null;
-  const replay = replayLog(gate, readLogFile(logDirectory, gate.logBytes));
+  const replay = replayLog(gate, readLogFile(logDirectory, gate.logBytes, options.warn));
   if (replay.loss === null) return replay;
   const path = join(logDirectory, LOG_FILE);
   const problem = `The write-ahead log ${path} ${LOSS_DESCRIPTIONS[replay.loss]}, so the latest blocks may be missing.`;
   const remedy =
-    'Put the original log back, or see "Lost write-ahead log" in docs/operations/recover.md.';
+    'Make the original log available, or see "Lost write-ahead log" in docs/operations/recover.md.';
   if (acceptLostLog === undefined)
     throw new StoreError('DATA_FILE_DAMAGED', `${problem} ${remedy}`, { path });
-  acceptLostLog(new StoreError('DATA_FILE_DAMAGED', problem, { path }));
+  acceptLostLog(
+    new StoreError('DATA_FILE_DAMAGED', problem, { path }),
+    replayedView(dataFile, replay.operations),
+  );
   return replay;
 }
 
@@ -114,7 +121,7 @@ export async function withLmdbDisk<T>(options: DiskOptions, work: (disk: FileDis
 export async function changeData(
   directory: string,
   operationsOf: (disk: Disk) => readonly DiskOperation[],
-  options: Pick<DiskOptions, 'acceptLostLog' | 'logDirectory'> = {},
+  options: Pick<DiskOptions, 'acceptLostLog' | 'logDirectory' | 'warn'> = {},
 ): Promise<void> {
   const dataFile = await openReplayed({ ...options, directory, fatal: () => {} });
   try {

@@ -21,6 +21,7 @@ import { fatal } from '@cairn/test/support/fatal';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { damageFile } from '@cairn/test/support/page-damage';
 import { pretendPlatform } from '@cairn/test/support/pretend-platform';
+import { canReadDirectly, failReads, lastRecordIn } from '@cairn/test/support/read-errors';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { commitDurably, remove } from '../src/disk.ts';
 import { requireStoreRecord } from '../src/format/catalog.ts';
@@ -40,7 +41,8 @@ import { encodeFiller, SECTOR_BYTES } from '../src/wal/log-format.ts';
 import type { LogOptions } from '../src/wal/logged-disk.ts';
 import { firstWrong, nextWrite, openAsOrderer, openStore } from './support/fixture.ts';
 
-const BLOCKS = 12;
+/** Block 10 is a config block, which would bypass the log. */
+const BLOCKS = 9;
 const INTACT = { blocks: BLOCKS, fault: null, isRenumbered: false };
 const RENUMBERED = { ...INTACT, isRenumbered: true };
 /** Block 1 changes the vote, so it is the last one in the data file. */
@@ -246,24 +248,52 @@ describe('after a crash', () => {
     expect([await restart(directory), filesIn(directory)]).toEqual([expected, files]);
   });
 
-  test('an unreadable sector of the log is replaced by its copy', async () => {
+  test.for([
+    ['with', true],
+    ['without', false],
+  ] as const)(
+    'an unreadable sector is reported, and its copy is read %s direct I/O',
+    async ([, isDirect], { skip }) => {
+      const { directory, log } = await crashed();
+      skip(isDirect && !canReadDirectly(log), 'This system has no direct I/O.');
+      const bad = lastRecordIn(log);
+      const cacheUnitBytes = isDirect ? 1024 * 1024 : SECTOR_BYTES;
+      failReads(log, { from: bad.from, to: bad.from + 512, cacheUnitBytes, isDirect });
+      const warn = vi.fn();
+      expect(await withLmdbDisk({ directory, fatal, warn }, inspect)).toEqual(INTACT);
+      expect(warn.mock.calls).toEqual([
+        [expect.stringContaining(`4096 bytes are unreadable, starting at offset ${bad.from}.`)],
+      ]);
+    },
+  );
+
+  test('a last record with two unreadable copies does not count as torn', async () => {
     const { directory, log } = await crashed();
-    const original = fs.readSync;
-    const failing = (
-      descriptor: number,
-      bytes: Buffer,
-      start: number,
-      length: number,
-      offset: number,
-    ) => {
-      if (offset === 0 && fs.fstatSync(descriptor).ino === ino)
-        throw Object.assign(new Error('EIO'), { code: 'EIO' });
-      return original(descriptor, bytes, start, length, offset);
-    };
-    const { ino } = fs.statSync(log);
-    vi.spyOn(fs, 'readSync').mockImplementation(failing as typeof fs.readSync);
-    syncBuiltinESMExports();
-    expect(await restart(directory)).toEqual(INTACT);
+    failReads(log, lastRecordIn(log));
+    await expect(emptyLog(directory)).rejects.toThrow(/cannot be read/);
+    expect(await restart(directory)).toEqual({ ...RENUMBERED, blocks: BLOCKS - 1 });
+    expect(filesIn(directory)[0]).toMatch(/^damaged-\d+\.wal$/);
+  });
+
+  test('a log that outlasts its replay or a stop is deleted without a warning', async () => {
+    const { directory, log } = await crashed();
+    const bytes = readFileSync(log);
+    await emptyLog(directory);
+    writeFileSync(log, bytes);
+    expect([await restart(directory), filesIn(directory)]).toEqual([INTACT, ['data.mdb']]);
+  });
+
+  test.each([
+    ['unreadable', (log: string) => failReads(log, { from: 0, to: LOG_BYTES })],
+    ['erased', (log: string) => writeFileSync(log, readFileSync(log).fill(0, 0, SECTOR_BYTES))],
+  ])('a leftover log with %s sectors is kept', async (_, damage) => {
+    const { directory, log } = await crashed();
+    const bytes = readFileSync(log);
+    await emptyLog(directory);
+    writeFileSync(log, bytes);
+    damage(log);
+    await restart(directory);
+    expect(filesIn(directory)).toEqual(['data.mdb', expect.stringMatching(/^replaced-/)]);
   });
 
   test('a log beside a lowered gate is kept, but not replayed', async () => {
@@ -286,6 +316,7 @@ describe('a lost log', () => {
       /is missing/,
     );
     await expect(emptyLog(directory)).rejects.toThrow(/is missing/);
+    await expect(renumberData(directory, 5)).rejects.toThrow(/is missing/);
     expect(await restart(directory)).toEqual(WITHOUT_LOG);
   });
 

@@ -79,7 +79,8 @@ export class LoggedContent {
     this.#isPowerFailing = true;
     if (torn !== undefined) this.log.commit(torn, () => {});
     const gate = readGate(this.#database);
-    const { operations = [], loss = null } = gate === null ? {} : replayLog(gate, this.#file);
+    const { operations = [], loss = null } =
+      gate === null ? {} : replayLog(gate, { bytes: this.#file });
     if (loss !== null) throw new Error(`After a crash, the write-ahead log is lost (${loss}).`);
     this.#database.apply(operations);
     const [found, wanted] = [this.#database.puts(), expected.puts()];

@@ -13,6 +13,7 @@ import { configCommand } from './monitoring/config.ts';
 import { doctorCommand } from './monitoring/doctor.ts';
 import { explainCommand } from './monitoring/explain.ts';
 import { statusCommand } from './monitoring/status.ts';
+import { acceptLogLossCommand } from './orderers-and-channels/accept-log-loss.ts';
 import { adminCommand } from './orderers-and-channels/admin.ts';
 import { backupCommand, restoreCommand } from './orderers-and-channels/backup.ts';
 import { channelCommand } from './orderers-and-channels/channel.ts';
@@ -65,6 +66,7 @@ export const topics: Readonly<Record<string, readonly Command[]>> = {
     undrainCommand,
     backupCommand,
     restoreCommand,
+    acceptLogLossCommand,
     downgradeCommand,
     channelCommand,
     memberCommand,

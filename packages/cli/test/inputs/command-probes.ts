@@ -90,6 +90,7 @@ export const baselines: Readonly<Record<string, readonly [words: string, output:
   'orderer undrain': ['orderer2', /orderer2 can lead again/],
   'orderer backup': ['orderer2', /orderer2 has written/],
   'orderer restore': ['{data} --to {restored}', /Add --force/],
+  'orderer accept-log-loss': ['{scratch}/empty', /empty/],
   'orderer downgrade': ['{scratch}/empty', /empty/],
   'channel create': ['-f {definition}', /mychannel.*exists/],
   'channel join': ['-f {genesis}', /will store and serve mychannel/],
@@ -297,6 +298,7 @@ const evidence: Readonly<Record<string, Evidence>> = {
   'orderer restore <orderer>': ['orderer1', /either an orderer name or a data directory/],
   'orderer restore --to': '{scratch}/restored-again',
   'orderer restore --force': [true, /Restored the backup/],
+  'orderer accept-log-loss <data>': '{missing}',
   'orderer downgrade --to': testedIn('test/releases/crashed-store.long'),
   'orderer downgrade <data>': '{missing}',
   'channel config <step>': inBaseline,
@@ -433,7 +435,13 @@ const OFFLINE = [
     (flag) => `verify --${flag}`,
   ),
   ...['config print', 'orderer rotate-key', 'orderer'].map((name) => `${name} --config`),
-  ...['logs -', 'orderer restore', 'orderer downgrade', 'archive --serve'],
+  ...[
+    'logs -',
+    'orderer restore',
+    'orderer accept-log-loss',
+    'orderer downgrade',
+    'archive --serve',
+  ],
   ...['witness --from', 'witness --registration'],
 ];
 

@@ -254,7 +254,7 @@ export const exemptions: Readonly<Record<string, readonly string[]>> = {
   ],
   'It changes only local files, and asks no orderer.': [
     ...['init', 'user', 'orderer restore', 'orderer downgrade', 'orderer rotate-key --config'],
-    ...['organization export', 'organization add'],
+    ...['orderer accept-log-loss', 'organization export', 'organization add'],
   ],
   'It is a service, and has its own tests for outages.': [
     'orderer --config',

@@ -24,6 +24,8 @@ const { O_APPEND, O_CREAT, O_EXCL, O_NOFOLLOW, O_RDONLY, O_RDWR, O_TRUNC, O_WRON
 /** These flags mean the same as in `fs.open`. */
 const FLAGS = {
   r: O_RDONLY,
+  /** Bypasses the page cache, except on macOS. Buffers and offsets must be aligned to sectors. */
+  'r-direct': O_RDONLY | (constants.O_DIRECT ?? 0),
   'r+': O_RDWR,
   /** On Linux, each write returns only when it is durable. */
   'r+-synced': O_RDWR | constants.O_DSYNC,
@@ -90,7 +92,7 @@ export function createEntry(path: string, mode: number, model?: Stats, flags = F
 
 /** Returns a file descriptor. The caller is responsible for syncing the file and its directory. */
 export function openFile(path: string, flags: keyof typeof FLAGS, mode = 0o666): number {
-  const verb = flags === 'r' ? 'read' : 'write';
+  const verb = flags === 'r' || flags === 'r-direct' ? 'read' : 'write';
   return attempt(verb, path, () => openWithFlags(path, FLAGS[flags], mode));
 }
 

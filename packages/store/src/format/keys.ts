@@ -101,9 +101,12 @@ export const tableRange = (slot: number, table: number) =>
 
 export const isChannelRecord = (key: Uint8Array): boolean => key[0] === RECORDS;
 
+export const isInTable = (key: Uint8Array, table: Table): boolean =>
+  isChannelRecord(key) && key[KEY_SUFFIX_OFFSET - 1] === table;
+
 /** Blocks and pre-migration copies are the only records that do not end with their own checksum. */
 export const hasOwnChecksum = (key: Uint8Array): boolean =>
-  key[0] !== FORMER && !(key[0] === RECORDS && key[KEY_SUFFIX_OFFSET - 1] === TABLES.block);
+  key[0] !== FORMER && !isInTable(key, TABLES.block);
 
 export const preparedNameOf = (key: Uint8Array): string =>
   Buffer.from(key.subarray(1)).toString('latin1');

@@ -5,7 +5,11 @@
  * empty one if the records cannot be located. The damaged file is kept because it may hold the only
  * copy of some blocks. Crashes alone never replace a file, because a bug can crash every member at
  * once.
+ *
+ * A lost write-ahead log gives the data a new identity, unless only an operator may accept the loss
+ * (only-voter.ts).
  */
+import { randomBytes } from 'node:crypto';
 import { readdirSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { linkFile, movePath, PARTIAL_SUFFIX, removeTree } from '@cairn/platform/files';
@@ -16,14 +20,17 @@ import {
 } from '../compat/first-release-format.ts';
 import { forgetFirstLock, mayHaveFirstLock, takeFirstLock } from '../compat/first-release-lock.ts';
 import { commitDurably, type Disk } from '../disk.ts';
-import { isDamage, type StoreError } from '../errors.ts';
+import { isDamage, StoreError } from '../errors.ts';
 import { readStoreRecord } from '../format/catalog.ts';
+import { prepareDirectory } from '../lmdb/data-directory.ts';
 import { lockDirectory } from '../lmdb/directory-lock.ts';
 import type { FileDisk, LmdbDiskOptions } from '../lmdb/lmdb-disk.ts';
 import { DATA_FILE } from '../lmdb/lmdb-file.ts';
-import { openReplayed } from '../open-disk.ts';
+import { type DiskOptions, openReplayed, withLmdbDisk } from '../open-disk.ts';
+import { deriveDirectoryId } from '../store.ts';
 import { setLogAside } from '../wal/log-file.ts';
 import { type LogOptions, startLog } from '../wal/logged-disk.ts';
+import { whyLogIsNeeded } from './only-voter.ts';
 import { renumberData } from './restore.ts';
 import { type Salvage, salvageRecords } from './salvage.ts';
 
@@ -49,31 +56,83 @@ export interface DataDirectoryPorts {
   warn?(message: string): void;
 }
 
+export interface DataDirectoryOptions extends LmdbDiskOptions, LogOptions {
+  /** For tests whose blocks are not real: replaces the check of the channels' membership. */
+  readonly whyLogIsNeeded?: typeof whyLogIsNeeded;
+}
+
 /**
  * Like `openLmdbDisk`, but also migrates data from release 0.1, sets a damaged file aside, and starts
  * a new write-ahead log.
  */
 export async function openDataDirectory(
-  options: LmdbDiskOptions & LogOptions,
+  given: DataDirectoryOptions,
   ports: DataDirectoryPorts,
 ): Promise<FileDisk> {
+  const acceptLostLog = (error: StoreError, remaining: Disk): void => {
+    const reason = (given.whyLogIsNeeded ?? whyLogIsNeeded)(remaining);
+    if (reason !== null) throw logNeededError(error, reason, given.directory);
+    ports.logLost?.(error);
+  };
+  const options = { ...given, acceptLostLog, warn: (message: string) => ports.warn?.(message) };
   try {
     return await openAndValidate(options, ports);
   } catch (error) {
     if (!isDamage(error)) throw error;
-    const path = join(options.directory, `damaged-${ports.wallMs()}.mdb`);
-    const salvage = await replaceDataFile(options, path, ports);
+    const path = damagedFilePath(options.directory, ports.wallMs());
+    const salvage = await replaceDataFile(options, path, () => ports.numbers().fresh);
     const [isSalvaged, isRenumbered] = [salvage !== 'failed', salvage === 'possiblyStale'];
     ports.setAside({ error, path, isSalvaged, isRenumbered });
     return await openAndValidate(options, ports);
   }
 }
 
-/** After an interruption, the next start tries again. */
+/** The code must not count as damage, which would start a salvage. */
+function logNeededError(loss: StoreError, reason: string, directory: string): StoreError {
+  const remedies = `Make the original log available, and start the orderer again. If the log is permanently lost, run "cairn orderer accept-log-loss ${directory}" to continue without those blocks.`;
+  const message = `${loss.message} ${reason}, so it did not start, and changed nothing. ${remedies} See "Lost write-ahead log" in docs/operations/recover.md.`;
+  return new StoreError('DATA_FILE_UNUSABLE', message, loss.details);
+}
+
+/**
+ * Lets a stopped orderer continue without the lost part of its log, under a new identity. Returns a
+ * description of the loss, or null if there is none, in which case the log is only replayed.
+ */
+export async function acceptLogLoss(
+  directory: string,
+  warn: (message: string) => void,
+): Promise<string | null> {
+  prepareDirectory(directory, true);
+  let loss = null as string | null;
+  const acceptLostLog = ({ message }: StoreError): void => {
+    loss = message;
+  };
+  const options = { directory, fatal: () => {}, acceptLostLog, warn };
+  try {
+    await withLmdbDisk(options, () => {});
+  } catch (error) {
+    if (!isDamage(error)) throw error;
+    // The log is replayed into the salvaged copy, so its loss can be accepted only in a salvage.
+    const path = damagedFilePath(directory, Date.now());
+    const newIdentity = () => deriveDirectoryId(randomBytes(8));
+    await replaceDataFile(options, path, newIdentity, (salvage) => {
+      if (salvage === 'failed') throw error;
+      return loss !== null;
+    });
+    if (loss !== null) warn(`The data file is damaged too. It was salvaged, and kept as ${path}.`);
+  }
+  return loss;
+}
+
+const damagedFilePath = (directory: string, wallMs: number): string =>
+  join(directory, `damaged-${wallMs}.mdb`);
+
+/** Changes nothing unless the salvage `isWanted`. After an interruption, it can be repeated. */
 async function replaceDataFile(
-  options: LmdbDiskOptions,
+  options: DiskOptions,
   keptPath: string,
-  ports: DataDirectoryPorts,
+  newIdentity: () => number,
+  isWanted = (_: Salvage): boolean => true,
 ): Promise<Salvage> {
   const { directory } = options;
   const path = join(directory, DATA_FILE);
@@ -81,7 +140,8 @@ async function replaceDataFile(
   const lock = await lockDirectory(directory);
   try {
     const salvage = await salvageRecords(path, { ...options, directory: unfinished });
-    if (salvage === 'possiblyStale') await renumberData(unfinished, ports.numbers().fresh);
+    if (!isWanted(salvage)) return salvage;
+    if (salvage === 'possiblyStale') await renumberData(unfinished, newIdentity());
     const isSalvaged = salvage !== 'failed';
     // Prefer a hard link to a rename, so that a crash here cannot leave the directory without a
     // data file. The orderer would then start with no data.
@@ -117,14 +177,14 @@ export function dataSetAsideMs(directory: string): number | null {
 
 /** Opens the disk and validates the store record, without which no other record can be found. */
 async function openAndValidate(
-  options: LmdbDiskOptions & LogOptions,
+  options: DiskOptions & LogOptions,
   ports: DataDirectoryPorts,
 ): Promise<FileDisk> {
   const { directory } = options;
   // If `isLocked` is true, `openReplayed` takes the lock of release 0.1. Otherwise the migration
   // must take that lock, because a 0.1 orderer could start in the meantime.
   const isLocked = mayHaveFirstLock(directory);
-  const disk = await openReplayed({ ...options, acceptLostLog: (error) => ports.logLost?.(error) });
+  const disk = await openReplayed(options);
   try {
     if (isFirstFormat(disk)) await migrate(disk, directory, isLocked, ports);
     readStoreRecord(disk);

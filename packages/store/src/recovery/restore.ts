@@ -39,6 +39,8 @@ export interface RestoreOptions {
   readonly isLossAccepted?: boolean;
   /** Reports progress as a fraction from 0 to 1. */
   readonly onProgress?: OnProgress;
+  /** Reports errors in reading the backup's write-ahead log. */
+  readonly warn?: (message: string) => void;
 }
 
 /** The `record` in the details of the error that `isLossAccepted` prevents. */
@@ -83,7 +85,11 @@ export async function restoreData(options: RestoreOptions): Promise<Restored> {
     const acceptLostLog = ({ message }: StoreError): void => {
       warnings.lostLog = message;
     };
-    await changeData(unfinished, () => [], { logDirectory: from, acceptLostLog });
+    await changeData(unfinished, () => [], {
+      warn: options.warn,
+      logDirectory: from,
+      acceptLostLog,
+    });
     const { damage, intactSlots } = await checkRecords(unfinished, stage(0.4, 0.9));
     if (salvage === 'possiblyStale')
       damage.unshift('the data file, whose latest write may be missing');
@@ -107,10 +113,10 @@ export async function restoreData(options: RestoreOptions): Promise<Restored> {
 
 /**
  * Gives a stopped orderer's data a new identity (directory number). The orderer keeps its blocks,
- * but must rejoin its channels as a new Raft node.
+ * but must rejoin its channels as a new Raft node. Rejects if the write-ahead log is lost.
  */
 export async function renumberData(directory: string, directoryId: number): Promise<void> {
-  await changeData(directory, (disk) => renumberedStore(disk, directoryId), { acceptLostLog() {} });
+  await changeData(directory, (disk) => renumberedStore(disk, directoryId));
   syncPath(join(directory, DATA_FILE));
 }
 

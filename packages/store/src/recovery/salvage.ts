@@ -41,8 +41,7 @@ import {
   usableMetas,
 } from '../lmdb/data-file.ts';
 import { BIG_DATA_FLAG, keyOf, type Leaf, liveNodesOf, readLeaves } from '../lmdb/data-pages.ts';
-import type { LmdbDiskOptions } from '../lmdb/lmdb-disk.ts';
-import { withLmdbDisk } from '../open-disk.ts';
+import { type DiskOptions, withLmdbDisk } from '../open-disk.ts';
 import { readGate } from '../wal/gate.ts';
 import { markAllUnverified } from './unverified.ts';
 
@@ -58,7 +57,7 @@ const VALUE_BYTES_MAX = 64 * 1024 * 1024;
 export type Salvage = 'current' | 'possiblyStale' | 'failed';
 
 /** Writes the intact records of the file at `path`, and those of its log, to a new data directory. */
-export async function salvageRecords(path: string, options: LmdbDiskOptions): Promise<Salvage> {
+export async function salvageRecords(path: string, options: DiskOptions): Promise<Salvage> {
   const file = await open(path, 'r');
   try {
     const newest = await unlessDamaged(() => newestMeta(path, file.fd));
@@ -85,8 +84,8 @@ async function unlessDamaged<Result>(work: () => Result): Promise<Awaited<Result
 }
 
 /** Returns whether the copy is known to be current, or null if it is not a store. */
-async function copyTree(path: string, file: FileHandle, meta: Meta, options: LmdbDiskOptions) {
-  const { directory, fatal, signal, onCheckProgress: onProgress } = options;
+async function copyTree(path: string, file: FileHandle, meta: Meta, options: DiskOptions) {
+  const { directory, fatal, warn, signal, onCheckProgress: onProgress } = options;
   let isCurrent = await withLmdbDisk({ directory, fatal }, async (disk) => {
     const copy = new RecordCopy(path, file, disk);
     const salvageLeaves = (leaves: readonly Leaf[]) => copy.add(leaves);
@@ -97,11 +96,12 @@ async function copyTree(path: string, file: FileHandle, meta: Meta, options: Lmd
     if (rebuilt.length > 0) await commitDurably(disk, rebuilt);
     return areLeavesCurrent && !copy.hasTwoVersions && rebuilt.length === 0;
   });
-  const acceptLostLog = (): void => {
+  const acceptLostLog: DiskOptions['acceptLostLog'] = (error, remaining) => {
+    options.acceptLostLog?.(error, remaining);
     isCurrent = false;
   };
   return withLmdbDisk(
-    { directory, fatal, logDirectory: dirname(path), acceptLostLog },
+    { directory, fatal, logDirectory: dirname(path), acceptLostLog, warn },
     async (disk) => {
       if (readStoreRecord(currentFormatView(disk)) === null) return null;
       await commitDurably(disk, markAllUnverified(disk));

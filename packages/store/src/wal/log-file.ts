@@ -1,15 +1,6 @@
 /** The file of the write-ahead log. It exists from an orderer's start until its clean stop. */
 import { randomBytes } from 'node:crypto';
-import {
-  closeSync,
-  existsSync,
-  fstatSync,
-  fsync,
-  readSync,
-  statSync,
-  write,
-  writeFileSync,
-} from 'node:fs';
+import { closeSync, existsSync, fstatSync, fsync, statSync, write, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import {
   errnoOf,
@@ -24,35 +15,24 @@ import { StoreError } from '../errors.ts';
 import type { DataFile } from '../lmdb/lmdb-disk.ts';
 import { DATA_FILE } from '../lmdb/lmdb-file.ts';
 import { startWriteTimeout, writeFailedError, writeStalledError } from '../lmdb/write-errors.ts';
-import { encodeFiller, isUnused, LOG_ID_BYTES, SECTOR_BYTES } from './log-format.ts';
+import { encodeFiller, LOG_ID_BYTES, type LogContent } from './log-format.ts';
+import { readLog } from './log-reader.ts';
+import { isRedundant } from './replay.ts';
 import type { LogDevice } from './write-ahead-log.ts';
 
 export const LOG_FILE = 'data.wal';
 export const LOG_BYTES = 8 * 1024 * 1024;
 
-/** Leaves zeros where the disk cannot read a sector, because its second copy may be readable. */
-function readInto(file: Buffer, descriptor: number, start: number, end: number): void {
-  try {
-    for (let at = start, count = 1; at < end && count > 0; at += count)
-      count = readSync(descriptor, file, at, end - at, at);
-  } catch (error) {
-    if (errnoOf(error) !== 'EIO') throw error;
-    if (end - start <= SECTOR_BYTES) return;
-    for (let at = start; at < end; at += SECTOR_BYTES)
-      readInto(file, descriptor, at, Math.min(end, at + SECTOR_BYTES));
-  }
-}
-
 /** Returns null only if there is no log. A log that cannot be opened may still be intact. */
-export function readLogFile(directory: string, expectedBytes: number): Buffer | null {
+export function readLogFile(
+  directory: string,
+  expectedBytes: number,
+  warn: (message: string) => void = () => {},
+): LogContent | null {
   const path = join(directory, LOG_FILE);
   try {
-    return withDescriptor(openFile(path, 'r'), (descriptor) => {
-      // The extra byte reveals a file that is too long.
-      const file = Buffer.alloc(Math.min(fstatSync(descriptor).size, expectedBytes + 1));
-      readInto(file, descriptor, 0, file.length);
-      return file;
-    });
+    // The extra byte reveals a file that is too long.
+    return readLog(path, expectedBytes + 1, warn);
   } catch (error) {
     if (errnoOf(error) === 'ENOENT') return null;
     throw unusableLog(path, error);
@@ -74,10 +54,17 @@ export function setLogAside(directory: string, stem: string): string | null {
   return kept;
 }
 
-/** Deletes a log without records, which remains if a crash or a full disk interrupts a start. */
-export function removeUnusedLog(directory: string): void {
-  const file = readLogFile(directory, LOG_BYTES);
-  if (file !== null && isUnused(file)) removeFile(join(directory, LOG_FILE));
+/**
+ * Deletes a log that adds nothing to a data file whose gate is lowered. Such a log remains if a crash
+ * or a full disk interrupts a start or a stop.
+ */
+export function removeRedundantLog(
+  directory: string,
+  dataFile: DataFile,
+  warn?: (message: string) => void,
+): void {
+  const file = readLogFile(directory, LOG_BYTES, warn);
+  if (file !== null && isRedundant(file, dataFile)) removeFile(join(directory, LOG_FILE));
 }
 
 export class LogFile implements LogDevice {

@@ -103,28 +103,59 @@ export function isUnused(file: Buffer): boolean {
   return true;
 }
 
+export interface LogContent {
+  readonly bytes: Buffer;
+  /** The numbers of the sectors that the disk could not read. `bytes` has zeros in their place. */
+  readonly unreadable?: ReadonlySet<number>;
+}
+
+const isIntact = (sector: Buffer): boolean =>
+  sector.readUInt32BE() === crc32(sector.subarray(ID_AT));
+const sequenceOf = (sector: Buffer): number => sector.readUIntBE(SEQUENCE_AT, SEQUENCE_BYTES);
+
+const sectorsOf = (file: Buffer): Buffer[] =>
+  Array.from({ length: Math.floor(file.length / SECTOR_BYTES) }, (_, at) =>
+    file.subarray(at * SECTOR_BYTES, (at + 1) * SECTOR_BYTES),
+  );
+
+/** Returns the log id in the first intact sector, or null if there is none. */
+export const findLogId = (file: Buffer): Uint8Array | null =>
+  sectorsOf(file).find(isIntact)?.subarray(ID_AT, SEQUENCE_AT) ?? null;
+
 /** The intact sectors of one log. */
 export class LogSectors {
   /** The highest sequence number in any intact sector, or -1 if there is none. */
   readonly lastSequence: number = -1;
-  /** The size of the sectors that lack the log's id, which even a torn sector keeps. */
+  /** The size of the readable sectors that lack the log's id, which even a torn sector keeps. */
   readonly erasedBytes: number = 0;
   readonly #bySequence = new Map<number, Buffer[]>();
+  /** Every sector in file order, or null if it is not intact. */
+  readonly #sectors: (Buffer | null)[];
+  readonly #unreadable: ReadonlySet<number>;
 
-  constructor(file: Buffer, logId: Uint8Array) {
-    for (let at = 0; at + SECTOR_BYTES <= file.length; at += SECTOR_BYTES) {
-      const sector = file.subarray(at, at + SECTOR_BYTES);
+  constructor({ bytes, unreadable = new Set() }: LogContent, logId: Uint8Array) {
+    const sectors = sectorsOf(bytes);
+    this.#unreadable = unreadable;
+    this.#sectors = sectors.map(() => null);
+    for (const [at, sector] of sectors.entries()) {
+      if (unreadable.has(at)) continue;
       if (!sector.subarray(ID_AT, SEQUENCE_AT).equals(logId)) {
         this.erasedBytes += SECTOR_BYTES;
         continue;
       }
-      if (sector.readUInt32BE() !== crc32(sector.subarray(ID_AT))) continue;
-      const sequence = sector.readUIntBE(SEQUENCE_AT, SEQUENCE_BYTES);
-      const sectors = this.#bySequence.get(sequence) ?? [];
-      sectors[sector.readUInt16BE(INDEX_AT)] = sector;
-      this.#bySequence.set(sequence, sectors);
+      if (!isIntact(sector)) continue;
+      const sequence = sequenceOf(sector);
+      const parts = this.#bySequence.get(sequence) ?? [];
+      parts[sector.readUInt16BE(INDEX_AT)] = sector;
+      this.#bySequence.set(sequence, parts);
+      this.#sectors[at] = sector;
       this.lastSequence = Math.max(this.lastSequence, sequence);
     }
+  }
+
+  /** The sequence numbers that have an intact sector, in ascending order. */
+  get sequences(): number[] {
+    return [...this.#bySequence.keys()].sort((left, right) => left - right);
   }
 
   /** Returns null unless every sector of the record has an intact copy. */
@@ -135,6 +166,56 @@ export class LogSectors {
     return Buffer.concat(
       parts.map((sector) => sector.subarray(PART_AT)),
       payloadBytes,
+    );
+  }
+
+  /**
+   * Returns whether record `sequence` may be complete, and lack a part only because of a read error.
+   * It would follow record `previous`, or start the file if it does not fit there.
+   */
+  mayBeUnreadable(sequence: number, previous: number): boolean {
+    if (this.#unreadable.size === 0) return false;
+    const ends = this.#possibleEndsOf(previous);
+    const total = this.#sectors.length;
+    for (let parts = 1; 2 * parts <= total; parts += 1) {
+      for (const end of ends) {
+        const start = end + 2 * parts > total ? 0 : end;
+        if (this.#fits(sequence, start, parts) && this.#hasUnreadablePart(start, parts))
+          return true;
+      }
+    }
+    return ends.length === 0;
+  }
+
+  /** An intact sector can belong to either copy of its record. Returns none if there is no sector. */
+  #possibleEndsOf(sequence: number): number[] {
+    if (sequence === 0) return [0];
+    const at = this.#sectors.findIndex((each) => each !== null && sequenceOf(each) === sequence);
+    const sector = this.#sectors[at];
+    if (!sector) return [];
+    const parts = sectorsFor(sector.readUInt32BE(LENGTH_AT));
+    const copyStart = at - sector.readUInt16BE(INDEX_AT);
+    return [copyStart, copyStart - parts]
+      .filter((start) => this.#fits(sequence, start, parts))
+      .map((start) => start + 2 * parts);
+  }
+
+  /** A complete record has overwritten its whole range, so any other intact sector rules it out. */
+  #fits(sequence: number, start: number, parts: number): boolean {
+    for (let at = 0; at < 2 * parts; at += 1) {
+      const sector = this.#sectors[start + at];
+      if (sector === null) continue;
+      if (sector === undefined || sequenceOf(sector) !== sequence) return false;
+      if (sector.readUInt16BE(INDEX_AT) !== at % parts) return false;
+    }
+    return true;
+  }
+
+  #hasUnreadablePart(start: number, parts: number): boolean {
+    return Array.from({ length: parts }, (_, at) => [start + at, start + parts + at]).some(
+      (copies) =>
+        copies.every((at) => this.#sectors[at] === null) &&
+        copies.some((at) => this.#unreadable.has(at)),
     );
   }
 }

@@ -4,7 +4,7 @@ import { errnoOf } from '@cairn/platform/files';
 import type { DiskOperation } from '../disk.ts';
 import { assert } from '../errors.ts';
 import { type DataFile, type FileDisk, STOPPING_REASON } from '../lmdb/lmdb-disk.ts';
-import { LOG_BYTES, LogFile, removeUnusedLog, setLogAside } from './log-file.ts';
+import { LOG_BYTES, LogFile, removeRedundantLog, setLogAside } from './log-file.ts';
 import { Overlay } from './overlay.ts';
 import { WriteAheadLog } from './write-ahead-log.ts';
 
@@ -47,7 +47,7 @@ function createIfItFits(dataFile: DataFile, directory: string, bytes: number): L
     return dataFile.freeBytes() < FREE_BYTES_MIN ? null : new LogFile(directory, dataFile, bytes);
   } catch (error) {
     if (!['ENOSPC', 'EDQUOT', 'EFBIG'].includes(errnoOf(error))) throw error;
-    removeUnusedLog(directory);
+    removeRedundantLog(directory, dataFile);
     return null;
   }
 }
@@ -58,11 +58,11 @@ export function startLog(
   { directory, logBytes = LOG_BYTES }: LogOptions,
   warn: (message: string) => void,
 ): FileDisk {
-  removeUnusedLog(directory);
+  removeRedundantLog(directory, dataFile, warn);
   const kept = setLogAside(directory, `replaced-${realClock.wallMs()}`);
   if (kept !== null)
     warn(
-      `The data file does not need the write-ahead log beside it, which was kept as ${kept}. If you replaced the data file by hand, use "cairn orderer restore" instead.`,
+      `The data file does not refer to the write-ahead log beside it, so the log was not replayed. It may hold other blocks, and was kept as ${kept}. If you replaced the data file by hand, use "cairn orderer restore" instead.`,
     );
   const file = createIfItFits(dataFile, directory, logBytes);
   if (file === null) {

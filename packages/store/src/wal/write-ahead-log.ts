@@ -8,7 +8,8 @@
  * I3  Every transfer contains all earlier commits, and records its position in the gate (gate.ts).
  * I4  The database has two headers, and a salvage can fall back to the older one. A record is
  *     therefore written only after both have the gate, and overwritten only after both cover it.
- * I5  Terms, votes and the store's catalog are never logged, so they survive the loss of the log.
+ * I5  Terms, votes, config blocks and the store's catalog are never logged, so they survive the loss
+ *     of the log.
  *
  * The size of the log bounds memory and replay time. I/O and time come in through ports.
  */
@@ -26,13 +27,7 @@ import {
   takeGroup,
 } from '../disk.ts';
 import { assert } from '../errors.ts';
-import {
-  gateCopyKey,
-  isChannelRecord,
-  KEY_SUFFIX_OFFSET,
-  storeKey,
-  TABLES,
-} from '../format/keys.ts';
+import { gateCopyKey, isChannelRecord, isInTable, storeKey, TABLES } from '../format/keys.ts';
 import { lowerGate, raiseGate, readGate } from './gate.ts';
 import {
   decodePayload,
@@ -69,7 +64,9 @@ interface PendingCommit {
 
 /** Deleted blocks must free their pages at once, because a nearly full disk waits for them. */
 const mustBeDirect = ({ type, key }: DiskOperation): boolean =>
-  !isChannelRecord(key) || (type === 'remove' && key[KEY_SUFFIX_OFFSET - 1] === TABLES.block);
+  !isChannelRecord(key) ||
+  (type === 'remove' && isInTable(key, TABLES.block)) ||
+  isInTable(key, TABLES.configBlock);
 
 export class WriteAheadLog {
   readonly #database: Database;

@@ -36,14 +36,17 @@ const leafOf = (block: number, index: number): Uint8Array =>
 /** The number of ids per block. Every other lookup in the tests is for a missing id. */
 export const TRANSACTIONS_PER_BLOCK = 4;
 
-/** Opens a directory with a write-ahead log, and with repairs. */
+/** Opens a directory with a write-ahead log and with repairs, as one of several voters. */
 export const openAsOrderer = (options: LmdbDiskOptions & LogOptions) =>
-  openDataDirectory(options, {
-    wallMs: () => 1,
-    setAside: () => {},
-    numbers: () => ({ known: 1, fresh: 2 }),
-    migrated: () => {},
-  });
+  openDataDirectory(
+    { ...options, whyLogIsNeeded: () => null },
+    {
+      wallMs: () => 1,
+      setAside: () => {},
+      numbers: () => ({ known: 1, fresh: 2 }),
+      migrated: () => {},
+    },
+  );
 
 /** Returns a generator of reproducible random integers. The seed must be positive. */
 export function seededBelow(seed: number): (limit: number) => number {

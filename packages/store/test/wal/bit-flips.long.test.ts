@@ -62,14 +62,14 @@ describe('in the log of a crashed store', { timeout: isFull ? 7_200_000 : 90_000
     const gate = readGate(dataFile)!;
     expect(COMMITS.filter(({ key }) => dataFile.get(key))).toHaveLength(TRANSFERRED);
     await dataFile.close();
-    const [intact, log] = [replayLog(gate, crashed.log), Buffer.from(crashed.log)];
+    const [intact, log] = [replayLog(gate, { bytes: crashed.log }), Buffer.from(crashed.log)];
     expect(intact.loss).toBeNull();
     const bits = Array.from({ length: isFull ? LOG_BITS : 2_000 }, (_, at) =>
       isFull ? at : below(LOG_BITS),
     );
     const harmful = bits.filter((bit) => {
       log[bit >> 3]! ^= 1 << (bit % 8);
-      const isSame = isDeepStrictEqual(replayLog(gate, log), intact);
+      const isSame = isDeepStrictEqual(replayLog(gate, { bytes: log }), intact);
       log[bit >> 3]! ^= 1 << (bit % 8);
       return !isSame;
     });

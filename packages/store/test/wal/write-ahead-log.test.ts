@@ -104,10 +104,12 @@ class Fixture {
   }
 }
 
-function recover(content: Map<string, Uint8Array>, file: Buffer | null) {
+function recover(content: Map<string, Uint8Array>, file: Buffer | null, bad: number[] = []) {
+  const log = file && { bytes: Buffer.from(file), unreadable: new Set(bad) };
+  for (const at of bad) log?.bytes.fill(0, at * SECTOR_BYTES, (at + 1) * SECTOR_BYTES);
   const disk = new MemoryDisk(immediately, new Map(content));
   const gate = readGate(disk);
-  const { operations = [], loss = null } = gate === null ? {} : replayLog(gate, file);
+  const { operations = [], loss = null } = gate === null ? {} : replayLog(gate, log);
   disk.commit(operations, () => {});
   return { state: describeRange(disk), loss };
 }
@@ -187,11 +189,14 @@ test('the store can rewrite its own record, and never sees the gate', () => {
   expect(readGate(fixture.database)?.storeRecord).toEqual(Uint8Array.of(5));
 });
 
-test('votes, the catalog, deleted blocks and large commits go straight to the database', () => {
+test('votes, the catalog, config blocks, deleted blocks and large commits go straight to the database', () => {
   const fixture = started();
   expect(fixture.isLogged(putNumber(1), true)).toBe(false);
   expect(fixture.isLogged(put(storeKey(), Uint8Array.of(5)))).toBe(false);
   expect(fixture.isLogged(remove(numberedKey(0, TABLES.block, 1)))).toBe(false);
+  expect(fixture.isLogged(put(numberedKey(0, TABLES.configBlock, 1), Uint8Array.of(1)))).toBe(
+    false,
+  );
   expect(fixture.isLogged(put(keyOf(1), new Uint8Array(10_000)))).toBe(false);
   expect(fixture.isLogged(putNumber(1))).toBe(true);
 });
@@ -276,6 +281,46 @@ describe('replay', () => {
   test('reports an erased range at the end of the log', () => {
     const { content, file } = started(2);
     expect(recover(content, file.fill(0, 0, 2 * RECORD_BYTES)).loss).toBe('damaged');
+  });
+
+  test('has every commit or reports a loss, whichever two sectors are unreadable', () => {
+    const fixture = started();
+    const sectors = [...new Array(FILE_BYTES / SECTOR_BYTES).keys()];
+    // Records of both sizes make several passes, and some do not fit at the end of the file.
+    for (let number = 3; number < 18; number += 1) {
+      const value = new Uint8Array(number % 3 === 0 ? 5_000 : 9).fill(number);
+      fixture.isLogged(put(keyOf(number), value));
+      const { content, file, log } = fixture;
+      const intact = { state: describeRange(log), loss: null };
+      for (const first of sectors) {
+        expect(recover(content, file, [first])).toEqual(intact);
+        for (const second of sectors.slice(first + 1, first + 3)) {
+          const { state, loss } = recover(content, file, [first, second]);
+          if (state !== intact.state) expect(loss).toBe('unreadable');
+        }
+      }
+    }
+  });
+
+  test('ignores unreadable sectors that cannot hold a needed record', () => {
+    const { content, file, log } = started(4);
+    const intact = { state: describeRange(log), loss: null };
+    // The first record was transferred, and the log has not reached the later sectors.
+    expect(recover(content, file, [0, 1, 11, 12, 13, 14])).toEqual(intact);
+  });
+
+  test('reports an unreadable record at the start of the next pass', () => {
+    const fixture = started();
+    const large = (number: number) => put(keyOf(number), new Uint8Array(5_000).fill(number));
+    for (let number = 3; number < 8; number += 1) fixture.isLogged(large(number));
+    expect(recover(fixture.content, fixture.file, [0, 1, 2, 3]).loss).toBe('unreadable');
+  });
+
+  test('drops a torn record beside an unreadable sector of the previous one', () => {
+    const fixture = started(1);
+    const state = describeRange(fixture.log);
+    fixture.file.fill(1, RECORD_BYTES + 512, RECORD_BYTES + 1_024);
+    expect(recover(fixture.content, fixture.file, [1])).toEqual({ state, loss: null });
   });
 
   test('survives damage to the store record', () => {

@@ -187,6 +187,7 @@ export const restoreCommand = defineCommand({
         replacedName,
         isLossAccepted: force,
         onProgress,
+        warn: (message) => terminal.note(warningLine(message)),
       });
     });
     const { damagedIndexes, damage, lostLog } = await restoring.catch((error: unknown) => {
