@@ -78,6 +78,11 @@ function copyFiles(from: string) {
 
 const crashed = async () => copyFiles((await running()).directory);
 
+function damagePageFlag(data: string): void {
+  const leaf = regionsOf(readDataFile(data)).find(({ name }) => name === 'header of leaf page')!;
+  flipBits(data, [(leaf.start + 18) * 8 + 6]);
+}
+
 /** Intercepts the next write to the log. Returns a function that ends it with this outcome. */
 function holdWrite(): (error: Error | null) => void {
   const spy = vi.spyOn(fs, 'write').mockImplementationOnce(() => {});
@@ -243,8 +248,7 @@ describe('after a crash', () => {
   ])('a damaged file with %s is salvaged and kept', async (which, expected, files) => {
     const { directory, data, log } = await crashed();
     if (which === 'no log') rmSync(log);
-    const leaf = regionsOf(readDataFile(data)).find(({ name }) => name === 'header of leaf page')!;
-    flipBits(data, [(leaf.start + 18) * 8 + 6]);
+    damagePageFlag(data);
     expect([await restart(directory), filesIn(directory)]).toEqual([expected, files]);
   });
 
@@ -319,6 +323,19 @@ describe('a lost log', () => {
     await expect(renumberData(directory, 5)).rejects.toThrow(/is missing/);
     expect(await restart(directory)).toEqual(WITHOUT_LOG);
   });
+
+  test.each(['start', 'salvage'])(
+    'that is needed stops a %s, which changes nothing',
+    async (step) => {
+      const { directory, data, log } = await crashed();
+      rmSync(log);
+      if (step === 'salvage') damagePageFlag(data);
+      const before = readFileSync(data);
+      const opening = openAsOrderer({ directory, fatal, whyLogIsNeeded: () => 'It votes alone' });
+      await expect(opening).rejects.toThrow(/is missing.*It votes alone/);
+      expect([filesIn(directory), readFileSync(data).equals(before)]).toEqual([['data.mdb'], true]);
+    },
+  );
 
   test('is never overwritten', async () => {
     const { directory, log } = await crashed();

@@ -9,8 +9,7 @@ import {
   openDataDirectory,
   Store,
 } from '../../src/index.ts';
-import type { LmdbDiskOptions } from '../../src/lmdb/lmdb-disk.ts';
-import type { LogOptions } from '../../src/wal/logged-disk.ts';
+import type { DataDirectoryOptions } from '../../src/recovery/damaged-data.ts';
 import { sourceOf } from './index-batch.ts';
 
 export const CHANNEL_ID = new Uint8Array(32).fill(0xab);
@@ -37,9 +36,9 @@ const leafOf = (block: number, index: number): Uint8Array =>
 export const TRANSACTIONS_PER_BLOCK = 4;
 
 /** Opens a directory with a write-ahead log and with repairs, as one of several voters. */
-export const openAsOrderer = (options: LmdbDiskOptions & LogOptions) =>
+export const openAsOrderer = (options: DataDirectoryOptions) =>
   openDataDirectory(
-    { ...options, whyLogIsNeeded: () => null },
+    { whyLogIsNeeded: () => null, ...options },
     {
       wallMs: () => 1,
       setAside: () => {},
