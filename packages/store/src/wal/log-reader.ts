@@ -6,6 +6,9 @@ import { fstatSync, readSync } from 'node:fs';
 import { errnoOf, openFile, withDescriptor } from '@cairn/platform/files';
 import { type LogContent, SECTOR_BYTES } from './log-format.ts';
 
+/** Node.js has this global, but only the DOM's types declare it. */
+declare const WebAssembly: { Memory: new (pages: { initial: number }) => { buffer: ArrayBuffer } };
+
 /** Returns false after an I/O error. */
 function tryRead(descriptor: number, target: Uint8Array, position: number): boolean {
   try {
