@@ -79,7 +79,7 @@ const rowsByTopic: Readonly<Record<string, readonly Row[]>> = {
     ['a log of another size counts as damaged', 'wal/log-file',
       'expectedBytes + 1', 'LOG_BYTES + 1', files('another size')],
     ['a restore requires the log', 'recovery/restore',
-      'from, acceptLostLog }', 'from }', files('only a warning')],
+      'from, acceptLostLog,', 'from,', files('only a warning')],
   ],
   'direct commits': [
     ['a new term is logged', 'channel/channel-store',
@@ -176,8 +176,8 @@ const rowsByTopic: Readonly<Record<string, readonly Row[]>> = {
       "Promise<DataFile> { if (!(await import('node:fs')).existsSync(join(options.directory, 'open'))) return openDataFile(options);",
       files('a new identity replays')],
     ['a reader ignores the log', 'open-disk',
-      'replayedView(dataFile, replay.operations)',
-      'replayedView(dataFile, replay.operations.slice(0, 2))', files('a reader and a restore')],
+      ': replayedView(dataFile, replay.operations)',
+      ': replayedView(dataFile, replay.operations.slice(0, 2))', files('a reader and a restore')],
   ],
   'repairs': [
     ['a restore ignores the log', 'recovery/restore',

@@ -312,11 +312,14 @@ describe('replay', () => {
   test('reports an unreadable record at the start of the next pass', () => {
     const fixture = started();
     const large = (number: number) => put(keyOf(number), new Uint8Array(5_000).fill(number));
-    for (let number = 3; number < 8; number += 1) fixture.isLogged(large(number));
+    for (let number = 3; number < 7; number += 1) fixture.isLogged(large(number));
+    fixture.log.commit([large(7)], () => {});
+    expect(fixture.write?.offset).toBe(0);
+    fixture.stepLog();
     expect(recover(fixture.content, fixture.file, [0, 1, 2, 3]).loss).toBe('unreadable');
   });
 
-  test('drops a torn record beside an unreadable sector of the previous one', () => {
+  test('tolerates a torn write beside an unreadable sector of the previous record', () => {
     const fixture = started(1);
     const state = describeRange(fixture.log);
     fixture.file.fill(1, RECORD_BYTES + 512, RECORD_BYTES + 1_024);
