@@ -13,18 +13,21 @@
  * These entries commit the entire local log, because any part of it may have been acknowledged.
  * Administrators should therefore choose the orderer with the longest log.
  *
- * Invariant: this orderer's earlier votes and acknowledgements belong to its previous node, which
- * loses its vote.
+ * Invariants: This orderer's earlier votes and acknowledgements belong to its previous node, which
+ * loses its vote. No follower checks these blocks before they commit, so the orderer verifies them
+ * as a reader would before it changes anything.
  */
 
 import {
   type Approval,
+  advanceChain,
   attempt,
   type Block,
   type ChainState,
   type ChannelConfig,
   checkRecoveryApprovals,
   configBlockPart,
+  encodeKey,
   LedgerError,
   type Node,
   nextNodes,
@@ -33,6 +36,7 @@ import {
   recoveredConfig,
   stepOver,
   toHex,
+  votersOf,
 } from '@cairn/ledger';
 import { type MemberId, type Term, toIndex } from '@cairn/raft';
 import type { ChannelUpdate, EntryToWrite } from '@cairn/store';
@@ -41,6 +45,7 @@ import type { LogPoint } from '../blocks/chain-log.ts';
 import { toStored } from '../blocks/damage.ts';
 import { nextBlock, type Origin } from '../blocks/next-block.ts';
 import type { Channel } from '../channel/channel.ts';
+import { assert } from '../errors.ts';
 import { sentenceOf } from '../submissions/reply-writer.ts';
 import { noDataMessage, type StepRejection } from './bootstrap.ts';
 import type { JoiningOrderer } from './joining-orderer.ts';
@@ -75,6 +80,9 @@ interface Continuation {
  */
 const RECOVERY_TERM_INCREMENT = 1_000_000;
 
+/** Stands in for the new directory number during the checks, because renumbering cannot be undone. */
+const TRIAL_DIRECTORY = Number.MAX_SAFE_INTEGER;
+
 type Done = (outcome: RecoverReply | StepRejection) => void;
 
 /** The orderer that continues alone. */
@@ -103,7 +111,7 @@ function recoverOpen(
   const continuation = continuationOf(survivor, channel);
   const standing = describeLog(survivor, channel, continuation);
   if (request.hash === null) return done(standing);
-  const rejection = checkRecovery(survivor, channel, continuation.state, request);
+  const rejection = checkRecovery(survivor, channel, continuation, request);
   if (rejection !== null) return done(rejection);
   survivor.bootstrap.renumber(
     channel.name,
@@ -134,16 +142,16 @@ function describeLog(
 }
 
 /**
- * Builds the entries that recover the channel. `directory` is the new number that will identify
+ * Builds the blocks that recover the channel. `directory` is the new number that will identify
  * this orderer's data. No configuration lists it yet. Throws `CONFIG_CHANGE` if this orderer cannot
  * continue alone.
  */
-function recoveryUpdate(
+function recoveryBlocks(
   { crypto, signer, ordererName: name, ports }: Survivor,
-  { newest, term, blocks: ended, state }: Continuation,
+  { term, blocks: ended, state }: Continuation,
   directory: number,
   approvals: readonly Approval[],
-): ChannelUpdate {
+): Block[] {
   const before = state.config.config;
   const recovered = recoveredConfig(before, { name: name as OrdererName, directory });
   const own = recovered.nextNodeId - 1;
@@ -153,11 +161,39 @@ function recoveryUpdate(
     configBlockPart(number, recovered, approvals, true),
   );
   const end = completingBlock({ ...origin, proposer: own }, stepOver(state, recovery));
-  const entries = [null, ...ended, recovery, end].map((block, offset): EntryToWrite => {
+  return [...ended, recovery, end];
+}
+
+/** Returns why a reader would reject one of the blocks, or null if all of them are valid. */
+function findChainFault(
+  { crypto }: Survivor,
+  { newest }: Continuation,
+  blocks: readonly Block[],
+): string | null {
+  let { state } = newest;
+  for (const block of blocks) {
+    const verdict = advanceChain(crypto, state, block);
+    if (!verdict.ok) return `block ${verdict.number} would not verify, because ${verdict.message}`;
+    state = verdict.state;
+  }
+  return null;
+}
+
+function recoveryUpdate(
+  survivor: Survivor,
+  continuation: Continuation,
+  directory: number,
+  approvals: readonly Approval[],
+): ChannelUpdate {
+  const { newest, term, state } = continuation;
+  const blocks = recoveryBlocks(survivor, continuation, directory, approvals);
+  assert(findChainFault(survivor, continuation, blocks) === null, 'the recovery blocks verify');
+  const entries = [null, ...blocks].map((block, offset): EntryToWrite => {
     const kind = block === null ? 'noop' : 'config';
     const index = toIndex(newest.index + 1 + offset);
     return { index, term, kind, block: block && toStored(block) };
   });
+  const own = state.config.config.nextNodeId;
   const hard = { term, vote: own as MemberId, commit: entries.at(-1)!.index };
   return { hard, truncateFrom: toIndex(0), entries, index: null };
 }
@@ -189,11 +225,13 @@ function formerNodeOf(config: ChannelConfig, name: string): number {
 }
 
 function checkRecovery(
-  { crypto, ordererName: orderer }: Survivor,
+  survivor: Survivor,
   { name, channelId, quorum }: Channel,
-  state: ChainState,
+  continuation: Continuation,
   { hash, approvals }: RecoveryRequest,
 ): StepRejection | null {
+  const { crypto, signer, ordererName: orderer } = survivor;
+  const { state } = continuation;
   if (quorum.isResponding) {
     const message = `A majority of the voters of ${name} is responding, so the channel needs no recovery.`;
     return { code: 'MAJORITY_ANSWERS', message };
@@ -207,11 +245,17 @@ function checkRecovery(
   const place = { channelId, previousHash, orderer };
   const unapproved = checkRecoveryApprovals(crypto, config, place, approvals);
   if (unapproved !== null) return { code: 'NOT_APPROVED', message: sentenceOf(unapproved.message) };
-  const node = { name: orderer as OrdererName, directory: Number.MAX_SAFE_INTEGER };
-  const recovered = attempt(() => recoveredConfig(config, node));
-  if (!(recovered instanceof LedgerError)) return null;
-  const names = [...new Set(config.nodes.map((each) => each.name))].join(', ');
-  const message = `${orderer} cannot continue alone in ${name}: ${recovered.message}. Restore this data on one of ${names}, and recover the channel there.`;
+  const blocks = attempt(() => recoveryBlocks(survivor, continuation, TRIAL_DIRECTORY, approvals));
+  const fault =
+    blocks instanceof LedgerError ? blocks.message : findChainFault(survivor, continuation, blocks);
+  if (fault === null) return null;
+  const listed = config.nodes.find(({ id }) => id === formerNodeOf(config, orderer))?.key;
+  const names = [...new Set(votersOf(config).map((each) => each.name))].join(', ');
+  const remedy =
+    listed === undefined || listed === encodeKey(signer.publicKey)
+      ? `Restore this data on one of ${names}, and recover the channel there.`
+      : `Start ${orderer} with the seed of ${listed}, which its data lists, and try again.`;
+  const message = `${orderer} cannot continue alone in ${name}: ${fault}. ${remedy}`;
   return { code: 'NOT_ALLOWED', message };
 }
 

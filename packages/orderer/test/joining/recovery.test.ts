@@ -142,6 +142,54 @@ describe('after the loss of a majority', () => {
     expect(verifyChain(nodeCrypto, blocks)).toMatchObject({ ok: true });
   });
 
+  test('an orderer with a key that the channel does not list changes nothing', () => {
+    const { cluster, left } = bereft(66);
+    const node = cluster.node(left[0]!);
+    const { name, signer } = node;
+    const restart = (next: typeof signer) => {
+      cluster.kill(name);
+      node.signer = next;
+      cluster.start(name);
+      cluster.world.runFor(5_000);
+    };
+    // As after a restore, no configuration lists the data directory, so any key can open it.
+    node.orderer!.bootstrap.renumber(CHANNEL, cluster.channelOf(name).channelId, null, () => {});
+    cluster.world.runFor(1_000);
+    restart(nodeCrypto.createSigner(new Uint8Array(32).fill(8)));
+    const before = new Map(node.content);
+    expect(recover(cluster, name).error).toMatchObject({
+      code: 'NOT_ALLOWED',
+      message: expect.stringContaining(`the seed of ${encodeKey(signer.publicKey)}`),
+    });
+    expect(node.content).toEqual(before);
+    restart(signer);
+    expect(recover(cluster, name)).toMatchObject({ recovered: true });
+    const blocks = cluster.blocksOf(cluster.awaitLeader()).map(({ bytes }) => bytes);
+    expect(verifyChain(nodeCrypto, blocks)).toMatchObject({ ok: true });
+  });
+
+  test('a learner does not complete a membership change, which only a voter may sign', () => {
+    const cluster = new MemoryCluster({ seed: 67, orderers: 4 });
+    cluster.start();
+    const leader = cluster.awaitLeader();
+    const [learner, leaving] = cluster.nodes.map(({ name }) => name).filter((it) => it !== leader);
+    changeMembers(cluster, (members) =>
+      members.map((member) => (member.name === learner ? { ...member, role: 'learner' } : member)),
+    );
+    cluster.world.runFor(3_000);
+    const channel = cluster.channelOf(leader);
+    changeTo(channel, { members: channel.config.members.filter(({ name }) => name !== leaving) });
+    const newest = () => cluster.channelOf(learner!).log.newest.state;
+    expect(cluster.world.runUntil(() => newest().config.config.outgoing.length > 0, 2_000)).toBe(
+      true,
+    );
+    for (const { name } of cluster.nodes) if (name !== learner) cluster.kill(name);
+    cluster.world.runFor(5_000);
+    const { number } = newest();
+    expect(recover(cluster, learner!).error.message).toMatch(/is not a voter.*Restore this data/);
+    expect(newest().number).toBe(number);
+  });
+
   test('a second recovery request waits for the first, and does not report lost blocks', () => {
     const { cluster, left } = bereft(63);
     const [name] = left;
