@@ -20,7 +20,11 @@ import {
 import type { OrdererConfig } from '@cairn/daemon/config';
 import { CairnError } from '@cairn/transport';
 import type { CommandSession, Session } from '../framework/command.ts';
-import { type ConnectionInput, withConnection } from '../framework/connection.ts';
+import {
+  type ConnectionInput,
+  withAdministration,
+  withConnection,
+} from '../framework/connection.ts';
 import { probeArchives } from './archives.ts';
 import { examineCluster } from './cluster.ts';
 import { type Finding, finding, isProblem } from './finding.ts';
@@ -230,10 +234,14 @@ async function* examineLogins(
   const archives = await Promise.all(configs.map(probeArchives));
   yield archives.flatMap(({ findings }) => findings);
   try {
-    yield await withConnection(clientInputOf(input, configs), session, async (connection) => {
+    const clientInput = clientInputOf(input, configs);
+    yield await withConnection(clientInput, session, async (connection) => {
       const channels = known.length > 0 ? known : await discoverChannels(connection);
       const partners = input.config === undefined ? await examinePartners(connection) : [];
-      return [...partners, ...(await examineCluster(connection, { channels, orderers }, archives))];
+      const found = await examineCluster(connection, { channels, orderers }, archives, (work) =>
+        withAdministration(clientInput, session, work),
+      );
+      return [...partners, ...found];
     });
   } catch (error) {
     if (!(error instanceof CairnError)) throw error;

@@ -16,7 +16,11 @@ import type { ChannelConfig, Member } from '@cairn/ledger';
 import { CommandError } from '@cairn/toolkit';
 import { type Finding, finding } from './finding.ts';
 
-export type KnownSettings = Pick<Configuration, 'block' | 'config' | 'confirmed'>;
+export interface KnownSettings extends Pick<Configuration, 'block' | 'config' | 'confirmed'> {
+  /** A running orderer, a stopped orderer's data directory, or a genesis file. */
+  readonly origin: 'reply' | 'data' | 'genesis';
+}
+
 export type SettingsByChannel = ReadonlyMap<string, KnownSettings>;
 
 const CONCURRENT_QUERIES = 32;
@@ -35,7 +39,7 @@ export async function querySettings(
     const confirmed = state.kind === 'confirmed';
     failuresInARow = confirmed ? 0 : failuresInARow + 1;
     if (state.kind !== 'unknown')
-      found.push({ block: state.block, config: state.config, confirmed });
+      found.push({ block: state.block, config: state.config, confirmed, origin: 'reply' });
   };
   await forEachConcurrently(channels, query, CONCURRENT_QUERIES);
   return found;
@@ -48,20 +52,24 @@ export async function findNewestSettings(
   savedGenesisFiles: readonly string[],
 ): Promise<SettingsByChannel> {
   const newest = new Map<string, KnownSettings>(queried.map((each) => [each.config.channel, each]));
-  const consider = (block: number, config: ChannelConfig): void => {
+  const consider = (
+    block: number,
+    config: ChannelConfig,
+    origin: KnownSettings['origin'],
+  ): void => {
     const known = newest.get(config.channel);
     if (known !== undefined && (known.confirmed || known.block >= block)) return;
-    newest.set(config.channel, { block, config, confirmed: false });
+    newest.set(config.channel, { block, config, confirmed: false, origin });
   };
   for (const { directory } of orderers) {
     // The check of the data directory reports one that is in use or unreadable.
     const stored = await readStoredConfigs(directory).catch(() => null);
-    for (const { number, config } of stored ?? []) consider(number, config);
+    for (const { number, config } of stored ?? []) consider(number, config, 'data');
   }
   const pinned = orderers.flatMap(({ channels }) => channels.map(({ genesis }) => genesis));
   for (const path of new Set([...pinned, ...savedGenesisFiles])) {
     const genesis = genesisIn(path);
-    if (typeof genesis !== 'string') consider(0, genesis);
+    if (typeof genesis !== 'string') consider(0, genesis, 'genesis');
   }
   return newest;
 }
@@ -103,7 +111,8 @@ export function examineMembership(
   );
   const ofOthers = [...settings]
     .filter(
-      ([channel, { confirmed }]) => confirmed && !channels.some((pin) => pin.name === channel),
+      ([channel, { origin }]) =>
+        origin !== 'genesis' && !channels.some((pin) => pin.name === channel),
     )
     .map(([, known]) => checkMember(own, known));
   return [...ofPinned, ...ofOthers.filter(({ state }) => state !== 'ok')];
@@ -130,7 +139,7 @@ function checkMember(
   }: { readonly name: string; readonly key: string; readonly isRunning: boolean },
   known: KnownSettings,
 ): Finding {
-  const { confirmed, block, config } = known;
+  const { confirmed, block, config, origin } = known;
   const { channel } = config;
   const subject = `${name}, ${channel}`;
   const older = block === 0 ? 'genesis block' : 'last known configuration';
@@ -145,7 +154,7 @@ function checkMember(
     );
   }
   // A running orderer locks its data directory, which may hold newer settings.
-  if (!confirmed && (member === undefined || isRunning)) {
+  if (!confirmed && (member === undefined || (isRunning && origin !== 'reply'))) {
     const text =
       'The genesis file is valid. Membership was not checked, because no leader responded.';
     return finding('genesis', subject, 'ok', text);

@@ -1,9 +1,28 @@
-/** Finds local orderers that only appear to be catching up, because they sign with the wrong key. */
-import type { ChannelStatus, ClusterStatus, Problem, ProblemCode } from '@cairn/client';
-import { describeProblem, withProblems } from '@cairn/client/internal';
-import { type Connection, publicKeyOf } from '@cairn/cluster';
-import { querySettings } from './membership.ts';
+/** Finds orderers that sign with the wrong key, and so can neither catch up nor recover a channel. */
+import {
+  askOrderer,
+  type ChannelStatus,
+  type ClusterStatus,
+  type Problem,
+  type ProblemCode,
+} from '@cairn/client';
+import { describeProblem, hasReported, withProblems } from '@cairn/client/internal';
+import {
+  CHANNELS_IN_FLIGHT,
+  type Connection,
+  mapConcurrently,
+  publicKeyOf,
+  readChannelState,
+  readOwnCopy,
+  type Work,
+} from '@cairn/cluster';
+import type { ChannelConfig } from '@cairn/ledger';
+import { CommandError, nullOnCairnError } from '@cairn/toolkit';
+import { CairnError } from '@cairn/transport';
 import { examineOrdererFiles } from './orderer.ts';
+
+/** Runs `work` with the administrator's login, because clients may not ask an orderer for its key. */
+export type AsAdministrator = (work: Work<void>) => Promise<void>;
 
 /** The next step for these problems is to wait, which never helps such an orderer. */
 const symptoms: readonly ProblemCode[] = ['DATA_LOST', 'NO_VOTE', 'MEMBER_LAGS', 'MEMBER_APART'];
@@ -11,43 +30,92 @@ const symptoms: readonly ProblemCode[] = ['DATA_LOST', 'NO_VOTE', 'MEMBER_LAGS',
 export async function explainWrongKeys(
   status: ClusterStatus,
   connection: Connection,
+  asAdministrator: AsAdministrator,
 ): Promise<ClusterStatus> {
-  const { cluster, clusterDir } = connection;
-  const affected = status.channels.filter(({ leader, verdict }) => leader && verdict !== 'healthy');
-  if (cluster === null || affected.length === 0) return status;
+  const suspects = new Map(
+    status.channels.flatMap((each) =>
+      suspectsIn(each).map((name) => [name, each.channel] as const),
+    ),
+  );
+  if (suspects.size === 0) return status;
+  const keys = await findKeys(suspects, connection, asAdministrator);
+  const channels = await mapConcurrently(status.channels, CHANNELS_IN_FLIGHT, async (each) => {
+    if (!suspectsIn(each).some((name) => keys.has(name))) return each;
+    const config = await readNewestConfig(each, connection);
+    return config === null ? each : withWrongKeys(each, config.members, keys);
+  });
+  return { ...status, channels };
+}
+
+/** Without a leader, a wrong key has no symptom, so every running member is checked. */
+function suspectsIn({ leader, verdict, members, problems }: ChannelStatus): string[] {
+  if (verdict === 'healthy') return [];
+  return members
+    .filter(({ state }) => state !== 'down')
+    .map(({ name }) => name)
+    .filter((name) => leader === null || problems.some((problem) => isSymptom(name, problem)));
+}
+
+/** Asks each suspect through one of its channels. Falls back on the seeds of a local cluster. */
+async function findKeys(
+  suspects: ReadonlyMap<string, string>,
+  { cluster, clusterDir }: Connection,
+  asAdministrator: AsAdministrator,
+): Promise<Map<string, string>> {
   const keys = new Map<string, string>();
-  for (const { name } of cluster.orderers) {
-    if (!affected.some((channel) => isSuspect(name, channel))) continue;
+  const askAll: Work<void> = async (administration) => {
+    const requests = [...suspects].map(async ([name, channel]) => {
+      const reply = await askOrderer(name, channel, administration).catch(nullOnCairnError());
+      if (reply !== null) keys.set(name, reply.key);
+    });
+    await Promise.all(requests);
+  };
+  // A diagnosis must also work with an unusable administrator's login.
+  await asAdministrator(askAll).catch((error: unknown) => {
+    if (!(error instanceof CairnError || error instanceof CommandError)) throw error;
+  });
+  for (const { name } of cluster?.orderers ?? []) {
+    if (!suspects.has(name) || keys.has(name)) continue;
     const { config } = examineOrdererFiles(clusterDir.ordererFile(name), {});
     if (config) keys.set(name, publicKeyOf(config.keys.signingSeedFile));
   }
-  const suspected = affected.filter((each) =>
-    [...keys.keys()].some((name) => isSuspect(name, each)),
-  );
-  const found = await querySettings(
-    connection,
-    suspected.map(({ channel }) => channel),
-  );
-  const channels = status.channels.map((each) => {
-    const settings = found.find(({ config }) => config.channel === each.channel);
-    return settings?.confirmed ? withWrongKeys(each, settings.config.members, keys) : each;
-  });
-  return { ...status, channels };
+  return keys;
+}
+
+/** Returns the leader's configuration, or without a leader that of the longest copy. */
+async function readNewestConfig(
+  { channel, channelId, leader, height, members }: ChannelStatus,
+  connection: Connection,
+): Promise<ChannelConfig | null> {
+  if (leader !== null) {
+    const state = await readChannelState(channel, connection, { waitMs: 0 });
+    return state.kind === 'confirmed' ? state.config : null;
+  }
+  const longest = members.find((member) => hasReported(member) && member.height === height);
+  if (longest === undefined) return null;
+  const reading = readOwnCopy({ orderer: longest.name, channel, channelId }, connection);
+  return (await reading.catch(nullOnCairnError()))?.config ?? null;
 }
 
 const isSymptom = (name: string, { code, members }: Problem): boolean =>
   symptoms.includes(code) && members.includes(name);
 
-const isSuspect = (name: string, { problems }: ChannelStatus): boolean =>
-  problems.some((problem) => isSymptom(name, problem));
-
-/** Replaces the symptoms of each member whose local key differs from the channel's. */
+/** Reports each member whose own key differs from the channel's, in place of its symptoms. */
 export function withWrongKeys(
   status: ChannelStatus,
   members: readonly { readonly name: string; readonly key: string }[],
-  localKeys: ReadonlyMap<string, string>,
+  ownKeys: ReadonlyMap<string, string>,
 ): ChannelStatus {
-  const wrong = members.filter(({ name, key }) => (localKeys.get(name) ?? key) !== key);
+  const wrong = members.filter(({ name, key }) => (ownKeys.get(name) ?? key) !== key);
+  if (wrong.length === 0) return status;
+  if (status.leader === null) {
+    const causes = wrong.map(({ name, key }) => {
+      const message = `${name} has a different signing key than the last known configuration of ${status.channel} lists for it, so it can neither vote nor recover the channel. It needs the seed of ${key}.`;
+      const nextStep = 'Restore that seed, and restart the orderer.';
+      return { ...describeProblem('WRONG_KEY', message, [name]), nextStep };
+    });
+    return withProblems(status, [...causes, ...status.problems]);
+  }
   const causes = wrong.map(({ name }) => {
     const message = `${name} has a different signing key than ${status.channel} lists for it, so it can never catch up.`;
     const problem = describeProblem('WRONG_KEY', message, [name]);

@@ -33,7 +33,7 @@ import { examineOrganizationFiles, examinePartners } from '../../doctor/organiza
 import { explainWrongKeys } from '../../doctor/wrong-keys.ts';
 import { defineCommand, type Result } from '../../framework/command.ts';
 import type { ConnectedSession } from '../../framework/connection.ts';
-import { withConnection } from '../../framework/connection.ts';
+import { withAdministration, withConnection } from '../../framework/connection.ts';
 import { connectionOptions, setting, text, toggle } from '../../framework/options.ts';
 import { withTypedCommands } from '../../framework/typed-commands.ts';
 import { columns, describeNoChannels } from '../../terminal/present.ts';
@@ -228,6 +228,7 @@ async function sample(session: StatusSession): Promise<ClusterStatus> {
   return await explainWrongKeys(
     await explainRemovedChannels({ ...status, channels }, session),
     session,
+    (work) => withAdministration({ ...session.input, channel: undefined }, session, work),
   );
 }
 
