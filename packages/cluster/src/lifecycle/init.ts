@@ -223,9 +223,9 @@ const predatesRoutePassword = ({ natsConfiguration: path }: ClusterDirectory): b
   existsSync(path) && readFileOrFail(path).indexOf('# Written by ') === 0;
 
 /**
- * Generates the missing keys. The exception is a missing administrator signing seed whose key may
- * be in a channel's admins policy: that seed is either lost or kept offline, and a new key would
- * not be authorized to change the channel.
+ * Generates the missing keys, except signing keys that a channel may list: those of configured
+ * orderers, and the administrator's. Such a seed is lost or kept elsewhere, and no channel would
+ * accept a new key in its place.
  */
 function ensureKeys(clusterDir: ClusterDirectory, orderers: readonly string[]) {
   const { administrators, spareAdministrator, controlsKey } = clusterDir;
@@ -234,8 +234,15 @@ function ensureKeys(clusterDir: ClusterDirectory, orderers: readonly string[]) {
   const isListed = existsSync(administrators) && !isBlankFile(administrators);
   const isInUse = existsSync(spareAdministrator) && knownChannels(clusterDir).length > 0;
   const isAbsent = !existsSync(seed) && (isListed || isInUse);
+  const isConfigured = (name: string) => existsSync(clusterDir.ordererFile(name));
+  const logins = orderers.filter(isConfigured).map(clusterDir.loginSeed);
+  const others = [
+    ...orderers.filter((name) => !isConfigured(name)),
+    builtInLogin(clusterDir, clientName),
+  ];
   const generated = [
-    ...generateMissingKeys(clusterDir, [...orderers, builtInLogin(clusterDir, clientName)]),
+    ...logins.filter((path) => generateSeed(path)),
+    ...generateMissingKeys(clusterDir, others),
     ...(isAbsent ? [login] : [login, seed]).filter((path) => generateSeed(path)),
     ...(generateRoutePassword(clusterDir) ? [clusterDir.natsRoutePassword] : []),
   ];
@@ -250,8 +257,8 @@ function ensureKeys(clusterDir: ClusterDirectory, orderers: readonly string[]) {
 
 /**
  * Throws if an orderer has data but no signing key, because a new key cannot be used with that
- * data. Other members without a seed run on their own machines. Their public keys are recorded so
- * that no seed is generated for them here.
+ * data. Other members without a seed run on their own machines. Their original public keys are
+ * recorded for new channels, whose creation checks them against the running orderers.
  */
 function requireKeysOfMembers(clusterDir: ClusterDirectory, names: readonly string[]): void {
   const keyless = names.filter(

@@ -178,6 +178,18 @@ describe('init', () => {
     expect(signingKeyOf(clusterDir, 'orderer2')).toBe(key);
   });
 
+  test('does not generate a signing key for a configured orderer that no genesis block lists', () => {
+    const { clusterDir, options } = setUp();
+    writeFileSync(
+      join(options.channelsDirectory, 'mychannel.yaml'),
+      'channel: mychannel\nmembers: [orderer1]\n',
+    );
+    initialise(clusterDir, options);
+    rmSync(clusterDir.signingSeed('orderer2'));
+    expect(initialise(clusterDir, options)).toMatchObject({ keysMade: 0 });
+    expect(existsSync(clusterDir.signingSeed('orderer2'))).toBe(false);
+  });
+
   test('keeps a key that an orderer has rotated on its own machine', () => {
     const { clusterDir, options } = setUp();
     initialise(clusterDir, options);
