@@ -25,19 +25,20 @@ import {
 import { CairnError, cairnError, jsonIn, type RecoverReply } from '@cairn/transport';
 import type { Connection } from '../connection.ts';
 import { isRemovedHere, isWithdrawnHere, removedId } from '../directory/genesis.ts';
-import { type Administration, ordererNames, queryOrderers } from './administration.ts';
+import {
+  type Administration,
+  noReplyError,
+  ordererNames,
+  queryOrderers,
+} from './administration.ts';
 import { loadSigners, mergeApprovals, type SignerInput, signingAdvice } from './approvals.ts';
 import type { RecoveryFile } from './change-file.ts';
+import { readAllChannelStates } from './inventory.ts';
 import { isForeignOrderer } from './member-keys.ts';
 import { participantsOf } from './plan.ts';
 import { isForeignOutage, isRemovedLedger } from './roles.ts';
 import { readOwnCopy } from './stale-copies.ts';
-import {
-  readAllChannelStates,
-  readChannelState,
-  type StaleState,
-  type UnknownState,
-} from './state.ts';
+import { readChannelState, type StaleState, type UnknownState } from './state.ts';
 
 export interface Recovery {
   readonly channel: string;
@@ -114,6 +115,22 @@ async function explainNoSurvivor(
   return `The blocks of ${channel} are kept on ${holders.join(', ')}, but a withdrawn copy cannot be recovered. ${remedy}`;
 }
 
+/**
+ * A restored orderer starts with any seed. Up to release 0.10, it would also sign a recovery with
+ * that seed, and the chain would never verify again.
+ */
+async function requireListedKey(chosen: RecoverReply, connection: Connection): Promise<void> {
+  const { orderer, channel } = chosen;
+  const reply = await askOrderer(orderer, channel, connection.patient);
+  if (reply === null) throw noReplyError(orderer);
+  const { config } = await readOwnCopy(chosen, connection);
+  const listed = config.nodes.find(({ name }) => name === orderer)?.key ?? reply.key;
+  if (listed === reply.key) return;
+  throw rejected(
+    `Nothing was recovered, because ${orderer} signs with ${reply.key}, but its copy of ${channel} lists the key ${listed}. Start it with the seed of that key, or restore the data on a member whose listed seed you have, and recover there.`,
+  );
+}
+
 async function planFromCopies(
   state: StaleState | UnknownState,
   names: readonly string[],
@@ -130,6 +147,7 @@ async function planFromCopies(
   if (chosen === undefined) {
     throw notFound(`${orderer} did not respond or has no blocks of ${channel}.`);
   }
+  await requireListedKey(chosen, connection);
   const abandoned = await abandonedBy(chosen, survivors, names, connection);
   const isAlone = names.length === 1 && state.kind === 'stale' && state.config.members.length === 1;
   const holders = [...survivors.map((each) => each.orderer), ...silent];

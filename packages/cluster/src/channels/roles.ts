@@ -15,6 +15,7 @@ import {
 import { knownOrganizations, type Organization, ownerOf } from '../directory/organizations.ts';
 import { organizationOf } from '../directory/own-organization.ts';
 import type { ClusterDirectory } from '../directory/paths.ts';
+import { readAllChannelStates } from './inventory.ts';
 import { isForeignOrderer } from './member-keys.ts';
 import { participantsOf } from './plan.ts';
 import { describeUnownedAdministrators } from './policies.ts';
@@ -22,7 +23,6 @@ import {
   type ChannelState,
   type ConfirmedState,
   ELECTION_WAIT_MS,
-  readAllChannelStates,
   unconfirmedError,
 } from './state.ts';
 
@@ -50,7 +50,7 @@ export function isForeignOutage(state: ChannelState, clusterDir: ClusterDirector
 
 /**
  * A stale view may predate the orderer's membership, so the orderer itself must report no copy. If no
- * orderer has a view, the saved genesis block stands in for one.
+ * orderer has a view, a stopped orderer's data or the saved genesis block stands in for one.
  */
 export function isOutsideChannel(
   name: string,
@@ -59,6 +59,7 @@ export function isOutsideChannel(
 ): boolean {
   if (state.kind === 'confirmed' || !state.without.includes(name)) return false;
   if (state.kind === 'stale') return !participantsOf(state.config).includes(name);
+  if (state.stored !== undefined) return !participantsOf(state.stored).includes(name);
   const saved = clusterDir.genesis(state.channel);
   return existsSync(saved) && !participantsOf(readGenesisConfig(saved)).includes(name);
 }

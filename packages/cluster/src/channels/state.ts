@@ -9,13 +9,12 @@ import {
   type ChannelAnswers,
   type ChannelClient,
   type Configuration,
-  discoverChannels,
   type InfoAnswer,
   surveyChannel,
 } from '@cairn/client';
-import { requireDiscovery } from '@cairn/client/internal';
 import {
   type Block,
+  type ChannelConfig,
   decodeBlock,
   orThrow,
   parseBlockNumber,
@@ -27,9 +26,8 @@ import { nodeCrypto } from '@cairn/platform';
 import { until } from '@cairn/toolkit';
 import { CairnError, cairnError, type InfoReply } from '@cairn/transport';
 import type { Connection } from '../connection.ts';
-import { readClusterFile } from '../directory/cluster-file.ts';
 import { organizationOf } from '../directory/own-organization.ts';
-import { listedOrderers, mapConcurrently } from './administration.ts';
+import { listedOrderers } from './administration.ts';
 import { adviseOnSavedGenesis, followRecreated } from './recreated.ts';
 
 type VerifiedSettings = Omit<Configuration, 'confirmed'>;
@@ -63,6 +61,8 @@ export interface UnknownState {
   /** The orderers that reported having no copy, if no orderer reported one. */
   readonly without: readonly string[];
   readonly error: CairnError;
+  /** The newest configuration on a stopped orderer, if only such data shows that the channel exists. */
+  readonly stored?: ChannelConfig;
 }
 
 export type KnownState = ConfirmedState | StaleState;
@@ -103,27 +103,6 @@ export async function readChannelState(
 
 export const readConfirmedState = (...args: Parameters<typeof readChannelState>) =>
   readChannelState(...args).then(requireConfirmed);
-
-/** Reads every channel that the directory lists or an orderer advertises, in the order of names. */
-export async function readAllChannelStates(
-  connection: Connection,
-  { waitMs = connection.patient.timeoutMs }: Pick<StateOptions, 'waitMs'> = {},
-): Promise<ChannelState[]> {
-  const listed = readClusterFile(connection.clusterDir)?.channels ?? [];
-  const names = [
-    ...new Set([...listed, ...(await discoverChannels(connection, listedOrderers(connection)))]),
-  ].sort();
-  if (names.length === 0) await requireDiscovery(connection);
-  // The channels share one wait, so that an outage does not cost a timeout for each of them.
-  let deadlineMs = Number.POSITIVE_INFINITY;
-  return await mapConcurrently(names, CHANNELS_IN_FLIGHT, async (name) => {
-    const startMs = performance.now();
-    const options = { waitMs: Math.min(waitMs, deadlineMs - startMs) };
-    const state = await readChannelState(name, connection, options);
-    if (state.kind !== 'confirmed') deadlineMs = Math.min(deadlineMs, startMs + waitMs);
-    return state;
-  });
-}
 
 export function requireConfirmed(state: ChannelState): ConfirmedState {
   if (state.kind === 'confirmed') return state;

@@ -1,7 +1,7 @@
 /** Reads the data directory of a stopped orderer. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { asHash, configOf, decodeBlock, orThrow } from '@cairn/ledger';
+import { asHash, type ChannelConfig, configOf, decodeBlock, orThrow, toHex } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import type { Disk, DiskOptions, Store } from '@cairn/store';
 
@@ -20,14 +20,23 @@ export async function readStore<Result>(
   return await readDisk(directory, (disk) => read(Store.open(disk, { directory: null })), options);
 }
 
+export interface StoredConfig {
+  readonly channelId: string;
+  /** The number of the config block, which may be uncommitted. */
+  readonly number: number;
+  readonly config: ChannelConfig;
+  readonly isWithdrawn: boolean;
+}
+
 /** Returns the newest configuration of each stored channel, or null if the directory has no data. */
 export const readStoredConfigs = (directory: string) =>
   readStore(directory, (store) =>
-    store.channels().map(({ channelId }) => {
-      const ledger = store.channel(asHash(channelId));
+    store.channels().map((place): StoredConfig => {
+      const ledger = store.channel(asHash(place.channelId));
       const { number } = ledger.load().configBlocks.at(-1)!;
       const block = orThrow(decodeBlock(nodeCrypto, ledger.block(number)!));
-      return { number, config: orThrow(configOf(block)) };
+      const [channelId, isWithdrawn] = [toHex(place.channelId), store.isWithdrawn(place)];
+      return { channelId, number, config: orThrow(configOf(block)), isWithdrawn };
     }),
   );
 

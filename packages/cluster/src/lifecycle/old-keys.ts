@@ -1,6 +1,7 @@
 /**
  * Destroys old signing seeds, because anyone who obtains one could sign as a former voter. A seed
- * is kept as long as it is needed to certify a membership change that no member can prove yet.
+ * is kept as long as a channel may need it: for its blocks, or to certify a membership change that
+ * no member can prove yet.
  */
 
 import { randomBytes } from 'node:crypto';
@@ -9,8 +10,9 @@ import { join } from 'node:path';
 import { orThrow, parseConfig } from '@cairn/ledger';
 import { readInput, seedIn } from '@cairn/platform';
 import { overwriteFile, removeFile } from '@cairn/platform/files';
+import { describeGaps, type Inventory } from '../channels/inventory.ts';
 import { isForeignOutage, isOutsideChannel, isRemovedLedger } from '../channels/roles.ts';
-import { type ChannelState, type ConfirmedState, clientOf } from '../channels/state.ts';
+import { type ConfirmedState, clientOf } from '../channels/state.ts';
 import type { Connection } from '../connection.ts';
 import { publicKeyOfSeed } from '../directory/keys.ts';
 import type { Observer } from '../observer.ts';
@@ -26,7 +28,7 @@ export function destroyFile(path: string): void {
  */
 export async function destroyOldKey(
   { name, key }: { readonly name: string; readonly key: string },
-  states: readonly ChannelState[],
+  { states, gaps }: Inventory,
   connection: Connection,
 ): Promise<string | null> {
   const { clusterDir } = connection;
@@ -39,6 +41,7 @@ export async function destroyOldKey(
   });
   const needing = (await Promise.all(requests)).flat();
   if (needing.length > 0) return `it is still needed to certify ${needing.join(', ')}`;
+  if (gaps.length > 0) return describeGaps(gaps);
   const seeds = readdirSync(clusterDir.directory, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile() && /\.nk(\.|$)/.test(entry.name))
     .map(({ parentPath, name }) => join(parentPath, name));
@@ -68,6 +71,6 @@ async function findUnprovedChanges(state: ConfirmedState, key: string, connectio
 }
 
 export function warnKeyKept(observer: Observer, path: string, why: string): void {
-  const remedy = `Run "cairn status" for instructions, and keep the key until it reports no problems. Then destroy the key with "shred -u ${path}".`;
+  const remedy = `Keep the key until "cairn status" lists every channel of the cluster and reports no problems. Then destroy the key with "shred -u ${path}".`;
   observer.onWarning(`${path} was kept because ${why}. ${remedy}`);
 }

@@ -3,10 +3,22 @@
 import { existsSync, lstatSync, readdirSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { discoverOrderers } from '@cairn/client';
-import { errnoOf, linkFile, makeDirectory, movePath, removeFile } from '@cairn/platform/files';
-import { rejected, usageError } from '@cairn/toolkit';
+import {
+  errnoOf,
+  linkFile,
+  makeDirectory,
+  movePath,
+  removeFile,
+  writeFile,
+} from '@cairn/platform/files';
+import { describeFailure, rejected, usageError } from '@cairn/toolkit';
+import {
+  describeGaps,
+  findStoredMemberships,
+  type Inventory,
+  takeInventory,
+} from '../channels/inventory.ts';
 import { findWithdrawnMemberships, requireChannelsOfOrderer } from '../channels/roles.ts';
-import { readAllChannelStates } from '../channels/state.ts';
 import type { Connection } from '../connection.ts';
 import { requireClusterFile, writeClusterFile } from '../directory/cluster-file.ts';
 import { generateMissingKeys, publicKeyOf, signingKeyOf } from '../directory/keys.ts';
@@ -38,8 +50,11 @@ export async function addOrderer(
     const present = before.orderers.find((each) => each.name === name);
     // Generate keys only for a new orderer. If an existing orderer has lost its key, report that
     // instead of replacing the key.
-    if (present === undefined) generateMissingKeys(clusterDir, [name]);
-    else if (signingKeyOf(clusterDir, name) === null) publicKeyOf(clusterDir.signingSeed(name));
+    if (present === undefined) {
+      generateMissingKeys(clusterDir, [name]);
+      // The seed may move to the orderer's machine, and no genesis block has its key.
+      writeFile(clusterDir.signingKey(name), `${signingKeyOf(clusterDir, name)}\n`);
+    } else if (signingKeyOf(clusterDir, name) === null) publicKeyOf(clusterDir.signingSeed(name));
     const entry = present ?? entryOf(clusterDir, name, await chooseNextPorts(before));
     const orderers = [...before.orderers, ...(present === undefined ? [entry] : [])];
     const cluster = { ...before, orderers };
@@ -81,7 +96,8 @@ export async function removeOrderer(
 ) {
   const { clusterDir } = connection;
   // Read before stopping the orderer, whose own replies rule out channels that have no leader.
-  const states = await readAllChannelStates(connection);
+  const inventory = await takeInventory(connection);
+  const { states } = inventory;
   const [serving] = requireChannelsOfOrderer(name, states, clusterDir);
   if (serving !== undefined) {
     const { channel } = serving;
@@ -105,9 +121,8 @@ export async function removeOrderer(
   }
   await stopProcess(clusterDir, name);
   // An interrupted removal may already have destroyed or moved the seed.
-  const why = existsSync(seed)
-    ? await destroyOldKey({ name, key: publicKeyOf(seed) }, states, connection)
-    : null;
+  const hasSeed = existsSync(seed);
+  const why = hasSeed ? await retireKey(name, inventory, connection) : null;
   const kept = await withFileLock(clusterDir, () => {
     const present = requireClusterFile(clusterDir);
     const kept = moveToRemoved(clusterDir, name);
@@ -120,7 +135,25 @@ export async function removeOrderer(
     return kept;
   });
   if (why !== null) warnKeyKept(observer, join(kept, basename(seed)), why);
+  // The only seed of a remote orderer is on its machine, where the operator destroys it next.
+  if (!hasSeed && inventory.gaps.length > 0) {
+    observer.onWarning(
+      `Keep the signing key on the machine of ${name} for now, because ${describeGaps(inventory.gaps)}. See "Retire an orderer" in docs/operations/maintain.md.`,
+    );
+  }
   return { name, kept };
+}
+
+/** Destroys a stopped orderer's key. Returns null, or the reason why the key must be kept. */
+async function retireKey(name: string, inventory: Inventory, connection: Connection) {
+  const key = publicKeyOf(connection.clusterDir.signingSeed(name));
+  try {
+    const channels = await findStoredMemberships(name, connection);
+    if (channels.length > 0) return `its data lists ${name} as a member of ${channels.join(', ')}`;
+  } catch (error) {
+    return `the data of ${name} is unreadable (${describeFailure(error).message})`;
+  }
+  return await destroyOldKey({ name, key }, inventory, connection);
 }
 
 /** Returns the first of `directory`, `directory-2`, and so on that contains none of the files. */

@@ -6,6 +6,7 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync, statSync } from 'node:fs';
 import type { OrdererConfig } from '@cairn/daemon/config';
+import { type ChannelConfig, votersOf } from '@cairn/ledger';
 import { linkFile, movePath, removeFile } from '@cairn/platform/files';
 import { deriveDirectoryId, renumberData } from '@cairn/store';
 import { readTextOrFail, rejected, writeSecret } from '@cairn/toolkit';
@@ -65,9 +66,12 @@ async function requireNoMember({ name, directory }: Orderer): Promise<void> {
       `${directory} contains no data for ${name}, so nothing was changed. Run this command with the same environment variables as the orderer, such as CAIRN_DIRECTORY.`,
     );
   }
+  // A removed member keeps its vote until its replacement has caught up.
+  const needsKey = (config: ChannelConfig) =>
+    [...config.members, ...votersOf(config)].some((each) => each.name === name);
   const first = channels
     .map(({ config }) => config)
-    .find(({ members, removed }) => !removed && members.some((member) => member.name === name));
+    .find((config) => !config.removed && needsKey(config));
   if (first === undefined) return;
   throw rejected(
     `According to its data, ${name} is still a member of ${first.channel}, so nothing was changed. Start it, run "cairn member remove ${name} -c ${first.channel}", and try again. If it was removed while it was down, delete its old blocks with "cairn member leave ${name} -c ${first.channel}".`,

@@ -23,7 +23,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { askOrderer, surveyChannel } from '@cairn/client';
 import { hasVote } from '@cairn/client/internal';
 import { type ChannelSettings, type Member, parseOrdererName, votersOf } from '@cairn/ledger';
-import { removeFile, writeFile } from '@cairn/platform/files';
+import { movePath, removeFile, writeFile } from '@cairn/platform/files';
 import {
   type CommandError,
   parseJsonFile,
@@ -41,15 +41,15 @@ import {
 } from '../channels/administration.ts';
 import type { SignerInput } from '../channels/approvals.ts';
 import { finishChange, sendChange } from '../channels/change.ts';
+import {
+  findStoredMemberships,
+  readAllChannelStates,
+  takeInventory,
+} from '../channels/inventory.ts';
 import { participantsOf } from '../channels/plan.ts';
 import { requireChannelsOfOrderer } from '../channels/roles.ts';
 import { assessCopies, deleteCopies } from '../channels/stale-copies.ts';
-import {
-  CHANNELS_IN_FLIGHT,
-  type ConfirmedState,
-  readAllChannelStates,
-  readConfirmedState,
-} from '../channels/state.ts';
+import { CHANNELS_IN_FLIGHT, type ConfirmedState, readConfirmedState } from '../channels/state.ts';
 import { isRemovedHere } from '../directory/genesis.ts';
 import { generateSeed, publicKeyOf } from '../directory/keys.ts';
 import { dataDirectoryOf } from '../directory/orderer-file.ts';
@@ -127,16 +127,13 @@ export async function rotateKey(context: RotationContext) {
   if (key === oldKey) return { name, key: null, channels: names };
   observer.onProgress(`${name} is joining ${names.join(', ') || 'no channel'} with its new key`);
   throwFirst(await forEachConcurrently(channels, (place) => join(context, key, place)));
-  // Record the public key of an orderer on another machine. Otherwise, `cairn init` would generate
-  // a second seed for that orderer here.
-  if (!isHere) writeFile(clusterDir.signingKey(name), `${key}\n`);
-  const why = await destroyOldKey(
-    { name, key: oldKey },
-    await readAllChannelStates(context),
-    context,
-  );
-  const kept = isHere ? clusterDir.removedSigningSeed(oldKey) : clusterDir.signingSeed(name);
-  if (why !== null) warnKeyKept(observer, kept, why);
+  // New channels take the key from the seed, or from this file if the seed is on another machine.
+  const [seed, old] = [clusterDir.signingSeed(name), clusterDir.removedSigningSeed(oldKey)];
+  if (!isHere || existsSync(clusterDir.signingKey(name)))
+    writeFile(clusterDir.signingKey(name), `${key}\n`);
+  if (existsSync(seed) && publicKeyOf(seed) === oldKey) movePath(seed, old);
+  const why = await destroyOldKey({ name, key: oldKey }, await takeInventory(context), context);
+  if (why !== null && existsSync(old)) warnKeyKept(observer, old, why);
   removeFile(clusterDir.rotation(name));
   return { name, key, channels: names };
 }
@@ -183,17 +180,29 @@ async function leaveAll(
   throwFirst(failures);
 }
 
-async function restartWithNextKey(
-  { name, clusterDir }: RotationContext,
-  oldKey: string,
-): Promise<void> {
+async function restartWithNextKey(context: RotationContext, oldKey: string): Promise<void> {
+  const { name, clusterDir } = context;
   const [seed, next] = [clusterDir.signingSeed(name), clusterDir.nextSigningSeed(name)];
   if (existsSync(next)) {
     await stopProcess(clusterDir, name);
+    await requireNoMembership(context).catch(async (error: unknown) => {
+      await startOrderer(clusterDir, name);
+      throw error;
+    });
     const old = clusterDir.removedSigningSeed(oldKey);
     await replaceSeed(dataDirectoryOf(clusterDir, name), { seed, next, old });
   }
   await startOrderer(clusterDir, name);
+}
+
+/** The new identity would void the orderer's vote in a channel that it joined after the check. */
+async function requireNoMembership(context: RotationContext): Promise<void> {
+  const { name } = context;
+  const [channel] = await findStoredMemberships(name, context);
+  if (channel === undefined) return;
+  throw rejected(
+    `${name} has left its other channels, but keeps its key, because its data lists it as a member of ${channel}. Move that channel with "cairn member replace ${name} ORDERER -c ${channel}", and repeat this command.`,
+  );
 }
 
 async function keyOf(context: RotationContext): Promise<string> {
@@ -262,6 +271,12 @@ export async function checkRotation(context: RotationContext): Promise<Rotation>
       `${name} was not started by "cairn up" or "cairn orderer start". Start it with one of those commands first.`,
     );
   }
+  const seed = clusterDir.signingSeed(name);
+  if (hasData(clusterDir, name) && publicKeyOf(seed) !== key) {
+    throw rejected(
+      `${name} signs with ${key}, but ${seed} has another key. Restore that seed first.`,
+    );
+  }
   const serving = requireChannelsOfOrderer(name, await readAllChannelStates(context), clusterDir);
   const channels = await mapConcurrently(serving, CHANNELS_IN_FLIGHT, async (state) => {
     const { channel, config } = state;
@@ -270,6 +285,11 @@ export async function checkRotation(context: RotationContext): Promise<Rotation>
     if (member === undefined) {
       throw rejected(
         `${name} is still leaving ${channel}, and needs its key until then. See "cairn status -c ${channel}".`,
+      );
+    }
+    if (member.key !== key) {
+      throw rejected(
+        `${name} signs with ${key}, but ${channel} lists the key ${member.key}. Restore the seed of that key, or run "cairn member replace ${name} NEW -c ${channel}".`,
       );
     }
     if (member.role === 'voter') await requireVoters(context, state);

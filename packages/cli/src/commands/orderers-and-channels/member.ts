@@ -6,14 +6,15 @@ import {
   changeMembersEverywhere,
   channelsOfOrderer,
   deleteCopies,
+  describeGaps,
   findUnknownOrderers,
   type MemberChange,
   pendingMembershipSteps,
   planLeave,
-  readAllChannelStates,
   readClusterFile,
   readConfirmedState,
   type SentChange,
+  takeInventory,
   transferLeadership,
   withProcessLock,
 } from '@cairn/cluster';
@@ -105,7 +106,12 @@ async function changeAll(request: MemberChange, session: MemberSession): Promise
   const { input, terminal } = session;
   const print = (sent: SentChange) =>
     printResult(terminal, changeResult(sent, session), input.json);
-  const states = await readAllChannelStates(session);
+  const { states, gaps } = await takeInventory(session);
+  if (gaps.length > 0) {
+    session.observer.onWarning(
+      `Channels whose members are all down may be missed: ${gaps.join('; ')}.`,
+    );
+  }
   const count = await changeMembersEverywhere(states, request, input, session, print);
   const result = count === 0 ? { text: 'No channels need to be changed.' } : {};
   return await reportLeaving(result, request, states, session);
@@ -154,7 +160,7 @@ async function leave(
 
 /** Reports whether each removed member still needs its key for other channels. */
 async function keyNotes(names: readonly string[], session: MemberSession) {
-  const states = await readAllChannelStates(session, { waitMs: 0 });
+  const { states, gaps } = await takeInventory(session, { waitMs: 0 });
   return names.map((name) => {
     const { serving, unconfirmed } = channelsOfOrderer(name, states, session.clusterDir);
     const list = (some: readonly ChannelState[]) => some.map(({ channel }) => channel).join(', ');
@@ -162,6 +168,7 @@ async function keyNotes(names: readonly string[], session: MemberSession) {
       return `  ${name} keeps its signing key, because it serves ${list(serving)}.`;
     if (unconfirmed.length > 0)
       return `  ${name} keeps its signing key, because no leader confirmed the members of ${list(unconfirmed)}.`;
+    if (gaps.length > 0) return `  ${name} keeps its signing key, because ${describeGaps(gaps)}.`;
     return `  ${name} is no longer in any channel. To destroy its signing key, run ${quotedCommand(session.terminal, `cairn orderer remove ${name}`)}.`;
   });
 }

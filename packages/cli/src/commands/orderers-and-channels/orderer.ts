@@ -126,6 +126,9 @@ async function remove(input: Input, session: CommandSession): Promise<Result> {
   return { json: removed, text };
 }
 
+const BACKUP_ADVICE =
+  'Earlier backups list the old key, and "cairn recover" needs the seed of a listed key. If you keep a seed offline, store the new seed, then create and verify a new backup. Only then destroy your copies of the old seed.';
+
 async function rotate(input: Input, session: CommandSession): Promise<Result> {
   const { name, json, config, all } = input;
   const { terminal } = session;
@@ -134,6 +137,7 @@ async function rotate(input: Input, session: CommandSession): Promise<Result> {
     // The orderer's systemd unit can override the data directory and keys in its file.
     const { environment } = setupOfFile(config, terminal.environment);
     const key = await replaceKeyHere(loadOrdererConfig(config, environment));
+    terminal.note(`Add the orderer to its channels again. ${BACKUP_ADVICE}`);
     return { json: { key }, text: `The signing key is ${key}.` };
   }
   if (!all) ordererNameIn(input);
@@ -141,6 +145,7 @@ async function rotate(input: Input, session: CommandSession): Promise<Result> {
   rotation.rejectRotationInOrganization(session.clusterDir, name);
   return await withClusterLock(input, session, async (connection) => {
     const common = { ...connection, input, observer: observerOf(session) };
+    let hasRotated = false;
     const one = async (orderer: string): Promise<boolean> => {
       const rotated = await rotation.rotateKey({ ...common, name: orderer });
       const { key, channels } = rotated;
@@ -152,6 +157,7 @@ async function rotate(input: Input, session: CommandSession): Promise<Result> {
           ? `${tick} ${orderer} has left ${where}.\n${remoteSteps}`
           : `${tick} ${orderer} signs with ${key}.\n  member of  ${where}`;
       terminal.print(json ? JSON.stringify(rotated) : text);
+      hasRotated ||= key !== null;
       return key !== null;
     };
     if (all) {
@@ -164,6 +170,7 @@ async function rotate(input: Input, session: CommandSession): Promise<Result> {
         note: terminal.note,
       });
     } else await one(ordererNameIn(input));
+    if (hasRotated) terminal.note(BACKUP_ADVICE);
     return {};
   });
 }
