@@ -69,6 +69,8 @@ export class VirtualHost {
   /** The contents of each orderer's data file. */
   readonly disks = new Map<string, DiskContent>();
   readonly backups: string[] = [];
+  /** The orderers whose data a command fails to read. */
+  readonly unreadable = new Set<string>();
   /** Returns how long a message takes, or null if it is lost. */
   delayMs: (from: string | null, to: string) => number | null = () => 1;
   /** Receives the first requests of each command that any member could serve. */
@@ -299,7 +301,10 @@ function replaceEnvironment(): void {
   });
   // These tests have no power failures, and run one command at a time.
   fs.fsyncSync = () => {};
-  vi.spyOn(locks, 'lockFolder').mockResolvedValue({ release: async () => {} });
+  vi.spyOn(locks, 'lockFolder').mockImplementation(async (folder) => {
+    mkdirSync(folder, { recursive: true, mode: 0o700 });
+    return { release: async () => {} };
+  });
   syncBuiltinESMExports();
   // Commands query the listeners only to see whether a process has started, which here takes no
   // time.
@@ -313,6 +318,15 @@ function replaceEnvironment(): void {
   vi.spyOn(transport, 'probeNatsServer').mockResolvedValue({
     greeting: 'INFO {}',
     certificate: null,
+  });
+  vi.spyOn(store, 'withLmdbDisk').mockImplementation(async ({ directory }, work) => {
+    const name = basename(directory);
+    if (current.orderer(name) !== undefined)
+      throw new store.StoreError('DATA_DIRECTORY_IN_USE', `${directory} is in use.`, {});
+    if (current.unreadable.has(name))
+      throw Object.assign(new Error('EIO: i/o error, read'), { code: 'EIO', syscall: 'read' });
+    const disk: store.Disk = new MemoryDisk({ schedule: queueMicrotask }, current.disks.get(name));
+    return await work(disk as Parameters<typeof work>[0]);
   });
   vi.spyOn(store, 'renumberData').mockImplementation(async (directory) => {
     const data = current.storeOf(basename(directory));
