@@ -55,6 +55,11 @@ test('the members of a stopped cluster are read from its data directories', asyn
   for (const name of ['orderer1', 'orderer4']) rmSync(join(dir, 'data', name), { recursive: true });
   const text = 'The last known configuration of mychannel lists it as a voter with this key.';
   expect(await diagnose('genesis')).toContain(`ok orderer2, mychannel: ${text}`);
+  expect(await diagnose('genesis')).toContainEqual(
+    expect.stringMatching(
+      /^problem orderer4, mychannel: orderer4 signs as U\w+, but the last known/,
+    ),
+  );
   const lost = (await diagnose('data')).filter((line) => /does not hold .*mychannel/.test(line));
   expect(lost).toEqual([expect.stringMatching(/^problem orderer4: /)]);
 }, 60_000);

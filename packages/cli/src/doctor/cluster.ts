@@ -19,7 +19,7 @@ import {
 } from '@cairn/transport';
 import { checkOldBlocks, type OrdererArchives } from './archives.ts';
 import { type Finding, finding } from './finding.ts';
-import { type AsAdministrator, explainWrongKeys } from './wrong-keys.ts';
+import { explainWrongKeys, type KeySources } from './wrong-keys.ts';
 
 const SKEW_WARNING_MS = 1_000;
 
@@ -27,13 +27,13 @@ export async function examineCluster(
   connection: Connection,
   known: Known,
   archives: readonly OrdererArchives[],
-  asAdministrator: AsAdministrator = (work) => work(connection),
+  keySources: KeySources = {},
 ): Promise<Finding[]> {
   const surveyed = await surveyCurrentLedgers(connection, [], known);
   const status = await explainWrongKeys(
     await explainRemovedChannels(surveyed, connection),
     connection,
-    asAdministrator,
+    keySources,
   );
   const withdrawn = (await describeWithdrawn(connection)).map((message) =>
     finding('cluster', 'orderers', 'ok', message),

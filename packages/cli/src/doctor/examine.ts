@@ -47,6 +47,7 @@ import { examineData, examineListeners, examineOrdererFiles, examineTokens } fro
 import { examineOrganizationFiles, examinePartners } from './organization.ts';
 import { examineNatsProgram, examineNode } from './programs.ts';
 import { examineDefinitions, examineStartup } from './startup.ts';
+import type { KeySources } from './wrong-keys.ts';
 
 export interface DoctorInput extends ConnectionInput {
   readonly config?: string | undefined;
@@ -234,13 +235,14 @@ async function* examineLogins(
   const archives = await Promise.all(configs.map(probeArchives));
   yield archives.flatMap(({ findings }) => findings);
   try {
-    const clientInput = clientInputOf(input, configs);
-    yield await withConnection(clientInput, session, async (connection) => {
+    yield await withConnection(clientInputOf(input, configs), session, async (connection) => {
       const channels = known.length > 0 ? known : await discoverChannels(connection);
       const partners = input.config === undefined ? await examinePartners(connection) : [];
-      const found = await examineCluster(connection, { channels, orderers }, archives, (work) =>
-        withAdministration(clientInput, session, work),
-      );
+      const keySources: KeySources =
+        input.config === undefined
+          ? { configs, asAdministrator: (work) => withAdministration(input, session, work) }
+          : { configs };
+      const found = await examineCluster(connection, { channels, orderers }, archives, keySources);
       return [...partners, ...found];
     });
   } catch (error) {

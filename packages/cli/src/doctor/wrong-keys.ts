@@ -16,13 +16,19 @@ import {
   readOwnCopy,
   type Work,
 } from '@cairn/cluster';
+import type { OrdererConfig } from '@cairn/daemon/config';
 import type { ChannelConfig } from '@cairn/ledger';
 import { CommandError, nullOnCairnError } from '@cairn/toolkit';
 import { CairnError } from '@cairn/transport';
 import { examineOrdererFiles } from './orderer.ts';
 
-/** Runs `work` with the administrator's login, because clients may not ask an orderer for its key. */
-export type AsAdministrator = (work: Work<void>) => Promise<void>;
+/** The ways to learn which key an orderer signs with. */
+export interface KeySources {
+  /** Runs `work` with the administrator's login, because clients may not ask for an orderer's key. */
+  readonly asAdministrator?: (work: Work<void>) => Promise<void>;
+  /** The orderers whose seeds are on this machine. By default, those of the local cluster. */
+  readonly configs?: readonly OrdererConfig[];
+}
 
 /** The next step for these problems is to wait, which never helps such an orderer. */
 const symptoms: readonly ProblemCode[] = ['DATA_LOST', 'NO_VOTE', 'MEMBER_LAGS', 'MEMBER_APART'];
@@ -30,7 +36,7 @@ const symptoms: readonly ProblemCode[] = ['DATA_LOST', 'NO_VOTE', 'MEMBER_LAGS',
 export async function explainWrongKeys(
   status: ClusterStatus,
   connection: Connection,
-  asAdministrator: AsAdministrator,
+  sources: KeySources,
 ): Promise<ClusterStatus> {
   const suspects = new Map(
     status.channels.flatMap((each) =>
@@ -38,7 +44,7 @@ export async function explainWrongKeys(
     ),
   );
   if (suspects.size === 0) return status;
-  const keys = await findKeys(suspects, connection, asAdministrator);
+  const keys = await findKeys(suspects, connection, sources);
   const channels = await mapConcurrently(status.channels, CHANNELS_IN_FLIGHT, async (each) => {
     if (!suspectsIn(each).some((name) => keys.has(name))) return each;
     const config = await readNewestConfig(each, connection);
@@ -56,11 +62,11 @@ function suspectsIn({ leader, verdict, members, problems }: ChannelStatus): stri
     .filter((name) => leader === null || problems.some((problem) => isSymptom(name, problem)));
 }
 
-/** Asks each suspect through one of its channels. Falls back on the seeds of a local cluster. */
+/** Asks each suspect through one of its channels. Falls back on local seeds. */
 async function findKeys(
   suspects: ReadonlyMap<string, string>,
   { cluster, clusterDir }: Connection,
-  asAdministrator: AsAdministrator,
+  { asAdministrator, configs }: KeySources,
 ): Promise<Map<string, string>> {
   const keys = new Map<string, string>();
   const askAll: Work<void> = async (administration) => {
@@ -71,12 +77,16 @@ async function findKeys(
     await Promise.all(requests);
   };
   // A diagnosis must also work with an unusable administrator's login.
-  await asAdministrator(askAll).catch((error: unknown) => {
+  await asAdministrator?.(askAll).catch((error: unknown) => {
     if (!(error instanceof CairnError || error instanceof CommandError)) throw error;
   });
-  for (const { name } of cluster?.orderers ?? []) {
-    if (!suspects.has(name) || keys.has(name)) continue;
-    const { config } = examineOrdererFiles(clusterDir.ordererFile(name), {});
+  const configOf = (name: string) => {
+    if (configs !== undefined) return configs.find((config) => config.name === name);
+    if (!cluster?.orderers.some((orderer) => orderer.name === name)) return undefined;
+    return examineOrdererFiles(clusterDir.ordererFile(name), {}).config;
+  };
+  for (const name of suspects.keys()) {
+    const config = keys.has(name) ? undefined : configOf(name);
     if (config) keys.set(name, publicKeyOf(config.keys.signingSeedFile));
   }
   return keys;

@@ -20,6 +20,7 @@ import { temporaryFolder } from '@cairn/test/support/folder';
 import { cairn } from '@cairn/test/support/session';
 import { afterAll, expect } from 'vitest';
 import { examineCluster } from '../../src/doctor/cluster.ts';
+import type { KeySources } from '../../src/doctor/wrong-keys.ts';
 import { type DiskContent, VirtualHost } from './virtual-host.ts';
 
 /** Commands run as acme, which owns `first` and `spare` in both layouts. */
@@ -114,10 +115,10 @@ export class Deployment {
   }
 
   /** Returns the findings of `doctor` about the channels. */
-  async examine(): Promise<string> {
+  async examine(keySources?: KeySources): Promise<string> {
     const findings = await this.host.drive(
       withClusterUser(this.directory(), clientName, (connection) =>
-        examineCluster(connection, { channels: [], orderers: [] }, []),
+        examineCluster(connection, { channels: [], orderers: [] }, [], keySources),
       ),
     );
     return findings.map(({ message, remedy }) => `${message} ${remedy}`).join('\n');

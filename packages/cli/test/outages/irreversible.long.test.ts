@@ -2,6 +2,7 @@
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { publicKeyOf } from '@cairn/cluster';
+import { loadOrdererConfig } from '@cairn/daemon/config';
 import { exitCodes, nodeCrypto } from '@cairn/platform';
 import { verifyChain } from '@cairn/test/support/verify-chain';
 import { describe, expect, test } from 'vitest';
@@ -14,8 +15,9 @@ const filesIn = (it: Deployment, pattern: RegExp): string[] =>
     .map((file) => join(it.path(), file));
 
 const keysIn = (it: Deployment) => filesIn(it, /\.nk(\.|$)/).map((path) => publicKeyOf(path));
+/** Omits the lock's own LMDB files, which change whenever a directory is opened. */
 const dataIn = (it: Deployment) =>
-  filesIn(it, /(?<!lock)\.mdb$/).map((path) => readFileSync(path, 'base64'));
+  filesIn(it, /^(?!.*\block\b).*\.mdb$/).map((path) => readFileSync(path, 'base64'));
 
 /** Runs a command, and lists what no longer exists anywhere. */
 async function runAndCompare(it: Deployment, line: string) {
@@ -107,9 +109,11 @@ test('status and doctor name the wrong key of a remote orderer without a quorum'
   it.wait(5_000);
   expect((await it.run('status')).text).not.toContain('signing key');
   await restoreWithWrongSeed(it, 'orderer1');
+  const finding = new RegExp(`orderer1 has a different signing key.*seed of ${listed}`);
+  const configs = [loadOrdererConfig(it.directory().ordererFile('orderer1'), {})];
+  expect(await it.examine({ configs }), "on the orderer's machine").toMatch(finding);
   rmSync(seed);
-  for (const text of [(await it.run('status')).text, await it.examine()])
-    expect(text).toMatch(new RegExp(`orderer1 has a different signing key.*seed of ${listed}`));
+  expect((await it.run('status')).text, "on the administrator's machine").toMatch(finding);
 });
 
 test('a rotation says to renew the offline seed and the backup before destroying old seeds', async () => {

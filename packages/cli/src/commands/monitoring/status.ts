@@ -225,10 +225,12 @@ async function sample(session: StatusSession): Promise<ClusterStatus> {
   const { channel: only } = session.input;
   const status = await statusOf(session, only);
   const channels = status.channels.filter(({ channel }) => channel === (only ?? channel));
+  // With a channel, the second connection would repeat the warning about a re-created one.
+  const input = { ...session.input, channel: undefined };
   return await explainWrongKeys(
     await explainRemovedChannels({ ...status, channels }, session),
     session,
-    (work) => withAdministration({ ...session.input, channel: undefined }, session, work),
+    { asAdministrator: (work) => withAdministration(input, session, work) },
   );
 }
 
