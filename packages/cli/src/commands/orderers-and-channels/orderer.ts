@@ -127,7 +127,7 @@ async function remove(input: Input, session: CommandSession): Promise<Result> {
 }
 
 const BACKUP_ADVICE =
-  'Earlier backups list the old key, and "cairn recover" needs the seed of a listed key. If you keep a seed offline, store the new seed, then create and verify a new backup. Only then destroy your copies of the old seed.';
+  'Earlier backups list the old key, and a recovery needs the seed of a listed key. If you keep a seed offline, store the new seed, then create and verify a new backup. Only then destroy your copies of the old seed.';
 
 async function rotate(input: Input, session: CommandSession): Promise<Result> {
   const { name, json, config, all } = input;
