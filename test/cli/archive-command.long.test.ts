@@ -11,6 +11,7 @@ import {
   mkdirSync,
   readdirSync,
   readFileSync,
+  readlinkSync,
   renameSync,
   rmdirSync,
   rmSync,
@@ -351,6 +352,17 @@ test('the archiver stops at valid blocks from a different history, and does not 
   });
   expect(exitCode).toBe(130);
   expect(stderr).toContain('Archiving has stopped, but the files are still being served.');
+});
+
+test('a block file whose status cannot be read is not overwritten', async () => {
+  channel.grow(10);
+  expect(await archive()).toMatchObject({ exitCode: 0 });
+  // A link to itself makes `stat` fail with an error other than ENOENT.
+  const path = at('blocks', '001');
+  symlinkSync(path, path);
+  channel.grow(256);
+  expect((await archive()).exitCode).not.toBe(0);
+  expect(readlinkSync(path)).toBe(path);
 });
 
 test('a partial file with blocks that a recovery abandoned is never deleted', async () => {

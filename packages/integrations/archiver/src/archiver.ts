@@ -6,7 +6,7 @@
  * in the archive. The only exception is the newest blocks, which do not fill a file yet.
  */
 
-import { existsSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -270,7 +270,8 @@ export class Archiver {
 
   async #hasIntactFile(file: BlockFile, hashes: readonly Uint8Array[]): Promise<boolean> {
     const path = blockFilePath(file);
-    if (!existsSync(this.#files.nameOf(path))) return false;
+    // `existsSync` would report an I/O error as a missing file, which the caller then overwrites.
+    if (statSync(this.#files.nameOf(path), { throwIfNoEntry: false }) === undefined) return false;
     this.#verifier ??= await this.#verifierBefore(file.index * TILE_WIDTH);
     const verdict = await this.#verifier.verify(this.#files, file, hashes);
     if (verdict.kind === 'whole') return true;
