@@ -74,13 +74,6 @@ async function connectJetStream(url: string, payload: Uint8Array) {
   return {
     write: () => client.publish(SUBJECT, payload, { msgID: randomUUID() }),
     block: (seq) => streams.getMessage(STREAM, { seq }),
-    async stream(from, to) {
-      const consumer = await client.consumers.get(STREAM, { opt_start_seq: from });
-      let last: number | undefined;
-      for await (const { seq } of await consumer.fetch({ max_messages: to - from + 1 })) last = seq;
-      await consumer.delete();
-      expectBlock(last, to);
-    },
   } satisfies Operations;
 }
 

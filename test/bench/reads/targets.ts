@@ -154,7 +154,7 @@ export async function startCairnTargets(
   return targets;
 }
 
-export const isJetStreamLoad = ({ read }: Load): boolean => read === 'block' || read === 'stream';
+export const isJetStreamLoad = ({ read }: Load): boolean => read === 'block';
 
 export async function startJetStreamTarget(
   workspace: Workspace,
