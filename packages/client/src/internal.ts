@@ -18,7 +18,7 @@ export {
 } from './administer/cluster-status.ts';
 export { rejectIfRemoved } from './administer/inspect-channels.ts';
 export { placeChannel, siteRisk } from './administer/placement.ts';
-export { requireDiscovery } from './administer/survey.ts';
+export { discoverCluster, requireDiscovery } from './administer/survey.ts';
 export { rejectConditions } from './compat/released-options.ts';
 export { connectTarget, permittedUser } from './connect/connect-target.ts';
 export { foreignOwnerOf, localClusterDirectory } from './connect/local-cluster.ts';

@@ -9,7 +9,11 @@ import { administratorName, publicKeyOf, withClusterUser } from '@cairn/cluster'
 import { encodeSeed } from '@cairn/ledger';
 import { deriveDirectoryId, openLmdbDisk, renumberData, Store } from '@cairn/store';
 import { fatal } from '@cairn/test/support/fatal';
+import { expect } from 'vitest';
 import type { Deployment, Layout } from './deployment.ts';
+
+/** The first byte of the store's record with a channel's name and id. */
+const CHANNEL_KEY_PREFIX = '\x02';
 
 type Repair = () => unknown;
 
@@ -157,6 +161,27 @@ export const steps: Readonly<Record<string, Step>> = {
         says: /was kept because.*the blocks of trade/,
         finishes: true,
       },
+      "its seed file holds the administrator's key": {
+        arrange(it) {
+          const { signingSeed } = it.directory();
+          return overwrite(signingSeed('orderer4'), readFileSync(signingSeed(administratorName)));
+        },
+        says: /was kept because it is also the seed in .*admin/,
+        finishes: true,
+      },
+      'its channel was recovered after this directory recorded its removal': {
+        async arrange(it) {
+          await createTenant(it, 'orderer4');
+          const genesis = it.host.orderer('orderer4')!.channel('tenant')!.visible.bytesOf(0);
+          writeFileSync(it.directory().removedGenesis('tenant'), genesis);
+          const start = stop(it, 'orderer4');
+          return async () => {
+            start();
+            await it.must('member replace orderer4 orderer5 --all');
+          };
+        },
+        says: /tenant may need orderer4/,
+      },
     },
   },
   'rotate-key gives up the identity, and destroys the old key': {
@@ -205,6 +230,44 @@ export const steps: Readonly<Record<string, Step>> = {
       'its data is missing': {
         arrange: (it) => hideData(it, 'orderer4'),
         says: /contains no data/,
+      },
+      "a channel's record in its data is damaged": {
+        async arrange(it) {
+          stop(it, 'orderer4')();
+          await createTenant(it, 'orderer4');
+          const start = stop(it, 'orderer4');
+          const records = it.host.disks.get('orderer4')!;
+          const [key, value] = [...records].find(([key]) => key.startsWith(CHANNEL_KEY_PREFIX))!;
+          records.set(key, value.toReversed());
+          return async () => {
+            records.set(key, value);
+            start();
+            await it.must('member replace orderer4 orderer5 --all');
+            stop(it, 'orderer4');
+          };
+        },
+        says: /damaged/,
+      },
+      'it is an outgoing voter, and the new voter is silent': {
+        async arrange(it) {
+          stop(it, 'orderer4')();
+          await createTenant(it, 'orderer4');
+          const isJoint = () =>
+            it.host.orderer('orderer4')!.channel('tenant')!.config.outgoing.length > 0;
+          it.host.delayMs = (...ends) =>
+            ends.includes('orderer4') && ends.includes('orderer5') && isJoint() ? null : 1;
+          await it.must('member replace orderer4 orderer5 -c tenant --detach');
+          it.wait(10_000);
+          expect(isJoint()).toBe(true);
+          it.host.delayMs = () => 1;
+          const start = stop(it, 'orderer4');
+          return () => {
+            start();
+            it.wait(10_000);
+            stop(it, 'orderer4');
+          };
+        },
+        says: /still a member of tenant/,
       },
       'it still votes, because its replacement is silent': {
         async arrange(it) {

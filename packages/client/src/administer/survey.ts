@@ -213,7 +213,7 @@ export async function discoverChannels(
   ports: DiscoveryPorts,
   expected: readonly string[] = [],
 ): Promise<readonly string[]> {
-  return channelsOf(await discover(ports, expected), []);
+  return (await discoverCluster(ports, expected)).channels;
 }
 
 /** Returns the names of all running orderers, including those that serve no channel. */
@@ -221,7 +221,14 @@ export async function discoverOrderers(
   ports: DiscoveryPorts,
   expected: readonly string[] = [],
 ): Promise<readonly string[]> {
-  return [...new Set((await discover(ports, expected)).map(({ orderer }) => orderer))].sort();
+  return (await discoverCluster(ports, expected)).orderers;
+}
+
+/** Returns both lists from one discovery, so that every listed orderer's channels are included. */
+export async function discoverCluster(ports: DiscoveryPorts, expected: readonly string[]) {
+  const found = await discover(ports, expected);
+  const orderers = [...new Set(found.map(({ orderer }) => orderer))].sort();
+  return { orderers, channels: channelsOf(found, []) };
 }
 
 const channelsOf = (found: readonly DiscoveredService[], known: readonly string[]): string[] =>

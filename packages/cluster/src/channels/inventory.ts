@@ -4,14 +4,11 @@
  *
  * Invariant: stored data only shows that a channel exists, and a leader's view of it always prevails.
  */
-import { discoverChannels, discoverOrderers } from '@cairn/client';
-import { requireDiscovery } from '@cairn/client/internal';
-import type { ChannelConfig } from '@cairn/ledger';
+import { discoverCluster, requireDiscovery } from '@cairn/client/internal';
 import { describeFailure } from '@cairn/toolkit';
 import { cairnError } from '@cairn/transport';
 import type { Connection } from '../connection.ts';
 import { readClusterFile } from '../directory/cluster-file.ts';
-import { removedId } from '../directory/genesis.ts';
 import { dataDirectoryOf } from '../directory/orderer-file.ts';
 import type { ClusterDirectory } from '../directory/paths.ts';
 import { readStoredConfigs, type StoredConfig } from '../directory/stored-data.ts';
@@ -48,11 +45,9 @@ async function readMemberships(
   orderer: string,
 ): Promise<StoredMembership[] | null> {
   const stored = await readStoredConfigs(dataDirectoryOf(clusterDir, orderer));
-  const isRemoved = (channelId: string, { channel, removed }: ChannelConfig) =>
-    removed || removedId(clusterDir, channel) === channelId;
   // `findWithdrawnMemberships` covers the withdrawn copies.
-  const isCurrent = ({ channelId, config, isWithdrawn }: StoredConfig) =>
-    !isWithdrawn && !isRemoved(channelId, config) && participantsOf(config).includes(orderer);
+  const isCurrent = ({ config, isWithdrawn }: StoredConfig) =>
+    !isWithdrawn && !config.removed && participantsOf(config).includes(orderer);
   return stored?.filter(isCurrent).map((each) => ({ ...each, orderer })) ?? null;
 }
 
@@ -99,10 +94,7 @@ export async function takeInventory(
   const { clusterDir } = connection;
   const cluster = readClusterFile(clusterDir);
   const expected = listedOrderers(connection);
-  const [running, advertised] = await Promise.all([
-    discoverOrderers(connection, expected),
-    discoverChannels(connection, expected),
-  ]);
+  const { orderers: running, channels: advertised } = await discoverCluster(connection, expected);
   const known = new Set([...(cluster?.channels ?? []), ...advertised]);
   if (known.size === 0) await requireDiscovery(connection);
   const silent = (cluster?.orderers ?? [])

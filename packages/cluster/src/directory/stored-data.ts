@@ -28,17 +28,21 @@ export interface StoredConfig {
   readonly isWithdrawn: boolean;
 }
 
-/** Returns the newest configuration of each stored channel, or null if the directory has no data. */
+/**
+ * Returns the newest configuration of each stored channel, or null if the directory has no data.
+ * Rejects if a channel's record is damaged, because the list would omit that channel.
+ */
 export const readStoredConfigs = (directory: string) =>
-  readStore(directory, (store) =>
-    store.channels().map((place): StoredConfig => {
+  readStore(directory, (store) => {
+    if (store.unreadable.length > 0) throw store.unreadable[0];
+    return store.channels().map((place): StoredConfig => {
       const ledger = store.channel(asHash(place.channelId));
       const { number } = ledger.load().configBlocks.at(-1)!;
       const block = orThrow(decodeBlock(nodeCrypto, ledger.block(number)!));
       const [channelId, isWithdrawn] = [toHex(place.channelId), store.isWithdrawn(place)];
       return { channelId, number, config: orThrow(configOf(block)), isWithdrawn };
-    }),
-  );
+    });
+  });
 
 /**
  * Opens the data directory read-only and calls `read`. Throws a `StoreError` if it cannot be

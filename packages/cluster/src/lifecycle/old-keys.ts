@@ -14,7 +14,10 @@ import { describeGaps, type Inventory } from '../channels/inventory.ts';
 import { isForeignOutage, isOutsideChannel, isRemovedLedger } from '../channels/roles.ts';
 import { type ConfirmedState, clientOf } from '../channels/state.ts';
 import type { Connection } from '../connection.ts';
+import { readClusterFile } from '../directory/cluster-file.ts';
 import { publicKeyOfSeed } from '../directory/keys.ts';
+import { administratorName, type ClusterDirectory } from '../directory/paths.ts';
+import { listUsers } from '../directory/user-lists.ts';
 import type { Observer } from '../observer.ts';
 
 export function destroyFile(path: string): void {
@@ -45,11 +48,22 @@ export async function destroyOldKey(
   const seeds = readdirSync(clusterDir.directory, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile() && /\.nk(\.|$)/.test(entry.name))
     .map(({ parentPath, name }) => join(parentPath, name));
-  for (const path of seeds) {
+  const copies = seeds.filter((path) => {
     const seed = seedIn(`${readInput(path)}`);
-    if (seed !== null && publicKeyOfSeed(seed) === key) destroyFile(path);
-  }
+    return seed !== null && publicKeyOfSeed(seed) === key;
+  });
+  // A mistaken copy can put any other seed into the orderer's file.
+  const foreign = seedFilesOfOthers(name, clusterDir).find((path) => copies.includes(path));
+  if (foreign !== undefined) return `it is also the seed in ${foreign}`;
+  for (const path of copies) destroyFile(path);
   return null;
+}
+
+function seedFilesOfOthers(own: string, clusterDir: ClusterDirectory): string[] {
+  const identities = [...(readClusterFile(clusterDir)?.orderers ?? []), ...listUsers(clusterDir)];
+  return [administratorName, ...identities.map(({ name }) => name)]
+    .filter((name) => name !== own)
+    .flatMap((name) => [clusterDir.signingSeed(name), clusterDir.loginSeed(name)]);
 }
 
 /** Lists the unproved membership changes that this key can certify, according to the leader. */

@@ -6,7 +6,7 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync, statSync } from 'node:fs';
 import type { OrdererConfig } from '@cairn/daemon/config';
-import { type ChannelConfig, votersOf } from '@cairn/ledger';
+import { type ChannelConfig, proposersOf } from '@cairn/ledger';
 import { linkFile, movePath, removeFile } from '@cairn/platform/files';
 import { deriveDirectoryId, renumberData } from '@cairn/store';
 import { readTextOrFail, rejected, writeSecret } from '@cairn/toolkit';
@@ -47,14 +47,19 @@ export async function replaceKeyHere(
   // Operators name their own copies `.old`. Such a copy must not be destroyed, or be mistaken for
   // the sign of a finished replacement.
   const files = { seed, next: `${seed}.next`, old: `${seed}.cairn-replaced` };
-  const isReplaced = existsSync(files.old) && !existsSync(files.next);
-  if (!isReplaced) {
+  if (!isReplaced(files)) {
     await requireNoMember(orderer);
     generateSeed(files.next, seed);
     await replaceSeed(orderer.directory, files);
   }
   destroyFile(files.old);
   return publicKeyOf(seed);
+}
+
+/** Until the new seed is in place, `old` is a hard link to the seed that is in use. */
+function isReplaced({ seed, next, old }: SeedFiles): boolean {
+  if (!existsSync(old) || existsSync(next)) return false;
+  return statSync(old, { bigint: true }).ino !== statSync(seed, { bigint: true }).ino;
 }
 
 /** Throws if the orderer is still a member of a channel, which would reject it with a new key. */
@@ -66,9 +71,9 @@ async function requireNoMember({ name, directory }: Orderer): Promise<void> {
       `${directory} contains no data for ${name}, so nothing was changed. Run this command with the same environment variables as the orderer, such as CAIRN_DIRECTORY.`,
     );
   }
-  // A removed member keeps its vote until its replacement has caught up.
+  // A removed member keeps its vote until the membership change is complete.
   const needsKey = (config: ChannelConfig) =>
-    [...config.members, ...votersOf(config)].some((each) => each.name === name);
+    [...config.members, ...proposersOf(config)].some((each) => each.name === name);
   const first = channels
     .map(({ config }) => config)
     .find((config) => !config.removed && needsKey(config));

@@ -1,5 +1,5 @@
 /** Tests `cairn orderer rotate-key --config` on a remote orderer's own machine. */
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, linkSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import {
   encodeSeed,
@@ -75,6 +75,15 @@ test('an interrupted deletion of the old seed is completed, and the new seed is 
   });
   expect((await cairn(words)).out).toBe(`The signing key is ${key}.`);
   expect(existsSync(`${seedFile}.cairn-replaced`)).toBe(false);
+});
+
+test('a link that an abandoned replacement left does not pass for a finished one', async () => {
+  const { directory, seedFile, words } = await orderer();
+  await (await opened(directory)).disk.close();
+  const before = publicKeyOf(seedFile);
+  linkSync(seedFile, `${seedFile}.cairn-replaced`);
+  expect((await cairn(words)).exitCode).toBe(exitCodes.done);
+  expect(publicKeyOf(seedFile)).not.toBe(before);
 });
 
 test("the operator's copy of a seed is kept, and does not pass for a finished replacement", async () => {
