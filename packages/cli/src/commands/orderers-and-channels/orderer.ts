@@ -60,7 +60,7 @@ function exitImmediately(terminal: Terminal, error: unknown): never {
  * parsed as an argument of `cairn orderer`.
  */
 const ACTIONS =
-  'start, stop, restart, kill, drain, undrain, backup, restore, downgrade, add, remove or rotate-key';
+  'start, stop, restart, kill, drain, undrain, backup, restore, accept-log-loss, downgrade, add, remove or rotate-key';
 
 const schema = z.object({
   action: argument(
