@@ -89,13 +89,13 @@ test('a path to a discarded history certifies nothing once the recovery is known
 
   // An orderer that still has the old data replies late, while the client learns of the recovery.
   const pathOf = () => pathIn(before, NUMBER);
-  Object.assign(script, { channel: after, certified: after.size, pathOf, delayMs: 900 });
+  Object.assign(script, { channel: after, certified: after.size, pathOf, delayMs: 200 });
   const late = client.block(NUMBER).catch(codeOf);
   await world.time.pass(1);
   script.delayMs = 0;
   const recovered = client.block(after.size - 1);
-  await world.time.pass(800);
+  await world.time.pass(150);
   expect(await recovered).toMatchObject({ certified: true });
   script.served = before;
-  expect(await settled(world, late)).not.toMatchObject({ certified: true });
+  expect(await settled(world, late)).toBe('VERIFICATION_FAILED');
 });

@@ -25,7 +25,8 @@ function channelWith(
   const config = { members: nodes, nodes };
   const nothingDue = { isDue: () => false, contradictions: { isDue: () => false } };
   const all = { mayStore: () => true, ...handovers };
-  const certification = { ...nothingDue, tree: { isStored: true }, handovers: all };
+  const stored = { tree: { isStored: true }, innerNodes: { writeIfDue() {} } };
+  const certification = { ...nothingDue, ...stored, handovers: all };
   return { name, isLeader, config, certification } as unknown as {
     readonly name: string;
     readonly isLeader: boolean;
