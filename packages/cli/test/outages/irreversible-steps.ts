@@ -153,6 +153,15 @@ export const steps: Readonly<Record<string, Step>> = {
         says: /was kept because.*orderer5 did not respond and its data is unreadable/,
         finishes: true,
       },
+      'it runs without the channels of a damaged data file': {
+        arrange(it) {
+          const path = join(it.directory().data('orderer4'), 'damaged-1790000000000.mdb');
+          writeFileSync(path, '');
+          return () => rmSync(path);
+        },
+        says: /was kept because a channel in the damaged data file/,
+        finishes: true,
+      },
       "its seed file holds a member's key": {
         arrange(it) {
           const { signingSeed } = it.directory();

@@ -10,13 +10,16 @@ import { join } from 'node:path';
 import { orThrow, parseConfig } from '@cairn/ledger';
 import { readInput, seedIn } from '@cairn/platform';
 import { overwriteFile, removeFile } from '@cairn/platform/files';
+import { dataSetAsideMs } from '@cairn/store';
 import { describeGaps, type Inventory } from '../channels/inventory.ts';
 import { isForeignOutage, isOutsideChannel, isRemovedLedger } from '../channels/roles.ts';
 import { type ConfirmedState, clientOf } from '../channels/state.ts';
 import type { Connection } from '../connection.ts';
 import { readClusterFile } from '../directory/cluster-file.ts';
 import { publicKeyOfSeed } from '../directory/keys.ts';
+import { dataDirectoryOf } from '../directory/orderer-file.ts';
 import { administratorName, type ClusterDirectory } from '../directory/paths.ts';
+import { hasDataFile } from '../directory/stored-data.ts';
 import { listUsers } from '../directory/user-lists.ts';
 import type { Observer } from '../observer.ts';
 
@@ -45,6 +48,10 @@ export async function destroyOldKey(
   const needing = (await Promise.all(requests)).flat();
   if (needing.length > 0) return `it is still needed to certify ${needing.join(', ')}`;
   if (gaps.length > 0) return describeGaps(gaps);
+  const data = dataDirectoryOf(clusterDir, name);
+  // The orderer may have started without some of its channels, so it does not report them.
+  if (hasDataFile(data) && dataSetAsideMs(data) !== null)
+    return `a channel in the damaged data file that ${name} set aside may need it`;
   const seeds = readdirSync(clusterDir.directory, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile() && /\.nk(\.|$)/.test(entry.name))
     .map(({ parentPath, name }) => join(parentPath, name));

@@ -169,7 +169,7 @@ async function keyNotes(names: readonly string[], session: MemberSession) {
     if (unconfirmed.length > 0)
       return `  ${name} keeps its signing key, because no leader confirmed the members of ${list(unconfirmed)}.`;
     if (gaps.length > 0) return `  ${name} keeps its signing key, because ${describeGaps(gaps)}.`;
-    return `  ${name} is no longer in any channel. To destroy its signing key, run ${quotedCommand(session.terminal, `cairn orderer remove ${name}`)}.`;
+    return `  ${name} is no longer in any channel. Earlier backups may need its signing key, so create a new backup. Then, to destroy the key, run ${quotedCommand(session.terminal, `cairn orderer remove ${name}`)}.`;
   });
 }
 
