@@ -86,13 +86,13 @@ export interface InitReport {
 const ORDERERS_DEFAULT = 5;
 
 /**
- * Creates or updates the cluster directory. With `mustBeFree`, throws before recording a busy port,
+ * Creates or updates the cluster directory. With `startsOrderers`, throws before recording a busy port,
  * which the next `cairn up` would otherwise try again.
  */
 export const prepareCluster = (
   clusterDir: ClusterDirectory,
   spec: ClusterSpec,
-  { mustBeFree }: { readonly mustBeFree: boolean },
+  { startsOrderers }: { readonly startsOrderers: boolean },
 ): Promise<InitReport> =>
   withFileLock(clusterDir, async () => {
     const present = readClusterFile(clusterDir);
@@ -104,12 +104,12 @@ export const prepareCluster = (
         ? await avoidBusyDefaults(spec, ordererCount)
         : { bases: spec, warnings: [] };
     const ports = await choosePorts(bases, ordererCount, present);
-    if (mustBeFree) await requireFreePorts(ports);
+    if (startsOrderers) await requireFreePorts(ports);
     if (organization !== null) {
       writeIfDifferent(clusterDir.ownOrganization, `${JSON.stringify({ name: organization })}\n`);
     }
     const directory = channelsDirectory(clusterDir, spec);
-    const options = { channelsDirectory: directory, ports, prefix: spec.prefix };
+    const options = { channelsDirectory: directory, ports, prefix: spec.prefix, startsOrderers };
     const report = initialise(clusterDir, options);
     return { ...report, warnings: [...warnings, ...report.warnings] };
   });
@@ -163,6 +163,8 @@ export interface InitOptions {
   readonly channelsDirectory: string;
   readonly ports: ClusterPorts;
   readonly prefix?: string | undefined;
+  /** Set if the orderers are about to run from this directory, as with `cairn up`. */
+  readonly startsOrderers?: boolean;
 }
 
 export function initialise(clusterDir: ClusterDirectory, options: InitOptions): InitReport {
@@ -188,6 +190,8 @@ export function initialise(clusterDir: ClusterDirectory, options: InitOptions): 
   // Release 0.1 had no console, administrator or list of REST API users.
   const isFirstRelease = present?.console === null;
   const { generated, warnings } = ensureKeys(clusterDir, names);
+  if (options.startsOrderers && !hasOneOwner)
+    generated.push(...replaceLostSeeds(clusterDir, names));
   const keys = generated.filter((path) => path !== clusterDir.natsRoutePassword);
   const replaced = predatesRoutePassword(clusterDir) ? keys : generated;
   if (!isNew && !isFirstRelease) warnings.push(...replaced.map(replacedKeyWarning));
@@ -253,6 +257,15 @@ function ensureKeys(clusterDir: ClusterDirectory, orderers: readonly string[]) {
   }
   const warning = `The administrator's key ${seed} is missing. To change a channel, restore the file, or pass that key or the spare key with --sign-with.`;
   return { generated, warnings: isAbsent ? [warning] : [] };
+}
+
+/**
+ * An organization replaces an orderer that has lost both its seed and its data. That takes its own
+ * servers, which cannot start without a seed. Returns the paths of the new seeds.
+ */
+function replaceLostSeeds(clusterDir: ClusterDirectory, orderers: readonly string[]): string[] {
+  const withoutData = orderers.filter((name) => !hasDataFile(clusterDir.data(name)));
+  return withoutData.map(clusterDir.signingSeed).filter((path) => generateSeed(path));
 }
 
 /**

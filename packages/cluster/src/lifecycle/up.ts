@@ -252,7 +252,7 @@ export const bringUp = (
     }
     const { cluster, channelsEdited, warnings } =
       running === null
-        ? await prepareCluster(clusterDir, spec, { mustBeFree: true })
+        ? await prepareCluster(clusterDir, spec, { startsOrderers: true })
         : { cluster: running.cluster, channelsEdited: [], warnings: [] };
     // Report the warnings now. If startup fails, the next `cairn up` would not produce them again.
     for (const warning of warnings) progress(`! ${warning}`);

@@ -21,7 +21,7 @@ test('a port that is in use is not saved in the configuration, so the next start
       operationsPort: 0,
       channelsDir: fileURLToPath(new URL('../../../../channels', import.meta.url)),
     },
-    { mustBeFree: true },
+    { startsOrderers: true },
   );
   await expect(prepared).rejects.toThrow(
     `Port ${port} on 127.0.0.1 is in use, but is needed for NATS`,
@@ -45,8 +45,8 @@ describe('if the default ports are in use', () => {
       server.close();
     });
     const clusterDir = clusterDirectoryAt(temporaryFolder());
-    const prepare = (spec: ClusterSpec, mustBeFree = true) =>
-      prepareCluster(clusterDir, { orderers: 1, ...spec }, { mustBeFree });
+    const prepare = (spec: ClusterSpec, startsOrderers = true) =>
+      prepareCluster(clusterDir, { orderers: 1, ...spec }, { startsOrderers });
     return { port, prepare };
   }
   const inUse = { code: 'PORT_IN_USE' };

@@ -48,7 +48,7 @@ export const initCommand = defineCommand({
         `The cluster in ${clusterDir.directory} is running; stop it with "cairn down" first.`,
       );
     }
-    const report = await prepareCluster(clusterDir, input, { mustBeFree: false });
+    const report = await prepareCluster(clusterDir, input, { startsOrderers: false });
     const { cluster, keysMade, channelsEdited, spareAdministrator } = report;
     const keys = keysMade === 0 ? 'all keys kept' : `${formatCount(keysMade, 'key')} created`;
     const dir = input.dir === dirDefault ? '' : ` --dir ${quoteForShell(input.dir)}`;
