@@ -83,6 +83,8 @@ export default defineConfig({
     // Generous limits, so that a busy machine does not fail a test.
     testTimeout: 90_000,
     hookTimeout: 90_000,
+    // The summary of a run shows only a failure's message, which must include the values.
+    chaiConfig: { truncateThreshold: 600 },
     expect: { poll: { timeout: 30_000 } },
     projects: [
       {

@@ -19,20 +19,29 @@ const CUTS = process.env.CAIRN_CAMPAIGN === 'full' ? 5_000 : 200;
 const SEED = Number(process.env.CAIRN_SEED ?? 1);
 const SMALL_LOG_BYTES = `${256 * 1024}`;
 
+interface RecordOptions {
+  readonly lmdb?: string;
+  readonly editTrace?: (trace: string) => string;
+}
+
 /** Runs a child once for each list of arguments, always on the same data directory. */
-async function record(child: string, runs: readonly string[][], lmdb?: string) {
+async function record(
+  child: string,
+  runs: readonly string[][],
+  { lmdb, editTrace = (trace) => trace }: RecordOptions = {},
+) {
   const folder = temporaryFolder();
   const [directory, output] = [join(folder, 'data'), join(folder, 'trace')];
   const program = [process.execPath, await bundleChild(child, folder, lmdb), directory];
-  let trace = '';
+  const recorded = new RecordedDisk(directory);
   for (const words of runs) {
     // strace cannot see the writes that go through io_uring.
     const command = ['strace', ...STRACE_OPTIONS, '-o', output, ...program, ...words];
     const end = await startChild(command, { UV_USE_IO_URING: '0' }).ended;
     expect(end.output.match(/^done/gm), end.errors).toHaveLength(Number(words[0]));
-    trace += readFileSync(output, 'latin1');
+    recorded.addRun(editTrace(readFileSync(output, 'latin1')));
   }
-  return new RecordedDisk(trace, directory);
+  return recorded;
 }
 
 /** Opening fails on any damage or lost log, so a pass also means that the identity is kept. */
@@ -82,13 +91,25 @@ describe.runIf(canTrace)('a power cut', { timeout: CUTS * 2_000 }, () => {
       `exports.open = (path, options) => Object.assign(
         require(${lmdb}).open(path, { ...options, noMetaSync: true }), { noMetaSync: false });`,
     );
-    const faults = await cutPower(await record('writer', [['40', '2']], unsafe), 40);
+    const faults = await cutPower(await record('writer', [['40', '2']], { lmdb: unsafe }), 40);
     expect(faults).toContainEqual(expect.stringContaining('an acknowledged commit is lost'));
   });
 
   test('loses no commit in a short run', async () => {
     const runs = ['crash', 'stop'].map((ending) => ['4', ending, SMALL_LOG_BYTES]);
     expect(await cutPower(await record('logged-writer', runs), 40)).toEqual([]);
+  });
+
+  test('loses no commit after a kill that interrupted the write of a header', async () => {
+    // A real kill rarely hits that write, so each trace ends before its last header instead.
+    const editTrace = (trace: string): string => {
+      const lines = trace.split('\n');
+      const at = lines.findLastIndex((line) => /pwrite64\(.*, 128, \d+/.test(line));
+      expect(at).toBeGreaterThan(0);
+      return lines.slice(0, at).join('\n');
+    };
+    const runs = Array.from({ length: 5 }, (_, run) => [run === 0 ? '8' : '2', '1']);
+    expect(await cutPower(await record('writer', runs, { editTrace }), 120)).toEqual([]);
   });
 
   test('loses no commit during appends, transfers, replays, starts and stops', async () => {

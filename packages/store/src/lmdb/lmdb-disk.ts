@@ -134,7 +134,11 @@ export async function openDataFile(options: LmdbDiskOptions): Promise<DataFile> 
     if (!readOnly) marker = createOpenMarker(directory);
     const open = await lmdbOpener(directory, limit.mapBytes, readOnly);
     const disk = new LmdbDisk({ ...options, limit, marker }, open, lock);
-    if (!readOnly) syncPath(directory);
+    if (readOnly) return disk;
+    // A killed process may have left its last header in the page cache. The next commit reuses the
+    // pages of the header before it, which a power cut would bring back.
+    syncPath(join(directory, DATA_FILE));
+    syncPath(directory);
     return disk;
   } catch (error) {
     marker?.close(false);

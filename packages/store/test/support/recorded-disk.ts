@@ -5,7 +5,7 @@
  * ended, or once a write with O_DSYNC has ended. Until then, any of its sectors may be missing. A
  * created or deleted file is durable once its directory is synced.
  */
-import { truncateSync, writeFileSync } from 'node:fs';
+import { readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 
 export const STRACE_OPTIONS = [
@@ -14,6 +14,7 @@ export const STRACE_OPTIONS = [
 ];
 
 const RECORDED_NAMES = ['data.mdb', 'data.wal'];
+const PAGE_BYTES = 4_096;
 const NEVER = Number.POSITIVE_INFINITY;
 
 interface Interval {
@@ -32,10 +33,14 @@ type Link = Change & { readonly name: string; readonly file: Write[] | null };
 
 const unescapeBytes = (text = ''): Buffer => Buffer.from(text.replaceAll('\\x', ''), 'hex');
 
-/** Joins the halves of calls that other threads interrupted, and drops calls that failed. */
-function* callsIn(trace: string): Generator<Interval & { readonly text: string }> {
+/** Joins the halves of calls that other threads interrupted, and drops calls that did not succeed. */
+function* callsIn(
+  lines: readonly string[],
+  firstAt: number,
+): Generator<Interval & { readonly text: string }> {
   const begun = new Map<string, { startedAt: number; text: string }>();
-  for (const [endedAt, line] of trace.split('\n').entries()) {
+  for (const [index, line] of lines.entries()) {
+    const endedAt = firstAt + index;
     const [, thread = '', resumed, rest = ''] =
       /^(\d+) +(<\.\.\. \w+ resumed>)?(.*)/.exec(line) ?? [];
     const start = resumed ? begun.get(thread)! : { startedAt: endedAt, text: '' };
@@ -53,13 +58,44 @@ export class RecordedDisk {
   readonly syncs: { readonly at: number; readonly name: string }[] = [];
   readonly #links: Link[] = [];
   readonly #descriptors = new Map<string, { isSynced: boolean; offset: number }>();
+  readonly #directory: string;
   #image = Buffer.alloc(0);
+  #nextAt = 0;
 
-  constructor(trace: string, directory: string) {
-    for (const { text, ...interval } of callsIn(trace)) this.#record(text, interval, directory);
+  constructor(directory: string) {
+    this.#directory = directory;
   }
 
-  #record(text: string, interval: Interval, directory: string): void {
+  /** Call this when a process has ended, and before anything else changes the directory. */
+  addRun(trace: string): void {
+    const lines = trace.split('\n');
+    for (const { text, ...interval } of callsIn(lines, this.#nextAt)) this.#record(text, interval);
+    const endAt = this.#nextAt + lines.length;
+    for (const name of RECORDED_NAMES) this.#recordInterruptedWrites(name, endAt);
+    this.#nextAt = endAt + 1;
+  }
+
+  /**
+   * If a kill interrupts a write, the trace has no result for it. Only the file shows whether it took
+   * effect, and the next process builds on the file.
+   */
+  #recordInterruptedWrites(name: string, at: number): void {
+    const file = this.#fileNamed(name);
+    if (!file) return;
+    const [actual, traced] = [readFileSync(join(this.#directory, name)), this.#imageOf(file)];
+    for (let offset = 0; offset < actual.length; offset += PAGE_BYTES) {
+      const bytes = actual.subarray(offset, offset + PAGE_BYTES);
+      if (bytes.equals(traced.subarray(offset, offset + PAGE_BYTES))) continue;
+      file.push({ startedAt: at, endedAt: at, durableAt: NEVER, offset, bytes });
+    }
+  }
+
+  #fileNamed(name: string): Write[] | null | undefined {
+    return this.#links.findLast((link) => link.name === name)?.file;
+  }
+
+  #record(text: string, interval: Interval): void {
+    const directory = this.#directory;
     const [, call = '', descriptor = '', annotation] = /^(\w+)\((?:(\d+)<([^>]*)>)?/.exec(text)!;
     const strings = text
       .split('"')
@@ -72,7 +108,7 @@ export class RecordedDisk {
       this.output.push({ at: interval.startedAt, line: `${strings[0]}`.trim() });
     if (path === directory && call === 'fsync') this.#sync('directory', this.#links, interval);
     if (dirname(path) !== directory || !RECORDED_NAMES.includes(name)) return;
-    const file = this.#links.findLast((link) => link.name === name)?.file;
+    const file = this.#fileNamed(name);
     if (call === 'openat') {
       if (!file) this.#links.push({ ...change, name, file: [] });
       this.#descriptors.set(result, { isSynced: text.includes('O_DSYNC'), offset: 0 });
@@ -116,21 +152,23 @@ export class RecordedDisk {
         if (write.startedAt > at) return [];
         return write.durableAt < at ? [write] : sectorsOf(write, sectorBytes).filter(survives);
       });
-      this.#writeFile(join(directory, name), parts);
+      writeFileSync(join(directory, name), this.#imageOf(parts));
+      truncateSync(join(directory, name), endOf(parts));
     }
   }
 
-  #writeFile(path: string, writes: readonly Write[]): void {
-    const endOf = (some: readonly Write[]) =>
-      some.reduce((end, { offset, bytes }) => Math.max(end, offset + bytes.length), 0);
+  /** The result is valid until the next call, and omits a hole at the end of the file. */
+  #imageOf(writes: readonly Write[]): Buffer {
     const filled = writes.filter(({ bytes }) => bytes.length > 0);
     if (this.#image.length < endOf(filled)) this.#image = Buffer.alloc(endOf(filled));
     const image = this.#image.subarray(0, endOf(filled)).fill(0);
     for (const { offset, bytes } of filled) image.set(bytes, offset);
-    writeFileSync(path, image);
-    truncateSync(path, endOf(writes));
+    return image;
   }
 }
+
+const endOf = (writes: readonly Write[]): number =>
+  writes.reduce((end, { offset, bytes }) => Math.max(end, offset + bytes.length), 0);
 
 function sectorsOf(write: Write, sectorBytes: number): Write[] {
   const sectors: Write[] = [];
