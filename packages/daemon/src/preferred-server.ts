@@ -16,6 +16,7 @@ import {
   addressesOf,
   type Bus,
   headerNames,
+  isHeard,
   type PooledBus,
   parseServer,
   rejectionIn,
@@ -27,8 +28,6 @@ const PROBE_INTERVAL_MS = 15_000;
 const PROBES_REQUIRED = 2;
 const PROBE_TIMEOUT_MS = 2_000;
 const DISCARD_PORT = 9;
-/** Members exchange a frame every second. */
-const HEALTHY_SILENCE_SECONDS_MAX = 3;
 
 type OrdererView = Pick<Orderer, 'name' | 'subjects' | 'channels' | 'peerSilence' | 'stopping'>;
 
@@ -94,7 +93,7 @@ async function reachesPeers(bus: Bus, orderer: OrdererView): Promise<boolean> {
   for (const channel of orderer.channels) {
     const silence = orderer.peerSilence([channel]);
     for (const [name, seconds] of silence.size > 0 ? silence : [[orderer.name, 0] as const]) {
-      if (seconds > HEALTHY_SILENCE_SECONDS_MAX) continue;
+      if (!isHeard(seconds)) continue;
       subjects.set(name, orderer.subjects.infoFrom(channel.name, name));
     }
   }

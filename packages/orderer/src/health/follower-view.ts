@@ -3,9 +3,8 @@
  *
  * Invariant: such a member reports a working channel only by relaying its current leader's report.
  */
-import { assessHealth, type ChannelHealth, type HealthProblem } from '@cairn/transport';
+import { assessHealth, type ChannelHealth, type HealthProblem, isHeard } from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
-import { SILENT_SECONDS_MIN } from '../peers/peer.ts';
 import {
   hasProblem,
   learnersIn,
@@ -53,7 +52,7 @@ function assessWithoutLeader(view: MemberView): ChannelHealth {
   const { channel, self, others } = view;
   const { config } = channel;
   const problems = statedProblems(view);
-  for (const { name, isHeard } of others) if (!isHeard) problems.push(problem('MEMBER_DOWN', name));
+  for (const peer of others) if (!peer.isHeard) problems.push(problem('MEMBER_DOWN', peer.name));
   if (config.frozen) problems.push(problem('FROZEN'));
   const voterSets = voterSetsIn(config, (id, name) =>
     name === self
@@ -73,7 +72,7 @@ export function followerReport(
   { own, others }: MemberView,
   { leader, problems }: ChannelHealth,
 ): ChannelHealth | null {
-  const silent = others.filter(({ silentSeconds }) => silentSeconds >= SILENT_SECONDS_MIN);
+  const silent = others.filter(({ silentSeconds }) => !isHeard(silentSeconds));
   const isMemberMissing = problems.some(
     ({ code }) => code === 'MEMBER_DOWN' || code === 'MEMBER_APART' || code === 'ROUTE_DOWN',
   );

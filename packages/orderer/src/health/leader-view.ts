@@ -5,11 +5,12 @@ import {
   assessHealth,
   type ChannelHealth,
   CLOCK_SKEW_MS_MAX,
+  isLongSilent,
   type ProblemCode,
   problemTable,
+  SILENT_SECONDS_MIN,
 } from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
-import { SILENT_SECONDS_MIN } from '../peers/peer.ts';
 import {
   hasProblem,
   learnersIn,
@@ -23,8 +24,6 @@ import type { LeaderTrends } from './trends.ts';
 
 /** A single late heartbeat must not change the verdict. */
 const ACTIVE_ELECTIONS = 2;
-/** By then, the other members would have reported the same silence if the peer were down. */
-const ROUTE_SILENT_SECONDS_MIN = SILENT_SECONDS_MIN + 3;
 
 export function assessAsLeader(view: MemberView, trends: LeaderTrends): ChannelHealth {
   const { channel, self, others } = view;
@@ -62,9 +61,7 @@ function participationProblem(
 ): ProblemCode | null {
   if (!peer.isHeard) {
     const isHeardElsewhere = others.some((other) => other.report && !reportsSilence(other, peer));
-    return isHeardElsewhere && peer.silentSeconds >= ROUTE_SILENT_SECONDS_MIN
-      ? 'ROUTE_DOWN'
-      : 'MEMBER_DOWN';
+    return isHeardElsewhere && isLongSilent(peer.silentSeconds) ? 'ROUTE_DOWN' : 'MEMBER_DOWN';
   }
   const { config, peers } = channel;
   const node = nodeOf(config, peer.name);

@@ -37,7 +37,7 @@ interface IncompatiblePeer {
   atTick: number;
 }
 
-/** In 100 ms ticks. Every orderer sends a heartbeat frame at least once a second. */
+/** In 100 ms ticks. Every orderer sends a heartbeat frame at least every two seconds. */
 const INCOMPATIBLE_EXPIRY_TICKS = 30;
 const FORGET_INCOMPATIBLE_TICKS = 100;
 

@@ -18,18 +18,13 @@
  * only exception.
  */
 import { type Crypto, decodeKey, type KeyPair, orThrow } from '@cairn/ledger';
+import { isHeard } from '@cairn/transport';
 import { type MacKey, type MacKeys, macKeysOf } from '../frames/index.ts';
 import type { Ports } from '../ports.ts';
 import { Arrivals } from './arrivals.ts';
 import { PeerClock } from './peer-clock.ts';
 
 export type PeerState = 'silent' | 'open' | 'bound';
-
-/**
- * An idle peer sends a frame at least every two seconds. With any jitter, such a gap can include three
- * of the moments at which the seconds are counted.
- */
-export const SILENT_SECONDS_MIN = 4;
 
 interface PeerDependencies {
   readonly crypto: Crypto;
@@ -77,7 +72,7 @@ export class Peer {
 
   /** Whether the peer's process has sent a heartbeat frame recently. */
   get isHeard(): boolean {
-    return this.state !== 'silent' && this.silentSeconds < SILENT_SECONDS_MIN;
+    return this.state !== 'silent' && isHeard(this.silentSeconds);
   }
 
   get sending(): MacKey {

@@ -27,16 +27,13 @@ import { UnknownPeerKeys } from './unknown-peer-keys.ts';
 
 const FETCH_TIMEOUT_MS_MIN = 2_000;
 const FETCH_TIMEOUT_MS_MAX = 8_000;
-/** Members exchange a frame every second. */
-const HEALTHY_SILENCE_SECONDS_MAX = 2;
 
 /**
  * A large block takes several round trips on an idle TCP connection, so the timeout grows for a
  * peer that is slow. It stays short for a silent peer, because another member may have the block.
  */
 function fetchTimeoutMsOf(peer: Peer | null): number {
-  if (peer === null || peer.silentSeconds > HEALTHY_SILENCE_SECONDS_MAX)
-    return FETCH_TIMEOUT_MS_MIN;
+  if (peer === null || !peer.isHeard) return FETCH_TIMEOUT_MS_MIN;
   return Math.min(FETCH_TIMEOUT_MS_MAX, Math.max(FETCH_TIMEOUT_MS_MIN, 2 * peer.lastFetchMs));
 }
 

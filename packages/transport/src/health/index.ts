@@ -1,3 +1,4 @@
 /** The health of a channel. This entry point also runs in a browser. */
 export * from './problem-table.ts';
+export * from './silence.ts';
 export * from './verdict.ts';
