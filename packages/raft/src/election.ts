@@ -9,6 +9,9 @@
  *    current term.
  * E4 Learners also respond to vote requests, because the candidate may have a newer configuration
  *    in which they are voters.
+ * E5 A slow disk delays an election, but does not restart it. Until its term and vote are on disk, a
+ *    member neither campaigns nor grants a pre-vote. A candidate that has timed out keeps counting
+ *    votes while it requests pre-votes for the next term.
  */
 
 import { NO_MEMBER, NO_TERM } from './assert.ts';
@@ -16,7 +19,7 @@ import { votersOf } from './confchange.ts';
 import { emit, queueMessage, trace } from './outbox.ts';
 import { broadcastAppend } from './replication.ts';
 import { becomeCandidate, becomeFollower, becomeLeader, becomePreCandidate } from './roles.ts';
-import { isPromotable, nextTerm, type RaftState } from './state.ts';
+import { isPromotable, isStillCandidate, nextTerm, type RaftState, setVote } from './state.ts';
 import { find, tally } from './tracker.ts';
 import type { MemberId, MessageOf } from './types.ts';
 
@@ -42,16 +45,18 @@ export function startElection(state: RaftState, transfer: boolean): void {
   } else requestVotes(state, transfer);
 }
 
-/** The candidate's own vote counts once it is on disk: see `ownVotePersisted`. */
+/** The candidate's own vote counts once it is on disk: see `votePersisted`. */
 function requestVotes(state: RaftState, transfer: boolean): void {
   becomeCandidate(state);
   broadcastVoteRequest(state, false, transfer);
 }
 
-export function ownVotePersisted(state: RaftState, seq: number): void {
-  if (state.role !== 'candidate' || state.ownVoteSeq === 0 || seq < state.ownVoteSeq) return;
-  state.ownVoteSeq = 0;
-  receiveBallot(state, state.id, true, false);
+export function votePersisted(state: RaftState, seq: number): void {
+  if (state.voteSeq === 0 || seq < state.voteSeq) return;
+  state.voteSeq = 0;
+  // The request or the vote is sent only now, so the time for the election starts now.
+  if (state.leader === NO_MEMBER) state.electionElapsed = 0;
+  if (state.role === 'candidate') receiveBallot(state, state.id, true, false);
 }
 
 function broadcastVoteRequest(state: RaftState, pre: boolean, force: boolean): void {
@@ -80,6 +85,8 @@ export function handleVote(state: RaftState, message: MessageOf<'vote'>): void {
   const { lastIndex, lastTerm } = message;
   const granted =
     mayVote(state, message) && state.log.isUpToDate({ index: lastIndex, term: lastTerm });
+  // A rejection could end the candidacy that is waiting for this member's vote (E5).
+  if (granted && message.pre && state.voteSeq !== 0) return;
   respondToVote(state, message, granted);
   if (granted && shouldWithdraw(state, message)) becomeFollower(state, state.term, NO_MEMBER);
 }
@@ -106,7 +113,7 @@ export function respondToVote(
   emit(state, { type: granted ? 'voteCast' : 'voteRejected', to, pre });
   if (granted && !pre) {
     state.electionElapsed = 0;
-    state.vote = to;
+    setVote(state, state.term, to);
   }
   // A granted vote carries the term of the request. A rejection carries this node's own term.
   const term = granted ? message.term : state.term;
@@ -142,12 +149,14 @@ function mayVote(state: RaftState, message: MessageOf<'vote'>): boolean {
   return message.pre && message.term > state.term;
 }
 
-/** Counts a vote on a candidate or pre-candidate if it belongs to the current round (E3). */
+/** Counts a vote on a candidate or pre-candidate if it belongs to an open round (E3, E5). */
 export function handleVoteResponse(state: RaftState, message: MessageOf<'voteResponse'>): void {
-  if (message.pre !== (state.role === 'preCandidate')) return;
-  const requestedTerm = message.pre && message.granted ? nextTerm(state) : state.term;
-  if (message.term !== requestedTerm) return;
-  receiveBallot(state, message.from, message.granted, message.pre);
+  const { from, term, granted, pre } = message;
+  const isOpen = pre
+    ? state.role === 'preCandidate'
+    : state.role === 'candidate' || (granted && isStillCandidate(state));
+  const requestedTerm = pre && granted ? nextTerm(state) : state.term;
+  if (isOpen && term === requestedTerm) receiveBallot(state, from, granted, pre);
 }
 
 function receiveBallot(state: RaftState, from: MemberId, granted: boolean, pre: boolean): void {
@@ -158,8 +167,9 @@ function receiveBallot(state: RaftState, from: MemberId, granted: boolean, pre: 
   const member = find(state.tracker.members, from);
   if (member === undefined) return;
   // Only a member's first response in each round counts.
-  member.ballot ??= granted;
-  const { result, quorum, granted: yes, rejected } = tally(state.tracker);
+  const round = pre ? 'preBallot' : 'ballot';
+  member[round] ??= granted;
+  const { result, quorum, granted: yes, rejected } = tally(state.tracker, round);
   const votes = `${yes} ${response} votes and ${rejected} vote rejections`;
   trace(state, 'info', `${id} [quorum:${quorum}] has received ${votes}`);
   if (result === 'lost') return becomeFollower(state, term, NO_MEMBER);

@@ -29,8 +29,10 @@ export class Progress {
   readonly id: MemberId;
   readonly #limits: FlowLimits;
   learner: boolean;
-  /** The member's vote in the current election; unused on a leader. */
+  /** The member's vote in this term's election; unused on a leader. */
   ballot: Ballot = null;
+  /** The member's pre-vote for the next term; used only on a pre-candidate. */
+  preBallot: Ballot = null;
   /** Whether the member has responded since the last quorum check. New members start as active. */
   active = true;
   /** The latest quorum check that the member has confirmed. See `RaftCore.startQuorumCheck`. */

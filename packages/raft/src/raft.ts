@@ -14,7 +14,7 @@
  */
 
 import { assert, indexAfter, NO_INDEX, NO_MEMBER, NO_TERM, toMemberId, toTerm } from './assert.ts';
-import { ownVotePersisted, startElection } from './election.ts';
+import { startElection, votePersisted } from './election.ts';
 import { RaftLog } from './log.ts';
 import { appliedTo } from './membership.ts';
 import { isEmpty } from './outbox.ts';
@@ -89,7 +89,7 @@ export class RaftCore {
       heartbeatEvery: options.heartbeatTicks,
       electionTimeout: TIMEOUT_NOT_DRAWN,
       endedTerm: NO_TERM,
-      ownVoteSeq: 0,
+      voteSeq: 0,
       acknowledged: { index: NO_INDEX, term: NO_TERM },
       transferee: NO_MEMBER,
       checkRound: 0,
@@ -192,7 +192,7 @@ export class RaftCore {
   persisted(seq: number): void {
     const state = this.#state;
     state.log.persisted(seq);
-    ownVotePersisted(state, seq);
+    votePersisted(state, seq);
     if (state.role === 'leader') countOwnDisk(state);
   }
 
@@ -382,6 +382,10 @@ export class RaftCore {
   }
   get lastIndex(): Index {
     return this.#state.log.last;
+  }
+  /** On the leader, returns the last index that a member is known to have on disk. Otherwise 0. */
+  matchOf(id: MemberId): Index {
+    return find(this.#state.tracker.members, id)?.match ?? NO_INDEX;
   }
   /** Returns the term at `index`, or null if the index is outside the log. */
   termAt(index: Index): Term | null {

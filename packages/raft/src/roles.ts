@@ -11,7 +11,14 @@
 import { assert, indexAfter, NO_MEMBER } from './assert.ts';
 import { emit, trace } from './outbox.ts';
 import { appendOwnEntry } from './replication.ts';
-import { nextTerm, type RaftState, setLeader, TIMEOUT_NOT_DRAWN } from './state.ts';
+import {
+  isStillCandidate,
+  nextTerm,
+  type RaftState,
+  setLeader,
+  setVote,
+  TIMEOUT_NOT_DRAWN,
+} from './state.ts';
 import type { MemberId, Role, Term } from './types.ts';
 
 const noData = new Uint8Array(0);
@@ -37,15 +44,14 @@ export function becomeFollower(state: RaftState, term: Term, leader: MemberId): 
 /** Changes neither term nor vote, so a failed pre-vote has no lasting effect (thesis, 9.6). */
 export function becomePreCandidate(state: RaftState): void {
   assert(state.role !== 'leader', 'a leader cannot become pre-candidate');
-  for (const member of state.tracker.members) member.ballot = null;
+  for (const member of state.tracker.members) member.preBallot = null;
   enter(state, 'preCandidate', NO_MEMBER);
 }
 
 export function becomeCandidate(state: RaftState): void {
   assert(state.role !== 'leader', 'a leader cannot become candidate');
   reset(state, nextTerm(state));
-  state.vote = state.id;
-  state.ownVoteSeq = state.log.disk.seq + 1;
+  setVote(state, state.term, state.id);
   enter(state, 'candidate', NO_MEMBER);
 }
 
@@ -53,7 +59,10 @@ export function becomeCandidate(state: RaftState): void {
  * Becomes leader and appends the no-op that commits entries of earlier terms (paper, section 8).
  */
 export function becomeLeader(state: RaftState): void {
-  assert(state.role === 'candidate', `a ${state.role} cannot become leader`);
+  assert(
+    state.role === 'candidate' || isStillCandidate(state),
+    `a ${state.role} cannot become leader`,
+  );
   reset(state, state.term);
   enter(state, 'leader', state.id);
   const self = state.tracker.self;
@@ -73,15 +82,11 @@ function enter(state: RaftState, role: Role, leader: MemberId): void {
 
 function reset(state: RaftState, term: Term): void {
   assert(term >= state.term, `the term cannot decrease from ${state.term} to ${term}`);
-  if (term !== state.term) {
-    state.term = term;
-    state.vote = NO_MEMBER;
-  }
+  if (term !== state.term) setVote(state, term, NO_MEMBER);
   state.electionElapsed = 0;
   state.heartbeatElapsed = 0;
   state.idleHeartbeats = 0;
   state.heartbeatEvery = state.options.heartbeatTicks;
   state.electionTimeout = TIMEOUT_NOT_DRAWN;
-  state.ownVoteSeq = 0;
   for (const member of state.tracker.members) member.reset(indexAfter(state.log.last));
 }

@@ -48,18 +48,32 @@ export interface RaftState {
   endedTerm: Term;
   /** A random value in [electionTicks, 2 * electionTicks - 1], chosen on first use in each role. */
   electionTimeout: number;
-  /** The sequence number of the pending write with the candidate's own vote, or 0 if none. */
-  ownVoteSeq: number;
+  /** The sequence number of the write that has the term and vote, or 0 if they are on disk. */
+  voteSeq: number;
   /** The last acknowledgement that this follower sent. */
   acknowledged: { readonly index: Index; readonly term: Term };
   transferee: MemberId;
   /** The number of the latest quorum check. See `RaftCore.startQuorumCheck`. */
   checkRound: number;
-  /** Set while the disk is stalled or the node is drained. The node still votes and replicates. */
+  /** Set while a write hangs or the node is drained. The node still votes and replicates. */
   isHeldBack: boolean;
 }
 
 export const nextTerm = (state: RaftState): Term => toTerm(state.term + 1);
+
+export function setVote(state: RaftState, term: Term, vote: MemberId): void {
+  if (term === state.term && vote === state.vote) return;
+  state.term = term;
+  state.vote = vote;
+  state.voteSeq = state.log.disk.seq + 1;
+}
+
+/**
+ * Whether this pre-candidate can still win the election of its current term. Becoming leader or
+ * follower clears the ballots, as does a restart, so no member leads twice in one term.
+ */
+export const isStillCandidate = ({ role, tracker }: RaftState): boolean =>
+  role === 'preCandidate' && tracker.self?.ballot === true;
 
 export function setLeader(state: RaftState, leader: MemberId): void {
   const { id, leader: from, term } = state;
@@ -73,10 +87,10 @@ export function setLeader(state: RaftState, leader: MemberId): void {
   state.leader = leader;
 }
 
-/** A voter may campaign, unless the host has disabled campaigning. */
+/** A voter may campaign, unless the host has disabled that or its last vote is not on disk yet. */
 export function isPromotable(state: RaftState): boolean {
   const self = state.tracker.self;
-  return self !== null && !self.learner && !state.isHeldBack;
+  return self !== null && !self.learner && !state.isHeldBack && state.voteSeq === 0;
 }
 
 /**

@@ -59,12 +59,12 @@ const voteBy = (tracker: Tracker, ballotOf: (member: Progress) => Ballot): VoteR
   jointVote(tracker.incoming.map(ballotOf), tracker.outgoing.map(ballotOf));
 
 /** Returns the outcome of the current election, with vote counts for logging. */
-export function tally(tracker: Tracker) {
+export function tally(tracker: Tracker, round: 'ballot' | 'preBallot') {
   const voters = tracker.members.filter((member) => isVoter(tracker, member));
   return {
-    result: voteBy(tracker, (member) => member.ballot),
-    granted: voters.filter((member) => member.ballot === true).length,
-    rejected: voters.filter((member) => member.ballot === false).length,
+    result: voteBy(tracker, (member) => member[round]),
+    granted: voters.filter((member) => member[round] === true).length,
+    rejected: voters.filter((member) => member[round] === false).length,
     quorum: majorityOf(tracker.incoming.length),
   };
 }

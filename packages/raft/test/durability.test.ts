@@ -6,7 +6,7 @@
 
 import { describe, expect, test } from 'vitest';
 import { bytes, entriesOf, index, Network } from './network.ts';
-import { acknowledged, append, brief, granted, heartbeat, Solo, vote } from './solo.ts';
+import { acknowledged, append, ballot, brief, granted, heartbeat, Solo, vote } from './solo.ts';
 
 const slow = (setting: ConstructorParameters<typeof Solo>[0] = {}): Solo => {
   const solo = new Solo(setting);
@@ -55,7 +55,7 @@ describe('votes', () => {
   });
 
   test("an earlier write does not count as the write of the candidate's own vote", () => {
-    const solo = slow({ voters: [1] });
+    const solo = slow({ voters: [1], term: 1 });
     solo.core.step(append(2, 1, { entries: entriesOf([1]) }));
     say(solo);
     solo.core.campaign();
@@ -86,6 +86,79 @@ describe('votes', () => {
     solo.core.step(granted(2, 1));
     expect(solo.core.role).toBe('leader');
   });
+});
+
+describe('an election with a slow disk', () => {
+  const options = { preVote: true, checkQuorum: true };
+  const LONG_TICKS = 100;
+
+  /** Returns a candidate of term 1 whose timeout has expired, so that it requests pre-votes again. */
+  function timedOutCandidate(): Solo {
+    const solo = new Solo({ options });
+    solo.campaign();
+    solo.step(ballot(2, 1, true, true));
+    solo.tick(LONG_TICKS);
+    expect([solo.core.role, solo.core.term]).toEqual(['preCandidate', 1]);
+    return solo;
+  }
+
+  test('a voter neither campaigns nor grants a pre-vote until its vote is on disk', () => {
+    const solo = slow({ options });
+    solo.core.step(vote(2, 1, [0, 0]));
+    for (let tick = 0; tick < LONG_TICKS; tick++) solo.core.tick();
+    solo.core.step(vote(2, 2, [0, 0], { pre: true }));
+    expect(say(solo)).toEqual([]);
+    expect(brief(solo.node.flush())).toEqual(['2<grant@1']);
+    solo.core.tick();
+    solo.core.step(vote(2, 2, [0, 0], { pre: true }));
+    expect(say(solo)).toEqual(['2<grant@2']);
+  });
+
+  test('a repeated vote request does not make a voter wait for a write that never comes', () => {
+    const solo = new Solo({ options });
+    solo.step(vote(2, 1, [0, 0]));
+    solo.step(vote(2, 1, [0, 0]));
+    expect(brief(solo.tick(LONG_TICKS))).toContain('2<pre-vote@2 0/0');
+  });
+
+  test("a candidate's timeout starts when its requests are sent", () => {
+    const solo = slow({ options });
+    solo.core.campaign();
+    solo.core.step(ballot(2, 1, true, true));
+    for (let tick = 0; tick < LONG_TICKS; tick++) solo.core.tick();
+    say(solo);
+    solo.node.flush();
+    solo.core.tick();
+    expect([solo.core.role, solo.core.term]).toEqual(['candidate', 1]);
+  });
+
+  test('a vote that arrives after the timeout still elects the candidate', () => {
+    const solo = timedOutCandidate();
+    solo.step(granted(2, 1));
+    expect([solo.core.role, solo.core.term]).toEqual(['leader', 1]);
+  });
+
+  test('a late vote does not count as a pre-vote', () => {
+    const solo = new Solo({ options, voters: [1, 2, 3, 4, 5] });
+    solo.campaign();
+    for (const from of [2, 3]) solo.step(ballot(from, 1, true, true));
+    solo.tick(LONG_TICKS);
+    solo.step(granted(2, 1));
+    solo.step(ballot(3, 2, true, true));
+    expect([solo.core.role, solo.core.term]).toEqual(['preCandidate', 1]);
+  });
+
+  test.each(['stepping down', 'a restart'])(
+    'repeated votes do not elect it again after %s',
+    (end) => {
+      const solo = timedOutCandidate();
+      solo.step(granted(2, 1));
+      if (end === 'a restart') solo.node.crash();
+      solo.tick(LONG_TICKS);
+      for (const from of [2, 3]) solo.step(granted(from, 1));
+      expect([solo.core.role, solo.core.term]).toEqual(['preCandidate', 1]);
+    },
+  );
 });
 
 describe('entries', () => {
