@@ -8,9 +8,10 @@
  * Invariant: a single frame never moves the estimate far, because the frame may have been delayed
  * in a queue. A real clock change is adopted after `JUMP_CONFIRMATION_MS`.
  *
- * The exception is a suspended machine, whose monotonic clock stops. After it wakes, the local wall
- * clock appears to have jumped forward, and only the peer can show which of the two clocks is right.
- * If the peer's clock has made the same jump, one frame is enough.
+ * The exception is a jump of the local wall clock, in either direction. The machine may have been
+ * suspended, which stops its monotonic clock, or a time service may have corrected every machine.
+ * Only the peer can show which clock is right. If its clock has made the same jump, one frame is
+ * enough.
  */
 import type { Clock } from '../ports.ts';
 
@@ -21,8 +22,8 @@ const TOLERANCE_MS = 1_000;
  * takes to drain the frames that queue up while this process is paused.
  */
 const JUMP_CONFIRMATION_MS = 2_000;
-/** A shorter suspension leaves block timestamps within their guaranteed accuracy. */
-const SUSPENSION_MS_MIN = 5_000;
+/** A smaller jump leaves block timestamps within their guaranteed accuracy. */
+const LOCAL_JUMP_MS_MIN = 5_000;
 
 type LocalClock = Pick<Clock, 'monotonicMs' | 'wallMs'>;
 
@@ -49,9 +50,9 @@ export class PeerClock {
     return this.#offsetMs === null ? null : this.#offsetMs + this.#clock.monotonicMs();
   }
 
-  /** Whether this machine may have been suspended since a frame last confirmed the estimate. */
+  /** Whether the local wall clock has jumped since a frame last confirmed the estimate. */
   get isUnconfirmed(): boolean {
-    return this.#localJumpMs >= SUSPENSION_MS_MIN;
+    return Math.abs(this.#localJumpMs) >= LOCAL_JUMP_MS_MIN;
   }
 
   /** Records a frame that the peer sent when its clock read `wallMs`. */
@@ -63,7 +64,7 @@ export class PeerClock {
     if (this.isUnconfirmed) {
       if (isNear(offsetMs, this.#offsetMs + this.#localJumpMs)) return this.#confirm(offsetMs);
       this.#unconfirmedSinceMs ??= nowMs;
-      // A frame that matches the old estimate so soon may have been sent before the suspension.
+      // A frame that matches the old estimate so soon may have been sent before the jump.
       if (nowMs - this.#unconfirmedSinceMs < TOLERANCE_MS && isNear(offsetMs, this.#offsetMs))
         return;
     }

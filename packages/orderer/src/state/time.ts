@@ -58,7 +58,7 @@ export class ChannelTime {
 
   /**
    * The timestamp for a new block, or null if the leader must wait. The leader always waits for the
-   * clocks of a majority, and does so again after its machine may have been suspended. For up to one
+   * clocks of a majority, and does so again after its own wall clock has jumped. For up to one
    * election timeout after its election, it also waits for the clocks of the other active voters.
    */
   get blockTimestampMs(): number | null {

@@ -32,24 +32,26 @@ describe("a peer's clock", () => {
     expect(clock.wallMs).toBe(WALL_MS + ms + 2_200);
   });
 
-  test('is unconfirmed after a suspension, until the first frame that was sent after it', () => {
-    const { time, clock } = started();
-    clock.received(WALL_MS);
-    time.jumpedMs = DAY_MS;
-    clock.received(WALL_MS + 1);
-    expect(clock.isUnconfirmed).toBe(true);
-    clock.received(WALL_MS + DAY_MS);
-    expect(clock).toMatchObject({ isUnconfirmed: false, wallMs: WALL_MS + DAY_MS });
-  });
+  describe.each([DAY_MS, -DAY_MS])('after the local clock jumps by %d ms', (jumpMs) => {
+    test('is unconfirmed until a frame shows the same jump', () => {
+      const { time, clock } = started();
+      clock.received(WALL_MS);
+      time.jumpedMs = jumpMs;
+      clock.received(WALL_MS + 1);
+      expect(clock.isUnconfirmed).toBe(true);
+      clock.received(WALL_MS + jumpMs);
+      expect(clock).toMatchObject({ isUnconfirmed: false, wallMs: WALL_MS + jumpMs });
+    });
 
-  test('is confirmed within a second if only the local clock has jumped', () => {
-    const { time, clock } = started();
-    clock.received(WALL_MS);
-    time.jumpedMs = DAY_MS;
-    clock.received(WALL_MS);
-    time.ms += 1_000;
-    clock.received(WALL_MS + 1_000);
-    expect(clock).toMatchObject({ isUnconfirmed: false, wallMs: WALL_MS + 1_000 });
+    test('is confirmed within a second if it has not jumped itself', () => {
+      const { time, clock } = started();
+      clock.received(WALL_MS);
+      time.jumpedMs = jumpMs;
+      clock.received(WALL_MS);
+      time.ms += 1_000;
+      clock.received(WALL_MS + 1_000);
+      expect(clock).toMatchObject({ isUnconfirmed: false, wallMs: WALL_MS + 1_000 });
+    });
   });
 
   test('is not affected by isolated outliers', () => {
