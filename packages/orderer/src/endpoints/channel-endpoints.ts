@@ -21,6 +21,7 @@ import {
   type ServiceEndpoint,
   type ServiceRequest,
   type Subjects,
+  type SubmissionCode,
   type Subscription,
 } from '@cairn/transport';
 import { countReason, type ReadKind } from '../telemetry.ts';
@@ -73,6 +74,7 @@ export class ChannelEndpoints {
   #receive<Request extends ServiceRequest>(
     request: Request,
     handle: (request: Request) => void,
+    countRejection: (code: SubmissionCode) => void = () => {},
   ): void {
     const { channel, slices } = this.#context;
     const work = (): void =>
@@ -80,10 +82,10 @@ export class ChannelEndpoints {
         const ignored = findIgnoredHeader(request);
         if (ignored !== null) {
           respondRejection(request, channel.identity, ignored.code, { message: ignored.message });
-        } else if (this.#isForThisLedger(request)) handle(request);
+        } else if (this.#isForThisLedger(request, countRejection)) handle(request);
       });
     if (slices.run(senderOf(request), request.payload, work)) return;
-    countReason(channel.counters.rejected, 'THROTTLED');
+    countRejection('THROTTLED');
     if (slices.maySendRejection()) respondRejection(request, channel.identity, 'THROTTLED');
     else if (request instanceof ReadRequest) request.countResult(429);
   }
@@ -97,8 +99,11 @@ export class ChannelEndpoints {
   }
 
   /** Rejects the request and returns false if it specifies a different channel id. */
-  #isForThisLedger(request: ServiceRequest): boolean {
-    const { name, identity, counters } = this.#context.channel;
+  #isForThisLedger(
+    request: ServiceRequest,
+    countRejection: (code: SubmissionCode) => void,
+  ): boolean {
+    const { name, identity } = this.#context.channel;
     const wanted = request.header(headerNames.channelId) ?? '';
     if (wanted === '' || wanted === identity.channelId) return true;
     if (!CHANNEL_ID.test(wanted)) {
@@ -106,7 +111,7 @@ export class ChannelEndpoints {
       respondRejection(request, identity, 'BAD_HEADER', { message });
       return false;
     }
-    countReason(counters.rejected, 'CHANNEL_MISMATCH');
+    countRejection('CHANNEL_MISMATCH');
     const { message } = channelMismatch(name, wanted, identity.channelId).error;
     respondRejection(request, identity, 'CHANNEL_MISMATCH', { message });
     return false;
@@ -123,8 +128,12 @@ export class ChannelEndpoints {
       if (admit === null || runOrFail(admit)) return;
       respondRejection(request, channel.identity, 'INTERNAL');
     };
-    // `read` rejects oversized requests itself, with a message that includes the limit.
-    return { payloadBytesMax: Number.POSITIVE_INFINITY, handle: this.#handler(handle) };
+    const countRejection = (code: SubmissionCode) => countReason(channel.counters.rejected, code);
+    return {
+      // `read` rejects oversized requests itself, with a message that includes the limit.
+      payloadBytesMax: Number.POSITIVE_INFINITY,
+      handle: (request) => this.#receive(request, handle, countRejection),
+    };
   }
 
   /**

@@ -1,5 +1,5 @@
 import { contentTypes, type ServiceRequest, subjectsOf } from '@cairn/transport';
-import { beforeEach, expect, test } from 'vitest';
+import { beforeEach, expect, test, vi } from 'vitest';
 import { WAITING_READS_MAX } from '../../src/blocks/visible.ts';
 import type { EndpointContext } from '../../src/endpoints/context.ts';
 import { handleFetch } from '../../src/endpoints/fetch.ts';
@@ -80,4 +80,15 @@ test('the number of waiting reads is limited, and reads within the limit are ser
   cluster.call(subjects.submit('mychannel'), 'a transaction');
   cluster.world.runUntil(() => waiting.every(({ done }) => done), 5_000);
   expect(new Set(waiting.map(({ json }) => json.block.number))).toEqual(new Set([1]));
+});
+
+test('only a throttled submission counts as a rejected transaction', () => {
+  const full = vi.spyOn(RequestSlices.prototype, 'run').mockReturnValue(false);
+  const requests = [subjects.fetch, subjects.info, subjects.submit];
+  const statuses = requests.map(
+    (subjectOf) => cluster.call(subjectOf('mychannel'), '0').json.status,
+  );
+  full.mockRestore();
+  expect(statuses).toEqual([429, 429, 429]);
+  expect([...cluster.channelOf('orderer1').counters.rejected]).toEqual([['THROTTLED', 1]]);
 });
