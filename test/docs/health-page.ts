@@ -15,7 +15,8 @@ Use this page to interpret the verdict that \`cairn status\`, \`cairn doctor\`, 
 | \`unknown\` | The observer cannot tell. Ask another member. |
 
 In JSON, a channel has a \`verdict\`, its main \`cause\`, its \`problems\` with the \`members\` at fault, and
-\`failuresTolerated\`. A voter that is full, slow, far behind or without a vote does not count as a spare.
+\`failuresTolerated\`. A voter that is full, [slow, behind](../internals/design-decisions.md#a-working-member-has-one-definition)
+or without a vote does not count as a spare.
 
 The leader assesses the channel every second, or up to every 4 seconds with hundreds of channels, and followers relay its
 report. A report expires with its term, or after 10 seconds. The CLI also finds problems that no member can see, such as

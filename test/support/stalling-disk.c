@@ -1,13 +1,23 @@
-/* Preloaded: while the file named by STALL_FILE exists, syncs and synced writes do not return. */
+/*
+ * Preloaded: while the file named by STALL_FILE exists, syncs and synced writes do not return. If the
+ * file contains a number, each of them takes that many more milliseconds instead.
+ */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 static void stall(void) {
   const char *path = getenv("STALL_FILE");
-  while (path != NULL && access(path, F_OK) == 0) usleep(10000);
+  FILE *file = path == NULL ? NULL : fopen(path, "r");
+  if (file == NULL) return;
+  int delayMs = 0;
+  int isSlow = fscanf(file, "%d", &delayMs) == 1;
+  fclose(file);
+  if (isSlow) usleep(delayMs * 1000);
+  else while (access(path, F_OK) == 0) usleep(10000);
 }
 
 int fdatasync(int file) {

@@ -62,6 +62,7 @@ import { type Release, thisRelease } from './release.ts';
 import { BatchPause } from './resources/batch-pause.ts';
 import { DiskGrowth } from './resources/disk-growth.ts';
 import { DiskReserve, logDiskState } from './resources/disk-reserve.ts';
+import { DiskWatch } from './resources/disk-watch.ts';
 import { LeaderSpread } from './resources/leader-spread.ts';
 import { Pacer } from './resources/pacer.ts';
 import { createSigningPaces } from './resources/signing-pace.ts';
@@ -229,6 +230,7 @@ export class Orderer {
           logDiskState(logOf(null), state, freeBytes, this.#options.sizeLimitMessage);
         },
       }),
+      diskWatch: new DiskWatch(),
       diskGrowth: new DiskGrowth({ clock, store, disk: ports.disk }),
       cache: new BlockCache(clock),
       archives: new Archives(ports, archive, (...miss) => this.#shared.pruner.missed(...miss)),

@@ -77,7 +77,7 @@ export const applicationMutants: readonly Mutant[] = [
     name: 'stream kept by a stalled follower',
     does: 'a follower whose disk has stalled keeps sending heartbeats instead of blocks',
     file: 'packages/orderer/src/endpoints/deliver.ts',
-    find: 'campaigns.isStalled && !isLeader',
+    find: 'isDiskHung && !isLeader',
     replace: 'false',
   },
   {

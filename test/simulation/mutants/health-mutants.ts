@@ -63,9 +63,9 @@ export const healthMutants: readonly Mutant[] = [
     ...rule(3),
     name: 'health never forgets a slow disk',
     does: 'a channel stays degraded after a disk has recovered',
-    file: 'packages/orderer/src/health/monitor.ts',
-    find: 'SLOW_DISK_HOLD_MS = 4_000',
-    replace: 'SLOW_DISK_HOLD_MS = 4_000_000',
+    file: 'packages/orderer/src/resources/disk-watch.ts',
+    find: 'fast: -1, idle: -IDLE_SECOND_WEIGHT',
+    replace: 'fast: 0, idle: 0',
   },
   {
     ...rule(4),

@@ -36,6 +36,8 @@ export type DiskMoment = 'beforeWrite' | 'afterWrite' | 'beforeSync' | 'afterSyn
 export interface DiskBehaviour {
   /** Mean time until a transaction is durable. */
   meanMs: number;
+  /** Is added to every sync. Unlike `meanMs`, it does not vary. */
+  extraMs: number;
   /** No transaction becomes durable before this time. */
   stalledUntilMs: number;
   /** Makes the next transaction fail, which stops the process. */
@@ -48,6 +50,7 @@ export interface DiskBehaviour {
 export class SimulatedDisk {
   readonly behaviour: DiskBehaviour = {
     meanMs: 1,
+    extraMs: 0,
     stalledUntilMs: 0,
     failure: null,
     freeBytes: Number.POSITIVE_INFINITY,
@@ -127,10 +130,11 @@ export class SimulatedDisk {
   }
 
   #syncLater(process: Parameters<SimulatedDisk['open']>[0], isMine: () => boolean): void {
-    const { meanMs, stalledUntilMs } = this.behaviour;
+    const { meanMs, extraMs, stalledUntilMs } = this.behaviour;
     this.#syncing = true;
     const stallMs = Math.max(0, stalledUntilMs - this.#world.nowMs);
-    const delayMs = stallMs > 0 ? Math.min(stallMs, RECHECK_MS) : this.#rng.around(meanMs);
+    const delayMs =
+      stallMs > 0 ? Math.min(stallMs, RECHECK_MS) : extraMs + this.#rng.around(meanMs);
     this.#world.in(delayMs, () => {
       if (!isMine()) return;
       if (stallMs === 0) this.#syncOldest(process, isMine);

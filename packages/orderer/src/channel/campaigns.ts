@@ -1,17 +1,17 @@
 /**
  * Adjusts when this orderer campaigns: early if the leader's process has exited, and late or never
- * while this orderer is drained or cannot write. Raft still decides every election.
+ * while this orderer is drained, has a slow disk or cannot write. Raft still decides every election.
  */
 import { NO_MEMBER, type RaftEvent, type RaftStanding } from '@cairn/raft';
 import type { ChannelRecord } from '../state/channel-record.ts';
 
 type ChannelRecordSubset = Pick<
   ChannelRecord,
-  'clock' | 'raft' | 'host' | 'random' | 'leader' | 'peers' | 'quiescence' | 'state'
+  'clock' | 'link' | 'raft' | 'host' | 'random' | 'leader' | 'peers' | 'quiescence' | 'state'
 >;
 
-/** A drained orderer campaigns only after this many election timeouts without a leader. */
-const DRAINED_DELAY_ELECTIONS = 4;
+/** An orderer that yields campaigns only after this many election timeouts without a leader. */
+const YIELD_ELECTIONS = 4;
 /** After the leader's process exits, each voter campaigns at a random time within this window. */
 const EARLY_CAMPAIGN_WINDOW_MS = 100;
 /**
@@ -22,8 +22,7 @@ const EARLY_CAMPAIGNS_MAX = 5;
 export class Campaigns {
   readonly #channel: ChannelRecordSubset;
   #heardLeaderAtMs: number;
-  #isStalled = false;
-  /** Whether this orderer is drained and is still waiting for another voter to win the election. */
+  /** Whether this orderer is still waiting for a more suitable voter to win the election. */
   #isYielding = false;
   #isDue = false;
   /** How this orderer last voted on a rival since the leader exited. */
@@ -97,32 +96,32 @@ export class Campaigns {
     this.#channel.raft.campaign();
   }
 
-  /** Keeps this orderer from campaigning while it is stalled, drained or unable to write. */
+  /** Keeps this orderer from campaigning while it yields or is unable to write. */
   updateHoldBack(): void {
     const { host, raft } = this.#channel;
-    raft.holdBack(this.#isStalled || this.#isYielding || host.diskReserve.isSpent);
+    raft.holdBack(this.#isYielding || host.diskWatch.isHung || host.diskReserve.isSpent);
   }
 
-  get isStalled(): boolean {
-    return this.#isStalled;
-  }
-
-  setStalled(isStalled: boolean): void {
-    this.#isStalled = isStalled;
-    this.updateHoldBack();
-  }
-
-  setDrained(isDrained: boolean): void {
-    const { clock, raft, peers } = this.#channel;
+  /** Called every 100 ms while this orderer should not lead, and once afterwards. */
+  updateYielding(): void {
+    const { clock, raft, peers, host } = this.#channel;
     const nowMs = clock.monotonicMs();
     if (raft.leader !== NO_MEMBER && peers.isActive(raft.leader)) this.#heardLeaderAtMs = nowMs;
-    const yieldForMs = DRAINED_DELAY_ELECTIONS * peers.electionTimeoutMs;
-    this.#isYielding = isDrained && nowMs - this.#heardLeaderAtMs <= yieldForMs;
+    const mayWait = nowMs - this.#heardLeaderAtMs <= YIELD_ELECTIONS * peers.electionTimeoutMs;
+    this.#isYielding = mayWait && (host.spread.actsDrained || this.#hasFasterRival);
     this.updateHoldBack();
+  }
+
+  get #hasFasterRival(): boolean {
+    const { host, link, raft } = this.#channel;
+    if (!host.diskWatch.isSlow) return false;
+    return raft.status.conf.voters.some(
+      (id) => id !== raft.id && id !== raft.leader && host.spread.hasFastDisk(link.peerIdOf(id)),
+    );
   }
 
   /**
-   * Accepts a leadership transfer even while drained. A leader picks a drained orderer only if no
+   * Accepts a leadership transfer even while yielding. A leader picks such an orderer only if no
    * other voter can lead or an administrator requested it.
    */
   acceptTransfer(): void {

@@ -167,7 +167,7 @@ export class Channel {
     this.leader = record.leader;
     this.quorum = new QuorumHealth(record);
     this.campaigns = new Campaigns(record);
-    this.leadership = new Leadership(record, this.membership);
+    this.leadership = new Leadership(record, this.membership, this.quorum);
     const noteDamage = (error: unknown) => this.leadership.noteDamage(error);
     this.submissions = new Submissions(record, this.quorum, noteDamage);
     this.#replica = new Replica(record);
@@ -227,6 +227,10 @@ export class Channel {
 
   get isDrained(): boolean {
     return this.#host.spread.isDrained;
+  }
+
+  get isDiskHung(): boolean {
+    return this.#host.diskWatch.isHung;
   }
 
   get isOutOfSpace(): boolean {
@@ -348,6 +352,7 @@ export class Channel {
     this.peers.receivedMessage(message, nowMs);
     if (message.type === 'timeoutNow') this.campaigns.acceptTransfer();
     const outcome = this.#replica.step(message);
+    this.peers.noteCommit(nowMs);
     if (outcome?.kind === 'conflict') this.#forks.suspect(outcome.conflict);
     else if (outcome !== null) {
       const { reason, evidence } = outcome;
@@ -409,6 +414,7 @@ export class Channel {
     if (this.#record.state !== 'failed') {
       this.quiescence.wake(this.#raft);
       this.#raft.persisted(seq);
+      this.peers.noteCommit(this.#clock.monotonicMs());
       this.#replica.chainNoop();
       this.#replica.release();
     }
@@ -621,6 +627,7 @@ export class Channel {
 
   #leadershipGained(): void {
     this.time.elected();
+    this.peers.elected();
     this.#host.leadershipChanged(true);
     const text = `Start accepting requests as Raft leader at block [${this.height - 1}]`;
     this.#host.logger.info({ term: this.term }, text);

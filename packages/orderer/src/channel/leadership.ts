@@ -2,33 +2,30 @@
 import { type MemberId, NO_MEMBER, type RaftStatus } from '@cairn/raft';
 import type { ChannelRecord } from '../state/channel-record.ts';
 import type { Membership } from './membership.ts';
+import type { QuorumHealth } from './quorum-health.ts';
 
 type ChannelRecordSubset = Pick<
   ChannelRecord,
   'damage' | 'clock' | 'link' | 'raft' | 'host' | 'leader' | 'peers' | 'quiescence' | 'state'
 >;
 
-/**
- * Minimum interval between leadership transfers caused by damaged data, a full disk or draining.
- */
+/** Minimum interval between transfers caused by damaged data, a full or slow disk, or draining. */
 const TRANSFER_COOLDOWN_MS = 10_000;
-/**
- * A voter that is at most this many entries behind can catch up and take over almost immediately.
- */
-const CAUGHT_UP_LAG_ENTRIES = 16;
 
 export class Leadership {
   readonly #channel: ChannelRecordSubset;
   readonly #membership: Membership;
+  readonly #quorum: QuorumHealth;
   #nextTransferAtMs = 0;
-  #nextDrainTransferAtMs = 0;
+  #nextYieldAtMs = 0;
   #isTransferDue = false;
   /** How often this orderer has transferred leadership to each voter while its data was damaged. */
   readonly #damageTransfers = new Map<MemberId, number>();
 
-  constructor(channel: ChannelRecordSubset, membership: Membership) {
+  constructor(channel: ChannelRecordSubset, membership: Membership, quorum: QuorumHealth) {
     this.#channel = channel;
     this.#membership = membership;
+    this.#quorum = quorum;
   }
 
   /**
@@ -66,8 +63,9 @@ export class Leadership {
   }
 
   /** Transfers leadership to the best successor. Returns false if there is no other voter. */
-  transferToAny(): boolean {
-    const { status } = this.#channel.raft;
+  transferToAny(isEligible: (id: MemberId) => boolean = () => true): boolean {
+    const { raft, peers } = this.#channel;
+    const { status } = raft;
     // A transfer is already in progress. Starting another would make two successors compete.
     if (status.transferee !== NO_MEMBER) return true;
     const isDamaged = this.#channel.damage.count > 0;
@@ -75,7 +73,8 @@ export class Leadership {
     // forth forever.
     const transfersTo = (id: MemberId) => (isDamaged ? (this.#damageTransfers.get(id) ?? 0) : 0);
     const standingOf = (id: MemberId) => ({ ...this.#successor(id), tries: transfersTo(id) });
-    const target = bestSuccessor(status, standingOf);
+    const progress = status.progress.filter(({ id }) => peers.isActive(id) && isEligible(id));
+    const target = bestSuccessor({ ...status, progress }, standingOf);
     if (target === null) return status.conf.voters.length > 1;
     if (isDamaged) this.#damageTransfers.set(target, transfersTo(target) + 1);
     this.#transferAndCount(target);
@@ -87,8 +86,12 @@ export class Leadership {
     const peerId = this.#channel.link.peerIdOf(id);
     const { leads, isDrained } = spread.at(peerId);
     if (diskReserve.isLowAt(peerId)) return { burden: successorPenalties.diskFull, leads };
-    return { burden: isDrained ? successorPenalties.drained : successorPenalties.none, leads };
+    if (isDrained) return { burden: successorPenalties.drained, leads };
+    return { burden: successorPenalties[this.#hasFastDisk(id) ? 'none' : 'slowDisk'], leads };
   };
+
+  readonly #hasFastDisk = (id: MemberId): boolean =>
+    this.#channel.host.spread.hasFastDisk(this.#channel.link.peerIdOf(id));
 
   #transferAndCount(member: MemberId): void {
     this.#channel.host.spread.recordTransfer(this.#channel.link.peerIdOf(member));
@@ -96,47 +99,83 @@ export class Leadership {
   }
 
   /**
-   * Transfers leadership to a caught-up voter that leads at most `leadsMax` channels. Returns false
-   * if there is no such voter.
+   * Transfers leadership to a caught-up voter that leads at most `leadsMax` channels, and is neither
+   * drained, slow nor out of space. Returns false if there is no such voter.
    */
   transferToCaughtUp(leadsMax = Number.POSITIVE_INFINITY): boolean {
-    const target = this.#caughtUpSuccessor(leadsMax);
+    return this.#transferIfFound(this.#caughtUpSuccessor(successorPenalties.none, leadsMax));
+  }
+
+  #transferIfFound(target: MemberId | null): boolean {
     if (target !== null) this.#transferAndCount(target);
     return target !== null;
   }
 
-  /**
-   * Returns the best caught-up voter that is neither drained nor out of space, or null if there is
-   * none.
-   */
-  #caughtUpSuccessor(leadsMax: number): MemberId | null {
+  #caughtUpSuccessor(burdenMax: number, leadsMax = Number.POSITIVE_INFINITY): MemberId | null {
     const { raft, state, peers } = this.#channel;
     const { status } = raft;
     const { conf, last, transferee } = status;
     if (state !== 'active' || transferee !== NO_MEMBER || conf.outgoing.length > 0) return null;
-    const able = status.progress.filter(({ id, match }) => {
+    const able = status.progress.filter(({ id }) => {
       const { burden, leads } = this.#successor(id);
-      const hasCaughtUp = match + CAUGHT_UP_LAG_ENTRIES >= last && peers.isActive(id);
-      return burden === successorPenalties.none && leads <= leadsMax && hasCaughtUp;
+      return burden <= burdenMax && leads <= leadsMax && peers.isActive(id) && peers.isCaughtUp(id);
     });
-    const progress = able.map(({ id }) => ({ id, match: last, active: true }));
+    const progress = able.map(({ id }) => ({ id, match: last }));
     return bestSuccessor({ id: status.id, conf, progress }, this.#successor);
+  }
+
+  /** A slow voter would hand the channel back, unless this orderer's disk is no better. */
+  get #successorOfDrained(): MemberId | null {
+    const { isFast } = this.#channel.host.diskWatch;
+    return this.#caughtUpSuccessor(successorPenalties[isFast ? 'none' : 'slowDisk']);
   }
 
   get isTransferring(): boolean {
     return this.#channel.raft.isTransferring;
   }
 
-  /** Whether another voter that is not drained could lead the channel now. */
-  get hasSuccessor(): boolean {
-    return this.#caughtUpSuccessor(Number.POSITIVE_INFINITY) !== null;
+  /**
+   * Whether this orderer could transfer the channel if it were drained. A new leader does not know yet
+   * how far its followers are, which is no reason to rule them out.
+   */
+  get mayHaveSuccessor(): boolean {
+    const { raft, peers } = this.#channel;
+    const isUnknown = (id: MemberId) => raft.matchOf(id) === 0 && peers.takesPart(id);
+    return this.#successorOfDrained !== null || raft.status.conf.voters.some(isUnknown);
   }
 
-  /** Called every 100 ms while this orderer is drained. */
-  transferWhileDrained(): void {
-    const nowMs = this.#channel.clock.monotonicMs();
-    if (!this.#channel.leader.isSelf || nowMs < this.#nextDrainTransferAtMs) return;
-    if (this.transferToCaughtUp()) this.#nextDrainTransferAtMs = nowMs + TRANSFER_COOLDOWN_MS;
+  /** Called every 100 ms while this orderer is drained, or its disk is slow or hung. */
+  yieldIfPossible(): void {
+    const { leader, host, clock } = this.#channel;
+    if (!leader.isSelf) return;
+    if (host.diskWatch.isHung) this.#transferFromHungDisk();
+    const nowMs = clock.monotonicMs();
+    if (nowMs < this.#nextYieldAtMs) return;
+    const hasStarted = host.spread.actsDrained
+      ? this.#transferIfFound(this.#successorOfDrained)
+      : host.diskWatch.isSlow &&
+        this.#hasQuorumAmong(this.#hasFastDisk) &&
+        this.transferToCaughtUp();
+    if (hasStarted) this.#nextYieldAtMs = nowMs + TRANSFER_COOLDOWN_MS;
+  }
+
+  /**
+   * If the other disks are slow too, they may all hang for the same reason. Leadership then moves
+   * only once the others have committed entries long before this disk has stored them.
+   */
+  #transferFromHungDisk(): void {
+    const { raft, peers } = this.#channel;
+    if (!peers.isCaughtUp(raft.id, peers.stallMs)) this.transferToAny();
+    else if (this.#hasQuorumAmong(() => true)) this.transferToAny(this.#hasFastDisk);
+  }
+
+  /**
+   * Whether the other voters that pass `test` form a quorum. If not, the election and every later
+   * commit would still wait for a slow disk.
+   */
+  #hasQuorumAmong(test: (id: MemberId) => boolean): boolean {
+    const { raft, peers } = this.#channel;
+    return this.#quorum.holdsForQuorum((id) => id !== raft.id && peers.takesPart(id) && test(id));
   }
 
   /**
@@ -164,11 +203,11 @@ export class Leadership {
 interface Succession {
   readonly id: MemberId;
   readonly conf: Pick<RaftStatus['conf'], 'voters'>;
-  readonly progress: readonly Pick<RaftStatus['progress'][number], 'id' | 'match' | 'active'>[];
+  readonly progress: readonly Pick<RaftStatus['progress'][number], 'id' | 'match'>[];
 }
 
 /** Penalties that make a voter less suitable as the next leader. Higher is worse. */
-export const successorPenalties = { none: 0, drained: 1, diskFull: 2 } as const;
+export const successorPenalties = { none: 0, slowDisk: 1, drained: 2, diskFull: 3 } as const;
 
 export interface Successor {
   readonly burden: number;
@@ -181,7 +220,7 @@ export interface Successor {
 }
 
 /**
- * Returns the active voter with the lowest penalty. Ties are broken by the fewest tries, then by
+ * Returns the voter in `progress` with the lowest penalty. Ties are broken by the fewest tries, then by
  * the longest known log, then by the fewest channels led, then by the lowest id.
  */
 export function bestSuccessor(
@@ -189,7 +228,7 @@ export function bestSuccessor(
   standingOf: (id: MemberId) => Successor,
 ): MemberId | null {
   const candidates = progress
-    .filter(({ id, active }) => id !== self && active && conf.voters.includes(id))
+    .filter(({ id }) => id !== self && conf.voters.includes(id))
     .map(({ id, match }) => ({ id, match, ...standingOf(id) }));
   candidates.sort(
     (left, right) =>

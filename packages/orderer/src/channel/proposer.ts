@@ -24,7 +24,7 @@ import {
   votersOf,
 } from '@cairn/ledger';
 import type { Cancellable } from '@cairn/platform';
-import type { ProposeResult } from '@cairn/raft';
+import type { MemberId, ProposeResult } from '@cairn/raft';
 import { nextBlock } from '../blocks/next-block.ts';
 import type { Certification } from '../certify/certification.ts';
 import { assert } from '../errors.ts';
@@ -39,7 +39,16 @@ import type { Replica } from './replica.ts';
 
 type ChannelRecordSubset = Pick<
   ChannelRecord,
-  'channelId' | 'crypto' | 'log' | 'clock' | 'raft' | 'host' | 'time' | 'counters' | 'link'
+  | 'channelId'
+  | 'crypto'
+  | 'log'
+  | 'clock'
+  | 'raft'
+  | 'host'
+  | 'time'
+  | 'counters'
+  | 'link'
+  | 'peers'
 >;
 
 export interface ProposerDependencies {
@@ -49,11 +58,6 @@ export interface ProposerDependencies {
   readonly certification: Certification;
 }
 
-/**
- * A node within this many entries of the commit index can be promoted, because it will receive the
- * remaining entries almost immediately.
- */
-const CAUGHT_UP_LAG_ENTRIES = 16;
 /** Every node starts with this entry, so having it does not show that replication works. */
 const GENESIS_INDEX = 1;
 
@@ -131,15 +135,15 @@ export class Proposer {
   }
 
   /**
-   * Returns whether the node stores entries, has space for more, and lags by no more entries than are
-   * normally in flight. Any other node would enlarge the quorum without helping to reach it.
+   * Returns whether the node is active and caught up, and has space for more entries. Any other node
+   * would enlarge the quorum without helping to reach it.
    */
-  #canVote({ id }: Node): boolean {
-    const { raft, host, link } = this.#channel;
-    const progress = raft.status.progress.find((each) => each.id === id);
-    if (progress?.active !== true || progress.match <= GENESIS_INDEX) return false;
-    if (host.diskReserve.isLowAt(link.peerIdOf(progress.id))) return false;
-    return progress.match + CAUGHT_UP_LAG_ENTRIES >= raft.commit;
+  #canVote(node: Node): boolean {
+    const { raft, host, link, peers } = this.#channel;
+    const id = node.id as MemberId;
+    if (raft.matchOf(id) <= GENESIS_INDEX || host.diskReserve.isLowAt(link.peerIdOf(id)))
+      return false;
+    return peers.isActive(id) && peers.isCaughtUp(id);
   }
 
   /**

@@ -27,7 +27,7 @@ export class QuorumHealth {
   /** Whether the channel has a leader, or enough active voters to elect one. */
   get isResponding(): boolean {
     const { leader, peers } = this.#channel;
-    return leader.name !== null || this.#holdsForQuorum((id) => peers.isActive(id));
+    return leader.name !== null || this.holdsForQuorum((id) => peers.isActive(id));
   }
 
   /**
@@ -40,7 +40,7 @@ export class QuorumHealth {
     const { status } = raft;
     const holdsAll = (voter: MemberId): boolean =>
       status.progress.some(({ id, match }) => id === voter && match >= status.commit);
-    return this.#holdsForQuorum((id) => peers.isActive(id) && holdsAll(id));
+    return this.holdsForQuorum((id) => peers.isActive(id) && holdsAll(id));
   }
 
   /** Whether fewer than a majority of voters have disk space, or this leader cannot write. */
@@ -49,13 +49,13 @@ export class QuorumHealth {
     const { diskReserve } = host;
     if (!diskReserve.isAnyLow) return false;
     if (diskReserve.isSpent) return true;
-    return !this.#holdsForQuorum((id) =>
+    return !this.holdsForQuorum((id) =>
       id === raft.id ? !diskReserve.isLow : !diskReserve.isLowAt(link.peerIdOf(id)),
     );
   }
 
   /** Returns whether `test` holds for a majority of voters (of both sets during a joint change). */
-  #holdsForQuorum(test: (id: MemberId) => boolean): boolean {
+  holdsForQuorum(test: (id: MemberId) => boolean): boolean {
     const { voters, outgoing } = this.#channel.raft.status.conf;
     return [voters, outgoing].every(
       (ids) => ids.length === 0 || ids.filter(test).length >= majorityOf(ids.length),

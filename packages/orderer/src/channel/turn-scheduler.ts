@@ -37,6 +37,7 @@ export interface TurnSchedulerOptions {
 }
 
 export class TurnScheduler {
+  completedWrites = 0;
   readonly #options: TurnSchedulerOptions;
   /**
    * The channels scheduled for the next turn. Each has `isDue` set until its part of the turn
@@ -151,6 +152,7 @@ export class TurnScheduler {
     const synced = (): void => {
       this.#options.observer.persisted(this.writingMs / 1000);
       this.#writing = [];
+      this.completedWrites += 1;
       this.#report(issued);
       this.#run();
     };

@@ -412,12 +412,12 @@ class DeliverStream {
   /** Returns whether the stream was ended. */
   endIfBehind(): boolean {
     const { channel, isUnheard } = this.#context;
-    const { visible, leader, peers, campaigns, isLeader } = channel;
+    const { visible, leader, peers, isDiskHung, isLeader } = channel;
     const isWaiting = !this.#isOver && this.#next >= visible.height;
     if (!isWaiting) return false;
     if (leader.isMissingFor(LEADERLESS_TIMEOUT_MS, peers) || isUnheard(channel))
       this.end('NO_LEADER', MAY_BE_BEHIND_MESSAGE);
-    else if (campaigns.isStalled && !isLeader) this.end('NO_ANSWER', STALLED_MESSAGE);
+    else if (isDiskHung && !isLeader) this.end('NO_ANSWER', STALLED_MESSAGE);
     return !this.#open;
   }
 

@@ -67,7 +67,7 @@ export interface SenderState {
   /** The sender's wall clock when the frame is sent, in Unix milliseconds. */
   readonly wallMs: number;
   readonly isBelowDiskReserve: boolean;
-  /** Number of channels that the sender leads, capped at 65,535 in the frame. */
+  /** Number of channels that the sender leads, or 65,535 if its disk is slow. */
   readonly leads: number;
   readonly isDrained: boolean;
   readonly own: StartMark;

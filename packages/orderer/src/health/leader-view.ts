@@ -22,8 +22,8 @@ import {
 } from './member-view.ts';
 import type { LeaderTrends } from './trends.ts';
 
-/** A single late heartbeat must not change the verdict. */
-const ACTIVE_ELECTIONS = 2;
+/** The verdict waits twice as long as the leader's decisions, so that one late message cannot change it. */
+const PATIENCE_ELECTIONS = 2;
 
 export function assessAsLeader(view: MemberView, trends: LeaderTrends): ChannelHealth {
   const { channel, self, others } = view;
@@ -50,14 +50,14 @@ export function assessAsLeader(view: MemberView, trends: LeaderTrends): ChannelH
 
 /** A new leader has not heard from every node yet, which is no sign of a fault. */
 const isResponding = ({ peers, leader }: Channel, id: MemberId): boolean =>
-  peers.isActive(id, ACTIVE_ELECTIONS) || (leader.knownForMs ?? 0) < peers.electionTimeoutMs;
+  peers.isActive(id, PATIENCE_ELECTIONS) || (leader.knownForMs ?? 0) < peers.electionTimeoutMs;
 
 /** Returns only the member's most severe problem, because the others are consequences of it. */
 function participationProblem(
   peer: PeerView,
   { channel, others }: MemberView,
   trends: LeaderTrends,
-  { progress, commit }: RaftStatus,
+  { progress }: RaftStatus,
 ): ProblemCode | null {
   if (!peer.isHeard) {
     const isHeardElsewhere = others.some((other) => other.report && !reportsSilence(other, peer));
@@ -77,9 +77,14 @@ function participationProblem(
   }
   if (others.some((other) => reportsSilence(other, peer) && reportsSilence(peer, other)))
     return 'ROUTE_DOWN';
-  const code = trends.problemOf(id, progress.find((each) => each.id === id)?.match ?? 0, commit);
-  const isProgressing = code === null || code === 'MEMBER_LAGS';
-  return isProgressing && shouldVote && !node.votes ? 'NO_VOTE' : code;
+  if (!peers.isAcknowledging(id)) return 'MEMBER_APART';
+  // Until a node first acknowledges entries to this leader, its lag is unknown.
+  const hasAcknowledged = progress.some((each) => each.id === id && each.match > 0);
+  const lags =
+    hasAcknowledged && !peers.isCaughtUp(id, PATIENCE_ELECTIONS * peers.electionTimeoutMs);
+  if (lags && trends.isFallingBehind(id)) return 'MEMBER_SLOW';
+  if (shouldVote && !node.votes) return 'NO_VOTE';
+  return lags ? 'MEMBER_LAGS' : null;
 }
 
 const reportsSilence = ({ report }: PeerView, { name }: PeerView): boolean =>

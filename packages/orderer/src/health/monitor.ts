@@ -28,18 +28,13 @@ import { LeaderTrends } from './trends.ts';
 
 type OrdererRecordSubset = Pick<
   OrdererRecord,
-  'ordererName' | 'ports' | 'turns' | 'spread' | 'diskReserve' | 'healthSummaries' | 'channels'
+  'ordererName' | 'ports' | 'spread' | 'diskReserve' | 'diskWatch' | 'healthSummaries' | 'channels'
 >;
 
 const SAMPLE_INTERVAL_MS_MIN = 1_000;
 /** Many channels are sampled less often, which bounds the CPU time of an idle orderer. */
 const SAMPLE_INTERVAL_MS_PER_CHANNEL = 4;
 const DISK_LOW_BYTES = 512 * 1024 * 1024;
-/** A write is slow after this many ticks. Counting ticks ignores a pause of the whole process. */
-const SLOW_WRITE_TICKS = 20;
-const TICK_MS = 100;
-/** Bridges the time until the next write has been pending long enough to count as slow. */
-const SLOW_DISK_HOLD_MS = 4_000;
 
 export interface HealthReading {
   readonly health: ChannelHealth;
@@ -65,8 +60,6 @@ export class HealthMonitor {
   readonly #startedAtMs: number;
   #sampledAtMs = Number.NEGATIVE_INFINITY;
   #leads = 0;
-  #writeTicks = 0;
-  #slowUntilMs = 0;
 
   constructor(orderer: OrdererRecordSubset, peers: Peers, pruner: Pruner) {
     this.#orderer = orderer;
@@ -79,12 +72,7 @@ export class HealthMonitor {
   read(channel: Channel): HealthReading | null {
     const tracked = this.#track(channel);
     const nowMs = this.#orderer.ports.clock.monotonicMs();
-    const view = this.#observe(
-      channel,
-      this.#peersOf(channel, tracked),
-      this.#diskCodes(nowMs),
-      nowMs,
-    );
+    const view = this.#observe(channel, this.#peersOf(channel, tracked), this.#diskCodes(), nowMs);
     const health = this.#assess(view, tracked);
     return health && { health, sinceMs: tracked.sinceMs };
   }
@@ -116,10 +104,8 @@ export class HealthMonitor {
   }
 
   tick(): void {
-    const { ports, turns, spread, healthSummaries } = this.#orderer;
+    const { ports, spread, healthSummaries } = this.#orderer;
     const nowMs = ports.clock.monotonicMs();
-    this.#writeTicks = Math.min(this.#writeTicks + 1, turns.writingMs / TICK_MS);
-    if (this.#writeTicks >= SLOW_WRITE_TICKS) this.#slowUntilMs = nowMs + SLOW_DISK_HOLD_MS;
     const channels = this.#orderer.channels();
     const scaledMs = Math.min(
       SUMMARY_INTERVAL_MS,
@@ -139,7 +125,7 @@ export class HealthMonitor {
   /** Updates the trends, and returns the summary for each peer. */
   #sample(channels: readonly Channel[], nowMs: number) {
     const summaries = new Map<Peer, EncodedHealthReport[]>();
-    const diskCodes = this.#diskCodes(nowMs);
+    const diskCodes = this.#diskCodes();
     for (const channel of channels) {
       const tracked = this.#track(channel);
       tracked.trends?.sample(nowMs);
@@ -192,9 +178,9 @@ export class HealthMonitor {
     );
   }
 
-  #diskCodes(nowMs: number): readonly ProblemCode[] {
-    const { diskReserve } = this.#orderer;
-    const codes: ProblemCode[] = nowMs < this.#slowUntilMs ? ['DISK_SLOW'] : [];
+  #diskCodes(): readonly ProblemCode[] {
+    const { diskReserve, diskWatch } = this.#orderer;
+    const codes: ProblemCode[] = diskWatch.isSlow ? ['DISK_SLOW'] : [];
     if (diskReserve.isLow) codes.push('DISK_FULL');
     else if (diskReserve.roomBytes < DISK_LOW_BYTES) codes.push('DISK_LOW');
     return codes;

@@ -4,17 +4,9 @@
  */
 import { getOrCreate } from '@cairn/platform';
 import type { MemberId } from '@cairn/raft';
-import {
-  errorRow,
-  NORMAL_LAG_MAX,
-  type ProblemCode,
-  type SubmissionCode,
-  submissionCodes,
-} from '@cairn/transport';
+import { errorRow, type ProblemCode, type SubmissionCode, submissionCodes } from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
 
-/** Waiting work is stalled after this many election timeouts, and at least as many seconds. */
-const STALL_ELECTIONS = 4;
 /** A lagging member is slow if its lag has not shrunk within this time. */
 const LAG_WINDOW_MS = 5_000;
 /** Fewer or briefer rejections are a mistyped command or a burst, and not an incident. */
@@ -49,10 +41,10 @@ class LagTrend {
   #earlier: { readonly lag: number; readonly atMs: number } | null = null;
 
   sample(lag: number, nowMs: number): void {
-    const earlier = lag > NORMAL_LAG_MAX ? this.#earlier : null;
+    const earlier = this.#earlier;
     if (earlier !== null && nowMs - earlier.atMs < LAG_WINDOW_MS) return;
     this.isSlow = earlier !== null && lag >= earlier.lag;
-    this.#earlier = lag > NORMAL_LAG_MAX ? { lag, atMs: nowMs } : null;
+    this.#earlier = { lag, atMs: nowMs };
   }
 }
 
@@ -84,7 +76,7 @@ class RejectionStreak {
 export class LeaderTrends {
   readonly #channel: Channel;
   readonly #commits = new Stall();
-  readonly #followers = new Map<MemberId, { readonly stall: Stall; readonly lag: LagTrend }>();
+  readonly #lags = new Map<MemberId, LagTrend>();
   readonly #overload = new RejectionStreak();
   readonly #invalid = new RejectionStreak();
   readonly #damaged = new RejectionStreak();
@@ -99,17 +91,8 @@ export class LeaderTrends {
     const isBlockDue = nowMs - (submissions.queue.oldestAtMs ?? nowMs) > config.batch.timeoutMs;
     this.#commits.sample(status.applied, status.last > status.applied || isBlockDue, nowMs);
     for (const { id, match } of status.progress) {
-      const lag = status.commit - match;
-      if (lag <= 0 || !peers.isActive(id, STALL_ELECTIONS)) {
-        this.#followers.delete(id);
-        continue;
-      }
-      const follower = getOrCreate(this.#followers, id, () => ({
-        stall: new Stall(),
-        lag: new LagTrend(),
-      }));
-      follower.stall.sample(match, true, nowMs);
-      follower.lag.sample(lag, nowMs);
+      if (peers.isCaughtUp(id) || !peers.isActive(id)) this.#lags.delete(id);
+      else getOrCreate(this.#lags, id, () => new LagTrend()).sample(status.commit - match, nowMs);
     }
     const accepted = counters.transactions + counters.duplicates - this.#accepted;
     this.#accepted += accepted;
@@ -126,26 +109,19 @@ export class LeaderTrends {
       : codes.reduce((sum, code) => sum + (rejected.get(code) ?? 0), 0);
   }
 
-  get #stallMs(): number {
-    return STALL_ELECTIONS * Math.max(1_000, this.#channel.peers.electionTimeoutMs);
-  }
-
   /** The problems of the whole channel. */
   get codes(): ProblemCode[] {
     const codes: ProblemCode[] = [];
-    const isStalled = this.#commits.durationMsAt(this.#channel.standing.applied) >= this.#stallMs;
+    const { standing, peers } = this.#channel;
+    const isStalled = this.#commits.durationMsAt(standing.applied) >= peers.stallMs;
     if (isStalled || this.#damaged.isSustained) codes.push('COMMIT_STALLED');
     if (this.#overload.isSustained) codes.push('OVERLOADED');
     if (this.#invalid.isSustained) codes.push('SUBMISSIONS_REJECTED');
     return codes;
   }
 
-  /** Returns the replication problem of a node that responds to heartbeats. */
-  problemOf(id: MemberId, match: number, commit: number): ProblemCode | null {
-    const follower = this.#followers.get(id);
-    if (follower && follower.stall.durationMsAt(match) >= this.#stallMs) return 'MEMBER_APART';
-    // Until a node first acknowledges entries to this leader, its lag is unknown.
-    if (match === 0 || commit - match <= NORMAL_LAG_MAX) return null;
-    return follower?.lag.isSlow ? 'MEMBER_SLOW' : 'MEMBER_LAGS';
+  /** Returns whether a lagging node has failed to reduce its lag. */
+  isFallingBehind(id: MemberId): boolean {
+    return this.#lags.get(id)?.isSlow ?? false;
   }
 }

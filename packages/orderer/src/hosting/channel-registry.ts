@@ -14,7 +14,7 @@ import type { OrdererRecord } from '../peers/orderer-record.ts';
 import type { Clock } from '../ports.ts';
 import { problemOf } from '../state/problem.ts';
 import { HostedChannel, type SharedComponents } from './hosted-channel.ts';
-import { applyDrainState } from './leader-transfers.ts';
+import { updateYielding } from './leader-transfers.ts';
 
 /** Grace period for pending work when the orderer stops and before a channel is deleted. */
 export const PENDING_WORK_GRACE_MS = 500;
@@ -87,7 +87,7 @@ export class ChannelRegistry {
     this.#channels = [...this.#channels, channel];
     peers.add(channel);
     ticker.add(channel, channel.config.raft.tickMs);
-    if (spread.actsDrained) turns.runOrFail(channel, () => applyDrainState(channel, true));
+    if (spread.actsDrained) turns.runOrFail(channel, updateYielding);
     pruner.add(channel, store);
     turns.runOrFail(channel, () => channel.start());
   }

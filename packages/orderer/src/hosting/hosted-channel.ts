@@ -113,6 +113,7 @@ const servicesOf = (orderer: OrdererServices): OrdererServices => ({
   paces: orderer.paces,
   batchPause: orderer.batchPause,
   diskReserve: orderer.diskReserve,
+  diskWatch: orderer.diskWatch,
   spread: orderer.spread,
   diskGrowth: orderer.diskGrowth,
   cache: orderer.cache,

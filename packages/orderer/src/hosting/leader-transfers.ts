@@ -1,6 +1,6 @@
 /**
  * Decides when this orderer transfers leadership of its channels: while it is drained, its disk is
- * stalled or its client connection is down, when another orderer leads fewer channels, at an
+ * slow or hung, or its client connection is down, when another orderer leads fewer channels, at an
  * administrator's request, and before it stops. Each channel's `Leadership` chooses the successor.
  *
  * Rebalancing starts when this orderer leads at least two more channels than another. To keep it
@@ -20,10 +20,9 @@ import type { Logger } from '../telemetry.ts';
 
 type OrdererRecordSubset = Pick<
   OrdererRecord,
-  'ordererName' | 'ports' | 'turns' | 'logOf' | 'channels' | 'channel' | 'spread'
+  'ordererName' | 'ports' | 'turns' | 'logOf' | 'channels' | 'channel' | 'spread' | 'diskWatch'
 >;
 
-const TICK_MS = 100;
 const REBALANCE_PAUSE_MS = 2_000;
 /** Each transfer is an election, and too many at once would delay the other channels. */
 const TRANSFERS_PER_ROUND_MAX = 32;
@@ -36,40 +35,19 @@ const LEADER_TENURE_MS_MIN = 5_000;
  */
 const IMBALANCE_MIN = 2;
 
-/** Far longer than a write to a healthy disk, but short compared with client timeouts. */
-export const DISK_STALL_MS = 1_000;
+type DiskState = 'normal' | 'hung' | 'slow';
 
-const DISK_STALLED_MESSAGE =
-  'The disk is not responding: this orderer will not lead until the disk recovers';
-
-/**
- * Detects a disk write that has been pending for so long that another orderer should lead.
- *
- * A leader acknowledges and serves only blocks that are on its own disk. While that disk is
- * stalled, nothing is acknowledged, even if a majority of disks is healthy.
- *
- * Invariant: a paused or busy process does not count as a disk stall, because it may simply not have
- * processed the write's completion yet. Transferring every channel would only add to its load. A
- * late tick therefore counts no more than a punctual one.
- */
-export class StallWatch {
-  #writingMs = 0;
-  #observedMs = 0;
-
-  /** Called on every tick with the duration of the pending write, or 0 if there is none. */
-  isStalled(writingMs: number): boolean {
-    const isNewWrite = writingMs === 0 || writingMs < this.#writingMs;
-    this.#writingMs = writingMs;
-    this.#observedMs = isNewWrite ? 0 : Math.min(writingMs, this.#observedMs + TICK_MS);
-    return this.#observedMs >= DISK_STALL_MS;
-  }
-}
+const DISK_MESSAGES: Readonly<Record<DiskState, string>> = {
+  normal: 'The disk is responding again',
+  hung: 'The disk is not responding: transferring leadership where the other voters form a quorum',
+  slow: 'The disk is slow: transferring leadership where faster voters form a quorum',
+};
 
 export class LeaderTransfers {
   readonly #orderer: OrdererRecordSubset;
   readonly #logger: Logger;
-  readonly #stallWatch = new StallWatch();
-  #isStalled = false;
+  #diskState: DiskState = 'normal';
+  #wasYielding = false;
   #unreachableTicks = 0;
   #nextRebalanceAtMs = 0;
   /** The number of channels that the last round transferred. */
@@ -83,11 +61,13 @@ export class LeaderTransfers {
 
   /** Call this every 100 ms. */
   tick(): void {
+    const { spread, diskWatch } = this.#orderer;
     this.#watchDisk();
-    if (this.#isStopping) return;
-    this.#watchClientConnection();
-    if (this.#orderer.spread.actsDrained) this.#applyDrainState();
-    else this.#rebalance();
+    if (!this.#isStopping) this.#watchClientConnection();
+    const isYielding = spread.actsDrained || this.#diskState !== 'normal';
+    if (isYielding || this.#wasYielding) this.#forEachChannel(updateYielding);
+    else if (diskWatch.isFast && !this.#isStopping) this.#rebalance();
+    this.#wasYielding = isYielding;
   }
 
   /** While both connections are down, no transfer is possible, and Raft elects a new leader. */
@@ -100,21 +80,16 @@ export class LeaderTransfers {
     spread.isUnreachable = isUnreachable;
     if (isUnreachable)
       this.#logger.warn({}, 'Clients cannot reach this orderer: transferring leadership');
-    else this.#applyDrainState();
-  }
-
-  #applyDrainState(): void {
-    this.#forEachChannel((channel) => applyDrainState(channel, this.#orderer.spread.actsDrained));
   }
 
   #watchDisk(): void {
-    const wasStalled = this.#isStalled;
-    const isStalled = this.#stallWatch.isStalled(this.#orderer.turns.writingMs);
-    this.#isStalled = isStalled;
-    if (isStalled && !wasStalled) this.#logger.warn({}, DISK_STALLED_MESSAGE);
-    if (wasStalled && !isStalled) this.#logger.info({}, 'The disk is responding again');
-    if (isStalled || wasStalled)
-      this.#forEachChannel((channel) => applyDiskStall(channel, isStalled));
+    const { diskWatch, turns } = this.#orderer;
+    diskWatch.tick(turns);
+    const hungOrNormal = diskWatch.isHung ? 'hung' : 'normal';
+    const state = diskWatch.isSlow ? 'slow' : hungOrNormal;
+    if (state === this.#diskState) return;
+    this.#diskState = state;
+    this.#logger[state === 'normal' ? 'info' : 'warn']({}, DISK_MESSAGES[state]);
   }
 
   /** Runs `work` for every channel. An error stops only the channel in which it occurs. */
@@ -168,10 +143,10 @@ export class LeaderTransfers {
       : 'No longer drained';
     if (isDrained !== spread.isDrained) this.#logger.info({}, text);
     spread.isDrained = isDrained;
-    this.#applyDrainState();
+    this.#forEachChannel(updateYielding);
     const led = this.#ledChannels();
     const stays = led.filter(
-      ({ leadership }) => !leadership.isTransferring && !leadership.hasSuccessor,
+      ({ leadership }) => !leadership.isTransferring && !leadership.mayHaveSuccessor,
     );
     const names = { leads: led.map(({ name }) => name), stays: stays.map(({ name }) => name) };
     return { status: 200, orderer: ordererName, drained: isDrained, ...names };
@@ -199,18 +174,11 @@ export class LeaderTransfers {
   }
 }
 
-/** Called on every tick while the disk is stalled, and once after it recovers. */
-function applyDiskStall(channel: Channel, isStalled: boolean): void {
+/** Called every 100 ms while this orderer should not lead, and once afterwards. */
+export function updateYielding(channel: Channel): void {
   if (channel.state === 'failed') return;
-  channel.campaigns.setStalled(isStalled);
-  if (!isStalled) return;
-  if (channel.isLeader) channel.leadership.transferToAny();
-  else channel.submissions.endAll('NOT_LEADER');
-}
-
-/** Called every 100 ms while this orderer is drained, and once when draining ends. */
-export function applyDrainState(channel: Channel, isDrained: boolean): void {
-  if (channel.state === 'failed') return;
-  channel.campaigns.setDrained(isDrained);
-  if (isDrained) channel.leadership.transferWhileDrained();
+  channel.campaigns.updateYielding();
+  channel.leadership.yieldIfPossible();
+  // A former leader cannot learn the outcome of its submissions while its disk hangs.
+  if (channel.isDiskHung && !channel.isLeader) channel.submissions.endAll('NOT_LEADER');
 }

@@ -12,6 +12,7 @@ import type { Channel } from '../channel/channel.ts';
 import { type Heartbeat, HeartbeatFrameWriter, type SenderState } from '../frames/index.ts';
 import type { Starts } from '../joining/starts.ts';
 import type { FrameVersion } from '../release.ts';
+import { SLOW_DISK_LEADS } from '../resources/leader-spread.ts';
 import type { OrdererRecord } from './orderer-record.ts';
 import type { Peer } from './peer.ts';
 import type { PeerVersions } from './peer-versions.ts';
@@ -19,7 +20,7 @@ import type { Publisher } from './publisher.ts';
 
 type OrdererRecordSubset = Pick<
   OrdererRecord,
-  'ports' | 'store' | 'turns' | 'diskReserve' | 'spread'
+  'ports' | 'store' | 'turns' | 'diskReserve' | 'diskWatch' | 'spread'
 >;
 
 /** Maximum number of challenges sent to one orderer per tick. */
@@ -133,11 +134,11 @@ export class HeartbeatSender {
   }
 
   #stateFor(to: Peer): SenderState {
-    const { ports, diskReserve, spread } = this.#orderer;
+    const { ports, diskReserve, diskWatch, spread } = this.#orderer;
     return {
       wallMs: ports.clock.wallMs(),
       isBelowDiskReserve: diskReserve.isLow,
-      leads: spread.leads,
+      leads: diskWatch.isFast ? spread.leads : SLOW_DISK_LEADS,
       isDrained: spread.actsDrained,
       ...this.#deps.starts.marksFor(to),
     };

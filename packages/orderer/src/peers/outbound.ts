@@ -52,6 +52,7 @@ type OrdererRecordSubset = Pick<
   | 'traffic'
   | 'crypto'
   | 'diskReserve'
+  | 'diskWatch'
   | 'spread'
 >;
 

@@ -1,7 +1,13 @@
 /**
- * Tracks the load that each orderer reports in its heartbeats: how many channels it leads, and
- * whether it is drained.
+ * Tracks the load that each orderer reports in its heartbeats: how many channels it leads, whether it
+ * is drained, and whether its disk is slow.
  */
+
+/**
+ * An orderer whose disk is not fast reports this instead of its number of channels. Earlier releases
+ * reject a frame with a new flag, but they too transfer no channel to an orderer with this load.
+ */
+export const SLOW_DISK_LEADS = 0xffff;
 
 /** State that an orderer reports about itself. */
 export interface OrdererLoad {
@@ -10,7 +16,7 @@ export interface OrdererLoad {
 }
 
 /**
- * All reports are dropped when this limit is reached. Every orderer reports again within a second.
+ * All reports are dropped when this limit is reached. Every orderer reports again within seconds.
  */
 const TRACKED_ORDERERS_MAX = 1_000;
 const NO_LOAD: OrdererLoad = { leads: 0, isDrained: false };
@@ -28,9 +34,11 @@ export class LeaderSpread {
     return this.#ledChannels.size;
   }
 
-  /** How many more channels this orderer leads than the average orderer that is not drained. */
+  /** How many more channels this orderer leads than the average orderer that can take over. */
   get surplus(): number {
-    const others = [...this.#others.values()].filter(({ isDrained }) => !isDrained);
+    const others = [...this.#others.values()].filter(
+      ({ leads, isDrained }) => !isDrained && leads < SLOW_DISK_LEADS,
+    );
     const total = others.reduce((sum, { leads }) => sum + leads, this.leads);
     return this.leads - Math.ceil(total / (others.length + 1));
   }
@@ -54,6 +62,10 @@ export class LeaderSpread {
 
   at(orderer: string): OrdererLoad {
     return this.#others.get(orderer) ?? NO_LOAD;
+  }
+
+  hasFastDisk(orderer: string): boolean {
+    return this.at(orderer).leads < SLOW_DISK_LEADS;
   }
 
   /**

@@ -12,6 +12,7 @@ import type { PeerCompatibility } from '../release.ts';
 import type { BatchPause } from '../resources/batch-pause.ts';
 import type { DiskGrowth } from '../resources/disk-growth.ts';
 import type { DiskReserve } from '../resources/disk-reserve.ts';
+import type { DiskWatch } from '../resources/disk-watch.ts';
 import type { LeaderSpread } from '../resources/leader-spread.ts';
 import type { SigningPaces } from '../resources/signing-pace.ts';
 import type { Task } from '../resources/task.ts';
@@ -45,6 +46,7 @@ export interface OrdererServices {
   readonly paces: SigningPaces;
   readonly batchPause: BatchPause;
   readonly diskReserve: DiskReserve;
+  readonly diskWatch: DiskWatch;
   readonly spread: LeaderSpread;
   readonly diskGrowth: DiskGrowth;
   readonly cache: BlockCache;
@@ -62,7 +64,7 @@ export interface ChannelLink {
    */
   peerIdOf(node: MemberId): string;
   wallMsOf(orderer: string): number | null;
-  /** Whether `wallMsOf` may be behind, because this machine may have been suspended. */
+  /** Whether `wallMsOf` may be wrong, because this machine's wall clock has jumped. */
   isClockUnconfirmed(orderer: string): boolean;
   send(message: Message): void;
   /**

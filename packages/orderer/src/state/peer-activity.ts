@@ -1,6 +1,7 @@
 /**
- * Tracks which other members are active and which are replicating. The leader's checks, `info` and
- * the metrics all use this one source.
+ * Defines when a member of a channel is active, caught up and acknowledging. Promotion, leadership
+ * transfers, the leader's guards, `info`, the metrics and the verdict all use these definitions.
+ * Each is measured in time, so that none depends on the write rate or on a member's distance.
  *
  * Raft resets its own activity flags at every quorum check, so every member briefly looks inactive
  * afterwards. The sliding window used here has no such gap.
@@ -10,6 +11,7 @@ import type { ChainLog } from '../blocks/chain-log.ts';
 import type { ChannelBlocks } from '../blocks/channel-blocks.ts';
 import type { KnownNodes } from '../blocks/known-nodes.ts';
 import type { Clock } from '../ports.ts';
+import { CommitHistory } from './commit-history.ts';
 import type { ChannelLink } from './orderer-services.ts';
 
 /** The part of `ChannelRecord` that describes the members and Raft's view of them. */
@@ -27,11 +29,8 @@ export interface RaftGroup {
  * frames under many node ids.
  */
 const TRACKED_MEMBERS_MAX = 64;
-/**
- * A member that is behind and acknowledges nothing for this many election timeouts is not
- * replicating: either its disk is stalled or the blocks are not reaching it.
- */
-const ACK_TIMEOUT_ELECTIONS = 5;
+/** Work is stalled after this many election timeouts without progress, and at least as many seconds. */
+const STALL_ELECTIONS = 5;
 
 export class PeerActivity {
   readonly #channel: RaftGroup;
@@ -44,8 +43,21 @@ export class PeerActivity {
   /** When each member last acknowledged entries or became active again after a silence. */
   readonly #acknowledgedAtMs: number[] = [];
 
+  readonly #commits: CommitHistory;
+
   constructor(channel: RaftGroup) {
     this.#channel = channel;
+    this.#commits = new CommitHistory(channel.raft.commit);
+  }
+
+  /** Call this whenever Raft may have advanced the commit index. */
+  noteCommit(nowMs: number): void {
+    this.#commits.record(this.#channel.raft.commit, nowMs, this.stallMs);
+  }
+
+  /** No member has had a reason to acknowledge anything to a new leader. */
+  elected(): void {
+    this.#acknowledgedAtMs.fill(this.#channel.clock.monotonicMs());
   }
 
   received(member: MemberId, nowMs: number): void {
@@ -72,9 +84,13 @@ export class PeerActivity {
     return tickMs * electionTicks;
   }
 
-  #isRecent(atMs: number | undefined, timeouts: number): boolean {
-    const { clock } = this.#channel;
-    return atMs !== undefined && clock.monotonicMs() - atMs <= timeouts * this.electionTimeoutMs;
+  /** How long work may wait without any progress before it counts as stalled. */
+  get stallMs(): number {
+    return STALL_ELECTIONS * Math.max(1_000, this.electionTimeoutMs);
+  }
+
+  #isRecent(atMs: number | undefined, withinMs: number): boolean {
+    return atMs !== undefined && this.#channel.clock.monotonicMs() - atMs <= withinMs;
   }
 
   /**
@@ -83,21 +99,34 @@ export class PeerActivity {
    */
   isActive(member: MemberId, timeouts = 1): boolean {
     if (member === this.#channel.raft.id) return true;
-    return this.#isRecent(this.#activeAtMs[this.#members.indexOf(member)], timeouts);
+    const activeAtMs = this.#activeAtMs[this.#members.indexOf(member)];
+    return this.#isRecent(activeAtMs, timeouts * this.electionTimeoutMs);
   }
 
   /**
-   * Returns whether a member is active. On the leader, the member must also be caught up or
-   * acknowledging entries.
+   * On the leader, returns whether a member, which may be the leader itself, has stored everything
+   * that was committed `withinMs` ago. The default is the time that a leadership transfer may take.
    */
+  isCaughtUp(member: MemberId, withinMs = this.electionTimeoutMs): boolean {
+    const { raft, clock } = this.#channel;
+    return raft.matchOf(member) >= this.#commits.commitAt(clock.monotonicMs() - withinMs);
+  }
+
+  /**
+   * On the leader, returns false if a member's replication is stalled: either its disk hangs, or the
+   * blocks or the acknowledgements do not arrive. A slow member still acknowledges.
+   */
+  isAcknowledging(member: MemberId): boolean {
+    const { stallMs } = this;
+    const acknowledgedAtMs = this.#acknowledgedAtMs[this.#members.indexOf(member)];
+    return this.isCaughtUp(member, stallMs) || this.#isRecent(acknowledgedAtMs, stallMs);
+  }
+
+  /** Returns whether a member is active and, as far as this orderer can tell, acknowledging. */
   takesPart(member: MemberId): boolean {
     const { raft } = this.#channel;
     if (!this.isActive(member)) return false;
-    if (member === raft.id || !raft.isLeader) return true;
-    const { progress, commit } = raft.status;
-    const match = progress.find(({ id }) => id === member)?.match ?? 0;
-    const acknowledgedAtMs = this.#acknowledgedAtMs[this.#members.indexOf(member)];
-    return match >= commit || this.#isRecent(acknowledgedAtMs, ACK_TIMEOUT_ELECTIONS);
+    return member === raft.id || !raft.isLeader || this.isAcknowledging(member);
   }
 
   /** Number of participating voters in the applied configuration, including this orderer. */

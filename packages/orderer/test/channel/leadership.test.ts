@@ -66,12 +66,7 @@ describe('in the event loop iteration that wins an election', () => {
 });
 
 describe('the best successor', () => {
-  const known = (active: boolean) => (id: number, match: number) => ({
-    id: id as MemberId,
-    match: match as Index,
-    active,
-  });
-  const [heard, silent] = [known(true), known(false)];
+  const heard = (id: number, match: number) => ({ id: id as MemberId, match: match as Index });
 
   const full = 4;
   const drained = 5;
@@ -93,7 +88,7 @@ describe('the best successor', () => {
 
   test('has free disk space, if any voter does', () => {
     expect(successorAmong([1, 2, 4], heard(2, 7), heard(4, 8))).toBe(2);
-    expect(successorAmong([1, 2, 4], silent(2, 7), heard(4, 8))).toBe(4);
+    expect(successorAmong([1, 2, 4], heard(4, 8))).toBe(4);
   });
 
   test('is not a drained member, if another member can lead', () => {
@@ -110,16 +105,12 @@ describe('the best successor', () => {
     expect(successorAmong([1, 2, 3], heard(3, 8), heard(2, 8))).toBe(2);
   });
 
-  test('was recently active', () => {
-    expect(successorAmong([1, 2, 3], heard(2, 7), silent(3, 8))).toBe(2);
-  });
-
   test('is a voter', () => {
     expect(successorAmong([1, 2], heard(2, 7), heard(3, 8))).toBe(2);
   });
 
   test('does not exist if no other voter is active', () => {
-    expect(successorAmong([1, 2], silent(2, 7), heard(3, 8))).toBeNull();
+    expect(successorAmong([1, 2], heard(3, 8))).toBeNull();
     expect(successorAmong([1])).toBeNull();
   });
 });

@@ -37,3 +37,40 @@ test.each([false, true])(
     expect(cluster.awaitLeader() === leader).toBe(!isDrained);
   },
 );
+
+test('a leader does not hand over to a member that has gone silent', () => {
+  const cluster = new MemoryCluster({ seed: 3, orderers: 5 });
+  cluster.start();
+  const leader = cluster.awaitLeader();
+  const [first = '', second = ''] = cluster.nodes
+    .map(({ name }) => name)
+    .filter((it) => it !== leader);
+  cluster.kill(first);
+  cluster.world.runFor(1_100);
+  cluster.stop(leader);
+  cluster.world.runFor(100);
+  expect(cluster.leader()?.name).toBe(second);
+});
+
+test('balancing gives no channel to an orderer with a slow disk', () => {
+  const channels = ['mychannel', 'audit', 'payments', 'orders', 'refunds', 'invoices'];
+  const cluster = new MemoryCluster({ seed: 3, orderers: 3, channels });
+  const leadsOfSlow = () =>
+    channels.filter((name) => cluster.leader(name)?.name === 'orderer1').length;
+  const write = (durationMs: number, check = () => {}): void => {
+    for (let atMs = 0; atMs < durationMs; atMs += 500) {
+      cluster.request(subjects.submit('mychannel'), `at ${cluster.world.nowMs}`);
+      cluster.world.runFor(500);
+      check();
+    }
+  };
+  cluster.start();
+  write(20_000);
+  expect(leadsOfSlow()).toBe(2);
+  cluster.syncDelayMs.set('orderer1', 700);
+  write(10_000);
+  write(30_000, () => expect(leadsOfSlow()).toBe(0));
+  cluster.syncDelayMs.clear();
+  write(30_000);
+  expect(leadsOfSlow()).toBe(2);
+});

@@ -94,6 +94,8 @@ export class MemoryCluster {
   readonly clockAheadMs = new Map<string, number>();
   /** Each orderer's free disk space. The default is unlimited. */
   readonly freeBytes = new Map<string, number>();
+  /** How much longer than usual each orderer's syncs take. */
+  readonly syncDelayMs = new Map<string, number>();
   /** The `operators` setting for each orderer's next start. */
   readonly operators = new Map<string, readonly string[]>();
   /** The channels that each orderer's configuration lists at its next start. */
@@ -214,7 +216,7 @@ export class MemoryCluster {
         freeBytes: () => this.freeBytes.get(node.name) ?? Number.POSITIVE_INFINITY,
         schedule: (action) => {
           const delayMs = 0.2 + this.world.random.below(20) / 10;
-          this.world.after(delayMs, () => {
+          this.world.after(delayMs + (this.syncDelayMs.get(node.name) ?? 0), () => {
             if (node.life === life) action();
           });
         },

@@ -1,0 +1,181 @@
+/**
+ * Tests channels with slow disks and distant members. `CAIRN_CAMPAIGN=full` tries every combination,
+ * and `CAIRN_SEED` selects other random draws.
+ */
+import { utf8 } from '@cairn/ledger';
+import { rejectionIn } from '@cairn/transport';
+import { describe, expect, test } from 'vitest';
+import { subjects } from '../world/cluster.ts';
+import { CHANNEL, Harness } from './harness.ts';
+
+const SEED = Number(process.env.CAIRN_SEED ?? 1);
+const WRITE_EVERY_MS = 400;
+const ALL_SYNCS_MS = [10, 300, 700, 1_500, 3_000];
+const SYNCS_MS_BY_VOTERS =
+  process.env.CAIRN_CAMPAIGN === 'full'
+    ? { 3: ALL_SYNCS_MS, 5: ALL_SYNCS_MS }
+    : { 3: [300, 700, 3_000], 5: [1_500] };
+
+/** A channel led by orderer1, with a writer that submits at a fixed rate to whichever member leads. */
+function startChannel(orderers: number) {
+  const harness = new Harness(SEED, { orderers });
+  const { world } = harness.cluster;
+  harness.begin('orderer1');
+  const bus = harness.cluster.connectClient('writer');
+  let sent = 0;
+  let failed = 0;
+  let latenciesMs: number[] = [];
+  const write = (): void => {
+    const sentAtMs = world.nowMs;
+    bus.request(subjects.submit(CHANNEL), utf8(`${sent++}`), { timeoutMs: 15_000 }, (outcome) => {
+      if (outcome.kind === 'reply' && rejectionIn(outcome.message) === null)
+        latenciesMs.push(world.nowMs - sentAtMs);
+      else failed += 1;
+    });
+    world.in(WRITE_EVERY_MS, write);
+  };
+  write();
+  const electionsBefore = harness.leaders.length;
+  return {
+    harness,
+    slowDown(names: readonly string[], syncMs: number): void {
+      for (const name of names) harness.node(name).disk.behaviour.extraMs = syncMs;
+    },
+    /** Runs the cluster, requires that every write that ends gets a receipt, and returns the median. */
+    measureLatencyMs(durationMs: number): number {
+      [failed, latenciesMs] = [0, []];
+      harness.run(durationMs);
+      expect(failed).toBe(0);
+      expect(latenciesMs.length).toBeGreaterThan(durationMs / WRITE_EVERY_MS / 2);
+      return latenciesMs.toSorted((one, other) => one - other)[latenciesMs.length >> 1]!;
+    },
+    newLeaders: () => harness.leaders.slice(electionsBefore).map(({ node }) => node),
+    health: () => harness.node(harness.untilLeader()).orderer!.healthOf(CHANNEL)!.health,
+  };
+}
+
+const slowSets = {
+  'the leader': (names) => names.slice(0, 1),
+  'a follower': (names) => names.slice(1, 2),
+  'the leader and a follower': (names) => names.slice(0, 2),
+  'every follower': (names) => names.slice(1),
+  'every voter': (names) => names,
+} satisfies Record<string, (names: string[]) => string[]>;
+
+const cases = ([3, 5] as const).flatMap((voters) =>
+  SYNCS_MS_BY_VOTERS[voters].flatMap((syncMs) =>
+    Object.entries(slowSets).map(([who, select]) => ({ voters, syncMs, who, select })),
+  ),
+);
+
+describe.each(cases)('$voters voters, with syncs of $syncMs ms on $who', (given) => {
+  const { voters, syncMs, select } = given;
+
+  test.each(['up', 'down'])('keep committing while the last follower is %s', (state) => {
+    const { harness, slowDown, measureLatencyMs, newLeaders, health } = startChannel(voters);
+    const running = state === 'up' ? harness.names : harness.names.slice(0, -1);
+    if (state === 'down') harness.crash(harness.names.at(-1)!);
+    const normalMs = measureLatencyMs(8_000);
+    const slow = select(running);
+    const fast = running.filter((name) => !slow.includes(name));
+    slowDown(slow, syncMs);
+    harness.run(30_000);
+    const latencyMs = measureLatencyMs(18_000);
+    const isSlow = syncMs >= 700;
+    const named = health().problems.find(({ code }) => code === 'DISK_SLOW')?.members ?? [];
+    expect(named).toEqual(isSlow ? slow : []);
+    expect(health().verdict).toBe(isSlow || state === 'down' ? 'degraded' : 'healthy');
+    const isLeaderSlow = isSlow && slow.includes('orderer1');
+    if (isLeaderSlow && fast.length > voters / 2) {
+      expect(newLeaders()).toEqual([expect.toBeOneOf(fast)]);
+      expect(latencyMs).toBeLessThanOrEqual(2 * normalMs);
+    } else if (
+      isLeaderSlow &&
+      syncMs > 1_000 &&
+      fast.length > 0 &&
+      running.length - 1 > voters / 2
+    ) {
+      // A write of over a second is hung, for which any quorum of the other voters is enough.
+      expect(newLeaders()).toEqual([expect.toBeOneOf(fast)]);
+    } else expect(newLeaders()).toEqual([]);
+  });
+
+  test('elect one new leader after a crash', () => {
+    const { harness, slowDown, measureLatencyMs, newLeaders } = startChannel(voters);
+    slowDown(select(harness.names), syncMs);
+    harness.run(10_000);
+    const [leader, before] = [harness.untilLeader(), newLeaders().length];
+    harness.crash(leader);
+    harness.run(30_000);
+    measureLatencyMs(18_000);
+    expect(newLeaders().slice(before)).toHaveLength(1);
+  });
+});
+
+describe('a leader whose write hangs', () => {
+  const handOverMs = (prepare: (channel: ReturnType<typeof startChannel>) => void): number => {
+    const channel = startChannel(3);
+    const { harness, newLeaders } = channel;
+    prepare(channel);
+    harness.run(8_000);
+    const startMs = harness.cluster.world.nowMs;
+    harness.stall('orderer1', 25_000);
+    harness.cluster.world.runUntil(() => newLeaders().length > 0, 20_000);
+    return newLeaders().length > 0 ? harness.cluster.world.nowMs - startMs : Infinity;
+  };
+
+  test('hands over after a second, even if the other voters are drained', () => {
+    expect(handOverMs(() => {})).toBeLessThan(1_500);
+    const drainFollowers = ({ harness }: ReturnType<typeof startChannel>): void => {
+      for (const name of harness.names.slice(1)) harness.node(name).orderer!.drain(true);
+    };
+    expect(handOverMs(drainFollowers)).toBeLessThan(1_500);
+  });
+
+  test('hands over to slow voters once they are far ahead of it', () => {
+    const ms = handOverMs(({ slowDown }) => slowDown(['orderer2', 'orderer3'], 700));
+    expect(ms).toBeLessThan(10_000);
+  });
+
+  test('keeps leading if no quorum exists without it', () => {
+    expect(handOverMs(({ harness }) => harness.crash('orderer3'))).toBe(Infinity);
+  });
+});
+
+test('a disk that has recovered is no longer reported, and leadership stays', () => {
+  const { harness, slowDown, newLeaders, health } = startChannel(3);
+  slowDown(['orderer1'], 700);
+  harness.run(15_000);
+  slowDown(['orderer1'], 0);
+  harness.run(10_000);
+  expect(health()).toMatchObject({ verdict: 'healthy', failuresTolerated: 1 });
+  expect(newLeaders()).toHaveLength(1);
+});
+
+test('a drained leader hands over if all disks are equally slow', () => {
+  const { harness, slowDown, newLeaders } = startChannel(3);
+  slowDown(harness.names, 700);
+  harness.run(10_000);
+  harness.node('orderer1').orderer!.drain(true);
+  harness.run(40_000);
+  expect(newLeaders()).toEqual([expect.toBeOneOf(['orderer2', 'orderer3'])]);
+});
+
+test.each([150, 500])('a member %i ms away is caught up under steady writes', (roundTripMs) => {
+  const { harness, health } = startChannel(3);
+  harness.changeMembers('orderer1', { orderer3: 'learner' });
+  harness.cluster.network.addDelay('orderer3', roundTripMs / 2);
+  const channel = harness.channel('orderer1');
+  const write = (durationMs: number): void => {
+    for (let atMs = 0; atMs < durationMs; atMs += 4) {
+      harness.submit(`payment-${harness.submissions.length}`, 'orderer1');
+      harness.run(4);
+    }
+  };
+  write(2_000);
+  harness.change('orderer1', { orderer3: 'voter' });
+  write(3_000);
+  expect(channel.status.conf.voters).toHaveLength(3);
+  expect(channel.status.commit - channel.status.progress.at(-1)!.match).toBeGreaterThan(16);
+  expect(health()).toMatchObject({ verdict: 'healthy', failuresTolerated: 1 });
+});
