@@ -92,6 +92,7 @@ export class RaftCore {
       voteSeq: 0,
       acknowledged: { index: NO_INDEX, term: NO_TERM },
       transferee: NO_MEMBER,
+      transferTimeouts: { max: 1, elapsed: 0 },
       checkRound: 0,
       isHeldBack: false,
     };
@@ -210,8 +211,9 @@ export class RaftCore {
     memberUnreachable(this.#state, id);
   }
 
-  transferTo(id: MemberId): void {
-    startTransfer(this.#state, id);
+  /** Starts a leadership transfer. A successor with a slow disk needs several election `timeouts`. */
+  transferTo(id: MemberId, timeouts = 1): void {
+    startTransfer(this.#state, id, timeouts);
   }
 
   /**

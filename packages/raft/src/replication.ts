@@ -158,6 +158,9 @@ function isProbeMatch({ log }: RaftState, { state, match }: Progress, index: Ind
  */
 function sendTimeoutNow(state: RaftState, to: MemberId): void {
   const { id: from, term, log } = state;
+  // A slow or distant successor needs this time again. A proposal meanwhile would make it lose the election.
+  state.electionElapsed = 0;
+  state.transferTimeouts.elapsed = 0;
   queueMessage(state, { type: 'timeoutNow', from, to, term, lastIndex: log.last });
 }
 
@@ -190,10 +193,10 @@ export function abortTransfer(state: RaftState): void {
 
 /**
  * Starts a leadership transfer (thesis 3.10). The leader rejects proposals, brings the successor up
- * to date, and sends it MsgTimeoutNow to trigger an immediate election. The transfer is aborted
- * after one election timeout.
+ * to date, and sends it MsgTimeoutNow to trigger an immediate election. Each of the two steps
+ * may take `timeouts` election timeouts.
  */
-export function startTransfer(state: RaftState, to: MemberId): void {
+export function startTransfer(state: RaftState, to: MemberId, timeouts: number): void {
   const member = find(state.tracker.members, to);
   if (state.role !== 'leader' || member === undefined || to === state.transferee) return;
   if (!isVoter(state.tracker, member) || member.learner) return;
@@ -201,6 +204,7 @@ export function startTransfer(state: RaftState, to: MemberId): void {
   if (to === state.id) return;
   state.electionElapsed = 0;
   state.transferee = to;
+  state.transferTimeouts = { max: timeouts, elapsed: 0 };
   trace(state, 'info', `${state.id} starts to transfer leadership to ${to}`);
   if (member.match === state.log.last) sendTimeoutNow(state, to);
   else sendAppend(state, member, true);

@@ -53,6 +53,8 @@ export interface RaftState {
   /** The last acknowledgement that this follower sent. */
   acknowledged: { readonly index: Index; readonly term: Term };
   transferee: MemberId;
+  /** The election timeouts that the current step of a leadership transfer may take, and has taken. */
+  transferTimeouts: { readonly max: number; elapsed: number };
   /** The number of the latest quorum check. See `RaftCore.startQuorumCheck`. */
   checkRound: number;
   /** Set while a write hangs or the node is drained. The node still votes and replicates. */

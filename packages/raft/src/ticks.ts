@@ -64,5 +64,5 @@ function checkLeadership(state: RaftState): void {
     return;
   }
   for (const member of state.tracker.members) member.active = member.id === state.id;
-  abortTransfer(state);
+  if (++state.transferTimeouts.elapsed >= state.transferTimeouts.max) abortTransfer(state);
 }

@@ -6,7 +6,7 @@ import { utf8 } from '@cairn/ledger';
 import { rejectionIn } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
 import { subjects } from '../world/cluster.ts';
-import { CHANNEL, Harness } from './harness.ts';
+import { CHANNEL, dropping, Harness } from './harness.ts';
 
 const SEED = Number(process.env.CAIRN_SEED ?? 1);
 const WRITE_EVERY_MS = 400;
@@ -152,14 +152,17 @@ test('a disk that has recovered is no longer reported, and leadership stays', ()
   expect(newLeaders()).toHaveLength(1);
 });
 
-test('a drained leader hands over if all disks are equally slow', () => {
-  const { harness, slowDown, newLeaders } = startChannel(3);
-  slowDown(harness.names, 700);
-  harness.run(10_000);
-  harness.node('orderer1').orderer!.drain(true);
-  harness.run(40_000);
-  expect(newLeaders()).toEqual([expect.toBeOneOf(['orderer2', 'orderer3'])]);
-});
+test.each([700, 1_500])(
+  'a drained leader hands over once to voters with syncs of %i ms',
+  (syncMs) => {
+    const { harness, slowDown, newLeaders } = startChannel(3);
+    slowDown(['orderer2', 'orderer3'], syncMs);
+    harness.run(10_000);
+    harness.node('orderer1').orderer!.drain(true);
+    harness.run(40_000);
+    expect(newLeaders()).toEqual([expect.toBeOneOf(['orderer2', 'orderer3'])]);
+  },
+);
 
 test.each([150, 500])('a member %i ms away is caught up under steady writes', (roundTripMs) => {
   const { harness, health } = startChannel(3);
@@ -178,4 +181,61 @@ test.each([150, 500])('a member %i ms away is caught up under steady writes', (r
   expect(channel.status.conf.voters).toHaveLength(3);
   expect(channel.status.commit - channel.status.progress.at(-1)!.match).toBeGreaterThan(16);
   expect(health()).toMatchObject({ verdict: 'healthy', failuresTolerated: 1 });
+});
+
+test('a transfer to a distant voter succeeds under steady writes', () => {
+  const { harness, newLeaders } = startChannel(3);
+  harness.cluster.network.addDelay('orderer3', 250);
+  const write = (count: number): void => {
+    for (let each = 0; each < count; each++) {
+      harness.submit(`payment-${harness.submissions.length}`, 'orderer1');
+      harness.run(10);
+    }
+  };
+  write(200);
+  harness.channel('orderer1').leadership.transfer('orderer3');
+  write(200);
+  expect(newLeaders()).toEqual(['orderer3']);
+});
+
+test('a learner with a slow disk gets its vote if it keeps pace', () => {
+  const { harness, slowDown } = startChannel(3);
+  harness.changeMembers('orderer1', { orderer3: 'learner' });
+  slowDown(['orderer3'], 1_500);
+  harness.run(5_000);
+  harness.change('orderer1', { orderer3: 'voter' });
+  harness.run(10_000);
+  expect(harness.channel('orderer1').status.conf.voters).toHaveLength(3);
+});
+
+test('a leader that stops prefers a slow voter to one that is far behind', () => {
+  const { harness, slowDown, newLeaders } = startChannel(3);
+  harness.interceptor.rule = dropping(
+    ({ to, message }) => to === 'orderer3' && message.type === 'append',
+  );
+  slowDown(['orderer2'], 600);
+  harness.run(8_000);
+  harness.channel('orderer1').leadership.transfer(null);
+  harness.run(4_000);
+  expect(newLeaders()[0]).toBe('orderer2');
+});
+
+test('a restarted voter and a slow one need one election, during which recovery is refused', () => {
+  const { harness, slowDown } = startChannel(3);
+  harness.crash('orderer3');
+  slowDown(['orderer1'], 3_000);
+  harness.run(10_000);
+  const term = harness.term('orderer1');
+  harness.crash('orderer2');
+  harness.run(3_000);
+  harness.start('orderer2');
+  harness.until(
+    'a term has begun',
+    () => harness.node('orderer2').view(CHANNEL)?.term === term + 1,
+  );
+  for (let atMs = 0; atMs < 20_000 && harness.leader === null; atMs += 100) {
+    expect(harness.channel('orderer2').quorum.isResponding).toBe(true);
+    harness.run(100);
+  }
+  expect(harness.term(harness.leader!)).toBe(term + 1);
 });

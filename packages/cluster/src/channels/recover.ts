@@ -244,7 +244,7 @@ export async function requireApprovals(
   );
 }
 
-/** An orderer that has just stopped still counts as active for two election timeouts. */
+/** An orderer that has just stopped still counts as reachable for three election timeouts. */
 const RECENTLY_STOPPED_MS = 5_000;
 
 /** Recovers one channel, and waits until the chosen orderer is visible as its leader. */

@@ -116,7 +116,7 @@ export class Campaigns {
     const { host, link, raft } = this.#channel;
     if (!host.diskWatch.isSlow) return false;
     return raft.status.conf.voters.some(
-      (id) => id !== raft.id && id !== raft.leader && host.spread.hasFastDisk(link.peerIdOf(id)),
+      (id) => id !== raft.id && id !== raft.leader && link.diskSpeedOf(id) === 'fast',
     );
   }
 
@@ -125,8 +125,10 @@ export class Campaigns {
    * other voter can lead or an administrator requested it.
    */
   acceptTransfer(): void {
-    this.#channel.leader.isTransferTarget = true;
+    const { leader, raft, host } = this.#channel;
+    leader.isTransferTarget = true;
     this.#isYielding = false;
-    this.updateHoldBack();
+    // On a slow disk, an ordinary write may look hung.
+    raft.holdBack(host.diskWatch.isHung && !host.diskWatch.isSlow);
   }
 }

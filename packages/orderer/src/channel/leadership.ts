@@ -82,16 +82,16 @@ export class Leadership {
   }
 
   readonly #successor = (id: MemberId): Successor => {
-    const { diskReserve, spread } = this.#channel.host;
-    const peerId = this.#channel.link.peerIdOf(id);
-    const { leads, isDrained } = spread.at(peerId);
-    if (diskReserve.isLowAt(peerId)) return { burden: successorPenalties.diskFull, leads };
+    const { host, link, peers } = this.#channel;
+    const peerId = link.peerIdOf(id);
+    const { leads, isDrained } = host.spread.at(peerId);
+    if (host.diskReserve.isLowAt(peerId)) return { burden: successorPenalties.diskFull, leads };
+    if (!peers.isCaughtUp(id)) return { burden: successorPenalties.behind, leads };
     if (isDrained) return { burden: successorPenalties.drained, leads };
     return { burden: successorPenalties[this.#hasFastDisk(id) ? 'none' : 'slowDisk'], leads };
   };
 
-  readonly #hasFastDisk = (id: MemberId): boolean =>
-    this.#channel.host.spread.hasFastDisk(this.#channel.link.peerIdOf(id));
+  readonly #hasFastDisk = (id: MemberId): boolean => this.#channel.link.diskSpeedOf(id) === 'fast';
 
   #transferAndCount(member: MemberId): void {
     this.#channel.host.spread.recordTransfer(this.#channel.link.peerIdOf(member));
@@ -118,16 +118,14 @@ export class Leadership {
     if (state !== 'active' || transferee !== NO_MEMBER || conf.outgoing.length > 0) return null;
     const able = status.progress.filter(({ id }) => {
       const { burden, leads } = this.#successor(id);
-      return burden <= burdenMax && leads <= leadsMax && peers.isActive(id) && peers.isCaughtUp(id);
+      return burden <= burdenMax && leads <= leadsMax && peers.isActive(id);
     });
     const progress = able.map(({ id }) => ({ id, match: last }));
     return bestSuccessor({ id: status.id, conf, progress }, this.#successor);
   }
 
-  /** A slow voter would hand the channel back, unless this orderer's disk is no better. */
   get #successorOfDrained(): MemberId | null {
-    const { isFast } = this.#channel.host.diskWatch;
-    return this.#caughtUpSuccessor(successorPenalties[isFast ? 'none' : 'slowDisk']);
+    return this.#caughtUpSuccessor(successorPenalties.slowDisk);
   }
 
   get isTransferring(): boolean {
@@ -164,9 +162,13 @@ export class Leadership {
    * only once the others have committed entries long before this disk has stored them.
    */
   #transferFromHungDisk(): void {
-    const { raft, peers } = this.#channel;
-    if (!peers.isCaughtUp(raft.id, peers.stallMs)) this.transferToAny();
-    else if (this.#hasQuorumAmong(() => true)) this.transferToAny(this.#hasFastDisk);
+    const { raft, peers, host } = this.#channel;
+    // A drained voter would hand the channel back to a slow disk again and again.
+    const burdenMax = successorPenalties[host.diskWatch.isSlow ? 'none' : 'drained'];
+    const isBetter = (id: MemberId) =>
+      this.#hasFastDisk(id) && this.#successor(id).burden <= burdenMax;
+    if (peers.isFarBehind(raft.id)) this.transferToAny();
+    else if (this.#hasQuorumAmong(() => true)) this.transferToAny(isBetter);
   }
 
   /**
@@ -193,9 +195,9 @@ export class Leadership {
   }
 
   transferTo(member: MemberId): void {
-    const { host, raft, quiescence } = this.#channel;
+    const { host, raft, peers, quiescence } = this.#channel;
     quiescence.wake(raft);
-    raft.transferTo(member);
+    raft.transferTo(member, peers.electionsToWrite(member));
     host.markDirty();
   }
 }
@@ -207,7 +209,13 @@ interface Succession {
 }
 
 /** Penalties that make a voter less suitable as the next leader. Higher is worse. */
-export const successorPenalties = { none: 0, slowDisk: 1, drained: 2, diskFull: 3 } as const;
+export const successorPenalties = {
+  none: 0,
+  slowDisk: 1,
+  drained: 2,
+  behind: 3,
+  diskFull: 4,
+} as const;
 
 export interface Successor {
   readonly burden: number;

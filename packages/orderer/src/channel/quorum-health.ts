@@ -24,10 +24,10 @@ export class QuorumHealth {
     return newest.state.number + 1;
   }
 
-  /** Whether the channel has a leader, or enough active voters to elect one. */
+  /** Whether the channel has a leader, or enough reachable voters to elect one. */
   get isResponding(): boolean {
     const { leader, peers } = this.#channel;
-    return leader.name !== null || this.holdsForQuorum((id) => peers.isActive(id));
+    return leader.name !== null || this.holdsForQuorum((id) => peers.isReachable(id));
   }
 
   /**

@@ -80,8 +80,7 @@ function participationProblem(
   if (!peers.isAcknowledging(id)) return 'MEMBER_APART';
   // Until a node first acknowledges entries to this leader, its lag is unknown.
   const hasAcknowledged = progress.some((each) => each.id === id && each.match > 0);
-  const lags =
-    hasAcknowledged && !peers.isCaughtUp(id, PATIENCE_ELECTIONS * peers.electionTimeoutMs);
+  const lags = hasAcknowledged && !peers.isCaughtUp(id, PATIENCE_ELECTIONS);
   if (lags && trends.isFallingBehind(id)) return 'MEMBER_SLOW';
   if (shouldVote && !node.votes) return 'NO_VOTE';
   return lags ? 'MEMBER_LAGS' : null;

@@ -1,5 +1,6 @@
 /** Binds the orderer's peer components to one channel, which uses them as its `ChannelLink`. */
 import type { Channel } from '../channel/channel.ts';
+import { SLOW_DISK_LEADS } from '../resources/leader-spread.ts';
 import type { ChannelLink } from '../state/orderer-services.ts';
 import type { OrdererRecord } from './orderer-record.ts';
 import type { Peers } from './peers.ts';
@@ -28,7 +29,7 @@ export function catchUpBytesOf(channels: number): number {
 
 /** `channel` is a getter function, because the link must exist before the channel can be opened. */
 export function createLink(
-  orderer: Pick<OrdererRecord, 'turns' | 'channels'>,
+  orderer: Pick<OrdererRecord, 'turns' | 'channels' | 'spread'>,
   peers: Peers,
   channel: () => Channel,
 ): ChannelLink {
@@ -37,6 +38,11 @@ export function createLink(
   return {
     versions,
     peerIdOf: (node) => table.idOf(channel(), channel().nodes.nameOf(node) ?? ''),
+    diskSpeedOf(node) {
+      const peer = table.of(channel(), channel().nodes.nameOf(node) ?? '');
+      if (!peer?.isHeard) return 'unknown';
+      return orderer.spread.at(peer.id).leads < SLOW_DISK_LEADS ? 'fast' : 'slow';
+    },
     wallMsOf: (name) => table.of(channel(), name)?.clock.wallMs ?? null,
     isClockUnconfirmed: (name) => table.of(channel(), name)?.clock.isUnconfirmed ?? false,
     send(message) {

@@ -3,8 +3,8 @@
  * retransmit votes, so they wait here. Acknowledgements are dropped instead, because Raft does
  * retransmit those.
  *
- * Votes expire after two ticks, and pre-votes sooner. Otherwise, stale requests from several
- * orderers would arrive together and split the vote.
+ * Pre-votes expire quickly. Otherwise, stale requests from several orderers would arrive together and
+ * split the vote. A vote waits for as long as its election lasts, because the receiver's disk may be slow.
  */
 
 import { getOrCreate } from '@cairn/platform';
@@ -29,25 +29,32 @@ type Votes = Map<string, HeldVote>;
  * requests as well would split the vote.
  */
 const PRE_VOTE_HELD_MS = 20;
+/** How long a pre-vote is held for a peer that was already running. */
+const PRE_VOTE_HELD_MS_MAX = 200;
 
 export class HeldVotes {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
-  #ofThisTick = new Map<Peer, Votes>();
-  #ofLastTick = new Map<Peer, Votes>();
+  readonly #held = new Map<Peer, Votes>();
 
   constructor(clock: Pick<Clock, 'monotonicMs'>) {
     this.#clock = clock;
   }
 
   tick(): void {
-    this.#ofLastTick = this.#ofThisTick;
-    this.#ofThisTick = new Map();
+    for (const [to, votes] of this.#held) {
+      for (const [key, vote] of votes) if (!this.#isCurrent(vote, true)) votes.delete(key);
+      if (votes.size === 0) this.#held.delete(to);
+    }
   }
 
   add(to: Peer, channel: Channel, message: Message): void {
-    const votes = getOrCreate(this.#ofThisTick, to, (): Votes => new Map());
+    const votes = getOrCreate(this.#held, to, (): Votes => new Map());
     const sinceMs = this.#clock.monotonicMs();
-    votes.set(`${channel.name}/${message.type}`, { channel, message, sinceMs });
+    votes.set(`${channel.name}/${message.type}/${isPromise(message)}`, {
+      channel,
+      message,
+      sinceMs,
+    });
   }
 
   /**
@@ -55,14 +62,17 @@ export class HeldVotes {
    * the peer's process started before this one.
    */
   take(to: Peer, wasRunning: boolean): readonly HeldVote[] {
-    const [older, newer] = [this.#ofLastTick.get(to), this.#ofThisTick.get(to)];
-    const held = [...(older?.values() ?? []), ...(newer?.values() ?? [])];
-    this.#ofLastTick.delete(to);
-    this.#ofThisTick.delete(to);
-    const preVotesSinceMs = this.#clock.monotonicMs() - PRE_VOTE_HELD_MS;
-    return held.filter(
-      ({ message, sinceMs }) => isPromise(message) || wasRunning || sinceMs >= preVotesSinceMs,
-    );
+    const held = [...(this.#held.get(to)?.values() ?? [])];
+    this.#held.delete(to);
+    return held.filter((vote) => this.#isCurrent(vote, wasRunning));
+  }
+
+  #isCurrent({ channel, message, sinceMs }: HeldVote, wasRunning: boolean): boolean {
+    // A channel that has failed in the meantime must not vote.
+    if (channel.state === 'failed') return false;
+    if (isPromise(message)) return message.term === channel.term && channel.leaderName === null;
+    const heldMsMax = wasRunning ? PRE_VOTE_HELD_MS_MAX : PRE_VOTE_HELD_MS;
+    return this.#clock.monotonicMs() - sinceMs <= heldMsMax;
   }
 }
 

@@ -136,10 +136,8 @@ export class Outbound {
    * not ready. `wasRunning` is true if the peer's process started before this one.
    */
   release(to: Peer, wasRunning: boolean): void {
-    for (const { channel, message } of this.#heldVotes.take(to, wasRunning)) {
-      // A channel that has failed in the meantime must not vote.
-      if (channel.state !== 'failed') this.send(channel, message);
-    }
+    for (const { channel, message } of this.#heldVotes.take(to, wasRunning))
+      this.send(channel, message);
   }
 
   sendHeartbeat(channel: Channel, member: MemberId, commit: Index): void {

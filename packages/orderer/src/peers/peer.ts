@@ -13,7 +13,7 @@
  *          | process's start (`Starts.received`)   |                     |
  *
  * A *promise* is a message that others rely on: a vote, a vote request or an acknowledgement
- * (`isPromise`). `Outbound.#mustWait` checks the state. Votes are held for at most two ticks, and
+ * (`isPromise`). `Outbound.#mustWait` checks the state. Votes are held (`held-votes.ts`), and
  * acknowledgements are dropped because Raft retransmits them. `Starts.mayPromise` describes the
  * only exception.
  */

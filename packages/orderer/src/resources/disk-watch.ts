@@ -35,19 +35,22 @@ export class DiskWatch {
   /** From 0 to `SUSTAINED_SECONDS`. `isSlow` changes only at either end, so it does not flap. */
   #slowSeconds = 0;
   #isSlow = false;
+  #wasLastWriteFast = true;
 
   /** Call this every 100 ms. */
   tick({ writingMs, completedWrites }: Writes): void {
     const hasCompleted = completedWrites !== this.#completedWrites;
+    const wasSlow = this.#pendingMs >= SLOW_WRITE_MS;
     this.#completedWrites = completedWrites;
     this.#pendingMs = Math.min(writingMs, (hasCompleted ? 0 : this.#pendingMs) + TICK_MS);
     if (this.#pendingMs >= SLOW_WRITE_MS) this.#second = 'slow';
-    else if (hasCompleted && this.#second === 'idle') this.#second = 'fast';
+    else if (hasCompleted && !wasSlow && this.#second === 'idle') this.#second = 'fast';
     if (++this.#ticks % TICKS_PER_SECOND === 0) this.#endSecond();
   }
 
   #endSecond(): void {
     const change = { slow: 1, fast: -1, idle: -IDLE_SECOND_WEIGHT }[this.#second];
+    if (this.#second !== 'idle') this.#wasLastWriteFast = this.#second === 'fast';
     this.#second = 'idle';
     this.#slowSeconds = Math.max(0, Math.min(SUSTAINED_SECONDS, this.#slowSeconds + change));
     if (this.#slowSeconds === SUSTAINED_SECONDS) this.#isSlow = true;
@@ -67,8 +70,9 @@ export class DiskWatch {
   /**
    * Whether no recent write was slow. One slow write ends this, well before `isSlow` or `isHung`
    * begins, so orderers whose disks become slow together do not transfer channels to each other.
+   * Only a fast write restores it, so an idle orderer gets no channel that it would give up again.
    */
   get isFast(): boolean {
-    return this.#slowSeconds === 0 && this.#second !== 'slow';
+    return this.#slowSeconds === 0 && this.#wasLastWriteFast && this.#second !== 'slow';
   }
 }

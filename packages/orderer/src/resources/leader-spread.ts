@@ -5,7 +5,7 @@
 
 /**
  * An orderer whose disk is not fast reports this instead of its number of channels. Earlier releases
- * reject a frame with a new flag, but they too transfer no channel to an orderer with this load.
+ * reject a frame with a new flag, but their balancing also avoids an orderer with this load.
  */
 export const SLOW_DISK_LEADS = 0xffff;
 
@@ -62,10 +62,6 @@ export class LeaderSpread {
 
   at(orderer: string): OrdererLoad {
     return this.#others.get(orderer) ?? NO_LOAD;
-  }
-
-  hasFastDisk(orderer: string): boolean {
-    return this.at(orderer).leads < SLOW_DISK_LEADS;
   }
 
   /**

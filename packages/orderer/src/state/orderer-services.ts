@@ -63,6 +63,8 @@ export interface ChannelLink {
    * `spread`). A name is not enough, because channels can list the same name with different keys.
    */
   peerIdOf(node: MemberId): string;
+  /** What a node's orderer reports about its recent writes, or `unknown` if it is not heard. */
+  diskSpeedOf(node: MemberId): 'fast' | 'slow' | 'unknown';
   wallMsOf(orderer: string): number | null;
   /** Whether `wallMsOf` may be wrong, because this machine's wall clock has jumped. */
   isClockUnconfirmed(orderer: string): boolean;

@@ -31,6 +31,8 @@ export interface RaftGroup {
 const TRACKED_MEMBERS_MAX = 64;
 /** Work is stalled after this many election timeouts without progress, and at least as many seconds. */
 const STALL_ELECTIONS = 5;
+/** A write to a slow disk may have to wait for the previous one, and each may take seconds. */
+const SLOW_WRITE_ELECTIONS = 2 * STALL_ELECTIONS;
 
 export class PeerActivity {
   readonly #channel: RaftGroup;
@@ -103,13 +105,28 @@ export class PeerActivity {
     return this.#isRecent(activeAtMs, timeouts * this.electionTimeoutMs);
   }
 
+  /** Returns how many election timeouts a member may need to write something and report it. */
+  electionsToWrite(member: MemberId): number {
+    return this.#channel.link.diskSpeedOf(member) === 'slow' ? SLOW_WRITE_ELECTIONS : 1;
+  }
+
   /**
-   * On the leader, returns whether a member, which may be the leader itself, has stored everything
-   * that was committed `withinMs` ago. The default is the time that a leadership transfer may take.
+   * On the leader, returns whether a member has acknowledged everything that was committed `timeouts`
+   * election timeouts ago. A slow disk that keeps pace lags by a write, so it gets more time.
    */
-  isCaughtUp(member: MemberId, withinMs = this.electionTimeoutMs): boolean {
+  isCaughtUp(member: MemberId, timeouts = 1): boolean {
+    const elections = Math.max(timeouts, this.electionsToWrite(member));
+    return this.#hasCommitOf(member, Math.min(this.stallMs, elections * this.electionTimeoutMs));
+  }
+
+  /** On the leader, returns whether a member, which may be the leader itself, lags by `stallMs`. */
+  isFarBehind(member: MemberId): boolean {
+    return !this.#hasCommitOf(member, this.stallMs);
+  }
+
+  #hasCommitOf(member: MemberId, agoMs: number): boolean {
     const { raft, clock } = this.#channel;
-    return raft.matchOf(member) >= this.#commits.commitAt(clock.monotonicMs() - withinMs);
+    return raft.matchOf(member) >= this.#commits.commitAt(clock.monotonicMs() - agoMs);
   }
 
   /**
@@ -117,9 +134,8 @@ export class PeerActivity {
    * blocks or the acknowledgements do not arrive. A slow member still acknowledges.
    */
   isAcknowledging(member: MemberId): boolean {
-    const { stallMs } = this;
     const acknowledgedAtMs = this.#acknowledgedAtMs[this.#members.indexOf(member)];
-    return this.isCaughtUp(member, stallMs) || this.#isRecent(acknowledgedAtMs, stallMs);
+    return !this.isFarBehind(member) || this.#isRecent(acknowledgedAtMs, this.stallMs);
   }
 
   /** Returns whether a member is active and, as far as this orderer can tell, acknowledging. */
@@ -135,10 +151,14 @@ export class PeerActivity {
   }
 
   /**
-   * Number of reachable voters. This uses a longer activity window because, without a leader,
-   * members exchange only vote messages, which can be two election timeouts apart.
+   * Replaces `isActive` while there is no leader. Members then exchange only vote messages, which can
+   * be two election timeouts apart, and a member is silent while it writes its vote.
    */
+  isReachable(member: MemberId): boolean {
+    return this.isActive(member, 2 + this.electionsToWrite(member));
+  }
+
   get reachableVoters(): number {
-    return this.#channel.raft.status.conf.voters.filter((id) => this.isActive(id, 3)).length;
+    return this.#channel.raft.status.conf.voters.filter((id) => this.isReachable(id)).length;
   }
 }

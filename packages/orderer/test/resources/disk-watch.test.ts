@@ -76,5 +76,5 @@ test.each([
   pass(afterMs - 1_000);
   expect(watch).toMatchObject({ isSlow: true, isFast: false });
   pass(1_000);
-  expect(watch).toMatchObject({ isSlow: false, isFast: true });
+  expect(watch).toMatchObject({ isSlow: false, isFast: kind === 'fast writes' });
 });
