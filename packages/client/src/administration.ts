@@ -15,18 +15,18 @@ export {
   leaveChannel,
 } from './administer/bootstrap.ts';
 export type { ChannelWish } from './administer/bootstrap-plan.ts';
-export {
-  type ChannelAnswers,
-  type ChannelStatus,
-  type ClusterStatus,
-  channelStatus,
-  clusterStatus,
-  type InfoAnswer,
-  type MemberState,
-  type MemberStatus,
-  type Problem,
-} from './administer/cluster-status.ts';
 export { type AdministrationPorts, administer } from './administer/requests.ts';
+export { channelStatus } from './administer/status/channel-status.ts';
+export { clusterStatus } from './administer/status/cluster-status.ts';
+export type {
+  ChannelAnswers,
+  ChannelStatus,
+  ClusterStatus,
+  InfoAnswer,
+  MemberState,
+  MemberStatus,
+  Problem,
+} from './administer/status/types.ts';
 export {
   discoverChannels,
   discoverOrderers,

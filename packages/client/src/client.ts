@@ -24,13 +24,13 @@ import {
   subjectsOf,
 } from '@cairn/transport';
 import { retryAttempts } from './administer/attempts.ts';
-import type { ChannelStatus } from './administer/cluster-status.ts';
 import {
   type CreateChannelOptions,
   type CreatedChannel,
   createChannel,
 } from './administer/create-channel.ts';
 import { readChannelNames, readChannelStatus } from './administer/inspect-channels.ts';
+import type { ChannelStatus } from './administer/status/types.ts';
 import { ChannelClient, type ChannelOptions } from './channel.ts';
 import { channelChecks, checkOptions, duration, malformed, readChecks } from './checks.ts';
 import { connectChecks } from './connect/connect-checks.ts';

@@ -5,19 +5,12 @@
  */
 
 export { announceChannel } from './administer/bootstrap.ts';
-export {
-  awaitsConsent,
-  canFormQuorum,
-  describeProblem,
-  hasReported,
-  hasVote,
-  isFork,
-  isNeeded,
-  newestReply,
-  withProblems,
-} from './administer/cluster-status.ts';
 export { rejectIfRemoved } from './administer/inspect-channels.ts';
 export { placeChannel, siteRisk } from './administer/placement.ts';
+export { withProblems } from './administer/status/channel-status.ts';
+export { canFormQuorum, hasVote, isNeeded } from './administer/status/guards.ts';
+export { awaitsConsent, hasReported, newestReply } from './administer/status/members.ts';
+export { describeProblem, isFork } from './administer/status/problems.ts';
 export { discoverCluster, requireDiscovery } from './administer/survey.ts';
 export { rejectConditions } from './compat/released-options.ts';
 export { connectTarget, permittedUser } from './connect/connect-target.ts';

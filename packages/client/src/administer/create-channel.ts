@@ -44,8 +44,8 @@ import {
   requireDefinition,
   rivalError,
 } from './bootstrap-plan.ts';
-import { canFormQuorum } from './cluster-status.ts';
 import { requestOnce } from './requests.ts';
+import { canFormQuorum } from './status/guards.ts';
 import { discoverOrderers, surveyChannel } from './survey.ts';
 
 /**

@@ -4,8 +4,9 @@ import { pinHeaders } from '../pin.ts';
 import type { Deadline } from '../request/deadline.ts';
 import { ANY_DISTANT_ORDERER, joinDiscovery } from '../request/discovery.ts';
 import { parseRemoval } from '../request/removal.ts';
-import { type ChannelAnswers, type ChannelStatus, channelStatus } from './cluster-status.ts';
 import { requestOnce } from './requests.ts';
+import { channelStatus } from './status/channel-status.ts';
+import type { ChannelAnswers, ChannelStatus } from './status/types.ts';
 import { requireDiscovery, type SurveyPorts, surveyChannel } from './survey.ts';
 
 /** A survey can wait for a silent member in several rounds, and must still end before the deadline. */

@@ -25,14 +25,10 @@ import {
 } from '../request/discovery.ts';
 import { infoIn } from '../request/replies.ts';
 import { hasCode } from '../verify/fork-error.ts';
-import {
-  type ChannelAnswers,
-  type ClusterStatus,
-  clusterStatus,
-  type InfoAnswer,
-  newestReply,
-} from './cluster-status.ts';
 import { requestOnce } from './requests.ts';
+import { clusterStatus } from './status/cluster-status.ts';
+import { newestReply } from './status/members.ts';
+import type { ChannelAnswers, ClusterStatus, InfoAnswer } from './status/types.ts';
 
 /** The connection and timeout for status queries. */
 export interface SurveyPorts extends DiscoveryPorts {

@@ -5,25 +5,27 @@
  * These are declarations, because bundled types lose the comments of re-exports.
  */
 import * as bootstrap from '../administer/bootstrap.ts';
-import * as clusterStatus from '../administer/cluster-status.ts';
 import * as placement from '../administer/placement.ts';
+import * as guards from '../administer/status/guards.ts';
+import * as members from '../administer/status/members.ts';
+import * as problems from '../administer/status/problems.ts';
 import * as survey from '../administer/survey.ts';
 import * as remedyTable from './remedies.ts';
 
 /** @deprecated Internal to Cairn. */
 export const announceChannel = bootstrap.announceChannel;
 /** @deprecated Internal to Cairn. */
-export const awaitsConsent = clusterStatus.awaitsConsent;
+export const awaitsConsent = members.awaitsConsent;
 /** @deprecated Internal to Cairn. */
-export const canFormQuorum = clusterStatus.canFormQuorum;
+export const canFormQuorum = guards.canFormQuorum;
 /** @deprecated Internal to Cairn. */
-export const hasReported = clusterStatus.hasReported;
+export const hasReported = members.hasReported;
 /** @deprecated Internal to Cairn. */
-export const hasVote = clusterStatus.hasVote;
+export const hasVote = guards.hasVote;
 /** @deprecated Internal to Cairn. */
-export const isFork = clusterStatus.isFork;
+export const isFork = problems.isFork;
 /** @deprecated Internal to Cairn. */
-export const isNeeded = clusterStatus.isNeeded;
+export const isNeeded = guards.isNeeded;
 /** @deprecated Internal to Cairn. */
 export const placeChannel = placement.placeChannel;
 /** @deprecated Internal to Cairn. */

@@ -39,6 +39,6 @@ export type {
   Subscription,
   Verdict,
 } from '@cairn/transport';
-export type { DiskStatus, OrdererStatus } from '../administer/cluster-status.ts';
+export type { DiskStatus, OrdererStatus } from '../administer/status/types.ts';
 export type { DiscoveryPorts } from '../request/discovery.ts';
 export type * from './common.ts';

@@ -3,7 +3,7 @@ import { realClock } from '@cairn/platform';
 import { createMemoryBroker } from '@cairn/test/support/memory';
 import { type InfoReply, subjectsOf } from '@cairn/transport';
 import { expect, test } from 'vitest';
-import { channelStatus } from '../../src/administer/cluster-status.ts';
+import { channelStatus } from '../../src/administer/status/channel-status.ts';
 import { surveyChannel, surveyCluster } from '../../src/administer/survey.ts';
 
 const subjects = subjectsOf('cairn');

@@ -1,14 +1,9 @@
 import { assessHealth, type InfoReply } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
-import {
-  canFormQuorum,
-  channelStatus,
-  clusterStatus,
-  hasVote,
-  type InfoAnswer,
-  isNeeded,
-  type Problem,
-} from '../../src/administer/cluster-status.ts';
+import { channelStatus } from '../../../src/administer/status/channel-status.ts';
+import { clusterStatus } from '../../../src/administer/status/cluster-status.ts';
+import { canFormQuorum, hasVote, isNeeded } from '../../../src/administer/status/guards.ts';
+import type { InfoAnswer, Problem } from '../../../src/administer/status/types.ts';
 
 const NOW_MS = 1_790_000_000_000;
 const DAY_MS = 86_400_000;

@@ -1,0 +1,102 @@
+/** Derives each member's state, and each voter's participation, from the replies to a survey. */
+import type { InfoVoter } from '@cairn/transport';
+import type { ChannelAnswers, InfoAnswer, MemberStatus } from './types.ts';
+
+/** A voter that cannot be reached from here still votes if the leader hears it. */
+export function isVoting({ id, part }: Voter, answers: readonly InfoAnswer[]): boolean {
+  if (part !== 'down') return part === 'up';
+  return leaderAmong(answers)?.info.members.some((it) => it.id === id && it.active) ?? false;
+}
+
+/**
+ * A voter's participation. Only `up` counts toward the quorum.
+ * - `stopped`: The orderer reports that it has stopped the channel, has withdrawn from it, or
+ *   serves another ledger under its name.
+ * - `lost`: The orderer is running, but not with the data directory that holds the vote.
+ * - `apart`: The leader is not receiving its acknowledgements.
+ */
+type Participation = 'up' | 'apart' | 'stopped' | 'lost' | 'down';
+
+export interface Voter extends InfoVoter {
+  readonly part: Participation;
+}
+
+export function votersOf(survey: ChannelAnswers): readonly Voter[] {
+  const voters = newestReply(survey.answers)?.info.voters ?? [];
+  return voters.map((voter) => ({ ...voter, part: participationOf(voter, survey) }));
+}
+
+function participationOf({ id, name }: InfoVoter, survey: ChannelAnswers): Participation {
+  const { answers, without } = survey;
+  const own = answers.find(({ orderer }) => orderer === name)?.info;
+  if (survey.consent?.get(name) === 'withdrawn' || survey.namesakes?.includes(name))
+    return 'stopped';
+  if (own === undefined) return without?.includes(name) ? 'lost' : 'down';
+  if (own.state === 'stopped') return 'stopped';
+  if (own.node !== id) return 'lost';
+  const leader = leaderAmong(answers);
+  const isSilent = leader?.info.members.some((member) => member.name === name && !member.active);
+  if (leader === null || name === leader.orderer || !isSilent) return 'up';
+  // The leader reports this member as inactive, but a newly elected leader has not heard from every
+  // member yet. Count the member as up if it follows that leader and has caught up.
+  const follows = own.leader === leader.orderer && own.height >= leader.info.height;
+  return follows ? 'up' : 'apart';
+}
+
+/** Returns the reply with the newest configuration, which determines the member list. */
+export function newestReply(answers: readonly InfoAnswer[]): InfoAnswer | null {
+  const order = (left: InfoAnswer, right: InfoAnswer): number =>
+    right.info.configNumber - left.info.configNumber || right.info.height - left.info.height;
+  return answers.toSorted(order)[0] ?? null;
+}
+
+export function leaderAmong(answers: readonly InfoAnswer[]): InfoAnswer | null {
+  const claims = answers.filter(({ orderer, info }) => info.leader === orderer);
+  return claims.toSorted((left, right) => right.info.term - left.info.term)[0] ?? null;
+}
+
+/** Lists the members, followed by the former members that still vote. */
+export function membersOf(survey: ChannelAnswers, height: number): MemberStatus[] {
+  const { members = [], voters = [] } = newestReply(survey.answers)?.info ?? {};
+  const leaving = voters
+    .filter(({ name }) => !members.some((member) => member.name === name))
+    .map((voter) => memberStatus({ ...voter, role: 'voter' }, survey, height));
+  return [
+    ...members.map((member) => memberStatus(member, survey, height)),
+    ...leaving.map((member) => ({ ...member, leaving: true as const })),
+  ];
+}
+
+function memberStatus(
+  { id, name, role }: Pick<MemberStatus, 'id' | 'name' | 'role'>,
+  { answers, without, consent, namesakes }: ChannelAnswers,
+  height: number,
+): MemberStatus {
+  const leader = leaderAmong(answers);
+  const own = answers.find(({ orderer }) => orderer === name);
+  if (own === undefined) {
+    const isRunning = without?.includes(name) || namesakes?.includes(name);
+    const state = consent?.get(name) ?? (isRunning ? 'lost' : 'down');
+    const known = leader?.info.members.find((member) => member.id === id)?.height || null;
+    return { name, id, role, state, term: null, height: known, lag: known && height - known };
+  }
+  // An orderer that cannot open the channel lists no members. Its numbers are placeholders.
+  if (own.info.members.length === 0)
+    return { name, id, role, state: own.info.state, term: null, height: null, lag: null };
+  const { term, height: held, state: ownState, kept = 0 } = own.info;
+  const rest = { term, height: held, ...(kept > 0 && { kept }) };
+  // Report no lag for the leader, even if other members have received a block since the leader
+  // replied.
+  if (own === leader) return { name, id, role, state: 'leader', ...rest, lag: 0 };
+  // A leader of an older term that has not noticed its successor counts as a follower.
+  const state = ownState === 'leader' ? 'follower' : ownState;
+  return { name, id, role, state, ...rest, lag: height - held };
+}
+
+/** Whether the member will not participate until its owner runs `cairn channel join`. */
+export const awaitsConsent = ({ state }: MemberStatus): boolean =>
+  state === 'unjoined' || state === 'withdrawn';
+
+/** Whether the member replied for the channel. If not, its height is the leader's last record. */
+export const hasReported = (member: MemberStatus): boolean =>
+  member.state !== 'down' && member.state !== 'lost' && !awaitsConsent(member);
