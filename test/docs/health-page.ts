@@ -19,8 +19,11 @@ In JSON, a channel has a \`verdict\`, its main \`cause\`, its \`problems\` with 
 or without a vote does not count as a spare.
 
 The leader assesses the channel every second, or up to every 4 seconds with hundreds of channels, and followers relay its
-report. A report expires with its term, or after 10 seconds. The CLI also finds problems that no member can see, such as
-\`RUNS_TWICE\` and \`WRONG_KEY\`. No vote, deletion or membership change depends on a verdict.
+report. A report expires with its term, or after 10 seconds. No vote, deletion or membership change depends on a verdict.
+
+\`cairn status\` starts from the leader's report, and never shows a better verdict or more tolerated failures. It adds problems
+that no member can see, such as \`RUNS_TWICE\`, and \`cairn doctor\` adds \`WRONG_KEY\`. If no leader responds, or the leader runs
+release 0.9 or earlier, the verdict is derived from the members' replies.
 
 A member cannot tell why another member is silent. The metrics therefore report \`MEMBER_DOWN\` or \`NO_QUORUM\` where
 \`cairn status\`, which queries each orderer, reports \`NO_CONSENT\` or \`MAJORITY_LOST\`.

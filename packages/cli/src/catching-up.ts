@@ -1,8 +1,7 @@
 /** Computes the rate and ETA of members that are catching up, from recent cluster statuses. */
 import type { ChannelStatus, ClusterStatus, MemberStatus } from '@cairn/client';
-import { hasReported } from '@cairn/client/internal';
+import { isCatchingUp } from '@cairn/client/internal';
 import { formatNumber } from '@cairn/toolkit';
-import { NORMAL_LAG_MAX } from '@cairn/transport';
 import { columns } from './terminal/present.ts';
 import { formatTimeLeft } from './terminal/progress.ts';
 import { paint } from './terminal/terminal.ts';
@@ -15,9 +14,8 @@ interface Sample {
 const SPEED_WINDOW_MS = 5_000;
 const BAR_LENGTH = 16;
 
-export function isCatchingUp(member: MemberStatus): boolean {
-  return (member.lag ?? 0) > NORMAL_LAG_MAX && hasReported(member) && member.state !== 'stopped';
-}
+export const membersCatchingUp = (status: ChannelStatus): MemberStatus[] =>
+  status.members.filter((member) => isCatchingUp(status, member));
 
 export class CatchUpTracker {
   #samples: readonly Sample[] = [];
@@ -27,8 +25,9 @@ export class CatchUpTracker {
     this.#samples = [...recent, { atMs, channels }];
   }
 
-  view({ channel, height, members }: ChannelStatus): readonly string[] {
-    const rows = members.filter(isCatchingUp).map((member) => {
+  view(status: ChannelStatus): readonly string[] {
+    const { channel, height } = status;
+    const rows = membersCatchingUp(status).map((member) => {
       const share = (member.height ?? 0) / height;
       const done = Math.floor(share * BAR_LENGTH);
       const bar = `${'█'.repeat(done)}${'░'.repeat(BAR_LENGTH - done)}`;

@@ -9,7 +9,13 @@ export { rejectIfRemoved } from './administer/inspect-channels.ts';
 export { placeChannel, siteRisk } from './administer/placement.ts';
 export { withProblems } from './administer/status/channel-status.ts';
 export { canFormQuorum, hasVote, isNeeded } from './administer/status/guards.ts';
-export { awaitsConsent, hasReported, newestReply } from './administer/status/members.ts';
+export {
+  awaitsConsent,
+  hasProblem,
+  hasReported,
+  isCatchingUp,
+  newestReply,
+} from './administer/status/members.ts';
 export { describeProblem, isFork } from './administer/status/problems.ts';
 export { discoverCluster, requireDiscovery } from './administer/survey.ts';
 export { rejectConditions } from './compat/released-options.ts';

@@ -31,7 +31,13 @@ export interface KeySources {
 }
 
 /** The next step for these problems is to wait, which never helps such an orderer. */
-const symptoms: readonly ProblemCode[] = ['DATA_LOST', 'NO_VOTE', 'MEMBER_LAGS', 'MEMBER_APART'];
+const symptoms: readonly ProblemCode[] = [
+  'DATA_LOST',
+  'NO_VOTE',
+  'MEMBER_LAGS',
+  'MEMBER_SLOW',
+  'MEMBER_APART',
+];
 
 export async function explainWrongKeys(
   status: ClusterStatus,

@@ -7,8 +7,14 @@ import {
   discoverChannels,
   surveyChannel,
 } from '@cairn/client';
-import { awaitsConsent, hasReported, hasVote, isNeeded } from '@cairn/client/internal';
-import { NORMAL_LAG_MAX } from '@cairn/transport';
+import {
+  awaitsConsent,
+  hasProblem,
+  hasReported,
+  hasVote,
+  isCatchingUp,
+  isNeeded,
+} from '@cairn/client/internal';
 import { forEachConcurrently } from '../channels/administration.ts';
 import { followRecreated } from '../channels/recreated.ts';
 import { type Connection, withClusterUser } from '../connection.ts';
@@ -105,12 +111,15 @@ export async function describeQuorumRisk(
   const needing = replies.filter((survey) => isNeeded(survey, orderer));
   if (needing.length === 0) return null;
   const channels = needing.map(({ channel }) => channel).join(', ');
-  const { up, voters, quorum } = channelStatus(needing[0]!);
+  const status = channelStatus(needing[0]!);
+  const { up, voters, quorum } = status;
   const { overdue } = needing[0]!;
-  const caveat =
+  const late =
     overdue === undefined
       ? ''
       : ` ${overdue.join(', ')} did not respond in time, but may be running.`;
+  const isSplit = status.problems.some(({ code }) => code === 'ROUTE_DOWN');
+  const caveat = `${late}${isSplit ? ' Some members cannot reach each other.' : ''}`;
   const reason = `Stopping ${orderer} would halt ordering in ${channels}: ${up} of ${voters} voters are up, and ${quorum} are needed.${caveat}`;
   const small = needing
     .map(channelStatus)
@@ -131,15 +140,19 @@ export async function describeQuorumRisk(
  */
 export function catchUpProgress(channels: readonly ChannelAnswers[], orderer: string) {
   const shares = channels.flatMap((survey) => {
-    const { channel, height, members } = channelStatus(survey);
+    const status = channelStatus(survey);
+    const { channel, height, members } = status;
     const member = members.find(({ name }) => name === orderer);
     if (member === undefined || member.leaving || awaitsConsent(member)) return [];
     const { role, lag } = member;
     const votes = hasVote(survey, orderer);
     // For an unresponsive member, `height` is only the last value that the leader saw.
     const here = hasReported(member) ? (member.height ?? 0) : 0;
-    const vote = role === 'voter' && !votes ? ', no vote yet' : '';
-    const isWell = vote === '' && lag !== null && lag <= NORMAL_LAG_MAX;
+    const isApart = hasProblem(status, orderer, 'MEMBER_APART');
+    const noVote = role === 'voter' && !votes ? ', no vote yet' : '';
+    const vote = isApart ? ', not acknowledged to the leader' : noVote;
+    const isWell =
+      vote === '' && hasReported(member) && lag !== null && !isCatchingUp(status, member);
     const lacking = isWell ? [] : [`${channel}: ${here} of ${height} blocks${vote}`];
     return [{ held: here + (votes ? 1 : 0), lacking }];
   });

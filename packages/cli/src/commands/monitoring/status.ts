@@ -25,7 +25,7 @@ import { exitCodes } from '@cairn/platform';
 import { formatCount, nameSchema, unlessInterrupted } from '@cairn/toolkit';
 import { cairnError, DISK_WARNING_DAYS, problemTable, type Verdict } from '@cairn/transport';
 import { z } from 'zod';
-import { CatchUpTracker, isCatchingUp } from '../../catching-up.ts';
+import { CatchUpTracker, membersCatchingUp } from '../../catching-up.ts';
 import { unreportedArchiveFindings } from '../../doctor/archives.ts';
 import { firstFullDisk } from '../../doctor/cluster.ts';
 import { examineOrdererFiles } from '../../doctor/orderer.ts';
@@ -114,10 +114,10 @@ function channelView(status: ChannelStatus, catchingUp: CatchUpTracker): string 
     `${up} of ${voters} voters up, ${quorum} needed`,
   ];
   const standing = voters === 0 ? [paint('red', 'no orderer is serving it')] : facts;
-  // Omit MEMBER_LAGS, because lag is shown as a progress bar. A member that has stopped is reported
-  // as a separate problem.
+  // A progress bar replaces MEMBER_LAGS.
+  const hasBar = membersCatchingUp(status).map(({ name }) => name);
   const others = status.problems.filter(
-    (problem) => !isFork(problem) && problem.code !== 'MEMBER_LAGS',
+    (it) => !isFork(it) && !(it.code === 'MEMBER_LAGS' && hasBar.includes(it.members[0]!)),
   );
   const stuck = status.problems.flatMap((it) => (it.code === 'WRONG_KEY' ? it.members : []));
   const nextStep = status.problems.find(({ code }) => code === status.cause)?.nextStep;
@@ -306,7 +306,7 @@ async function showOnce(session: StatusSession): Promise<Result> {
       : await withDatabase({ address, schema }, (database) => tablesState(database, client));
   const catchingUp = new CatchUpTracker();
   // Take a second sample to measure the catch-up rate.
-  if (!json && status.channels.some(({ members }) => members.some(isCatchingUp))) {
+  if (!json && status.channels.some((channel) => membersCatchingUp(channel).length > 0)) {
     catchingUp.add(status, performance.now());
     await unlessInterrupted(signal, sleep(SAMPLE_INTERVAL_MS));
     status = await unlessInterrupted(signal, sample(session));

@@ -1,6 +1,19 @@
-/** Derives a channel's status and verdict from the replies to a survey. */
-import { assessHealth, rateProblems } from '@cairn/transport';
-import { isVoting, leaderAmong, membersOf, newestReply, type Voter, votersOf } from './members.ts';
+/**
+ * Derives a channel's status and verdict from the replies to a survey.
+ *
+ * Invariant: if the leader reports its health, the status is no more optimistic than that report.
+ */
+import { assessHealth, type ProblemCode, rateProblems } from '@cairn/transport';
+import { noBetterThan, reportedProblems } from './leader-report.ts';
+import {
+  isVoting,
+  leaderAmong,
+  leaderReport,
+  membersOf,
+  newestReply,
+  type Voter,
+  votersOf,
+} from './members.ts';
 import {
   duplicateProcessProblems,
   isFork,
@@ -10,7 +23,6 @@ import {
   problemsOf,
   problemsOfOrderer,
   quorumProblems,
-  reportedProblems,
   timeProblems,
 } from './problems.ts';
 import type { ChannelAnswers, ChannelStatus, Problem, Summary } from './types.ts';
@@ -55,25 +67,33 @@ function assess(survey: ChannelAnswers, summary: Summary, voters: readonly Voter
   ];
   const last = [
     ...problemsOf(summary, voters, answers),
-    ...reportedProblems(answers, own),
     ...namesakeProblems(survey),
     ...timeProblems(survey),
   ];
+  const report = leaderReport(answers);
   const observed = [...first, ...last];
+  const reported = report === null ? [] : reportedProblems(report, observed, summary.members);
   const voterSet = voters.map((voter) => ({ name: voter.name, isUp: isVoting(voter, answers) }));
-  const { verdict, cause, failuresTolerated, problems } = assessHealth({
+  const health = assessHealth({
     leader: summary.leader,
     voterSets: overriding.length > 0 ? [] : [voterSet],
     learners: learnersOf(summary),
-    problems: observed,
+    problems: [...observed, ...reported],
   });
-  const ofQuorum = quorumProblems(summary).filter(({ code }) =>
-    problems.some((problem) => problem.code === code),
+  const described = quorumProblems(summary);
+  const has = (code: ProblemCode) => health.problems.some((problem) => problem.code === code);
+  // The leader and this survey may count different voters, and a lost quorum implies no spare.
+  const ofQuorum = described.filter(
+    ({ code }) => has(code) && !(code === 'NO_SPARE' && (has('NO_QUORUM') || has('MAJORITY_FULL'))),
   );
-  const all = [...first, ...ofQuorum, ...last].map((problem) => ({
+  const others = reported.filter(
+    ({ code, members }) => members.length > 0 || !described.some((it) => it.code === code),
+  );
+  const all = [...first, ...ofQuorum, ...others, ...last].map((problem) => ({
     ...problem,
     nextStep: problem.nextStep.replace('-c CHANNEL', `-c ${survey.channel}`),
   }));
+  const { verdict, cause, failuresTolerated } = report ? noBetterThan(report, health) : health;
   return { verdict, cause, failuresTolerated, problems: all };
 }
 

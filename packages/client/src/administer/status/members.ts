@@ -1,6 +1,27 @@
 /** Derives each member's state, and each voter's participation, from the replies to a survey. */
-import type { InfoVoter } from '@cairn/transport';
+import {
+  type ChannelHealth,
+  type InfoVoter,
+  NORMAL_LAG_MAX,
+  type ProblemCode,
+  problemTable,
+} from '@cairn/transport';
 import type { ChannelAnswers, InfoAnswer, MemberStatus } from './types.ts';
+
+/** Null if no leader responded, or if the leader runs release 0.9 or earlier. */
+export const leaderReport = (answers: readonly InfoAnswer[]): ChannelHealth | null =>
+  leaderAmong(answers)?.health ?? null;
+
+/** A leader's report, or a channel's status. */
+type Findings = Pick<ChannelHealth, 'problems'> | null;
+
+export const hasProblem = (findings: Findings, name: string, ...codes: ProblemCode[]): boolean =>
+  findings?.problems.some((it) => codes.includes(it.code) && it.members.includes(name)) ?? false;
+
+/** Whether the member has a problem that keeps it from replacing a failed voter. */
+export const isImpaired = (findings: Findings, name: string): boolean =>
+  findings?.problems.some((it) => problemTable[it.code].isNoSpare && it.members.includes(name)) ??
+  false;
 
 /** A voter that cannot be reached from here still votes if the leader hears it. */
 export function isVoting({ id, part }: Voter, answers: readonly InfoAnswer[]): boolean {
@@ -9,7 +30,8 @@ export function isVoting({ id, part }: Voter, answers: readonly InfoAnswer[]): b
 }
 
 /**
- * A voter's participation. Only `up` counts toward the quorum.
+ * A voter's participation. Only `up` counts toward the quorum, and it includes a slow voter that
+ * acknowledges.
  * - `stopped`: The orderer reports that it has stopped the channel, has withdrawn from it, or
  *   serves another ledger under its name.
  * - `lost`: The orderer is running, but not with the data directory that holds the vote.
@@ -35,12 +57,14 @@ function participationOf({ id, name }: InfoVoter, survey: ChannelAnswers): Parti
   if (own.state === 'stopped') return 'stopped';
   if (own.node !== id) return 'lost';
   const leader = leaderAmong(answers);
-  const isSilent = leader?.info.members.some((member) => member.name === name && !member.active);
-  if (leader === null || name === leader.orderer || !isSilent) return 'up';
-  // The leader reports this member as inactive, but a newly elected leader has not heard from every
-  // member yet. Count the member as up if it follows that leader and has caught up.
-  const follows = own.leader === leader.orderer && own.height >= leader.info.height;
-  return follows ? 'up' : 'apart';
+  if (leader === null || name === leader.orderer) return 'up';
+  const report = leaderReport(answers);
+  if (hasProblem(report, name, 'MEMBER_DOWN', 'MEMBER_APART')) return 'apart';
+  if (!leader.info.members.some((member) => member.name === name && !member.active)) return 'up';
+  // A new leader lists the members that it has not heard yet as inactive. Its report tells them from
+  // impaired members. Without a report, only the heights do.
+  const isSound = report === null ? own.height >= leader.info.height : !isImpaired(report, name);
+  return own.leader === leader.orderer && isSound ? 'up' : 'apart';
 }
 
 /** Returns the reply with the newest configuration, which determines the member list. */
@@ -100,3 +124,15 @@ export const awaitsConsent = ({ state }: MemberStatus): boolean =>
 /** Whether the member replied for the channel. If not, its height is the leader's last record. */
 export const hasReported = (member: MemberStatus): boolean =>
   member.state !== 'down' && member.state !== 'lost' && !awaitsConsent(member);
+
+/** Without the leader's measurement of a member's lag in time, the number of blocks must do. */
+export const lacksManyBlocks = ({ lag }: MemberStatus): boolean => (lag ?? 0) > NORMAL_LAG_MAX;
+
+/** Whether a running member is behind by more than its distance from the leader explains. */
+export function isCatchingUp(status: NonNullable<Findings>, member: MemberStatus): boolean {
+  const { name, state, lag } = member;
+  if (!hasReported(member) || state === 'stopped' || !lag) return false;
+  if (hasProblem(status, name, 'MEMBER_LAGS', 'MEMBER_SLOW')) return true;
+  // Only a member's most severe problem is reported, which may hide its lag.
+  return isImpaired(status, name) && lacksManyBlocks(member);
+}

@@ -2,12 +2,20 @@
 import {
   CLOCK_SKEW_MS_MAX,
   formatDuration,
+  isHeard,
+  isLongSilent,
   medianClock,
-  NORMAL_LAG_MAX,
   type ProblemCode,
   problemTable,
 } from '@cairn/transport';
-import { leaderAmong, type Voter } from './members.ts';
+import {
+  hasProblem,
+  isImpaired,
+  lacksManyBlocks,
+  leaderAmong,
+  leaderReport,
+  type Voter,
+} from './members.ts';
 import type { ChannelAnswers, InfoAnswer, MemberStatus, Problem, Summary } from './types.ts';
 
 export function describeProblem(
@@ -73,7 +81,7 @@ export function problemsOf(
 ): Problem[] {
   const { channel } = summary;
   return [
-    ...summary.members.flatMap((member) => problemsOfMember(member, summary, voters)),
+    ...summary.members.flatMap((member) => problemsOfMember(member, summary, voters, answers)),
     ...summary.members.flatMap(({ name, leaving }) =>
       problemsIn(
         {
@@ -100,33 +108,6 @@ export function problemsOf(
       FROZEN: summary.frozen && problemTable.FROZEN.message,
     }).slice(0, 1),
   ];
-}
-
-/** One round of `info` replies does not show these problems, so they are taken from the leader. */
-const reportedCodes: ReadonlySet<ProblemCode> = new Set<ProblemCode>([
-  'COMMIT_STALLED',
-  'DISK_FULL',
-  'DISK_LOW',
-  'DISK_SLOW',
-  'MEMBER_SLOW',
-  'OVERLOADED',
-  'SUBMISSIONS_REJECTED',
-]);
-
-export function reportedProblems(
-  answers: readonly InfoAnswer[],
-  known: readonly Problem[],
-): Problem[] {
-  const reported = leaderAmong(answers)?.health?.problems ?? [];
-  return reported
-    .filter(({ code }) => reportedCodes.has(code))
-    .flatMap(({ code, members }) => {
-      const { message } = problemTable[code];
-      if (members.length === 0) return describeProblem(code, message);
-      return members
-        .filter((name) => !known.some((it) => it.code === code && it.members.includes(name)))
-        .map((name) => describeProblem(code, `${name}: ${message}`, [name]));
-    });
 }
 
 export const duplicateProcessProblems = (survey: ChannelAnswers, { members }: Summary): Problem[] =>
@@ -201,9 +182,9 @@ function unreachableLeaderProblems(
 ): Problem[] {
   const { leader } = health ?? info;
   if (leader === null || info.term < term) return [];
-  const isHeard = (network?.peerSilence.get(leader) ?? Infinity) <= HEALTHY_SILENCE_SECONDS_MAX;
+  const hearsLeader = isHeard(network?.peerSilence.get(leader) ?? Infinity);
   const isSilentHere = members.some(({ name, state }) => name === leader && state === 'down');
-  if (!isHeard || !isSilentHere) return [];
+  if (!hearsLeader || !isSilentHere) return [];
   const relayed =
     health && health.verdict !== 'unknown' ? `, and reports the channel as ${health.verdict}` : '';
   const message = `${leader}, the leader of ${channel}, cannot be reached from here. ${orderer} still follows it${relayed}.`;
@@ -216,7 +197,11 @@ export function quorumProblems({ channel, voters, up, quorum }: Summary): Proble
   return problemsIn({
     MAJORITY_FULL: problemTable.MAJORITY_FULL.message,
     NO_LEADER: `${channel} has no leader now: nothing is ordered until one is elected. ${up < quorum ? 'Acknowledged transactions are safe if the voters that do not answer still have their data.' : 'Acknowledged transactions are safe.'}`,
-    NO_QUORUM: `${standing} and ${quorum} are needed. Ordering is paused until enough voters return, but blocks can still be read.`,
+    // The leader also counts the outgoing voters of a membership change.
+    NO_QUORUM:
+      up < quorum
+        ? `${standing} and ${quorum} are needed. Ordering is paused until enough voters return, but blocks can still be read.`
+        : problemTable.NO_QUORUM.message,
     NO_SPARE:
       up === quorum
         ? `${standing}: one more failure stops ordering.`
@@ -226,10 +211,12 @@ export function quorumProblems({ channel, voters, up, quorum }: Summary): Proble
 
 /** Returns only the member's most severe problem, because the others are consequences of it. */
 function problemsOfMember(
-  { id, name, role, state, lag }: MemberStatus,
+  member: MemberStatus,
   { channel, leader }: Summary,
   voters: readonly Voter[],
+  answers: readonly InfoAnswer[],
 ): Problem[] {
+  const { id, name, role, state, lag } = member;
   const remedy =
     leader === null
       ? 'mount or restore its data directory. A channel with a leader would send it the blocks.'
@@ -249,13 +236,25 @@ function problemsOfMember(
         !voters.some((voter) => voter.id === id && (voter.part !== 'lost' || leader === null)) &&
         `${name} has no vote yet: it gets one when it has received all blocks. Do not stop another orderer until then.`,
       MEMBER_LAGS:
-        lag !== null &&
-        lag > NORMAL_LAG_MAX &&
-        `${name} is ${lag} blocks behind: it cannot replace a failed member until it has caught up.`,
+        isLagging(member, answers) &&
+        `${name} is ${lag} ${lag === 1 ? 'block' : 'blocks'} behind: it cannot replace a failed member until it has caught up.`,
     },
     name,
   ).slice(0, 1);
 }
+
+/** The leader measures a member's lag in time, starting with the member's first acknowledgement. */
+function isLagging(member: MemberStatus, answers: readonly InfoAnswer[]): boolean {
+  const { name, lag } = member;
+  const report = leaderReport(answers);
+  if (report === null) return lacksManyBlocks(member);
+  if (isImpaired(report, name)) return Boolean(lag) && hasProblem(report, name, 'MEMBER_LAGS');
+  const known = leaderAmong(answers)?.info.members.find((each) => each.name === name);
+  return known?.height === 0 && lacksManyBlocks(member);
+}
+
+export const apartMessage = (name: string): string =>
+  `${name} is running but not participating: the leader is not receiving its acknowledgements.`;
 
 /** Reports orderers that are running but not participating, possibly due to a release mismatch. */
 function nonParticipantProblems(
@@ -265,16 +264,14 @@ function nonParticipantProblems(
   const unread = answers.flatMap(({ orderer, info }) =>
     (info.unread ?? []).map(({ name, message }) => ({ names: [orderer, name], message })),
   );
-  const isExplained = (name: string) => unread.some(({ names }) => names.includes(name));
+  const isExplained = (name: string) =>
+    unread.some(({ names }) => names.includes(name)) || isImpaired(leaderReport(answers), name);
   return [
     ...unread.map(({ message, names }) => describeProblem('RELEASES_APART', message, names)),
     ...voters.flatMap(({ name, part }) =>
       problemsIn(
         {
-          MEMBER_APART:
-            part === 'apart' &&
-            !isExplained(name) &&
-            `${name} is running but not participating: the leader is not receiving its acknowledgements.`,
+          MEMBER_APART: part === 'apart' && !isExplained(name) && apartMessage(name),
         },
         name,
       ),
@@ -282,22 +279,15 @@ function nonParticipantProblems(
   ];
 }
 
-/** Members exchange a message every second or two. */
-const HEALTHY_SILENCE_SECONDS_MAX = 2;
-const SILENT_SECONDS_MIN = 6;
-
 /**
  * Reports each pair of running members that cannot reach each other. If one of them does not respond
  * here either, a third member that still hears it proves that it is running.
  */
 function routeProblems(answers: readonly InfoAnswer[]): Problem[] {
   const views = new Map(answers.map(({ orderer, network }) => [orderer, network?.peerSilence]));
-  const isSilent = (peer: string, at: string) =>
-    (views.get(at)?.get(peer) ?? 0) >= SILENT_SECONDS_MIN;
-  const isHeard = (peer: string) =>
-    [...views.values()].some(
-      (view) => (view?.get(peer) ?? Infinity) <= HEALTHY_SILENCE_SECONDS_MAX,
-    );
+  const isSilent = (peer: string, at: string) => isLongSilent(views.get(at)?.get(peer) ?? 0);
+  const isHeardByAny = (peer: string) =>
+    [...views.values()].some((view) => isHeard(view?.get(peer) ?? Infinity));
   const caveat = (peer: string) =>
     views.has(peer)
       ? ''
@@ -308,7 +298,9 @@ function routeProblems(answers: readonly InfoAnswer[]): Problem[] {
         {
           ROUTE_DOWN:
             isSilent(peer, name) &&
-            (views.get(peer)?.has(name) ? name < peer && isSilent(name, peer) : isHeard(peer)) &&
+            (views.get(peer)?.has(name)
+              ? name < peer && isSilent(name, peer)
+              : isHeardByAny(peer)) &&
             `${name} receives nothing from ${peer}, although both are running: the route between their NATS servers is probably down.${caveat(peer)}`,
         },
         ...[name, peer].filter((end) => end !== leaderAmong(answers)?.orderer),

@@ -294,7 +294,8 @@ describe('the status of a channel', () => {
 
   test('includes the problems that only the leader can observe', () => {
     const problems = [{ code: 'DISK_SLOW' as const, members: ['orderer4'] }];
-    const health = assessHealth({ leader: 'orderer2', voterSets: [], learners: [], problems });
+    const voterSets = [NAMES.map((name) => ({ name, isUp: true }))];
+    const health = assessHealth({ leader: 'orderer2', voterSets, learners: [], problems });
     expect(statusOf(NAMES.map((name) => ({ ...respond(name), health })))).toMatchObject({
       verdict: 'degraded',
       failuresTolerated: 1,
