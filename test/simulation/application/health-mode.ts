@@ -8,7 +8,9 @@
  * 3. Without a fault, every member reports a healthy channel with all its spares.
  * 4. If the followers reach each other, a channel that claims a spare survives a voter's crash.
  * 5. A voter that is impaired or has no vote is named, and is not counted as a spare.
+ * 6. `channelStatus` is no more optimistic than the report in the leader's `info` reply.
  */
+import { channelStatus, surveyChannel } from '@cairn/client';
 import {
   type ChannelConfig,
   changeSettings,
@@ -17,13 +19,14 @@ import {
   utf8,
   votersOf,
 } from '@cairn/ledger';
-import { type ChannelHealth, rejectionIn } from '@cairn/transport';
+import { type Bus, verdicts as bestFirst, type ChannelHealth, rejectionIn } from '@cairn/transport';
 import { changedMembers, type MemberChange, propose } from '../faults/admin.ts';
 import { ExitChecker } from '../faults/exit-checker.ts';
 import { FaultBudget } from '../faults/fault-budget.ts';
 import type { RunOptions, RunResult } from '../runs/run.ts';
 import { type Cluster, subjects } from '../world/cluster.ts';
 import type { SimulatedNode } from '../world/node.ts';
+import { clockOf } from '../world/node-clock.ts';
 import { createRng, type Rng } from '../world/random.ts';
 import { ApplicationRun } from './application-run.ts';
 
@@ -35,7 +38,7 @@ const WINDOW_MS = 2_000;
 const WRITE_EVERY_MS = 250;
 const FOREVER_MS = 3_600_000;
 
-type Impair = (node: SimulatedNode, cluster: Cluster) => void;
+type Impair = (node: SimulatedNode, cluster: Cluster, muted: Set<string>) => void;
 
 const isolate =
   (cutsSending: boolean, cutsReceiving: boolean): Impair =>
@@ -56,7 +59,31 @@ const impairments: Readonly<Record<string, Impair>> = {
   'is isolated': isolate(true, true),
   'cannot send': isolate(true, false),
   'cannot receive': isolate(false, true),
+  'can send only heartbeats': ({ name }, _, muted) => muted.add(name),
 };
+
+/** Drops the Raft messages of the `muted` orderers, as NATS does if their users lack the permission. */
+function dropRaftMessages({ memberNetwork }: Cluster, muted: ReadonlySet<string>): void {
+  const open = memberNetwork.open.bind(memberNetwork);
+  memberNetwork.open = (endpoint) => {
+    const bus = open(endpoint);
+    const publish = bus.publish.bind(bus);
+    bus.publish = (subject, payload) =>
+      muted.has(endpoint.name) && subject.includes('.raft.') ? true : publish(subject, payload);
+    return bus;
+  };
+}
+
+/** Returns how `status` is more optimistic than `report`, or null if it is not. */
+function findOptimism(status: ChannelHealth, report: ChannelHealth): string | null {
+  if (bestFirst.indexOf(status.verdict) < bestFirst.indexOf(report.verdict))
+    return `is ${status.verdict}`;
+  if ((status.failuresTolerated ?? 0) > (report.failuresTolerated ?? 0))
+    return `tolerates ${status.failuresTolerated} failures`;
+  const named = ({ problems }: ChannelHealth) => problems.flatMap(({ members }) => members);
+  const omitted = named(report).find((name) => !named(status).includes(name));
+  return omitted === undefined ? null : `does not name ${omitted}`;
+}
 
 type Verdicts = ReadonlyMap<string, ChannelHealth | undefined>;
 
@@ -73,6 +100,8 @@ class HealthMode {
   readonly #durationMs: number;
   readonly #budget = new FaultBudget(3, true);
   readonly #impaired = new Set<string>();
+  readonly #muted = new Set<string>();
+  readonly #operator: Bus;
   readonly #marks: Record<string, number> = {};
   #hasFault = false;
   #submitted = 0;
@@ -86,6 +115,8 @@ class HealthMode {
     const orderers = this.#rng.pick([3, 3, 3, 4, 5]);
     this.#run = new ApplicationRun(options, { orderers, spares: orderers < 5 ? 1 : 0 });
     this.#cluster = this.#run.cluster;
+    this.#operator = this.#cluster.connectClient('operator');
+    dropRaftMessages(this.#cluster, this.#muted);
   }
 
   async play(): Promise<RunResult> {
@@ -174,7 +205,7 @@ class HealthMode {
       const node = rng.pick(nodes);
       this.#note(node.name, fault);
       this.#impaired.add(node.name);
-      impair(node, this.#cluster);
+      impair(node, this.#cluster, this.#muted);
       if (rng.happens(0.4)) [fault, impair] = rng.pick(Object.entries(impairments));
     }
     for (let count = rng.pick([0, 0, 0, 1, 3]); count > 0; count--) {
@@ -196,6 +227,7 @@ class HealthMode {
       else if (!network.isConnected(node.name)) node.reconnect(0);
     }
     this.#impaired.clear();
+    this.#muted.clear();
     this.#hasFault = false;
     const healedAtMs = world.nowMs;
     while (this.#committedSentAtMs <= healedAtMs && world.nowMs < healedAtMs + 3 * SETTLE_MS) {
@@ -234,7 +266,7 @@ class HealthMode {
         .map(({ name, orderer }) => [name, orderer!.healthOf(CHANNEL)?.health]),
     );
     const hasCommitted = this.#committedSentAtMs > atMs - WINDOW_MS;
-    await world.sleep(WINDOW_MS);
+    await Promise.all([world.sleep(WINDOW_MS), this.#checkStatus()]);
     const commits = this.#committedSentAtMs > atMs;
     const leader = cluster.leader(CHANNEL);
     const isNewLeader = (leader?.channel.leader.knownForMs ?? 0) < 2 * WINDOW_MS;
@@ -248,6 +280,21 @@ class HealthMode {
     for (const [name, health] of verdicts) {
       if (isWorking(health)) this.#fail(name, health, 'the channel cannot commit');
     }
+  }
+
+  /** The comparison is within one survey, so it holds even while the channel changes. */
+  async #checkStatus(): Promise<void> {
+    const { world, nodes } = this.#cluster;
+    const clock = clockOf(world, { rate: 1, wallAheadMs: 0 }, (run) => run());
+    const ports = { bus: this.#operator, clock, subjects, timeoutMs: WINDOW_MS / 4 };
+    const names = nodes.map(({ name }) => name);
+    const survey = await surveyChannel(ports, CHANNEL, names);
+    const status = channelStatus(survey);
+    const report = survey.answers.find(({ orderer }) => orderer === status.leader)?.health;
+    if (report == null) return;
+    this.#note(CHANNEL, "has its status compared with the leader's report");
+    const optimism = findOptimism(status, report);
+    if (optimism !== null) this.#fail(status.leader!, report, `the channel's status ${optimism}`);
   }
 
   async #checkWorking(leader: string, config: ChannelConfig, verdicts: Verdicts): Promise<void> {

@@ -91,4 +91,12 @@ export const healthMutants: readonly Mutant[] = [
     find: 'if (!isExplained)',
     replace: 'if (!isExplained && peer.isHeard)',
   },
+  {
+    ...rule(6),
+    name: 'status ignores the report',
+    does: "a channel's status is derived from the replies alone, although its leader reports its health",
+    file: 'packages/client/src/administer/status/members.ts',
+    find: 'leaderAmong(answers)?.health ?? null',
+    replace: 'leaderAmong(answers.slice(0, 0))?.health ?? null',
+  },
 ];
