@@ -102,8 +102,8 @@ describe.skipIf(!hasProgram('faketime')).sequential('orderers with wrong clocks'
       (await status()).problems.map(({ code }: { readonly code: string }) => code);
     expect(await codes()).toEqual(['TIME_AHEAD', 'CLOCK_OFF', 'CLOCK_OFF']);
     for (const name of cluster.names) setClock(name, '+0');
-    await until('the clocks agree', async () => (await codes()).length === 1);
-    expect(await codes()).toEqual(['TIME_AHEAD']);
+    // A member's report of the skew can reach the leader after the clocks were corrected.
+    await until('only the timestamps are ahead', async () => `${await codes()}` === 'TIME_AHEAD');
     expect(await offMs()).toBeGreaterThan(399 * DAY_MS);
     const doctor = await cairnHere(['doctor', '--dir', cluster.directory]);
     expect(doctor.stdout).toContain('The timestamps of mychannel are 400 days ahead');

@@ -36,6 +36,8 @@ export function reportedProblems(
 ): Problem[] {
   const describe = (code: ProblemCode, name: string): Problem[] => {
     if (hasProblem({ problems: observed }, name, code)) return [];
+    // The survey also has this machine's clock, so it knows better which side of a skew is wrong.
+    if (code === 'CLOCK_OFF' && observed.some((problem) => problem.code === code)) return [];
     const member = members.find((each) => each.name === name);
     if (member && symptoms.has(code) && observed.some((it) => isCause(it, member))) return [];
     // The advice to start a member is wrong if the member has just replied.

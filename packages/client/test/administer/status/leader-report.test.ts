@@ -122,6 +122,13 @@ describe("a status that starts from the leader's report", () => {
     expect(codesIn(survey)).toEqual(['NO_SPARE', 'MEMBER_APART']);
   });
 
+  test('does not blame a correct clock that differs from a wrong majority', () => {
+    const survey = surveyOf({ reported: { CLOCK_OFF: ['orderer3'] } });
+    const answers = survey.answers.map((it, at) => ({ ...it, clockMs: at < 2 ? 3_600_000 : 0 }));
+    const { problems } = channelStatus({ ...survey, answers, ownClockMs: 0 });
+    expect(problems.flatMap(({ members }) => members)).toEqual(['orderer1', 'orderer2']);
+  });
+
   test('does not add a symptom to the cause that the leader reports', () => {
     const survey = surveyOf({ reported: { ROUTE_DOWN: ['orderer3'] }, inactive: ['orderer3'] });
     expect(codesIn(survey)).toEqual(['NO_SPARE', 'ROUTE_DOWN']);
