@@ -487,6 +487,10 @@ export const durabilityScenarios: readonly Scenario[] = [
       harness.begin();
       harness.crash('orderer1', 'orderer3');
       harness.stall('orderer2', 10_000);
+      // As a candidate whose vote is not on disk, orderer2 would grant no pre-vote.
+      harness.interceptor.rule = dropping(
+        ({ from, message }) => from === 'orderer2' && message.type === 'vote',
+      );
       const before = harness.interceptor.sent.length;
       harness.start('orderer3');
       const sent = () => harness.interceptor.sent.slice(before);
