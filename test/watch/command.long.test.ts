@@ -119,9 +119,9 @@ describe.skipIf(!hasProgram('Prometheus')).sequential('next to a cluster', () =>
     const server = createServer().listen(9090, '127.0.0.1');
     // The port may already be in use on this machine.
     await once(server, 'listening').catch(() => {});
-    const { said } = await watch(['--dir', cluster.dir, '--replay', '--channel', 'nothing']);
+    const watching = await startWatch('other-port.log', []);
     server.close();
-    expect(said).toMatch(/^Prometheus of .*: http:\/\/127\.0\.0\.1:(?!9090 )\d+ /);
+    expect(watching.output()).toMatch(/^Prometheus of .*: http:\/\/127\.0\.0\.1:(?!9090 )\d+ /);
   });
 
   test('replays only on an existing channel with all orderers running', async () => {
@@ -137,9 +137,9 @@ describe.skipIf(!hasProgram('Prometheus')).sequential('next to a cluster', () =>
     expect(said).toMatch(/orderer2 is not running, .*"cairn start orderer2" starts it\.\n$/);
   });
 
-  async function startWatch(name: string) {
+  async function startWatch(name: string, words = ['--port', port]) {
     const outputFile = join(place.path, name);
-    const parameters = [program, '--dir', cluster.dir, '--port', port];
+    const parameters = [program, '--dir', cluster.dir, ...words];
     const watching = await startGuarded({
       command: process.execPath,
       parameters,
@@ -180,6 +180,16 @@ describe.skipIf(!hasProgram('Prometheus')).sequential('next to a cluster', () =>
     expect(await watching.ended).toBe(0);
     await expect(fetch(url)).rejects.toThrow('fetch failed');
   }, 240_000);
+
+  test('shows the requested channel, even if cluster.json does not list it', async () => {
+    const file = join(cluster.dir, 'cluster.json');
+    const listed = readFileSync(file, 'utf8');
+    // A channel that an application has created is missing from the file in the same way.
+    writeFileSync(file, JSON.stringify({ ...JSON.parse(listed), channels: ['mychannel'] }));
+    onTestFinished(() => writeFileSync(file, listed));
+    const watching = await startWatch('audit.log', ['--port', port, '--channel', 'audit']);
+    expect(watching.output()).toContain('?dashboard=channel&channel=audit\n');
+  });
 
   test('reports that Prometheus exited unexpectedly', async () => {
     const watching = await startWatch('left.log');

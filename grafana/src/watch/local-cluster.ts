@@ -1,4 +1,4 @@
-/** Reads the local cluster's `cluster.json`, and checks whether its orderers respond. */
+/** Reads the local cluster's `cluster.json`, and asks its orderers for their state. */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { exitCodes, WatchError } from './errors.ts';
@@ -14,6 +14,7 @@ export interface LocalOrderer {
 export interface LocalCluster {
   readonly directory: string;
   readonly orderers: readonly LocalOrderer[];
+  /** Omits the channels that applications have created. */
   readonly channels: readonly string[];
 }
 
@@ -64,4 +65,26 @@ async function isAlive(operations: string): Promise<boolean> {
   const signal = AbortSignal.timeout(RESPONSE_TIMEOUT_MS);
   const response = await fetch(new URL('/livez', operations), { signal }).catch(() => null);
   return response?.ok === true;
+}
+
+/** Returns the channel to show. Throws a `WatchError` if the wanted channel certainly does not exist. */
+export async function chooseChannel(cluster: LocalCluster, wanted?: string): Promise<string> {
+  const { channels, orderers } = cluster;
+  if (wanted === undefined) return channels.includes('mychannel') ? 'mychannel' : channels[0]!;
+  if (channels.includes(wanted)) return wanted;
+  const reports = await Promise.all(orderers.map(({ operations }) => channelsAt(operations)));
+  const names = [...new Set([...channels, ...reports.flatMap((report) => report ?? [])])].sort();
+  // An orderer that does not respond may be the channel's only member.
+  if (names.includes(wanted) || reports.includes(null)) return wanted;
+  const sentence = `There is no channel "${wanted}" in this cluster; it has ${names.join(', ')}.`;
+  throw new WatchError(exitCodes.notFound, sentence);
+}
+
+/** Returns the channels that an orderer stores, or null if it does not respond. */
+async function channelsAt(operations: string): Promise<string[] | null> {
+  const signal = AbortSignal.timeout(RESPONSE_TIMEOUT_MS);
+  const text = await fetch(new URL('/metrics', operations), { signal })
+    .then((response) => (response.ok ? response.text() : null))
+    .catch(() => null);
+  return text === null ? null : (text.match(/(?<=^cairn_channel_status\{channel=")[^"]+/gm) ?? []);
 }

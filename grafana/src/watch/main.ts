@@ -9,7 +9,8 @@
  *   --port <number>   the Prometheus port on 127.0.0.1 (default: 9090 if it is free; 0: any port)
  *   --replay          stop, kill and restart leaders, check every log line and query, and exit;
  *                     reuses the Prometheus of "npm run watch" if it is running
- *   --channel <name>  the channel for --replay and the dashboard (default: mychannel)
+ *   --channel <name>  the channel for --replay and the dashboard (default: mychannel, or else
+ *                     the cluster's first channel)
  *
  * Exit codes: 0 success or Prometheus is already running, 1 a check failed, 2 usage error, 3
  * channel not found, 4 the cluster, Prometheus or the port is unavailable, 130 interrupted.
@@ -21,6 +22,7 @@ import { startPreview } from '../preview.ts';
 import { type ExitCode, exitCodes, WatchError } from './errors.ts';
 import { startGrafana } from './grafana.ts';
 import {
+  chooseChannel,
   type LocalCluster,
   type ReplayOptions,
   readLocalCluster,
@@ -40,7 +42,7 @@ const say = (line: string): void => void process.stdout.write(`${line}\n`);
 interface Options {
   readonly dir: string;
   readonly port: number | null;
-  readonly channel: string;
+  readonly channel: string | undefined;
   readonly isReplay: boolean;
 }
 
@@ -50,7 +52,7 @@ function readOptions(): Options {
       options: {
         dir: { type: 'string', default: process.env.CAIRN_DIR || '.cairn' },
         port: { type: 'string' },
-        channel: { type: 'string', default: 'mychannel' },
+        channel: { type: 'string' },
         replay: { type: 'boolean', default: false },
       },
     });
@@ -186,9 +188,10 @@ async function replay(options: ReplayOptions): Promise<void> {
   await loaded.replay(options);
 }
 
-async function watch({ dir, port, channel, isReplay }: Options): Promise<void> {
+async function watch({ dir, port, channel: wanted, isReplay }: Options): Promise<void> {
   const cluster = readLocalCluster(dir);
   await requireSomebodyUp(cluster);
+  const channel = await chooseChannel(cluster, wanted);
   const directory = join(dir, 'prometheus');
   const running = await runningPrometheus(directory);
   const signal = interruption();
@@ -200,11 +203,10 @@ async function watch({ dir, port, channel, isReplay }: Options): Promise<void> {
       `Prometheus of ${dir} is already running: ${running}. Ctrl-C in its terminal stops it.`,
     );
   }
-  const shown = cluster.channels.includes(channel) ? channel : cluster.channels[0]!;
   const prometheus = await start(cluster, directory, port);
   say(`Prometheus of ${dir}: ${prometheus.url}  (scrapes and rules every ${INTERVAL_SECONDS} s)`);
   try {
-    await (isReplay ? replayOn(prometheus.url) : serveDashboards(dir, prometheus, shown, signal));
+    await (isReplay ? replayOn(prometheus.url) : serveDashboards(dir, prometheus, channel, signal));
   } finally {
     await prometheus.stop();
   }

@@ -70,12 +70,8 @@ export async function replay(options: ReplayOptions): Promise<void> {
 
 const interrupted = (): WatchError => new WatchError(exitCodes.interrupted, 'Interrupted.');
 
-async function requireReady({ cluster, channel }: ReplayOptions): Promise<void> {
-  const { channels, orderers } = cluster;
-  if (!channels.includes(channel)) {
-    const sentence = `There is no channel "${channel}" in this cluster; it has ${channels.join(', ')}.`;
-    throw new WatchError(exitCodes.notFound, sentence);
-  }
+async function requireReady({ cluster }: ReplayOptions): Promise<void> {
+  const { orderers } = cluster;
   if (orderers.length < ORDERERS_MIN) {
     const sentence = `The replay needs at least ${ORDERERS_MIN} orderers to keep a quorum, but this cluster has ${orderers.length}.`;
     throw new WatchError(exitCodes.unavailable, sentence);
