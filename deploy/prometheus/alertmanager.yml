@@ -1,4 +1,4 @@
-# Alertmanager configuration with which one incident pages once. Add your notification settings to
+# Alertmanager configuration that pages for critical alerts. Add your notification settings to
 # the two receivers, or copy `route` and `inhibit_rules` into your own configuration.
 #
 # Alerts about an orderer have no `ledger` label, so clusters that share an Alertmanager must differ
@@ -8,8 +8,8 @@ route:
   # One notification lists all channels and orderers that have the same alert.
   group_by: [job, namespace, cluster, alertname]
   routes:
-    # These symptoms can fire just before the alert that explains and inhibits them.
-    - matchers: ['alertname=~"CairnNoLeader|CairnNatsDisconnected"']
+    # This symptom can fire just before the alert that explains and inhibits it.
+    - matchers: ['alertname="CairnNoLeader"']
       receiver: page
       group_wait: 1m
     - matchers: ['severity="critical"']
@@ -19,29 +19,17 @@ receivers:
   - name: page
   - name: ticket
 
-# No rule inhibits CairnChannelUnavailable, so an incident that becomes an outage pages again.
+# An alert inhibits only what it explains, and only in the same channel or on the same orderer. An
+# orderer's fault and its effect on a channel both page, because their labels cannot show that they
+# are related. Only CairnChannelUnavailable, which nothing inhibits, replaces another page for an outage.
 inhibit_rules:
   # An outage explains the channel's other symptoms.
   - source_matchers: ['alertname="CairnChannelUnavailable"']
     target_matchers: ['alertname=~"Cairn(NoLeader|SubmissionsStuck)"']
     equal: [job, namespace, cluster, channel, ledger]
   - source_matchers: ['alertname=~"Cairn(ChannelUnavailable|NoLeader|SubmissionsStuck)"']
-    target_matchers:
-      - alertname=~"Cairn(SubmissionsFailing|OneFailureFromStopping|MembersDown|FollowerLags|Overloaded|NotCertified)"
+    target_matchers: ['alertname=~"Cairn(SubmissionsFailing|Overloaded|NotCertified)"']
     equal: [job, namespace, cluster, channel, ledger]
-
-  # The outage's page already names these causes.
-  - source_matchers: ['alertname="CairnChannelUnavailable"', 'code="NATS_DISCONNECTED"']
-    target_matchers: ['alertname="CairnNatsDisconnected"']
-    equal: [job, namespace, cluster]
-  - source_matchers: ['alertname="CairnChannelUnavailable"', 'code="MAJORITY_FULL"']
-    target_matchers: ['alertname="CairnDiskAlmostFull"']
-    equal: [job, namespace, cluster]
-
-  # The other members count a disconnected orderer as down, and that orderer knows no leader.
-  - source_matchers: ['alertname="CairnNatsDisconnected"']
-    target_matchers: ['alertname=~"Cairn(NoLeader|OneFailureFromStopping|MembersDown|PeerSilent)"']
-    equal: [job, namespace, cluster]
 
   # A critical alert replaces the warning about the same condition.
   - source_matchers: ['alertname="CairnOneFailureFromStopping"']

@@ -7,6 +7,17 @@
 #
 # Values that only the leader knows are selected with "and cairn_raft_is_leader == 1".
 #
+# Prometheus marks no series as stale across its own restart or through federation, and then returns
+# the last sample for five minutes. Three idioms keep such samples out of the alerts:
+#
+#   X unless timestamp(X) < cairn:cutoff   keeps only current samples.
+#   X * ... cairn:member                   keeps only members whose samples are current. This is
+#                                          enough for a series that every member always exports.
+#   ... or 0 * (cairn:X > 0)               ends a recorded state with a 0, even after a restart.
+#
+# An alert needs none of them if it has no delay, because its sample was true, or a delay of at least
+# five minutes, which an outdated sample alone cannot fill.
+#
 # One Prometheus may monitor several clusters that use the same channel and orderer names, with or
 # without a label that distinguishes them. Alerts about one orderer keep all its labels. Alerts that
 # aggregate several orderers group by the usual cluster labels and by `ledger`, which is derived
@@ -15,28 +26,83 @@
 # Rates use a two-minute window, so that two short bursts cannot keep an alert pending for its full
 # five minutes.
 groups:
+  # Remembers each channel for a day, even while Prometheus is stopped or the targets are gone.
+  - name: cairn-memory
+    interval: 15s
+    rules:
+      # The current time, for each scraped orderer and for each channel that it is a member of.
+      - record: cairn:seen
+        expr: |
+          time() * (
+            group without (version) (cairn_build_info unless timestamp(cairn_build_info) < ignoring (version) group_left () cairn:cutoff)
+              or
+            (
+              (cairn_channel_info unless timestamp(cairn_channel_info) < ignoring (channel, ledger) group_left () cairn:cutoff)
+                and ignoring (ledger)
+              cairn_raft_cluster_size > 0
+            )
+          )
+      - record: cairn:last_seen
+        expr: max_over_time(cairn:seen[1d])
+      # 1 for a known channel, and 0 for a removed one. The members of the channel's last hour decide:
+      # it was removed if most of them have since been scraped without it.
+      - record: cairn:channel_known
+        expr: |
+          avg by (job, namespace, cluster, channel, ledger) (
+            (
+              cairn:last_seen{channel!=""}
+                > on (job, namespace, cluster, channel, ledger) group_left ()
+              max by (job, namespace, cluster, channel, ledger) (cairn:last_seen) - 3600
+            )
+              >= bool ignoring (channel, ledger) group_left ()
+            cairn:last_seen{channel=""}
+          ) >= bool 0.5
   - name: cairn-leadership
     rules:
+      # A sample is current unless a later scrape of its target has failed or omitted it, or it is
+      # more than 90 s old. All samples of a scrape have the timestamp of its `up`. The offset
+      # tolerates remote write, which can deliver `up` before the other samples.
+      - record: cairn:cutoff
+        expr: |
+          clamp_min(timestamp(up offset 10s), time() - 90)
+            and on (job, instance)
+          (cairn_build_info or cairn_http_auth_unavailable or cairn_postgres_working)
       # 1 for each orderer and channel, with the `ledger` label. Orderers before 0.4 do not export
       # that label.
       - record: cairn:member
-        expr: cairn_channel_info or ignoring (ledger) (cairn_raft_cluster_size >= bool 0)
+        expr: |
+          (cairn_channel_info unless timestamp(cairn_channel_info) < ignoring (channel, ledger) group_left () cairn:cutoff)
+            or
+          (cairn_raft_cluster_size >= bool 0 unless ignoring (ledger) cairn_channel_info)
+            or
+          0 * (cairn:member > 0)
+      # The problems that each member reports. A follower relays those of its leader.
+      - record: cairn:problem
+        expr: |
+          (cairn_channel_problem unless timestamp(cairn_channel_problem) < ignoring (channel, code, member, severity) group_left () cairn:cutoff)
+            or
+          0 * (cairn:problem > 0)
       # The verdict of a channel that is not healthy, on each member that determines it. If any members
       # have a leader, they decide, even if they run 0.9 and report no verdict. A member without NATS
-      # reports "unknown" (2), but if half of the voters do, the channel is unavailable (3).
+      # reports "unknown" (2), but if half of the voters do, the channel is unavailable (3). A known
+      # channel that no member reports is "unknown", and has no `instance`.
       - record: cairn:channel_unhealthy
         expr: |
-          (cairn_channel_health > 0 != 2 and ignoring (leader) cairn_channel_leader_info)
+          (
+            cairn_channel_health > 0 != 2
+              and ignoring (leader)
+            (cairn_channel_leader_info unless timestamp(cairn_channel_leader_info) < ignoring (channel, leader) group_left () cairn:cutoff)
+          )
             * ignoring (ledger) group_left (ledger) cairn:member
             or
           (
             (
-              (3 * cairn:member and ignoring (ledger, code) cairn_channel_health_cause{code="NATS_DISCONNECTED"})
+              (3 * cairn:member and ignoring (ledger, code, member, severity) cairn:problem{code="NATS_DISCONNECTED"} > 0)
                 and on (job, namespace, cluster, channel, ledger)
               2 * count by (job, namespace, cluster, channel, ledger) (
                 cairn:member
                   and ignoring (ledger) cairn_channel_relation == 1
-                  and ignoring (ledger, code) cairn_channel_health_cause{code="NATS_DISCONNECTED"}
+                  and ignoring (ledger, code, member, severity) cairn:problem{code="NATS_DISCONNECTED"} > 0
               )
                 >=
               max by (job, namespace, cluster, channel, ledger) (cairn_raft_cluster_size * ignoring (ledger) group_left (ledger) cairn:member)
@@ -48,109 +114,143 @@ groups:
           (
             cairn:member
               and ignoring (ledger, leader)
-            (cairn_channel_leader_info or (cairn_raft_leader_id > 0 unless cairn_channel_health))
+            (
+              (cairn_channel_leader_info unless timestamp(cairn_channel_leader_info) < ignoring (channel, leader) group_left () cairn:cutoff)
+                or
+              (cairn_raft_leader_id > 0 unless cairn_channel_health)
+            )
           )
-      # The delay exceeds the longest scrape interval, so one sample of an election cannot fire the
-      # alert. It is shorter than that of CairnNoLeader, which this alert inhibits.
-      - alert: CairnChannelUnavailable
+            or
+          (2 * (cairn:channel_known > 0) unless on (job, namespace, cluster, channel, ledger) cairn:member > 0)
+            or
+          0 * (cairn:channel_unhealthy > 0)
+      - record: cairn:channel_unavailable
         expr: |
           group by (job, namespace, cluster, channel, ledger, code) (
-            cairn_channel_health_cause{code!="FROZEN"}
+            (cairn_channel_health_cause{code!="FROZEN"} unless timestamp(cairn_channel_health_cause) < ignoring (channel, code) group_left () cairn:cutoff)
               * ignoring (code, ledger) group_left (ledger) (cairn:channel_unhealthy == 3)
+          )
+            or
+          0 * (cairn:channel_unavailable > 0)
+      # The channel is unavailable now, or was for 12 of the last 24 steps of 5 s. Neither a single
+      # evaluation nor a single scrape, which may have caught an election, can fire the alert. The
+      # delay is shorter than that of CairnNoLeader, which this alert inhibits.
+      - alert: CairnChannelUnavailable
+        expr: |
+          cairn:channel_unavailable > 0
+            or
+          (
+            sum_over_time(cairn:channel_unavailable[2m]) > 1
+              and ignoring (code)
+            sum_over_time(max without (code) (cairn:channel_unavailable)[2m:5s]) >= 12
           )
         for: 40s
         labels:
           severity: critical
         annotations:
           summary: "{{ $labels.channel }} is unavailable: {{ $labels.code }}"
-          description: "{{ $labels.channel }} cannot commit transactions. The channel dashboard lists the affected members and the next step."
+          description: "{{ $labels.channel }} cannot commit transactions, or could not for half of the last two minutes. The channel dashboard lists the affected members and the next step."
           runbook_url: docs/operations/alerts.md#cairnchannelunavailable
-      # The first case is that no orderer knows a leader and the channel has not been removed. The
-      # second is that no orderer reports the channel and at least half of its former members are
-      # unreachable. The members of a removed channel remain reachable. A restored member reports a
-      # cluster size of 0, like a removed one, so its NO_VOTE shows that the channel still exists.
-      - alert: CairnNoLeader
+      # No member knows a leader and the channel has not been removed, or no member reports a known
+      # channel. A restored member reports a cluster size of 0, like a removed one, so its NO_VOTE
+      # shows that the channel still exists.
+      - record: cairn:channel_leaderless
         expr: |
-          (
-            max by (job, namespace, cluster, channel, ledger) (cairn_raft_leader_id * ignoring (ledger) group_left (ledger) cairn:member) == 0
-              and
+          group by (job, namespace, cluster, channel, ledger) (
             (
-              max by (job, namespace, cluster, channel, ledger) (cairn_raft_cluster_size * ignoring (ledger) group_left (ledger) cairn:member) > 0
-                or
-              max by (job, namespace, cluster, channel, ledger) (
+              max by (job, namespace, cluster, channel, ledger) (cairn_raft_leader_id * ignoring (ledger) group_left (ledger) cairn:member) == 0
+                and on (job, namespace, cluster, channel, ledger)
+              (
                 cairn:member
-                  and ignoring (ledger) cairn_channel_health == 2
-                  and ignoring (ledger, code, member, severity) cairn_channel_problem{code="NO_VOTE"}
+                  and ignoring (ledger, code, member, severity)
+                (
+                  cairn_raft_cluster_size > 0
+                    or
+                  (cairn_channel_health == 2 and ignoring (code, member, severity) cairn:problem{code="NO_VOTE"} > 0)
+                )
               )
             )
+              or
+            cairn:channel_unhealthy{instance=""} > 0
           )
             or
-          (
-            2 * count by (job, namespace, cluster, channel, ledger) (
-              max_over_time(cairn_raft_cluster_size[1h]) * ignoring (ledger) group_left (ledger) max_over_time(cairn:member[1h]) > 0
-                unless ignoring (channel, ledger)
-              up == 1
-            )
-              >=
-            count by (job, namespace, cluster, channel, ledger) (
-              max_over_time(cairn_raft_cluster_size[1h]) * ignoring (ledger) group_left (ledger) max_over_time(cairn:member[1h]) > 0
-            )
-              unless
-            group by (job, namespace, cluster, channel, ledger) (cairn:member)
-          )
+          0 * (cairn:channel_leaderless > 0)
+      - alert: CairnNoLeader
+        expr: |
+          cairn:channel_leaderless > 0
+            or
+          (sum_over_time(cairn:channel_leaderless[2m]) > 1 and sum_over_time(cairn:channel_leaderless[2m:5s]) >= 12)
         for: 1m
         labels:
           severity: critical
         annotations:
           summary: "{{ $labels.channel }} has no leader"
-          description: "No orderer has reported a leader for {{ $labels.channel }} for one minute. Unless this is only a scrape failure, the channel is rejecting submissions with NO_LEADER."
+          description: "No orderer has reported a leader for {{ $labels.channel }} for at least one of the last two minutes. Unless this is only a scrape failure, the channel is rejecting submissions with NO_LEADER."
           runbook_url: docs/operations/alerts.md#cairnnoleader
       # Orderers are scraped at different times, so the last sample of a former leader can outlast the
-      # first sample of its successor by a scrape interval. A leader counts from its second sample.
+      # first sample of its successor. Two orderers led at the same time only if both did so in the
+      # scrapes before and after one instant, which is 35 s ago.
       - alert: CairnSeveralLeaders
         expr: |
           sum by (job, namespace, cluster, channel, ledger) (
-            (cairn_raft_is_leader unless idelta(cairn_raft_is_leader[5m]) > 0)
-              * ignoring (ledger) group_left (ledger) cairn:member
+            (cairn_raft_is_leader offset 35s == 1 and min_over_time(cairn_raft_is_leader[35s]) == 1)
+              * ignoring (ledger) group_left (ledger) cairn:member offset 35s
           ) > 1
-        for: 30s
         labels:
           severity: critical
         annotations:
           summary: "{{ $labels.channel }} has {{ $value }} leaders"
           description: "{{ $value }} orderers report that they are the leader of {{ $labels.channel }}. This is normal only briefly, until a disconnected leader steps down."
           runbook_url: docs/operations/alerts.md#cairnseveralleaders
-      - alert: CairnMembersDown
+      # The number of members that are missing from a channel with a leader. The leader's own count
+      # takes precedence over the report that its followers relay.
+      - record: cairn:channel_members_missing
         expr: |
           max by (job, namespace, cluster, channel, ledger) (
             (cairn_raft_cluster_size - cairn_raft_active_nodes and cairn_raft_is_leader == 1)
               * ignoring (ledger) group_left (ledger) cairn:member
-          ) > 0
+          )
+            or
+          max by (job, namespace, cluster, channel, ledger) (
+            (
+              sum without (code, member, severity) (cairn:problem{code=~"MEMBER_DOWN|MEMBER_APART|ROUTE_DOWN|CHANNEL_STOPPED"})
+                and
+              cairn_raft_leader_id > 0
+            )
+              * ignoring (ledger) group_left (ledger) cairn:member
+          )
+            or
+          0 * (cairn:channel_members_missing > 0)
+      - alert: CairnMembersDown
+        expr: cairn:channel_members_missing > 0
         for: 1m
         labels:
           severity: warning
         annotations:
           summary: "Members of {{ $labels.channel }} are down: {{ $value }}"
-          description: "The leader of {{ $labels.channel }} has received nothing from {{ $value }} of its voters for a minute."
+          description: "The leader of {{ $labels.channel }} has been missing {{ $value }} of its members for a minute."
           runbook_url: docs/operations/alerts.md#cairnmembersdown
+      # The second condition works from a follower's report. A voter that is only slow or catching up
+      # is no spare either, but does not page as long as no member is missing.
       - alert: CairnOneFailureFromStopping
         expr: |
-          max by (job, namespace, cluster, channel, ledger) (
+          cairn:channel_members_missing > 0
+            and on (job, namespace, cluster, channel, ledger)
+          (
+            cairn:member
+              and ignoring (ledger, code, member, severity)
             (
-              cairn_raft_active_nodes == floor(cairn_raft_cluster_size / 2) + 1
-                and
-              cairn_raft_active_nodes < cairn_raft_cluster_size
-                and
-              cairn_raft_is_leader == 1
+              (cairn_raft_active_nodes == floor(cairn_raft_cluster_size / 2) + 1 and cairn_raft_is_leader == 1)
+                or
+              cairn:problem{code="NO_SPARE"} > 0
             )
-              * ignoring (ledger) group_left (ledger) cairn:member
           )
         for: 1m
         labels:
           severity: critical
         annotations:
           summary: "{{ $labels.channel }} cannot tolerate another failure"
-          description: "Only a bare quorum of the voters of {{ $labels.channel }} is up ({{ $value }}). Ordering stops if one more fails."
+          description: "Only a bare quorum of the voters of {{ $labels.channel }} is working. Ordering stops if one more fails."
           runbook_url: docs/operations/alerts.md#cairnonefailurefromstopping
       - alert: CairnManyLeaderChanges
         # Counts changes of the election time that the leader reports, which a follower's restart or
@@ -179,7 +279,8 @@ groups:
       - alert: CairnFollowerLags
         expr: |
           max by (job, namespace, cluster, channel, ledger, peer) (
-            cairn_raft_follower_lag_blocks * ignoring (ledger, peer) group_left (ledger) cairn:member
+            (cairn_raft_follower_lag_blocks unless timestamp(cairn_raft_follower_lag_blocks) < ignoring (channel, peer) group_left () cairn:cutoff)
+              * ignoring (ledger, peer) group_left (ledger) cairn:member
           ) > 64
         for: 5m
         labels:
@@ -189,7 +290,10 @@ groups:
           description: "{{ $labels.peer }} is missing {{ $value }} committed blocks of {{ $labels.channel }} and has not caught up for 5 minutes."
           runbook_url: docs/operations/alerts.md#cairnfollowerlags
       - alert: CairnReleasesApart
-        expr: max without (channel) (cairn_raft_unread_peer_version) > 0
+        expr: |
+          max without (channel) (
+            cairn_raft_unread_peer_version unless timestamp(cairn_raft_unread_peer_version) < ignoring (channel, peer) group_left () cairn:cutoff
+          ) > 0
         for: 1m
         labels:
           severity: warning
@@ -231,7 +335,7 @@ groups:
           severity: critical
         annotations:
           summary: "Most submissions to {{ $labels.channel }} are failing"
-          description: "{{ $labels.channel }} is rejecting {{ $value | humanize }} transactions per second, not counting conflicts. The channel dashboard shows the error codes."
+          description: "{{ $labels.channel }} answers {{ $value | humanize }} submissions per second with an error, not counting conflicts. The channel dashboard shows the error codes."
           runbook_url: docs/operations/alerts.md#cairnsubmissionsfailing
   - name: cairn-blocks
     rules:
@@ -288,9 +392,9 @@ groups:
       # tell an outage from a channel that has not been created yet, or has not added it yet.
       - alert: CairnChannelMissing
         expr: |
-          group without (code, member, severity) (cairn_channel_problem{code="DATA_LOST"})
+          group without (code, member, severity) (cairn:problem{code="DATA_LOST"} > 0)
             unless
-          cairn_channel_status
+          (cairn_channel_status unless timestamp(cairn_channel_status) < ignoring (channel) group_left () cairn:cutoff)
         for: 2m
         labels:
           severity: warning
@@ -326,7 +430,7 @@ groups:
           description: "{{ $labels.channel }} is committing blocks, but no checkpoint has been certified for {{ $value | humanizeDuration }}. New transactions cannot be proved, and membership changes cannot complete."
           runbook_url: docs/operations/alerts.md#cairnnotcertified
       - alert: CairnDataDamaged
-        expr: cairn_store_damaged_records > 0
+        expr: cairn_store_damaged_records > 0 unless timestamp(cairn_store_damaged_records) < ignoring (channel) group_left () cairn:cutoff
         for: 2m
         labels:
           severity: critical
@@ -366,7 +470,7 @@ groups:
         expr: |
           up == 0
             and on (job, namespace, cluster, instance)
-          (max_over_time(cairn_build_info[1h]) or max_over_time(cairn_postgres_working[1h]) or ALERTS{alertname="CairnOrdererDown"})
+          (max_over_time(cairn_build_info[1d]) or max_over_time(cairn_postgres_working[1d]) or ALERTS{alertname="CairnOrdererDown"})
             or
           up{job=~".*cairn.*"} == 0
         for: 1m
@@ -376,8 +480,18 @@ groups:
           summary: "{{ $labels.instance }} is unreachable"
           description: "Prometheus has been unable to scrape {{ $labels.instance }} for one minute."
           runbook_url: docs/operations/alerts.md#cairnordererdown
+      # Each start of a crashing orderer resets the delays of the other alerts. An upgrade and its
+      # rollback are only two restarts.
+      - alert: CairnOrdererRestarting
+        expr: changes(process_start_time_seconds[15m]) >= 3 and ignoring (version) last_over_time(cairn_build_info[15m])
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} keeps restarting"
+          description: "{{ $labels.instance }} has restarted {{ $value }} times in 15 minutes. Its channels lose a member each time."
+          runbook_url: docs/operations/alerts.md#cairnordererrestarting
       - alert: CairnNatsDisconnected
-        expr: cairn_transport_connected == 0
+        expr: cairn_transport_connected == 0 unless timestamp(cairn_transport_connected) < cairn:cutoff
         for: 30s
         labels:
           severity: critical
@@ -387,7 +501,7 @@ groups:
           runbook_url: docs/operations/alerts.md#cairnnatsdisconnected
       # A broken route between two followers affects no other metric until the next election.
       - alert: CairnPeerSilent
-        expr: cairn_transport_peer_silent_seconds > 30
+        expr: cairn_transport_peer_silent_seconds > 30 unless timestamp(cairn_transport_peer_silent_seconds) < ignoring (peer) group_left () cairn:cutoff
         for: 2m
         labels:
           severity: warning
@@ -397,7 +511,7 @@ groups:
           runbook_url: docs/operations/alerts.md#cairnpeersilent
       # Only the leader reports missing members, and another organization may be running the leader.
       - alert: CairnAwaitingConsent
-        expr: cairn_channel_awaiting_consent > 0
+        expr: cairn_channel_awaiting_consent > 0 unless timestamp(cairn_channel_awaiting_consent) < cairn:cutoff
         for: 1m
         labels:
           severity: warning
@@ -407,7 +521,9 @@ groups:
           runbook_url: docs/operations/alerts.md#cairnawaitingconsent
       # Orderers leave a failed server within seconds, after which every other metric is normal.
       - alert: CairnNatsServerMissing
-        expr: cairn_transport_reachable_servers < max_over_time(cairn_transport_reachable_servers[1d])
+        expr: |
+          cairn_transport_reachable_servers < max_over_time(cairn_transport_reachable_servers[1d])
+            unless timestamp(cairn_transport_reachable_servers) < cairn:cutoff
         for: 3m
         labels:
           severity: warning
@@ -417,7 +533,7 @@ groups:
           runbook_url: docs/operations/alerts.md#cairnnatsservermissing
       # This also detects a frozen server to which the other servers keep their routes open.
       - alert: CairnOnFallbackServer
-        expr: cairn_transport_on_fallback_server == 1
+        expr: cairn_transport_on_fallback_server == 1 unless timestamp(cairn_transport_on_fallback_server) < cairn:cutoff
         for: 3m
         labels:
           severity: warning
@@ -478,7 +594,7 @@ groups:
           description: "After the certificate expires, browsers and applications cannot connect to the REST API of {{ $labels.instance }}."
           runbook_url: docs/operations/alerts.md#cairnhttpscertificateexpires
       - alert: CairnRestApiClosed
-        expr: cairn_http_auth_unavailable > 0
+        expr: cairn_http_auth_unavailable > 0 unless timestamp(cairn_http_auth_unavailable) < cairn:cutoff
         for: 1m
         labels:
           severity: critical
@@ -533,9 +649,8 @@ groups:
       - alert: CairnDiskAlmostFull
         # The second condition covers orderers that are configured with a larger reserve.
         expr: |
-          cairn_store_disk_free_bytes < 512 * 1024 * 1024
-            or
-          (cairn_store_disk_free_bytes and cairn_store_disk_room_bytes == 0)
+          (cairn_store_disk_free_bytes < 512 * 1024 * 1024 or (cairn_store_disk_free_bytes and cairn_store_disk_room_bytes == 0))
+            unless timestamp(cairn_store_disk_free_bytes) < cairn:cutoff
         for: 1m
         labels:
           severity: critical

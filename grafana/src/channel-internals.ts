@@ -1,29 +1,29 @@
 /** The collapsed rows of the channel dashboard. */
 import { badFromOne, statusWords, yesOrNo } from './colors.ts';
+import { clusterSize, votersUp } from './health.ts';
+import { failedInStep, overStep } from './history.ts';
 import type { Section } from './layout.ts';
 import { graph, stat, timeline } from './panels.ts';
 import {
-  clusterSize,
   maxBy,
   neededOf,
   ofAny,
   ofChannel,
-  overStep,
   perChannel,
   quantileOf,
   rateOf,
+  STATE_RESOLUTION,
   sumBy,
   timesOf,
-  votersUp,
   withoutNaN,
 } from './selectors.ts';
 
 const perOrderer = (expression: string): string => maxBy(['channel', 'instance'], expression);
 const height = ofChannel('cairn_ledger_height');
 const each = '{{instance}}';
-/** The worst state in each step, or -1 if a scrape of the member failed during that step. */
-const orDown = (worst: 'min' | 'max', expression: string): string =>
-  `(${overStep('min', maxBy(['instance'], ofAny('up')))} == 0) - 1 and on (instance) last_over_time(${height}[1d]) or ${overStep(worst, maxBy(['instance'], expression))}`;
+/** Each member's state, or -1 if a scrape of the member failed during the step. */
+const orDown = (states: string): string =>
+  `${maxBy(['instance'], failedInStep)} - 1 and on (instance) last_over_time(${height}[1d]) or ${maxBy(['instance'], states)}`;
 const timesEver = (counter: Parameters<typeof ofChannel>[0]): string =>
   `sum(increase(${ofChannel(counter)}[$__range]))`;
 
@@ -37,7 +37,7 @@ const members: Section = {
         'Red while the orderer is down or knows no leader. A single red orderer is disconnected. If most are red, the channel has no leader.',
       width: 8,
       unit: 'short',
-      queries: [[orDown('min', `${ofChannel('cairn_raft_leader_id')} > bool 0`), each]],
+      queries: [[orDown(`${overStep('min', ofChannel('cairn_raft_leader_id'))} > bool 0`), each]],
       mappings: [yesOrNo],
     }),
     graph({
@@ -48,7 +48,7 @@ const members: Section = {
       unit: 'short',
       decimals: 0,
       queries: [
-        [overStep('min', votersUp), 'up'],
+        [`min_over_time(${votersUp}[$__interval:${STATE_RESOLUTION}])`, 'up'],
         [neededOf(clusterSize), 'needed'],
         [clusterSize, 'all voters'],
       ],
@@ -213,7 +213,7 @@ const faults: Section = {
       description: 'A failed channel still serves reads, but does not vote or order transactions.',
       width: 8,
       unit: 'short',
-      queries: [[orDown('max', ofChannel('cairn_channel_status')), each]],
+      queries: [[orDown(overStep('max', ofChannel('cairn_channel_status'))), each]],
       mappings: [statusWords],
     }),
   ],

@@ -5,19 +5,25 @@
 import { internals } from './channel-internals.ts';
 import { always, bad, good, plain, quiet, warning, words } from './colors.ts';
 import type { Frame } from './frame.ts';
-import { failuresTolerated, verdictOfOne, verdictSince, verdictWords } from './health.ts';
+import {
+  clusterSize,
+  leads,
+  ratedSpares,
+  verdictOfOne,
+  verdictSince,
+  verdictWords,
+} from './health.ts';
+import { membersAtFaultInStep, worstVerdict } from './history.ts';
 import type { Section } from './layout.ts';
 import { currentLeader, leadersOverTime } from './leaders.ts';
 import { membersPanel } from './members.ts';
 import { graph, stat, timeline } from './panels.ts';
-import { membersAtFault, problemsPanel } from './problems.ts';
+import { problemsPanel } from './problems.ts';
 import {
-  clusterSize,
   firstOf,
   labeled,
   medianBy,
   ofChannel,
-  overStep,
   perChannel,
   quantileOf,
   rateOf,
@@ -25,7 +31,6 @@ import {
   withoutNaN,
 } from './selectors.ts';
 
-const leads = `${ofChannel('cairn_raft_is_leader')} == 1`;
 const height = ofChannel('cairn_ledger_height');
 const leaderSince = `${ofChannel('cairn_raft_leader_since_timestamp_seconds')} > 0`;
 
@@ -91,8 +96,9 @@ const now: Section = {
       ...fact,
       title: 'Failures tolerated',
       description:
-        'The number of additional voters that can fail before ordering stops. A voter that is full, slow or far behind does not count.',
-      queries: [[failuresTolerated, '{{channel}}']],
+        'The number of additional voters that can fail before ordering stops. A voter that is full, slow or far behind does not count. Yellow if a spare was lost.',
+      queries: [[ratedSpares, '{{spares}}']],
+      colors: { lost: warning },
     }),
     stat({
       ...fact,
@@ -107,7 +113,7 @@ const latencyOf = (buckets: string) =>
   [50, 99].map(
     (rank) => [withoutNaN(quantileOf(rank / 100, ['channel'], buckets)), `p${rank}`] as const,
   );
-const rejections = rateOf(ofChannel('cairn_submit_refused_total'));
+const errors = rateOf(ofChannel('cairn_submit_refused_total'));
 
 const traffic: Section = {
   height: 6,
@@ -131,15 +137,15 @@ const traffic: Section = {
       ],
     }),
     graph({
-      title: 'Rejections by reason',
+      title: 'Submission errors',
       description:
-        'Submissions rejected per second. Conflicts are normal, as is NOT_LEADER after an election. Without a leader, submissions fail in the client and are not counted.',
+        'Error replies per second, by code. A transaction with OUTCOME_UNKNOWN may still be committed. Conflicts are normal, as is NOT_LEADER after an election. Without a leader, submissions fail in the client and are not counted.',
       width: 5,
       unit: 'count:/s',
       queries: [
         // Without the leader's counters, a total of 0 would be a false claim.
-        [`sum(${rejections}) and on () ${leads}`, 'total'],
-        [`${sumBy(['code'], rejections)} > 0`, '{{code}}'],
+        [`sum(${errors}) and on () ${leads}`, 'total'],
+        [`${sumBy(['code'], errors)} > 0`, '{{code}}'],
       ],
       colors: { total: quiet },
       noData: 'Unknown: only the leader counts them.',
@@ -182,19 +188,19 @@ const traffic: Section = {
 const members: Section = {
   height: 7,
   panels: [
-    membersPanel(10),
+    membersPanel(12),
     timeline({
       title: 'Health history',
       description: 'The worst verdict in each step, and the members that had a problem.',
-      width: 8,
+      width: 7,
       unit: 'none',
       queries: [
-        [overStep('max', verdictOfOne), 'channel'],
-        [`-${overStep('max', membersAtFault)}`, '{{member}}'],
+        [worstVerdict, 'channel'],
+        [`-${membersAtFaultInStep}`, '{{member}}'],
       ],
       mappings: [verdictWords, words({ '-1': { text: 'problem', color: warning } })],
     }),
-    leadersOverTime(6),
+    leadersOverTime(5),
   ],
 };
 

@@ -33,40 +33,45 @@ export interface Frame {
 
 const all = { text: 'All', value: '$__all', selected: true } as const;
 
-function chosenFrom(name: string, label: string, query: string): QueryVariableBuilder {
+/**
+ * Offers the values of the day before the end of the time range. Grafana replaces a selected value that
+ * is no longer offered with the first option, so a dead channel would give way to a healthy one.
+ */
+function chosenFrom(name: string, label: string, selector: string): QueryVariableBuilder {
+  const query = `query_result(group by (${name}) (last_over_time(${selector}[1d])))`;
   return new QueryVariableBuilder(name)
     .label(label)
     .datasource(datasource)
-    .query({ query, refId: name, qryType: 1 })
+    .query({ query, refId: name, qryType: 3 })
     .definition(query)
+    .regex(`/${name}="([^"]+)"/`)
     .refresh(VariableRefresh.OnTimeRangeChanged)
     .sort(VariableSort.AlphabeticalAsc);
 }
 
 /** Chained variables: each selection limits the options of the next. */
 const clusterChoices = (): readonly QueryVariableBuilder[] => [
-  chosenFrom('job', 'Cluster', 'label_values(cairn_build_info, job)').description(
+  chosenFrom('job', 'Cluster', 'cairn_build_info').description(
     'The scrape job. Use one job per cluster.',
   ),
-  chosenFrom(
-    'cluster',
-    'Cluster label',
-    'label_values(cairn_build_info{job="$job"}, cluster)',
-  ).description('Empty unless Prometheus adds a cluster label.'),
+  chosenFrom('cluster', 'Cluster label', 'cairn_build_info{job="$job"}').description(
+    'Empty unless Prometheus adds a cluster label.',
+  ),
   chosenFrom(
     'namespace',
     'Namespace',
-    'label_values(cairn_build_info{job="$job",cluster="$cluster"}, namespace)',
+    'cairn_build_info{job="$job",cluster="$cluster"}',
   ).description('Empty outside Kubernetes.'),
 ];
 
 const choices = {
   channel: () =>
-    chosenFrom('channel', 'Channel', `label_values(${ofAny('cairn_raft_term')}, channel)`)
+    chosenFrom('channel', 'Channel', ofAny('cairn_raft_term'))
+      // A day of 1,000 channels is too much to read at every refresh.
+      .refresh(VariableRefresh.OnDashboardLoad)
       // Otherwise, "All" would repeat every channel's name in every selector.
       .allValue('.*'),
-  instance: () =>
-    chosenFrom('instance', 'Orderer', `label_values(${ofAny('cairn_build_info')}, instance)`),
+  instance: () => chosenFrom('instance', 'Orderer', ofAny('cairn_build_info')),
 } as const;
 
 /** Marks the time at which the current leader was elected, as the leader reports it. */

@@ -1,20 +1,13 @@
 /**
  * Combines the verdicts that the members export into one verdict per channel.
  *
- * The members that have a leader decide, if there are any. These queries use no recording rule, so
+ * The members that have a leader decide, if there are any. These queries need no recording rule, so
  * they work in any Prometheus. `cairn:channel_unhealthy` applies the same rules for the alerts.
  */
-import { type ProblemCode, type Verdict, verdicts } from '@cairn/transport';
+import { type Verdict, verdicts } from '@cairn/transport';
 import { bad, good, quiet, type Word, warning, words } from './colors.ts';
-import {
-  clusterSize,
-  firstOf,
-  neededOf,
-  ofAny,
-  ofChannel,
-  perChannel,
-  votersUp,
-} from './selectors.ts';
+import { unchecked } from './current.ts';
+import { firstOf, labeled, neededOf, ofAny, ofChannel, perChannel } from './selectors.ts';
 
 export type ShownVerdict = Verdict | 'not reported';
 
@@ -35,21 +28,36 @@ export const verdictWords = words(
 );
 
 const health = ofChannel('cairn_channel_health');
-const hasLeader = `on (channel, instance) ${ofChannel('cairn_channel_leader_info')}`;
-const causedBy = (code: ProblemCode): string =>
-  ofChannel('cairn_channel_health_cause', `code="${code}"`);
+const size = ofChannel('cairn_raft_cluster_size');
+const activeNodes = ofChannel('cairn_raft_active_nodes');
+const leaderId = ofChannel('cairn_raft_leader_id');
+export const leads = `${ofChannel('cairn_raft_is_leader')} == 1`;
+export const disconnected = ofChannel('cairn_channel_health_cause', 'code="NATS_DISCONNECTED"');
 const rated = (verdict: ShownVerdict, channels: string): string =>
   `${rankOf(verdict)} * group by (channel) (${channels})`;
 
-const informed = `${health} != ${rankOf('unknown')} and ${hasLeader}`;
+/**
+ * The number of voters according to the leader, or according to any member if no leader is scraped.
+ * A lagging member may report an older configuration. Empty for a removed channel.
+ */
+export const clusterSize = `((${perChannel(`${unchecked(size)} and ${leads}`)} or ${perChannel(size)}) > 0)`;
+
+/**
+ * The number of active voters according to the leader or, without a leader, the highest count of
+ * any member. Empty while there is a leader that Prometheus cannot scrape.
+ */
+export const votersUp = `(${perChannel(`${unchecked(activeNodes)} and ${leads}`)} or (${perChannel(activeNodes)} unless ${perChannel(leaderId)} > 0))`;
+
+const withLeader = `${unchecked(health)} and on (channel, instance) ${ofChannel('cairn_channel_leader_info')}`;
+const informed = `(${withLeader}) != ${rankOf('unknown')}`;
 /** Members of release 0.9 that have a leader. */
-const silentWithLeader = `${ofChannel('cairn_raft_leader_id')} > 0 unless ${health}`;
+const silentWithLeader = `${leaderId} > 0 unless ${unchecked(health)}`;
 
 /** The verdicts of the members that determine the channel's verdict. */
 const deciding = firstOf(
   ['channel'],
   informed,
-  `${health} and ${hasLeader}`,
+  withLeader,
   `${health} unless on (channel) (${silentWithLeader})`,
 );
 
@@ -58,29 +66,42 @@ export const ofDeciding = (series: string): string =>
   `(${series} and on (channel, instance) ${deciding})`;
 
 /** No member can know that the others have lost NATS too, but Prometheus can count them. */
-const natsOutage = `2 * count by (channel) (${causedBy('NATS_DISCONNECTED')} and on (channel, instance) ${ofChannel('cairn_channel_relation')} == 1) >= ${perChannel(ofChannel('cairn_raft_cluster_size'))}`;
+export const natsOutageOf = (members: string): string =>
+  `2 * count by (channel) ((${members}) and on (channel, instance) ${unchecked(ofChannel('cairn_channel_relation'))} == 1) >= ${perChannel(unchecked(size))}`;
+const natsOutage = natsOutageOf(disconnected);
 
 /** Channels whose scraped members are all cut off, while the other members may still be ordering. */
 export const outOfSight = `(${perChannel(health)} == ${rankOf('unknown')} unless ${natsOutage})`;
 
-const served = `${ofChannel('cairn_raft_cluster_size')} > 0`;
+const served = `${size} > 0`;
 
 /** The verdict of each channel that has a scraped member. */
 export const reportedVerdict = firstOf(
   ['channel'],
   perChannel(informed),
-  rated('not reported', `${causedBy('NOT_REPORTED')} or (${silentWithLeader})`),
+  rated(
+    'not reported',
+    `${ofChannel('cairn_channel_health_cause', 'code="NOT_REPORTED"')} or (${silentWithLeader})`,
+  ),
   rated('unavailable', natsOutage),
   perChannel(health),
   rated('not reported', served),
 );
 
-/** Members that Prometheus has scraped within `period`, but cannot scrape now. */
-export const unscraped = (period: string): string =>
-  `(last_over_time(${ofChannel('cairn_raft_cluster_size')}[${period}]) > 0 and on (instance) ${ofAny('up')} == 0)`;
+/** Members that Prometheus has scraped within a day, and whose scrapes are failing. */
+export const unscraped = `(last_over_time(${size}[1d]) > 0 and on (instance) ${ofAny('up')} == 0)`;
 
-/** Like CairnNoLeader, the overview remembers an unreachable channel for an hour. */
-export const verdictOfEach = `(${reportedVerdict} or ${rated('unknown', unscraped('1h'))})`;
+/**
+ * The channels that have not been removed, even if no member reports them. A day of raw samples takes
+ * seconds to read for 1,000 channels, so the memory is an hour without the recording rule.
+ */
+const known = `${firstOf(
+  ['channel'],
+  perChannel(ofChannel('cairn:channel_known')),
+  `last_over_time(${size}[1h]) unless on (instance) ${ofAny('up')} == 1`,
+)} > 0`;
+
+export const verdictOfEach = `(${reportedVerdict} or ${rated('unknown', known)})`;
 
 /** The verdict of the selected channel. It is never empty. */
 export const verdictOfOne = `(max(${reportedVerdict}) or vector(${rankOf('unknown')}))`;
@@ -90,8 +111,8 @@ const worstDeciding = `(${deciding} == on (channel) group_left () ${perChannel(d
 /** The Unix time since which the verdict has held, or else that of the last successful scrape. */
 export const verdictSince = firstOf(
   [],
-  `min(${ofChannel('cairn_channel_health_since_timestamp_seconds')} and ${worstDeciding})`,
-  `max(max_over_time(timestamp(${health})[1h:5s])) unless on () ${served}`,
+  `min(${unchecked(ofChannel('cairn_channel_health_since_timestamp_seconds'))} and ${worstDeciding})`,
+  `(max(max_over_time(timestamp(${unchecked(health)})[1h:5s])) or max(${ofChannel('cairn:last_seen')})) unless on () ${served}`,
 );
 
 export const causes = ofDeciding(ofChannel('cairn_channel_health_cause'));
@@ -101,5 +122,12 @@ export const failuresTolerated = firstOf(
   ['channel'],
   `min by (channel) (${ofDeciding(ofChannel('cairn_channel_failures_tolerated'))})`,
   `0 * (${natsOutage})`,
-  `clamp_min(${votersUp} - (${neededOf(clusterSize)}), 0) and on (channel) (${silentWithLeader})`,
+  `clamp_min(${perChannel(`${unchecked(activeNodes)} - (${neededOf(unchecked(size))}) and ${leads} unless ${unchecked(health)}`)}, 0)`,
+);
+
+/** Sets `spares` to "lost" if the channel tolerates fewer failures than its size allows. */
+export const ratedSpares = firstOf(
+  ['channel'],
+  labeled(`${failuresTolerated} < ${clusterSize} - (${neededOf(clusterSize)})`, 'spares', 'lost'),
+  labeled(failuresTolerated, 'spares', 'all'),
 );

@@ -1,26 +1,21 @@
 /** Finds each channel's leader, even if Prometheus scrapes only a follower. */
 import { leaderWords } from './colors.ts';
+import { unchecked } from './current.ts';
 import { outOfSight } from './health.ts';
+import { leaderlessInStep, overStep } from './history.ts';
 import { type PlacedPanel, timeline } from './panels.ts';
-import { copied, firstOf, labeled, maxBy, ofChannel, overStep, perChannel } from './selectors.ts';
+import { copied, firstOf, labeled, maxBy, ofChannel, perChannel } from './selectors.ts';
 
-const served = `${perChannel(ofChannel('cairn_raft_cluster_size'))} > 0`;
+const size = ofChannel('cairn_raft_cluster_size');
+const served = `${perChannel(size)} > 0`;
 
 /** Selects channels that have not been removed and in which no member knows a leader. */
-const channelsWithoutLeader = `(${perChannel(ofChannel('cairn_raft_leader_id'))} and ${served} unless ${outOfSight}) == 0`;
+const channelsWithoutLeader = `${perChannel(ofChannel('cairn_raft_leader_id'))} == 0 and ${perChannel(unchecked(size))} > 0 unless ${outOfSight}`;
 
-const leaders = maxBy(
-  ['channel', 'instance'],
-  firstOf(
-    ['channel'],
-    `${ofChannel('cairn_raft_is_leader')} == 1`,
-    copied(
-      maxBy(['channel', 'leader'], ofChannel('cairn_channel_leader_info')),
-      'leader',
-      'instance',
-    ),
-  ),
-);
+const isLeader = ofChannel('cairn_raft_is_leader');
+const leaderInfo = ofChannel('cairn_channel_leader_info');
+const namedIn = (infos: string): string =>
+  maxBy(['channel', 'instance'], copied(maxBy(['channel', 'leader'], infos), 'leader', 'instance'));
 
 /**
  * One series per channel, whose `instance` is the leader's name (value 1), "no leader" (0), or
@@ -28,7 +23,8 @@ const leaders = maxBy(
  */
 export const currentLeader = firstOf(
   ['channel'],
-  leaders,
+  maxBy(['channel', 'instance'], `${isLeader} == 1`),
+  namedIn(leaderInfo),
   labeled(channelsWithoutLeader, 'instance', 'no leader'),
   labeled(`(${served}) * 0 - 1`, 'instance', 'unknown'),
 );
@@ -41,8 +37,11 @@ export const leadersOverTime = (width: number): PlacedPanel =>
     width,
     unit: 'short',
     queries: [
-      [overStep('max', leaders), '{{instance}}'],
-      [overStep('min', channelsWithoutLeader), 'no leader'],
+      [
+        `${maxBy(['channel', 'instance'], `${overStep('max', isLeader)} == 1`)} or ${namedIn(overStep('max', leaderInfo))}`,
+        '{{instance}}',
+      ],
+      [leaderlessInStep, 'no leader'],
     ],
     mappings: [leaderWords],
   });

@@ -28,12 +28,12 @@ const roles = [
     members: byMember(`${ofChannel('cairn_channel_relation')} == 3`),
   },
   { text: 'follower', color: plain, members: `${byMember(scraped)} or ${lagAtLeader}` },
-  { text: 'unknown', color: quiet, members: `${membersAtFault} or ${byMember(unscraped('1d'))}` },
+  { text: 'unknown', color: quiet, members: `${membersAtFault} or ${byMember(unscraped)}` },
 ];
 
 /** Grafana would omit the column of a query without results. */
 const orMissing = (values: string): string =>
-  `${values} or NaN * ${byMember(`${scraped} or ${unscraped('1d')}`)}`;
+  `${values} or NaN * ${byMember(`${scraped} or ${unscraped}`)}`;
 const ofProcess = (series: string): string =>
   orMissing(byMember(`${series} and on (instance) ${scraped}`));
 
@@ -45,12 +45,13 @@ const writeSeconds = `${rateOf(ofAny('cairn_store_persist_seconds_sum'))} / ${ra
 // The limits are those of CairnFollowerLags, CairnSlowDisk and CairnDiskAlmostFull.
 const warningFrom = (from: number) => [...always(plain), { from, color: warning }];
 const lowSpace = [...always(bad), { from: 512 * 2 ** 20, color: plain }];
+const justStarted = [...always(warning), { from: 120, color: plain }];
 
 export const membersPanel = (width: number): PlacedPanel =>
   table({
     title: 'Members',
     description:
-      '"Disk write" is the mean duration. A dash means that there is no measurement. If the leader is not scraped, another unscraped member is listed only while it has a problem.',
+      '"Uptime" is yellow for two minutes after a start. "Disk write" is the mean duration. A dash means that there is no measurement. If the leader is not scraped, another unscraped member is listed only while it has a problem.',
     width,
     unit: 'none',
     rowsBy: 'member',
@@ -61,6 +62,7 @@ export const membersPanel = (width: number): PlacedPanel =>
       [ofProcess(ofAny('cairn_store_disk_free_bytes')), ''],
       [ofProcess(writeSeconds), ''],
       [ofProcess(ofAny('cairn_transport_connected')), ''],
+      [ofProcess(`clamp_min(time() - ${ofAny('process_start_time_seconds')}, 1)`), ''],
     ],
     columns: [
       { field: 'member', title: 'Member', unit: 'string' },
@@ -70,6 +72,7 @@ export const membersPanel = (width: number): PlacedPanel =>
         mappings: [words(Object.fromEntries(roles.entries()))],
         isColored: true,
       },
+      { field: 'Value #F', title: 'Uptime', unit: 's', decimals: 0, thresholds: justStarted },
       { field: 'Value #B', title: 'Lag', unit: 'suffix:blocks', thresholds: warningFrom(65) },
       { field: 'Value #C', title: 'Disk free', unit: 'bytes', thresholds: lowSpace },
       { field: 'Value #D', title: 'Disk write', unit: 's', thresholds: warningFrom(0.5) },

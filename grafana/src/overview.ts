@@ -3,11 +3,14 @@
  * also has the blog's three panels, which use Fabric's metric names.
  */
 import { always, bad, badFromOne, plain, quiet, warning, words } from './colors.ts';
+import { unchecked } from './current.ts';
 import type { Frame } from './frame.ts';
 import {
   causes,
+  clusterSize,
   failuresTolerated,
   rankOf,
+  reportedVerdict,
   verdictColors,
   verdictOfEach,
   verdictWords,
@@ -18,7 +21,6 @@ import { type Column, graph, stat, table, urlOf } from './panels.ts';
 import { problemTitles } from './problems.ts';
 import {
   alertsOf,
-  clusterSize,
   highestOf,
   medianBy,
   ofAny,
@@ -48,7 +50,13 @@ const glance: Section = {
         description: `The number of channels whose verdict is "${text}".`,
         width: 3,
         unit: 'none',
-        queries: [[`sum(${verdictOfEach} == bool ${rankOf(text)})`, text]],
+        // Only "unknown" needs the costly memory of silent channels.
+        queries: [
+          [
+            `count(${text === 'unknown' ? verdictOfEach : reportedVerdict} == ${rankOf(text)}) or vector(0)`,
+            text,
+          ],
+        ],
         thresholds: [...always(quiet), { from: 1, color: text === 'unknown' ? warning : color }],
       }),
     ),
@@ -127,8 +135,12 @@ const channels: Section = {
         [failuresTolerated, ''],
         [perChannel(ofChannel('cairn_ledger_height')), ''],
         [transactionRate, ''],
-        [perChannel(ofChannel('cairn:submit_seconds:p99_2m')), ''],
-        [`count by (channel) (${alertsOfChannels}) or ${clusterSize} * 0`, ''],
+        // The range, two runs of the rule, drops a value from before a restart of Prometheus.
+        [perChannel(`last_over_time(${ofChannel('cairn:submit_seconds:p99_2m')}[30s])`), ''],
+        [
+          `count by (channel) (${alertsOfChannels}) or 0 * ${perChannel(ofChannel('cairn_raft_cluster_size'))}`,
+          '',
+        ],
       ],
       columns,
       noData: 'Unknown: Prometheus has no metrics of any channel.',
@@ -153,7 +165,7 @@ const history: Section = {
       decimals: 0,
       steps: true,
       queries: (['unknown', 'degraded', 'unavailable'] as const).map((verdict) => [
-        `count(${worstInStep} == ${rankOf(verdict)}) or 0 * count(${ofChannel('cairn_channel_health')})`,
+        `count(${worstInStep} == ${rankOf(verdict)}) or 0 * count(last_over_time(${ofChannel('cairn_channel_health')}[$__rate_interval]))`,
         verdict,
       ]),
       colors: { unknown: quiet, degraded: warning, unavailable: bad },
@@ -166,7 +178,12 @@ const history: Section = {
       unit: 'short',
       decimals: 0,
       steps: true,
-      queries: [[sumBy(['instance'], ofChannel('cairn_raft_is_leader')), '{{instance}}']],
+      queries: [
+        [
+          `${sumBy(['instance'], unchecked(ofChannel('cairn_raft_is_leader')))} and on (instance) ${ofAny('cairn_build_info')}`,
+          '{{instance}}',
+        ],
+      ],
     }),
   ],
 };
@@ -230,15 +247,15 @@ const work: Section = {
       noData: 'Idle, or no leader is scraped.',
     }),
     graph({
-      title: 'Rejections',
+      title: 'Submission errors',
       description:
-        'Submissions rejected per second, without conflicts and redirects, in the ten channels with the most rejections. The channel dashboard shows the reasons.',
+        'Error replies per second, without conflicts and redirects, in the ten channels with the most errors. The channel dashboard shows the codes.',
       width: 8,
       unit: 'count:tx/s',
       queries: [
         [
           highestOf(
-            `${sumBy(['channel'], averageOf('cairn:submit_failures:rate2m'))} and on (channel) ${ofChannel('cairn_raft_is_leader')} == 1`,
+            `${sumBy(['channel'], averageOf('cairn:submit_failures:rate2m'))} and on (channel) max_over_time(${ofChannel('cairn_raft_is_leader')}[$__rate_interval]) == 1`,
           ),
           '{{channel}}',
         ],

@@ -35,6 +35,7 @@ import { PanelBuilder as TimelineBuilder } from '@grafana/grafana-foundation-sdk
 import { PanelBuilder as TableBuilder } from '@grafana/grafana-foundation-sdk/table';
 import { PanelBuilder as GraphBuilder } from '@grafana/grafana-foundation-sdk/timeseries';
 import { always, missingAs, quiet, type Threshold } from './colors.ts';
+import { type QueryKind, withCurrentSamples } from './current.ts';
 import { clusterLabels, STATE_RESOLUTION } from './selectors.ts';
 
 /** The data source that the dashboard's variable selects. */
@@ -58,6 +59,8 @@ interface Common {
   readonly queries: readonly Query[];
   readonly decimals?: number;
   readonly mappings?: ValueMapping[];
+  /** Fixed colors by series name, so that a line of failures is never green. */
+  readonly colors?: Readonly<Record<string, string>>;
 }
 
 export interface PlacedPanel {
@@ -74,6 +77,7 @@ interface AnyBuilder<T> extends Builder<Panel> {
   unit(unit: string): T;
   decimals(decimals: number): T;
   mappings(mappings: ValueMapping[]): T;
+  overrideByName(name: string, properties: DynamicConfigValue[]): T;
   withTarget(query: DataqueryBuilder): T;
 }
 
@@ -86,26 +90,28 @@ const RATE_STEP_MIN = '20s';
 function placed<T extends AnyBuilder<T>>(
   builder: T,
   panel: Common,
-  change: (query: DataqueryBuilder) => DataqueryBuilder,
+  kind: QueryKind,
+  format?: PromQueryFormat,
 ): PlacedPanel {
   const { title, description, width, unit, queries, decimals, mappings } = panel;
   builder.title(title).description(description).datasource(datasource).unit(unit);
   if (decimals !== undefined) builder.decimals(decimals);
   if (mappings !== undefined) builder.mappings(mappings);
+  for (const [name, fixedColor] of Object.entries(panel.colors ?? {})) {
+    builder.overrideByName(name, [{ id: 'color', value: { mode: 'fixed', fixedColor } }]);
+  }
   for (const [at, [expression, legend]] of queries.entries()) {
     const query = new DataqueryBuilder().refId(String.fromCharCode(65 + at)).datasource(datasource);
     if (expression.includes('$__rate_interval')) query.interval(RATE_STEP_MIN);
     if (expression.includes('$__interval')) query.interval(STATE_RESOLUTION);
-    builder.withTarget(change(query.expr(expression).legendFormat(legend)));
+    query.expr(withCurrentSamples(expression, kind)).legendFormat(legend)[kind]();
+    builder.withTarget(format === undefined ? query : query.format(format));
   }
   return {
     width,
     build: ({ x, y, h, id }) => builder.id(id).gridPos({ x, y, w: width, h }).build(),
   };
 }
-
-const range = (query: DataqueryBuilder): DataqueryBuilder => query.range();
-const instant = (query: DataqueryBuilder): DataqueryBuilder => query.instant();
 
 const thresholds = (steps: readonly Threshold[]): ThresholdsConfigBuilder =>
   new ThresholdsConfigBuilder()
@@ -122,8 +128,6 @@ const legend = (): VizLegendOptionsBuilder =>
 export interface Graph extends Common {
   /** Draws steps instead of slopes, for discrete values such as a member count. */
   readonly steps?: boolean;
-  /** Fixed colors by series name, so that a line of failures is never green. */
-  readonly colors?: Readonly<Record<string, string>>;
   /** Explains an empty graph, if the graph can be empty on a healthy cluster. */
   readonly noData?: string;
 }
@@ -140,10 +144,7 @@ export function graph(panel: Graph): PlacedPanel {
     .legend(legend())
     .tooltip(new VizTooltipOptionsBuilder().mode(TooltipDisplayMode.Multi));
   if (panel.noData !== undefined) builder.noValue(panel.noData);
-  for (const [name, fixedColor] of Object.entries(panel.colors ?? {})) {
-    builder.overrideByName(name, [{ id: 'color', value: { mode: 'fixed', fixedColor } }]);
-  }
-  return placed(builder, panel, range);
+  return placed(builder, panel, 'range');
 }
 
 export interface Stat extends Common {
@@ -172,7 +173,7 @@ export function stat(panel: Stat): PlacedPanel {
     .colorScheme(new FieldColorBuilder().mode(FieldColorModeId.Thresholds))
     .reduceOptions(new ReduceDataOptionsBuilder().calcs(['lastNotNull']).values(false).fields(''));
   const mappings = [...(panel.mappings ?? []), ...missingAs(panel.noData ?? 'No data')];
-  return placed(builder, { ...panel, mappings }, instant);
+  return placed(builder, { ...panel, mappings }, 'instant');
 }
 
 /** Creates a state timeline, with one bar per series that is colored by value. */
@@ -187,7 +188,7 @@ export function timeline(panel: Common): PlacedPanel {
     .tooltip(new VizTooltipOptionsBuilder().mode(TooltipDisplayMode.Single))
     // In the thresholds color mode, Grafana would ignore the value mappings.
     .colorScheme(new FieldColorBuilder().mode(FieldColorModeId.Fixed).fixedColor(quiet));
-  return placed(builder, panel, range);
+  return placed(builder, panel, 'range');
 }
 
 export interface Column {
@@ -249,7 +250,7 @@ export function table(panel: Table): PlacedPanel {
   });
   if (noData !== undefined) builder.noValue(noData);
   for (const column of columns) builder.overrideByName(column.title, propertiesOf(column));
-  return placed(builder, panel, (query) => query.instant().format(PromQueryFormat.Table));
+  return placed(builder, panel, 'instant', PromQueryFormat.Table);
 }
 
 /** The name that Grafana gives the aggregated field. */
@@ -278,7 +279,10 @@ function propertiesOf(column: Column): DynamicConfigValue[] {
     mappings: mappings && [...mappings, ...missingAs('-')],
     links: link && [{ title: 'Details', url: link }],
     thresholds: steps && thresholds(steps).build(),
-    'custom.cellOptions': steps && { type: 'color-text' },
+    // Grafana 11 and 12.1 read the cell option, and later versions read `custom.wrapText`.
+    'custom.cellOptions': steps
+      ? { type: 'color-text' }
+      : column.wraps && { type: 'auto', wrapText: true },
     'custom.width': column.pixels,
     'custom.wrapText': column.wraps,
   }).flatMap(([id, value]) => (value === undefined ? [] : { id, value }));

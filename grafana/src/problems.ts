@@ -49,8 +49,20 @@ export const problemTitles = words(
   ),
 );
 
-const textsOf = (field: 'message' | 'nextStep') =>
-  words(Object.fromEntries(rows.map(([code, row]) => [code, { text: row[field] }])));
+const meanings = words(
+  Object.fromEntries(rows.map(([code, row]) => [code, { text: row.message }])),
+);
+
+/**
+ * Adds the `nextStep` label. A mapping would be cut off, because Grafana sizes a row by the raw values
+ * of its cells. A meaning is short enough for any row.
+ */
+const withNextSteps = (series: string): string =>
+  rows.reduce(
+    (inner, [code, { nextStep }]) =>
+      `label_replace(${inner}, "nextStep", ${JSON.stringify(nextStep)}, "code", "${code}")`,
+    series,
+  );
 
 const problem = (more = ''): string => ofChannel('cairn_channel_problem', more);
 const ranked = (rank: number, series: string): string =>
@@ -78,7 +90,7 @@ const problems = firstOf(
     ranked(2, `${reported} and ${problem('member!=""')}`),
     ranked(3, reported),
     `${ranked(3, coded('NOT_REPORTED', `${reportedVerdict} == ${rankOf('not reported')}`))} unless on (code) ${problem()}`,
-    `${ranked(4, coded('NOT_SCRAPED', copied(unscraped('1d'), 'instance', 'member')))} unless on (member) ${problem('code="MEMBER_DOWN"')}`,
+    `${ranked(4, coded('NOT_SCRAPED', copied(unscraped, 'instance', 'member')))} unless on (member) ${problem('code="MEMBER_DOWN"')}`,
   ),
   ranked(0, coded('NO_PROBLEMS', `${reportedVerdict} == ${rankOf('healthy')}`)),
 );
@@ -95,15 +107,14 @@ export const problemsPanel: PlacedPanel = table({
   description: 'The current problems of the channel, starting with the cause of its verdict.',
   width: 24,
   unit: 'string',
-  // Each column maps its own copy of the code to a text.
-  queries: [[withRunbooks(copied(copied(problems, 'code', 'message'), 'code', 'step')), '']],
+  queries: [[withRunbooks(withNextSteps(copied(problems, 'code', 'message'))), '']],
   order: [{ field: 'member' }, { field: 'Value' }],
   lists: 'member',
   columns: [
     { field: 'code', title: 'Problem', pixels: 185, mappings: [problemTitles], isColored: true },
-    { field: 'member', title: 'Members', pixels: 200, wraps: true },
-    { field: 'message', title: 'Meaning', mappings: [textsOf('message')], wraps: true },
-    { field: 'step', title: 'Next step', mappings: [textsOf('nextStep')], wraps: true },
+    { field: 'member', title: 'Members', pixels: 160, wraps: true },
+    { field: 'message', title: 'Meaning', mappings: [meanings], wraps: true },
+    { field: 'nextStep', title: 'Next step', wraps: true },
     {
       field: 'runbook',
       title: 'Runbook',

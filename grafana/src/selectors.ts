@@ -77,13 +77,6 @@ export const firstOf = (labels: readonly string[], ...expressions: readonly stri
 export const STATE_RESOLUTION = '5s';
 
 /**
- * The extreme value of a state during each step, so that zooming out cannot hide an outage. Unlike
- * a range selector, the subquery also has a value in steps that are shorter than the scrape interval.
- */
-export const overStep = (extreme: 'min' | 'max', expression: string): string =>
-  `${extreme}_over_time((${expression})[$__interval:${STATE_RESOLUTION}])`;
-
-/**
  * The median of all members. A member that catches up counts old blocks, so the maximum would show
  * thousands of transactions per second that were never submitted.
  */
@@ -104,20 +97,6 @@ export function quantileOf(quantile: number, by: readonly string[], buckets: str
  * explanation instead of empty axes.
  */
 export const withoutNaN = (expression: string): string => `${expression} >= 0`;
-
-const leads = `${ofChannel('cairn_raft_is_leader')} == 1`;
-
-/**
- * The number of voters according to the leader, or according to any member if no leader is scraped.
- * A lagging member may report an older configuration. Empty for a removed channel.
- */
-export const clusterSize = `((max by (channel) (${ofChannel('cairn_raft_cluster_size')} and ${leads}) or max by (channel) (${ofChannel('cairn_raft_cluster_size')})) > 0)`;
-
-/**
- * The number of active voters according to the leader or, without a leader, the highest count of
- * any member. Empty while there is a leader that Prometheus cannot scrape.
- */
-export const votersUp = `(max by (channel) (${ofChannel('cairn_raft_active_nodes')} and ${leads}) or (max by (channel) (${ofChannel('cairn_raft_active_nodes')}) unless max by (channel) (${ofChannel('cairn_raft_leader_id')}) > 0))`;
 
 /** Sets a label to a constant value. Used to name a placeholder for a missing series. */
 export const labeled = (expression: string, label: string, value: string): string =>

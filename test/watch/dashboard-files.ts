@@ -12,6 +12,7 @@ import { checkout } from '../docs/checkout.ts';
 export interface Target {
   readonly refId: string;
   readonly expr: string;
+  readonly instant?: boolean;
   readonly interval?: string;
   readonly legendFormat?: string;
 }
@@ -42,6 +43,7 @@ export interface Variable {
   readonly name: string;
   readonly type: string;
   readonly definition?: string;
+  readonly regex?: string;
   readonly multi?: boolean;
   readonly includeAll?: boolean;
 }
@@ -75,6 +77,16 @@ export const dashboards: readonly Dashboard[] = readdirSync(dashboardsFolder)
 export const panelsOf = ({ panels }: Dashboard): readonly Panel[] =>
   panels.flatMap((panel) => (panel.type === 'row' ? (panel.panels ?? []) : [panel]));
 
+/** Substitutes variables as Grafana does. The defaults select `mychannel` in the job `cairn`. */
+export function fillVariables(expression: string, chosen: Readonly<Record<string, string>> = {}) {
+  const values: Record<string, string> = {
+    ...{ job: 'cairn', cluster: '', namespace: '', channel: 'mychannel', instance: '.*' },
+    ...{ __interval: '5s', __rate_interval: '80s', __range: '15m' },
+    ...chosen,
+  };
+  return expression.replace(/\$(\w+)/g, (text, name) => values[name] ?? text);
+}
+
 export interface Rule {
   readonly record?: string;
   readonly alert?: string;
@@ -88,15 +100,20 @@ export const ruleFiles = readdirSync(prometheusFolder).filter((name) =>
   name.endsWith('.rules.yml'),
 );
 
-export const rules: readonly Rule[] = ruleFiles.flatMap((name) => {
-  const file: { groups: { rules: Rule[] }[] } = parse(
-    readFileSync(join(prometheusFolder, name), 'utf8'),
-  );
-  return file.groups.flatMap((group) => group.rules);
-});
+interface RuleGroup {
+  readonly interval?: string;
+  readonly rules: readonly Rule[];
+}
+
+export const ruleGroupsIn = (folder: string): readonly RuleGroup[] =>
+  ruleFiles.flatMap((name) => parse(readFileSync(join(folder, name), 'utf8')).groups);
+
+export const rules: readonly Rule[] = ruleGroupsIn(prometheusFolder).flatMap(
+  (group) => group.rules,
+);
 
 const wordsOfPromQl =
-  /^(abs|absent|NaN|timestamp|min_over_time|avg_over_time|sum|count|max|min|avg|group|floor|time|quantile|rate|increase|idelta|changes|histogram_quantile|max_over_time|last_over_time|predict_linear|deriv|clamp_min|round|topk|vector|label_replace|by|without|on|and|or|unless|le|bool|ignoring|group_left|group_right)$/;
+  /^(abs|absent|NaN|timestamp|min_over_time|avg_over_time|sum_over_time|count_over_time|query_result|sum|count|max|min|avg|group|floor|time|quantile|rate|increase|idelta|changes|histogram_quantile|max_over_time|last_over_time|predict_linear|deriv|clamp_min|round|topk|vector|label_replace|by|without|on|and|or|unless|le|bool|ignoring|group_left|group_right)$/;
 
 /**
  * Returns the metrics in an expression: the unquoted words that are not PromQL keywords or labels.

@@ -50,7 +50,7 @@ test('the dashboards are up to date (run "npm run dashboards" to update them)', 
 describe('metrics', () => {
   test('on a dashboard or in a rule all exist', () => {
     const queries = dashboards.flatMap(({ templating, annotations }) => [
-      ...templating.list.flatMap(({ definition = '' }) => definition.match(/\((\w+)/)?.[1] ?? []),
+      ...templating.list.flatMap(({ definition = '' }) => definition),
       ...(annotations.list ?? []).map(({ expr }) => expr),
     ]);
     const all = [
@@ -168,9 +168,7 @@ test('every selector in panels, annotations and variables is limited to one clus
   for (const dashboard of dashboards) {
     const marks = (dashboard.annotations.list ?? []).map(({ expr }) => expr);
     const choices = dashboard.templating.list.flatMap(({ name, definition = '' }) =>
-      ['channel', 'instance'].includes(name)
-        ? [definition.replace(/^label_values|, \w+\)$/g, '')]
-        : [],
+      ['channel', 'instance'].includes(name) ? [definition] : [],
     );
     const expressions = [...expressionsOf(dashboard), ...marks, ...choices];
     expect(expressions.length).toBeGreaterThan(5);
@@ -222,6 +220,17 @@ test('the channel dashboard collapses everything below its first screen', () => 
   const below = panels.filter(({ gridPos: { y, h } }) => y + h > FIRST_SCREEN_UNITS);
   expect(below.length).toBeGreaterThan(0);
   for (const panel of below) expect(panel).toMatchObject({ type: 'row', collapsed: true });
+});
+
+test('the timelines evaluate no subquery more than once a minute, which keeps zooming out cheap', () => {
+  const timelines = dashboards.flatMap(panelsOf).filter(({ type }) => type === 'state-timeline');
+  const text = timelines.flatMap(({ targets = [] }) => targets.map(({ expr }) => expr)).join();
+  expect(new Set(text.match(/:\w*\]/g))).toEqual(new Set([':1m]']));
+});
+
+test('no graph or timeline uses timestamp(), which Prometheus 2.42 evaluates in quadratic time', () => {
+  const targets = dashboards.flatMap(panelsOf).flatMap(({ targets = [] }) => targets);
+  expect(targets.filter(({ instant, expr }) => !instant && /\btimestamp\(/.test(expr))).toEqual([]);
 });
 
 test('every problem links to the panel that holds its runbook', () => {

@@ -115,6 +115,9 @@ describe.runIf(canStage)(
       if (!incident.isIdle) stage.startLoad();
       for (const each of [job, ...followers.map(jobOf)])
         await eventually(() => expectDiagnosis(each, stage, healthy));
+      await eventually(async () =>
+        expect(await monitor.query(`cairn:channel_known{job="${job}"}`)).toHaveLength(1),
+      );
       const from = Math.ceil(Date.now() / 1000) + 5;
       await sleep(HEALTHY_MS);
 
@@ -131,7 +134,9 @@ describe.runIf(canStage)(
       if (!isFull) await monitor.alertmanager.fire(alerts);
       await eventually(async () => {
         const pages = isFull ? pagesOf(job) : await monitor.alertmanager.paging(job);
-        expect(pages).toEqual(incident.critical.slice(0, 1));
+        expect(pages.toSorted()).toEqual(
+          incident.critical.filter((name) => !incident.inhibited?.includes(name)),
+        );
       });
     });
 

@@ -17,7 +17,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { startCluster, type TestCluster } from '../support/cluster.ts';
 import { findFreePorts } from '../support/ports.ts';
 import { until } from '../support/until.ts';
-import { dashboards, panelsOf, rules } from './dashboard-files.ts';
+import { dashboards, fillVariables, panelsOf, rules } from './dashboard-files.ts';
 import { replayBlog } from './replay/blog.ts';
 
 const program = findPrometheus(process.env);
@@ -27,17 +27,9 @@ let prometheus: RunningPrometheus;
 let work: { stop(): Promise<void> };
 let startedAtMs = 0;
 
-/** Substitutes variables as Grafana does, with "All" selected and a short time range. */
-function filledIn(expression: string): string {
-  return expression
-    .replaceAll('$job', 'cairn')
-    .replaceAll(/\$(cluster|namespace)/g, '')
-    .replaceAll('$channel', '.*')
-    .replaceAll('$instance', '.*')
-    .replaceAll('$__rate_interval', '20s')
-    .replaceAll('$__interval', '5s')
-    .replaceAll('$__range', '15s');
-}
+/** Selects all channels, and a short time range. */
+const filledIn = (expression: string): string =>
+  fillVariables(expression, { channel: '.*', __rate_interval: '20s', __range: '15s' });
 
 const query = (expression: string) => queryInstant(prometheus.url, filledIn(expression));
 
@@ -125,7 +117,7 @@ describe.skipIf(program === null).sequential('Prometheus next to a cluster', () 
   /** A healthy cluster has no alerts, problems, failed reads or silent peers. Other tests cover them. */
   const isOfTrouble = (expression: string): boolean =>
     isOfAlerts(expression) ||
-    /== 0\)\[|^-max_over_time|^topk by|result!="ok"/.test(expression) ||
+    /^0 \* |^-group by|^topk by|result!="ok"/.test(expression) ||
     expression.includes('cairn_transport_peer_silent_seconds') ||
     absentHere.some((name) => expression.includes(name));
   /** An orderer reports its growth only an hour after its first block. */
@@ -148,9 +140,12 @@ describe.skipIf(program === null).sequential('Prometheus next to a cluster', () 
   test('lists the values of each variable', async () => {
     const offered = new Map<string, string[]>();
     for (const { name, definition } of dashboards.flatMap(({ templating }) => templating.list)) {
-      const [, selector, label] = /^label_values\((.+), (\w+)\)$/.exec(definition ?? '') ?? [];
-      if (selector === undefined || label === undefined) continue;
-      offered.set(name, await labelValues(prometheus.url, filledIn(selector), label));
+      const [, expression] = /^query_result\((.+)\)$/.exec(definition ?? '') ?? [];
+      if (expression === undefined) continue;
+      offered.set(
+        name,
+        (await query(expression)).flatMap(({ labels }) => labels[name] ?? []).sort(),
+      );
     }
     expect(Object.fromEntries(offered)).toEqual({
       job: ['cairn'],
@@ -180,7 +175,8 @@ describe.skipIf(program === null).sequential('Prometheus next to a cluster', () 
 
   test("records all of Fabric's metric names", async () => {
     const names = rules.flatMap(({ record }) => record ?? []);
-    for (const name of names.filter((each) => each !== 'cairn:channel_unhealthy'))
+    const ofTrouble = /^cairn:(problem|channel_(?!known))/;
+    for (const name of names.filter((each) => !ofTrouble.test(each)))
       await until(name, async () => (await query(name)).length > 0);
   });
 

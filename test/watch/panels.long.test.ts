@@ -160,6 +160,7 @@ describe.skipIf(program === null)('Grafana shows', { timeout: 150_000 }, () => {
       'Members (table)': cluster.names.map((name) => ({
         Member: name,
         Role: name === leader ? 'leader [blue]' : 'follower [blue]',
+        Uptime: expect.stringMatching(/^\d+ (s|mins?) \[\w+\]$/),
         Lag: expect.stringMatching(/^\d+ blocks \[blue\]$/),
         'Disk free': expect.stringMatching(/iB \[blue\]$/),
         'Disk write': expect.stringMatching(/s \[\w+\]$/),
@@ -259,7 +260,7 @@ describe.skipIf(program === null)('Grafana shows', { timeout: 150_000 }, () => {
         [stopped]: 'problem [yellow]',
       },
       'Members (table)': withRows({ Member: stopped, Role: 'down [red]', NATS: '- [gray]' }),
-      'Failures tolerated (stat)': '0 [blue]',
+      'Failures tolerated (stat)': '0 [yellow]',
       'Leader (state-timeline)': { [leader]: 'leads [blue]' },
       'Knows a leader (state-timeline)': states('yes [green]'),
       'State of the channel on each orderer (state-timeline)': states('active [green]'),
@@ -285,7 +286,7 @@ describe.skipIf(program === null)('Grafana shows', { timeout: 150_000 }, () => {
     await expectPanels('channel', () => ({
       'Leader (stat)': 'no leader [red]',
       'Health (stat)': 'unavailable [red]',
-      'Failures tolerated (stat)': '0 [blue]',
+      'Failures tolerated (stat)': '0 [yellow]',
       'Leader for (stat)': '- [gray]',
       'Leader (state-timeline)': { 'no leader': 'no leader [red]' },
       'Knows a leader (state-timeline)': states('no [red]'),

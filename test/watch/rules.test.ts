@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { checkout } from '../docs/checkout.ts';
-import { dashboards, panelsOf, prometheusFolder, rules } from './dashboard-files.ts';
+import { dashboards, metricsIn, panelsOf, prometheusFolder, rules } from './dashboard-files.ts';
 
 const testsFolder = join(prometheusFolder, 'tests');
 const testFiles = readdirSync(testsFolder).map((name) => join('tests', name));
@@ -33,10 +33,13 @@ describe('in the rule tests,', () => {
     expect(silent?.exp_alerts ?? []).toEqual([]);
   });
 
-  test('every recording rule is evaluated', () => {
-    const requested = new Set(
-      ruleTests.flatMap(({ promql_expr_test = [] }) => promql_expr_test.map(({ expr }) => expr)),
-    );
+  test('every recording rule is evaluated, or used by another rule', () => {
+    const requested = new Set([
+      ...ruleTests.flatMap(({ promql_expr_test = [] }) =>
+        promql_expr_test.flatMap(({ expr }) => metricsIn(expr)),
+      ),
+      ...rules.flatMap(({ record, expr }) => metricsIn(expr).filter((name) => name !== record)),
+    ]);
     const names = rules.flatMap(({ record }) => record ?? []);
     expect(names.filter((name) => !requested.has(name))).toEqual([]);
   });

@@ -7,23 +7,69 @@ metadata:
     app.kubernetes.io/name: orderer
 spec:
   groups:
+    - name: cairn-memory
+      interval: 15s
+      rules:
+        - record: cairn:seen
+          expr: |
+            time() * (
+              group without (version) (cairn_build_info unless timestamp(cairn_build_info) < ignoring (version) group_left () cairn:cutoff)
+                or
+              (
+                (cairn_channel_info unless timestamp(cairn_channel_info) < ignoring (channel, ledger) group_left () cairn:cutoff)
+                  and ignoring (ledger)
+                cairn_raft_cluster_size > 0
+              )
+            )
+        - record: cairn:last_seen
+          expr: max_over_time(cairn:seen[1d])
+        - record: cairn:channel_known
+          expr: |
+            avg by (job, namespace, cluster, channel, ledger) (
+              (
+                cairn:last_seen{channel!=""}
+                  > on (job, namespace, cluster, channel, ledger) group_left ()
+                max by (job, namespace, cluster, channel, ledger) (cairn:last_seen) - 3600
+              )
+                >= bool ignoring (channel, ledger) group_left ()
+              cairn:last_seen{channel=""}
+            ) >= bool 0.5
     - name: cairn-leadership
       rules:
+        - record: cairn:cutoff
+          expr: |
+            clamp_min(timestamp(up offset 10s), time() - 90)
+              and on (job, instance)
+            (cairn_build_info or cairn_http_auth_unavailable or cairn_postgres_working)
         - record: cairn:member
-          expr: cairn_channel_info or ignoring (ledger) (cairn_raft_cluster_size >= bool 0)
+          expr: |
+            (cairn_channel_info unless timestamp(cairn_channel_info) < ignoring (channel, ledger) group_left () cairn:cutoff)
+              or
+            (cairn_raft_cluster_size >= bool 0 unless ignoring (ledger) cairn_channel_info)
+              or
+            0 * (cairn:member > 0)
+        - record: cairn:problem
+          expr: |
+            (cairn_channel_problem unless timestamp(cairn_channel_problem) < ignoring (channel, code, member, severity) group_left () cairn:cutoff)
+              or
+            0 * (cairn:problem > 0)
         - record: cairn:channel_unhealthy
           expr: |
-            (cairn_channel_health > 0 != 2 and ignoring (leader) cairn_channel_leader_info)
+            (
+              cairn_channel_health > 0 != 2
+                and ignoring (leader)
+              (cairn_channel_leader_info unless timestamp(cairn_channel_leader_info) < ignoring (channel, leader) group_left () cairn:cutoff)
+            )
               * ignoring (ledger) group_left (ledger) cairn:member
               or
             (
               (
-                (3 * cairn:member and ignoring (ledger, code) cairn_channel_health_cause{code="NATS_DISCONNECTED"})
+                (3 * cairn:member and ignoring (ledger, code, member, severity) cairn:problem{code="NATS_DISCONNECTED"} > 0)
                   and on (job, namespace, cluster, channel, ledger)
                 2 * count by (job, namespace, cluster, channel, ledger) (
                   cairn:member
                     and ignoring (ledger) cairn_channel_relation == 1
-                    and ignoring (ledger, code) cairn_channel_health_cause{code="NATS_DISCONNECTED"}
+                    and ignoring (ledger, code, member, severity) cairn:problem{code="NATS_DISCONNECTED"} > 0
                 )
                   >=
                 max by (job, namespace, cluster, channel, ledger) (cairn_raft_cluster_size * ignoring (ledger) group_left (ledger) cairn:member)
@@ -35,101 +81,130 @@ spec:
             (
               cairn:member
                 and ignoring (ledger, leader)
-              (cairn_channel_leader_info or (cairn_raft_leader_id > 0 unless cairn_channel_health))
+              (
+                (cairn_channel_leader_info unless timestamp(cairn_channel_leader_info) < ignoring (channel, leader) group_left () cairn:cutoff)
+                  or
+                (cairn_raft_leader_id > 0 unless cairn_channel_health)
+              )
             )
-        - alert: CairnChannelUnavailable
+              or
+            (2 * (cairn:channel_known > 0) unless on (job, namespace, cluster, channel, ledger) cairn:member > 0)
+              or
+            0 * (cairn:channel_unhealthy > 0)
+        - record: cairn:channel_unavailable
           expr: |
             group by (job, namespace, cluster, channel, ledger, code) (
-              cairn_channel_health_cause{code!="FROZEN"}
+              (cairn_channel_health_cause{code!="FROZEN"} unless timestamp(cairn_channel_health_cause) < ignoring (channel, code) group_left () cairn:cutoff)
                 * ignoring (code, ledger) group_left (ledger) (cairn:channel_unhealthy == 3)
+            )
+              or
+            0 * (cairn:channel_unavailable > 0)
+        - alert: CairnChannelUnavailable
+          expr: |
+            cairn:channel_unavailable > 0
+              or
+            (
+              sum_over_time(cairn:channel_unavailable[2m]) > 1
+                and ignoring (code)
+              sum_over_time(max without (code) (cairn:channel_unavailable)[2m:5s]) >= 12
             )
           for: 40s
           labels:
             severity: critical
           annotations:
             summary: "{{ $labels.channel }} is unavailable: {{ $labels.code }}"
-            description: "{{ $labels.channel }} cannot commit transactions. The channel dashboard lists the affected members and the next step."
+            description: "{{ $labels.channel }} cannot commit transactions, or could not for half of the last two minutes. The channel dashboard lists the affected members and the next step."
             runbook_url: docs/operations/alerts.md#cairnchannelunavailable
-        - alert: CairnNoLeader
+        - record: cairn:channel_leaderless
           expr: |
-            (
-              max by (job, namespace, cluster, channel, ledger) (cairn_raft_leader_id * ignoring (ledger) group_left (ledger) cairn:member) == 0
-                and
+            group by (job, namespace, cluster, channel, ledger) (
               (
-                max by (job, namespace, cluster, channel, ledger) (cairn_raft_cluster_size * ignoring (ledger) group_left (ledger) cairn:member) > 0
-                  or
-                max by (job, namespace, cluster, channel, ledger) (
+                max by (job, namespace, cluster, channel, ledger) (cairn_raft_leader_id * ignoring (ledger) group_left (ledger) cairn:member) == 0
+                  and on (job, namespace, cluster, channel, ledger)
+                (
                   cairn:member
-                    and ignoring (ledger) cairn_channel_health == 2
-                    and ignoring (ledger, code, member, severity) cairn_channel_problem{code="NO_VOTE"}
+                    and ignoring (ledger, code, member, severity)
+                  (
+                    cairn_raft_cluster_size > 0
+                      or
+                    (cairn_channel_health == 2 and ignoring (code, member, severity) cairn:problem{code="NO_VOTE"} > 0)
+                  )
                 )
               )
+                or
+              cairn:channel_unhealthy{instance=""} > 0
             )
               or
-            (
-              2 * count by (job, namespace, cluster, channel, ledger) (
-                max_over_time(cairn_raft_cluster_size[1h]) * ignoring (ledger) group_left (ledger) max_over_time(cairn:member[1h]) > 0
-                  unless ignoring (channel, ledger)
-                up == 1
-              )
-                >=
-              count by (job, namespace, cluster, channel, ledger) (
-                max_over_time(cairn_raft_cluster_size[1h]) * ignoring (ledger) group_left (ledger) max_over_time(cairn:member[1h]) > 0
-              )
-                unless
-              group by (job, namespace, cluster, channel, ledger) (cairn:member)
-            )
+            0 * (cairn:channel_leaderless > 0)
+        - alert: CairnNoLeader
+          expr: |
+            cairn:channel_leaderless > 0
+              or
+            (sum_over_time(cairn:channel_leaderless[2m]) > 1 and sum_over_time(cairn:channel_leaderless[2m:5s]) >= 12)
           for: 1m
           labels:
             severity: critical
           annotations:
             summary: "{{ $labels.channel }} has no leader"
-            description: No orderer has reported a leader for {{ $labels.channel }} for one minute. Unless this is only a scrape failure, the channel is rejecting submissions with NO_LEADER.
+            description: No orderer has reported a leader for {{ $labels.channel }} for at least one of the last two minutes. Unless this is only a scrape failure, the channel is rejecting submissions with NO_LEADER.
             runbook_url: docs/operations/alerts.md#cairnnoleader
         - alert: CairnSeveralLeaders
           expr: |
             sum by (job, namespace, cluster, channel, ledger) (
-              (cairn_raft_is_leader unless idelta(cairn_raft_is_leader[5m]) > 0)
-                * ignoring (ledger) group_left (ledger) cairn:member
+              (cairn_raft_is_leader offset 35s == 1 and min_over_time(cairn_raft_is_leader[35s]) == 1)
+                * ignoring (ledger) group_left (ledger) cairn:member offset 35s
             ) > 1
-          for: 30s
           labels:
             severity: critical
           annotations:
             summary: "{{ $labels.channel }} has {{ $value }} leaders"
             description: "{{ $value }} orderers report that they are the leader of {{ $labels.channel }}. This is normal only briefly, until a disconnected leader steps down."
             runbook_url: docs/operations/alerts.md#cairnseveralleaders
-        - alert: CairnMembersDown
+        - record: cairn:channel_members_missing
           expr: |
             max by (job, namespace, cluster, channel, ledger) (
               (cairn_raft_cluster_size - cairn_raft_active_nodes and cairn_raft_is_leader == 1)
                 * ignoring (ledger) group_left (ledger) cairn:member
-            ) > 0
+            )
+              or
+            max by (job, namespace, cluster, channel, ledger) (
+              (
+                sum without (code, member, severity) (cairn:problem{code=~"MEMBER_DOWN|MEMBER_APART|ROUTE_DOWN|CHANNEL_STOPPED"})
+                  and
+                cairn_raft_leader_id > 0
+              )
+                * ignoring (ledger) group_left (ledger) cairn:member
+            )
+              or
+            0 * (cairn:channel_members_missing > 0)
+        - alert: CairnMembersDown
+          expr: cairn:channel_members_missing > 0
           for: 1m
           labels:
             severity: warning
           annotations:
             summary: "Members of {{ $labels.channel }} are down: {{ $value }}"
-            description: The leader of {{ $labels.channel }} has received nothing from {{ $value }} of its voters for a minute.
+            description: The leader of {{ $labels.channel }} has been missing {{ $value }} of its members for a minute.
             runbook_url: docs/operations/alerts.md#cairnmembersdown
         - alert: CairnOneFailureFromStopping
           expr: |
-            max by (job, namespace, cluster, channel, ledger) (
+            cairn:channel_members_missing > 0
+              and on (job, namespace, cluster, channel, ledger)
+            (
+              cairn:member
+                and ignoring (ledger, code, member, severity)
               (
-                cairn_raft_active_nodes == floor(cairn_raft_cluster_size / 2) + 1
-                  and
-                cairn_raft_active_nodes < cairn_raft_cluster_size
-                  and
-                cairn_raft_is_leader == 1
+                (cairn_raft_active_nodes == floor(cairn_raft_cluster_size / 2) + 1 and cairn_raft_is_leader == 1)
+                  or
+                cairn:problem{code="NO_SPARE"} > 0
               )
-                * ignoring (ledger) group_left (ledger) cairn:member
             )
           for: 1m
           labels:
             severity: critical
           annotations:
             summary: "{{ $labels.channel }} cannot tolerate another failure"
-            description: Only a bare quorum of the voters of {{ $labels.channel }} is up ({{ $value }}). Ordering stops if one more fails.
+            description: Only a bare quorum of the voters of {{ $labels.channel }} is working. Ordering stops if one more fails.
             runbook_url: docs/operations/alerts.md#cairnonefailurefromstopping
         - alert: CairnManyLeaderChanges
           expr: |
@@ -155,7 +230,8 @@ spec:
         - alert: CairnFollowerLags
           expr: |
             max by (job, namespace, cluster, channel, ledger, peer) (
-              cairn_raft_follower_lag_blocks * ignoring (ledger, peer) group_left (ledger) cairn:member
+              (cairn_raft_follower_lag_blocks unless timestamp(cairn_raft_follower_lag_blocks) < ignoring (channel, peer) group_left () cairn:cutoff)
+                * ignoring (ledger, peer) group_left (ledger) cairn:member
             ) > 64
           for: 5m
           labels:
@@ -165,7 +241,10 @@ spec:
             description: "{{ $labels.peer }} is missing {{ $value }} committed blocks of {{ $labels.channel }} and has not caught up for 5 minutes."
             runbook_url: docs/operations/alerts.md#cairnfollowerlags
         - alert: CairnReleasesApart
-          expr: max without (channel) (cairn_raft_unread_peer_version) > 0
+          expr: |
+            max without (channel) (
+              cairn_raft_unread_peer_version unless timestamp(cairn_raft_unread_peer_version) < ignoring (channel, peer) group_left () cairn:cutoff
+            ) > 0
           for: 1m
           labels:
             severity: warning
@@ -201,7 +280,7 @@ spec:
             severity: critical
           annotations:
             summary: Most submissions to {{ $labels.channel }} are failing
-            description: "{{ $labels.channel }} is rejecting {{ $value | humanize }} transactions per second, not counting conflicts. The channel dashboard shows the error codes."
+            description: "{{ $labels.channel }} answers {{ $value | humanize }} submissions per second with an error, not counting conflicts. The channel dashboard shows the error codes."
             runbook_url: docs/operations/alerts.md#cairnsubmissionsfailing
     - name: cairn-blocks
       rules:
@@ -255,9 +334,9 @@ spec:
             runbook_url: docs/operations/alerts.md#cairnchannelfailed
         - alert: CairnChannelMissing
           expr: |
-            group without (code, member, severity) (cairn_channel_problem{code="DATA_LOST"})
+            group without (code, member, severity) (cairn:problem{code="DATA_LOST"} > 0)
               unless
-            cairn_channel_status
+            (cairn_channel_status unless timestamp(cairn_channel_status) < ignoring (channel) group_left () cairn:cutoff)
           for: 2m
           labels:
             severity: warning
@@ -291,7 +370,7 @@ spec:
             description: "{{ $labels.channel }} is committing blocks, but no checkpoint has been certified for {{ $value | humanizeDuration }}. New transactions cannot be proved, and membership changes cannot complete."
             runbook_url: docs/operations/alerts.md#cairnnotcertified
         - alert: CairnDataDamaged
-          expr: cairn_store_damaged_records > 0
+          expr: cairn_store_damaged_records > 0 unless timestamp(cairn_store_damaged_records) < ignoring (channel) group_left () cairn:cutoff
           for: 2m
           labels:
             severity: critical
@@ -328,7 +407,7 @@ spec:
           expr: |
             up == 0
               and on (job, namespace, cluster, instance)
-            (max_over_time(cairn_build_info[1h]) or max_over_time(cairn_postgres_working[1h]) or ALERTS{alertname="CairnOrdererDown"})
+            (max_over_time(cairn_build_info[1d]) or max_over_time(cairn_postgres_working[1d]) or ALERTS{alertname="CairnOrdererDown"})
               or
             up{job=~".*cairn.*"} == 0
           for: 1m
@@ -338,8 +417,16 @@ spec:
             summary: "{{ $labels.instance }} is unreachable"
             description: Prometheus has been unable to scrape {{ $labels.instance }} for one minute.
             runbook_url: docs/operations/alerts.md#cairnordererdown
+        - alert: CairnOrdererRestarting
+          expr: changes(process_start_time_seconds[15m]) >= 3 and ignoring (version) last_over_time(cairn_build_info[15m])
+          labels:
+            severity: warning
+          annotations:
+            summary: "{{ $labels.instance }} keeps restarting"
+            description: "{{ $labels.instance }} has restarted {{ $value }} times in 15 minutes. Its channels lose a member each time."
+            runbook_url: docs/operations/alerts.md#cairnordererrestarting
         - alert: CairnNatsDisconnected
-          expr: cairn_transport_connected == 0
+          expr: cairn_transport_connected == 0 unless timestamp(cairn_transport_connected) < cairn:cutoff
           for: 30s
           labels:
             severity: critical
@@ -348,7 +435,7 @@ spec:
             description: "{{ $labels.instance }} is running but disconnected: it neither votes nor serves requests until NATS is back."
             runbook_url: docs/operations/alerts.md#cairnnatsdisconnected
         - alert: CairnPeerSilent
-          expr: cairn_transport_peer_silent_seconds > 30
+          expr: cairn_transport_peer_silent_seconds > 30 unless timestamp(cairn_transport_peer_silent_seconds) < ignoring (peer) group_left () cairn:cutoff
           for: 2m
           labels:
             severity: warning
@@ -357,7 +444,7 @@ spec:
             description: "{{ $labels.peer }} has been silent for {{ $value | humanizeDuration }}. If it is running, the route between the NATS servers of the two orderers is down."
             runbook_url: docs/operations/alerts.md#cairnpeersilent
         - alert: CairnAwaitingConsent
-          expr: cairn_channel_awaiting_consent > 0
+          expr: cairn_channel_awaiting_consent > 0 unless timestamp(cairn_channel_awaiting_consent) < cairn:cutoff
           for: 1m
           labels:
             severity: warning
@@ -366,7 +453,9 @@ spec:
             description: "{{ $labels.instance }} is invited to a channel, but receives no blocks until its owner joins it."
             runbook_url: docs/operations/alerts.md#cairnawaitingconsent
         - alert: CairnNatsServerMissing
-          expr: cairn_transport_reachable_servers < max_over_time(cairn_transport_reachable_servers[1d])
+          expr: |
+            cairn_transport_reachable_servers < max_over_time(cairn_transport_reachable_servers[1d])
+              unless timestamp(cairn_transport_reachable_servers) < cairn:cutoff
           for: 3m
           labels:
             severity: warning
@@ -375,7 +464,7 @@ spec:
             description: The NATS server that {{ $labels.instance }} uses reaches fewer servers than it did within the last day ({{ $value }}, including itself). A server is down or frozen, or a route is broken.
             runbook_url: docs/operations/alerts.md#cairnnatsservermissing
         - alert: CairnOnFallbackServer
-          expr: cairn_transport_on_fallback_server == 1
+          expr: cairn_transport_on_fallback_server == 1 unless timestamp(cairn_transport_on_fallback_server) < cairn:cutoff
           for: 3m
           labels:
             severity: warning
@@ -436,7 +525,7 @@ spec:
             description: After the certificate expires, browsers and applications cannot connect to the REST API of {{ $labels.instance }}.
             runbook_url: docs/operations/alerts.md#cairnhttpscertificateexpires
         - alert: CairnRestApiClosed
-          expr: cairn_http_auth_unavailable > 0
+          expr: cairn_http_auth_unavailable > 0 unless timestamp(cairn_http_auth_unavailable) < cairn:cutoff
           for: 1m
           labels:
             severity: critical
@@ -490,9 +579,8 @@ spec:
             runbook_url: docs/operations/alerts.md#cairndiskfilling
         - alert: CairnDiskAlmostFull
           expr: |
-            cairn_store_disk_free_bytes < 512 * 1024 * 1024
-              or
-            (cairn_store_disk_free_bytes and cairn_store_disk_room_bytes == 0)
+            (cairn_store_disk_free_bytes < 512 * 1024 * 1024 or (cairn_store_disk_free_bytes and cairn_store_disk_room_bytes == 0))
+              unless timestamp(cairn_store_disk_free_bytes) < cairn:cutoff
           for: 1m
           labels:
             severity: critical

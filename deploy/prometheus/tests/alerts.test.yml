@@ -221,6 +221,8 @@ tests:
         alertname: CairnTablesBehind
       - eval_time: 50m
         alertname: CairnRowsRefused
+      - eval_time: 50m
+        alertname: CairnOrdererRestarting
   - name: "a channel that nobody leads"
     interval: 15s
     input_series:
@@ -251,10 +253,22 @@ tests:
             exp_annotations:
               summary: "mychannel has no leader"
               runbook_url: docs/operations/alerts.md#cairnnoleader
-              description: "No orderer has reported a leader for mychannel for one minute. Unless this is only a scrape failure, the channel is rejecting submissions with NO_LEADER."
+              description: "No orderer has reported a leader for mychannel for at least one of the last two minutes. Unless this is only a scrape failure, the channel is rejecting submissions with NO_LEADER."
   - name: "a channel whose members are all gone"
     interval: 15s
     input_series:
+      - series: 'cairn_channel_info{job="cairn",channel="mychannel",instance="orderer1",ledger="ab12"}'
+        values: "1x8"
+      - series: 'cairn_build_info{job="cairn",instance="orderer1",version="0.11.0"}'
+        values: "1x8"
+      - series: 'cairn_channel_info{job="cairn",channel="mychannel",instance="orderer2",ledger="ab12"}'
+        values: "1x8"
+      - series: 'cairn_build_info{job="cairn",instance="orderer2",version="0.11.0"}'
+        values: "1x8"
+      - series: 'cairn_channel_info{job="cairn",channel="mychannel",instance="orderer3",ledger="ab12"}'
+        values: "1x8"
+      - series: 'cairn_build_info{job="cairn",instance="orderer3",version="0.11.0"}'
+        values: "1x100"
       - series: 'cairn_raft_cluster_size{job="cairn",channel="mychannel",instance="orderer1"}'
         values: "3x8"
       - series: 'cairn_raft_cluster_size{job="cairn",channel="mychannel",instance="orderer2"}'
@@ -269,6 +283,12 @@ tests:
         values: "1x8 0x100"
       - series: 'up{job="cairn",instance="orderer3"}'
         values: "1x100"
+    promql_expr_test:
+      - expr: cairn:channel_known
+        eval_time: 20m
+        exp_samples:
+          - labels: 'cairn:channel_known{job="cairn",channel="mychannel",ledger="ab12"}'
+            value: 1
     alert_rule_test:
       - eval_time: 20m
         alertname: CairnNoLeader
@@ -276,11 +296,12 @@ tests:
           - exp_labels:
               job: cairn
               channel: mychannel
+              ledger: ab12
               severity: critical
             exp_annotations:
               summary: "mychannel has no leader"
               runbook_url: docs/operations/alerts.md#cairnnoleader
-              description: "No orderer has reported a leader for mychannel for one minute. Unless this is only a scrape failure, the channel is rejecting submissions with NO_LEADER."
+              description: "No orderer has reported a leader for mychannel for at least one of the last two minutes. Unless this is only a scrape failure, the channel is rejecting submissions with NO_LEADER."
   - name: "two that say they lead: for a moment it is normal, longer it is not"
     interval: 15s
     input_series:
@@ -358,7 +379,7 @@ tests:
             exp_annotations:
               summary: "Members of mychannel are down: 1"
               runbook_url: docs/operations/alerts.md#cairnmembersdown
-              description: "The leader of mychannel has received nothing from 1 of its voters for a minute."
+              description: "The leader of mychannel has been missing 1 of its members for a minute."
       - eval_time: 4m
         alertname: CairnOneFailureFromStopping
         exp_alerts:
@@ -369,7 +390,7 @@ tests:
             exp_annotations:
               summary: "mychannel cannot tolerate another failure"
               runbook_url: docs/operations/alerts.md#cairnonefailurefromstopping
-              description: "Only a bare quorum of the voters of mychannel is up (2). Ordering stops if one more fails."
+              description: "Only a bare quorum of the voters of mychannel is working. Ordering stops if one more fails."
       - eval_time: 4m
         alertname: CairnNoLeader
   - name: "one of five is gone: one more may go"
@@ -392,7 +413,7 @@ tests:
             exp_annotations:
               summary: "Members of mychannel are down: 1"
               runbook_url: docs/operations/alerts.md#cairnmembersdown
-              description: "The leader of mychannel has received nothing from 1 of its voters for a minute."
+              description: "The leader of mychannel has been missing 1 of its members for a minute."
       - eval_time: 4m
         alertname: CairnOneFailureFromStopping
   - name: "the leader changes every two minutes, between two orderers"
@@ -943,6 +964,28 @@ tests:
               summary: "orderer1 is unreachable"
               runbook_url: docs/operations/alerts.md#cairnordererdown
               description: "Prometheus has been unable to scrape orderer1 for one minute."
+  - name: "one orderer keeps crashing, and another is upgraded and rolled back"
+    interval: 15s
+    input_series:
+      - series: 'process_start_time_seconds{job="cairn",instance="orderer1"}'
+        values: "1 stale 20 stale 50 stale 80 stale"
+      - series: 'cairn_build_info{job="cairn",instance="orderer1",version="0.11.0"}'
+        values: "1 stale 1 stale 1 stale 1 stale"
+      - series: 'process_start_time_seconds{job="cairn",instance="orderer2"}'
+        values: "1 stale 20 stale 50x4"
+      - series: 'cairn_build_info{job="cairn",instance="orderer2",version="0.11.0"}'
+        values: "1x8"
+      - series: 'process_start_time_seconds{job="cairn",instance="another-service"}'
+        values: "1+15x8"
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: CairnOrdererRestarting
+        exp_alerts:
+          - exp_labels: { job: cairn, instance: orderer1, severity: warning }
+            exp_annotations:
+              summary: "orderer1 keeps restarting"
+              runbook_url: docs/operations/alerts.md#cairnordererrestarting
+              description: "orderer1 has restarted 3 times in 15 minutes. Its channels lose a member each time."
   - name: "a cairn postgres that does not answer, in a job of any name"
     interval: 15s
     input_series:
@@ -1584,7 +1627,7 @@ tests:
             exp_annotations:
               summary: "mychannel is unavailable: NO_QUORUM"
               runbook_url: docs/operations/alerts.md#cairnchannelunavailable
-              description: "mychannel cannot commit transactions. The channel dashboard lists the affected members and the next step."
+              description: "mychannel cannot commit transactions, or could not for half of the last two minutes. The channel dashboard lists the affected members and the next step."
   - name: a locked-out writer is a failure, but conflicts, a freeze, a burst and a minority are not
     interval: 15s
     input_series:
@@ -1646,7 +1689,7 @@ tests:
             exp_annotations:
               summary: "Most submissions to mychannel are failing"
               runbook_url: docs/operations/alerts.md#cairnsubmissionsfailing
-              description: "mychannel is rejecting 2 transactions per second, not counting conflicts. The channel dashboard shows the error codes."
+              description: "mychannel answers 2 submissions per second with an error, not counting conflicts. The channel dashboard shows the error codes."
   - name: the latency and the failures are recorded for the overview
     interval: 15s
     input_series:
@@ -1664,10 +1707,11 @@ tests:
         exp_samples:
           - labels: 'cairn:submit_seconds:p99_2m{job="cairn",channel="mychannel",instance="orderer1"}'
             value: 0.99
-      - expr: cairn:submit_failures:rate2m
+      # Prometheus 2 and 3 round the last bit of a rate differently.
+      - expr: round(cairn:submit_failures:rate2m, 0.5)
         eval_time: 4m
         exp_samples:
-          - labels: 'cairn:submit_failures:rate2m{job="cairn",channel="mychannel",instance="orderer1"}'
+          - labels: '{job="cairn",channel="mychannel",instance="orderer1"}'
             value: 2
   - name: a restored member reports a missing leader, unless it is catching up from one
     interval: 15s

@@ -2,7 +2,7 @@
  * Stands in for Grafana's Prometheus data source, which has no Apache-licensed package: it resolves
  * a dashboard's variables, runs a panel's queries, and returns data frames of the same shape.
  */
-import { labelValues, queryRange, type Series } from '@cairn/grafana';
+import { queryRange, type Series } from '@cairn/grafana';
 import type { FieldDTO, FieldType } from '@grafana/data';
 
 /** The data to show. Times are in seconds. */
@@ -62,10 +62,10 @@ function interpolate(expression: string, view: View, interval?: string): string 
 export async function withDefaults(view: View, list: readonly Variable[]): Promise<View> {
   const variables = { ...view.variables };
   for (const { name, definition = '', multi, allValue } of list) {
-    const [, selector, label = ''] = /^label_values\((.+), (\w+)\)$/.exec(definition) ?? [];
-    if (selector === undefined || name in variables) continue;
-    const match = interpolate(selector, { ...view, variables });
-    const options = await labelValues(view.prometheus, match, label);
+    const [, expr] = /^query_result\((.+)\)$/.exec(definition) ?? [];
+    if (expr === undefined || name in variables) continue;
+    const series = await query({ expr, instant: true }, { ...view, variables });
+    const options = series.flatMap(({ labels }) => labels[name] ?? []).sort();
     variables[name] = multi === true ? (allValue ?? options.join('|')) : (options[0] ?? '');
   }
   return { ...view, variables };

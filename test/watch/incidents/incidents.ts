@@ -18,8 +18,10 @@ export interface Incident extends Diagnosis {
   readonly isIdle?: boolean;
   /** The diagnosis if only the observer is scraped. By default, it is the same. */
   readonly fromFollower?: Diagnosis;
-  /** Every critical alert. The first one pages, and inhibits the others. */
+  /** Every critical alert, in alphabetical order. */
   readonly critical: readonly string[];
+  /** The critical alerts that do not page, because another one explains them. */
+  readonly inhibited?: readonly string[];
   /** Warnings that must be active. A busy machine can add others. */
   readonly warnings?: readonly string[];
   inject(stage: Stage): unknown;
@@ -73,6 +75,7 @@ export const incidents: readonly Incident[] = [
     verdict: 'unavailable',
     cause: 'MAJORITY_FULL',
     critical: ['CairnChannelUnavailable', 'CairnDiskAlmostFull', 'CairnSubmissionsFailing'],
+    inhibited: ['CairnSubmissionsFailing'],
     inject({ cluster, setFreeBytes }) {
       for (const name of cluster.names) setFreeBytes(name, 50 * MIB);
     },
@@ -91,6 +94,7 @@ export const incidents: readonly Incident[] = [
     verdict: 'unavailable',
     cause: 'NO_QUORUM',
     critical: ['CairnChannelUnavailable', 'CairnNoLeader'],
+    inhibited: ['CairnNoLeader'],
     warnings: ['CairnOrdererDown'],
     inject: ({ cluster, leader, follower }) =>
       Promise.all([cluster.kill(leader), cluster.kill(follower)]),
@@ -110,6 +114,7 @@ export const incidents: readonly Incident[] = [
     cause: 'NATS_DISCONNECTED',
     fromFollower: { verdict: 'unknown', cause: 'NATS_DISCONNECTED', member: 'observer' },
     critical: ['CairnChannelUnavailable', 'CairnNatsDisconnected', 'CairnNoLeader'],
+    inhibited: ['CairnNoLeader'],
     inject: ({ cluster }) => cluster.stopNats(),
   },
   {
