@@ -8,6 +8,7 @@ import { fabricPeerBench } from './fabric/commits.ts';
 import { fabricBench } from './fabric/fabric.ts';
 import { keysBench } from './keys/keys.ts';
 import { mixedBench } from './mixed/mixed.ts';
+import { monitoringBench } from './monitoring/monitoring.ts';
 import { describeFlags, UsageError } from './options.ts';
 import { overloadBench } from './overload.ts';
 import { peersBench } from './peers.ts';
@@ -33,6 +34,7 @@ const benches: readonly Bench[] = [
   fabricBench,
   fabricPeerBench,
   postgresBench,
+  monitoringBench,
   profileBench,
   keysBench,
 ];
