@@ -79,7 +79,8 @@ const leaderlessIn = (window: Window): string =>
 /** 0 in each step without a leader. Members that have lost NATS cannot tell, unless many have. */
 export const leaderlessInStep = `0 * ${worstOf(leaderlessIn)} and on () (${step.maxOf(problem('code="NO_LEADER"'))} or ${natsOutageIn(step)})`;
 
-const blamed = step.maxOf(problem('member!=""'));
+/** The excluded codes name the leader, but describe the view of the member that reports them. */
+const blamed = step.maxOf(problem('member!="",code!~"NOT_REPORTED|LEADER_UNREACHABLE"'));
 
 /** A member that is cut off reports the others as down, so the members that kept a leader decide. */
 export const membersAtFaultInStep = `group by (member) (${firstOf([], `${blamed} unless on (instance) ${step.maxOf(withoutLeader)}`, blamed)})`;

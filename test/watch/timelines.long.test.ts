@@ -3,7 +3,7 @@ import { describe, test } from 'vitest';
 import { hasPromtool } from './promtool.ts';
 import { ALL, check, type Phase, queryOf, type State, seriesOf } from './synthetic.ts';
 
-const [HEALTHY, DEGRADED, UNKNOWN, UNAVAILABLE] = [0, 1, 2, 3];
+const [HEALTHY, NOT_REPORTED, DEGRADED, UNKNOWN, UNAVAILABLE] = [0, 0.5, 1, 2, 3];
 const FAULT_AT_SECONDS = 4_830;
 
 const monitors = [5, 30].flatMap((intervalSeconds) =>
@@ -28,6 +28,13 @@ describe.skipIf(!hasPromtool).each(monitors)(
         'a stalled leader',
         { problems: [{ code: 'COMMIT_STALLED', members: [] }] },
         UNAVAILABLE,
+        null,
+        [],
+      ],
+      [
+        'a new leader without a report',
+        { problems: [{ code: 'NOT_REPORTED', members: ['orderer1'] }] },
+        NOT_REPORTED,
         null,
         [],
       ],

@@ -27,7 +27,9 @@ export const monitoringBench: Bench = {
     const options = readFlags(flags, words);
     const parts = { timelines: runTimelines, channels: runChannels };
     const names = options.parts.split(',');
-    for (const name of names.map((each) => parseChoice('parts', each, ['timelines', 'channels'])))
+    for (const name of names.map((each) =>
+      parseChoice('parts', each, ['timelines', 'channels'] as const),
+    ))
       await withWorkspace(options.folder, (workspace) => parts[name](options, workspace));
   },
 };
