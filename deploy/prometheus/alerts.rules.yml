@@ -276,10 +276,16 @@ groups:
           summary: "{{ $labels.channel }} has frequent leader changes"
           description: "The leader of {{ $labels.channel }} has changed {{ $value | humanize }} times in 15 minutes, excluding leadership transfers. Each change pauses ordering for one or two seconds."
           runbook_url: docs/operations/alerts.md#cairnmanyleaderchanges
+      # At a high write rate, a distant member that keeps pace is many blocks behind. The leader
+      # measures the lag in time, and then reports no problem.
       - alert: CairnFollowerLags
         expr: |
           max by (job, namespace, cluster, channel, ledger, peer) (
-            (cairn_raft_follower_lag_blocks unless timestamp(cairn_raft_follower_lag_blocks) < ignoring (channel, peer) group_left () cairn:cutoff)
+            (
+              (cairn_raft_follower_lag_blocks unless timestamp(cairn_raft_follower_lag_blocks) < ignoring (channel, peer) group_left () cairn:cutoff)
+                unless ignoring (peer)
+              (cairn_channel_health == 0 unless ignoring (code, member, severity) cairn:problem > 0)
+            )
               * ignoring (ledger, peer) group_left (ledger) cairn:member
           ) > 64
         for: 5m

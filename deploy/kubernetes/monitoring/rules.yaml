@@ -230,7 +230,11 @@ spec:
         - alert: CairnFollowerLags
           expr: |
             max by (job, namespace, cluster, channel, ledger, peer) (
-              (cairn_raft_follower_lag_blocks unless timestamp(cairn_raft_follower_lag_blocks) < ignoring (channel, peer) group_left () cairn:cutoff)
+              (
+                (cairn_raft_follower_lag_blocks unless timestamp(cairn_raft_follower_lag_blocks) < ignoring (channel, peer) group_left () cairn:cutoff)
+                  unless ignoring (peer)
+                (cairn_channel_health == 0 unless ignoring (code, member, severity) cairn:problem > 0)
+              )
                 * ignoring (ledger, peer) group_left (ledger) cairn:member
             ) > 64
           for: 5m

@@ -644,6 +644,18 @@ tests:
               summary: "orderer3 is behind on mychannel"
               runbook_url: docs/operations/alerts.md#cairnfollowerlags
               description: "orderer3 is missing 1560 committed blocks of mychannel and has not caught up for 5 minutes."
+  - name: "a distant member that keeps pace"
+    interval: 15s
+    input_series:
+      - series: 'cairn_channel_info{job="cairn",channel="mychannel",instance="orderer1",ledger="ab12"}'
+        values: "1x60"
+      - series: 'cairn_channel_health{job="cairn",channel="mychannel",instance="orderer1"}'
+        values: "0x60"
+      - series: 'cairn_raft_follower_lag_blocks{job="cairn",channel="mychannel",instance="orderer1",peer="orderer3"}'
+        values: "125x60"
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: CairnFollowerLags
   - name: "releases that are too far apart"
     interval: 15s
     input_series:

@@ -197,7 +197,7 @@ export const metricTable = {
   ),
   cairn_submit_refused_total: perChannelAndReason(
     'code',
-    'Transactions rejected by this orderer, by error code.',
+    'Transactions that ended with an error on this orderer, by error code.',
     submissionCodes,
     ({ channel }) => channel.counters.rejected,
   ),
