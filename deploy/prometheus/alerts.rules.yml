@@ -30,31 +30,40 @@ groups:
   - name: cairn-memory
     interval: 15s
     rules:
-      # The current time, for each scraped orderer and for each channel that it is a member of.
+      # The current time, for each scraped orderer and for each channel that it is a member of. A member
+      # that has lost its data exports only a verdict. If the target has a `version` label, Prometheus
+      # renames the orderer's own to `exported_version`.
       - record: cairn:seen
         expr: |
           time() * (
-            group without (version) (cairn_build_info unless timestamp(cairn_build_info) < ignoring (version) group_left () cairn:cutoff)
+            group without (version, exported_version) (cairn_build_info unless timestamp(cairn_build_info) < ignoring (version, exported_version) group_left () cairn:cutoff)
               or
             (
               (cairn_channel_info unless timestamp(cairn_channel_info) < ignoring (channel, ledger) group_left () cairn:cutoff)
                 and ignoring (ledger)
               cairn_raft_cluster_size > 0
             )
+              or
+            (
+              group without () (cairn:last_seen{channel!=""})
+                and ignoring (ledger)
+              (cairn_channel_health unless ignoring (ledger) cairn_channel_info)
+            )
           )
       - record: cairn:last_seen
         expr: max_over_time(cairn:seen[1d])
       # 1 for a known channel, and 0 for a removed one. The members of the channel's last hour decide:
-      # it was removed if most of them have since been scraped without it.
+      # it was removed if most of them have since been scraped without it. `topk` counts a member
+      # once, even if a rollout has changed its labels.
       - record: cairn:channel_known
         expr: |
           avg by (job, namespace, cluster, channel, ledger) (
             (
-              cairn:last_seen{channel!=""}
+              topk by (job, namespace, cluster, instance, channel, ledger) (1, cairn:last_seen{channel!=""})
                 > on (job, namespace, cluster, channel, ledger) group_left ()
               max by (job, namespace, cluster, channel, ledger) (cairn:last_seen) - 3600
             )
-              >= bool ignoring (channel, ledger) group_left ()
+              >= bool ignoring (channel, ledger, version) group_left ()
             cairn:last_seen{channel=""}
           ) >= bool 0.5
   - name: cairn-leadership
@@ -75,7 +84,7 @@ groups:
             or
           (cairn_raft_cluster_size >= bool 0 unless ignoring (ledger) cairn_channel_info)
             or
-          0 * (cairn:member > 0)
+          (0 * (cairn:member > 0) unless ignoring (ledger) (cairn_channel_info unless timestamp(cairn_channel_info) < ignoring (channel, ledger) group_left () cairn:cutoff))
       # The problems that each member reports. A follower relays those of its leader.
       - record: cairn:problem
         expr: |
@@ -85,7 +94,8 @@ groups:
       # The verdict of a channel that is not healthy, on each member that determines it. If any members
       # have a leader, they decide, even if they run 0.9 and report no verdict. A member without NATS
       # reports "unknown" (2), but if half of the voters do, the channel is unavailable (3). A known
-      # channel that no member reports is "unknown", and has no `instance`.
+      # channel that no member reports is "unknown", and has no `instance`. A removed member's copy
+      # has neither a size nor a verdict, and does not count.
       - record: cairn:channel_unhealthy
         expr: |
           (
@@ -121,7 +131,11 @@ groups:
             )
           )
             or
-          (2 * (cairn:channel_known > 0) unless on (job, namespace, cluster, channel, ledger) cairn:member > 0)
+          (
+            2 * (cairn:channel_known > 0)
+              unless on (job, namespace, cluster, channel, ledger)
+            (cairn:member > 0 and ignoring (ledger) (cairn_raft_cluster_size > 0 or cairn_channel_health))
+          )
             or
           0 * (cairn:channel_unhealthy > 0)
       - record: cairn:channel_unavailable
@@ -189,13 +203,15 @@ groups:
           runbook_url: docs/operations/alerts.md#cairnnoleader
       # Orderers are scraped at different times, so the last sample of a former leader can outlast the
       # first sample of its successor. Two orderers led at the same time only if both did so in the
-      # scrapes before and after one instant, which is 35 s ago.
+      # scrapes before and after one instant, which is 35 s ago. The delay allows for clock skew
+      # between scrapers.
       - alert: CairnSeveralLeaders
         expr: |
           sum by (job, namespace, cluster, channel, ledger) (
             (cairn_raft_is_leader offset 35s == 1 and min_over_time(cairn_raft_is_leader[35s]) == 1)
               * ignoring (ledger) group_left (ledger) cairn:member offset 35s
           ) > 1
+        for: 15s
         labels:
           severity: critical
         annotations:

@@ -41,12 +41,18 @@ const worstOf = (inWindow: (window: Window) => string): string =>
     `(${inWindow(step)}) unless on () ${isLongStep}`,
   );
 
+/** The members whose targets were missing. Scrapes are staggered, so counts can differ by one. */
+function unlistedIn(length: string): string {
+  const scrapes = `count_over_time(${health}[${length}])`;
+  return `${scrapes} < scalar(max(${scrapes})) - 1`;
+}
+
 /**
  * The worst verdict of each member that was scraped throughout the window. Only these members can show
  * that the channel worked, because the last report of a killed member is usually good.
  */
 const verdictsIn = ({ length, maxOf }: Window): string =>
-  `(${maxOf(health)} and ${unchecked(health)} unless on (instance) min_over_time(${up}[${length}]) == 0)`;
+  `(${maxOf(health)} and ${unchecked(health)} unless on (instance) (min_over_time(${up}[${length}]) == 0 or ${unlistedIn(length)}))`;
 
 const natsOutageIn = (window: Window): string =>
   `group(${natsOutageOf(window.maxOf(disconnected))})`;

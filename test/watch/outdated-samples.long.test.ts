@@ -11,6 +11,7 @@ import {
   type Phase,
   pages,
   queryOf,
+  type State,
   seriesOf,
 } from './synthetic.ts';
 
@@ -168,6 +169,66 @@ describe.skipIf(!hasPromtool)('a silent channel', () => {
     return check(seriesOf(phases, monitor), monitor, [
       [pages, 2 * HOUR_SECONDS + 1_500, ['alertname', 'CairnNoLeader']],
     ]);
+  });
+});
+
+describe.skipIf(!hasPromtool)('a channel is not taken for removed, or for running,', () => {
+  const monitor = { intervalSeconds: 15, marksStale: true };
+  const noLeader = firing('alertname="CairnNoLeader"');
+  const withLabel = (phases: readonly Phase[], label: string) =>
+    seriesOf(phases, monitor).map(({ series, values }) => ({
+      series: series.replace('version=', 'exported_version=').replace('{', `{${label},`),
+      values,
+    }));
+
+  test.each<[string, State, State]>([
+    ['if most members lose their disks', { down: [3], emptied: [1, 2] }, { down: ALL }],
+    ['if only a removed member keeps running', { removed: [3] }, { down: [1, 2], removed: [3] }],
+  ])('%s', (_name, before, after) =>
+    check(
+      seriesOf(
+        [
+          [60, {}],
+          [90, before],
+          [300, after],
+        ],
+        monitor,
+      ),
+      monitor,
+      [[noLeader, 420, 1]],
+    ),
+  );
+
+  test('if its targets have a `version` label', () =>
+    check(
+      withLabel(
+        [
+          [60, {}],
+          [300, { down: ALL }],
+        ],
+        'version="v1"',
+      ),
+      monitor,
+      [[noLeader, 330, 1]],
+    ));
+
+  test('if it is removed after a rollout has changed the labels of its members', () => {
+    const old = withLabel(
+      [
+        [60, {}],
+        [420, { unlisted: ALL }],
+      ],
+      'revision="a"',
+    );
+    const current = withLabel(
+      [
+        [60, { unlisted: ALL }],
+        [120, {}],
+        [300, { left: ALL }],
+      ],
+      'revision="b"',
+    );
+    return check([...old, ...current], monitor, [[ever(noLeader), 460, null]]);
   });
 });
 

@@ -26,6 +26,10 @@ export interface State {
   readonly unlisted?: readonly number[];
   /** Running without the channel. */
   readonly left?: readonly number[];
+  /** Removed from the channel, but keeping its copy. */
+  readonly removed?: readonly number[];
+  /** Running on an empty disk, with the channel in its configuration. */
+  readonly emptied?: readonly number[];
   /** Further problems that the leader reports. */
   readonly problems?: readonly HealthProblem[];
 }
@@ -81,6 +85,16 @@ function scrapeOf(self: number, state: State): Record<string, number> {
     process_start_time_seconds: 0,
   };
   if (left.includes(self)) return ofProcess;
+  const channel = 'channel="mychannel",';
+  if (state.emptied?.includes(self))
+    return { ...ofProcess, [`cairn_channel_health ${channel}`]: verdicts.indexOf('unknown') };
+  if (state.removed?.includes(self)) {
+    const copy = {
+      [`cairn_channel_info ${channel}ledger="a"`]: 1,
+      [`cairn_raft_cluster_size ${channel}`]: 0,
+    };
+    return { ...ofProcess, ...copy, [`cairn_raft_leader_id ${channel}`]: 0 };
+  }
   const { verdict, cause, failuresTolerated, leader, problems, leaderId, heard } = healthAt(
     self,
     state,
@@ -111,7 +125,7 @@ function scrapeOf(self: number, state: State): Record<string, number> {
     ),
   ];
   const entries = ofChannel.flatMap(([name, value, labels = '']) =>
-    value === null ? [] : [[`${name} channel="mychannel",${labels}`, value]],
+    value === null ? [] : [[`${name} ${channel}${labels}`, value]],
   );
   return { ...ofProcess, ...Object.fromEntries(entries) };
 }

@@ -63,6 +63,14 @@ describe.skipIf(!hasPromtool).each(monitors)(
       ),
     );
 
+    test.runIf(monitor.intervalSeconds === 5)(
+      'a lost quorum is shown if the dead targets leave discovery',
+      () =>
+        check(withFault([45, { down: [1, 2], unlisted: [1, 2] }]), monitor, [
+          [verdict(3_600), 7_200, UNAVAILABLE],
+        ]),
+    );
+
     test('a rolling restart within one step is not an outage', () => {
       const steps = ALL.flatMap((each): Phase[] => [
         [30, { down: [each] }],

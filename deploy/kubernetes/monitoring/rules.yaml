@@ -13,12 +13,18 @@ spec:
         - record: cairn:seen
           expr: |
             time() * (
-              group without (version) (cairn_build_info unless timestamp(cairn_build_info) < ignoring (version) group_left () cairn:cutoff)
+              group without (version, exported_version) (cairn_build_info unless timestamp(cairn_build_info) < ignoring (version, exported_version) group_left () cairn:cutoff)
                 or
               (
                 (cairn_channel_info unless timestamp(cairn_channel_info) < ignoring (channel, ledger) group_left () cairn:cutoff)
                   and ignoring (ledger)
                 cairn_raft_cluster_size > 0
+              )
+                or
+              (
+                group without () (cairn:last_seen{channel!=""})
+                  and ignoring (ledger)
+                (cairn_channel_health unless ignoring (ledger) cairn_channel_info)
               )
             )
         - record: cairn:last_seen
@@ -27,11 +33,11 @@ spec:
           expr: |
             avg by (job, namespace, cluster, channel, ledger) (
               (
-                cairn:last_seen{channel!=""}
+                topk by (job, namespace, cluster, instance, channel, ledger) (1, cairn:last_seen{channel!=""})
                   > on (job, namespace, cluster, channel, ledger) group_left ()
                 max by (job, namespace, cluster, channel, ledger) (cairn:last_seen) - 3600
               )
-                >= bool ignoring (channel, ledger) group_left ()
+                >= bool ignoring (channel, ledger, version) group_left ()
               cairn:last_seen{channel=""}
             ) >= bool 0.5
     - name: cairn-leadership
@@ -47,7 +53,7 @@ spec:
               or
             (cairn_raft_cluster_size >= bool 0 unless ignoring (ledger) cairn_channel_info)
               or
-            0 * (cairn:member > 0)
+            (0 * (cairn:member > 0) unless ignoring (ledger) (cairn_channel_info unless timestamp(cairn_channel_info) < ignoring (channel, ledger) group_left () cairn:cutoff))
         - record: cairn:problem
           expr: |
             (cairn_channel_problem unless timestamp(cairn_channel_problem) < ignoring (channel, code, member, severity) group_left () cairn:cutoff)
@@ -88,7 +94,11 @@ spec:
               )
             )
               or
-            (2 * (cairn:channel_known > 0) unless on (job, namespace, cluster, channel, ledger) cairn:member > 0)
+            (
+              2 * (cairn:channel_known > 0)
+                unless on (job, namespace, cluster, channel, ledger)
+              (cairn:member > 0 and ignoring (ledger) (cairn_raft_cluster_size > 0 or cairn_channel_health))
+            )
               or
             0 * (cairn:channel_unhealthy > 0)
         - record: cairn:channel_unavailable
@@ -154,6 +164,7 @@ spec:
               (cairn_raft_is_leader offset 35s == 1 and min_over_time(cairn_raft_is_leader[35s]) == 1)
                 * ignoring (ledger) group_left (ledger) cairn:member offset 35s
             ) > 1
+          for: 15s
           labels:
             severity: critical
           annotations:

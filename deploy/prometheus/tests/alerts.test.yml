@@ -320,7 +320,7 @@ tests:
     alert_rule_test:
       - eval_time: 2m30s
         alertname: CairnSeveralLeaders
-      - eval_time: 6m30s
+      - eval_time: 7m
         alertname: CairnSeveralLeaders
         exp_alerts:
           - exp_labels:
