@@ -44,7 +44,7 @@ const worstOf = (inWindow: (window: Window) => string): string =>
 /** The members whose targets were missing. Scrapes are staggered, so counts can differ by one. */
 function unlistedIn(length: string): string {
   const scrapes = `count_over_time(${health}[${length}])`;
-  return `${scrapes} < scalar(max(${scrapes})) - 1`;
+  return `${scrapes} < on () group_left () (max(${scrapes}) - 1)`;
 }
 
 /**
