@@ -18,7 +18,7 @@ import {
   type RaftState,
   TIMEOUT_NOT_DRAWN,
 } from './state.ts';
-import { quorumActive } from './tracker.ts';
+import { find, quorumActive } from './tracker.ts';
 
 export function tickOnce(state: RaftState): void {
   state.electionElapsed++;
@@ -63,6 +63,10 @@ function checkLeadership(state: RaftState): void {
     becomeFollower(state, state.term, NO_MEMBER);
     return;
   }
-  for (const member of state.tracker.members) member.active = member.id === state.id;
-  if (++state.transferTimeouts.elapsed >= state.transferTimeouts.max) abortTransfer(state);
+  const { tracker, transferee, transferTimeouts, log } = state;
+  const successor = find(tracker.members, transferee);
+  // A successor that has the whole log is silent while it writes its vote.
+  const isGone = successor?.active === false && successor.match < log.last;
+  if (isGone || ++transferTimeouts.elapsed >= transferTimeouts.max) abortTransfer(state);
+  for (const member of tracker.members) member.active = member.id === state.id;
 }

@@ -3,7 +3,7 @@
  * and `CAIRN_SEED` selects other random draws.
  */
 import { utf8 } from '@cairn/ledger';
-import { rejectionIn } from '@cairn/transport';
+import { jsonIn, rejectionIn } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
 import { subjects } from '../world/cluster.ts';
 import { CHANNEL, dropping, Harness } from './harness.ts';
@@ -152,17 +152,48 @@ test('a disk that has recovered is no longer reported, and leadership stays', ()
   expect(newLeaders()).toHaveLength(1);
 });
 
-test.each([700, 1_500])(
-  'a drained leader hands over once to voters with syncs of %i ms',
-  (syncMs) => {
-    const { harness, slowDown, newLeaders } = startChannel(3);
-    slowDown(['orderer2', 'orderer3'], syncMs);
-    harness.run(10_000);
-    harness.node('orderer1').orderer!.drain(true);
-    harness.run(40_000);
-    expect(newLeaders()).toEqual([expect.toBeOneOf(['orderer2', 'orderer3'])]);
-  },
-);
+test.each([
+  ['keeps leading if only the other disks are slow', ['orderer2', 'orderer3'], 0],
+  ['hands over once if all disks are slow', ['orderer1', 'orderer2', 'orderer3'], 1],
+])('a drained leader %s', (_name, slow, changes) => {
+  const { harness, slowDown, newLeaders } = startChannel(3);
+  slowDown(slow, 1_500);
+  harness.run(10_000);
+  harness.node('orderer1').orderer!.drain(true);
+  harness.run(40_000);
+  expect(newLeaders()).toEqual(Array(changes).fill(expect.toBeOneOf(['orderer2', 'orderer3'])));
+});
+
+test.each([
+  ['goes silent', (harness: Harness) => harness.crash('orderer3'), 2_100],
+  ['hangs', (harness: Harness) => harness.stall('orderer3', 20_000), 7_000],
+])('a transfer to a slow voter that %s blocks writes only briefly', (_name, fail, limitMs) => {
+  const { harness, slowDown } = startChannel(3);
+  slowDown(['orderer3'], 700);
+  harness.run(8_000);
+  const { leadership } = harness.channel('orderer1');
+  leadership.transfer('orderer3');
+  fail(harness);
+  harness.run(limitMs);
+  expect([harness.leader, leadership.isTransferring]).toEqual(['orderer1', false]);
+});
+
+test('a slow leader that keeps leading confirms itself to readers', () => {
+  const { harness, slowDown } = startChannel(3);
+  for (const name of ['orderer2', 'orderer3']) harness.node(name).orderer!.drain(true);
+  slowDown(['orderer1'], 700);
+  harness.run(8_000);
+  const bus = harness.cluster.connectClient('reader');
+  const leaders: unknown[] = [];
+  for (let read = 0; read < 20; read++) {
+    bus.request(subjects.info(CHANNEL), utf8(''), { timeoutMs: 10_000 }, (outcome) => {
+      leaders.push(outcome.kind === 'reply' && Object(jsonIn(outcome.message)).leader);
+    });
+    harness.run(330);
+  }
+  harness.run(10_000);
+  expect(leaders).toEqual(Array(20).fill('orderer1'));
+});
 
 test.each([150, 500])('a member %i ms away is caught up under steady writes', (roundTripMs) => {
   const { harness, health } = startChannel(3);

@@ -124,8 +124,10 @@ export class Leadership {
     return bestSuccessor({ id: status.id, conf, progress }, this.#successor);
   }
 
+  /** Electing a slow voter stops writes for seconds, so a fast leader keeps the channel instead. */
   get #successorOfDrained(): MemberId | null {
-    return this.#caughtUpSuccessor(successorPenalties.slowDisk);
+    const { isFast } = this.#channel.host.diskWatch;
+    return this.#caughtUpSuccessor(successorPenalties[isFast ? 'none' : 'slowDisk']);
   }
 
   get isTransferring(): boolean {

@@ -27,10 +27,10 @@ import type { ChannelServices, LeaderState, LeaderStateCallback } from './contex
 import { respondRejection, TOO_MANY_WAITING_MESSAGE } from './replies.ts';
 
 /**
- * How many election timeouts to wait for a leader that still sends heartbeats. Its reply takes two
- * round trips, and a channel that has a leader completes a round trip within one election timeout.
+ * A leader's reply takes two round trips and may wait for its disk. A channel that has a leader
+ * completes a round trip within one election timeout.
  */
-const REPLY_TIMEOUT_ELECTIONS = 3;
+const REPLY_ROUND_TRIPS = 2;
 /** Maximum number of queries waiting for the leader, shared equally between users. */
 export const LINEARIZABLE_READS_MAX = 4_000;
 
@@ -95,8 +95,9 @@ export class LinearizableReads {
     const { committedHeight } = channel.quorum;
     if (channel.height >= committedHeight) return tell(leaderStateOf(channel));
     const done = (isVisible: boolean) => tell(isVisible ? leaderStateOf(channel) : null);
-    const { electionTimeoutMs } = channel.peers;
-    const rejection = channel.visible.whenVisible(committedHeight - 1, electionTimeoutMs, done);
+    const { peers, nodeId } = channel;
+    const timeoutMs = peers.electionsToWrite(nodeId) * peers.electionTimeoutMs;
+    const rejection = channel.visible.whenVisible(committedHeight - 1, timeoutMs, done);
     if (rejection !== null) tell(null);
   }
 
@@ -105,7 +106,9 @@ export class LinearizableReads {
     const request = { leader, callbacks: [...this.#queued.splice(0), ...callbacks] };
     this.#requests.push(request);
     const subject = subjectsOf(subjects.prefix, ordererName).infoFrom(channel.name, leader);
-    const options = { timeoutMs: REPLY_TIMEOUT_ELECTIONS * channel.peers.electionTimeoutMs };
+    const { peers, standing } = channel;
+    const elections = REPLY_ROUND_TRIPS + peers.electionsToWrite(standing.leader);
+    const options = { timeoutMs: elections * peers.electionTimeoutMs };
     bus.request(subject, new Uint8Array(0), options, (outcome) =>
       this.#settle(
         request,

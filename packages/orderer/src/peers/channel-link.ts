@@ -29,7 +29,7 @@ export function catchUpBytesOf(channels: number): number {
 
 /** `channel` is a getter function, because the link must exist before the channel can be opened. */
 export function createLink(
-  orderer: Pick<OrdererRecord, 'turns' | 'channels' | 'spread'>,
+  orderer: Pick<OrdererRecord, 'turns' | 'channels' | 'spread' | 'diskWatch'>,
   peers: Peers,
   channel: () => Channel,
 ): ChannelLink {
@@ -39,6 +39,7 @@ export function createLink(
     versions,
     peerIdOf: (node) => table.idOf(channel(), channel().nodes.nameOf(node) ?? ''),
     diskSpeedOf(node) {
+      if (node === channel().nodeId) return orderer.diskWatch.isSlow ? 'slow' : 'fast';
       const peer = table.of(channel(), channel().nodes.nameOf(node) ?? '');
       if (!peer?.isHeard) return 'unknown';
       return orderer.spread.at(peer.id).leads < SLOW_DISK_LEADS ? 'fast' : 'slow';

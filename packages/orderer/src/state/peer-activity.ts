@@ -31,8 +31,6 @@ export interface RaftGroup {
 const TRACKED_MEMBERS_MAX = 64;
 /** Work is stalled after this many election timeouts without progress, and at least as many seconds. */
 const STALL_ELECTIONS = 5;
-/** A write to a slow disk may have to wait for the previous one, and each may take seconds. */
-const SLOW_WRITE_ELECTIONS = 2 * STALL_ELECTIONS;
 
 export class PeerActivity {
   readonly #channel: RaftGroup;
@@ -107,7 +105,7 @@ export class PeerActivity {
 
   /** Returns how many election timeouts a member may need to write something and report it. */
   electionsToWrite(member: MemberId): number {
-    return this.#channel.link.diskSpeedOf(member) === 'slow' ? SLOW_WRITE_ELECTIONS : 1;
+    return this.#channel.link.diskSpeedOf(member) === 'slow' ? STALL_ELECTIONS : 1;
   }
 
   /**
@@ -116,7 +114,7 @@ export class PeerActivity {
    */
   isCaughtUp(member: MemberId, timeouts = 1): boolean {
     const elections = Math.max(timeouts, this.electionsToWrite(member));
-    return this.#hasCommitOf(member, Math.min(this.stallMs, elections * this.electionTimeoutMs));
+    return this.#hasCommitOf(member, elections * this.electionTimeoutMs);
   }
 
   /** On the leader, returns whether a member, which may be the leader itself, lags by `stallMs`. */
@@ -155,7 +153,7 @@ export class PeerActivity {
    * be two election timeouts apart, and a member is silent while it writes its vote.
    */
   isReachable(member: MemberId): boolean {
-    return this.isActive(member, 2 + this.electionsToWrite(member));
+    return this.isActive(member, 1 + 2 * this.electionsToWrite(member));
   }
 
   get reachableVoters(): number {

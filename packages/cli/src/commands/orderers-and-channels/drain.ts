@@ -53,7 +53,11 @@ export const drainCommand = defineCommand({
       return { json, text: `${tick} ${orderer} is drained: it leads no channel.` };
     }
     const names = json.leads.join(', ');
-    const note = `${orderer} is drained but still leads ${names}, because no other voter can take over. Start the other members first.`;
+    const reason =
+      json.stays.length > 0
+        ? 'no other voter can take over. Start the other members first, or run "cairn status" to find those that are slow or behind'
+        : 'a transfer has not finished yet. Repeat the command';
+    const note = `${orderer} is drained but still leads ${names}, because ${reason}.`;
     return { json, notes: [note], exitCode: exitCodes.unavailable };
   },
 });

@@ -299,7 +299,9 @@ describe('the status of a channel', () => {
     expect(statusOf(NAMES.map((name) => ({ ...respond(name), health })))).toMatchObject({
       verdict: 'degraded',
       failuresTolerated: 1,
-      problems: [{ message: "orderer4: Writes to the member's disk keep taking half a second or more." }],
+      problems: [
+        { message: "orderer4: Writes to the member's disk keep taking half a second or more." },
+      ],
     });
   });
 
