@@ -30,6 +30,7 @@ import {
   createChannel,
 } from './administer/create-channel.ts';
 import { readChannelNames, readChannelStatus } from './administer/inspect-channels.ts';
+import { readConfiguration } from './administer/settings.ts';
 import type { ChannelStatus } from './administer/status/types.ts';
 import { ChannelClient, type ChannelOptions } from './channel.ts';
 import { channelChecks, checkOptions, duration, malformed, readChecks } from './checks.ts';
@@ -208,7 +209,8 @@ export class Client {
   /**
    * Creates a channel, and resolves once it is active on a majority of its voters. Requires an
    * administrator's login. Repeated and concurrent calls with the same definition return the same
-   * channel. Rejects with `CHANNEL_EXISTS` if the name belongs to another definition, and with
+   * channel. So does that definition with the channel's current administrators, as after a key
+   * rotation. Rejects with `CHANNEL_EXISTS` if the name belongs to another definition, and with
    * `CHANNEL_REMOVED` if it belonged to a removed channel. The default timeout is 30 seconds.
    *
    * Always choose the same members for a name. Calls without a member in common can both fail, or
@@ -220,8 +222,14 @@ export class Client {
    */
   async createChannel(name: string, options: CreateChannelOptions): Promise<CreatedChannel> {
     checkChannelName(name);
+    const ports = this.#administrationPorts;
+    const readSettings = (channelId: string, deadline: Deadline) =>
+      readConfiguration(
+        new ChannelReader(this.#channelOptions(name, channelId, {}), ports),
+        deadline,
+      );
     const created = await this.#channelPorts.calls.track(
-      createChannel(this.#administrationPorts, name, options),
+      createChannel({ ...ports, readConfiguration: readSettings }, name, options),
     );
     this.#reportedIds.set(name, created.channelId);
     return created;

@@ -66,6 +66,37 @@ describe('createChannel', () => {
     });
   });
 
+  test('accepts the original or the current administrators after a key rotation', async () => {
+    const { cluster, client, run, create } = start(15);
+    const [next, stranger] = [8, 9].map((byte) =>
+      nodeCrypto.createSigner(new Uint8Array(32).fill(byte)),
+    );
+    const created = await create();
+    const channel = client.channel('acme', created);
+    const { config, settledBy } = await run(channel.configuration());
+    const admins = { keys: [encodeKey(next!.publicKey)], required: 1 };
+    const settings = { ...settingsOf(config), policies: { admins } };
+    const at = {
+      channelId: asHash(fromHex(created.channelId)),
+      settledBy: asHash(fromHex(settledBy)),
+    };
+    const approvals = [administrator, next!].map((signer) =>
+      approveSettings(nodeCrypto, signer, at, settings),
+    );
+    await run(channel.configure(settings, { settledBy, approvals }));
+
+    expect(await create({ signers: [next!] })).toEqual(created);
+    expect(await create()).toEqual(created);
+    for (const other of [{ signers: [stranger!] }, { signers: [next!], batch: { timeoutMs: 7 } }])
+      await expect(create(other)).rejects.toMatchObject({ code: 'CHANNEL_EXISTS' });
+
+    // Without a leader, the caller's keys may be those of a change that the survivor has missed.
+    cluster.kill('orderer1');
+    cluster.kill('orderer2');
+    cluster.world.runFor(10_000);
+    await expect(create({ signers: [stranger!] })).rejects.toMatchObject({ retryable: true });
+  });
+
   test.each([150, 2_500])('rejects the name of a channel that is %i ms away', async (delayMs) => {
     const { cluster, create } = start(12);
     await create({ members: ['orderer4'] });

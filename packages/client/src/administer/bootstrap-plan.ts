@@ -88,16 +88,19 @@ export function planBootstrap(facts: BootstrapFacts): BootstrapPlan {
 const arbiterOf = ({ members }: Pick<ChannelWish, 'members'>): string =>
   namesOf(members).sort()[0]!;
 
+/** Returns the sections in which a definition differs from a channel's initial configuration. */
+export function differencesFrom(spec: ChannelWish, config: ChannelConfig): string[] {
+  const keys = new Map<string, string>(config.members.map(({ name, key }) => [name, key]));
+  if (!spec.members.every(({ name }) => keys.has(name))) return ['members'];
+  const wanted = initialSettings(definitionOf(spec, config.createdMs, (name) => keys.get(name)!));
+  const found = settingsOf(config);
+  const fields = ['members', 'batch', 'raft', 'policies'] as const;
+  return fields.filter((field) => !isDeepStrictEqual(wanted[field], found[field]));
+}
+
 /** Throws `CHANNEL_EXISTS` unless the genesis block has the requested members and settings. */
 export function requireDefinition(spec: ChannelWish, { block, config }: Genesis): void {
-  const keys = new Map<string, string>(config.members.map(({ name, key }) => [name, key]));
-  let differences = ['members'];
-  if (spec.members.every(({ name }) => keys.has(name))) {
-    const wanted = initialSettings(definitionOf(spec, config.createdMs, (name) => keys.get(name)!));
-    const found = settingsOf(config);
-    const fields = ['members', 'batch', 'raft', 'policies'] as const;
-    differences = fields.filter((field) => !isDeepStrictEqual(wanted[field], found[field]));
-  }
+  const differences = differencesFrom(spec, config);
   if (differences.length === 0) return;
   const { channel } = spec;
   const message = `The name ${channel} is taken by a channel whose definition differs in: ${differences.join(', ')}. Choose another name, or use the original definition.`;

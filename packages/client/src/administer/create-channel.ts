@@ -3,6 +3,7 @@
  * definition is active on a majority of its voters.
  */
 import {
+  type ChannelConfig,
   type Crypto,
   encodeKey,
   type Genesis,
@@ -37,6 +38,7 @@ import { type AttemptPorts, retryAttempts } from './attempts.ts';
 import { askOrderer, bootstrapChannel } from './bootstrap.ts';
 import {
   type ChannelWish,
+  differencesFrom,
   genesisIn,
   hasMajorityWithout,
   noReplyError,
@@ -45,6 +47,7 @@ import {
   rivalError,
 } from './bootstrap-plan.ts';
 import { requestOnce } from './requests.ts';
+import type { Configuration } from './settings.ts';
 import { canFormQuorum } from './status/guards.ts';
 import { discoverOrderers, surveyChannel } from './survey.ts';
 
@@ -85,6 +88,8 @@ interface CreationPorts extends RequestPorts {
   readonly subjects: Subjects;
   readonly crypto: Crypto;
   readonly administrator?: Author | undefined;
+  /** Reads and verifies the current settings of the ledger with this id. */
+  readonly readConfiguration: (channelId: string, deadline: Deadline) => Promise<Configuration>;
 }
 
 /** Every member must respond, so the default allows for the restart of an orderer. */
@@ -134,8 +139,9 @@ export async function createChannel(
   const operator = { signers: () => signers, random };
   try {
     const deadline = Deadline.perCall(ports, { timeoutMs, signal });
+    const readCurrent = (channelId: string) => ports.readConfiguration(channelId, deadline);
     const { block } = await retryAttempts(ports, deadline, (attempt) =>
-      createOnce(spec, reuseName, { ...attempt, crypto, operator }),
+      createOnce(spec, reuseName, { ...attempt, crypto, operator, readCurrent }),
     );
     return { channelId: toHex(block.hash), genesis: block.bytes };
   } catch (error) {
@@ -159,20 +165,26 @@ function specOf(
   return { channel, members, batch, raft, policies: { ...policies, ...(admins && { admins }) } };
 }
 
+interface CreationAttemptPorts extends AttemptPorts, Pick<CreationPorts, 'crypto'> {
+  readonly readCurrent: (channelId: string) => Promise<Configuration>;
+}
+
 async function createOnce(
-  spec: ChannelWish,
+  requested: ChannelWish,
   reuseName: boolean,
-  ports: AttemptPorts & Pick<CreationPorts, 'crypto'>,
+  ports: CreationAttemptPorts,
 ): Promise<Genesis> {
-  const { channel } = spec;
-  const replies = await queryPossibleHolders(spec, ports);
+  const { channel } = requested;
+  const replies = await queryPossibleHolders(requested, ports);
   // This check follows the first request, so that an ordinary user learns the real cause.
-  if (spec.policies?.admins === undefined) {
+  if (requested.policies?.admins === undefined) {
     throw malformed(
       `${channel} would have no administrator keys, because the login has no signing seed next to it. Pass signers or policies.admins.`,
     );
   }
-  const existing = findExisting(spec, replies, reuseName, ports.crypto);
+  const existing = findExisting(channel, replies, reuseName, ports.crypto);
+  const spec = existing === null ? requested : await asOriginal(requested, existing, ports);
+  if (existing !== null) requireDefinition(spec, existing);
   const holders = replies.filter(({ state }) => state === 'active').map(({ orderer }) => orderer);
   if (existing === null) rejectDisjointRival(spec, replies, ports.crypto);
   const bootstrapPorts = {
@@ -196,6 +208,35 @@ async function createOnce(
     return genesis;
   const message = `Channel ${channel} exists, but a majority of its voters is not running it. See \`cairn status\`.`;
   throw cairnError('NO_ANSWER', { channel, message });
+}
+
+function withAdminsOf<Definition extends ChannelWish>(
+  definition: Definition,
+  { policies: { admins } }: ChannelConfig,
+): Definition {
+  const { admins: _, ...others } = definition.policies ?? {};
+  return { ...definition, policies: { ...others, ...(admins && { admins }) } };
+}
+
+/**
+ * Returns the original definition if `spec` differs from it only in having the channel's current
+ * administrators, as it does after a key rotation. Otherwise returns `spec`.
+ */
+async function asOriginal(
+  spec: ChannelWish,
+  { block, config }: Genesis,
+  { readCurrent }: CreationAttemptPorts,
+): Promise<ChannelWish> {
+  const original = withAdminsOf(spec, config);
+  const matches = (wanted: ChannelWish, found: ChannelConfig) =>
+    differencesFrom(wanted, found).length === 0;
+  if (matches(spec, config) || !matches(original, config)) return spec;
+  const current = await readCurrent(toHex(block.hash));
+  if (matches(spec, withAdminsOf(config, current.config))) return original;
+  if (current.confirmed) return spec;
+  const { channel } = spec;
+  const message = `Channel ${channel} was created with other administrators, and has no leader to confirm its current ones. See \`cairn status\`.`;
+  throw cairnError('NO_LEADER', { channel, leader: null, message });
 }
 
 const hasMember = ({ members }: ChannelWish, orderer: string): boolean =>
@@ -249,19 +290,17 @@ async function queryOrderers(
   return replies.filter((reply) => reply !== null);
 }
 
-/** Returns the genesis block of a channel with this definition, or null if the name is free. */
+/** Returns the genesis block of the channel with this name, or null if the name is free. */
 function findExisting(
-  spec: ChannelWish,
+  channel: string,
   replies: readonly JoinReply[],
   reuseName: boolean,
   crypto: Crypto,
 ): Genesis | null {
-  const { channel } = spec;
   rejectUnfinishedRemoval(channel, replies);
   const [existing = null] = replies.flatMap((reply) =>
     reply.state === 'active' ? (genesisIn(reply, crypto) ?? []) : [],
   );
-  if (existing !== null) requireDefinition(spec, existing);
   const former = replies.find(({ left }) => left.length > 0);
   if (existing !== null || reuseName || former === undefined) return existing;
   // A former member of a channel whose current members are all down has left it too.
