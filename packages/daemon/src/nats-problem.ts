@@ -3,13 +3,18 @@
  *
  * An orderer has two connections, which usually fail for the same reason and retry several times a
  * second. Each distinct reason is therefore logged only once until both connections are restored.
+ * The server repeats its errors just as often, so each of those is logged once a minute.
  */
 import type { Logger } from '@cairn/orderer';
+
+const ERROR_REPEAT_MS = 60_000;
 
 export class NatsProblem {
   readonly #log: Logger;
   readonly #lost = new Set<string>();
   readonly #logged = new Set<string>();
+  readonly #errors = new Set<string>();
+  #errorsSinceMs = Number.NEGATIVE_INFINITY;
   #newest: string | null = null;
 
   constructor(log: Logger) {
@@ -19,6 +24,16 @@ export class NatsProblem {
   /** The most recent failure reason, or null while connected. */
   get sentence(): string | null {
     return this.#newest;
+  }
+
+  /** Logs an error from the server, such as a refused login or a denied subject. */
+  reportError(text: string, nowMs: number): void {
+    if (nowMs - this.#errorsSinceMs >= ERROR_REPEAT_MS) {
+      this.#errors.clear();
+      this.#errorsSinceMs = nowMs;
+    }
+    if (!this.#errors.has(text)) this.#log.warn({}, text);
+    this.#errors.add(text);
   }
 
   /** Records a connection's failure reason, or its recovery if `problem` is null. */

@@ -213,7 +213,7 @@ const KEEP_FILE_ADVICE =
   'Keep the damaged file, because it may hold the only copy of some blocks. See "Delete a damaged file" in docs/operations/recover.md.';
 
 function connect(
-  { config, metrics, logger, nats }: ProcessContext,
+  { config, metrics, nats }: ProcessContext,
   servers: readonly string[],
   purpose: 'doors' | 'members',
   onFailure: (error: unknown) => void,
@@ -230,7 +230,7 @@ function connect(
     patchesLibrary: true,
     connectTimeoutMs: CONNECT_TIMEOUT_MS,
     onDropped: (reason) => countReason(metrics.busDropped, reason),
-    onError: (text) => logger.warn({}, text),
+    onError: (text) => nats.reportError(text, realClock.monotonicMs()),
     onConnection: (problem) => nats.report(purpose, problem),
     onFailure,
   });

@@ -21,3 +21,13 @@ test('each outage reason is logged once, and recovery only when both connections
   const once = ['lost', 'expired', 'The connection to NATS is restored'];
   expect(lines).toEqual([...once, ...once]);
 });
+
+test('each error of the server is logged once a minute, however often it repeats', () => {
+  const lines: string[] = [];
+  const nats = new NatsProblem({ ...silentLogger, warn: (_, text) => void lines.push(text) });
+  for (let nowMs = 0; nowMs < 135_000; nowMs += 100) {
+    nats.reportError('refused', nowMs);
+    if (nowMs === 30_000) nats.reportError('denied', nowMs);
+  }
+  expect(lines).toEqual(['refused', 'denied', 'refused', 'refused']);
+});
