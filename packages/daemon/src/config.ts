@@ -110,7 +110,10 @@ function withAbsolutePaths(file: OrdererConfig, folder: string): OrdererConfig {
     ...each,
     genesis: resolve(folder, each.genesis),
   }));
-  return { ...config, channels };
+  // Credentials replace the login seed, which `cairn init` lists in every file.
+  const { loginSeedFile: _, ...signing } = config.keys;
+  const keys = config.nats.credentialsFile === undefined ? config.keys : signing;
+  return { ...config, keys, channels };
 }
 
 function checkFiles(source: string, { nats, keys, http, channels }: OrdererConfig): void {

@@ -39,6 +39,15 @@ function rejection(text: string, environment: Record<string, string> = {}): Sett
 }
 
 describe('a valid orderer configuration', () => {
+  test('needs no login seed if it has credentials', () => {
+    writeFileSync(join(folder, 'orderer1.creds'), '');
+    const environment = {
+      CAIRN_KEYS_LOGIN_SEED_FILE: join(folder, 'missing.nk'),
+      CAIRN_NATS_CREDENTIALS_FILE: join(folder, 'orderer1.creds'),
+    };
+    expect(loadOrdererConfig(write(MINIMAL), environment).keys).not.toHaveProperty('loginSeedFile');
+  });
+
   test('is completed with defaults and absolute paths', () => {
     const config = loadOrdererConfig(write(MINIMAL), {});
     expect(config).toMatchObject({
