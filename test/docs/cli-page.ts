@@ -23,6 +23,11 @@ The CLI takes the NATS address from the first of these that is set: \`--server\`
 given by \`--context\`, or the local cluster's \`cluster.json\`. It takes its credentials from \`--creds\`, \`--nkey\`,
 \`--context\`, or the local cluster's client key.
 
+Administrative commands, such as \`cairn member\` and \`cairn orderer rotate-key\`, need an administrator's login. A login
+on the command line is always used. A login in the environment is used if NATS accepts it as an administrator. Otherwise,
+the command logs in with \`keys/admin.nk\` from the cluster directory, if the server accepts that key. You can therefore keep an
+application's login exported, or export an administrator's credentials for [operator mode](nats.md#accounts-and-operator-mode).
+
 | Exit code | Meaning |
 |---|---|
 | 0 | Success |

@@ -152,6 +152,7 @@ export const elsewhere: readonly Elsewhere[] = [
     where: 'test/docs/organizations.long.test.ts',
     commands: [/^cairn organization |\$ORG\b|ORG=|\btrade\b|initech/],
   },
+  { where: 'test/support/operator-mode.ts', commands: [/\bnsc add user /] },
   { where: 'test/docs/readme.test.ts', commands: [/^export PATH=/] },
   {
     where: 'test/docs/recipes.long.test.ts',

@@ -14,6 +14,7 @@ import { commands, topics } from './commands/index.ts';
 import { cairnVersion } from './commands/version.ts';
 import { type NameKind, printResult, type Session } from './framework/command.ts';
 import { parseCommandLine } from './framework/command-line.ts';
+import { adviseOnError, type ClusterChoice } from './framework/deployment.ts';
 import { withTypedCommands } from './framework/typed-commands.ts';
 import { bypassProxyForLoopback } from './proxy-variables.ts';
 import { processTerminal, type Terminal, warningLine, withoutColor } from './terminal/terminal.ts';
@@ -31,7 +32,7 @@ function namesForCompletion(
 }
 
 /** Prints an error and returns its exit code. With `json`, also writes it to standard output. */
-function report(terminal: Terminal, error: unknown, json: boolean): number {
+function report(terminal: Terminal, error: unknown, json: boolean, choice: ClusterChoice): number {
   const { code, message: text, exitCode } = describeFailure(error);
   // Collapse line breaks, so that text from a server cannot forge lines of CLI output.
   const message = text.replace(/\s*\n\s*/g, ' ');
@@ -41,7 +42,8 @@ function report(terminal: Terminal, error: unknown, json: boolean): number {
     const failure = error instanceof CairnError ? error.refusal : { error: own };
     terminal.print(JSON.stringify(failure));
   }
-  terminal.note(`cairn: ${message}`);
+  const advice = adviseOnError(code, choice, terminal);
+  terminal.note(advice === null ? `cairn: ${message}` : `cairn: ${message} ${advice}`);
   for (const step of steps) terminal.note(`  ${step}`);
   if (error instanceof ForkError) {
     const file = saveToTempFile(`${error.refusal.channel ?? 'fork'}.evidence`, error.evidence);
@@ -81,6 +83,7 @@ export async function run(given: readonly string[], session: Session): Promise<n
     },
   };
   let json = words.includes('--json');
+  let choice: ClusterChoice = {};
   try {
     const names = (kind: NameKind, directory?: string) => namesForCompletion(own, kind, directory);
     // Exit with a usage error, so that a script with an empty command variable fails visibly.
@@ -96,6 +99,7 @@ export async function run(given: readonly string[], session: Session): Promise<n
     if (parsed.kind === 'print') return printResult(terminal, parsed, false);
     const { command, values, typed } = parsed;
     json = values.json === true;
+    choice = values;
     const { dir } = values;
     // Suggested commands inherit CAIRN_DIR, so add --dir to them only if the directory differs from
     // that variable.
@@ -112,7 +116,7 @@ export async function run(given: readonly string[], session: Session): Promise<n
     return typeof result === 'number' ? result : printResult(terminal, result, json);
   } catch (error) {
     // Do not print a JSON error after a JSON result.
-    return report(terminal, error, json && !hasPrinted);
+    return report(terminal, error, json && !hasPrinted, choice);
   }
 }
 

@@ -37,7 +37,7 @@ import { channelChecks, checkOptions, duration, malformed, readChecks } from './
 import { connectChecks } from './connect/connect-checks.ts';
 import { connectTarget, permittedUser } from './connect/connect-target.ts';
 import { signingSeedBeside } from './connect/login.ts';
-import { findTarget } from './connect/resolve-target.ts';
+import { findTarget, isLocalCluster } from './connect/resolve-target.ts';
 import type {
   Author,
   ChannelChoice,
@@ -100,7 +100,8 @@ export async function connect(options: ConnectOptions = {}): Promise<Client> {
   checkPrefix(prefix);
   checkUser(options.user);
   const target = findTarget(options, process.env, optionNames);
-  const bus = await connectTarget(target, { name, optionNames, connectTimeoutMs });
+  const isLocal = isLocalCluster(options, process.env);
+  const bus = await connectTarget(target, { name, optionNames, connectTimeoutMs, isLocal });
   const user = await permittedUser(bus, prefix ?? defaultSubjectPrefix, target.user);
   const ports = { clock: realClock, random: realRandom, crypto, prefix };
   const administrator = signingSeedBeside(target.loginFrom);

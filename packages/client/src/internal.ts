@@ -19,9 +19,15 @@ export {
 export { describeProblem, isFork } from './administer/status/problems.ts';
 export { discoverCluster, requireDiscovery } from './administer/survey.ts';
 export { rejectConditions } from './compat/released-options.ts';
-export { connectTarget, permittedUser } from './connect/connect-target.ts';
-export { foreignOwnerOf, localClusterDirectory } from './connect/local-cluster.ts';
-export { findTarget, hasLogin, type Target, targetVariables } from './connect/resolve-target.ts';
+export { connectTarget, mayAdminister, permittedUser } from './connect/connect-target.ts';
+export { foreignOwnerOf, localClusterDirectory, START_ADVICE } from './connect/local-cluster.ts';
+export {
+  findTarget,
+  hasLogin,
+  isLocalCluster,
+  type Target,
+  targetVariables,
+} from './connect/resolve-target.ts';
 export { jsonOfCommitted } from './read/lookup.ts';
 export { jsonOfGroup } from './stream/transaction-stream.ts';
 export { isOutage } from './submit/pending.ts';

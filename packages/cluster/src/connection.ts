@@ -101,6 +101,9 @@ export function createConnection(
 
 export type Work<T, Open = Connection> = (connection: Open) => Promise<T>;
 
+/** Runs `work` on a second connection, which has an administrator's login if there is one. */
+export type AsAdministrator = <T>(work: Work<T>) => Promise<T>;
+
 export async function runAndClose<T, Open extends Connection>(
   connection: Open,
   work: Work<T, Open>,
@@ -114,7 +117,7 @@ export async function runAndClose<T, Open extends Connection>(
 
 /**
  * Runs `work` connected as a built-in user of the local cluster, ignoring options and environment
- * variables.
+ * variables. This is for managing its processes: other commands use the CLI's connection options.
  */
 export async function withClusterUser<T>(
   clusterDir: ClusterDirectory,

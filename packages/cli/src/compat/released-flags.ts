@@ -34,7 +34,8 @@ const IGNORED_OPTIONS: Readonly<Record<string, readonly string[]>> = {
 /** Returns whether a mode of a command accepts an option that it does not use. */
 export const isIgnoredSinceRelease = (command: string, mode: string, key: string): boolean =>
   [
-    CONNECTION_OPTIONS,
+    // `cairn orderer` has always rejected the others: a running orderer takes them from its file.
+    command === 'orderer' ? ['prefix', 'timeoutMs'] : CONNECTION_OPTIONS,
     PERMISSIVE_OPTIONS,
     IGNORED_OPTIONS[command],
     IGNORED_OPTIONS[`${command} ${mode}`],

@@ -30,8 +30,9 @@ export async function examineCluster(
   keySources: KeySources = {},
 ): Promise<Finding[]> {
   const surveyed = await surveyCurrentLedgers(connection, [], known);
+  const { asAdministrator = (work) => work(connection) } = keySources;
   const status = await explainWrongKeys(
-    await explainRemovedChannels(surveyed, connection),
+    await explainRemovedChannels(surveyed, connection.clusterDir, asAdministrator),
     connection,
     keySources,
   );

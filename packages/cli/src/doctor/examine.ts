@@ -4,7 +4,9 @@
  */
 import { existsSync } from 'node:fs';
 import { discoverChannels } from '@cairn/client';
+import { START_ADVICE } from '@cairn/client/internal';
 import {
+  type AsAdministrator,
   type ClusterDirectory,
   type ClusterFile,
   consoleName,
@@ -18,13 +20,14 @@ import {
   unfinishedRotations,
 } from '@cairn/cluster';
 import type { OrdererConfig } from '@cairn/daemon/config';
-import { CairnError } from '@cairn/transport';
+import { CairnError, inboxPrefixOf } from '@cairn/transport';
 import type { CommandSession, Session } from '../framework/command.ts';
 import {
   type ConnectionInput,
   withAdministration,
   withConnection,
 } from '../framework/connection.ts';
+import { isLocal as isLocalCluster } from '../framework/deployment.ts';
 import { probeArchives } from './archives.ts';
 import { examineCluster } from './cluster.ts';
 import { type Finding, finding, isProblem } from './finding.ts';
@@ -61,7 +64,8 @@ export async function* examine(
   const { clusterDir } = session;
   const cluster = readClusterFile(clusterDir);
   const setups = setupsOf(input, session, cluster);
-  const isLocal = input.config === undefined && setups.length > 0;
+  const isLocal =
+    input.config === undefined && setups.length > 0 && isLocalCluster(input, session.terminal);
   yield [examineNode()];
   if (isLocal) yield [examineNatsProgram(process.env, clusterDir)];
   if (setups.length === 0 && input.server === undefined && input.context === undefined) {
@@ -212,8 +216,8 @@ async function examineServers(
   const given = input.server?.split(',').map((server) => server.trim()) ?? [];
   const servers = [...new Set([...configs.flatMap(({ nats }) => nats.servers), ...given])];
   const remedy = isLocal
-    ? 'Start the cluster with "cairn up".'
-    : 'Start the NATS server, or fix the address ("nats.servers" or --server).';
+    ? START_ADVICE
+    : 'Start the NATS server, or fix the address ("nats.servers", --server or CAIRN_NATS_URL).';
   const { tlsCaFile: caFile, tlsCertFile: certFile, tlsKeyFile: keyFile } = input;
   const handshakeFirst = input.tlsHandshakeFirst;
   const tls = { caFile, certFile, keyFile, handshakeFirst, ...configs[0]?.nats.tls };
@@ -237,11 +241,10 @@ async function* examineLogins(
   try {
     yield await withConnection(clientInputOf(input, configs), session, async (connection) => {
       const channels = known.length > 0 ? known : await discoverChannels(connection);
-      const partners = input.config === undefined ? await examinePartners(connection) : [];
-      const keySources: KeySources =
-        input.config === undefined
-          ? { configs, asAdministrator: (work) => withAdministration(input, session, work) }
-          : { configs };
+      const asAdministrator: AsAdministrator = (work) => withAdministration(input, session, work);
+      const isOneOrderer = input.config !== undefined;
+      const partners = isOneOrderer ? [] : await examinePartners(connection, asAdministrator);
+      const keySources: KeySources = isOneOrderer ? { configs } : { configs, asAdministrator };
       const found = await examineCluster(connection, { channels, orderers }, archives, keySources);
       return [...partners, ...found];
     });
@@ -262,8 +265,12 @@ const clientInputOf = (input: DoctorInput, configs: readonly OrdererConfig[]): D
 const asOrderer = (input: DoctorInput, { name, nats, keys }: OrdererConfig): DoctorInput => ({
   ...input,
   server: nats.servers.join(','),
-  ...(nats.credentialsFile !== undefined && { creds: nats.credentialsFile }),
-  ...(keys.loginSeedFile !== undefined && { nkey: keys.loginSeedFile }),
+  // Replace the entire login, because the shell may have exported parts of another one.
+  ...((nats.credentialsFile ?? keys.loginSeedFile) !== undefined && {
+    creds: nats.credentialsFile,
+    nkey: keys.loginSeedFile,
+    inboxPrefix: inboxPrefixOf(name),
+  }),
   tlsCaFile: nats.tls?.caFile ?? input.tlsCaFile,
   tlsCertFile: nats.tls?.certFile ?? input.tlsCertFile,
   tlsKeyFile: nats.tls?.keyFile ?? input.tlsKeyFile,

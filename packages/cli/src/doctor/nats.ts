@@ -197,7 +197,7 @@ export async function examineLogin(
   } catch (error) {
     if (!(error instanceof CairnError)) throw error;
     const users =
-      'Copy the users that "cairn init" wrote (nats/users.conf) to the server, and reload it.';
+      'Copy the users that "cairn init" wrote (nats/users.conf) to the server, and reload it. In operator mode, issue new credentials from nats/permissions.tsv.';
     return [finding('login', config.name, 'problem', error.message, loginRemedy(error, users))];
   }
 }
@@ -270,7 +270,8 @@ async function examinePermissions(
   }
   if (denied !== '') {
     const text = `The server denies permissions that an orderer needs: ${denied}.`;
-    const remedy = 'Grant it the orderer permissions that "cairn init" writes to nats/users.conf.';
+    const remedy =
+      'Grant it the orderer permissions that "cairn init" writes to nats/users.conf and nats/permissions.tsv.';
     return finding('permissions', config.name, 'problem', text, remedy);
   }
   if (rejections.length === 0) {

@@ -2,12 +2,11 @@
 import { existsSync } from 'node:fs';
 import { askOrderer } from '@cairn/client';
 import {
+  type AsAdministrator,
   administratorName,
-  builtInLogin,
   type ClusterDirectory,
   type Connection,
   describePendingChannel,
-  existingLoginSeed,
   knownChannels,
   knownOrganizations,
   type Organization,
@@ -17,7 +16,6 @@ import {
   readChannelState,
   readOrganizationFiles,
   readOwnAuthority,
-  withClusterUser,
 } from '@cairn/cluster';
 import { describeFailure, nullOnCairnError } from '@cairn/toolkit';
 import { certificateFileExpiresMs, certificatesExpireMs } from '@cairn/transport';
@@ -66,13 +64,15 @@ function checkOperators(clusterDir: ClusterDirectory, own: Organization): Findin
  * Needs the administrator's login, because clients may not query which channels orderers have
  * joined.
  */
-export async function examinePartners(connection: Connection): Promise<Finding[]> {
-  const { clusterDir, cluster } = connection;
+export async function examinePartners(
+  { clusterDir }: Connection,
+  asAdministrator: AsAdministrator,
+): Promise<Finding[]> {
   if (organizationOf(clusterDir) === null) return [];
-  const login =
-    cluster && existingLoginSeed(clusterDir, builtInLogin(clusterDir, administratorName));
-  if (login !== null) return await withClusterUser(clusterDir, administratorName, queryPartners);
-  return (await queryPartners(connection).catch(nullOnCairnError('NOT_ALLOWED'))) ?? [];
+  const findings = await asAdministrator(queryPartners)
+    .catch(nullOnCairnError('NOT_ALLOWED'))
+    .catch(nullOnCairnError('NOT_AUTHENTICATED'));
+  return findings ?? [];
 }
 
 async function queryPartners(connection: Connection): Promise<Finding[]> {

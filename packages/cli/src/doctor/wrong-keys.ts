@@ -8,6 +8,7 @@ import {
 } from '@cairn/client';
 import { describeProblem, hasReported, withProblems } from '@cairn/client/internal';
 import {
+  type AsAdministrator,
   CHANNELS_IN_FLIGHT,
   type Connection,
   mapConcurrently,
@@ -25,7 +26,7 @@ import { examineOrdererFiles } from './orderer.ts';
 /** The ways to learn which key an orderer signs with. */
 export interface KeySources {
   /** Runs `work` with the administrator's login, because clients may not ask for an orderer's key. */
-  readonly asAdministrator?: (work: Work<void>) => Promise<void>;
+  readonly asAdministrator?: AsAdministrator;
   /** The orderers whose seeds are on this machine. By default, those of the local cluster. */
   readonly configs?: readonly OrdererConfig[];
 }

@@ -17,7 +17,8 @@ import {
   readOptionText,
   valuesOf,
 } from './command.ts';
-import { labelOf } from './modes.ts';
+import { labelOf, modeOf, modesUsing } from './modes.ts';
+import { connectionOptionNames } from './options.ts';
 import { quotedCommand, typedCommand, withTypedCommands } from './typed-commands.ts';
 
 export type ParseResult =
@@ -66,7 +67,30 @@ export function parseCommandLine(line: CommandLine, words: readonly string[]): P
   if (isHelpWanted || endsWithHelp) return print(helpOf(line, command));
   const collected = collectValues(command, given);
   const values = valuesOf(command.options, collected, line.terminal.environment);
-  return { kind: 'run', command, values, typed: Object.keys(collected) };
+  const keys = Object.keys(collected);
+  return {
+    kind: 'run',
+    command,
+    values: withoutUnusedVariables(command, values, keys),
+    typed: keys,
+  };
+}
+
+/**
+ * A mode that does not connect, such as running an orderer, must not fail because of a variable like
+ * NATS_URL, which may be meant for another program.
+ */
+function withoutUnusedVariables(
+  command: Command,
+  values: RawValues,
+  typed: readonly string[],
+): RawValues {
+  const mode = modeOf(command, values);
+  if (mode === undefined) return values;
+  const unused: readonly string[] = connectionOptionNames.filter(
+    (key) => !typed.includes(key) && !modesUsing(command, key).includes(mode),
+  );
+  return Object.fromEntries(Object.entries(values).filter(([key]) => !unused.includes(key)));
 }
 
 /**

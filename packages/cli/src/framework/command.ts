@@ -18,6 +18,8 @@ export interface Session {
   readonly isLongRunning?: boolean | undefined;
   /** The value of --timeout-ms, if it is on the command line. */
   readonly waitLimitMs?: number | undefined;
+  /** The keys of the options that are on the command line, as opposed to the environment. */
+  readonly typed?: readonly string[];
 }
 
 /** Prints the progress of a cluster operation on standard error. */
@@ -31,8 +33,6 @@ export const observerOf = ({ terminal, signal, waitLimitMs }: Session): Observer
 export interface CommandSession extends Session {
   /** The local cluster in --dir, if there is one. */
   readonly clusterDir: ClusterDirectory;
-  /** The keys of the options that are on the command line, as opposed to the environment. */
-  readonly typed?: readonly string[];
 }
 
 /**

@@ -1,9 +1,13 @@
-/** Connects a command to NATS using its options. `findTarget` decides their precedence. */
+/**
+ * Connects a command to NATS using its options. `findTarget` decides their precedence, and
+ * `connectAsAdministrator` chooses the login of administrative commands.
+ */
 
 import {
   connectTarget,
   findTarget,
   localClusterDirectory,
+  mayAdminister,
   permittedUser,
   type Target as ServerTarget,
 } from '@cairn/client/internal';
@@ -24,11 +28,13 @@ import {
   runAndClose,
   type Work,
 } from '@cairn/cluster';
+import { nullOnCairnError } from '@cairn/toolkit';
 import {
   CairnError,
   certificateFileExpiresMs,
   credentialsExpireMs,
   type Expiry,
+  inboxPrefixOf,
   subjectsOf,
   warnOfExpiries,
 } from '@cairn/transport';
@@ -113,8 +119,18 @@ export const withConnection = async <Input extends ConnectionInput, T>(
   input: Input,
   session: Session,
   work: Work<T, ConnectedSession<Input>>,
-): Promise<T> => {
-  const connection = await connect(input, session);
+): Promise<T> => runConnected(await connect(input, session), input, session, work);
+
+/** Like `withConnection`, but logs in as an administrator. */
+export const withAdministration: typeof withConnection = async (input, session, work) =>
+  runConnected(await connectAsAdministrator(input, session), input, session, work);
+
+async function runConnected<Input extends ConnectionInput, T>(
+  connection: Connection,
+  input: Input,
+  session: Session,
+  work: Work<T, ConnectedSession<Input>>,
+): Promise<T> {
   const open = { ...session, ...connection, input, observer: observerOf(session) };
   const channel = 'channel' in input ? input.channel : undefined;
   if (typeof channel !== 'string') return await runAndClose(open, work);
@@ -127,7 +143,7 @@ export const withConnection = async <Input extends ConnectionInput, T>(
       throw explainMismatch(error, channel, open);
     }
   });
-};
+}
 
 /** Names the genesis file if the rejected id came from it, because the user never typed that id. */
 function explainMismatch(error: unknown, channel: string, connection: Connection): unknown {
@@ -140,16 +156,44 @@ function explainMismatch(error: unknown, channel: string, connection: Connection
   return new CairnError({ ...rejection, error: { ...rejection.error, message } });
 }
 
-function asAdministrator<Input extends ConnectionInput>(input: Input): Input {
-  const isGiven = [input.creds, input.nkey, input.context].some((each) => each !== undefined);
+const LOGIN_OPTIONS = ['creds', 'nkey', 'context', 'inboxPrefix'] as const;
+
+/**
+ * A login on the command line is always used. A login in the environment may be an application's,
+ * so the administrator's seed in the cluster directory replaces it unless NATS accepts it as an
+ * administrator. Only the server knows a login's permissions, and whether it accepts seeds at all.
+ */
+async function connectAsAdministrator(
+  input: ConnectionInput,
+  session: Session,
+): Promise<Connection> {
   const clusterDir = clusterDirectoryAt(input.dir);
   const user = builtInLogin(clusterDir, administratorName);
   const nkey = existingLoginSeed(clusterDir, user);
-  if (isGiven || nkey === null) return input;
-  // Override CAIRN_USER, which is meant for non-administrative commands.
-  return { ...input, nkey, user };
+  if (nkey === null) return await connect(input, session);
+  const hasLogin = (input.creds ?? input.nkey ?? input.context) !== undefined;
+  // CAIRN_USER alone selects a seed for the commands that are not administrative.
+  const preferred = hasLogin ? input : { ...input, nkey, user };
+  const given = LOGIN_OPTIONS.filter((key) => input[key] !== undefined);
+  if (given.length === 0 || given.some((key) => session.typed?.includes(key)))
+    return await connect(preferred, session);
+
+  const exported = await connect(preferred, session).catch(keepLoginError);
+  const isOpen = !(exported instanceof CairnError);
+  if (isOpen && (await mayAdminister(exported.bus, exported.subjects))) return exported;
+  const seed = { creds: undefined, nkey, user, inboxPrefix: inboxPrefixOf(user) };
+  const own = await connect({ ...input, ...seed }, session).catch(nullOnCairnError());
+  if (own !== null) {
+    if (isOpen) await exported.client.close();
+    return own;
+  }
+  // An application's login is enough for a command that only reads, such as `writer list`.
+  if (isOpen) return exported;
+  throw exported;
 }
 
-/** Connects as the cluster's administrator, unless other credentials are given. */
-export const withAdministration: typeof withConnection = (input, session, work) =>
-  withConnection(asAdministrator(input), session, work);
+/** Returns the error if another login could succeed, and throws it otherwise. */
+function keepLoginError(error: unknown): CairnError {
+  if (error instanceof CairnError && error.status < 500) return error;
+  throw error;
+}

@@ -97,14 +97,12 @@ export const clusterPrefixOption = setting(
   'First token of every subject; default: cairn. An existing cluster keeps its own prefix',
 );
 
-/** "admin" is reserved because it appears in NATS subjects. */
-const userSchema = z
-  .string()
-  .refine((name) => name !== administratorName, {
-    error: `must be an application user; to log in as the administrator, use --nkey ${dirDefault}/keys/${administratorName}.nk`,
-    abort: true,
-  })
-  .pipe(nameSchema);
+/** No application can be named "admin", but the administrator's login is. */
+const userSchema = z.string().superRefine((name, context) => {
+  if (name === administratorName) return;
+  for (const { message } of nameSchema.safeParse(name).error?.issues ?? [])
+    context.addIssue(message);
+});
 
 const serversSchema = z
   .string()

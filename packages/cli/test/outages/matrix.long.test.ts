@@ -68,7 +68,7 @@ async function diagnose(it: Deployment): Promise<string> {
   const { text } = await it.run('status');
   const findings = await it.host.drive(
     withClusterUser(it.directory(), clientName, async (connection) => [
-      ...(await examinePartners(connection)),
+      ...(await examinePartners(connection, (work) => work(connection))),
       ...(await examineCluster(connection, { channels: ['trade'], orderers: [] }, [])),
     ]),
   );

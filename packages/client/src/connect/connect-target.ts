@@ -7,8 +7,10 @@ import {
   inboxPrefixOf,
   type RequestOutcome,
   rejectionIn,
+  type Subjects,
   subjectsOf,
 } from '@cairn/transport';
+import { START_ADVICE } from './local-cluster.ts';
 import type { OptionNames, Target } from './resolve-target.ts';
 
 export interface ConnectTargetOptions {
@@ -17,6 +19,8 @@ export interface ConnectTargetOptions {
   /** How long to retry while no server responds. The default, 0, tries each server once. */
   readonly connectTimeoutMs?: number | undefined;
   readonly signal?: AbortSignal | undefined;
+  /** Set if `cairn up` starts the target, so that an error can suggest that command. */
+  readonly isLocal?: boolean | undefined;
 }
 
 /** The default client user in the NATS configuration that `cairn init` writes. */
@@ -53,14 +57,14 @@ export async function connectTarget(
       const bus = await connectWith(inboxPrefixOf(CLIENT_USER)).catch(() => null);
       if (bus !== null) return bus;
     }
-    throw withContext(error, target, options.optionNames);
+    throw withContext(error, target, options);
   }
 }
 
 function withContext(
   error: CairnError,
   target: Omit<Target, 'cluster'>,
-  names: OptionNames,
+  { optionNames: names, isLocal }: ConnectTargetOptions,
 ): CairnError {
   const { credentials, tls, addressFrom, loginFrom } = target;
   const sentences = [error.message];
@@ -68,6 +72,7 @@ function withContext(
   if (error.code === 'NOT_AUTHENTICATED' && !hasLogin) {
     sentences.push(`Provide one with ${names.credentials}.`);
   }
+  if (error.code === 'NO_NATS' && isLocal) sentences.push(START_ADVICE);
   if (error.code === 'NOT_ALLOWED') sentences.push(`Specify its NATS user with ${names.user}.`);
   if (loginFrom !== null && error.status < 500) sentences.push(`The login is from ${loginFrom}.`);
   sentences.push(
@@ -86,10 +91,10 @@ function rootCauseOf(error: Error): unknown {
 }
 
 /**
- * A subject token that NATS permissions match like a channel name, but that is not a valid channel
- * name.
+ * A subject token that NATS permissions match like the name of a channel or an orderer, but that is
+ * not a valid name.
  */
-const PLACEHOLDER_CHANNEL = 'NONE';
+const PLACEHOLDER_NAME = 'NONE';
 const PERMISSION_PROBE_TIMEOUT_MS = 2_000;
 
 /**
@@ -103,9 +108,13 @@ export async function permittedUser(
   user: string | null,
 ): Promise<string | null> {
   if (user === null) return null;
-  if (await isPermitted(bus, subjectsOf(prefix, user).info(PLACEHOLDER_CHANNEL))) return user;
-  return (await isPermitted(bus, subjectsOf(prefix).info(PLACEHOLDER_CHANNEL))) ? null : user;
+  if (await isPermitted(bus, subjectsOf(prefix, user).info(PLACEHOLDER_NAME))) return user;
+  return (await isPermitted(bus, subjectsOf(prefix).info(PLACEHOLDER_NAME))) ? null : user;
 }
+
+/** Probes whether the server permits administrative requests. The probe reaches no orderer. */
+export const mayAdminister = (bus: Bus, subjects: Subjects): Promise<boolean> =>
+  isPermitted(bus, subjects.admin(PLACEHOLDER_NAME, 'join'));
 
 async function isPermitted(bus: Bus, subject: string): Promise<boolean> {
   const outcome = await new Promise<RequestOutcome>((resolve) => {

@@ -16,6 +16,9 @@ const FOLDER = '.cairn';
 const DEFAULT_FOLDER = `./${FOLDER}`;
 const CLUSTER_FILE = 'cluster.json';
 
+/** Give this advice only if `isLocalCluster` returns true. */
+export const START_ADVICE = 'Start the local cluster with "cairn up".';
+
 export interface LocalCluster {
   readonly folder: string;
   /** @deprecated Use `folder`. */

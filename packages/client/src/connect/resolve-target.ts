@@ -13,7 +13,7 @@
  * client. For other servers, it provides only the seed of `user`, if it has one.
  */
 
-import { existsSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { isName } from '@cairn/ledger';
 import { trimmed, variableIn } from '@cairn/platform';
@@ -130,6 +130,30 @@ export function findTarget(
   };
 }
 
+/**
+ * Returns whether `cairn up` is the way to start the cluster that the options select. The directory
+ * of a deployment on other machines comes from `cairn init` too, but holds no orderer's data, and
+ * `cairn up` would start a second set of orderers with the same keys.
+ */
+export function isLocalCluster(options: TargetOptions, environment: Environment): boolean {
+  const find = createSettingFinder(environment);
+  const servers = find('servers', options.servers?.toString())?.text.split(',');
+  const hasAddress = servers !== undefined || find('context', options.context) !== null;
+  try {
+    const local = readLocalCluster(options.directory ?? localClusterDirectory(environment));
+    if (local === null) return !hasAddress;
+    const files = readdirSync(local.folder);
+    if (files.includes('data') || files.includes('logs'))
+      return servers?.every((server) => isSameServer(server, local.nats)) ?? !hasAddress;
+    // Nothing has run here, so a genesis block shows that the cluster runs on other machines.
+    const channels = files.includes('channels') ? readdirSync(join(local.folder, 'channels')) : [];
+    return !hasAddress && !channels.some((file) => file.endsWith('.genesis'));
+  } catch {
+    // The result only selects advice, so an unreadable directory must not fail the caller.
+    return false;
+  }
+}
+
 /** Takes each setting from the first source that has it. A certificate stays with its own key. */
 function mergeTls(sources: readonly (NatsTls | undefined)[]): NatsTls | undefined {
   const given = sources.filter((source) => source !== undefined);
@@ -153,7 +177,7 @@ const resolvedSettingOf = (text: string | null, from: string): ResolvedSetting |
 function rejectMissingClusterDirectory(environment: Environment): void {
   const folder = variableIn(environment, 'CAIRN_DIR');
   if (folder === undefined) return;
-  const message = `There is no cluster in ${folder}, the directory set in CAIRN_DIR. Run "cairn up" to create one there, or set CAIRN_NATS_URL or \`servers\` to use another server.`;
+  const message = `There is no cluster in ${folder}, the directory set in CAIRN_DIR. Run "cairn up" to create a local cluster there, or set CAIRN_NATS_URL or \`servers\` to use another server.`;
   throw cairnError('NO_NATS', { message });
 }
 

@@ -63,7 +63,7 @@ export function readClusterFile(clusterDir: ClusterDirectory): ClusterFile | nul
 export function requireClusterFile(clusterDir: ClusterDirectory): ClusterFile {
   const cluster = readClusterFile(clusterDir);
   if (cluster !== null) return cluster;
-  const message = `There is no cluster in ${clusterDir.directory}. Run "cairn up" to create and start one, or use --dir to select another directory.`;
+  const message = `There is no cluster in ${clusterDir.directory}. Use --dir to select another directory.`;
   throw unavailable('NOT_INITIALISED', message);
 }
 

@@ -27,6 +27,8 @@ export function clusterDirectoryAt(path: string) {
     natsProgram: inside('nats', 'nats-server'),
     /** Contains only the users, so that another NATS server's configuration can include it. */
     natsUsers: inside('nats', 'users.conf'),
+    /** Lists the same users' permissions, for the tools that issue JWTs in operator mode. */
+    natsPermissions: inside('nats', 'permissions.tsv'),
     /** The password with which clustered NATS servers authenticate each other. */
     natsRoutePassword: inside('nats', 'route.password'),
     /** The routes to all organizations, and the certificate authorities that may open one. */

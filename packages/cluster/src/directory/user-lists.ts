@@ -234,6 +234,7 @@ export function writeNatsConfiguration(
   const routes = own === undefined ? '' : clusterBlock(clusterDir, own.routes);
   save(clusterDir.natsConfiguration, server + routes, writeFile);
   save(clusterDir.natsUsers, natsUsers(all), writeInPlace);
+  save(clusterDir.natsPermissions, all.map(permissionsLine).join(''), writeFile);
 }
 
 /** Generates the route password for external NATS servers. Returns false if it already exists. */
@@ -299,6 +300,12 @@ export const userBlock = ({ name, nkey, permissions }: NatsUser): string => `   
         }
       }
     }`;
+
+/** Has the values of nsc's --name, --allow-pub, --allow-sub and --allow-pub-response. */
+const permissionsLine = ({ name, permissions }: NatsUser): string => {
+  const { publish, subscribe, allowResponses } = permissions;
+  return `${[name, publish.join(','), subscribe.join(','), allowResponses ? 1 : 0].join('\t')}\n`;
+};
 
 const usersBlock = (users: readonly NatsUser[]): string => `authorization: {
   users: [

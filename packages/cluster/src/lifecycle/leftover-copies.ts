@@ -3,7 +3,7 @@ import type { ChannelStatus, ClusterStatus, ProblemCode } from '@cairn/client';
 import { describeProblem, hasReported, withProblems } from '@cairn/client/internal';
 import { nullOnCairnError } from '@cairn/toolkit';
 import { findChannelCopies } from '../channels/stale-copies.ts';
-import { type Connection, withClusterUser } from '../connection.ts';
+import { type AsAdministrator, withClusterUser } from '../connection.ts';
 import { removedId } from '../directory/genesis.ts';
 import { existingLoginSeed } from '../directory/keys.ts';
 import { builtInLogin } from '../directory/own-organization.ts';
@@ -36,17 +36,19 @@ const leftoverCopySymptoms: ReadonlySet<ProblemCode> = new Set<ProblemCode>([
 /** Replaces the symptoms of a lost majority with their cause, if the channel was removed. */
 export async function explainRemovedChannels(
   status: ClusterStatus,
-  { cluster, clusterDir }: Connection,
+  clusterDir: ClusterDirectory,
+  asAdministrator: AsAdministrator,
 ): Promise<ClusterStatus> {
-  if (cluster === null) return status;
   const explain = async (each: ChannelStatus): Promise<ChannelStatus> => {
     const { channel, channelId, members, problems } = each;
     const isLost = problems.some(({ code }) => code === 'MAJORITY_LOST');
     if (!isLost || channelId !== removedId(clusterDir, channel)) return each;
     const holders = members.filter(hasReported).map(({ name }) => name);
-    const stale = await findStaleCopies(clusterDir, [channel], holders).catch(nullOnCairnError());
-    if (!stale?.length) return each;
-    const causes = stale.map(({ orderer }) => {
+    const copies = await asAdministrator((connection) =>
+      findChannelCopies(channel, connection, holders),
+    ).catch(nullOnCairnError());
+    if (!copies?.stale.length) return each;
+    const causes = copies.stale.map(({ orderer }) => {
       const message = `${channel} was removed, but ${describeStaleCopy(orderer, channel)}`;
       return describeProblem('CHANNEL_REMOVED', message, [orderer]);
     });

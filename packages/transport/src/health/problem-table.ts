@@ -60,7 +60,7 @@ const rows = {
     verdict: 'unavailable',
     title: 'Quorum lost',
     message: 'Too few voters are up to order transactions.',
-    nextStep: 'Start the members that are down; "cairn up" starts an entire local cluster.',
+    nextStep: 'Start the members that are down.',
     runbook: 'docs/operations/alerts.md#cairnnoleader',
   },
   NO_LEADER: {
@@ -101,7 +101,7 @@ const rows = {
     verdict: 'unknown',
     title: 'No orderer responding',
     message: 'No orderer responds for the channel.',
-    nextStep: 'Start its orderers ("cairn up" starts a whole local cluster), or correct the name.',
+    nextStep: 'Start its orderers, or correct the name.',
     runbook: 'docs/operations/alerts.md#cairnordererdown',
   },
   LEADER_UNREACHABLE: {

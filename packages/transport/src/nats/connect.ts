@@ -107,7 +107,7 @@ export function connectError(
       return cairnError('NATS_NOT_TRUSTED', { message: `${fault}${advice}` }, cause);
     }
     case 'unreachable': {
-      const message = `No NATS server answers at ${where} (${failure.detail}): is nats-server or \`cairn up\` running there?${why}`;
+      const message = `No NATS server answers at ${where} (${failure.detail}). Check the address, and that nats-server is running there.${why}`;
       return cairnError('NO_NATS', { message }, cause);
     }
   }

@@ -417,8 +417,7 @@ const errorTable = {
     status: 503,
     retryAfterMs: 1000,
     meaning: 'No NATS server answers at the given address.',
-    whatToDo:
-      'Check the address (--server, CAIRN_NATS_URL) and that nats-server or `cairn up` is running.',
+    whatToDo: 'Check the address (--server, CAIRN_NATS_URL) and that nats-server is running.',
   },
   NATS_NOT_TRUSTED: {
     status: 503,

@@ -173,7 +173,7 @@ describe('connecting', () => {
     const error = await errorOf(connectNatsBus({ ...options, servers, connectTimeoutMs: 300 }));
     expect(error.code).toBe('NO_NATS');
     expect(error.message).toContain(`127.0.0.1:${server.port}`);
-    expect(error.message).toContain('cairn up');
+    expect(error.message).toContain('that nats-server is running there');
     expect(error.message).not.toContain('secret');
   });
 

@@ -10,6 +10,7 @@ import { exitCodes } from '@cairn/platform';
 import { linesOf } from '@cairn/toolkit';
 import { z } from 'zod';
 import { type CommandSession, defineCommand } from '../../framework/command.ts';
+import { describeRemote, isLocal } from '../../framework/deployment.ts';
 import {
   dirOption,
   option,
@@ -19,6 +20,7 @@ import {
 } from '../../framework/options.ts';
 import { LogFile } from '../../logs/log-file.ts';
 import { mergeLogs, prettyLine } from '../../logs/log-line.ts';
+import { warningLine } from '../../terminal/terminal.ts';
 
 const schema = z.object({
   orderer: optionalOrdererArgument(
@@ -53,6 +55,8 @@ async function* readLines(input: Input, { clusterDir, signal, terminal }: Comman
   }
   const logs = pathsOf(input, clusterDir).map((path) => new LogFile(path));
   const old = mergeLogs(logs.map((log) => log.last(input.lines)));
+  if (old.length === 0 && !isLocal(input, terminal))
+    terminal.note(warningLine(describeRemote(clusterDir)));
   if (input.lines > 0) yield* old.slice(-input.lines);
   if (!input.follow) return;
   terminal.endWithReader(exitCodes.done);

@@ -7,8 +7,9 @@ import {
   discoverOrderers,
   type MemberStatus,
 } from '@cairn/client';
-import { hasReported, isFork } from '@cairn/client/internal';
+import { hasReported, isFork, START_ADVICE } from '@cairn/client/internal';
 import {
+  type AsAdministrator,
   type Connection,
   describeRecreated,
   describeWithdrawn,
@@ -17,7 +18,6 @@ import {
   firstProblem,
   isForeignStatus,
   isRemovedHere,
-  readClusterFile,
   surveyCurrentLedgers,
   unfinishedRotations,
 } from '@cairn/cluster';
@@ -34,6 +34,7 @@ import { explainWrongKeys } from '../../doctor/wrong-keys.ts';
 import { defineCommand, type Result } from '../../framework/command.ts';
 import type { ConnectedSession } from '../../framework/connection.ts';
 import { withAdministration, withConnection } from '../../framework/connection.ts';
+import { isLocal } from '../../framework/deployment.ts';
 import { connectionOptions, setting, text, toggle } from '../../framework/options.ts';
 import { withTypedCommands } from '../../framework/typed-commands.ts';
 import { columns, describeNoChannels } from '../../terminal/present.ts';
@@ -185,9 +186,9 @@ async function archiveNotes({ clusterDir, cluster }: Connection, { channels }: C
  * For each local orderer that does not respond over NATS, finds out why it is not ready. For
  * example, it may be checking its data file.
  */
-async function silentOrdererNotes({ clusterDir }: Connection, status: ClusterStatus) {
+async function silentOrdererNotes({ cluster }: Connection, status: ClusterStatus) {
   const isSilent = (name: string) => status.orderers.some((each) => each.name === name && !each.up);
-  const silent = readClusterFile(clusterDir)?.orderers.filter(({ name }) => isSilent(name)) ?? [];
+  const silent = cluster?.orderers.filter(({ name }) => isSilent(name)) ?? [];
   const problems = silent.map(async ({ name, operations }) => {
     const readiness = await fetchReadiness(operations);
     const problem = readiness && firstProblem(readiness);
@@ -197,42 +198,55 @@ async function silentOrdererNotes({ clusterDir }: Connection, status: ClusterSta
 }
 
 /** Returns local warnings that are not visible in any channel's status. */
-async function localNotes(connection: Connection, status: ClusterStatus): Promise<string[]> {
-  const { clusterDir } = connection;
+async function localNotes(session: StatusSession, status: ClusterStatus): Promise<string[]> {
+  const { clusterDir, input, terminal } = session;
   const rotations = unfinishedRotations(clusterDir).map(
     ({ names, command }) =>
       `New signing keys are not in effect yet (${names.join(', ')}). If the rotation was interrupted, repeat "${command}".`,
   );
-  const shared = [...examineOrganizationFiles(clusterDir), ...(await examinePartners(connection))]
+  const shared = [
+    ...examineOrganizationFiles(clusterDir),
+    ...(await examinePartners(session, administratorOf(session))),
+  ]
     .filter(({ state }) => state !== 'ok')
     .map(({ subject, message, remedy }) => `${subject}: ${message} ${remedy}`);
-  const recreated = [...connection.successors.values()].map(({ channel }) =>
+  const recreated = [...session.successors.values()].map(({ channel }) =>
     describeRecreated(clusterDir, channel),
   );
-  const withdrawn = await describeWithdrawn(connection);
+  const withdrawn = await describeWithdrawn(session);
   const notes = [
     ...recreated,
     ...withdrawn,
     ...rotations,
     ...shared,
-    ...(await archiveNotes(connection, status)),
+    ...(await archiveNotes(session, status)),
   ];
-  const silent = await silentOrdererNotes(connection, status);
-  return [...silent, ...notes.map(warningLine)];
+  const silent = await silentOrdererNotes(session, status);
+  const isDown = status.channels.some(
+    ({ cause }) => cause === 'NO_QUORUM' || cause === 'NO_ANSWER',
+  );
+  const start = isDown && isLocal(input, terminal) ? [START_ADVICE] : [];
+  return [...silent, ...notes.map(warningLine), ...start];
 }
 
 async function sample(session: StatusSession): Promise<ClusterStatus> {
   const { channel: only } = session.input;
   const status = await statusOf(session, only);
   const channels = status.channels.filter(({ channel }) => channel === (only ?? channel));
-  // With a channel, the second connection would repeat the warning about a re-created one.
-  const input = { ...session.input, channel: undefined };
-  return await explainWrongKeys(
-    await explainRemovedChannels({ ...status, channels }, session),
-    session,
-    { asAdministrator: (work) => withAdministration(input, session, work) },
+  const asAdministrator = administratorOf(session);
+  const explained = await explainRemovedChannels(
+    { ...status, channels },
+    session.clusterDir,
+    asAdministrator,
   );
+  return await explainWrongKeys(explained, session, { asAdministrator });
 }
+
+/** Omits the channel, because the second connection would repeat the warning about a re-created one. */
+const administratorOf =
+  (session: StatusSession): AsAdministrator =>
+  (work) =>
+    withAdministration({ ...session.input, channel: undefined }, session, work);
 
 /** Redraws the view on a terminal. For other output, prints each update with a timestamp. */
 async function watch(session: StatusSession): Promise<number> {

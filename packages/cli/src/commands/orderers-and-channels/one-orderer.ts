@@ -17,6 +17,7 @@ import { nullOnCairnError, unavailable } from '@cairn/toolkit';
 import { cairnError } from '@cairn/transport';
 import { z } from 'zod';
 import { type CommandSession, defineCommand, type Result } from '../../framework/command.ts';
+import { describeRemote, isLocal } from '../../framework/deployment.ts';
 import {
   commonOptions,
   ordererArgument,
@@ -38,6 +39,15 @@ const stopResultTexts: Readonly<Record<StopResult, string>> = {
   killed: 'killed',
   notRunning: 'was not running',
 };
+
+const remoteNotes = ({ clusterDir, terminal }: CommandSession): string[] =>
+  isLocal({ dir: clusterDir.directory }, terminal) ? [] : [describeRemote(clusterDir)];
+
+/** "Was not running" must not suggest that an orderer on another machine is down. */
+const stopResultOf = (orderer: string, result: StopResult, session: CommandSession): Result => ({
+  ...resultOf(orderer, stopResultTexts[result]),
+  notes: result === 'notRunning' ? remoteNotes(session).map(warningLine) : [],
+});
 
 /** Returns why stopping the orderer would halt ordering, or null if it is safe to stop. */
 async function stopRisk(clusterDir: ClusterDirectory, orderer: string): Promise<QuorumRisk | null> {
@@ -65,13 +75,14 @@ type Input = z.output<typeof restartSchema>;
 
 async function stop(
   { orderer, force }: Omit<Input, 'timeoutMs'>,
-  { clusterDir }: CommandSession,
+  session: CommandSession,
 ): Promise<Result> {
+  const { clusterDir } = session;
   requireOrderer(clusterDir, orderer);
   const stopIfSafe = async (): Promise<Result> => {
     const risk = force ? null : await stopRisk(clusterDir, orderer);
     if (risk === null)
-      return resultOf(orderer, stopResultTexts[await stopOrderer(clusterDir, orderer)]);
+      return stopResultOf(orderer, await stopOrderer(clusterDir, orderer), session);
     throw cairnError('QUORUM_AT_RISK', {
       message: `${risk.reason} ${risk.remedy}, or add --force.`,
     });
@@ -90,8 +101,8 @@ async function start(
   requireOrderer(clusterDir, orderer);
   const wasRunning = runningProcess(clusterDir, orderer) !== null;
   if (!(await isNatsRunning(clusterDir))) {
-    const message = `The cluster in ${clusterDir.directory} is down. Start it with "cairn up".`;
-    throw unavailable('NOT_RUNNING', message);
+    const message = `The cluster in ${clusterDir.directory} is not running on this machine.`;
+    throw unavailable('NOT_RUNNING', [message, ...remoteNotes(session)].join(' '));
   }
   const progress = (step: string): void => {
     if (!json) terminal.note(`  ${step}`);
@@ -128,10 +139,11 @@ export const killCommand = defineCommand({
   },
   isDestructive: true,
   schema: z.object(options),
-  run: async ({ json, orderer }, { clusterDir, terminal }) => {
+  run: async ({ json, orderer }, session) => {
+    const { clusterDir, terminal } = session;
     const risk = await stopRisk(clusterDir, orderer);
     if (risk !== null && !json) terminal.note(warningLine(risk.reason));
-    return resultOf(orderer, stopResultTexts[await stopOrderer(clusterDir, orderer, true)]);
+    return stopResultOf(orderer, await stopOrderer(clusterDir, orderer, true), session);
   },
 });
 

@@ -28,10 +28,11 @@ import {
 } from '../../framework/command.ts';
 import { confirm } from '../../framework/confirm.ts';
 import { withAdministration } from '../../framework/connection.ts';
+import { describeUsersUpdate, isLocal } from '../../framework/deployment.ts';
 import {
   argument,
   clusterPrefixOption,
-  commonOptions,
+  connectionOptionNames,
   connectionOptions,
   optionalOrdererArgument,
   optionalText,
@@ -73,9 +74,8 @@ const schema = z.object({
     'For rotate-key: rotate all keys, starting with the named orderer. Without a name, do two rounds, because any key could be the stolen one',
   ),
   yes: toggle('For remove: skip the confirmation prompt about withdrawn channels'),
-  ...commonOptions,
+  ...connectionOptions,
   prefix: clusterPrefixOption,
-  timeoutMs: connectionOptions.timeoutMs,
   signWith: changeOptions.signWith,
 });
 
@@ -86,16 +86,19 @@ function ordererNameIn({ name }: Input): string {
   throw usageError('The name of the orderer is missing.');
 }
 
-async function add(input: Input, { clusterDir, terminal }: CommandSession): Promise<Result> {
+async function add(input: Input, session: CommandSession): Promise<Result> {
+  const { clusterDir, terminal } = session;
   const name = ordererNameIn(input);
   const { addOrderer } = await import('@cairn/cluster/orderers');
   const added = await withProcessLock(clusterDir, () => addOrderer(clusterDir, { ...input, name }));
-  const { configuration, usersFile, isRunning } = added;
-  const start = `  Start it with ${quotedCommand(terminal, 'cairn up')}. If you use external NATS servers, copy ${usersFile} to them.`;
+  const { configuration, isRunning } = added;
+  const start = isLocal(input, terminal)
+    ? `Start it with ${quotedCommand(terminal, 'cairn up')}.`
+    : 'Install and start it on its machine: see docs/operations/maintain.md.';
   const lines = [
     `${tick} ${name} ${isRunning ? 'is running' : 'is ready to start'}.`,
     `  configuration  ${configuration}`,
-    ...(isRunning ? [] : [start]),
+    ...(isRunning ? [] : [`  ${describeUsersUpdate(clusterDir)}`, `  ${start}`]),
     `  next           ${typedCommand(terminal, `cairn member add ${name} -c mychannel`)}`,
   ];
   return { json: added, text: lines };
@@ -123,6 +126,7 @@ async function remove(input: Input, session: CommandSession): Promise<Result> {
     ),
   );
   const text = [`${tick} ${name} is no longer in the cluster.`, `  data  ${removed.kept}`];
+  if (!isLocal(input, session.terminal)) text.push(`  ${describeUsersUpdate(session.clusterDir)}`);
   return { json: removed, text };
 }
 
@@ -230,9 +234,9 @@ export const ordererCommand = defineCommand({
   schema,
   modes: {
     add: ['name', 'prefix'],
-    remove: ['name', 'prefix', 'timeoutMs', 'yes'],
-    'rotate-key --all': ['name', 'prefix', 'timeoutMs', 'signWith'],
-    'rotate-key <name>': ['prefix', 'timeoutMs', 'signWith'],
+    remove: ['name', 'yes', ...connectionOptionNames],
+    'rotate-key --all': ['name', 'signWith', ...connectionOptionNames],
+    'rotate-key <name>': ['signWith', ...connectionOptionNames],
     'rotate-key --config': [],
     '--config': [],
   },

@@ -19,6 +19,7 @@ import { z } from 'zod';
 import { type CommandSession, defineCommand, type Result } from '../../framework/command.ts';
 import { confirm } from '../../framework/confirm.ts';
 import { withConnection } from '../../framework/connection.ts';
+import { isLocal } from '../../framework/deployment.ts';
 import {
   argument,
   connectionOptionNames,
@@ -59,11 +60,15 @@ const describe = (organization: Organization & { readonly routes: readonly strin
     ['routes', organization.routes.join(', ') || 'not exported yet'],
   ]);
 
-function natsNotes({ nats }: OrganizationChange, { clusterDir }: CommandSession): string[] {
+function natsNotes(
+  { nats }: OrganizationChange,
+  { clusterDir, terminal }: CommandSession,
+): string[] {
   if (nats === 'unchanged') return [];
   if (nats === 'restarted') return ['Restarted the NATS server with the new routes.'];
+  const isStartedByUp = isLocal({ dir: clusterDir.directory }, terminal);
   return [
-    `"cairn up" will use the new routes. If you run your own NATS servers, copy ${clusterDir.natsRoutes} and ${clusterDir.natsRouteAuthorities} to them, and restart them.`,
+    `${isStartedByUp ? '"cairn up" will use the new routes. ' : ''}If you run your own NATS servers, copy ${clusterDir.natsRoutes} and ${clusterDir.natsRouteAuthorities} to them, and restart them.`,
   ];
 }
 

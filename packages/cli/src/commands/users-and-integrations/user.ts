@@ -7,7 +7,6 @@ import { existsSync } from 'node:fs';
 import {
   addHttpUser,
   addUser,
-  type ClusterDirectory,
   type ClusterFile,
   describeAccess,
   describeExpiry,
@@ -26,6 +25,7 @@ import type { UserAccess } from '@cairn/transport';
 import { z } from 'zod';
 import { type CommandSession, defineCommand, type Result } from '../../framework/command.ts';
 import { canPrompt, confirm } from '../../framework/confirm.ts';
+import { describeUsersUpdate, isLocal } from '../../framework/deployment.ts';
 import {
   argument,
   clusterPrefixOption,
@@ -76,8 +76,15 @@ const factLines = (facts: Readonly<Record<string, string>>): string[] =>
 const describeAdded = (name: string, isNew: boolean): string =>
   `${tick} ${isNew ? `Added user ${name}` : `User ${name} already exists`}.`;
 
-const externalNatsNote = ({ natsUsers }: ClusterDirectory): string =>
-  `If you use external NATS servers, copy ${natsUsers} to them and reload them.`;
+/** Servers on other machines read their own copies of the token files. */
+function tokenFileNotes({ clusterDir, terminal }: CommandSession): string[] {
+  const { directory, httpUsers, httpAccess } = clusterDir;
+  const hasAccessFile = existsSync(httpAccess);
+  if (isLocal({ dir: directory }, terminal))
+    return hasAccessFile ? [`  Wherever you copy the users file, copy ${httpAccess} too.`] : [];
+  const files = hasAccessFile ? `${httpAccess} and then ${httpUsers}` : httpUsers;
+  return [`  To apply the change, copy ${files} to every orderer and gateway.`];
+}
 
 async function addNatsUser(
   { clusterDir, terminal }: CommandSession,
@@ -91,17 +98,23 @@ async function addNatsUser(
   const { seedFile: login, signingSeedFile: signs, signingKey: key } = user;
   const facts = factLines({ may: describeAccess(access), login, signs, key });
   const text = [describeAdded(name, user.isNew), ...facts];
+  const natsUser = natsUserOf(user.prefix, user);
   if (place === 'elsewhere') {
     text.push('  Add this to authorization.users of the NATS server, and reload it:\n');
-    text.push(userBlock(natsUserOf(user.prefix, user)));
+    text.push(userBlock(natsUser));
   } else {
     const channel = access.channels?.[0] ?? 'mychannel';
     const what = access.maySubmit ? `submit -c ${channel} 'hello'` : `fetch newest -c ${channel}`;
     text.push(...factLines({ try: typedCommand(terminal, `cairn ${what} --user ${name}`) }));
-    const load = `  ${quotedCommand(terminal, 'cairn up')} will load the user.`;
-    if (place === 'stopped') text.push(`${load} ${externalNatsNote(clusterDir)}`);
+    if (place === 'stopped' && isLocal({ dir: clusterDir.directory }, terminal))
+      text.push(`  ${quotedCommand(terminal, 'cairn up')} will load the user.`);
+    if (place === 'stopped') text.push(`  ${describeUsersUpdate(clusterDir)}`);
   }
-  return { json: { ...user, place }, text, notes: user.warnings.map(warningLine) };
+  return {
+    json: { ...user, place, permissions: natsUser.permissions },
+    text,
+    notes: user.warnings.map(warningLine),
+  };
 }
 
 /**
@@ -117,40 +130,39 @@ async function confirmFirstToken(yes: boolean, session: CommandSession): Promise
 }
 
 async function addTokenUser(
-  clusterDir: ClusterDirectory,
+  session: CommandSession,
   cluster: ClusterFile | null,
   spec: UserSpec,
 ): Promise<Result> {
   const { name, access } = spec;
+  const { clusterDir, terminal } = session;
   const user = await addHttpUser(clusterDir, spec);
-  const address = cluster?.orderers[0]?.http ?? 'http://HOST';
+  const local = isLocal({ dir: clusterDir.directory }, terminal) ? cluster : null;
+  const address = local?.orderers[0]?.http ?? 'http://HOST';
   const path = access.channels === null ? '' : `/${access.channels[0]}`;
   const request = `curl -H "Authorization: Bearer $(cat ${user.tokenFile})" ${address}/v1/channels${path}`;
   const facts = factLines({ may: describeAccess(access), token: user.tokenFile, try: request });
   const text = [describeAdded(name, user.isNew), ...facts];
   if (user.expiresAt !== undefined) text.push(`  The token ${describeExpiry(user)}.`);
   if (user.isFirst) text.push('  From now on, every request to the REST API needs a token.');
-  if (cluster === null) {
+  if (local === null) {
     text.push(`  Orderers and gateways need ${user.usersFile} as CAIRN_HTTP_USERS_FILE.`);
-    text.push(...accessFileNote(clusterDir));
+    text.push(...tokenFileNotes(session));
   }
   return { json: user, text, notes: user.warnings.map(warningLine) };
 }
 
-const accessFileNote = ({ httpAccess }: ClusterDirectory): string[] =>
-  existsSync(httpAccess) ? [`  Wherever you copy the users file, copy ${httpAccess} too.`] : [];
-
 async function rotate(
-  clusterDir: ClusterDirectory,
+  session: CommandSession,
   spec: Parameters<typeof rotateToken>[1],
 ): Promise<Result> {
-  const rotated = await rotateToken(clusterDir, spec);
+  const rotated = await rotateToken(session.clusterDir, spec);
   const endsAt = rotated.rotatedExpireAt.at(-1);
   const text = [
     `${tick} Rotated the token of ${spec.name}.`,
     `  The new token is in ${rotated.tokenFile}, and ${describeExpiry(rotated)}.`,
     `  The old token ${endsAt === undefined ? 'is no longer valid' : `expires at ${endsAt}`}.`,
-    ...accessFileNote(clusterDir),
+    ...tokenFileNotes(session),
   ];
   return { json: rotated, text };
 }
@@ -170,7 +182,8 @@ function listUsersResult({ clusterDir, terminal }: CommandSession): Result {
   return { json: users, text: users.length === 0 ? none : columns(rows) };
 }
 
-async function remove({ clusterDir, terminal }: CommandSession, name: string): Promise<Result> {
+async function remove(session: CommandSession, name: string): Promise<Result> {
+  const { clusterDir, terminal } = session;
   const { isLast, ...removed } = await removeUser(clusterDir, name);
   const { isCutOff, signingKey } = removed;
   const text = [`${tick} Removed user ${name}.`];
@@ -180,7 +193,8 @@ async function remove({ clusterDir, terminal }: CommandSession, name: string): P
       `  If a channel lists it as a writer, run ${quotedCommand(terminal, `cairn writer remove ${signingKey} -c CHANNEL`)}`,
     );
   }
-  if (!isCutOff) text.push(`  ${externalNatsNote(clusterDir)}`);
+  if (!isCutOff) text.push(`  ${describeUsersUpdate(clusterDir)}`);
+  if (removed.kind === 'http') text.push(...tokenFileNotes(session));
   const notes = [
     '  No REST API users remain, but a token is still required.',
     '  To grant access, run "cairn user add NAME --http".',
@@ -211,8 +225,7 @@ async function run(input: z.output<typeof schema>, session: CommandSession): Pro
   if (name === undefined) throw usageError('<name> is missing. See "cairn user --help".');
   // A prefix that does not match must not keep a user from being removed.
   if (action === 'remove') return await remove(session, name);
-  if (action === 'rotate')
-    return await rotate(clusterDir, { name, lifetimeMs, overlapMs: overlap });
+  if (action === 'rotate') return await rotate(session, { name, lifetimeMs, overlapMs: overlap });
   const cluster = readClusterFile(clusterDir);
   const spec = { name, prefix, access: accessOf(input), lifetimeMs };
   const channels = [...(input.channels ?? []), ...(input.readChannels ?? [])];
@@ -222,7 +235,7 @@ async function run(input: z.output<typeof schema>, session: CommandSession): Pro
   }
   if (!input.http) return await addNatsUser(session, cluster, spec);
   await confirmFirstToken(input.yes, session);
-  return await addTokenUser(clusterDir, cluster, spec);
+  return await addTokenUser(session, cluster, spec);
 }
 
 export const userCommand = defineCommand({
