@@ -88,9 +88,10 @@ describe.each(damages)('when a file is %s,', (_, damage) => {
         'users.json',
         'http-users.json',
         'nats/users.conf',
+        'nats/permissions.tsv',
         'nats/nats-server.conf',
       ]) {
-        expect(textOf(join(dir, list)), file).not.toMatch(/[" ](billing|web)\b/);
+        expect(textOf(join(dir, list)), file).not.toMatch(/(^|[" ])(billing|web)\b/m);
       }
       expect(textOf(join(dir, 'nats/nats-server.conf')), file).toContain('# shop');
     }

@@ -254,14 +254,16 @@ export function generateRoutePassword({ natsRoutePassword: path }: ClusterDirect
  * prevents regenerating the configuration. Returns false if there is no such entry.
  */
 export function deleteNatsEntry(clusterDir: ClusterDirectory, name: string, save: Save): boolean {
-  const deleteFrom = (path: string, write: Writer): boolean => {
+  const deleteFrom = (path: string, write: Writer, entries = USER_BLOCK): boolean => {
     const text = existsSync(path) && !isBlankFile(path) ? readTextOrFail(path) : '';
-    const rest = text.replace(USER_BLOCK, (entry, user) => (user === name ? '' : entry));
+    const rest = text.replace(entries, (entry, user) => (user === name ? '' : entry));
     if (rest !== text) save(path, rest, write);
     return rest !== text;
   };
   const isDeleted = deleteFrom(clusterDir.natsConfiguration, writeFile);
-  return deleteFrom(clusterDir.natsUsers, writeInPlace) || isDeleted;
+  const isDeletedForOthers = deleteFrom(clusterDir.natsUsers, writeInPlace);
+  deleteFrom(clusterDir.natsPermissions, writeFile, PERMISSIONS_LINE);
+  return isDeleted || isDeletedForOthers;
 }
 
 export const hasNatsEntry = (clusterDir: ClusterDirectory, name: string): boolean =>
@@ -300,6 +302,9 @@ export const userBlock = ({ name, nkey, permissions }: NatsUser): string => `   
         }
       }
     }`;
+
+/** Matches the result of `permissionsLine`, and captures the name. */
+const PERMISSIONS_LINE = /^(\S+)\t.*\n/gm;
 
 /** Has the values of nsc's --name, --allow-pub, --allow-sub and --allow-pub-response. */
 const permissionsLine = ({ name, permissions }: NatsUser): string => {
