@@ -73,7 +73,7 @@ async function diagnose(it: Deployment): Promise<string> {
     ]),
   );
   return [
-    ...text.split('\n').filter((line) => /^ +!/.test(line)),
+    ...text.split('\n').filter((line) => /^ +!|^Start /.test(line)),
     ...findings
       // The administrator keys that the matrix adds belong to no organization.
       .filter(({ state, check }) => state !== 'ok' && check !== 'keys')
@@ -93,7 +93,7 @@ const advice: Readonly<
     says: /orderer3 does not answer.*start the orderer/,
     act: (it) => it.must('orderer start {third}'),
   },
-  'a majority is down': { says: /"cairn up"/ },
+  'a majority is down': { says: /Start the local cluster with "cairn up/ },
   'a namesake ledger exists': {
     says: /runs on initech-1.*Two ledgers with one name/,
     act: (it) => it.must('channel withdraw -c trade --yes', 'initech'),
