@@ -20,7 +20,7 @@ import { logLevels } from '@cairn/daemon/config';
 import type { BlockSigner, Cairn } from '@cairn/fabric';
 import type { Policies } from '@cairn/ledger';
 import { classifyError, keepFreedMemory } from '@cairn/platform';
-import { writeFile } from '@cairn/platform/files';
+import { makeDirectory, writeFile } from '@cairn/platform/files';
 import type { FolderLock } from '@cairn/platform/lock';
 import {
   formatCount,
@@ -235,6 +235,7 @@ const blocksDirectoryOf = ({ blocksDir, dir, port }: Input): string =>
 async function lockBlocks(input: Input): Promise<FolderLock> {
   const { lockFolder } = await import('@cairn/platform/lock');
   const directory = blocksDirectoryOf(input);
+  makeDirectory(directory, 0o700);
   // `cairn fabric copy` locks only the channel that it copies, so it can run next to an adapter
   // that serves other channels. `.lock` cannot collide with a channel name, which never starts with
   // a dot.
