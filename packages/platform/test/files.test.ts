@@ -192,6 +192,12 @@ function unprivileged(work: () => void): void {
   }
 }
 
+test('a private directory does not make its new parents private', () => {
+  makeDirectory(at('ordinary'));
+  makeDirectory(at('cairn/orderer1'), 0o700);
+  expect([modeOf('cairn'), modeOf('cairn/orderer1')]).toEqual([modeOf('ordinary'), 0o700]);
+});
+
 const unprivilegedTest = test.skipIf(!canBeUnprivileged);
 
 unprivilegedTest('files are written and moved into a directory that cannot be read', () => {

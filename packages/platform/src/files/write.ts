@@ -76,13 +76,14 @@ function writeAndClose(descriptor: number, content: Content, isSynced = true): v
 }
 
 /**
- * Creates a directory and its parents. Avoids the `recursive` option, with which Node.js hangs
- * where directories cannot be created, as in /proc.
+ * Creates a directory and its parents. As with `mkdir -p -m`, the parents do not get `mode`, because
+ * another user may be given the directory later, and must then be able to reach it. Avoids the
+ * `recursive` option, with which Node.js hangs where directories cannot be created, as in /proc.
  */
 export function makeDirectory(path: string, mode = 0o777): void {
   attempt('create', path, () => {
     if (existsSync(resolveLinks(path))) return;
-    makeDirectory(dirname(path), mode);
+    makeDirectory(dirname(path));
     try {
       withEntry(path, (pinned) => {
         mkdirSync(pinned, mode);
