@@ -25,11 +25,15 @@ export function examineStartup(config: OrdererConfig, unit: SystemdUnit | null):
   const { name, http, operations } = config;
   // A device such as /dev/stderr is not the same file for the orderer as for this process.
   const exempt = ['/dev', '/proc', ...(unit?.providedPaths ?? [])];
-  const files = pathSettingsOf(config).filter(({ path }) => !isInside(path, exempt));
-  const findings = files.flatMap(({ key, path }) => {
-    const obstacle =
+  const obstacleOf = (key: string, path: string): Obstacle | null => {
+    if (isInside(path, exempt)) return key === 'directory' ? parentObstacle(unit, path) : null;
+    return (
       (unit && unitObstacle(unit, path, WRITABLE_PATH_SETTINGS.includes(key))) ??
-      (LOG_SETTINGS.includes(key) ? logObstacle(path) : null);
+      (LOG_SETTINGS.includes(key) ? logObstacle(path) : null)
+    );
+  };
+  const findings = pathSettingsOf(config).flatMap(({ key, path }) => {
+    const obstacle = obstacleOf(key, path);
     if (obstacle === null) return [];
     const [reason, remedy] = obstacle;
     const message = `The orderer cannot use ${path} ("${key}"): ${reason}.`;
@@ -80,17 +84,25 @@ function unitObstacle(unit: SystemdUnit, path: string, isWritten: boolean): Obst
     const remedy = `Add its directory to ReadWritePaths with "systemctl edit ${name}".`;
     return [`${name} makes its directory read-only`, remedy];
   }
-  if (user === null || !isDeniedTo(user, nearestExistingPath(path), isWritten)) return null;
+  const test = isWritten ? '-w' : '-r';
+  if (user === null || !isDeniedTo(user, nearestExistingPath(path), test)) return null;
   return [
     `the user ${user} may not ${isWritten ? 'write' : 'read'} it`,
     `Give ${user} access with chown or chmod.`,
   ];
 }
 
+/** systemd gives the data directory to the unit's user, but does not change an existing parent. */
+function parentObstacle(unit: SystemdUnit | null, path: string): Obstacle | null {
+  const parent = nearestExistingPath(dirname(path));
+  if (unit?.user == null || !isDeniedTo(unit.user, parent, '-x')) return null;
+  return [`the user ${unit.user} may not search ${parent}`, `Run "chmod 755 ${parent}".`];
+}
+
 /** Returns false if the result is unknown, because only root can act as another user. */
-function isDeniedTo(user: string, path: string, isWritten: boolean): boolean {
+function isDeniedTo(user: string, path: string, test: '-r' | '-w' | '-x'): boolean {
   const identity = [`--reuid=${user}`, `--regid=${user}`, '--init-groups'];
-  const script = `test ${isWritten ? '-w' : '-r'} "$0" || printf denied`;
+  const script = `test ${test} "$0" || printf denied`;
   const words = [...identity, 'sh', '-c', script, path];
   return spawnSync('setpriv', words, { encoding: 'utf8' }).stdout === 'denied';
 }

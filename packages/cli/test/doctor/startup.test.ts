@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type ClusterDirectory, clusterDirectoryAt, setupOfFile } from '@cairn/cluster';
 import { loadOrdererConfig } from '@cairn/daemon/config';
@@ -54,6 +54,13 @@ describe('under the supplied systemd unit', () => {
   const unitFile = new URL('../../../../deploy/systemd/cairn@.service', import.meta.url);
   const accessLog = 'Environment=CAIRN_HTTP_ACCESS_LOG_FILE';
 
+  function obstaclesUnder(override: string): string {
+    const unit = `${readFileSync(unitFile, 'utf8')}\n[Service]\n${override}\n`;
+    writeFileSync(join(folder, 'unit'), unit.replaceAll('/etc/cairn', clusterDir.directory));
+    writeFileSync(join(folder, 'systemctl'), `#!/bin/sh\ncat '${folder}/unit'\n`, { mode: 0o755 });
+    return obstaclesWith({ PATH: `${folder}:${process.env.PATH}` });
+  }
+
   test.each([
     ['', /^$/],
     [`${accessLog}=/var/log/cairn/access.log`, /^$/],
@@ -63,9 +70,20 @@ describe('under the supplied systemd unit', () => {
     [`${accessLog}=/home/access.log`, /hides its directory/],
     ['Environment=CAIRN_HTTP_USERS_FILE=/etc/cairn/keys/client.nk', /hides its directory/],
   ])('the override %j is rated %s', (override, expected) => {
-    const unit = `${readFileSync(unitFile, 'utf8')}\n[Service]\nUser=\n${override}\n`;
-    writeFileSync(join(folder, 'unit'), unit.replaceAll('/etc/cairn', clusterDir.directory));
-    writeFileSync(join(folder, 'systemctl'), `#!/bin/sh\ncat '${folder}/unit'\n`, { mode: 0o755 });
-    expect(obstaclesWith({ PATH: `${folder}:${process.env.PATH}` })).toMatch(expected);
+    expect(obstaclesUnder(`User=\n${override}`)).toMatch(expected);
+  });
+
+  const canSwitchUser = process.platform === 'linux' && process.getuid?.() === 0;
+
+  test.skipIf(!canSwitchUser)('the user must be able to reach the data directory', () => {
+    const parent = join(folder, 'state');
+    const data = join(parent, 'orderer1');
+    mkdirSync(data, { recursive: true, mode: 0o700 });
+    chmodSync(folder, 0o755);
+    const override = `User=daemon\nGroup=daemon\nStateDirectory=${data}\nEnvironment=CAIRN_DIRECTORY=${data}`;
+    expect(obstaclesUnder(override)).toContain(`the user daemon may not search ${parent}`);
+    // systemd gives the data directory itself to the user.
+    chmodSync(parent, 0o755);
+    expect(obstaclesUnder(override)).toBe('');
   });
 });
