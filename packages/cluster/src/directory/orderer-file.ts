@@ -11,7 +11,7 @@ import {
   writeIfDifferent,
   yamlDocumentIn,
 } from '@cairn/toolkit';
-import type { Document } from 'yaml';
+import { type Document, isNode } from 'yaml';
 import type { ClusterFile, OrdererEntry } from './cluster-file.ts';
 import { ownAdministrator } from './organizations.ts';
 import { organizationOf } from './own-organization.ts';
@@ -146,7 +146,7 @@ export function writeOrdererFile(
     set(['keys', 'loginSeedFile'], fromFile(clusterDir.loginSeed(name)));
     set(['keys', 'signingSeedFile'], fromFile(clusterDir.signingSeed(name)));
     if (organizationOf(clusterDir) !== null) set(['operators'], [ownAdministrator(clusterDir)]);
-    for (const [key, value] of archiveSettings(clusterDir, orderers)) set([key], value);
+    for (const [keys, value] of inheritedSettings(clusterDir, orderers)) set(keys, value);
   }
   set(['nats', 'servers'], [nats]);
   set(['http', 'port'], portOf(http));
@@ -157,17 +157,28 @@ export function writeOrdererFile(
 }
 
 /**
- * Returns the archive settings of an existing orderer. Without `archive`, a new orderer could not
- * read pruned blocks.
+ * The settings that a new orderer takes from the others, in groups that come from one file. Without
+ * them, it could not read pruned blocks, and would serve its REST API to anyone, unencrypted.
  */
-function archiveSettings(
+const INHERITED_SETTINGS: readonly (readonly [Path, ...Path[]])[] = [
+  [['archive'], ['keep']],
+  [['http', 'usersFile']],
+  [['http', 'tls']],
+];
+
+function inheritedSettings(
   clusterDir: ClusterDirectory,
   orderers: ClusterFile['orderers'],
-): [string, unknown][] {
+): [Path, unknown][] {
   const documents = orderers.map(({ name }) => documentOf(clusterDir, name));
-  const settings: Record<string, unknown> =
-    documents.find((each) => each?.has('archive'))?.toJS() ?? {};
-  return ['archive', 'keep'].flatMap((key): [string, unknown][] =>
-    settings[key] === undefined ? [] : [[key, settings[key]]],
-  );
+  return INHERITED_SETTINGS.flatMap((group) => {
+    const source = documents.find((each) => each?.hasIn(group[0]));
+    if (source === undefined) return [];
+    return group
+      .filter((keys) => source.hasIn(keys))
+      .map((keys): [Path, unknown] => {
+        const value = source.getIn(keys, true);
+        return [keys, isNode(value) ? value.toJS(source) : value];
+      });
+  });
 }

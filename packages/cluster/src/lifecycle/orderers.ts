@@ -55,10 +55,11 @@ export async function addOrderer(
       // The seed may move to the orderer's machine, and no genesis block has its key.
       writeFile(clusterDir.signingKey(name), `${signingKeyOf(clusterDir, name)}\n`);
     } else if (signingKeyOf(clusterDir, name) === null) publicKeyOf(clusterDir.signingSeed(name));
-    const entry = present ?? entryOf(clusterDir, name, await chooseNextPorts(before));
-    const orderers = [...before.orderers, ...(present === undefined ? [entry] : [])];
-    const cluster = { ...before, orderers };
-    writeOrdererFile(clusterDir, cluster, entry, { prefix });
+    const ports = await chooseNextPorts(before);
+    writeOrdererFile(clusterDir, before, present ?? entryOf(clusterDir, name, ports), { prefix });
+    // The entry's URL depends on whether the file has inherited HTTPS.
+    const added = present === undefined ? [entryOf(clusterDir, name, ports)] : [];
+    const cluster = { ...before, orderers: [...before.orderers, ...added] };
     writeNatsConfiguration(clusterDir, cluster, prefix);
     writeClusterFile(clusterDir, cluster);
   });
