@@ -52,6 +52,18 @@ async function clientPackage() {
   };
 }
 
+/** Returns the files that a deployment on machines installs. See docs/operations/deploy.md. */
+const deploymentFiles = () =>
+  [
+    'deploy/systemd',
+    'deploy/nats',
+    'deploy/prometheus',
+    'grafana/dashboards',
+    'grafana/provisioning',
+  ]
+    .flatMap(filesIn)
+    .filter((path) => !/\/tests\/|\/kustomization\.yaml$/.test(path));
+
 function commandPackage() {
   const bundle = 'packages/cli/dist/bundle';
   const { lmdb } = manifestOf('store').dependencies;
@@ -67,6 +79,7 @@ function commandPackage() {
       ...filesIn('packages/cli/bin'),
       ...[`${bundle}/LICENSES.txt`, 'deploy/local/sample.txt'],
       ...filesIn('channels'),
+      ...deploymentFiles(),
     ],
     manifest: {
       bin: { cairn: 'packages/cli/bin/cairn.js' },

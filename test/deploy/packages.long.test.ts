@@ -233,6 +233,22 @@ for (const [at, client] of clients.entries()) {
     expect(output[0].code.match(/node:[a-z]+|\brequire\(/g)).toBeNull();
   });
 
+  test('the CLI package has the files for a deployment on machines', () => {
+    const folder = join(project, 'node_modules', '@cairn', 'cli');
+    expect(readdirSync(folder, { recursive: true })).toEqual(
+      expect.arrayContaining([
+        'deploy/systemd/cairn@.service',
+        'deploy/nats/nats-tls.conf',
+        'deploy/prometheus/alerts.rules.yml',
+        'deploy/prometheus/alertmanagers/none.json',
+        'grafana/dashboards/overview.json',
+        'grafana/provisioning/dashboards/cairn.yaml',
+        'grafana/provisioning/datasources/prometheus.yaml',
+        'docs/operations/recover.md',
+      ]),
+    );
+  });
+
   test('every relative link leads to a file in the same package', () => {
     for (const name of ['client', 'cli', 'testing']) {
       const folder = join(project, 'node_modules', '@cairn', name);
