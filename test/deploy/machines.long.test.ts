@@ -3,48 +3,39 @@
  * server each, and one for the administrator.
  */
 
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { checkout } from '../docs/checkout.ts';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { hasProgram } from '../support/programs.ts';
 import { until } from '../support/until.ts';
-import { type Machines, startMachines, whyNoMachines } from './support/machines.ts';
+import {
+  administrator,
+  Deployment,
+  expectCleanDoctor,
+  orderers,
+  STEP_TIMEOUT_MS,
+} from './support/deployment.ts';
+import { type Machines, whyNoMachines } from './support/machines.ts';
+import { commandsIn, stepsIn } from './support/manual.ts';
+
+vi.setConfig({ testTimeout: STEP_TIMEOUT_MS, hookTimeout: STEP_TIMEOUT_MS });
 
 const obstacle = whyNoMachines();
 const hasPrometheus = hasProgram('Prometheus');
-const orderers = ['orderer1', 'orderer2', 'orderer3'];
-const administrator = 'administrator';
 
-/** Returns a page's shell blocks between this text and the next section. */
-function commandsAfter(page: string, text: string): string[] {
-  const markdown = readFileSync(join(checkout, 'docs', page), 'utf8');
-  const [, rest] = markdown.split(`\n${text}`);
-  if (rest === undefined) throw new Error(`${page} has no line that begins with "${text}".`);
-  const [section = ''] = rest.split('\n## ');
-  return [...section.matchAll(/^```sh\n([\s\S]*?)^```$/gm)].map(([, commands = '']) => commands);
-}
-
-const [keys, addresses, start, channels = '', destroySeeds, user, prometheus] = commandsAfter(
-  'operations/deploy.md',
-  '## Machines',
-);
-const [copyTokens, secureApi] = commandsAfter('operations/deploy.md', '### On machines');
-const [upgrade, upgradeNats] = commandsAfter('operations/upgrade.md', '### Machines');
-const [, rotateKey] = commandsAfter('operations/maintain.md', '## Rotate a signing key');
-const [replaceDisk] = commandsAfter('operations/recover.md', '## Replace a failed disk');
-const [moveData] = commandsAfter('operations/maintain.md', '## Move an orderer');
-const [fetchCopy, putBack] = commandsAfter('operations/recover.md', '### Back up a remote orderer');
-/**
- * The manual's exported variables. A reader stays in one shell, but the test runs each code block
- * in a new shell, so it repeats the exports.
- */
-const variables = channels.match(/^export .*$/gm)?.join('\n');
+const [installPackage] = commandsIn('deploy.md#install-the-software');
+const [keys] = commandsIn('deploy.md#generate-keys-and-certificates');
+const [destroySeeds] = commandsIn('deploy.md#destroy-the-local-signing-seeds');
+const [updateUsers] = commandsIn('deploy.md#update-the-nats-users');
+const [upgrade, upgradeNats] = commandsIn('upgrade.md#machines');
+const [leaveCheckout] = commandsIn('upgrade.md#switch-from-a-checkout-to-the-package');
+const [, rotateKey] = commandsIn('maintain.md#rotate-a-signing-key');
+const [replaceDisk] = commandsIn('recover.md#replace-a-failed-disk');
+const [moveData] = commandsIn('maintain.md#move-an-orderer');
+const [fetchCopy, putBack] = commandsIn('recover.md#back-up-a-remote-orderer');
 
 /** Submits until /tmp/over exists, and stops at the first error. */
 const trickle = `
 import { existsSync } from 'node:fs';
-import { connect } from '/opt/cairn/packages/client/dist/index.js';
+import { connect } from '/run/checkout/packages/client/dist/index.js';
 const client = await connect();
 const channel = client.channel('mychannel');
 let count = 0;
@@ -59,41 +50,19 @@ console.log(count);
 describe.skipIf(obstacle !== null)(
   `three machines and the administrator's${obstacle === null ? '' : ` (${obstacle})`}`,
   () => {
+    let deployment: Deployment;
     let machines: Machines;
     beforeAll(async () => {
-      machines = await startMachines([...orderers, administrator]);
+      deployment = await Deployment.boot([...orderers, 'orderer6']);
+      machines = deployment.machines;
     });
-    afterAll(() => machines?.close());
+    afterAll(() => deployment?.close());
 
-    async function administer(commands: string | undefined): Promise<string> {
-      const script = `set -e\n${variables}\n${commands}`;
-      const { exitCode, output } = await machines.run(administrator, script);
-      const logs = exitCode === 0 ? [] : await Promise.all(orderers.map(logsOf));
-      expect(exitCode, [commands, output, ...logs].join('\n')).toBe(0);
-      return output;
-    }
+    const administer = (commands: string | undefined) => deployment.administer(commands);
+    const untilWell = () => deployment.untilAtFullStrength(['audit', 'mychannel']);
 
-    async function logsOf(name: string): Promise<string> {
-      const { output } = await machines.run(name, 'tail -n 15 /var/log/*@*.log /var/log/nats*.log');
-      return `── ${name}\n${output}`;
-    }
-
-    const untilWell = () =>
-      until('all members vote and have all blocks', async () => {
-        const { exitCode, output } = await machines.run(
-          administrator,
-          `${variables}\ncairn status`,
-        );
-        return exitCode === 0 && output.match(/3 of 3 voters up, 2 needed$/gm)?.length === 2;
-      });
-
-    test('the documented commands start a cluster', async () => {
-      for (const commands of [keys, addresses, start]) await administer(commands);
-      // Prometheus keeps scraping until the tests end.
-      if (hasPrometheus) void machines.run(administrator, `${prometheus}`);
-      // The members of a new channel may split the vote repeatedly, so the status can fail at
-      // first.
-      await administer(channels.replace(/^cairn status$/m, ''));
+    test('the documented commands start a cluster from the package', async () => {
+      await deployment.deploy();
       await untilWell();
       expect(await administer('cairn status')).toContain('3 of 3 orderers up');
     });
@@ -144,6 +113,20 @@ describe.skipIf(obstacle !== null)(
       expect(Number(await submitting)).toBeGreaterThan(20);
     });
 
+    test('the units also run a checkout, which the package can then replace', async () => {
+      const restart = upgrade?.replace(orderers.join(' '), 'orderer2');
+      const loadedFiles = 'cat /proc/$(cat /run/cairn@orderer2.pid)/maps';
+      const useCheckout = `rm -r /opt/cairn /usr/local/lib/node_modules/@cairn
+        ln -s /run/checkout /opt/cairn
+        ln -sf /opt/cairn/packages/cli/bin/cairn.js /usr/local/bin/cairn`;
+      await deployment.run('orderer2', useCheckout);
+      await administer(restart);
+      expect(await deployment.run('orderer2', loadedFiles)).toContain('/run/checkout/');
+      await deployment.run('orderer2', `${leaveCheckout}${installPackage}`);
+      await administer(restart);
+      expect(await deployment.run('orderer2', loadedFiles)).not.toContain('/run/checkout/');
+    });
+
     test('an orderer rotates its signing key, and keeps its blocks', async () => {
       const seedFile = '/etc/cairn/keys/orderer3.signing.nk';
       const seed = (await machines.run('orderer3', `cat ${seedFile}`)).output.trim();
@@ -182,17 +165,8 @@ describe.skipIf(obstacle !== null)(
       await untilWell();
     });
 
-    test.skipIf(!hasPrometheus)(
-      'Prometheus on another machine finds every orderer by name',
-      async () => {
-        const request = 'curl -s "http://127.0.0.1:9090/api/v1/query?query=up"';
-        await until('all orderers are scraped', async () => {
-          const { output } = await machines.run(administrator, request);
-          return orderers.every((name) =>
-            new RegExp(`"instance":"${name}"[^}]*},"value":\\[[^\\]]*"1"\\]`).test(output),
-          );
-        });
-      },
+    test.skipIf(!hasPrometheus)('Prometheus on another machine finds every orderer by name', () =>
+      deployment.untilScraped(orderers),
     );
 
     test('a new user is added on all NATS servers, even after their certificates were renewed', async () => {
@@ -201,7 +175,8 @@ describe.skipIf(obstacle !== null)(
       const send = `tar -C cluster -c tls/nats.pem tls/nats.key |
         ssh root@$name 'tar -C /etc/cairn -x --no-same-owner'`;
       await administer(`${renew}\nfor name in ${orderers.join(' ')}; do ${send}; done`);
-      expect(await administer(user)).toContain('Added user billing');
+      await administer(`cairn user add billing\n${updateUsers}`);
+      await administer("cairn submit -c mychannel 'from billing' --user billing");
     });
 
     test('a backup is fetched, verified and restored', async () => {
@@ -211,23 +186,28 @@ describe.skipIf(obstacle !== null)(
     });
 
     test('the REST API gets HTTPS, tokens and an access log', async () => {
-      await administer(`openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes \
-        -subj /CN=ledger -addext subjectAltName=DNS:ledger.example.com -keyout key -out chain
-        cat chain key > https.pem`);
-      await administer(`${copyTokens}\n${secureApi}`);
-      const submit = `curl -s -o /dev/null -w '%{http_code}' --cacert chain --data hello \
-        --connect-to ::orderer2:8080 https://ledger.example.com/v1/channels/mychannel/transactions`;
-      expect(await administer(submit)).toBe('401');
-      const token = '-H "Authorization: Bearer $(cat cluster/keys/shop.token)"';
-      expect(await administer(`${submit} ${token}`)).toBe('200');
+      await deployment.secureRestApi();
+      await deployment.expectSecured('orderer2');
       await expect
         .poll(() => administer('ssh root@orderer2 cat /var/log/cairn/access.log'))
         .toMatch(/"user":"shop".*"outcome":"committed"/);
     });
 
+    test('an added orderer votes, requires tokens over HTTPS, and is monitored', async () => {
+      const all = [...orderers, 'orderer6'];
+      await deployment.install('orderer6');
+      const steps = stepsIn('maintain.md#add-an-orderer-on-a-new-machine');
+      const output = await deployment.follow(
+        steps.map((step) => step.replaceAll(orderers.join(' '), all.join(' '))),
+      );
+      expectCleanDoctor(output, all);
+      expect(output).toMatch(/mychannel.*4 of 4 voters up/);
+      await deployment.expectSecured('orderer6');
+      if (hasPrometheus) await deployment.untilScraped(all);
+    });
+
     test("doctor reports a file that root can read, but the orderer's user cannot", async () => {
-      const doctor = '/opt/cairn/packages/cli/bin/cairn.js doctor';
-      const check = `${doctor} --json --config /etc/cairn/orderers/orderer2.yaml`;
+      const check = 'cairn doctor --json --config /etc/cairn/orderers/orderer2.yaml';
       expect((await machines.run('orderer2', check)).output).not.toContain('cannot use');
       const { output } = await machines.run('orderer2', `chmod 600 /etc/cairn/https.pem; ${check}`);
       expect(output).toMatch(/https\.pem .*the user cairn may not read it/);

@@ -34,7 +34,9 @@ for unit; do
       install -m 400 -o "$user" "${each#*:}" "$credentials/${each%%:*}"
     done
     for each in $(values StateDirectory); do
+      # Only the last directory is given to the user, with its content if it had another owner.
       [ -d "/var/lib/$each" ] || install -d -m 700 -o "$user" "/var/lib/$each"
+      [ "$(stat -c %U "/var/lib/$each")" = "$user" ] || chown -R "$user:" "/var/lib/$each"
     done
     for each in $(values LogsDirectory); do install -d -m 750 -o "$user" "/var/log/$each"; done
     {
@@ -63,7 +65,7 @@ for unit; do
     start) start ;;
     stop) stop ;;
     restart) stop && start ;;
-    reload) kill -HUP "$(cat "$running")" ;;
+    try-reload-or-restart) [ ! -e "$running" ] || kill -HUP "$(cat "$running")" ;;
     *) echo "There is no $verb here." >&2 && exit 1 ;;
   esac
 done

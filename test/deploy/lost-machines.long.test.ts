@@ -1,0 +1,190 @@
+/**
+ * Follows the manual after the loss of one machine, and then of all machines. The cluster has HTTPS,
+ * tokens, a rotated key, and a channel that only an application knows.
+ */
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { hasProgram } from '../support/programs.ts';
+import {
+  administrator,
+  Deployment,
+  expectCleanDoctor,
+  orderers,
+  STEP_TIMEOUT_MS,
+} from './support/deployment.ts';
+import { whyNoMachines } from './support/machines.ts';
+import { commandsIn, stepsIn } from './support/manual.ts';
+
+vi.setConfig({ testTimeout: STEP_TIMEOUT_MS, hookTimeout: STEP_TIMEOUT_MS });
+
+const obstacle = whyNoMachines();
+const channels = ['audit', 'mychannel', 'tenant'];
+
+const [storeSeed] = commandsIn('recover.md#store-a-seed-offline');
+const [backUp] = commandsIn('recover.md#back-up-a-remote-orderer');
+/** Rotates the key whose seed is kept offline. */
+const rotateKey = commandsIn('maintain.md#rotate-a-signing-key')[1]!.replaceAll(
+  'orderer3',
+  'orderer1',
+);
+
+interface Receipt {
+  readonly channel: string;
+  readonly id: string;
+  readonly block: number;
+  readonly index: number;
+  readonly blockHash: string;
+}
+
+const byId = (one: Receipt, other: Receipt) => one.id.localeCompare(other.id);
+
+describe.skipIf(obstacle !== null)(`lost machines${obstacle ? ` (${obstacle})` : ''}`, () => {
+  let deployment: Deployment;
+  /** The receipts that must survive. */
+  const receipts: Receipt[] = [];
+
+  /** Runs an application on the administrator's machine, and returns its result. */
+  async function runProgram<Result>(body: string, setup = ''): Promise<Result> {
+    const output = await deployment.administer(`${setup}
+node --input-type=module - <<'END'
+import { connect } from '/run/checkout/packages/client/dist/index.js';
+import { verifyProof } from '/run/checkout/packages/client/dist/verification.js';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+const client = await connect();
+const result = await (async () => { ${body} })();
+await client.close();
+console.log(JSON.stringify(result));
+END`);
+    return JSON.parse(output);
+  }
+
+  /** Submits to every channel at least five times, and for as long as /tmp/busy exists. */
+  const submit = (label: string): Promise<Receipt[]> =>
+    runProgram(`
+      const receipts = [];
+      for (let count = 0; count < 5 || existsSync('/tmp/busy'); count++) {
+        for (const channel of ${JSON.stringify(channels)}) {
+          const id = '${label}-' + channel + '-' + count;
+          const options = { id, timeoutMs: 120_000 };
+          const { block, index, blockHash } = await client.channel(channel).submit(id, options);
+          receipts.push({ channel, id, block, index, blockHash });
+        }
+        await new Promise((resolve) => setTimeout(resolve, 500));
+      }
+      return receipts;`);
+
+  /** Looks up each receipt's transaction, and verifies its proof against the original genesis block. */
+  async function expectReceiptsToVerify({ needsState }: { needsState: boolean }): Promise<void> {
+    for (const name of needsState ? channels : [])
+      await deployment.administer(`cairn channel info -c ${name} --state > ${name}.state`);
+    const found = await runProgram<Receipt[]>(`
+      const found = [];
+      for (const name of ${JSON.stringify(channels)}) {
+        const genesis = readFileSync('/mnt/' + name + '.genesis');
+        const trust = ${needsState} ? { state: readFileSync(name + '.state', 'utf8') } : {};
+        const channel = client.channel(name, trust);
+        const ids = ${JSON.stringify(receipts.map(({ id }) => id))};
+        for (const id of ids.filter((each) => each.includes(name))) {
+          const { block, index, blockHash } = await channel.lookup(id);
+          verifyProof(await channel.prove(id), { genesis, ...trust });
+          found.push({ channel: name, id, block, index, blockHash });
+        }
+      }
+      return found;`);
+    expect(found.toSorted(byId)).toEqual(receipts.toSorted(byId));
+    for (const name of channels) await deployment.administer(`cairn verify -c ${name}`);
+  }
+
+  /** `output` is that of a procedure, which ends with the checks of the deployment. */
+  async function expectFullStrength(output: string): Promise<void> {
+    expectCleanDoctor(output, orderers);
+    expect(output.match(/3 of 3 voters up, 2 needed$/gm), output).toHaveLength(channels.length);
+    expect(await deployment.administer('ls cluster/keys')).not.toMatch(/orderer.\.signing\.nk/);
+    for (const name of orderers) {
+      await deployment.expectSecured(name);
+      const owner = await deployment.run(name, `stat -c %U /proc/$(cat /run/cairn@${name}.pid)`);
+      expect(owner).toBe('cairn\n');
+    }
+    if (hasProgram('Prometheus')) await deployment.untilScraped(orderers);
+  }
+
+  const seedsOf = (names: readonly string[]): Promise<string[]> =>
+    Promise.all(names.map((it) => deployment.run(it, `cat /etc/cairn/keys/${it}.signing.nk`)));
+
+  async function lose(...names: string[]): Promise<void> {
+    await Promise.all(names.map((name) => deployment.machines.replace(name)));
+    for (const name of names) await deployment.install(name);
+  }
+
+  beforeAll(async () => {
+    deployment = await Deployment.boot(orderers);
+    await deployment.deploy();
+    await deployment.follow(commandsIn('deploy.md#destroy-the-local-signing-seeds'));
+    await deployment.secureRestApi();
+    await runProgram(
+      `await client.createChannel('tenant', { members: ${JSON.stringify(orderers)} });
+      for (const name of ${JSON.stringify(channels)})
+        writeFileSync('/mnt/' + name + '.genesis', (await client.channel(name).block(0)).bytes);
+      return null;`,
+      'unset CAIRN_USER; export CAIRN_NKEY=cluster/keys/admin.nk',
+    );
+    receipts.push(...(await submit('first')));
+    await deployment.untilAtFullStrength(channels);
+    await deployment.administer(`${rotateKey}mkdir /mnt/offline\n${storeSeed}`);
+    receipts.push(...(await submit('rotated')));
+  });
+  afterAll(() => deployment?.close());
+
+  test('a lost machine is replaced while ordering continues', async () => {
+    await deployment.untilAtFullStrength(channels);
+    await deployment.administer('cairn member transfer-leader orderer3 -c tenant');
+    await deployment.administer('echo CAIRN_LOG_LEVEL=warn > cluster/orderer3.env');
+    const before = await seedsOf(['orderer3']);
+    await lose('orderer3');
+    // The procedure requires a leader for every channel.
+    receipts.push(...(await submit('degraded')));
+
+    await deployment.administer('touch /tmp/busy');
+    const submitting = submit('replacing');
+    const output = await deployment
+      .follow(stepsIn('recover.md#replace-a-lost-machine'))
+      .finally(() => deployment.administer('rm /tmp/busy'));
+    receipts.push(...(await submitting));
+
+    await expectFullStrength(output);
+    expect(await seedsOf(['orderer3'])).not.toEqual(before);
+    expect(await deployment.run('orderer3', 'cat /run/cairn@orderer3.env')).toContain('=warn');
+    await expectReceiptsToVerify({ needsState: false });
+  });
+
+  test('all machines are rebuilt from a backup that predates a key rotation', async () => {
+    await deployment.administer(`${backUp}cp -a backup /mnt/offline`);
+    const [lost] = await submit('unsaved');
+    await deployment.administer(`${rotateKey}cp -a cluster /mnt/offline`);
+    const before = await seedsOf(orderers);
+    await lose(...orderers, administrator);
+    await deployment.run(administrator, 'cp -a /mnt/offline/backup /mnt/offline/cluster .');
+
+    const steps = stepsIn('recover.md#recover-from-the-loss-of-all-machines').map((step) =>
+      step.replace('cairn recover --all', '$& --yes'),
+    );
+    const prometheus = steps.pop()!;
+    const output = await deployment.follow(steps, { isCliConfigured: false });
+    await deployment.startPrometheus(prometheus);
+
+    await expectFullStrength(output);
+    for (const seed of await seedsOf(orderers)) expect(before).not.toContain(seed);
+    // The recovery used the retired key.
+    await deployment.administer(rotateKey);
+    await deployment.untilAtFullStrength(channels);
+    const lookup = `return await client.channel('${lost!.channel}').lookup('${lost!.id}');`;
+    expect(await runProgram(lookup)).toBeNull();
+    receipts.push(...(await submit('unsaved')));
+    await expectReceiptsToVerify({ needsState: true });
+  });
+
+  test('the rebuilt cluster creates channels with its new keys', async () => {
+    await deployment.administer(`echo 'channel: later' > cluster/channels/later.yaml
+      ${commandsIn('deploy.md#create-the-channels')[0]}`);
+    await deployment.untilAtFullStrength([...channels, 'later']);
+  });
+});

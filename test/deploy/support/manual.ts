@@ -1,0 +1,46 @@
+/** Reads shell commands from the operations manual. A link has the form `deploy.md#machines`. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { checkout } from '../../docs/checkout.ts';
+
+const anchorOf = (heading: string): string =>
+  heading
+    .toLowerCase()
+    .replace(/[^a-z0-9 -]/g, '')
+    .replaceAll(' ', '-');
+
+/** Returns the text between the heading and the next one. */
+function sectionAt(link: string): string {
+  const [page = '', anchor] = link.split('#');
+  const markdown = readFileSync(join(checkout, 'docs', 'operations', page), 'utf8');
+  const sections = markdown.split(/^##+ /m);
+  const section = sections.find((text) => anchorOf(text.split('\n')[0]!) === anchor);
+  if (section === undefined) throw new Error(`${page} has no heading for #${anchor}.`);
+  return section;
+}
+
+const blocksIn = (markdown: string): string[] =>
+  [...markdown.matchAll(/^ *```sh\n([\s\S]*?)^ *```$/gm)].map(([, commands = '']) => commands);
+
+/** Returns the shell blocks of a section. */
+export const commandsIn = (link: string): string[] => blocksIn(sectionAt(link));
+
+/**
+ * Returns a script for each numbered step of a procedure. A step without a shell block consists of
+ * the sections that it links to, or of their steps if it says "from step N".
+ */
+export function stepsIn(link: string): string[] {
+  const [page] = link.split('#');
+  const steps = sectionAt(link).match(/^\d+\. .*\n(?:(?: .*)?\n)*/gm) ?? [];
+  return steps.map((step) => {
+    const own = blocksIn(step);
+    if (own.length > 0) return own.join('');
+    const [, first] = /from step (\d+)/.exec(step) ?? [];
+    const linked = [...step.matchAll(/\]\(([\w.]*)(#[\w-]+)\)/g)].flatMap(([, file, anchor]) => {
+      const target = `${file || page}${anchor}`;
+      return first === undefined ? commandsIn(target) : stepsIn(target).slice(Number(first) - 1);
+    });
+    if (linked.length === 0) throw new Error(`This step of ${link} has no commands: ${step}`);
+    return linked.join('');
+  });
+}
