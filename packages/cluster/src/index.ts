@@ -28,6 +28,7 @@ export * from './directory/channel-file.ts';
 export * from './directory/cluster-file.ts';
 export * from './directory/genesis.ts';
 export * from './directory/keys.ts';
+export { listingOf } from './directory/listing.ts';
 export * from './directory/lock.ts';
 export * from './directory/orderer-file.ts';
 export * from './directory/orderer-setup.ts';

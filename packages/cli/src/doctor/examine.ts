@@ -12,6 +12,7 @@ import {
   consoleName,
   isWithdrawnHere,
   knownChannels,
+  listingOf,
   type OrdererSetup,
   readClusterFile,
   runningProcess,
@@ -80,7 +81,8 @@ export async function* examine(
   const isUsable = setups.length === 0 || configs.length > 0;
   const servers = isUsable ? await examineServers(input, configs, isLocal) : [];
   yield servers;
-  if (input.config === undefined) yield examineOrganizationFiles(clusterDir);
+  if (input.config === undefined)
+    yield [...examineOrganizationFiles(clusterDir), ...rotationFindings(clusterDir)];
   if (isLocal && cluster !== null) yield examineDefinitions(clusterDir, cluster);
   for (const { findings } of orderers) yield findings;
   if (!isUsable) return;
@@ -115,6 +117,16 @@ export async function* examine(
   }
 }
 
+const rotationFindings = (clusterDir: ClusterDirectory): Finding[] =>
+  unfinishedRotations(clusterDir).flatMap(({ names, command }) =>
+    names.map((name) => {
+      const text = existsSync(clusterDir.rotation(name))
+        ? 'Its signing key is being replaced. Its channels run without it until the rotation completes.'
+        : 'Its signing key has not been replaced yet. After a key theft, the keys of all orderers must be replaced.';
+      return finding('keys', name, 'warning', text, `Repeat "${command}".`);
+    }),
+  );
+
 /** Returns findings about an orderer that come from the local cluster directory. */
 function localFindings(
   clusterDir: ClusterDirectory,
@@ -122,13 +134,6 @@ function localFindings(
   { isRunning, hasNats }: { readonly isRunning: boolean; readonly hasNats: boolean },
 ): Finding[] {
   const found: Finding[] = [];
-  const unfinished = unfinishedRotations(clusterDir).find(({ names }) => names.includes(name));
-  if (unfinished !== undefined) {
-    const text = existsSync(clusterDir.rotation(name))
-      ? 'Its signing key is being replaced. Its channels run without it until the rotation completes.'
-      : 'Its signing key has not been replaced yet. After a key theft, the keys of all orderers must be replaced.';
-    found.push(finding('keys', name, 'warning', text, `Repeat "${unfinished.command}".`));
-  }
   const own = runningProcess(clusterDir, name);
   if (own !== null && !isRunning) {
     const text =
@@ -240,9 +245,13 @@ async function* examineLogins(
   yield archives.flatMap(({ findings }) => findings);
   try {
     yield await withConnection(clientInputOf(input, configs), session, async (connection) => {
-      const channels = known.length > 0 ? known : await discoverChannels(connection);
-      const asAdministrator: AsAdministrator = (work) => withAdministration(input, session, work);
       const isOneOrderer = input.config !== undefined;
+      const listed = isOneOrderer ? [] : listingOf(connection).channels;
+      const channels =
+        known.length > 0
+          ? known
+          : [...new Set([...listed, ...(await discoverChannels(connection))])].sort();
+      const asAdministrator: AsAdministrator = (work) => withAdministration(input, session, work);
       const partners = isOneOrderer ? [] : await examinePartners(connection, asAdministrator);
       const keySources: KeySources = isOneOrderer ? { configs } : { configs, asAdministrator };
       const found = await examineCluster(connection, { channels, orderers }, archives, keySources);

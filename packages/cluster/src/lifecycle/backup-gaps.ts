@@ -13,6 +13,7 @@ import { type BackupReply, CairnError } from '@cairn/transport';
 import { listedOrderers, mapConcurrently } from '../channels/administration.ts';
 import type { Connection } from '../connection.ts';
 import { isRemovedHere, isWithdrawnHere, readGenesisConfig } from '../directory/genesis.ts';
+import { listingOf } from '../directory/listing.ts';
 
 const CHANNELS_IN_FLIGHT = 64;
 
@@ -30,7 +31,7 @@ export async function findMissingChannels(
 ): Promise<string[]> {
   if (channels === undefined) return [];
   const discovered = await discoverChannels(connection).catch(fallBackTo([]));
-  const absent = new Set([...expected, ...(connection.cluster?.channels ?? []), ...discovered]);
+  const absent = new Set([...expected, ...listingOf(connection).channels, ...discovered]);
   for (const { channel } of channels) absent.delete(channel);
   const missing = await mapConcurrently([...absent].sort(), CHANNELS_IN_FLIGHT, async (channel) => {
     const isExpected = expected.includes(channel);

@@ -20,6 +20,7 @@ import { followRecreated } from '../channels/recreated.ts';
 import { type Connection, withClusterUser } from '../connection.ts';
 import { readClusterFile } from '../directory/cluster-file.ts';
 import { withdrawnChannels } from '../directory/genesis.ts';
+import { listingOf } from '../directory/listing.ts';
 import { organizationOf } from '../directory/own-organization.ts';
 import { type ClusterDirectory, clientName } from '../directory/paths.ts';
 
@@ -27,7 +28,7 @@ import { type ClusterDirectory, clientName } from '../directory/paths.ts';
 const CHANNELS_IN_FLIGHT = 64;
 
 export async function surveyAllChannels(connection: Connection): Promise<ChannelAnswers[]> {
-  const known = connection.cluster?.channels ?? [];
+  const known = listingOf(connection).channels;
   const all = new Set([...known, ...(await discoverChannels(connection))]);
   return await surveyChannels(connection, [...all].sort());
 }
@@ -36,7 +37,7 @@ export async function surveyChannels(
   connection: Connection,
   channels: readonly string[],
 ): Promise<ChannelAnswers[]> {
-  const orderers = connection.cluster?.orderers.map(({ name }) => name) ?? [];
+  const { orderers } = listingOf(connection);
   const surveys: ChannelAnswers[] = [];
   const survey = async ([at, channel]: [number, string]): Promise<void> => {
     const survey = await surveyChannel(connection, channel, orderers);

@@ -10,6 +10,7 @@ import {
 import { clusterMismatch, formatCount } from '@cairn/toolkit';
 import { z } from 'zod';
 import { defineCommand, quoteForShell } from '../../framework/command.ts';
+import { isLocal } from '../../framework/deployment.ts';
 import {
   clusterOptions,
   clusterPrefixOption,
@@ -57,7 +58,8 @@ export const initCommand = defineCommand({
       `${clusterDir.directory}: ${formatCount(cluster.orderers.length, 'orderer')}, ${keys}.`,
     ];
     if (organization === null) {
-      text.push(`Next, on this machine: cairn up${dir}, which creates the channels`);
+      if (isLocal({ dir: clusterDir.directory }, terminal))
+        text.push(`Next, on this machine: cairn up${dir}, which creates the channels`);
       text.push('For several machines: docs/operations/deploy.md');
     } else {
       text.push(

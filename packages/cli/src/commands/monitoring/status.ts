@@ -18,6 +18,7 @@ import {
   firstProblem,
   isForeignStatus,
   isRemovedHere,
+  listingOf,
   surveyCurrentLedgers,
   unfinishedRotations,
 } from '@cairn/cluster';
@@ -61,10 +62,10 @@ const REDRAW_INTERVAL_MS = 500;
 const SAMPLE_INTERVAL_MS = 1_000;
 
 export function statusOf(connection: Connection, only?: string): Promise<ClusterStatus> {
-  const { cluster, servers } = connection;
-  return surveyCurrentLedgers(connection, servers, {
-    channels: only === undefined ? (cluster?.channels ?? []) : [only],
-    orderers: cluster?.orderers.map(({ name }) => name) ?? [],
+  const { channels, orderers } = listingOf(connection);
+  return surveyCurrentLedgers(connection, connection.servers, {
+    channels: only === undefined ? channels : [only],
+    orderers,
   });
 }
 
