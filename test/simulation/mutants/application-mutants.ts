@@ -21,8 +21,8 @@ export const applicationMutants: readonly Mutant[] = [
     name: 'distant leader abandoned',
     does: 'a follower waits only 500 ms for the leader to confirm a read',
     file: 'packages/orderer/src/endpoints/linearizable-reads.ts',
-    find: 'REPLY_TIMEOUT_ELECTIONS = 3;',
-    replace: 'REPLY_TIMEOUT_ELECTIONS = 0.5;',
+    find: 'timeoutMs: elections * peers.electionTimeoutMs',
+    replace: 'timeoutMs: (elections * peers.electionTimeoutMs) / 6',
   },
   {
     ...slow,
