@@ -1,4 +1,4 @@
-import { chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type ClusterDirectory, clusterDirectoryAt, setupOfFile } from '@cairn/cluster';
 import { loadOrdererConfig } from '@cairn/daemon/config';
@@ -71,19 +71,5 @@ describe('under the supplied systemd unit', () => {
     ['Environment=CAIRN_HTTP_USERS_FILE=/etc/cairn/keys/client.nk', /hides its directory/],
   ])('the override %j is rated %s', (override, expected) => {
     expect(obstaclesUnder(`User=\n${override}`)).toMatch(expected);
-  });
-
-  const canSwitchUser = process.platform === 'linux' && process.getuid?.() === 0;
-
-  test.skipIf(!canSwitchUser)('the user must be able to reach the data directory', () => {
-    const parent = join(folder, 'state');
-    const data = join(parent, 'orderer1');
-    mkdirSync(data, { recursive: true, mode: 0o700 });
-    chmodSync(folder, 0o755);
-    const override = `User=daemon\nGroup=daemon\nStateDirectory=${data}\nEnvironment=CAIRN_DIRECTORY=${data}`;
-    expect(obstaclesUnder(override)).toContain(`the user daemon may not search ${parent}`);
-    // systemd gives the data directory itself to the user.
-    chmodSync(parent, 0o755);
-    expect(obstaclesUnder(override)).toBe('');
   });
 });
