@@ -143,7 +143,7 @@ export const electionMutants: readonly Mutant[] = [
     does: 'a failed leadership transfer is never aborted, which blocks proposals',
     file: 'packages/raft/src/ticks.ts',
     find: 'abortTransfer(state);',
-    replace: ';',
+    replace: '{}',
     expects: ['liveness', 'I-20', 'scenario'],
     scenario: 'B-57 dead',
   },
