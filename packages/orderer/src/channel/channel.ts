@@ -76,9 +76,10 @@ import type { ChannelCounters } from '../telemetry.ts';
 import { BlockLogger } from './block-logger.ts';
 import { Campaigns } from './campaigns.ts';
 import { ForkWatch, forkedAt } from './fork-watch.ts';
-import { JoiningNodes, type JoinRequest } from './join-requests.ts';
+import type { JoinRequest } from './join-requests.ts';
 import { Leadership } from './leadership.ts';
 import { Membership } from './membership.ts';
+import { NodeChanges } from './node-changes.ts';
 import { LINGER_TIMEOUT_MS_MIN, Proposer } from './proposer.ts';
 import { QuorumHealth } from './quorum-health.ts';
 import { Replica } from './replica.ts';
@@ -129,7 +130,7 @@ export class Channel {
   readonly #link: ChannelLink;
   readonly #raft: RaftCore;
   readonly #replica: Replica;
-  readonly #joining: JoiningNodes;
+  readonly #nodeChanges: NodeChanges;
   readonly #forks: ForkWatch;
   readonly #proposer: Proposer;
   readonly #settings: SettingsChanges;
@@ -171,15 +172,10 @@ export class Channel {
     const noteDamage = (error: unknown) => this.leadership.noteDamage(error);
     this.submissions = new Submissions(record, this.quorum, noteDamage);
     this.#replica = new Replica(record);
-    this.#joining = new JoiningNodes(record);
     this.#forks = new ForkWatch(record);
     this.certification = new Certification(record, this.#forks);
-    this.#proposer = new Proposer(record, {
-      submissions: this.submissions,
-      certification: this.certification,
-      replica: this.#replica,
-      joining: this.#joining,
-    });
+    this.#proposer = new Proposer(record, this.submissions, this.#replica);
+    this.#nodeChanges = new NodeChanges(record, this.certification, this.#proposer);
     this.#settings = new SettingsChanges(record, this.certification, this.#proposer);
     this.#termLimit = new TermLimit(record);
     this.#appends = new UnverifiedAppends(record);
@@ -368,7 +364,7 @@ export class Channel {
    */
   receiveJoinRequest(from: string, request: JoinRequest): void {
     if (!this.isLeader) return;
-    this.#joining.received(from, request);
+    this.#nodeChanges.joining.received(from, request);
     this.#host.markDirty();
   }
 
@@ -494,10 +490,7 @@ export class Channel {
     if (this.#hasFetchedPrunedBlocks) this.#raft.readable();
     this.#hasFetchedPrunedBlocks = false;
     for (;;) {
-      if (this.#mayPropose()) {
-        const isTransferring = this.#proposer.isLeaving && this.leadership.transferToAny();
-        if (!isTransferring) this.#proposer.proposeWhatIsDue();
-      }
+      if (this.#mayPropose()) this.#propose();
       // A waiting reader may need a block that was applied just now.
       if (this.#isCommitWanted) this.#raft.persistCommit();
       if (this.isLeader) this.#record.quorumChecks.advance();
@@ -520,7 +513,7 @@ export class Channel {
       this.#raft.hasEffects() ||
       this.#record.quorumChecks.isPending ||
       this.submissions.queue.count > 0 ||
-      (this.#raft.isLeader && this.#proposer.isPending) ||
+      (this.#raft.isLeader && this.#nodeChanges.isPending) ||
       this.#record.backlog.isDue(nowMs) ||
       this.#isCommitWanted
     );
@@ -549,6 +542,13 @@ export class Channel {
 
   #mayPropose(): boolean {
     return this.#raft.isLeader && this.state === 'active' && !this.#host.diskReserve.isSpent;
+  }
+
+  #propose(): void {
+    // Raft rejects proposals during a leadership transfer, so building a block would be wasted work.
+    if (this.#proposer.isFenced || this.#raft.isTransferring) return;
+    if (this.#nodeChanges.isLeaderLeaving && this.leadership.transferToAny()) return;
+    if (!this.#nodeChanges.proposeNext()) this.#proposer.proposeQueued();
   }
 
   #runEffects(effects: Effects): void {

@@ -3,7 +3,7 @@
  * directory.
  *
  * The invited orderer (`joining/invitations.ts`) signs a join request with its own key. The leader
- * proposes the node, which becomes a voter once it has caught up (`proposer.ts`).
+ * proposes the node, which becomes a voter once it has caught up (`node-changes.ts`).
  *
  * Invariants:
  * - A node is replaced only at the request of its own orderer, and only while its previous

@@ -1,6 +1,6 @@
 /**
- * Proposes blocks on the leader: batches of queued transactions, new settings, and the membership
- * changes that new settings require.
+ * Builds blocks on the leader and proposes them to Raft: data blocks from the queued transactions,
+ * and config blocks for `settings-changes.ts` and `node-changes.ts`.
  *
  * Invariants:
  * - Each block is chained to the latest block in the leader's log, so several can be in flight.
@@ -15,18 +15,13 @@ import {
   type Approval,
   type Block,
   type ChannelConfig,
-  type ConfigAt,
   checkApprovals,
   checkSuccession,
   configBlockPart,
-  type Node,
-  nextNodes,
-  votersOf,
 } from '@cairn/ledger';
 import type { Cancellable } from '@cairn/platform';
-import type { MemberId, ProposeResult } from '@cairn/raft';
+import type { ProposeResult } from '@cairn/raft';
 import { nextBlock } from '../blocks/next-block.ts';
-import type { Certification } from '../certify/certification.ts';
 import { assert } from '../errors.ts';
 import { PAUSE_MS_MAX } from '../resources/batch-pause.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
@@ -34,32 +29,12 @@ import { canPostpone, decideBatch } from '../submissions/batcher.ts';
 import { bodyParts } from '../submissions/queue.ts';
 import type { Submissions } from '../submissions/submissions.ts';
 import { countReason } from '../telemetry.ts';
-import type { JoiningNodes } from './join-requests.ts';
 import type { Replica } from './replica.ts';
 
 type ChannelRecordSubset = Pick<
   ChannelRecord,
-  | 'channelId'
-  | 'crypto'
-  | 'log'
-  | 'clock'
-  | 'raft'
-  | 'host'
-  | 'time'
-  | 'counters'
-  | 'link'
-  | 'peers'
+  'channelId' | 'crypto' | 'log' | 'clock' | 'raft' | 'host' | 'time' | 'counters'
 >;
-
-export interface ProposerDependencies {
-  readonly submissions: Submissions;
-  readonly replica: Replica;
-  readonly joining: JoiningNodes;
-  readonly certification: Certification;
-}
-
-/** Every node starts with this entry, so having it does not show that replication works. */
-const GENESIS_INDEX = 1;
 
 /** Interval at which a leader checks whether it has clock readings from the other voters. */
 const CLOCK_POLL_MS = 2;
@@ -73,112 +48,34 @@ type AcceptedProposal = Extract<ProposeResult, { ok: true }>;
 
 export class Proposer {
   readonly #channel: ChannelRecordSubset;
-  readonly #deps: ProposerDependencies;
+  readonly #submissions: Submissions;
+  readonly #replica: Replica;
   #timer: Cancellable | null = null;
   /** No data block is cut while this timer runs. */
   #linger: Cancellable | null = null;
-  /** The latest configuration known to need no further membership change. */
-  #settledConfig: ConfigAt | null = null;
 
-  constructor(channel: ChannelRecordSubset, deps: ProposerDependencies) {
+  constructor(channel: ChannelRecordSubset, submissions: Submissions, replica: Replica) {
     this.#channel = channel;
-    this.#deps = deps;
+    this.#submissions = submissions;
+    this.#replica = replica;
   }
 
-  /** Whether there may be anything to propose besides queued transactions. Read on every tick. */
-  get isPending(): boolean {
-    const { config } = this.#channel.log.newest.state;
-    if (config === this.#settledConfig) return this.#deps.joining.hasRequests;
-    if (!this.#isFenced && nextNodes(config.config, () => true) === null)
-      this.#settledConfig = config;
-    return true;
-  }
-
-  proposeWhatIsDue(): void {
-    // Raft rejects proposals during a leadership transfer, so building a block would be wasted
-    // work.
-    if (this.#isFenced || this.#channel.raft.isTransferring) return;
-    if (this.#proposeNodes()) return;
-    while (this.#mayCut() && this.#cut()) {
-      // Keep cutting blocks as long as the batching rules and the pipeline allow.
+  /** Cuts and proposes data blocks as long as the batching rules and the pipeline allow. */
+  proposeQueued(): void {
+    while (this.#mayCut()) {
+      if (!this.#cut()) return;
     }
-  }
-
-  /**
-   * Whether this leader loses its vote when the current membership change completes. If so, a voter
-   * that keeps its vote must complete the change.
-   */
-  get isLeaving(): boolean {
-    const { log, raft } = this.#channel;
-    const { config } = log;
-    if (config.outgoing.length === 0 || this.#isFenced || raft.isTransferring) return false;
-    return !votersOf(config).some(({ id }) => id === raft.id);
-  }
-
-  /**
-   * Proposes the next configuration change that is needed for the Raft nodes to match the
-   * configured members. Returns false if no change is needed.
-   */
-  #proposeNodes(): boolean {
-    const { log } = this.#channel;
-    const { joining, certification } = this.#deps;
-    const { config } = log;
-    if (log.configAt === this.#settledConfig && !joining.hasRequests) return false;
-    const request = config.outgoing.length > 0 ? null : joining.next();
-    if (request !== null) {
-      return this.proposeConfig(request.config, [request.approval]);
-    }
-    const isReady = (node: Node) =>
-      this.#canVote(node) && certification.handovers.isHeldBy(node.id);
-    const next = nextNodes(config, isReady);
-    return next !== null && certification.mayPropose(next) && this.proposeConfig(next);
-  }
-
-  /**
-   * Returns whether the node is active and caught up, and has space for more entries. Any other node
-   * would enlarge the quorum without helping to reach it.
-   */
-  #canVote(node: Node): boolean {
-    const { raft, host, link, peers } = this.#channel;
-    const id = node.id as MemberId;
-    if (raft.matchOf(id) <= GENESIS_INDEX || host.diskReserve.isLowAt(link.peerIdOf(id)))
-      return false;
-    return peers.isActive(id) && peers.isCaughtUp(id);
-  }
-
-  /**
-   * Postpones the next block for a request that is about to be queued. It has no effect if other
-   * requests are open, so it never delays a request without the hint, and never extends the wait.
-   */
-  lingerIfIdle(): void {
-    if (this.#deps.submissions.openRequests > 0) return;
-    const { host, clock } = this.#channel;
-    this.#linger ??= clock.after(LINGER_MS, () => {
-      this.#linger = null;
-      host.markDirty();
-    });
-  }
-
-  stopLingering(): void {
-    this.#linger?.cancel();
-    this.#linger = null;
-  }
-
-  stop(): void {
-    this.stopLingering();
-    this.#timer?.cancel();
-    this.#timer = null;
   }
 
   /** Whether the log holds a config block that is not applied yet. */
-  get #isFenced(): boolean {
+  get isFenced(): boolean {
     const { newest, base } = this.#channel.log;
     return newest.state.config.number > base.state.config.number;
   }
 
   #mayCut(): boolean {
     const { log, host, clock } = this.#channel;
-    const { submissions } = this.#deps;
+    const submissions = this.#submissions;
     const { queue } = submissions;
     if (queue.count === 0 || this.#linger !== null) return false;
     const situation = {
@@ -196,27 +93,13 @@ export class Proposer {
     return host.batchPause.admit(host, submissions.openRequests);
   }
 
-  #hasTimestamp(): boolean {
-    if (this.#channel.time.blockTimestampMs !== null) return true;
-    this.#wakeIn(CLOCK_POLL_MS);
-    return false;
-  }
-
-  #wakeIn(delayMs: number): void {
-    const { host, clock } = this.#channel;
-    this.#timer ??= clock.after(delayMs, () => {
-      this.#timer = null;
-      host.markDirty();
-    });
-  }
-
   /**
    * Cuts and proposes a block. Returns false and requeues the transactions if Raft rejects the
    * proposal.
    */
   #cut(): boolean {
     const { log, host, clock, counters } = this.#channel;
-    const { submissions } = this.#deps;
+    const submissions = this.#submissions;
     const { queue } = submissions;
     const nowMs = clock.monotonicMs();
     const waitedMs = nowMs - (queue.oldestAtMs ?? nowMs);
@@ -242,7 +125,7 @@ export class Proposer {
    */
   proposeConfig(config: ChannelConfig, approvals: readonly Approval[] = []): boolean {
     const { channelId, crypto, host, log, counters } = this.#channel;
-    assert(!this.#isFenced, 'only one configuration change may be pending');
+    assert(!this.isFenced, 'only one configuration change may be pending');
     const rejection =
       checkSuccession(log.config, config) ??
       checkApprovals(crypto, channelId, log.configAt, { config, approvals });
@@ -280,9 +163,47 @@ export class Proposer {
       return null;
     }
     const { index, term } = result;
-    this.#deps.replica.append(log.entryAfter(log.newest, { index, term, kind }, block));
+    this.#replica.append(log.entryAfter(log.newest, { index, term, kind }, block));
     const text = `Created block [${number}], there are ${inFlight} blocks in flight`;
     host.logger.info({ term: raft.term }, text);
     return result;
+  }
+
+  #hasTimestamp(): boolean {
+    if (this.#channel.time.blockTimestampMs !== null) return true;
+    this.#wakeIn(CLOCK_POLL_MS);
+    return false;
+  }
+
+  #wakeIn(delayMs: number): void {
+    const { host, clock } = this.#channel;
+    this.#timer ??= clock.after(delayMs, () => {
+      this.#timer = null;
+      host.markDirty();
+    });
+  }
+
+  /**
+   * Postpones the next block for a request that is about to be queued. It has no effect if other
+   * requests are open, so it never delays a request without the hint, and never extends the wait.
+   */
+  lingerIfIdle(): void {
+    if (this.#submissions.openRequests > 0) return;
+    const { host, clock } = this.#channel;
+    this.#linger ??= clock.after(LINGER_MS, () => {
+      this.#linger = null;
+      host.markDirty();
+    });
+  }
+
+  stopLingering(): void {
+    this.#linger?.cancel();
+    this.#linger = null;
+  }
+
+  stop(): void {
+    this.stopLingering();
+    this.#timer?.cancel();
+    this.#timer = null;
   }
 }
