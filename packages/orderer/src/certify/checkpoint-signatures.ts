@@ -31,8 +31,6 @@ import {
 import type { Head } from '../frames/index.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
 
-type ChannelRecordSubset = Pick<ChannelRecord, 'crypto' | 'orderer' | 'host'>;
-
 /** A tree size and root, signed by a voter. */
 export type SignedHead = Omit<Head, 'channelId'>;
 
@@ -66,7 +64,7 @@ const CHECKPOINTS_MAX = 64;
 const EARLY_HEADS_MAX = 32;
 
 export class CheckpointSignatures {
-  readonly #channel: ChannelRecordSubset;
+  readonly #channel;
   readonly #contradicted: ContradictionCallback;
   /** Oldest first. */
   #collected: CollectedCheckpoint[] = [];
@@ -76,7 +74,10 @@ export class CheckpointSignatures {
   /** The `sinceMs` of the first uncertified checkpoint that was evicted. */
   #droppedSinceMs: number | null = null;
 
-  constructor(channel: ChannelRecordSubset, contradicted: ContradictionCallback) {
+  constructor(
+    channel: Pick<ChannelRecord, 'crypto' | 'orderer' | 'host'>,
+    contradicted: ContradictionCallback,
+  ) {
     this.#channel = channel;
     this.#contradicted = contradicted;
   }

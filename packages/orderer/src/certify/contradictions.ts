@@ -43,11 +43,6 @@ import type {
   SignedHead,
 } from './checkpoint-signatures.ts';
 
-type ChannelRecordSubset = Pick<
-  ChannelRecord,
-  'crypto' | 'store' | 'nodes' | 'clock' | 'blocks' | 'host' | 'counters'
->;
-
 interface Contradiction {
   readonly from: string;
   /** A valid signature over a different root, for a tree size that this orderer has signed. */
@@ -64,7 +59,10 @@ export interface ForkSuspicions {
 }
 
 export interface ContradictionsDependencies {
-  readonly channel: ChannelRecordSubset;
+  readonly channel: Pick<
+    ChannelRecord,
+    'crypto' | 'store' | 'nodes' | 'clock' | 'blocks' | 'host' | 'counters'
+  >;
   readonly tree: ChannelTree;
   readonly cosignatures: CheckpointSignatures;
   readonly forks: ForkSuspicions;

@@ -60,11 +60,6 @@ import { orNull } from '../errors.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
 import type { CheckpointSignatures } from './checkpoint-signatures.ts';
 
-type ChannelRecordSubset = Pick<
-  ChannelRecord,
-  'crypto' | 'store' | 'log' | 'configs' | 'clock' | 'blocks' | 'orderer' | 'host' | 'recoveries'
->;
-
 type SignerKey = Pick<Cosignature, 'publicKey'>;
 
 export interface MembershipChange {
@@ -99,7 +94,7 @@ function canStillSign({ before }: MembershipChange, config: ChannelConfig): bool
 }
 
 export class Handovers {
-  readonly #channel: ChannelRecordSubset;
+  readonly #channel;
   readonly #cosignatures: CheckpointSignatures;
   readonly #read: ReadHashes;
   /** The channel's membership changes, oldest first. */
@@ -128,7 +123,22 @@ export class Handovers {
   #isWriting = false;
   #genesis: Trust | null = null;
 
-  constructor(channel: ChannelRecordSubset, cosignatures: CheckpointSignatures, read: ReadHashes) {
+  constructor(
+    channel: Pick<
+      ChannelRecord,
+      | 'crypto'
+      | 'store'
+      | 'log'
+      | 'configs'
+      | 'clock'
+      | 'blocks'
+      | 'orderer'
+      | 'host'
+      | 'recoveries'
+    >,
+    cosignatures: CheckpointSignatures,
+    read: ReadHashes,
+  ) {
     this.#channel = channel;
     this.#cosignatures = cosignatures;
     this.#read = read;

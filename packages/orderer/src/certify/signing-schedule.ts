@@ -31,11 +31,6 @@ import type {
   SignedHead,
 } from './checkpoint-signatures.ts';
 
-type ChannelRecordSubset = Pick<
-  ChannelRecord,
-  'channelId' | 'log' | 'clock' | 'raft' | 'orderer' | 'host' | 'time' | 'recoveries'
->;
-
 export interface SigningScheduleDependencies {
   readonly tree: ChannelTree;
   readonly cosignatures: CheckpointSignatures;
@@ -70,7 +65,7 @@ interface Candidate {
 }
 
 export class SigningSchedule {
-  readonly #channel: ChannelRecordSubset;
+  readonly #channel;
   readonly #deps: SigningScheduleDependencies;
   /** Hash of the block that starts the history: the genesis block or the latest recovery block. */
   #history: Hash;
@@ -91,7 +86,13 @@ export class SigningSchedule {
   #requestDelayMs = REQUEST_DELAY_MS;
   #isEnded = false;
 
-  constructor(channel: ChannelRecordSubset, deps: SigningScheduleDependencies) {
+  constructor(
+    channel: Pick<
+      ChannelRecord,
+      'channelId' | 'log' | 'clock' | 'raft' | 'orderer' | 'host' | 'time' | 'recoveries'
+    >,
+    deps: SigningScheduleDependencies,
+  ) {
     this.#channel = channel;
     this.#deps = deps;
     this.#history = channel.recoveries.at(-1)?.hash ?? channel.channelId;

@@ -5,11 +5,6 @@
 import { NO_MEMBER, type RaftEvent, type RaftStanding } from '@cairn/raft';
 import type { ChannelRecord } from '../state/channel-record.ts';
 
-type ChannelRecordSubset = Pick<
-  ChannelRecord,
-  'clock' | 'link' | 'raft' | 'host' | 'random' | 'leader' | 'peers' | 'quiescence' | 'state'
->;
-
 /** An orderer that yields campaigns only after this many election timeouts without a leader. */
 const YIELD_ELECTIONS = 4;
 /** After the leader's process exits, each voter campaigns at a random time within this window. */
@@ -20,7 +15,7 @@ const EARLY_CAMPAIGN_WINDOW_MS = 100;
 const EARLY_CAMPAIGNS_MAX = 5;
 
 export class Campaigns {
-  readonly #channel: ChannelRecordSubset;
+  readonly #channel;
   #heardLeaderAtMs: number;
   /** Whether this orderer is still waiting for a more suitable voter to win the election. */
   #isYielding = false;
@@ -28,7 +23,12 @@ export class Campaigns {
   /** How this orderer last voted on a rival since the leader exited. */
   #lastVote: 'granted' | 'rejected' | null = null;
 
-  constructor(channel: ChannelRecordSubset) {
+  constructor(
+    channel: Pick<
+      ChannelRecord,
+      'clock' | 'link' | 'raft' | 'host' | 'random' | 'leader' | 'peers' | 'quiescence' | 'state'
+    >,
+  ) {
     this.#channel = channel;
     this.#heardLeaderAtMs = channel.clock.monotonicMs();
   }

@@ -18,21 +18,18 @@ import type { CommitNotice, CommittedPoint } from '../frames/index.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
 import type { ChannelProblem } from '../state/problem.ts';
 
-type ChannelRecordSubset = Pick<
-  ChannelRecord,
-  'store' | 'log' | 'clock' | 'link' | 'raft' | 'blocks' | 'host'
->;
-
 /** Minimum interval between queries. The leader retransmits its append on every heartbeat. */
 const QUERY_INTERVAL_MS = 200;
 
 export class ForkWatch {
-  readonly #channel: ChannelRecordSubset;
+  readonly #channel;
   readonly #contradicting = new Set<MemberId>();
   #conflict: Conflict | null = null;
   #queriedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(channel: ChannelRecordSubset) {
+  constructor(
+    channel: Pick<ChannelRecord, 'store' | 'log' | 'clock' | 'link' | 'raft' | 'blocks' | 'host'>,
+  ) {
     this.#channel = channel;
   }
 

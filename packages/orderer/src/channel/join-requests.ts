@@ -27,8 +27,6 @@ import {
 import type { MemberId } from '@cairn/raft';
 import type { ChannelRecord } from '../state/channel-record.ts';
 
-type ChannelRecordSubset = Pick<ChannelRecord, 'channelId' | 'crypto' | 'log' | 'peers'>;
-
 /**
  * A request to add a data directory as a node. `replaced` is the node it replaces, or 0 for none.
  */
@@ -45,10 +43,10 @@ interface ApprovedNode {
 
 /** The leader's pending join requests, at most one per member. */
 export class JoiningNodes {
-  readonly #channel: ChannelRecordSubset;
+  readonly #channel;
   readonly #byName = new Map<string, ApprovedNode>();
 
-  constructor(channel: ChannelRecordSubset) {
+  constructor(channel: Pick<ChannelRecord, 'channelId' | 'crypto' | 'log' | 'peers'>) {
     this.#channel = channel;
   }
 

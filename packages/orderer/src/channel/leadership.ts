@@ -4,16 +4,11 @@ import type { ChannelRecord } from '../state/channel-record.ts';
 import type { Membership } from './membership.ts';
 import type { QuorumHealth } from './quorum-health.ts';
 
-type ChannelRecordSubset = Pick<
-  ChannelRecord,
-  'damage' | 'clock' | 'link' | 'raft' | 'host' | 'leader' | 'peers' | 'quiescence' | 'state'
->;
-
 /** Minimum interval between transfers caused by damaged data, a full or slow disk, or draining. */
 const TRANSFER_COOLDOWN_MS = 10_000;
 
 export class Leadership {
-  readonly #channel: ChannelRecordSubset;
+  readonly #channel;
   readonly #membership: Membership;
   readonly #quorum: QuorumHealth;
   #nextTransferAtMs = 0;
@@ -22,7 +17,14 @@ export class Leadership {
   /** How often this orderer has transferred leadership to each voter while its data was damaged. */
   readonly #damageTransfers = new Map<MemberId, number>();
 
-  constructor(channel: ChannelRecordSubset, membership: Membership, quorum: QuorumHealth) {
+  constructor(
+    channel: Pick<
+      ChannelRecord,
+      'damage' | 'clock' | 'link' | 'raft' | 'host' | 'leader' | 'peers' | 'quiescence' | 'state'
+    >,
+    membership: Membership,
+    quorum: QuorumHealth,
+  ) {
     this.#channel = channel;
     this.#membership = membership;
     this.#quorum = quorum;

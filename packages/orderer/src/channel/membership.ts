@@ -17,22 +17,6 @@ import { type ChannelRecord, type Identity, ownNodeIn } from '../state/channel-r
 
 import { isDataLost } from '../state/problem.ts';
 
-type ChannelRecordSubset = Pick<
-  ChannelRecord,
-  | 'log'
-  | 'nodes'
-  | 'configs'
-  | 'clock'
-  | 'raft'
-  | 'orderer'
-  | 'host'
-  | 'leader'
-  | 'peers'
-  | 'visible'
-  | 'state'
-  | 'problem'
->;
-
 /** Placeholder id for a node that no configuration lists. It is greater than every real id. */
 export const UNLISTED_NODE_ID = toMemberId(0xffff_ffff);
 
@@ -43,14 +27,30 @@ export const UNLISTED_NODE_ID = toMemberId(0xffff_ffff);
 const REMOVAL_NOTICE_WAIT_MS = 300;
 
 export class Membership {
-  readonly #channel: ChannelRecordSubset;
+  readonly #channel;
   #idInFrames: number;
   #isConfirmed = false;
   #isOutdated = false;
   /** The local height at which a member reported that this joining orderer was removed again. */
   #joinCancelledAtHeight: number | null = null;
 
-  constructor(channel: ChannelRecordSubset) {
+  constructor(
+    channel: Pick<
+      ChannelRecord,
+      | 'log'
+      | 'nodes'
+      | 'configs'
+      | 'clock'
+      | 'raft'
+      | 'orderer'
+      | 'host'
+      | 'leader'
+      | 'peers'
+      | 'visible'
+      | 'state'
+      | 'problem'
+    >,
+  ) {
     this.#channel = channel;
     this.#idInFrames = ownNodeIn(channel.log.config, channel.orderer) ?? 0;
   }

@@ -31,11 +31,6 @@ import type { Submissions } from '../submissions/submissions.ts';
 import { countReason } from '../telemetry.ts';
 import type { Replica } from './replica.ts';
 
-type ChannelRecordSubset = Pick<
-  ChannelRecord,
-  'channelId' | 'crypto' | 'log' | 'clock' | 'raft' | 'host' | 'time' | 'counters'
->;
-
 /** Interval at which a leader checks whether it has clock readings from the other voters. */
 const CLOCK_POLL_MS = 2;
 
@@ -47,14 +42,21 @@ export const LINGER_TIMEOUT_MS_MIN = 1_000;
 type AcceptedProposal = Extract<ProposeResult, { ok: true }>;
 
 export class Proposer {
-  readonly #channel: ChannelRecordSubset;
+  readonly #channel;
   readonly #submissions: Submissions;
   readonly #replica: Replica;
   #timer: Cancellable | null = null;
   /** No data block is cut while this timer runs. */
   #linger: Cancellable | null = null;
 
-  constructor(channel: ChannelRecordSubset, submissions: Submissions, replica: Replica) {
+  constructor(
+    channel: Pick<
+      ChannelRecord,
+      'channelId' | 'crypto' | 'log' | 'clock' | 'raft' | 'host' | 'time' | 'counters'
+    >,
+    submissions: Submissions,
+    replica: Replica,
+  ) {
     this.#channel = channel;
     this.#submissions = submissions;
     this.#replica = replica;

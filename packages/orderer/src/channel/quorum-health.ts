@@ -2,15 +2,12 @@
 import { type MemberId, majorityOf } from '@cairn/raft';
 import type { ChannelRecord } from '../state/channel-record.ts';
 
-type ChannelRecordSubset = Pick<
-  ChannelRecord,
-  'log' | 'damage' | 'link' | 'raft' | 'host' | 'leader' | 'peers'
->;
-
 export class QuorumHealth {
-  readonly #channel: ChannelRecordSubset;
+  readonly #channel;
 
-  constructor(channel: ChannelRecordSubset) {
+  constructor(
+    channel: Pick<ChannelRecord, 'log' | 'damage' | 'link' | 'raft' | 'host' | 'leader' | 'peers'>,
+  ) {
     this.#channel = channel;
   }
 

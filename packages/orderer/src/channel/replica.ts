@@ -29,11 +29,6 @@ import { assert } from '../errors.ts';
 import { type ChannelRecord, ownNodeIn } from '../state/channel-record.ts';
 import { countReason } from '../telemetry.ts';
 
-type ChannelRecordSubset = Pick<
-  ChannelRecord,
-  'store' | 'log' | 'ids' | 'clock' | 'link' | 'raft' | 'orderer' | 'host' | 'counters'
->;
-
 /**
  * The result of checking a message. A violation stops the channel, and a conflict with the
  * committed log makes this orderer query the other members. Null means that the message was passed
@@ -42,7 +37,7 @@ type ChannelRecordSubset = Pick<
 type Finding = Extract<AppendVerdict, { readonly kind: 'conflict' | 'violation' }> | null;
 
 export class Replica {
-  readonly #channel: ChannelRecordSubset;
+  readonly #channel;
   #commitOnDisk: Index;
   /** Sequence numbers of the latest issued write and the latest durable write. */
   #issuedSeq = 0;
@@ -50,7 +45,12 @@ export class Replica {
   /** Messages that are held back until the write with the given sequence number is durable. */
   readonly #held: { readonly seq: number; readonly messages: readonly Message[] }[] = [];
 
-  constructor(channel: ChannelRecordSubset) {
+  constructor(
+    channel: Pick<
+      ChannelRecord,
+      'store' | 'log' | 'ids' | 'clock' | 'link' | 'raft' | 'orderer' | 'host' | 'counters'
+    >,
+  ) {
     this.#channel = channel;
     // The channel was just opened, so Raft's commit index is the one on disk.
     this.#commitOnDisk = channel.raft.commit;

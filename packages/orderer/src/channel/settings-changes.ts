@@ -43,11 +43,6 @@ import type { ChannelRecord } from '../state/channel-record.ts';
 import { sentenceOf } from '../submissions/reply-writer.ts';
 import type { Proposer } from './proposer.ts';
 
-type ChannelRecordSubset = Pick<
-  ChannelRecord,
-  'channelId' | 'crypto' | 'log' | 'configs' | 'link' | 'peers'
->;
-
 export interface SettingsChange {
   readonly settings: ChannelSettings;
   /** Sorted by key. */
@@ -75,7 +70,7 @@ type SettingsBlock = Pick<ConfigAt, 'number' | 'settledBy'>;
 type ReplyToChange = (outcome: ChangeOutcome) => void;
 
 export class SettingsChanges {
-  readonly #channel: ChannelRecordSubset;
+  readonly #channel;
   readonly #certification: Certification;
   readonly #proposer: Proposer;
   /** The blocks that changed the settings, keyed by the hash that administrators signed. */
@@ -84,7 +79,11 @@ export class SettingsChanges {
   #settled: ConfigAt | null = null;
   #awaited: { readonly change: string; readonly reply: ReplyToChange } | null = null;
 
-  constructor(channel: ChannelRecordSubset, certification: Certification, proposer: Proposer) {
+  constructor(
+    channel: Pick<ChannelRecord, 'channelId' | 'crypto' | 'log' | 'configs' | 'link' | 'peers'>,
+    certification: Certification,
+    proposer: Proposer,
+  ) {
     this.#channel = channel;
     this.#certification = certification;
     this.#proposer = proposer;

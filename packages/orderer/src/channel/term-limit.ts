@@ -15,19 +15,17 @@
 import { type Message, majorityOf, plausibleTermAt, plausibleTermMax, votersOf } from '@cairn/raft';
 import type { ChannelRecord } from '../state/channel-record.ts';
 
-type ChannelRecordSubset = Pick<ChannelRecord, 'nodes' | 'raft' | 'time'>;
-
 /** Older versions accepted terms up to this value from any member. */
 const LEGACY_TERM_MAX = 2 ** 52;
 
 export class TermLimit {
-  readonly #channel: ChannelRecordSubset;
+  readonly #channel;
   /**
    * Names of the members whose latest message had a term that is implausible at any clock reading.
    */
   readonly #membersOverLimit = new Set<string>();
 
-  constructor(channel: ChannelRecordSubset) {
+  constructor(channel: Pick<ChannelRecord, 'nodes' | 'raft' | 'time'>) {
     this.#channel = channel;
   }
 

@@ -26,8 +26,6 @@ import type { AppendMessage } from '../blocks/chain-log.ts';
 import { orNull } from '../errors.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
 
-type ChannelRecordSubset = Pick<ChannelRecord, 'crypto' | 'log' | 'raft' | 'authors'>;
-
 /** The number of non-empty appends that a leader sends without an acknowledgment. */
 const WAITING_APPENDS_MAX = 64;
 /** Shorter appends are verified inline, which avoids the latency of a worker thread. */
@@ -44,7 +42,7 @@ interface SignedBlock {
 }
 
 export class UnverifiedAppends {
-  readonly #channel: ChannelRecordSubset;
+  readonly #channel;
   /** Non-empty appends, oldest first. */
   readonly #waiting: AppendMessage[] = [];
   /** Waiting appends whose signatures have not been passed to the threads yet. */
@@ -62,7 +60,7 @@ export class UnverifiedAppends {
    */
   #config: ChannelConfig | null = null;
 
-  constructor(channel: ChannelRecordSubset) {
+  constructor(channel: Pick<ChannelRecord, 'crypto' | 'log' | 'raft' | 'authors'>) {
     this.#channel = channel;
   }
 

@@ -19,8 +19,6 @@ import type { Channel } from '../channel/channel.ts';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
 import { stateOf } from './info.ts';
 
-type OrdererRecordSubset = Pick<OrdererRecord, 'ordererName' | 'ports' | 'subjects' | 'channel'>;
-
 interface WatchedChannel {
   untilMs: number;
   publishedAtMs: number;
@@ -39,11 +37,11 @@ interface WatchedChannel {
 const STEPS_PER_MESSAGE_MAX = 200;
 
 export class LiveStates {
-  readonly #orderer: OrdererRecordSubset;
+  readonly #orderer;
   readonly #watched = new Map<string, WatchedChannel>();
   readonly #subscription: Subscription;
 
-  constructor(orderer: OrdererRecordSubset) {
+  constructor(orderer: Pick<OrdererRecord, 'ordererName' | 'ports' | 'subjects' | 'channel'>) {
     this.#orderer = orderer;
     const { ports, subjects } = orderer;
     const watch = subjects.watch('*');

@@ -47,11 +47,9 @@ import type { Operators } from './operators.ts';
 import { findRemoval, serveRemovals } from './removed-channels.ts';
 import { respondRejection } from './replies.ts';
 
-type OrdererRecordSubset = JoiningOrderer &
-  Pick<OrdererRecord, 'site' | 'version' | 'ports' | 'subjects' | 'store'>;
-
 interface AdminContext {
-  readonly orderer: OrdererRecordSubset;
+  readonly orderer: JoiningOrderer &
+    Pick<OrdererRecord, 'site' | 'version' | 'ports' | 'subjects' | 'store'>;
   readonly operators: Operators | undefined;
   readonly peers: Peers;
   readonly consent: Consent;

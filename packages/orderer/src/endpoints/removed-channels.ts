@@ -17,11 +17,9 @@ import {
 } from '@cairn/transport';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
 
-type OrdererRecordSubset = Pick<OrdererRecord, 'ports' | 'subjects' | 'store'>;
-
 /** Returns `CHANNEL_REMOVED` if the request specifies the id of a removed channel. */
 export function findRemoval(
-  { store }: OrdererRecordSubset,
+  { store }: Pick<OrdererRecord, 'store'>,
   request: Pick<BusMessage, 'subject' | 'header'>,
 ): Rejection | null {
   const channelId = request.header(headerNames.channelId) ?? '';
@@ -31,7 +29,9 @@ export function findRemoval(
   return rejection('CHANNEL_REMOVED', { channel, channelId, message });
 }
 
-export function serveRemovals(orderer: OrdererRecordSubset): Subscription {
+export function serveRemovals(
+  orderer: Pick<OrdererRecord, 'ports' | 'subjects' | 'store'>,
+): Subscription {
   const { bus } = orderer.ports;
   return bus.subscribe(orderer.subjects.watch('*'), (request) => {
     const removal = findRemoval(orderer, request);

@@ -18,11 +18,6 @@ import { type ChannelProblem, problemOf } from '../state/problem.ts';
 import { forAllSenders } from './context.ts';
 import { respondRejection } from './replies.ts';
 
-type OrdererRecordSubset = Pick<
-  OrdererRecord,
-  'ordererName' | 'version' | 'ports' | 'subjects' | 'store'
->;
-
 interface UnopenedChannel {
   readonly place: ChannelPlace;
   readonly problem: ChannelProblem;
@@ -30,10 +25,12 @@ interface UnopenedChannel {
 }
 
 export class UnopenedChannels {
-  readonly #orderer: OrdererRecordSubset;
+  readonly #orderer;
   readonly #byName = new Map<string, UnopenedChannel>();
 
-  constructor(orderer: OrdererRecordSubset) {
+  constructor(
+    orderer: Pick<OrdererRecord, 'ordererName' | 'version' | 'ports' | 'subjects' | 'store'>,
+  ) {
     this.#orderer = orderer;
   }
 

@@ -26,11 +26,6 @@ import { assessAsLeader } from './leader-view.ts';
 import { type MemberView, problem, stoppedCodes } from './member-view.ts';
 import { LeaderTrends } from './trends.ts';
 
-type OrdererRecordSubset = Pick<
-  OrdererRecord,
-  'ordererName' | 'ports' | 'spread' | 'diskReserve' | 'diskWatch' | 'healthSummaries' | 'channels'
->;
-
 const SAMPLE_INTERVAL_MS_MIN = 1_000;
 /** Many channels are sampled less often, which bounds the CPU time of an idle orderer. */
 const SAMPLE_INTERVAL_MS_PER_CHANNEL = 4;
@@ -53,7 +48,7 @@ interface Tracked {
 }
 
 export class HealthMonitor {
-  readonly #orderer: OrdererRecordSubset;
+  readonly #orderer;
   readonly #peers: Peers;
   readonly #pruner: Pruner;
   readonly #tracked = new WeakMap<Channel, Tracked>();
@@ -61,7 +56,20 @@ export class HealthMonitor {
   #sampledAtMs = Number.NEGATIVE_INFINITY;
   #leads = 0;
 
-  constructor(orderer: OrdererRecordSubset, peers: Peers, pruner: Pruner) {
+  constructor(
+    orderer: Pick<
+      OrdererRecord,
+      | 'ordererName'
+      | 'ports'
+      | 'spread'
+      | 'diskReserve'
+      | 'diskWatch'
+      | 'healthSummaries'
+      | 'channels'
+    >,
+    peers: Peers,
+    pruner: Pruner,
+  ) {
     this.#orderer = orderer;
     this.#peers = peers;
     this.#pruner = pruner;

@@ -16,7 +16,7 @@ import type { Peers } from '../peers/peers.ts';
 import type { Signatures } from '../ports.ts';
 import type { Pruner } from '../pruning/pruner.ts';
 import type { Pacer } from '../resources/pacer.ts';
-import type { ChannelHost, OrdererServices } from '../state/orderer-services.ts';
+import type { ChannelHost } from '../state/orderer-services.ts';
 import { problemOf } from '../state/problem.ts';
 import { silentChannelObserver } from '../telemetry.ts';
 import type { Ticker } from './ticker.ts';
@@ -72,7 +72,7 @@ export class HostedChannel {
     const { turns, telemetry, ports, subjects } = orderer;
     const runOrFail = (work: () => void): boolean => turns.runOrFail(this.channel, work);
     return {
-      ...servicesOf(orderer),
+      ...orderer,
       logger: orderer.logOf(name),
       observer: telemetry.channelObserver?.(name) ?? silentChannelObserver,
       runOrFail,
@@ -104,19 +104,3 @@ export class HostedChannel {
     };
   }
 }
-
-/** Copies the fields by name, so that a channel cannot reach the rest of the orderer's record. */
-const servicesOf = (orderer: OrdererServices): OrdererServices => ({
-  limits: orderer.limits,
-  crypto: orderer.crypto,
-  signer: orderer.signer,
-  paces: orderer.paces,
-  batchPause: orderer.batchPause,
-  diskReserve: orderer.diskReserve,
-  diskWatch: orderer.diskWatch,
-  spread: orderer.spread,
-  diskGrowth: orderer.diskGrowth,
-  cache: orderer.cache,
-  archives: orderer.archives,
-  keepAbandoned: orderer.keepAbandoned,
-});

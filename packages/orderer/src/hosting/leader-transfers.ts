@@ -18,11 +18,6 @@ import type { Leadership } from '../channel/leadership.ts';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
 import type { Logger } from '../telemetry.ts';
 
-type OrdererRecordSubset = Pick<
-  OrdererRecord,
-  'ordererName' | 'ports' | 'turns' | 'logOf' | 'channels' | 'channel' | 'spread' | 'diskWatch'
->;
-
 const REBALANCE_PAUSE_MS = 2_000;
 /** Each transfer is an election, and too many at once would delay the other channels. */
 const TRANSFERS_PER_ROUND_MAX = 32;
@@ -44,7 +39,7 @@ const DISK_MESSAGES: Readonly<Record<DiskState, string>> = {
 };
 
 export class LeaderTransfers {
-  readonly #orderer: OrdererRecordSubset;
+  readonly #orderer;
   readonly #logger: Logger;
   #diskState: DiskState = 'normal';
   #wasYielding = false;
@@ -54,7 +49,12 @@ export class LeaderTransfers {
   #transferred = 0;
   #isStopping = false;
 
-  constructor(orderer: OrdererRecordSubset) {
+  constructor(
+    orderer: Pick<
+      OrdererRecord,
+      'ordererName' | 'ports' | 'turns' | 'logOf' | 'channels' | 'channel' | 'spread' | 'diskWatch'
+    >,
+  ) {
     this.#orderer = orderer;
     this.#logger = orderer.logOf(null);
   }

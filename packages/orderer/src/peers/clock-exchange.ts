@@ -12,20 +12,22 @@ import type { OrdererRecord } from './orderer-record.ts';
 import type { Peer } from './peer.ts';
 import type { PeerTable } from './peer-table.ts';
 
-type OrdererRecordSubset = Pick<OrdererRecord, 'turns' | 'channels' | 'ports'>;
-
 const EXCHANGE_INTERVAL_TICKS = 10;
 const VERSION_OFFER_INTERVAL_TICKS = 100;
 
 export class ClockExchange {
-  readonly #orderer: OrdererRecordSubset;
+  readonly #orderer;
   readonly #table: PeerTable;
   readonly #heartbeats: HeartbeatSender;
   /** Orderers whose clock was requested since the last round. */
   readonly #requested = new Set<Peer>();
   #ticks = 0;
 
-  constructor(orderer: OrdererRecordSubset, table: PeerTable, heartbeats: HeartbeatSender) {
+  constructor(
+    orderer: Pick<OrdererRecord, 'turns' | 'channels' | 'ports'>,
+    table: PeerTable,
+    heartbeats: HeartbeatSender,
+  ) {
     this.#orderer = orderer;
     this.#table = table;
     this.#heartbeats = heartbeats;

@@ -18,11 +18,6 @@ import type { Peer } from './peer.ts';
 import type { PeerVersions } from './peer-versions.ts';
 import type { Publisher } from './publisher.ts';
 
-type OrdererRecordSubset = Pick<
-  OrdererRecord,
-  'ports' | 'store' | 'turns' | 'diskReserve' | 'diskWatch' | 'spread'
->;
-
 /** Maximum number of challenges sent to one orderer per tick. */
 const GREETINGS_PER_TICK_MAX = 5;
 
@@ -37,7 +32,7 @@ interface PendingFrame {
 }
 
 export class HeartbeatSender {
-  readonly #orderer: OrdererRecordSubset;
+  readonly #orderer;
   readonly #publisher: Publisher;
   readonly #deps: HeartbeatSenderDependencies;
   /**
@@ -51,7 +46,10 @@ export class HeartbeatSender {
   readonly #greeted = new Map<Peer, number>();
 
   constructor(
-    orderer: OrdererRecordSubset,
+    orderer: Pick<
+      OrdererRecord,
+      'ports' | 'store' | 'turns' | 'diskReserve' | 'diskWatch' | 'spread'
+    >,
     publisher: Publisher,
     deps: HeartbeatSenderDependencies,
   ) {

@@ -55,23 +55,6 @@ import type { PeerVersions } from './peer-versions.ts';
 import type { Probes } from './probes.ts';
 import type { UnknownPeerKeys } from './unknown-peer-keys.ts';
 
-type OrdererRecordSubset = Pick<
-  OrdererRecord,
-  | 'ordererName'
-  | 'ports'
-  | 'subjects'
-  | 'store'
-  | 'bootstrap'
-  | 'turns'
-  | 'traffic'
-  | 'catchUp'
-  | 'traces'
-  | 'crypto'
-  | 'diskReserve'
-  | 'spread'
-  | 'healthSummaries'
->;
-
 interface CheckedFrame {
   readonly frame: Frame;
   /** The frame as received, without its MACs. */
@@ -104,7 +87,7 @@ const FRAME_HEARTBEATS_MAX = 1024;
 const REASSEMBLY_LIMITS = { frameBytesMax: 2 * 1024 * 1024, partialFramesMax: 16, ageTicksMax: 50 };
 
 export class Inbound {
-  readonly #orderer: OrdererRecordSubset;
+  readonly #orderer;
   readonly #deps: InboundDependencies;
   readonly #byName = new Map<string, Channel>();
   /** Channels by the first four bytes of their id. One frame may require a thousand lookups. */
@@ -112,7 +95,25 @@ export class Inbound {
   readonly #reassembler = createReassembler(REASSEMBLY_LIMITS);
   readonly #subscriptions: readonly Subscription[];
 
-  constructor(orderer: OrdererRecordSubset, deps: InboundDependencies) {
+  constructor(
+    orderer: Pick<
+      OrdererRecord,
+      | 'ordererName'
+      | 'ports'
+      | 'subjects'
+      | 'store'
+      | 'bootstrap'
+      | 'turns'
+      | 'traffic'
+      | 'catchUp'
+      | 'traces'
+      | 'crypto'
+      | 'diskReserve'
+      | 'spread'
+      | 'healthSummaries'
+    >,
+    deps: InboundDependencies,
+  ) {
     this.#orderer = orderer;
     this.#deps = deps;
     const { ports, subjects, ordererName } = orderer;

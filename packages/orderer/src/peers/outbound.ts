@@ -42,20 +42,6 @@ import type { PeerTable } from './peer-table.ts';
 import type { PeerVersions } from './peer-versions.ts';
 import { Publisher } from './publisher.ts';
 
-type OrdererRecordSubset = Pick<
-  OrdererRecord,
-  | 'ordererName'
-  | 'ports'
-  | 'subjects'
-  | 'store'
-  | 'turns'
-  | 'traffic'
-  | 'crypto'
-  | 'diskReserve'
-  | 'diskWatch'
-  | 'spread'
->;
-
 export interface OutboundDependencies {
   readonly versions: PeerVersions;
   readonly table: PeerTable;
@@ -65,7 +51,7 @@ export interface OutboundDependencies {
 
 export class Outbound {
   readonly heartbeats: HeartbeatSender;
-  readonly #orderer: OrdererRecordSubset;
+  readonly #orderer;
   readonly #deps: OutboundDependencies;
   readonly #publisher: Publisher;
   readonly #appends: Appends;
@@ -75,7 +61,22 @@ export class Outbound {
   /** Notices sent in this tick. */
   readonly #notified = new Set<string>();
 
-  constructor(orderer: OrdererRecordSubset, deps: OutboundDependencies) {
+  constructor(
+    orderer: Pick<
+      OrdererRecord,
+      | 'ordererName'
+      | 'ports'
+      | 'subjects'
+      | 'store'
+      | 'turns'
+      | 'traffic'
+      | 'crypto'
+      | 'diskReserve'
+      | 'diskWatch'
+      | 'spread'
+    >,
+    deps: OutboundDependencies,
+  ) {
     this.#orderer = orderer;
     this.#deps = deps;
     const { clock, memberBus } = orderer.ports;

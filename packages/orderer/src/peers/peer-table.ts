@@ -17,11 +17,6 @@ import { orNull } from '../errors.ts';
 import type { OrdererRecord } from './orderer-record.ts';
 import { Peer, peerIdOf } from './peer.ts';
 
-type OrdererRecordSubset = Pick<
-  OrdererRecord,
-  'ordererName' | 'crypto' | 'signer' | 'ports' | 'store' | 'channels'
->;
-
 /**
  * A configuration learned from another orderer. It includes the channel id, because the channel's
  * name might later be reused by a channel with different keys.
@@ -46,7 +41,7 @@ const LIST_CACHE_TICKS = 10;
 export const CACHED_NAMES_MAX = 1_000;
 
 export class PeerTable {
-  readonly #orderer: OrdererRecordSubset;
+  readonly #orderer;
   readonly #byId = new Map<string, Peer>();
   readonly #byChannel = new WeakMap<Channel, ChannelPeers>();
   /** The peers with each name, across all channels. */
@@ -55,7 +50,12 @@ export class PeerTable {
   readonly #learned = new Map<string, LearnedConfig>();
   #ticks = 0;
 
-  constructor(orderer: OrdererRecordSubset) {
+  constructor(
+    orderer: Pick<
+      OrdererRecord,
+      'ordererName' | 'crypto' | 'signer' | 'ports' | 'store' | 'channels'
+    >,
+  ) {
     this.#orderer = orderer;
   }
 

@@ -14,11 +14,6 @@
 import type { Cancellable } from '@cairn/platform';
 import type { OrdererRecord } from './orderer-record.ts';
 
-type OrdererRecordSubset = Pick<
-  OrdererRecord,
-  'ordererName' | 'ports' | 'subjects' | 'turns' | 'channels'
->;
-
 /** Number of ticks after connecting during which no probes are sent. */
 const CONNECT_GRACE_TICKS = 10;
 const NO_RESPONDERS_REQUIRED = 2;
@@ -44,7 +39,7 @@ const PROBE_TIMEOUT_MS = 60_000;
 export const PROBE_PAYLOAD: Uint8Array = new Uint8Array(0);
 
 export class Probes {
-  readonly #orderer: OrdererRecordSubset;
+  readonly #orderer;
   /** Number of consecutive "no responders" replies, by orderer name. */
   readonly #noResponderCounts = new Map<string, number>();
   #connectedTicks = 0;
@@ -58,7 +53,9 @@ export class Probes {
   /** Pending probes, oldest first. */
   readonly #open: { readonly untilTick: number; readonly request: Cancellable }[] = [];
 
-  constructor(orderer: OrdererRecordSubset) {
+  constructor(
+    orderer: Pick<OrdererRecord, 'ordererName' | 'ports' | 'subjects' | 'turns' | 'channels'>,
+  ) {
     this.#orderer = orderer;
   }
 

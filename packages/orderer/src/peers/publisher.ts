@@ -12,11 +12,6 @@ import type { Peer } from './peer.ts';
 import type { PeerVersions } from './peer-versions.ts';
 import type { TrafficKind } from './traffic.ts';
 
-type OrdererRecordSubset = Pick<
-  OrdererRecord,
-  'ordererName' | 'ports' | 'subjects' | 'traffic' | 'crypto'
->;
-
 /** The subject, version and receivers of an outgoing frame. */
 interface Route {
   readonly subject: string;
@@ -25,7 +20,7 @@ interface Route {
 }
 
 export class Publisher {
-  readonly #orderer: OrdererRecordSubset;
+  readonly #orderer;
   readonly #versions: PeerVersions;
   /** The random id of this process, included in its frames. */
   readonly #start: number;
@@ -33,7 +28,10 @@ export class Publisher {
   /** Number of authenticated frames sent. */
   #count = 0;
 
-  constructor(orderer: OrdererRecordSubset, versions: PeerVersions) {
+  constructor(
+    orderer: Pick<OrdererRecord, 'ordererName' | 'ports' | 'subjects' | 'traffic' | 'crypto'>,
+    versions: PeerVersions,
+  ) {
     this.#orderer = orderer;
     this.#versions = versions;
     this.#start = readU32(orderer.ports.random.bytes(4), 0);

@@ -10,8 +10,6 @@ import { infoReplyShape, jsonIn, subjectsOf } from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
 import type { OrdererRecord } from './orderer-record.ts';
 
-type OrdererRecordSubset = Pick<OrdererRecord, 'ordererName' | 'ports' | 'subjects' | 'channels'>;
-
 const QUERY_INTERVAL_TICKS = 50;
 /** Longer than an election, after which the replay continues by itself. */
 const STALL_MS_MIN = 3_000;
@@ -19,10 +17,10 @@ const STALL_MS_MIN = 3_000;
 const REPLY_TIMEOUT_MS = 30_000;
 
 export class StalledJoins {
-  readonly #orderer: OrdererRecordSubset;
+  readonly #orderer;
   #ticks = 0;
 
-  constructor(orderer: OrdererRecordSubset) {
+  constructor(orderer: Pick<OrdererRecord, 'ordererName' | 'ports' | 'subjects' | 'channels'>) {
     this.#orderer = orderer;
   }
 

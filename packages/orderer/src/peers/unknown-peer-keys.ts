@@ -25,8 +25,6 @@ import type { Fetch } from '../fetch-result.ts';
 import type { OrdererRecord } from './orderer-record.ts';
 import { CACHED_NAMES_MAX, type PeerTable } from './peer-table.ts';
 
-type OrdererRecordSubset = Pick<OrdererRecord, 'crypto' | 'store' | 'turns' | 'channels'>;
-
 /** Minimum interval between queries to the same orderer, in 100 ms ticks. */
 const QUERY_PAUSE_TICKS = 10;
 /** Bounds the bytes that this orderer processes if another orderer serves forged blocks. */
@@ -35,7 +33,7 @@ const CONFIG_WALK_BYTES_MAX = 32 * 1024 * 1024;
 type ChannelRef = Pick<ChannelPlace, 'name' | 'channelId'>;
 
 export class UnknownPeerKeys {
-  readonly #orderer: OrdererRecordSubset;
+  readonly #orderer;
   readonly #table: PeerTable;
   readonly #fetch: Fetch;
   /** Ticks remaining until each orderer may be queried again. */
@@ -43,7 +41,11 @@ export class UnknownPeerKeys {
   readonly #waiting = new Set<string>();
   #isRequestPending = false;
 
-  constructor(orderer: OrdererRecordSubset, table: PeerTable, fetch: Fetch) {
+  constructor(
+    orderer: Pick<OrdererRecord, 'crypto' | 'store' | 'turns' | 'channels'>,
+    table: PeerTable,
+    fetch: Fetch,
+  ) {
     this.#orderer = orderer;
     this.#table = table;
     this.#fetch = fetch;

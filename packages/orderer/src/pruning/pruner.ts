@@ -19,13 +19,11 @@ import {
   type PruningSettings,
 } from './channel-pruner.ts';
 
-type OrdererRecordSubset = Pick<OrdererRecord, 'diskGrowth' | 'ports' | 'turns' | 'logOf'>;
-
 const SCAN_INTERVAL_MS = 1_000;
 const ARCHIVE_BACKOFF_MS = 60_000;
 
 export class Pruner {
-  readonly #orderer: OrdererRecordSubset;
+  readonly #orderer;
   readonly #pacer: Pick<Pacer, 'run'>;
   readonly #settings: ArchiveSettings | undefined;
   readonly #channels = new Map<Channel, ChannelPruner>();
@@ -36,7 +34,7 @@ export class Pruner {
   #scannedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(
-    orderer: OrdererRecordSubset,
+    orderer: Pick<OrdererRecord, 'diskGrowth' | 'ports' | 'turns' | 'logOf'>,
     pacer: Pick<Pacer, 'run'>,
     settings: ArchiveSettings | undefined,
   ) {

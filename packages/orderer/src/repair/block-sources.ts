@@ -13,11 +13,6 @@ import { resultOf, type Task } from '../resources/task.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
 import type { ChannelLink } from '../state/orderer-services.ts';
 
-type ChannelRecordSubset = Pick<
-  ChannelRecord,
-  'channelId' | 'crypto' | 'store' | 'log' | 'link' | 'blocks' | 'orderer' | 'host'
->;
-
 const ARCHIVE_READ_BYTES = 64 * 1024;
 /** Limits the replies that can queue up in the NATS server. */
 const REQUESTS_IN_FLIGHT_MAX = 32;
@@ -32,7 +27,12 @@ export interface BlockSource {
   fetchTile?(path: `tile/${string}`): Task<Uint8Array | null>;
 }
 
-export function sourcesOf(channel: ChannelRecordSubset): BlockSource[] {
+export function sourcesOf(
+  channel: Pick<
+    ChannelRecord,
+    'channelId' | 'crypto' | 'store' | 'log' | 'link' | 'blocks' | 'orderer' | 'host'
+  >,
+): BlockSource[] {
   const { log, orderer } = channel;
   const others = log.config.members.filter(({ name }) => name !== orderer.ordererName);
   const members = others.map(({ name }) => memberSource(channel.link, name));
@@ -40,7 +40,7 @@ export function sourcesOf(channel: ChannelRecordSubset): BlockSource[] {
 }
 
 /** A block whose checksum record is damaged may itself be intact, and be the only copy. */
-const localSource = ({ store }: ChannelRecordSubset): BlockSource => ({
+const localSource = ({ store }: Pick<ChannelRecord, 'store'>): BlockSource => ({
   name: 'this disk',
   *fetch(numbers) {
     const copies = new Map<number, Uint8Array>();
@@ -116,7 +116,12 @@ function splitBlocks(reply: Uint8Array | null, countMax: number): Uint8Array[] {
   return blocks;
 }
 
-function archiveSource({ host, crypto, blocks, channelId }: ChannelRecordSubset): BlockSource {
+function archiveSource({
+  host,
+  crypto,
+  blocks,
+  channelId,
+}: Pick<ChannelRecord, 'host' | 'crypto' | 'blocks' | 'channelId'>): BlockSource {
   const wanted = {
     channelId: toHex(channelId),
     bytesMax: ARCHIVE_READ_BYTES,

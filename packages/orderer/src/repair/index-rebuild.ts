@@ -22,11 +22,6 @@ import { prunedBlockIn } from '../blocks/damage.ts';
 import { resultOf, sleep, type Task } from '../resources/task.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
 
-type ChannelRecordSubset = Pick<
-  ChannelRecord,
-  'crypto' | 'store' | 'damage' | 'fetcher' | 'clock' | 'blocks' | 'host'
->;
-
 const BATCH_IDS = 5_000;
 const BATCH_BYTES = 8 * 1024 * 1024;
 const BATCH_BLOCKS = 5_000;
@@ -34,14 +29,19 @@ const RETRY_MS = 2_000;
 const LOG_EVERY_MS = 30_000;
 
 export class IndexRebuild {
-  readonly #channel: ChannelRecordSubset;
+  readonly #channel;
   #isRunning = false;
   #waitingFor: string | null = null;
   /** The hashes of the 256 pruned blocks from `first` on, which are read together. */
   #pruned = { first: -1, hashes: [] as readonly (Uint8Array | null)[] };
   #loggedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(channel: ChannelRecordSubset) {
+  constructor(
+    channel: Pick<
+      ChannelRecord,
+      'crypto' | 'store' | 'damage' | 'fetcher' | 'clock' | 'blocks' | 'host'
+    >,
+  ) {
     this.#channel = channel;
   }
 

@@ -30,20 +30,6 @@ import type { Task } from '../resources/task.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
 import { type BlockSource, type Copies, sourcesOf } from './block-sources.ts';
 
-type ChannelRecordSubset = Pick<
-  ChannelRecord,
-  | 'channelId'
-  | 'crypto'
-  | 'store'
-  | 'log'
-  | 'damage'
-  | 'link'
-  | 'blocks'
-  | 'orderer'
-  | 'host'
-  | 'counters'
->;
-
 const BATCH_BLOCKS_MAX = 64;
 /** The number of blocks in a batch adapts to this size. */
 const BATCH_BYTES = 2 * 1024 * 1024;
@@ -54,7 +40,7 @@ const descending = ({ first, last }: NumberRange, countMax: number): number[] =>
 
 export class RepairPass {
   hasRepaired = false;
-  readonly #channel: ChannelRecordSubset;
+  readonly #channel;
   /** The latest useful source comes first. A source that does not respond is not tried again. */
   #sources: readonly BlockSource[];
   /** The blocks from this number on have had their turn. */
@@ -63,7 +49,21 @@ export class RepairPass {
   /** The subtree that was requested last. It has no hashes if no member supplied them. */
   #tile = { index: -1, hashes: [] as readonly Uint8Array[] };
 
-  constructor(channel: ChannelRecordSubset) {
+  constructor(
+    channel: Pick<
+      ChannelRecord,
+      | 'channelId'
+      | 'crypto'
+      | 'store'
+      | 'log'
+      | 'damage'
+      | 'link'
+      | 'blocks'
+      | 'orderer'
+      | 'host'
+      | 'counters'
+    >,
+  ) {
     this.#channel = channel;
     this.#sources = sourcesOf(channel);
     this.#end = channel.store.committed + 1;

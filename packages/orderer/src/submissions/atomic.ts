@@ -30,8 +30,6 @@ import type { SubmitRequest } from './request.ts';
 import { KeyReservations } from './reservations.ts';
 import type { IdLocation } from './waiters.ts';
 
-type ChannelRecordSubset = Pick<ChannelRecord, 'crypto' | 'counters' | 'clock' | 'log' | 'authors'>;
-
 /** About the time that a block takes to commit, after which the id's outcome is known. */
 const PENDING_RETRY_AFTER_MS = 10;
 /** The most retries that a batch makes while it yields to one reservation. */
@@ -41,12 +39,16 @@ const CONFLICTS_NAMED_MAX = 3;
 export type FindId = (bytes: Uint8Array, start: number, length: number) => IdLocation | null;
 
 export class AtomicBatches {
-  readonly #channel: ChannelRecordSubset;
+  readonly #channel;
   readonly #outcomes: Outcomes;
   readonly #find: FindId;
   readonly #reservations = new KeyReservations();
 
-  constructor(channel: ChannelRecordSubset, outcomes: Outcomes, find: FindId) {
+  constructor(
+    channel: Pick<ChannelRecord, 'crypto' | 'counters' | 'clock' | 'log' | 'authors'>,
+    outcomes: Outcomes,
+    find: FindId,
+  ) {
     this.#channel = channel;
     this.#outcomes = outcomes;
     this.#find = find;

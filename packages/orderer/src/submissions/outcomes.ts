@@ -40,8 +40,6 @@ import { countReason } from '../telemetry.ts';
 import { type EncodedRejection, encodeRejection } from './reply-writer.ts';
 import type { SubmitRequest, TransactionRef, Waiter } from './request.ts';
 
-type ChannelRecordSubset = Pick<ChannelRecord, 'leader' | 'quorumChecks' | 'counters'>;
-
 function finalityOf({ request, id }: TransactionRef, code: SubmissionCode): Finality {
   return id === undefined || request.hasNewId ? 'always' : trueOfId(code);
 }
@@ -63,7 +61,7 @@ export interface TransactionRejection {
 }
 
 export class Outcomes {
-  readonly #channel: ChannelRecordSubset;
+  readonly #channel;
   readonly #unconfirmedMax: number;
   #unconfirmed = 0;
   /**
@@ -75,7 +73,10 @@ export class Outcomes {
    * `unconfirmedMax` bounds the rejections that wait for a quorum check, because a leader that has
    * lost its quorum never completes one.
    */
-  constructor(channel: ChannelRecordSubset, unconfirmedMax: number) {
+  constructor(
+    channel: Pick<ChannelRecord, 'leader' | 'quorumChecks' | 'counters'>,
+    unconfirmedMax: number,
+  ) {
     this.#channel = channel;
     this.#unconfirmedMax = unconfirmedMax;
   }

@@ -17,8 +17,6 @@ import type { ChannelRecord } from '../state/channel-record.ts';
 import { faultIn } from './admission.ts';
 import type { SubmitRequest } from './request.ts';
 
-type ChannelRecordSubset = Pick<ChannelRecord, 'log' | 'clock' | 'host' | 'authors'>;
-
 /**
  * Maximum wait for verification. This wait plus the time that ordering takes is about equal to the
  * clients' timeout. Rejecting sooner would add load, because clients resend the whole request.
@@ -41,7 +39,7 @@ export interface Admission {
 }
 
 export class UnverifiedRequests {
-  readonly #channel: ChannelRecordSubset;
+  readonly #channel;
   readonly #admission: Admission;
   readonly #waiting = new Lanes<Lane>(
     () => ({ requests: [], transactions: 0 }),
@@ -54,7 +52,10 @@ export class UnverifiedRequests {
   readonly #ids = new Map<string, number>();
   readonly #work = new WorkLimit();
 
-  constructor(channel: ChannelRecordSubset, admission: Admission) {
+  constructor(
+    channel: Pick<ChannelRecord, 'log' | 'clock' | 'host' | 'authors'>,
+    admission: Admission,
+  ) {
     this.#channel = channel;
     this.#admission = admission;
     this.#transactions = new SoftQuota(channel.host.limits.queue.transactionsMax);
