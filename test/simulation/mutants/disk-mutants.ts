@@ -7,7 +7,7 @@ export const diskMutants: readonly Mutant[] = [
     bug: 'disk reserve',
     does: 'a follower keeps appending when half of its disk reserve is used up',
     file: 'packages/orderer/src/channel/channel.ts',
-    find: 'if (this.#host.diskReserve.isSpent)\n            return;',
+    find: 'if (host.diskReserve.isSpent)\n            return;',
     replace: '',
     expects: ['scenario'],
     scenario: 'no room',

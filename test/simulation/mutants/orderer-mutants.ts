@@ -219,7 +219,7 @@ export const ordererMutants: readonly Mutant[] = [
     bug: 'B-15',
     does: 'an index batch is written without the commit index that covers it',
     file: 'packages/orderer/src/channel/channel.ts',
-    find: 'this.#raft.persistCommit(); if (this.#raft.hasEffects())',
+    find: 'raft.persistCommit(); if (raft.hasEffects())',
     replace: 'if (false)',
     expects: ['I-21', 'I-15'],
   },
