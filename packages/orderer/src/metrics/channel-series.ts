@@ -6,8 +6,7 @@
  * - All values of one channel are read in the same event loop iteration.
  * - The series of one metric are contiguous, as the text format requires.
  */
-import type { Orderer } from '../orderer.ts';
-import { type ChannelRow, type Emit, takeSnapshot } from './rows.ts';
+import { type ChannelRow, type Emit, type MonitoredOrderer, takeSnapshot } from './rows.ts';
 import { SeriesCache } from './series-cache.ts';
 import type { WeightedHistogram } from './weighted-histogram.ts';
 
@@ -33,7 +32,7 @@ export class ChannelSeries {
   }
 
   /** Yields after each group, and returns the parts of the text in order. */
-  *render(orderer: Orderer): Generator<void, Uint8Array[]> {
+  *render(orderer: MonitoredOrderer): Generator<void, Uint8Array[]> {
     const open = orderer.channels.map(({ name }) => name);
     const names = [...new Set([...open, ...orderer.unopened, ...orderer.consent.pinned])];
     const parts = this.#metrics.map(({ head }) => [head]);
@@ -52,7 +51,7 @@ export class ChannelSeries {
     return parts.flat();
   }
 
-  #read(orderer: Orderer, name: string, caches: readonly SeriesCache[]): void {
+  #read(orderer: MonitoredOrderer, name: string, caches: readonly SeriesCache[]): void {
     const channel = orderer.channel(name);
     const isHeld = channel !== undefined || orderer.unopened.includes(name);
     // The channel is prepared or withdrawn, or was deleted during the scrape.

@@ -12,13 +12,12 @@ import { getOrCreate } from '@cairn/platform';
 import type { Bus, DropReason } from '@cairn/transport';
 import { type Metric, Registry } from 'prom-client';
 import { assert } from '../errors.ts';
-import type { Orderer } from '../orderer.ts';
 import type { ChannelObserver, ReasonCounts, StoreObserver } from '../telemetry.ts';
 import { type ChannelMetric, ChannelSeries } from './channel-series.ts';
 import { EventLoopLag } from './event-loop-lag.ts';
 import type { HostReadings } from './host-readings.ts';
 import type { HttpReadings } from './http-table.ts';
-import type { Source } from './rows.ts';
+import type { MonitoredOrderer, Source } from './rows.ts';
 import {
   type HistogramName,
   type MetricName,
@@ -82,7 +81,7 @@ export class Metrics {
     for (const series of this.#histograms.values()) series.delete(channel);
   }
 
-  watch(orderer: Orderer, bus: Bus, surroundings: HostReadings): void {
+  watch(orderer: MonitoredOrderer, bus: Bus, surroundings: HostReadings): void {
     this.#source = { orderer, bus, surroundings, busDropped: this.busDropped };
   }
 

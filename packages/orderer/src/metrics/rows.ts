@@ -1,16 +1,35 @@
 /** The kinds of rows in the table of metrics, and the state from which they read their values. */
 import type { RaftStatus } from '@cairn/raft';
-import type { Bus, DropReason } from '@cairn/transport';
+import type { Bus, DiskOutlook, DropReason } from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
 import type { HealthReading } from '../health/monitor.ts';
-import type { Orderer } from '../orderer.ts';
+import type { Consent } from '../joining/consent.ts';
+import type { Traffic } from '../peers/traffic.ts';
 import type { ChannelPruner } from '../pruning/channel-pruner.ts';
 import type { ReasonCounts } from '../telemetry.ts';
 import type { HostReadings } from './host-readings.ts';
 import type { Sample } from './weighted-histogram.ts';
 
+/** The state of an `Orderer` that the metrics read. */
+export interface MonitoredOrderer {
+  readonly channels: readonly Channel[];
+  readonly unopened: readonly string[];
+  readonly consent: Pick<Consent, 'pinned' | 'awaited' | 'isOnlyPinned'>;
+  readonly traffic: Pick<Traffic, 'counts' | 'dropped'>;
+  readonly diskBytes: number;
+  readonly diskOutlook: DiskOutlook;
+  readonly scrubAgeMs: number;
+  readonly connected: boolean;
+  readonly natsServers: Readonly<Record<'clients' | 'members', NonNullable<Bus['server']> | null>>;
+  channel(name: string): Channel | undefined;
+  healthOf(name: string): HealthReading | null;
+  prunerOf(channel: Channel): ChannelPruner | undefined;
+  blocksBehind(channel: Channel): number;
+  peerSilence(): ReadonlyMap<string, number>;
+}
+
 export interface Source {
-  readonly orderer: Orderer;
+  readonly orderer: MonitoredOrderer;
   readonly bus: Pick<Bus, 'connected'>;
   readonly surroundings: HostReadings;
   readonly busDropped: ReasonCounts<DropReason>;
@@ -26,7 +45,7 @@ export interface ChannelSnapshot {
   readonly health: HealthReading | null;
 }
 
-export const takeSnapshot = (orderer: Orderer, channel: Channel): ChannelSnapshot => ({
+export const takeSnapshot = (orderer: MonitoredOrderer, channel: Channel): ChannelSnapshot => ({
   channel,
   pruner: orderer.prunerOf(channel),
   status: channel.status,
