@@ -4,10 +4,10 @@
  */
 
 export { damageIn } from './blocks/damage.ts';
-export type { BackupOutcome, Backups } from './endpoints/backup.ts';
 export { channelToCreateOf } from './joining/bootstrap.ts';
+export type { BackupOutcome, Backups } from './maintenance/backup.ts';
+export * from './monitoring/readiness.ts';
 export { Orderer, type OrdererOptions } from './orderer.ts';
 export type * from './ports.ts';
-export * from './readiness.ts';
 export { type FrameVersion, type Release, thisRelease } from './release.ts';
 export { countReason, type Logger, silentLogger } from './telemetry.ts';

@@ -5,7 +5,7 @@ import { renumberData, withLmdbDisk } from '@cairn/store';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { NORMAL_LAG_MAX } from '@cairn/transport';
 import { beforeEach, expect, test } from 'vitest';
-import { channelFacts, readinessOf } from '../src/readiness.ts';
+import { channelFacts, readinessOf } from '../src/monitoring/readiness.ts';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 import { awaitVoters, changeMembers, propose, remove, restart } from './support/removal.ts';
 

@@ -1,7 +1,7 @@
 /** Pruning bugs: deleting blocks too early, or trusting an archive without verification. */
 import type { Mutant } from './mutant.ts';
 
-const PRUNER = 'packages/orderer/src/pruning/channel-pruner.ts';
+const PRUNER = 'packages/orderer/src/maintenance/pruning/channel-pruner.ts';
 
 export const archiveMutants: readonly Mutant[] = [
   {

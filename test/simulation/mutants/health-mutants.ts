@@ -7,8 +7,8 @@ const rule = (number: number) => ({
   profile: 'health',
 });
 const verdict = 'packages/transport/src/health/verdict.ts';
-const leaderView = 'packages/orderer/src/health/leader-view.ts';
-const followerView = 'packages/orderer/src/health/follower-view.ts';
+const leaderView = 'packages/orderer/src/monitoring/health/leader-view.ts';
+const followerView = 'packages/orderer/src/monitoring/health/follower-view.ts';
 
 export const healthMutants: readonly Mutant[] = [
   {
@@ -23,7 +23,7 @@ export const healthMutants: readonly Mutant[] = [
     ...rule(1),
     name: 'health ignores stalled commits',
     does: 'a leader that exchanges heartbeats counts as committing',
-    file: 'packages/orderer/src/health/trends.ts',
+    file: 'packages/orderer/src/monitoring/health/trends.ts',
     find: 'if (isStalled || this',
     replace: 'if (isStalled && this',
   },

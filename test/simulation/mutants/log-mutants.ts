@@ -15,7 +15,7 @@ export const logMutants: readonly Mutant[] = [
     name: 'acknowledgement one write early',
     bug: 'B-04',
     does: 'messages that wait for a write are sent after the previous write',
-    file: 'packages/orderer/src/channel/replica.ts',
+    file: 'packages/orderer/src/order/replica.ts',
     find: 'if (this.#persistedSeq >= this.#issuedSeq)',
     replace: 'if (this.#persistedSeq >= this.#issuedSeq - 1)',
     expects: ['I-4', 'I-10', 'I-13'],

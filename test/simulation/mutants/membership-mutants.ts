@@ -73,7 +73,7 @@ export const membershipMutants: readonly Mutant[] = [
     name: 'no fence after a configuration',
     bug: 'B-46',
     does: 'blocks are proposed behind a config block that is not applied yet',
-    file: 'packages/orderer/src/channel/proposer.ts',
+    file: 'packages/orderer/src/order/proposer.ts',
     find: 'return newest.state.config.number > base.state.config.number;',
     replace: 'return false;',
     expects: ['I-14', 'I-21', 'scenario'],

@@ -26,7 +26,7 @@ export const soundReleases: readonly Mutant[] = [
     ...shared,
     name: 'a new rule for leaders',
     does: 'leaders of the next release reject transactions that current leaders accept',
-    file: 'packages/orderer/src/submissions/submissions.ts',
+    file: 'packages/orderer/src/order/submissions/submissions.ts',
     find: "if (this.#quorum.isOutOfSpace) return { code: 'DISK_FULL' };",
     replace: `if (this.#quorum.isOutOfSpace) return { code: 'DISK_FULL' };
     if (request.endOf(position) - request.transactionStartOf(position) > 200) {

@@ -6,7 +6,7 @@ export const writerMutants: readonly Mutant[] = [
     name: 'unauthorized write queued',
     bug: 'writers',
     does: 'the leader queues unauthorized transactions, and rejects them only when it cuts a block',
-    file: 'packages/orderer/src/submissions/submissions.ts',
+    file: 'packages/orderer/src/order/submissions/submissions.ts',
     find: 'const broken = brokenRuleIn(request, position, rules, this.#channel.authors);',
     replace:
       'const broken = brokenRuleIn(request, position, { ...rules, policies: {} }, this.#channel.authors);',
@@ -17,7 +17,7 @@ export const writerMutants: readonly Mutant[] = [
     name: 'unauthorized write in a block',
     bug: 'writers',
     does: 'transactions queued before a writer policy took effect are put into a block',
-    file: 'packages/orderer/src/submissions/submissions.ts',
+    file: 'packages/orderer/src/order/submissions/submissions.ts',
     find: 'brokenRuleIn(request, position, rules, authors)?.code ??',
     replace: 'brokenRuleIn(request, position, { ...rules, policies: {} }, authors)?.code ??',
     expects: ['I-21', 'scenario'],

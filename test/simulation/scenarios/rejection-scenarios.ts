@@ -1,7 +1,7 @@
 /**
  * Scenarios in which a submission with an unknown outcome is retried under the same id. The reply
  * to the retry must remain true when the first attempt commits. There is one scenario for each row
- * of `submissions/outcomes.ts` that could get this wrong, and one for the order of a batch.
+ * of `order/submissions/outcomes.ts` that could get this wrong, and one for the order of a batch.
  */
 import { changeSettings, encodeBodyTransaction, parseTxId } from '@cairn/ledger';
 import { encodeBatch } from '@cairn/transport';

@@ -39,9 +39,9 @@ import {
   toIndex,
 } from '@cairn/raft';
 import type { ChannelStore, StoredEntry } from '@cairn/store';
-import type { BlockFetcher } from '../archive/block-fetcher.ts';
 import { assert } from '../errors.ts';
 import type { VerifyReason } from '../telemetry.ts';
+import type { BlockFetcher } from './archive/block-fetcher.ts';
 import { prunedBlockIn } from './damage.ts';
 
 export interface LogPoint {

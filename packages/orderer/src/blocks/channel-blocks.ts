@@ -19,8 +19,8 @@ import {
 } from '@cairn/ledger';
 import { type Index, toIndex } from '@cairn/raft';
 import { type ChannelStore, damagedRecord } from '@cairn/store';
-import type { BlockFetcher } from '../archive/block-fetcher.ts';
 import { assert } from '../errors.ts';
+import type { BlockFetcher } from './archive/block-fetcher.ts';
 import type { ChainLog, LogPoint } from './chain-log.ts';
 import { damageIn, decodeStored, unlessDamaged } from './damage.ts';
 import type { IndexBacklog } from './index-backlog.ts';

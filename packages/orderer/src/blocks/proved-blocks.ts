@@ -4,8 +4,8 @@
  * `BlockCache`, which evicts them first.
  */
 import { type Block, HASH_BYTES } from '@cairn/ledger';
-import type { BlockCache } from '../archive/block-cache.ts';
 import type { Clock } from '../ports.ts';
+import type { BlockCache } from './archive/block-cache.ts';
 
 /** Hashing a smaller block costs little more than the request itself. */
 const CACHED_BLOCK_BYTES_MIN = 4 * 1024;

@@ -45,31 +45,39 @@ import type { LogView } from '../blocks/chain-log.ts';
 import { Certification } from '../certify/certification.ts';
 import { assert } from '../errors.ts';
 import type { CommitNotice, Heartbeat } from '../frames/index.ts';
+import type { JoinRequest } from '../membership/join-requests.ts';
+import { Membership } from '../membership/membership.ts';
+import { NodeChanges } from '../membership/node-changes.ts';
+import {
+  type ChangeOutcome,
+  type SettingsChange,
+  SettingsChanges,
+} from '../membership/settings-changes.ts';
+import { BlockLogger } from '../order/block-logger.ts';
+import { LINGER_TIMEOUT_MS_MIN, Proposer } from '../order/proposer.ts';
+import { Replica } from '../order/replica.ts';
+import type { ChannelIdentity } from '../order/submissions/reply-writer.ts';
+import {
+  type ReplyToRequest,
+  SubmitRequest,
+  type SubmittedFrame,
+} from '../order/submissions/request.ts';
+import {
+  type StoppedCode,
+  type SubmissionRejection,
+  Submissions,
+} from '../order/submissions/submissions.ts';
+import { UnverifiedAppends } from '../order/unverified-appends.ts';
 import type { IncompatibleOrderer } from '../release.ts';
 import { ChannelRepair } from '../repair/channel-repair.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
 import type { ChannelProblem, ChannelState } from '../state/problem.ts';
 import type { QuorumCheckCallback } from '../state/quorum-checks.ts';
-import type { ChannelIdentity } from '../submissions/reply-writer.ts';
-import { type ReplyToRequest, SubmitRequest, type SubmittedFrame } from '../submissions/request.ts';
-import {
-  type StoppedCode,
-  type SubmissionRejection,
-  Submissions,
-} from '../submissions/submissions.ts';
-import { BlockLogger } from './block-logger.ts';
 import { Campaigns } from './campaigns.ts';
 import { ForkWatch, forkedAt } from './fork-watch.ts';
-import type { JoinRequest } from './join-requests.ts';
 import { Leadership } from './leadership.ts';
-import { Membership } from './membership.ts';
-import { NodeChanges } from './node-changes.ts';
-import { LINGER_TIMEOUT_MS_MIN, Proposer } from './proposer.ts';
 import { QuorumHealth } from './quorum-health.ts';
-import { Replica } from './replica.ts';
-import { type ChangeOutcome, type SettingsChange, SettingsChanges } from './settings-changes.ts';
 import { TermLimit } from './term-limit.ts';
-import { UnverifiedAppends } from './unverified-appends.ts';
 
 /**
  * The pseudo-user under which other members get their fair share of reads of pruned blocks. The

@@ -1,7 +1,7 @@
 /** Transfers a channel's leadership away from this orderer, and chooses the successor. */
 import { type MemberId, NO_MEMBER, type RaftStatus } from '@cairn/raft';
+import type { Membership } from '../membership/membership.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
-import type { Membership } from './membership.ts';
 import type { QuorumHealth } from './quorum-health.ts';
 
 /** Minimum interval between transfers caused by damaged data, a full or slow disk, or draining. */

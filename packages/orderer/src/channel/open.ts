@@ -20,7 +20,7 @@ import {
 } from '@cairn/ledger';
 import { type Index, type MemberId, RaftCore, type RaftOptions, toIndex } from '@cairn/raft';
 import { type ChannelStore, damagedRecord, ID_INDEX } from '@cairn/store';
-import { BlockFetcher } from '../archive/block-fetcher.ts';
+import { BlockFetcher } from '../blocks/archive/block-fetcher.ts';
 import { AuthorSignatures } from '../blocks/author-signatures.ts';
 import { ChainLog, logReader } from '../blocks/chain-log.ts';
 import { ChannelBlocks } from '../blocks/channel-blocks.ts';
@@ -35,6 +35,7 @@ import { TransactionIds } from '../blocks/transaction-ids.ts';
 import { TransactionLookup } from '../blocks/transaction-lookup.ts';
 import { VisibleBlocks } from '../blocks/visible.ts';
 import { StartError } from '../errors.ts';
+import { ownNodeOf } from '../membership/membership.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
 import { LeaderStatus } from '../state/leader-status.ts';
 import type { ChannelLink } from '../state/orderer-services.ts';
@@ -45,7 +46,6 @@ import { confChangeReader, confStateOf } from '../state/raft-configuration.ts';
 import { ChannelTime } from '../state/time.ts';
 import { newChannelCounters } from '../telemetry.ts';
 import { Channel } from './channel.ts';
-import { ownNodeOf } from './membership.ts';
 
 /** The parts of a channel's record that its orderer supplies. */
 export type ChannelContext = Pick<

@@ -24,18 +24,23 @@ import {
   type SubmissionCode,
   type Subscription,
 } from '@cairn/transport';
+import { respondOrFetch } from '../read/block-reads.ts';
+import { DeliverEndpoint } from '../read/deliver.ts';
+import { handleFetch } from '../read/fetch.ts';
+import { LinearizableReads } from '../read/linearizable-reads.ts';
+import { handleTransaction } from '../read/transaction.ts';
+import {
+  type ChannelServices,
+  type EndpointContext,
+  forAllSenders,
+  senderOf,
+} from '../requests/context.ts';
+import { ReadRequest } from '../requests/read-request.ts';
+import { respondRejection } from '../requests/replies.ts';
 import { countReason, type ReadKind } from '../telemetry.ts';
-import { respondOrFetch } from './block-reads.ts';
 import { handleConfigure } from './configure.ts';
-import { type ChannelServices, type EndpointContext, forAllSenders, senderOf } from './context.ts';
-import { DeliverEndpoint } from './deliver.ts';
-import { handleFetch } from './fetch.ts';
 import { handleInfo, handleInfoHere } from './info.ts';
-import { LinearizableReads } from './linearizable-reads.ts';
-import { ReadRequest } from './read-request.ts';
-import { respondRejection } from './replies.ts';
 import { readBatch, readSubmit } from './submit.ts';
-import { handleTransaction } from './transaction.ts';
 
 /** Large enough for a configuration plus its administrators' signatures. */
 export const CONFIGURE_BYTES_MAX = 2 * CONFIG_BYTES_MAX;

@@ -13,9 +13,9 @@ import {
 import { parseJson, type ServiceRequest } from '@cairn/transport';
 import { z } from 'zod';
 import type { Channel } from '../channel/channel.ts';
-import type { SettingsChange } from '../channel/settings-changes.ts';
-import { sentenceOf } from '../submissions/reply-writer.ts';
-import { respondRejection } from './replies.ts';
+import type { SettingsChange } from '../membership/settings-changes.ts';
+import { sentenceOf } from '../order/submissions/reply-writer.ts';
+import { respondRejection } from '../requests/replies.ts';
 
 /** The ledger package parses `config` and `approvals`. */
 const requestSchema = z.strictObject({

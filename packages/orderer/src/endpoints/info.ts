@@ -14,8 +14,8 @@ import {
   type ServiceRequest,
 } from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
-import { type EndpointContext, senderOf } from './context.ts';
-import { respondJson, respondRejection } from './replies.ts';
+import { type EndpointContext, senderOf } from '../requests/context.ts';
+import { respondJson, respondRejection } from '../requests/replies.ts';
 
 /**
  * Replies to a request sent to any orderer with the leader's state, because followers may be behind

@@ -39,13 +39,13 @@ import { noDataMessage, type StepOutcome } from '../joining/bootstrap.ts';
 import type { Consent } from '../joining/consent.ts';
 import type { JoiningOrderer } from '../joining/joining-orderer.ts';
 import { recover } from '../joining/recovery.ts';
+import { BackupEndpoint, type Backups } from '../maintenance/backup.ts';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
 import type { Peers } from '../peers/peers.ts';
-import { BackupEndpoint, type Backups } from './backup.ts';
-import { forAllSenders } from './context.ts';
+import { forAllSenders } from '../requests/context.ts';
+import { respondRejection } from '../requests/replies.ts';
 import type { Operators } from './operators.ts';
 import { findRemoval, serveRemovals } from './removed-channels.ts';
-import { respondRejection } from './replies.ts';
 
 interface AdminContext {
   readonly orderer: JoiningOrderer &

@@ -19,13 +19,13 @@ import {
   timeoutMsOf,
 } from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
-import { rejectionOf } from '../submissions/admission.ts';
-import { linesOf, type Part, rangesOf } from '../submissions/reply-writer.ts';
-import type { SubmittedFrame } from '../submissions/request.ts';
+import { rejectionOf } from '../order/submissions/admission.ts';
+import { linesOf, type Part, rangesOf } from '../order/submissions/reply-writer.ts';
+import type { SubmittedFrame } from '../order/submissions/request.ts';
+import { type ChannelServices, senderOf } from '../requests/context.ts';
+import { respondRejection } from '../requests/replies.ts';
+import type { ReplyTracer } from '../requests/traces.ts';
 import { countReason } from '../telemetry.ts';
-import { type ChannelServices, senderOf } from './context.ts';
-import { respondRejection } from './replies.ts';
-import type { ReplyTracer } from './traces.ts';
 
 /**
  * A function that enqueues the validated transactions, or null if the request was already rejected.

@@ -14,9 +14,9 @@ import { toHex, utf8 } from '@cairn/ledger';
 import type { ChannelPlace } from '@cairn/store';
 import type { InfoReply, ServiceRequest, Subscription } from '@cairn/transport';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
+import { forAllSenders } from '../requests/context.ts';
+import { respondRejection } from '../requests/replies.ts';
 import { type ChannelProblem, problemOf } from '../state/problem.ts';
-import { forAllSenders } from './context.ts';
-import { respondRejection } from './replies.ts';
 
 interface UnopenedChannel {
   readonly place: ChannelPlace;

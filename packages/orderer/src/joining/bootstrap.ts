@@ -35,11 +35,11 @@ import {
 import type { ChannelPlace, ChannelStore, ChannelToCreate, ChannelUpdate } from '@cairn/store';
 import type { ErrorCode, JoinReply } from '@cairn/transport';
 import { damageIn, unlessDamaged } from '../blocks/damage.ts';
-import { mismatchedKeyIn } from '../channel/membership.ts';
 import { orNull } from '../errors.ts';
 import type { FetchResult } from '../fetch-result.ts';
+import { mismatchedKeyIn } from '../membership/membership.ts';
+import { sentenceOf } from '../order/submissions/reply-writer.ts';
 import { type Identity, ownNodeIn } from '../state/channel-record.ts';
-import { sentenceOf } from '../submissions/reply-writer.ts';
 import { InvitedChannels, type InvitedChannelsDependencies } from './invited-channels.ts';
 
 export interface ChannelBootstrapDependencies extends InvitedChannelsDependencies {

@@ -3,7 +3,7 @@
  * about their removal.
  *
  * An unresponsive member might be newly added, might have lost its data directory, or might be
- * down. The leader invites it in every case, and `channel/join-requests.ts` handles its reply.
+ * down. The leader invites it in every case, and `membership/join-requests.ts` handles its reply.
  *
  * An orderer that was removed while it was down still requests votes, and is told of its removal in
  * reply. It then stops serving the shared read subjects until it knows a leader, because the

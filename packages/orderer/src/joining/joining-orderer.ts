@@ -10,8 +10,8 @@
  *            | older than a vote or an acknowledgement      |
  *   invited  | the leader invites an absent directory, or   | `invited-channels.ts`,
  *            | keeps inviting a lost one                    | `invitations.ts`
- *   learner  | the leader commits the signed join request   | `channel/join-requests.ts`
- *   voter    | the learner has caught up, or a prepared     | `channel/proposer.ts`,
+ *   learner  | the leader commits the signed join request   | `membership/join-requests.ts`
+ *   voter    | the learner has caught up, or a prepared     | `order/proposer.ts`,
  *            | channel starts                               | `bootstrap.ts`
  *
  * Only a voter votes. Without a quorum there is no leader to invite anyone, so an administrator

@@ -46,7 +46,7 @@ import { toStored } from '../blocks/damage.ts';
 import { nextBlock, type Origin } from '../blocks/next-block.ts';
 import type { Channel } from '../channel/channel.ts';
 import { assert } from '../errors.ts';
-import { sentenceOf } from '../submissions/reply-writer.ts';
+import { sentenceOf } from '../order/submissions/reply-writer.ts';
 import { noDataMessage, type StepRejection } from './bootstrap.ts';
 import type { JoiningOrderer } from './joining-orderer.ts';
 

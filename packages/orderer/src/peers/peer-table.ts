@@ -12,8 +12,8 @@
 import { type ChannelConfig, type ConfigAt, decodeGenesis, equalBytes } from '@cairn/ledger';
 import { getOrCreate } from '@cairn/platform';
 import type { Channel } from '../channel/channel.ts';
-import { keyIn } from '../channel/membership.ts';
 import { orNull } from '../errors.ts';
+import { keyIn } from '../membership/membership.ts';
 import type { OrdererRecord } from './orderer-record.ts';
 import { Peer, peerIdOf } from './peer.ts';
 

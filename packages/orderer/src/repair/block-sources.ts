@@ -7,7 +7,7 @@ import {
   LedgerError,
   toHex,
 } from '@cairn/ledger';
-import { type ArchiveResult, isFileFailure } from '../archive/archives.ts';
+import { type ArchiveResult, isFileFailure } from '../blocks/archive/archives.ts';
 import type { FetchResult } from '../fetch-result.ts';
 import { resultOf, type Task } from '../resources/task.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';

@@ -3,8 +3,8 @@
 import type { Crypto, Signer } from '@cairn/ledger';
 import type { Index, MemberId, Message, RaftEvent } from '@cairn/raft';
 import type { ChannelWrite } from '@cairn/store';
-import type { Archives } from '../archive/archives.ts';
-import type { BlockCache } from '../archive/block-cache.ts';
+import type { Archives } from '../blocks/archive/archives.ts';
+import type { BlockCache } from '../blocks/archive/block-cache.ts';
 import type { FetchCallback } from '../fetch-result.ts';
 import type { CommitNotice, Head } from '../frames/index.ts';
 import type { Signatures } from '../ports.ts';

@@ -4,7 +4,7 @@ import { utf8 } from '@cairn/ledger';
 import { timeoutMsOf, waitMsOf } from '@cairn/transport';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { rangeOf, readDeliverRequest } from '../../src/endpoints/deliver.ts';
+import { rangeOf, readDeliverRequest } from '../../src/read/deliver.ts';
 
 describe('a deliver request', () => {
   const readBytes = (bytes: Uint8Array) => {

@@ -5,8 +5,8 @@
 
 import { parsePrometheus, readingOf } from '@cairn/test/support/prometheus-text';
 import { describe, expect, test } from 'vitest';
-import { Metrics } from '../../src/metrics/metrics.ts';
-import { channelFacts, readinessOf } from '../../src/readiness.ts';
+import { Metrics } from '../../src/monitoring/metrics/metrics.ts';
+import { channelFacts, readinessOf } from '../../src/monitoring/readiness.ts';
 import { type MemoryCluster, subjects } from '../support/memory-cluster.ts';
 import {
   addAgain,

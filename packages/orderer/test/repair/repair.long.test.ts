@@ -2,7 +2,7 @@
 import { toHex } from '@cairn/ledger';
 import { SCRUB_PARTS, SCRUB_START } from '@cairn/store';
 import { beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
-import { channelFacts } from '../../src/readiness.ts';
+import { channelFacts } from '../../src/monitoring/readiness.ts';
 import { createScenario, type Scenario, startWith, VICTIM } from '../support/damage-trial.ts';
 import { MemoryCluster, subjects } from '../support/memory-cluster.ts';
 

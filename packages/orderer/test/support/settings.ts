@@ -1,7 +1,7 @@
 /** Sends settings changes, as an administrator of a channel without a policy would. */
 import { type ChannelSettings, settingsOf, toHex } from '@cairn/ledger';
 import type { Channel } from '../../src/channel/channel.ts';
-import type { ChangeOutcome, SettingsChange } from '../../src/channel/settings-changes.ts';
+import type { ChangeOutcome, SettingsChange } from '../../src/membership/settings-changes.ts';
 
 /** Returns the outcomes so far, which is an empty list while the change is in progress. */
 export function changeTo(

@@ -16,13 +16,13 @@ import type { Index, Term } from '@cairn/raft';
 import { AuthorSignatures, inlineSignatures } from '../../src/blocks/author-signatures.ts';
 import { leafMarkIn } from '../../src/blocks/leaf-mark.ts';
 import { type LookupResult, locationIn } from '../../src/blocks/transaction-lookup.ts';
+import { bodyParts, type Run } from '../../src/order/submissions/queue.ts';
+import { linesOf, type Part } from '../../src/order/submissions/reply-writer.ts';
+import { SubmitRequest, type SubmittedFrame } from '../../src/order/submissions/request.ts';
+import { type SubmissionRejection, Submissions } from '../../src/order/submissions/submissions.ts';
 import type { ChannelRecord } from '../../src/state/channel-record.ts';
 import type { QueueLimits } from '../../src/state/orderer-services.ts';
 import { QuorumChecks } from '../../src/state/quorum-checks.ts';
-import { bodyParts, type Run } from '../../src/submissions/queue.ts';
-import { linesOf, type Part } from '../../src/submissions/reply-writer.ts';
-import { SubmitRequest, type SubmittedFrame } from '../../src/submissions/request.ts';
-import { type SubmissionRejection, Submissions } from '../../src/submissions/submissions.ts';
 import { newChannelCounters, silentChannelObserver } from '../../src/telemetry.ts';
 
 export interface Submitted {

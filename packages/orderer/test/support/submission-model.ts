@@ -9,7 +9,7 @@
 import { type Block, idsOf, type TxId, toHex, transactionAt } from '@cairn/ledger';
 import type { Index, Term } from '@cairn/raft';
 import { expect } from 'vitest';
-import { transactionsIn } from '../../src/submissions/queue.ts';
+import { transactionsIn } from '../../src/order/submissions/queue.ts';
 import {
   blockOf,
   encoded,

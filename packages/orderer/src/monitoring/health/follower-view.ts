@@ -1,0 +1,84 @@
+/**
+ * Observes a channel from a member that does not lead it.
+ *
+ * Invariant: such a member reports a working channel only by relaying its current leader's report.
+ */
+import { assessHealth, type ChannelHealth, type HealthProblem, isHeard } from '@cairn/transport';
+import type { Channel } from '../../channel/channel.ts';
+import {
+  hasProblem,
+  learnersIn,
+  type MemberView,
+  problem,
+  statedProblems,
+  voterSetsIn,
+} from './member-view.ts';
+
+/** Returns the health of a channel whose voters this member cannot observe. */
+export const assessUnobserved = (
+  leader: string | null,
+  problems: readonly HealthProblem[],
+): ChannelHealth => assessHealth({ leader, voterSets: [], learners: [], problems });
+
+export function assessAsFollower(view: MemberView): ChannelHealth {
+  const { channel, self, own, others } = view;
+  const leader = activeLeaderOf(channel);
+  const isReplicating = channel.takesPart && channel.membership.isMember;
+  let leaderOfOthers: string | null = null;
+  for (const { name, report } of others) {
+    if (report === undefined || report.term < channel.term) continue;
+    const { health } = report;
+    // A member that is not replicating learns of its leader only from the report.
+    if (health.leader === name && (name === leader || !isReplicating)) return health;
+    if (health.leader !== self) leaderOfOthers ??= health.leader;
+  }
+  if (leader !== null) return assessUnobserved(leader, [problem('NOT_REPORTED', leader), ...own]);
+  if (leaderOfOthers !== null) {
+    return assessUnobserved(null, [problem('LEADER_UNREACHABLE', leaderOfOthers), ...own]);
+  }
+  // A joining member may have replayed only a part of the history, so it does not know the voters.
+  if (!channel.membership.isMember)
+    return assessUnobserved(null, [problem('NO_VOTE', self), ...own]);
+  const health = assessWithoutLeader(view);
+  // A member that ignores Raft messages would not notice a leader.
+  return health.cause === 'NO_LEADER' && !isReplicating ? assessUnobserved(null, own) : health;
+}
+
+function activeLeaderOf({ takesPart, leaderName, peers, standing }: Channel): string | null {
+  return takesPart && peers.isActive(standing.leader, 2) ? leaderName : null;
+}
+
+function assessWithoutLeader(view: MemberView): ChannelHealth {
+  const { channel, self, others } = view;
+  const { config } = channel;
+  const problems = statedProblems(view);
+  for (const peer of others) if (!peer.isHeard) problems.push(problem('MEMBER_DOWN', peer.name));
+  if (config.frozen) problems.push(problem('FROZEN'));
+  const voterSets = voterSetsIn(config, (id, name) =>
+    name === self
+      ? id === channel.nodeId && channel.takesPart
+      : !hasProblem(problems, 'MEMBER_DOWN', name) &&
+        !hasProblem(problems, 'CHANNEL_STOPPED', name),
+  );
+  return assessHealth({ leader: null, voterSets, learners: learnersIn(config), problems });
+}
+
+/**
+ * Returns the observations that the other members lack, or null if there are none. While the leader
+ * misses a member, even a report without problems matters: it tells the leader that the member is
+ * running, and tells the member that there is a leader.
+ */
+export function followerReport(
+  { own, others }: MemberView,
+  { leader, problems }: ChannelHealth,
+): ChannelHealth | null {
+  const silent = others.filter(({ silentSeconds }) => !isHeard(silentSeconds));
+  const isMemberMissing = problems.some(
+    ({ code }) => code === 'MEMBER_DOWN' || code === 'MEMBER_APART' || code === 'ROUTE_DOWN',
+  );
+  if (own.length === 0 && silent.length === 0 && !isMemberMissing) return null;
+  return assessUnobserved(leader, [
+    ...own,
+    ...silent.map(({ name }) => problem('MEMBER_DOWN', name)),
+  ]);
+}

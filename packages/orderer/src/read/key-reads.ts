@@ -1,0 +1,152 @@
+/**
+ * Handles `fetch` requests for a page of a key's versions. The versions are located first, and then
+ * read one block at a time in the user's time slices.
+ *
+ * Invariant: "this is the newest version" and "no more versions" are linearizable. A page that
+ * depends on a missing version is located after a quorum check (`linearizable-reads.ts`), once this
+ * orderer has every block that the leader had committed. All other pages need no leader.
+ */
+import { concatBytes, toBase64 } from '@cairn/ledger';
+import type { KeyQuery, KeyReply, KeyReplyEntry } from '@cairn/transport';
+import type { LocatedVersions } from '../blocks/key-versions.ts';
+import { assert } from '../errors.ts';
+import type { PendingRead } from '../requests/context.ts';
+import { respondJson, respondRejection } from '../requests/replies.ts';
+import { fetchMissing, respondOrFetch, respondWhenVisible } from './block-reads.ts';
+import { whenCaughtUp } from './transaction.ts';
+
+/** The limit on unfinished pages in memory. Beyond it, a page ends after its first block. */
+export const OPEN_KEY_PAGES_MAX = 64;
+/** Only a page with a single entry can be larger. */
+const PAGE_BYTES_MAX = 256 * 1024;
+/** An upper bound on an entry's JSON without the payload and the tree path. */
+const ENTRY_OVERHEAD_BYTES = 1_400;
+/** A page is truncated after this time, well before the client library's first attempt expires. */
+const PAGE_MS_MAX = 250;
+
+const NO_LEADER_MESSAGE =
+  'No leader is available to confirm which version of the key is the newest. Retry the request.';
+const LAGGING_MESSAGE =
+  'This orderer is still catching up with the leader. Retry to reach another orderer.';
+
+export class KeyRead {
+  readonly #reader: PendingRead;
+  readonly #query: KeyQuery;
+  readonly #treeSize: number | null;
+  readonly #entries: KeyReplyEntry[] = [];
+  #bytes = 0;
+  /** The channel's height when the versions were located after a quorum check. */
+  #confirmedHeight: number | null = null;
+
+  constructor(pending: PendingRead, query: KeyQuery, treeSize: number | null) {
+    // Orderers never send key requests, so other members may always be queried for a block.
+    this.#reader = { ...pending, isShared: true };
+    this.#query = query;
+    this.#treeSize = treeSize;
+  }
+
+  start(): void {
+    const { keys } = this.#reader.context.channel;
+    this.#retryAfterFetch(() => {
+      const located = keys.startsAtNewest(this.#query) ? null : keys.locate(this.#query);
+      if (located?.needsQuorumCheck === false) this.#read(located);
+      else this.#checkQuorum(located?.places ?? []);
+    });
+  }
+
+  #checkQuorum(known: LocatedVersions['places']): void {
+    const { context, request, user } = this.#reader;
+    const { channel, queryLeader } = context;
+    // Committed versions stay readable without a leader, as a truncated page.
+    const giveUp = (code: 'NO_LEADER' | 'NO_ANSWER', message: string): void => {
+      if (known.length === 0) respondRejection(request, channel.identity, code, { message });
+      else this.#read({ places: known, isTruncated: true, needsQuorumCheck: false });
+    };
+    queryLeader(request, user, (leaderState) => {
+      if (leaderState === null) return giveUp('NO_LEADER', NO_LEADER_MESSAGE);
+      whenCaughtUp(this.#reader, leaderState.height, () => {
+        if (channel.height < leaderState.height) giveUp('NO_ANSWER', LAGGING_MESSAGE);
+        else this.#retryAfterFetch(() => this.#readConfirmed(leaderState.height));
+      });
+    });
+  }
+
+  #readConfirmed(leaderHeight: number): void {
+    const { height, keys } = this.#reader.context.channel;
+    assert(height >= leaderHeight, 'a key must be searched with every committed block');
+    this.#confirmedHeight = height;
+    this.#read(keys.locate(this.#query));
+  }
+
+  #read(located: LocatedVersions): void {
+    const { context, user } = this.#reader;
+    const { clock, keyPages } = context;
+    const isConfirmed = !located.needsQuorumCheck || this.#confirmedHeight !== null;
+    assert(isConfirmed, 'a version must not be reported as missing without a quorum check');
+    const deadlineMs = clock.monotonicMs() + PAGE_MS_MAX;
+    const newestBlock = Math.max(0, ...located.places.map(({ block }) => block));
+    // A failure to read the first block fails the request. Later failures truncate the page.
+    respondWhenVisible(this.#reader, newestBlock, () => {
+      const isTruncated = this.#addBlock(located);
+      if (isTruncated !== null || !keyPages.take(user)) this.#respond(isTruncated ?? true);
+      else this.#continue(located, deadlineMs);
+    });
+  }
+
+  #continue(located: LocatedVersions, deadlineMs: number): void {
+    const { context, user } = this.#reader;
+    const { clock, slices, keyPages } = context;
+    const finish = (isTruncated: boolean): void => {
+      keyPages.giveBack(user);
+      this.#respond(isTruncated);
+    };
+    const next = (): void => this.#continue(located, deadlineMs);
+    slices.resume(user, () => {
+      const leftMs = deadlineMs - clock.monotonicMs();
+      let isTruncated: boolean | null;
+      try {
+        isTruncated = leftMs > 0 ? this.#addBlock(located) : true;
+      } catch (error) {
+        const fetched = (failure: unknown) => (failure === null ? next() : finish(true));
+        return fetchMissing(context, error, this.#reader, leftMs, fetched);
+      }
+      if (isTruncated === null) next();
+      else finish(isTruncated);
+    });
+  }
+
+  /**
+   * Adds the versions of the next block. Returns null if the page can continue, and otherwise
+   * whether it is truncated. Adds nothing if it throws.
+   */
+  #addBlock({ places, isTruncated }: LocatedVersions): boolean | null {
+    const { keys, certification } = this.#reader.context.channel;
+    const rest = places.slice(this.#entries.length);
+    const number = rest[0]?.block;
+    if (number === undefined || keys.isPastEnd(this.#query, number)) return false;
+    const end = rest.findIndex(({ block }) => block !== number);
+    const entries = keys.prove(this.#query.key, number, end < 0 ? rest : rest.slice(0, end));
+    const path = this.#treeSize === null ? null : certification.pathOf(number, this.#treeSize);
+    if (path !== null) entries[0] = { ...entries[0]!, treePath: toBase64(concatBytes(...path)) };
+    for (const entry of entries) {
+      this.#bytes += entry.payload.length + (entry.treePath?.length ?? 0) + ENTRY_OVERHEAD_BYTES;
+      if (this.#bytes > PAGE_BYTES_MAX && this.#entries.length > 0) return true;
+      this.#entries.push(entry);
+    }
+    return end < 0 ? isTruncated : null;
+  }
+
+  #respond(truncated: boolean): void {
+    const { context, request } = this.#reader;
+    const { identity } = context.channel;
+    const page = { entries: this.#entries, truncated, height: this.#confirmedHeight };
+    const reply: KeyReply = { status: 200, ...identity, key: this.#query.key, ...page };
+    respondJson(request, identity, reply);
+  }
+
+  /** A search by time reads blocks, which may have to be fetched first. */
+  #retryAfterFetch(work: () => void): void {
+    const { context, request } = this.#reader;
+    respondOrFetch(context, request, this.#reader, work);
+  }
+}

@@ -1,0 +1,144 @@
+/**
+ * Handles `fetch` requests for checkpoints, proofs and tiles of a channel's block tree, in C2SP
+ * formats. Each request reads at most 256 records per tree level.
+ */
+import {
+  formatNote,
+  formatUpdate,
+  LedgerError,
+  parseTilePath,
+  type Tile,
+  tileWidthAt,
+  utf8,
+} from '@cairn/ledger';
+import { contentTypes, headerNames, type ServiceRequest } from '@cairn/transport';
+import type { Channel } from '../channel/channel.ts';
+import type { PendingRead } from '../requests/context.ts';
+import { respondRejection, TOO_MANY_WAITING_MESSAGE } from '../requests/replies.ts';
+import { respondOrFetch, respondWhenVisible } from './block-reads.ts';
+
+export type TreeRead =
+  | { readonly kind: 'checkpoint' }
+  | { readonly kind: 'update'; readonly size: number }
+  /** `position` is the index of a transaction in the block, or null to prove the block itself. */
+  | { readonly kind: 'proof'; readonly block: number; readonly position: number | null }
+  | { readonly kind: 'handover'; readonly block: number }
+  | { readonly kind: 'tile'; readonly tile: Tile };
+
+const NUMBERS_PATTERN = /^(update|proof|handover) (0|[1-9][0-9]{0,15})(?: (0|[1-9][0-9]{0,9}))?$/;
+
+/** Parses a tree request. Returns null if the text is not one. */
+export function treeReadOf(text: string): TreeRead | null {
+  if (text === 'checkpoint') return { kind: 'checkpoint' };
+  if (text.startsWith('tile/')) {
+    const tile = parseTilePath(text);
+    return tile instanceof LedgerError ? null : { kind: 'tile', tile };
+  }
+  const [, kind, first, second] = NUMBERS_PATTERN.exec(text) ?? [];
+  const number = Number(first);
+  if (!Number.isSafeInteger(number)) return null;
+  if (kind !== 'proof' && second !== undefined) return null;
+  if (kind === 'update') return { kind, size: number };
+  if (kind === 'handover') return { kind, block: number };
+  return { kind: 'proof', block: number, position: second === undefined ? null : Number(second) };
+}
+
+const usageHints: readonly (readonly [start: RegExp, message: string])[] = [
+  [/^(?:proof|handover)\b/, 'A proof or a handover needs the number of a block, such as 5.'],
+  [/^update\b/, 'An update needs the number of blocks of the older checkpoint, such as 5.'],
+  [/^tile\b/, 'The path of a tile is written as in C2SP tlog-tiles, such as 0/x001/234.'],
+];
+
+/** Returns a usage hint for a malformed tree request. */
+export const usageOfTreeRead = (text: string): string | undefined =>
+  usageHints.find(([start]) => start.test(text))?.[1];
+
+export function handleTreeRead(pending: PendingRead, read: TreeRead): void {
+  const { context, request } = pending;
+  const { channel } = context;
+  if (read.kind === 'tile') respondTile(channel, request, read.tile);
+  else if (read.kind === 'handover') respondHandover(channel, request, read.block);
+  else if (read.kind === 'proof') respondWhenCertified(pending, read);
+  else respondCheckpoint(channel, request, read.kind === 'update' ? read.size : null);
+}
+
+/**
+ * Replies with the latest checkpoint. If `size` is not null, includes the consistency proof from
+ * that size.
+ */
+function respondCheckpoint(channel: Channel, request: ServiceRequest, size: number | null): void {
+  const { certification } = channel;
+  const { newest } = certification;
+  if (newest === null) return rejectUncertified(channel, request);
+  if (size === null) return respondText(request, formatNote(newest));
+  if (size > newest.size) {
+    const message = `The newest checkpoint of this orderer has ${newest.size} blocks, not ${size}. Try another orderer.`;
+    return rejectUncertified(channel, request, message);
+  }
+  respondText(request, formatUpdate(size, certification.consistency(size, newest.size), newest));
+}
+
+function respondHandover(channel: Channel, request: ServiceRequest, block: number): void {
+  const { certification, identity } = channel;
+  const text = certification.handovers.from(block);
+  if (text !== null) return respondText(request, text);
+  const message = `This orderer has no handover at or after block ${block}.`;
+  respondRejection(request, identity, 'BLOCK_NOT_FOUND', { message });
+}
+
+function respondTile(channel: Channel, request: ServiceRequest, tile: Tile): void {
+  const { certification, visible, identity } = channel;
+  const { tree } = certification;
+  const { height } = visible;
+  if (!tree.isComplete) return rejectUncertified(channel, request);
+  if (tileWidthAt(height, tile) < tile.width) {
+    const message = 'The channel has too few blocks for this tile.';
+    return respondRejection(request, identity, 'BLOCK_NOT_FOUND', { message, height });
+  }
+  const bytes = certification.tile(tile);
+  if (bytes === null) return rejectUncertified(channel, request);
+  request.respond(bytes, { [headerNames.contentType]: contentTypes.bytes });
+}
+
+type ProofRead = Extract<TreeRead, { readonly kind: 'proof' }>;
+
+/**
+ * Waits until the block is visible, and then until a majority has signed a checkpoint that covers
+ * it.
+ */
+function respondWhenCertified(pending: PendingRead, read: ProofRead): void {
+  const { context, request, user, waitMs } = pending;
+  const { channel, slices } = context;
+  const respond = (): void => respondProof(channel, request, read);
+  const done = (isCertified: boolean): void => {
+    if (isCertified) slices.resume(user, () => respondOrFetch(context, request, pending, respond));
+    else rejectUncertified(channel, request);
+  };
+  channel.certification.expedite(read.block);
+  respondWhenVisible(pending, read.block, () => {
+    const code = channel.certification.whenCertified(read.block, waitMs, done, user);
+    if (code !== null)
+      respondRejection(request, channel.identity, code, { message: TOO_MANY_WAITING_MESSAGE });
+  });
+}
+
+function respondProof(channel: Channel, request: ServiceRequest, read: ProofRead): void {
+  const { certification, identity, visible } = channel;
+  const block = visible.with(read.block).blockToProve(read.block);
+  const proof = certification.prove(block, read.position);
+  if (proof.code === undefined) return respondText(request, proof.text);
+  if (proof.code === 'NOT_CERTIFIED') return rejectUncertified(channel, request, proof.message);
+  const message = `Block ${read.block} has no transaction at position ${read.position}.`;
+  respondRejection(request, identity, proof.code, { message });
+}
+
+/** Replies with `NOT_CERTIFIED`, including the cause of the delay if it is known. */
+function rejectUncertified(channel: Channel, request: ServiceRequest, why?: string): void {
+  const message = why ?? channel.certification.delay(0)?.message;
+  respondRejection(request, channel.identity, 'NOT_CERTIFIED', { message });
+}
+
+function respondText(request: ServiceRequest, text: string): void {
+  const headers = { [headerNames.contentType]: 'text/plain; charset=utf-8' };
+  if (!request.respond(utf8(text), headers)) respondRejection(request, {}, 'REPLY_TOO_LARGE');
+}
