@@ -10,6 +10,7 @@
 import { type ChannelSettings, type HeaderJson, shareClass, type Transaction } from '@cairn/ledger';
 import type { InfoReply, Receipt, TransactionReply } from '@cairn/transport';
 import { type Configuration, configure, readConfiguration } from './administer/settings.ts';
+import { Deadline } from './call/deadline.ts';
 import {
   blockChecks,
   type Checks,
@@ -42,8 +43,7 @@ import type { ChannelPin } from './pin.ts';
 import { type CommittedTransaction, createLookup } from './read/lookup.ts';
 import { type BlockName, ChannelReader } from './read/reader.ts';
 import type { VerifiedBlock } from './read/verified-block.ts';
-import { Deadline } from './request/deadline.ts';
-import { portsForNewCall, type RequestPorts } from './request/retry.ts';
+import { portsForNewCall, type RequestPorts } from './retry/retry.ts';
 import { ChannelStreams } from './stream/channel-streams.ts';
 import {
   type BlockRange,

@@ -32,12 +32,16 @@ import {
 import { readChannelNames, readChannelStatus } from './administer/inspect-channels.ts';
 import { readConfiguration } from './administer/settings.ts';
 import type { ChannelStatus } from './administer/status/types.ts';
+import { Deadline } from './call/deadline.ts';
+import { type ClientStats, OpenCalls } from './call/open-calls.ts';
+import { untilDoneOrAborted } from './call/signals.ts';
 import { ChannelClient, type ChannelOptions } from './channel.ts';
 import { channelChecks, checkOptions, duration, malformed, readChecks } from './checks.ts';
 import { connectChecks } from './connect/connect-checks.ts';
 import { connectTarget, permittedUser } from './connect/connect-target.ts';
 import { signingSeedBeside } from './connect/login.ts';
 import { findTarget, isLocalCluster } from './connect/resolve-target.ts';
+import { RetryBudget } from './flow-control/budget.ts';
 import type {
   Author,
   ChannelChoice,
@@ -47,13 +51,9 @@ import type {
 } from './options.ts';
 import { ChannelPin } from './pin.ts';
 import { ChannelReader } from './read/reader.ts';
-import { RetryBudget } from './request/budget.ts';
-import { Connection } from './request/connection.ts';
-import { Deadline } from './request/deadline.ts';
-import { type ClientStats, OpenCalls } from './request/open-calls.ts';
-import { portsForNewCall, type RequestPorts } from './request/retry.ts';
-import { ServerSearch } from './request/server-search.ts';
-import { untilDoneOrAborted } from './request/signals.ts';
+import { portsForNewCall, type RequestPorts } from './retry/retry.ts';
+import { Connection } from './routing/connection.ts';
+import { ServerSearch } from './routing/server-search.ts';
 import { signerOf } from './submit/signing.ts';
 import { TransactionIds } from './submit/transactions.ts';
 

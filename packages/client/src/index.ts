@@ -17,6 +17,7 @@ export type { CreateChannelOptions, CreatedChannel } from './administer/create-c
 export type { Configuration } from './administer/settings.ts';
 // The administration API is also available from the main entry point.
 export * from './administration.ts';
+export type { ClientStats } from './call/open-calls.ts';
 export { ChannelClient } from './channel.ts';
 export {
   Client,
@@ -64,7 +65,6 @@ export { jsonOf, textOf } from './payload.ts';
 export type { CommittedTransaction } from './read/lookup.ts';
 export type { BlockName } from './read/reader.ts';
 export type { VerifiedBlock } from './read/verified-block.ts';
-export type { ClientStats } from './request/open-calls.ts';
 export type { BlockRange } from './stream/ranges.ts';
 export type {
   FollowTransactionsOptions,

@@ -4,8 +4,8 @@ import { getEventListeners } from 'node:events';
 import { nodeCrypto, realClock, realRandom } from '@cairn/platform';
 import { type ObservedLedger, startObservedLedger } from '@cairn/test/support/observed-ledger';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { READS_INITIAL } from '../src/flow-control/read-window.ts';
 import { type ChannelClient, createClient, isReceipt, type ReadOptions } from '../src/index.ts';
-import { READS_INITIAL } from '../src/request/read-window.ts';
 
 let ledger: ObservedLedger;
 const ROWS = Array.from({ length: 20 }, (_, at) => ({ id: `row-${at}`, payload: 'row' }));

@@ -1,9 +1,9 @@
 /** Applies a call's deadline and retries to administrative procedures of several requests. */
 import { type Bus, CairnError, cairnError, type Subjects } from '@cairn/transport';
-import { backoffMs } from '../request/backoff.ts';
-import type { Deadline } from '../request/deadline.ts';
-import { notConnected, type RequestPorts } from '../request/retry.ts';
-import { throwIfAborted, untilDoneOrAborted } from '../request/signals.ts';
+import type { Deadline } from '../call/deadline.ts';
+import { throwIfAborted, untilDoneOrAborted } from '../call/signals.ts';
+import { backoffMs } from '../retry/backoff.ts';
+import { notConnected, type RequestPorts } from '../retry/retry.ts';
 import type { AdministrationPorts } from './requests.ts';
 import type { SurveyPorts } from './survey.ts';
 

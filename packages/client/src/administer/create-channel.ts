@@ -19,6 +19,7 @@ import {
   jsonIn,
   type Subjects,
 } from '@cairn/transport';
+import { Deadline } from '../call/deadline.ts';
 import {
   boolean,
   type Checks,
@@ -30,9 +31,8 @@ import {
   readChecks,
 } from '../checks.ts';
 import type { Author, ReadOptions } from '../options.ts';
-import { Deadline } from '../request/deadline.ts';
-import { STALE_READ_HEADERS } from '../request/discovery.ts';
-import type { RequestPorts } from '../request/retry.ts';
+import type { RequestPorts } from '../retry/retry.ts';
+import { STALE_READ_HEADERS } from '../routing/discovery.ts';
 import { signerOf } from '../submit/signing.ts';
 import { type AttemptPorts, retryAttempts } from './attempts.ts';
 import { askOrderer, bootstrapChannel } from './bootstrap.ts';

@@ -1,9 +1,9 @@
 /** Implements one attempt of `Client.listChannels` and of `Client.channelStatus`. */
 import { CairnError, cairnError } from '@cairn/transport';
+import type { Deadline } from '../call/deadline.ts';
 import { pinHeaders } from '../pin.ts';
-import type { Deadline } from '../request/deadline.ts';
-import { ANY_DISTANT_ORDERER, joinDiscovery } from '../request/discovery.ts';
-import { parseRemoval } from '../request/removal.ts';
+import { ANY_DISTANT_ORDERER, joinDiscovery } from '../routing/discovery.ts';
+import { parseRemoval } from '../routing/removal.ts';
 import { requestOnce } from './requests.ts';
 import { channelStatus } from './status/channel-status.ts';
 import type { ChannelAnswers, ChannelStatus } from './status/types.ts';

@@ -14,7 +14,7 @@ import {
   type Subjects,
   signOperatorRequest,
 } from '@cairn/transport';
-import { PING_SUBJECT } from '../request/discovery.ts';
+import { PING_SUBJECT } from '../routing/discovery.ts';
 
 /** The connection and timeouts for requests to a single orderer. */
 export interface AdministrationPorts {

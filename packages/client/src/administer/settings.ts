@@ -18,14 +18,14 @@ import {
   utf8,
 } from '@cairn/ledger';
 import { type BusMessage, isReceipt, type Receipt, rejection } from '@cairn/transport';
+import { Deadline } from '../call/deadline.ts';
+import { badReply, fieldsIn } from '../call/replies.ts';
 import type { Author, ConfigureOptions } from '../options.ts';
 import type { ChannelPin } from '../pin.ts';
 import type { ChannelReader, ReaderOptions } from '../read/reader.ts';
-import { Deadline } from '../request/deadline.ts';
-import { checkRemoval } from '../request/removal.ts';
-import { badReply, fieldsIn } from '../request/replies.ts';
-import { type RequestPorts, requestWithRetries } from '../request/retry.ts';
-import { longPoll } from '../request/retry-policy.ts';
+import { type RequestPorts, requestWithRetries } from '../retry/retry.ts';
+import { longPoll } from '../retry/retry-policy.ts';
+import { checkRemoval } from '../routing/removal.ts';
 import { signerOf } from '../submit/signing.ts';
 
 /** The result of `ChannelClient.configuration`. */

@@ -16,14 +16,14 @@ import {
   rejectionIn,
   type Subjects,
 } from '@cairn/transport';
+import { infoIn } from '../call/replies.ts';
 import { ChannelPin } from '../pin.ts';
 import {
   type DiscoveredService,
   type DiscoveryPorts,
   discover,
   isDiscoveryDenied,
-} from '../request/discovery.ts';
-import { infoIn } from '../request/replies.ts';
+} from '../routing/discovery.ts';
 import { hasCode } from '../verify/fork-error.ts';
 import { requestOnce } from './requests.ts';
 import { clusterStatus } from './status/cluster-status.ts';

@@ -11,7 +11,7 @@ import {
 } from '../checks.ts';
 import type { SubmitOptions } from '../options.ts';
 import { type CheckedItem, checkItem } from '../submit/atomic.ts';
-import { checkKeyName } from './versions.ts';
+import { checkKeyName } from '../submit/versions.ts';
 
 /** The options of `ChannelClient.update`. */
 export interface UpdateOptions extends Pick<SubmitOptions, 'author' | 'signal' | 'timeoutMs'> {

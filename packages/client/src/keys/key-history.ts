@@ -6,11 +6,11 @@
  */
 import { findFirstVersion, toHex, VERSION_MAX, type VersionProbe, versionId } from '@cairn/ledger';
 import type { KeyQuery } from '@cairn/transport';
+import type { Deadline } from '../call/deadline.ts';
+import { throwIfAborted } from '../call/signals.ts';
 import type { KeyPage } from '../read/key-replies.ts';
 import { type CommittedTransaction, createLookup, detach, type Lookup } from '../read/lookup.ts';
 import type { ChannelReader } from '../read/reader.ts';
-import type { Deadline } from '../request/deadline.ts';
-import { throwIfAborted } from '../request/signals.ts';
 import type { VerifiedExcerpt } from '../verify/channel-verifier.ts';
 import { hasCode } from '../verify/fork-error.ts';
 

@@ -8,6 +8,8 @@
  */
 import { isUnixMs, shareClass, TIMESTAMP_MS_MAX, VERSION_MAX, versionId } from '@cairn/ledger';
 import { CairnError, cairnError, isCount, type Receipt } from '@cairn/transport';
+import { Deadline } from '../call/deadline.ts';
+import { abortOnReturn } from '../call/signals.ts';
 import {
   boolean,
   type Checks,
@@ -22,13 +24,11 @@ import {
 import type { ReadOptions, SubmitOptions, Time } from '../options.ts';
 import { type CommittedTransaction, createLookup } from '../read/lookup.ts';
 import type { ChannelReader } from '../read/reader.ts';
-import { Deadline } from '../request/deadline.ts';
-import type { RequestPorts } from '../request/retry.ts';
-import { abortOnReturn } from '../request/signals.ts';
+import type { RequestPorts } from '../retry/retry.ts';
 import { errorOfPreparation } from '../submit/pending.ts';
+import { checkKeyName, eventIdIn, requireEventId, versionCheck } from '../submit/versions.ts';
 import type { ChannelWriter } from '../submit/writer.ts';
 import { type KeyEntry, KeyHistory, readNewest } from './key-history.ts';
-import { checkKeyName, eventIdIn, requireEventId, versionCheck } from './versions.ts';
 
 export type { KeyEntry };
 

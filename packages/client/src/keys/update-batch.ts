@@ -25,13 +25,13 @@ import {
   reservationHeaders,
   withoutItemPrefix,
 } from '@cairn/transport';
+import { Deadline } from '../call/deadline.ts';
+import { untilDoneOrAborted } from '../call/signals.ts';
 import type { ChannelPin } from '../pin.ts';
 import { type CommittedTransaction, createLookup } from '../read/lookup.ts';
 import type { ChannelReader } from '../read/reader.ts';
 import { asBuffer } from '../read/verified-block.ts';
-import { Deadline } from '../request/deadline.ts';
-import type { RequestPorts } from '../request/retry.ts';
-import { untilDoneOrAborted } from '../request/signals.ts';
+import type { RequestPorts } from '../retry/retry.ts';
 import { type CheckedItem, checkFrameSize, frameBytesOf } from '../submit/atomic.ts';
 import { frameLimits } from '../submit/request.ts';
 import { withBlockTime } from '../submit/timed-receipt.ts';

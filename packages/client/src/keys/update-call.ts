@@ -1,8 +1,8 @@
 /** The state of one `update` call, which it keeps when it moves to another batch. */
 import type { Signer } from '@cairn/ledger';
 import type { CairnError } from '@cairn/transport';
-import type { QueueEntry } from '../request/call-queue.ts';
-import type { Deadline } from '../request/deadline.ts';
+import type { Deadline } from '../call/deadline.ts';
+import type { QueueEntry } from '../flow-control/call-queue.ts';
 import type { Decide, KeyVersion, UpdateReceipt } from './decision.ts';
 
 /** A read of a key's newest version. The calls of a batch share it. */

@@ -10,8 +10,8 @@
  * - A call is detached at most once, so faster calls cannot starve it.
  */
 import { getOrCreate } from '@cairn/platform';
+import { Deadline, type DeadlinePorts } from '../call/deadline.ts';
 import type { ChannelReader } from '../read/reader.ts';
-import { Deadline, type DeadlinePorts } from '../request/deadline.ts';
 import type { KeyVersion } from './decision.ts';
 import { readNewest } from './key-history.ts';
 import { type KeyRead, remainingMsOf, type UpdateCall } from './update-call.ts';

@@ -12,7 +12,7 @@ import {
   type WalkedBlock,
 } from '@cairn/ledger';
 import { type BusMessage, headerNames } from '@cairn/transport';
-import { badReply } from '../request/replies.ts';
+import { badReply } from '../call/replies.ts';
 
 /** The number of blocks that the client requests per message. */
 export const BATCH_BLOCKS_MAX = 256;

@@ -21,8 +21,8 @@ import {
   type KeyReplyEntry,
   keyReplyShape,
 } from '@cairn/transport';
+import { badReply, fieldsIn, laggingError } from '../call/replies.ts';
 import type { ChannelPin } from '../pin.ts';
-import { badReply, fieldsIn, laggingError } from '../request/replies.ts';
 import type { FetchedExcerpt } from '../verify/channel-verifier.ts';
 
 export interface KeyPage<Entry> {

@@ -4,7 +4,7 @@
  */
 import { jsonOfTransaction, type Transaction } from '@cairn/ledger';
 import { cairnError } from '@cairn/transport';
-import type { Deadline } from '../request/deadline.ts';
+import type { Deadline } from '../call/deadline.ts';
 import type { ChannelReader } from './reader.ts';
 import { asBuffer, type VerifiedBlock } from './verified-block.ts';
 

@@ -6,14 +6,14 @@
  */
 import { type Block, type HeaderJson, toHex } from '@cairn/ledger';
 import { CairnError, cairnError } from '@cairn/transport';
+import { Deadline } from '../call/deadline.ts';
+import { headerIn } from '../call/replies.ts';
 import { MISMATCHED_REPLIES_MAX } from '../limits.ts';
 import type { Place } from '../options.ts';
 import { type ChannelPin, isMismatch } from '../pin.ts';
 import { type ChannelReader, checkBlockName, type ReaderOptions } from '../read/reader.ts';
 import type { VerifiedBlock } from '../read/verified-block.ts';
-import { Deadline } from '../request/deadline.ts';
-import { headerIn } from '../request/replies.ts';
-import type { RequestPorts } from '../request/retry.ts';
+import type { RequestPorts } from '../retry/retry.ts';
 import { findLast } from '../search.ts';
 import { hasCode, isAlarm } from '../verify/fork-error.ts';
 import { nullIfMissing } from '../verify/tree-source.ts';

@@ -26,10 +26,10 @@ import {
 } from '@cairn/transport';
 import { type ChannelPin, pinHeaders } from '../pin.ts';
 import { BATCH_BLOCKS_MAX, splitBatch } from '../read/block-batch.ts';
-import { probe, STALE_READ_HEADERS } from '../request/discovery.ts';
-import { checkRemoval } from '../request/removal.ts';
-import { notConnected, type RequestPorts } from '../request/retry.ts';
-import type { ProbedStream, SenderProbes } from '../request/sender-probes.ts';
+import { notConnected, type RequestPorts } from '../retry/retry.ts';
+import { probe, STALE_READ_HEADERS } from '../routing/discovery.ts';
+import { checkRemoval } from '../routing/removal.ts';
+import type { ProbedStream, SenderProbes } from '../routing/sender-probes.ts';
 
 /** The stream restarts after this much silence. A healthy sender sends a heartbeat within 3 s. */
 const SILENCE_TIMEOUT_MS = 4_000;

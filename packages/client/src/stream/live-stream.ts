@@ -8,7 +8,7 @@
  * Only messages are shared. Each consumer verifies its own hash chain, wherever a block came from.
  */
 import type { Rejection } from '@cairn/transport';
-import type { HeightSource } from '../request/height-check.ts';
+import type { HeightSource } from '../retry/height-check.ts';
 import { type BlockMessage, Delivery, type StreamEnd, type StreamSource } from './delivery.ts';
 
 export interface LiveStream extends StreamSource, Pick<HeightSource, 'readHeight'> {

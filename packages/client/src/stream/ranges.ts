@@ -1,5 +1,8 @@
 /** Turns the options of `blocks`, `follow` and `firstBlockSince` into streams and searches. */
 import type { HeaderJson } from '@cairn/ledger';
+import { Deadline } from '../call/deadline.ts';
+import type { OpenCalls } from '../call/open-calls.ts';
+import { abortOnReturn } from '../call/signals.ts';
 import {
   blocksChecks,
   checkOptions,
@@ -12,9 +15,6 @@ import {
 } from '../checks.ts';
 import type { BlocksOptions, FollowOptions, SearchOptions, Time } from '../options.ts';
 import type { VerifiedBlock } from '../read/verified-block.ts';
-import { Deadline } from '../request/deadline.ts';
-import type { OpenCalls } from '../request/open-calls.ts';
-import { abortOnReturn } from '../request/signals.ts';
 import type { ChannelStreams } from './channel-streams.ts';
 import type { StreamRange } from './stream.ts';
 import { findFirstSince, streamTimeRange, type TimeRange } from './time-range.ts';

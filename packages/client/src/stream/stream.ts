@@ -8,14 +8,14 @@
 import type { HeaderJson } from '@cairn/ledger';
 import type { Cancellable } from '@cairn/platform/clock';
 import { CairnError, cairnError, type Rejection } from '@cairn/transport';
+import { Deadline } from '../call/deadline.ts';
+import { onAbort, untilDoneOrAborted } from '../call/signals.ts';
 import { MISMATCHED_REPLIES_MAX } from '../limits.ts';
 import type { FollowOptions, Place } from '../options.ts';
 import { isMismatch } from '../pin.ts';
-import { backoffMs } from '../request/backoff.ts';
-import { Deadline } from '../request/deadline.ts';
-import { HeightCheck } from '../request/height-check.ts';
-import { notConnected, type RequestPorts } from '../request/retry.ts';
-import { onAbort, untilDoneOrAborted } from '../request/signals.ts';
+import { backoffMs } from '../retry/backoff.ts';
+import { HeightCheck } from '../retry/height-check.ts';
+import { notConnected, type RequestPorts } from '../retry/retry.ts';
 import { interrupted, noReply } from './delivery.ts';
 import { Cursor, type LiveStream } from './live-stream.ts';
 

@@ -7,8 +7,8 @@
  */
 import type { HeaderJson } from '@cairn/ledger';
 import { isCount } from '@cairn/transport';
+import type { Deadline } from '../call/deadline.ts';
 import type { SearchOptions, Time } from '../options.ts';
-import type { Deadline } from '../request/deadline.ts';
 import { findLast } from '../search.ts';
 import { hasCode } from '../verify/fork-error.ts';
 import type { StreamRange } from './stream.ts';

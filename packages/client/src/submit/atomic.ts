@@ -14,12 +14,12 @@ import {
   withItemPrefix,
 } from '@cairn/transport';
 import { type Checks, checkOptions, describeType, malformed, writeChecks } from '../checks.ts';
-import { checkKeyName, requireEventId, versionCheck } from '../keys/versions.ts';
 import type { AtomicOptions } from '../options.ts';
 import { bodyBytesOf } from './pending.ts';
 import type { FrameLimits } from './request.ts';
 import { withBlockTime } from './timed-receipt.ts';
 import { isTransaction, transactionOf } from './transactions.ts';
+import { checkKeyName, requireEventId, versionCheck } from './versions.ts';
 
 interface ItemContent {
   /** At least one byte. Strings are sent as UTF-8. */

@@ -9,8 +9,9 @@
  * an async function, so the resulting array also works as an async iterator. Other inputs may be
  * infinite and can only be iterated.
  */
-import type { RequestPorts } from '../request/retry.ts';
-import { onAbort } from '../request/signals.ts';
+
+import { onAbort } from '../call/signals.ts';
+import type { RequestPorts } from '../retry/retry.ts';
 import {
   type HasRoom,
   OrderedSubmissions,

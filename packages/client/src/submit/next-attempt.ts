@@ -19,7 +19,7 @@
  */
 import type { Random } from '@cairn/platform/clock';
 import { ATTEMPT_TIMEOUT_MS } from '../limits.ts';
-import { backoffMs } from '../request/backoff.ts';
+import { backoffMs } from '../retry/backoff.ts';
 
 /** The timeout doubles after each attempt without a reply, up to this limit. */
 const ATTEMPT_TIMEOUT_MS_MAX = 4_000;

@@ -31,7 +31,7 @@ import {
   rejection,
   unknownBecauseOf,
 } from '@cairn/transport';
-import { wasShed } from '../request/shed-error.ts';
+import { wasShed } from '../call/shed-error.ts';
 import { withBlockTime } from './timed-receipt.ts';
 import type { ForwardedTrace } from './traces.ts';
 

@@ -20,8 +20,8 @@ import {
   verifyInclusion,
 } from '@cairn/ledger';
 import { CairnError, type Receipt, rejection } from '@cairn/transport';
+import type { Deadline } from '../call/deadline.ts';
 import type { ChannelReader } from '../read/reader.ts';
-import type { Deadline } from '../request/deadline.ts';
 import type { CertifiedBlocks } from '../verify/certified-blocks.ts';
 
 /** Modifies the given receipt, because a copy would lose its non-enumerable timestamp. */

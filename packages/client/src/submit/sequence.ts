@@ -12,7 +12,7 @@
 import type { Transaction } from '@cairn/ledger';
 import type { Clock } from '@cairn/platform/clock';
 import { type ErrorCode, type Rejection, rejection } from '@cairn/transport';
-import type { Deadline } from '../request/deadline.ts';
+import type { Deadline } from '../call/deadline.ts';
 import {
   bodyBytesOf,
   type Group,

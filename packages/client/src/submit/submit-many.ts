@@ -8,8 +8,9 @@
  * outcome is returned without waiting, and each transaction costs only the one promise that `for
  * await` requires, with no timer and no copy.
  */
+
+import type { OpenCalls } from '../call/open-calls.ts';
 import { describeType, malformed } from '../checks.ts';
-import type { OpenCalls } from '../request/open-calls.ts';
 import type { Outcome, Pending } from './pending.ts';
 import type { Submission } from './transactions.ts';
 

@@ -17,8 +17,9 @@
  * A large transaction or group can exceed the byte limit by itself. Its latency on an idle link counts
  * as distance, which makes room for a second frame. Otherwise, the link would idle for each round trip.
  */
+
+import { ServiceTime } from '../flow-control/service-time.ts';
 import { TIMEOUT_MS_DEFAULT } from '../limits.ts';
-import { ServiceTime } from '../request/service-time.ts';
 
 /** Limits on one channel's frames that are waiting for a reply or for a retry. */
 export const FRAMES_IN_FLIGHT_MAX = 32;

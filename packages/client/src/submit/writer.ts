@@ -13,14 +13,14 @@ import {
   ONE_DEADLINE,
   type Receipt,
 } from '@cairn/transport';
+import { Deadline } from '../call/deadline.ts';
+import { onAbort, throwIfAborted } from '../call/signals.ts';
 import { checkOptions, malformed, submitChecks, submitManyChecks, warnOnce } from '../checks.ts';
 import type { UpdateOptions } from '../keys/decision.ts';
 import { TIMEOUT_MS_DEFAULT } from '../limits.ts';
 import type { AtomicOptions, SubmitManyOptions, SubmitOptions } from '../options.ts';
 import type { ChannelReader, ReaderOptions } from '../read/reader.ts';
-import { Deadline } from '../request/deadline.ts';
-import type { RequestPorts } from '../request/retry.ts';
-import { onAbort, throwIfAborted } from '../request/signals.ts';
+import type { RequestPorts } from '../retry/retry.ts';
 import {
   type AtomicItem,
   type AtomicReceipt,

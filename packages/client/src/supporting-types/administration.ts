@@ -40,5 +40,5 @@ export type {
   Verdict,
 } from '@cairn/transport';
 export type { DiskStatus, OrdererStatus } from '../administer/status/types.ts';
-export type { DiscoveryPorts } from '../request/discovery.ts';
+export type { DiscoveryPorts } from '../routing/discovery.ts';
 export type * from './common.ts';

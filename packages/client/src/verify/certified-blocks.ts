@@ -32,14 +32,14 @@ import {
 import { getOrCreate } from '@cairn/platform';
 import type { Clock } from '@cairn/platform/clock';
 import { CairnError, cairnError } from '@cairn/transport';
-import { Deadline } from '../request/deadline.ts';
+import { Deadline } from '../call/deadline.ts';
 import {
   CURRENT_TREE,
   PENDING_CHECKPOINT,
   PROMPT,
   type RetryPolicy,
   SHARED_TREE,
-} from '../request/retry-policy.ts';
+} from '../retry/retry-policy.ts';
 import { CertifiedHeight } from './certified-height.ts';
 import { type FoundState, findState, type StateSource } from './find-state.ts';
 import { hasCode, isHarmless, unverified } from './fork-error.ts';

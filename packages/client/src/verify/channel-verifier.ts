@@ -29,8 +29,8 @@ import {
   TILE_WIDTH,
   type WalkedBlock,
 } from '@cairn/ledger';
-import { Deadline } from '../request/deadline.ts';
-import { ReadWindow, type WindowSlot } from '../request/read-window.ts';
+import { Deadline } from '../call/deadline.ts';
+import { ReadWindow, type WindowSlot } from '../flow-control/read-window.ts';
 import {
   CertifiedBlocks,
   type CertifiedBlocksOptions,

@@ -1,8 +1,8 @@
 import { startTestLedger, type TestLedger } from '@cairn/test/support/test-ledger';
 import { cairnError } from '@cairn/transport';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { Deadline } from '../../src/call/deadline.ts';
 import type { BlocksOptions, VerifiedBlock } from '../../src/index.ts';
-import { Deadline } from '../../src/request/deadline.ts';
 import { findFirstSince } from '../../src/stream/time-range.ts';
 import { VirtualTime } from '../support/virtual-time.ts';
 

@@ -16,8 +16,8 @@ import {
   signerOfNode,
 } from '@cairn/test/support/model-channel';
 import { beforeAll, describe, expect, test } from 'vitest';
+import { Deadline } from '../../src/call/deadline.ts';
 import { ChannelPin } from '../../src/pin.ts';
-import { Deadline } from '../../src/request/deadline.ts';
 import { ChannelVerifier } from '../../src/verify/channel-verifier.ts';
 import { CHANNEL } from '../support/sample-channel.ts';
 import { VirtualTime } from '../support/virtual-time.ts';

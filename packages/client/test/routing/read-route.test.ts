@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { type ReadKind, ReadRoute } from '../../src/request/read-route.ts';
+import { type ReadKind, ReadRoute } from '../../src/routing/read-route.ts';
 import { seededRandom, VirtualTime } from '../support/virtual-time.ts';
 
 /** Returns a route that has seen every third reply of this kind take 100 ms instead of 5. */

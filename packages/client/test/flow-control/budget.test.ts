@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { RetryBudget } from '../../src/request/budget.ts';
+import { RetryBudget } from '../../src/flow-control/budget.ts';
 import { VirtualTime } from '../support/virtual-time.ts';
 
 test('a backlog does not delay another channel, and drains once its retries succeed', async () => {

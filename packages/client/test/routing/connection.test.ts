@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { Connection } from '../../src/request/connection.ts';
+import { Connection } from '../../src/routing/connection.ts';
 import { stage } from '../support/scripted-orderer.ts';
 
 test('requests in the same tick are flushed once, and later ones are flushed again', async () => {

@@ -13,10 +13,10 @@
 import { isName } from '@cairn/ledger';
 import type { Cancellable, Clock, Random } from '@cairn/platform/clock';
 import type { Bus, InfoReply, RequestOutcome, ServerPool, Subjects } from '@cairn/transport';
+import { infoIn } from '../call/replies.ts';
+import { onAbort } from '../call/signals.ts';
 import type { ChannelPin } from '../pin.ts';
 import { isDenied, probe } from './discovery.ts';
-import { infoIn } from './replies.ts';
-import { onAbort } from './signals.ts';
 
 /** Longer than an election. */
 const FIRST_DELAY_MS = 2_000;

@@ -9,9 +9,9 @@
  * `call-queue.ts` orders all other reads. A read that gets no turn expires in the queue.
  */
 import type { Clock } from '@cairn/platform/clock';
+import type { Deadline } from '../call/deadline.ts';
 import { TIMEOUT_MS_DEFAULT } from '../limits.ts';
 import { CallQueue, type QueueEntry } from './call-queue.ts';
-import type { Deadline } from './deadline.ts';
 import { LatencyPlateau } from './latency-plateau.ts';
 import { ServiceTime } from './service-time.ts';
 

@@ -32,19 +32,19 @@ import {
   rejection,
   rejectionIn,
 } from '@cairn/transport';
+import type { Deadline } from '../call/deadline.ts';
+import type { OpenCalls } from '../call/open-calls.ts';
+import { shedError } from '../call/shed-error.ts';
+import { onAbort, reasonOf } from '../call/signals.ts';
+import type { RetryBudget } from '../flow-control/budget.ts';
+import type { ReadWindow, WindowSlot } from '../flow-control/read-window.ts';
 import { MISMATCHED_REPLIES_MAX, OPEN_CALLS_MAX, OVERLOADED_AFTER_MS } from '../limits.ts';
 import type { ChannelPin } from '../pin.ts';
+import type { Connection } from '../routing/connection.ts';
+import { explainAbsence, noReply } from '../routing/presence.ts';
+import type { ReadKind, ReadRoute } from '../routing/read-route.ts';
 import { backoffMs } from './backoff.ts';
-import type { RetryBudget } from './budget.ts';
-import type { Connection } from './connection.ts';
-import type { Deadline } from './deadline.ts';
-import type { OpenCalls } from './open-calls.ts';
-import { explainAbsence, noReply } from './presence.ts';
-import type { ReadKind, ReadRoute } from './read-route.ts';
-import type { ReadWindow, WindowSlot } from './read-window.ts';
 import type { RetryPolicy } from './retry-policy.ts';
-import { shedError } from './shed-error.ts';
-import { onAbort, reasonOf } from './signals.ts';
 
 /** The bounds of the silence after which a prompt request is sent again. */
 const HEDGE_MS_MIN = 500;

@@ -1,7 +1,7 @@
 import { getEventListeners } from 'node:events';
 import { isCollected } from '@cairn/test/support/garbage';
 import { describe, expect, test } from 'vitest';
-import { closeWhileReachable, eitherSignal } from '../../src/request/signals.ts';
+import { closeWhileReachable, eitherSignal } from '../../src/call/signals.ts';
 
 describe('a combination of two signals', () => {
   test("is aborted as soon as either signal is, with that signal's reason", () => {

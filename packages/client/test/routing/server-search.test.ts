@@ -3,7 +3,7 @@ import { utf8 } from '@cairn/ledger';
 import { type Bus, headerNames, rejection, type ServerPool, subjectsOf } from '@cairn/transport';
 import { expect, test } from 'vitest';
 import { ChannelPin } from '../../src/pin.ts';
-import { ServerSearch } from '../../src/request/server-search.ts';
+import { ServerSearch } from '../../src/routing/server-search.ts';
 import { CHANNEL } from '../support/sample-channel.ts';
 import { infoReply } from '../support/scripted-orderer.ts';
 import { seededRandom, VirtualTime } from '../support/virtual-time.ts';

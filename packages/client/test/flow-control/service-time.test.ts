@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { ServiceTime } from '../../src/request/service-time.ts';
+import { ServiceTime } from '../../src/flow-control/service-time.ts';
 
 test('the estimate ignores a stall, rises after two slow round trips, and falls immediately', () => {
   const time = new ServiceTime();

@@ -7,9 +7,9 @@
  */
 import type { Cancellable } from '@cairn/platform/clock';
 import { CairnError, type Rejection, rejection } from '@cairn/transport';
+import { Deadline, type DeadlinePorts } from '../call/deadline.ts';
+import { wasShed } from '../call/shed-error.ts';
 import type { ChannelPin } from '../pin.ts';
-import { Deadline, type DeadlinePorts } from './deadline.ts';
-import { wasShed } from './shed-error.ts';
 
 /** Allows for a distant leader and its quorum check, and keeps the height recent. */
 const LEAD_TIME_MS_MAX = 2_000;

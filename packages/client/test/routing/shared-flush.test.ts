@@ -1,6 +1,6 @@
 /** Tests the socket write that the channels of a client share. */
 import { expect, test, vi } from 'vitest';
-import { SharedFlush } from '../../src/request/shared-flush.ts';
+import { SharedFlush } from '../../src/routing/shared-flush.ts';
 
 function setUp() {
   const scheduled: (() => void)[] = [];

@@ -28,8 +28,8 @@ import {
   type RequestOutcome,
   type Subjects,
 } from '@cairn/transport';
+import type { RetryBudget } from '../flow-control/budget.ts';
 import type { ChannelPin } from '../pin.ts';
-import type { RetryBudget } from './budget.ts';
 import type { Connection } from './connection.ts';
 import { probe, STALE_READ_HEADERS } from './discovery.ts';
 

@@ -1,10 +1,10 @@
 /** Tests when a client that waits for replies on several channels starts to look for new leaders. */
 import { subjectsOf } from '@cairn/transport';
 import { expect, test } from 'vitest';
+import { RetryBudget } from '../../src/flow-control/budget.ts';
 import { ChannelPin } from '../../src/pin.ts';
-import { RetryBudget } from '../../src/request/budget.ts';
-import { Connection } from '../../src/request/connection.ts';
-import { LeaderWatch } from '../../src/request/leader-watch.ts';
+import { Connection } from '../../src/routing/connection.ts';
+import { LeaderWatch } from '../../src/routing/leader-watch.ts';
 import { stage } from '../support/scripted-orderer.ts';
 
 const PATIENCE_MS = 150;

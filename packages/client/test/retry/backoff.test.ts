@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { backoffMs } from '../../src/request/backoff.ts';
+import { backoffMs } from '../../src/retry/backoff.ts';
 import { seededRandom } from '../support/virtual-time.ts';
 
 test('without retryAfterMs, a delay is between 50 and 500 ms', () => {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { LatencyPlateau } from '../../src/request/latency-plateau.ts';
+import { LatencyPlateau } from '../../src/flow-control/latency-plateau.ts';
 
 function verdictsOf(loads: readonly number[], latencyOf: (load: number) => number): boolean[] {
   const plateau = new LatencyPlateau();

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { Deadline, type Purpose } from '../../src/request/deadline.ts';
-import { READS_INITIAL, ReadWindow, type WindowSlot } from '../../src/request/read-window.ts';
+import { Deadline, type Purpose } from '../../src/call/deadline.ts';
+import { READS_INITIAL, ReadWindow, type WindowSlot } from '../../src/flow-control/read-window.ts';
 import { VirtualTime } from '../support/virtual-time.ts';
 
 test('verification, streams and retries do not queue behind a burst', () => {

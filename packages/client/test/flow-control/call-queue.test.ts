@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { CallQueue } from '../../src/request/call-queue.ts';
+import { CallQueue } from '../../src/flow-control/call-queue.ts';
 import { VirtualTime } from '../support/virtual-time.ts';
 
 interface Call {

@@ -1,6 +1,6 @@
 import { utf8 } from '@cairn/ledger';
 import { expect, test } from 'vitest';
-import { discover } from '../../src/request/discovery.ts';
+import { discover } from '../../src/routing/discovery.ts';
 import { slowNetwork } from '../support/slow-network.ts';
 
 function start(delaysMs: Record<string, number>) {

@@ -3,7 +3,7 @@ import { asBytes, isReservedId, KEY_PATTERN, utf8, VERSION_MAX } from '@cairn/le
 import { cairnError, isCount } from '@cairn/transport';
 import { createCheck, describeType, malformed } from '../checks.ts';
 import { jsonOf } from '../payload.ts';
-import { checkSubmission } from '../submit/transactions.ts';
+import { checkSubmission } from './transactions.ts';
 
 export const versionCheck = createCheck(
   (value) => isCount(value) && value < VERSION_MAX,

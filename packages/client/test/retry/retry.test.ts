@@ -1,6 +1,6 @@
 import { type BusMessage, subjectsOf } from '@cairn/transport';
 import { expect, test } from 'vitest';
-import { READS_INITIAL } from '../../src/request/read-window.ts';
+import { READS_INITIAL } from '../../src/flow-control/read-window.ts';
 import { CHANNEL } from '../support/sample-channel.ts';
 import {
   CHANNEL_ID,

@@ -6,10 +6,10 @@
  */
 import { getOrCreate } from '@cairn/platform';
 import { type Rejection, type RequestOutcome, rejectionIn, type Subjects } from '@cairn/transport';
+import { onAbort } from '../call/signals.ts';
+import type { RetryBudget } from '../flow-control/budget.ts';
 import { type ChannelPin, pinHeaders } from '../pin.ts';
-import type { RetryBudget } from './budget.ts';
 import { type DiscoveryPorts, probe } from './discovery.ts';
-import { onAbort } from './signals.ts';
 
 export interface RemovalPorts extends DiscoveryPorts {
   readonly budget: RetryBudget;
