@@ -16,7 +16,6 @@ import {
 import { Deadline } from '../call/deadline.ts';
 import { onAbort, throwIfAborted } from '../call/signals.ts';
 import { checkOptions, malformed, submitChecks, submitManyChecks, warnOnce } from '../checks.ts';
-import type { UpdateOptions } from '../keys/decision.ts';
 import { TIMEOUT_MS_DEFAULT } from '../limits.ts';
 import type { AtomicOptions, SubmitManyOptions, SubmitOptions } from '../options.ts';
 import type { ChannelReader, ReaderOptions } from '../read/reader.ts';
@@ -162,7 +161,9 @@ export class ChannelWriter {
   }
 
   /** Makes the checks with which a submission begins, and returns the author of the call. */
-  checkAndGetAuthor(options: UpdateOptions): Signer | null {
+  checkAndGetAuthor(
+    options: Pick<SubmitOptions, 'author' | 'signal'> & { readonly id: string },
+  ): Signer | null {
     const { unresolvedIds, pin } = this.#options;
     this.#audit.report();
     throwIfAborted(options.signal);

@@ -234,7 +234,6 @@ export class ChannelVerifier {
         deadline,
         startMs: clock.monotonicMs(),
         send,
-        shed: send,
         place: null,
         position: 0,
       };
