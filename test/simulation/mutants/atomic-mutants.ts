@@ -1,7 +1,7 @@
 /** Mutants that split an atomic batch, or misjudge one. */
 import type { Mutant } from './mutant.ts';
 
-const submissions = 'packages/orderer/src/submissions';
+const submissions = 'packages/orderer/src/order/submissions';
 
 const bugs: readonly Omit<Mutant, 'bug' | 'profile'>[] = [
   {
