@@ -10,11 +10,19 @@ const linked = Array.from(
   ([, path = '']) => path,
 );
 
-test('the code tour lists 16 files to read, with fewer than 4,000 lines in total', () => {
-  const files = new Set(linked.filter((path) => path.endsWith('.ts')));
-  expect(files.size).toBe(16);
-  const lines = Array.from(files, (path) => textOf(path).split('\n').length - 1);
-  expect(lines.reduce((sum, each) => sum + each)).toBeLessThan(4_000);
+test('each step of the code tour links to the file that defines its functions', () => {
+  const stepPattern = /^\| .+ \| (`.+`) \| \[.+\]\(\.\.\/\.\.\/(.+\.ts)\) \|$/gm;
+  const steps = [...textOf('docs/internals/architecture.md').matchAll(stepPattern)];
+  expect(steps.length).toBeGreaterThan(20);
+  const missing = steps.flatMap(([, names = '', path = '']) =>
+    (names.match(/[#\w]+/g) ?? [])
+      .filter((name) => {
+        const definition = `(class|function) ${name}\\b|^  (async )?${name}[(<]`;
+        return !new RegExp(definition, 'm').test(textOf(path));
+      })
+      .map((name) => `${path}: ${name}`),
+  );
+  expect(missing).toEqual([]);
 });
 
 test('docs/internals/architecture.md describes every other package and orderer directory', () => {
