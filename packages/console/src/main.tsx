@@ -14,7 +14,7 @@ import {
   root,
   searchHref,
   settingsHref,
-} from './browser/places.ts';
+} from './browser/routes.ts';
 import { findIgnoredFilter } from './compat/ignored-filter.ts';
 import { CertifiedFault } from './components/chain.tsx';
 import { HealthLine } from './components/health.tsx';

@@ -64,7 +64,7 @@ import { streamRoutes } from './routes/stream-routes.ts';
 import { submitRoute } from './routes/submit-route.ts';
 import { transactionEventsRoute } from './routes/transaction-events-route.ts';
 import { whoamiRoute } from './routes/whoami-route.ts';
-import { LiveStates } from './streams/live-states.ts';
+import { LiveStates } from './streams/raft-status-relay.ts';
 import { StreamMemory } from './streams/stream-memory.ts';
 
 export interface GatewayOptions {

@@ -6,7 +6,7 @@ import type { z } from 'zod';
 import type { HttpUsers } from './access/http-users.ts';
 import type { Identity } from './access/identity.ts';
 import type { ChannelClientCache } from './channels.ts';
-import type { LiveStates } from './streams/live-states.ts';
+import type { LiveStates } from './streams/raft-status-relay.ts';
 import type { StreamMemory } from './streams/stream-memory.ts';
 
 export interface RouteParameter {

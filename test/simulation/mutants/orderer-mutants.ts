@@ -319,7 +319,7 @@ export const ordererMutants: readonly Mutant[] = [
     name: 'removed from one, runs none',
     bug: 'light 986',
     does: 'an orderer that was removed from one of its channels exits at startup',
-    file: 'packages/orderer/src/membership/membership.ts',
+    file: 'packages/orderer/src/membership/own-membership.ts',
     find: 'const named = committed.findLastIndex(',
     replace: `if (ownNodeIn(committed.at(-1)!.config, own) === null) throw new StartError('BAD_CONFIGURATION', 'removed');
   const named = committed.findLastIndex(`,

@@ -25,7 +25,7 @@ import {
 } from '@cairn/transport';
 import type { ChannelPin } from '../pin.ts';
 import type { Pending } from './pending.ts';
-import { type AttemptResult, resultOfRejection } from './verdict.ts';
+import { type AttemptResult, resultOfRejection } from './retry-decision.ts';
 
 export type AttemptResults = readonly AttemptResult[];
 

@@ -1,5 +1,5 @@
 /**
- * Pure functions that decide when and where a frame is resent. `verdict.ts` decides which of its
+ * Pure functions that decide when and where a frame is resent. `retry-decision.ts` decides which of its
  * submissions are resent.
  *
  *   event         meaning                            next attempt goes to         pause

@@ -5,7 +5,7 @@
 import { useState } from 'preact/hooks';
 import { storeControlsKey } from '../model/api.ts';
 import { useListener } from './listener.ts';
-import { placeOf } from './places.ts';
+import { placeOf } from './routes.ts';
 
 /** Renders the current address. `useAddress` sets this function. */
 let notify: (isFresh: boolean) => void = () => {};

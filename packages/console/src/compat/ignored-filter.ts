@@ -1,6 +1,6 @@
 /** Detects filters in a URL that its page does not apply, because the page would be misleading. */
 import { isConditionName, isListOptionName } from '@cairn/transport';
-import { type Place, placeOf } from '../browser/places.ts';
+import { type Place, placeOf } from '../browser/routes.ts';
 
 /**
  * The query parameters that each page supports, in order of precedence. If a URL has several of

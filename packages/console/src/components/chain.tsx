@@ -1,7 +1,7 @@
 /** A strip of the latest blocks, ending with the block that is being filled. */
 import type { HeaderJson } from '@cairn/ledger';
 import { useLayoutEffect } from 'preact/hooks';
-import { blockHref } from '../browser/places.ts';
+import { blockHref } from '../browser/routes.ts';
 import type { WatchProps } from '../model/channel-watch.ts';
 import { agoText, bytesText, countText, numberText, shortHash } from '../text/format.ts';
 import { SaveButton } from './save-button.tsx';

@@ -1,6 +1,6 @@
 /** Shows what a config block changes and who approved it. */
 import { type ConfigDocument, orThrow, parseConfigBlock } from '@cairn/ledger';
-import { settingsHref } from '../browser/places.ts';
+import { settingsHref } from '../browser/routes.ts';
 import type { CheckedProps } from '../model/channel-watch.ts';
 import { changesBetween, signersOf } from '../model/config-changes.ts';
 import { requireVerified } from '../model/verification.ts';

@@ -1,5 +1,5 @@
 /** Shows a channel's verdict, and its problems with their next steps. */
-import { clusterHref } from '../browser/places.ts';
+import { clusterHref } from '../browser/routes.ts';
 import type { ChannelStatus } from '../model/api.ts';
 import { describeHealth, type HealthLabel, problemTitle } from '../model/channel-health.ts';
 import type { ChannelWatch, WatchProps } from '../model/channel-watch.ts';

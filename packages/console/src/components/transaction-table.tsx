@@ -1,7 +1,7 @@
 /** The table of transactions that the channel, key and block pages share. */
 import { authorsOf, encodeKey, nobleCrypto } from '@cairn/ledger';
 import { useMemo } from 'preact/hooks';
-import { blockHref, transactionHref } from '../browser/places.ts';
+import { blockHref, transactionHref } from '../browser/routes.ts';
 import type { WatchProps } from '../model/channel-watch.ts';
 import type { Row } from '../model/transaction-rows.ts';
 import { faultIn, isCertified } from '../model/verification.ts';

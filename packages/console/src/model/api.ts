@@ -2,7 +2,7 @@
 import { type ClusterStatus, KEY_PATTERN } from '@cairn/client';
 import { type BlockJson, isReservedId } from '@cairn/ledger';
 import type { InfoReply, TransactionReply } from '@cairn/transport';
-import { root } from '../browser/places.ts';
+import { root } from '../browser/routes.ts';
 import { readStored, removeStored, writeStored } from '../browser/tab-storage.ts';
 import { byName } from '../text/format.ts';
 

@@ -1,6 +1,6 @@
 /** Finds the blocks, transactions and keys that a query matches. */
 
-import { blockHref, keyHref, searchHref, transactionHref } from '../browser/places.ts';
+import { blockHref, keyHref, searchHref, transactionHref } from '../browser/routes.ts';
 import { countText, numberText } from '../text/format.ts';
 import {
   type ChannelInfo,

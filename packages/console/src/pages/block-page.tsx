@@ -1,6 +1,6 @@
 /** The block page: the transactions, verification results and the annotated header. */
 import { useMemo, useState } from 'preact/hooks';
-import { blockHref } from '../browser/places.ts';
+import { blockHref } from '../browser/routes.ts';
 import { ConfigSection } from '../components/config-section.tsx';
 import { type Field, Fields } from '../components/fields.tsx';
 import { useLoaded, WhenLoaded } from '../components/loading.tsx';

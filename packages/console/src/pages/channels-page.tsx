@@ -1,6 +1,6 @@
 /** Lists all channels with their block rates. Channels with problems come first. */
 import { useState } from 'preact/hooks';
-import { channelHref } from '../browser/places.ts';
+import { channelHref } from '../browser/routes.ts';
 import { Head } from '../components/fields.tsx';
 import { usePolling } from '../components/loading.tsx';
 import {

@@ -1,6 +1,6 @@
 /** The cluster page, which shows a channel's orderers as a ring diagram and as a table. */
 import { useState } from 'preact/hooks';
-import { settingsHref } from '../browser/places.ts';
+import { settingsHref } from '../browser/routes.ts';
 import { Chain } from '../components/chain.tsx';
 import { Head } from '../components/fields.tsx';
 import { Problems, shownStatus } from '../components/health.tsx';

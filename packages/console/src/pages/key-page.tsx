@@ -1,6 +1,6 @@
 /** The history of one key, newest version first. */
 
-import { type KeyStart, keyHref } from '../browser/places.ts';
+import { type KeyStart, keyHref } from '../browser/routes.ts';
 import { useLoaded, WhenLoaded } from '../components/loading.tsx';
 import { INVALID_TIME_MESSAGE, TimeJump } from '../components/time-jump.tsx';
 import { Pager, TransactionTable } from '../components/transaction-table.tsx';

@@ -1,7 +1,7 @@
 /** Signing in and out. A token is stored until the user signs out or closes the tab. */
 
 import { resetApp } from '../browser/navigation.ts';
-import { verifierHref } from '../browser/places.ts';
+import { verifierHref } from '../browser/routes.ts';
 import { useLoaded } from '../components/loading.tsx';
 import { forgetToken, hasToken, setToken, whoami } from '../model/api.ts';
 

@@ -1,6 +1,6 @@
 /** The console's page for proofs: the shared verifier, with this channel's block 0 as a default. */
 import { fromHex, type VerifiedProof } from '@cairn/ledger';
-import { blockHref, proofHref, verifierHref } from '../browser/places.ts';
+import { blockHref, proofHref, verifierHref } from '../browser/routes.ts';
 import { useLoaded } from '../components/loading.tsx';
 import { SaveGenesis } from '../components/save-button.tsx';
 import type { ChannelSummary } from '../model/api.ts';

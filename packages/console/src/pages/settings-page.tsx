@@ -1,6 +1,6 @@
 /** Shows a channel's current settings and its recent leaders. */
 import { configOf, orThrow, settingsOf } from '@cairn/ledger';
-import { blockHref } from '../browser/places.ts';
+import { blockHref } from '../browser/routes.ts';
 import { useLoaded, WhenLoaded } from '../components/loading.tsx';
 import { Time } from '../components/time.tsx';
 import type { WatchProps } from '../model/channel-watch.ts';

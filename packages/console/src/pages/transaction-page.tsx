@@ -1,6 +1,6 @@
 /** The transaction page: its state, its position, and its payload from the verified block. */
 
-import { blockHref, keyHref, verifierHref } from '../browser/places.ts';
+import { blockHref, keyHref, verifierHref } from '../browser/routes.ts';
 import { Fields } from '../components/fields.tsx';
 import { useLoaded, WhenLoaded } from '../components/loading.tsx';
 import { Payload } from '../components/payload.tsx';

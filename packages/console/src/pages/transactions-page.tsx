@@ -4,7 +4,7 @@
  */
 
 import { navigate } from '../browser/navigation.ts';
-import { channelHref, keyHref, type ListStart, listHref } from '../browser/places.ts';
+import { channelHref, keyHref, type ListStart, listHref } from '../browser/routes.ts';
 import { useLoaded, WhenLoaded } from '../components/loading.tsx';
 import { createSubmitHandler, INVALID_TIME_MESSAGE, TimeJump } from '../components/time-jump.tsx';
 import { Pager, TransactionTable } from '../components/transaction-table.tsx';

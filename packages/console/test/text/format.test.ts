@@ -8,7 +8,7 @@ import {
   placeOf,
   searchHref,
   transactionHref,
-} from '../../src/browser/places.ts';
+} from '../../src/browser/routes.ts';
 import { namesText, payloadTexts, timeText, yamlText } from '../../src/text/format.ts';
 
 test.each([

@@ -4,7 +4,7 @@ import { until } from '@cairn/test/support/until';
 import type { Bus, BusMessage } from '@cairn/transport';
 import { afterEach, describe, expect, test } from 'vitest';
 import { eventText } from '../../src/streams/event-stream.ts';
-import { LiveStates } from '../../src/streams/live-states.ts';
+import { LiveStates } from '../../src/streams/raft-status-relay.ts';
 import {
   infoOf,
   respondOn,

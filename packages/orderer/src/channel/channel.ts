@@ -46,8 +46,8 @@ import { Certification } from '../certify/certification.ts';
 import { assert } from '../errors.ts';
 import type { CommitNotice, Heartbeat } from '../frames/index.ts';
 import type { JoinRequest } from '../membership/join-requests.ts';
-import { Membership } from '../membership/membership.ts';
 import { NodeChanges } from '../membership/node-changes.ts';
+import { Membership } from '../membership/own-membership.ts';
 import {
   type ChangeOutcome,
   type SettingsChange,

@@ -1,6 +1,6 @@
 /** Transfers a channel's leadership away from this orderer, and chooses the successor. */
 import { type MemberId, NO_MEMBER, type RaftStatus } from '@cairn/raft';
-import type { Membership } from '../membership/membership.ts';
+import type { Membership } from '../membership/own-membership.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
 import type { QuorumHealth } from './quorum-health.ts';
 

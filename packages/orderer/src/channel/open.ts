@@ -35,7 +35,7 @@ import { TransactionIds } from '../blocks/transaction-ids.ts';
 import { TransactionLookup } from '../blocks/transaction-lookup.ts';
 import { VisibleBlocks } from '../blocks/visible.ts';
 import { StartError } from '../errors.ts';
-import { ownNodeOf } from '../membership/membership.ts';
+import { ownNodeOf } from '../membership/own-membership.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
 import { LeaderStatus } from '../state/leader-status.ts';
 import type { ChannelLink } from '../state/orderer-services.ts';

@@ -8,7 +8,7 @@ import type { ChannelStore } from '@cairn/store';
 import type { Channel } from '../channel/channel.ts';
 import { openChannel } from '../channel/open.ts';
 import { ChannelEndpoints } from '../endpoints/channel-endpoints.ts';
-import type { LiveStates } from '../endpoints/live-states.ts';
+import type { LiveStates } from '../endpoints/raft-status-publisher.ts';
 import type { Pruner } from '../maintenance/pruning/pruner.ts';
 import { createLink } from '../peers/channel-link.ts';
 import type { OrdererRecord } from '../peers/orderer-record.ts';

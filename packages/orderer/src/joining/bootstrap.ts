@@ -37,7 +37,7 @@ import type { ErrorCode, JoinReply } from '@cairn/transport';
 import { damageIn, unlessDamaged } from '../blocks/damage.ts';
 import { orNull } from '../errors.ts';
 import type { FetchResult } from '../fetch-result.ts';
-import { mismatchedKeyIn } from '../membership/membership.ts';
+import { mismatchedKeyIn } from '../membership/own-membership.ts';
 import { sentenceOf } from '../order/submissions/reply-writer.ts';
 import { type Identity, ownNodeIn } from '../state/channel-record.ts';
 import { InvitedChannels, type InvitedChannelsDependencies } from './invited-channels.ts';

@@ -8,7 +8,7 @@ import { type Crypto, decodeGenesis, equalBytes, LedgerError } from '@cairn/ledg
 import type { Store } from '@cairn/store';
 import { StartError } from '../errors.ts';
 import type { Identity } from '../state/channel-record.ts';
-import { mismatchedKeyIn } from './membership.ts';
+import { mismatchedKeyIn } from './own-membership.ts';
 
 export interface Pin {
   readonly name: string;

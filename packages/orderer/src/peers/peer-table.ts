@@ -13,7 +13,7 @@ import { type ChannelConfig, type ConfigAt, decodeGenesis, equalBytes } from '@c
 import { getOrCreate } from '@cairn/platform';
 import type { Channel } from '../channel/channel.ts';
 import { orNull } from '../errors.ts';
-import { keyIn } from '../membership/membership.ts';
+import { keyIn } from '../membership/own-membership.ts';
 import type { OrdererRecord } from './orderer-record.ts';
 import { Peer, peerIdOf } from './peer.ts';
 

@@ -1,6 +1,6 @@
 import { rejection } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
-import { resultOfRejection, verdictOf } from '../../src/submit/verdict.ts';
+import { resultOfRejection, verdictOf } from '../../src/submit/retry-decision.ts';
 import { receiptOf } from '../support/scripted-orderer.ts';
 
 const rejected = (code: Parameters<typeof rejection>[0], details = {}) =>

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { SharedPage } from '../../../src/monitoring/metrics/shared-page.ts';
+import { SharedPage } from '../../../src/monitoring/metrics/render-throttle.ts';
 
 test('concurrent scrapes share one metrics page, and the next page is delayed by nine times the render time', async () => {
   let made = 0;
