@@ -21,13 +21,13 @@ const dist = fileURLToPath(new URL('./dist', import.meta.url));
 const folder = join(dist, 'bundle');
 const KEPT_MS = 7 * 24 * 3_600_000;
 
-/** Modules name files relative to themselves: these are found from the new place, too. */
-const keepPlaces = {
-  name: 'keep-places',
+/** Modules name files relative to themselves: these are found from the new location, too. */
+const keepModuleUrls = {
+  name: 'keep-module-urls',
   transform(code, id) {
     if (!code.includes('import.meta.url')) return null;
-    const place = JSON.stringify(relative(folder, id));
-    return code.replaceAll('import.meta.url', `new URL(${place}, import.meta.url).href`);
+    const modulePath = JSON.stringify(relative(folder, id));
+    return code.replaceAll('import.meta.url', `new URL(${modulePath}, import.meta.url).href`);
   },
 };
 
@@ -71,7 +71,7 @@ const bundle = await rolldown({
   tsconfig: false,
   // A part of it is native code.
   external: ['lmdb'],
-  plugins: [keepPlaces, requireHttp],
+  plugins: [keepModuleUrls, requireHttp],
   logLevel: 'silent',
 });
 const { output } = await bundle.generate({

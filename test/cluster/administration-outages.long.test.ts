@@ -172,7 +172,7 @@ test('a verified removal justifies deleting a copy that missed it, until the cha
     expect(await completeRemoval(next!, {}, context)).toEqual(['a', 'b']);
     await cluster.start('c');
     expect(await planLeave('audit', ['c'], {}, context)).toMatchObject({
-      deletions: [{ standing: 'channelRemoved' }],
+      deletions: [{ status: 'channelRemoved' }],
       loss: null,
     });
     await expect(planRecovery('audit', { force: false }, context)).rejects.toThrow('was removed');

@@ -43,7 +43,7 @@ export async function judgeVectors(page: Page): Promise<[string, boolean][]> {
     await inputOf(page, 'Proof').setInputFiles(
       group.map(({ proof }, at) => fileOf(`${at}`, proof)),
     );
-    const headings = page.locator('.verdict');
+    const headings = page.locator('.proof-result');
     await headings.nth(group.length - 1).waitFor();
     for (const [at, text] of (await headings.allTextContents()).entries()) {
       verdicts.set(group[at]!, text.startsWith('✓'));

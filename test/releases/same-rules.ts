@@ -1,7 +1,7 @@
 /** Compares the verdicts of two releases on the same blocks. */
 import {
   type ChainState,
-  type ChainVerdict,
+  type ChainValidity,
   type Crypto,
   encodeKey,
   genesisBlock,
@@ -19,7 +19,7 @@ export type Validator = (
   crypto: Crypto,
   state: ChainState | null,
   bytes: Uint8Array,
-) => ChainVerdict;
+) => ChainValidity;
 
 /** Fast and deterministic. */
 export const crypto = keyedHashCrypto;
@@ -65,7 +65,7 @@ export interface Comparison {
  * not a real difference, because a field cannot be set until every member supports it (see
  * `orderer/src/release.ts`).
  */
-const hasNewField = (then: ChainVerdict): boolean =>
+const hasNewField = (then: ChainValidity): boolean =>
   !then.ok && / has an unknown field /.test(then.message);
 
 /** Validates each block with both releases. The chain grows only by blocks that both accept. */

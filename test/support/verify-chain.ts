@@ -1,7 +1,7 @@
 /** Verifies a complete chain of blocks, as an auditor would. */
 import {
   type ChainState,
-  type ChainVerdict,
+  type ChainValidity,
   type Crypto,
   GENESIS_NUMBER,
   verifyNext,
@@ -12,7 +12,7 @@ export function verifyChain(
   crypto: Crypto,
   blocks: Iterable<Uint8Array>,
   start: ChainState | null = null,
-): ChainVerdict {
+): ChainValidity {
   let state = start;
   for (const bytes of blocks) {
     const step = verifyNext(crypto, state, bytes);

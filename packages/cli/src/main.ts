@@ -25,8 +25,8 @@ function namesForCompletion(
   kind: NameKind,
   directory = environment.CAIRN_DIR,
 ): readonly string[] {
-  const place = localClusterDirectory({ ...environment, CAIRN_DIR: directory });
-  const cluster = readClusterFile(clusterDirectoryAt(place));
+  const path = localClusterDirectory({ ...environment, CAIRN_DIR: directory });
+  const cluster = readClusterFile(clusterDirectoryAt(path));
   if (cluster === null) return [];
   return kind === 'channels' ? cluster.channels : cluster.orderers.map(({ name }) => name);
 }

@@ -263,8 +263,8 @@ describe('a missing or invalid value is rejected with its key and line', () => {
     writeFileSync(path, text);
     const readers: Record<string, (path: string) => unknown> = {
       'change.yaml': readChangeFile,
-      'a.yaml': (place) => parseChannelFile(place, readTextOrFail(place)),
-      'http-users.json': (place) => readHttpUsers(clusterDirectoryAt(dirname(place))),
+      'a.yaml': (directory) => parseChannelFile(directory, readTextOrFail(directory)),
+      'http-users.json': (directory) => readHttpUsers(clusterDirectoryAt(dirname(directory))),
       'receipt.json': readReceipt,
     };
     await expect(async () => await readers[file]!(path)).rejects.toThrow(sentence);

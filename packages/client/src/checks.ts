@@ -136,11 +136,11 @@ const createEndCheck = (...names: readonly string[]): Check =>
 
 const createStartCheck = (...names: readonly string[]): Check =>
   createCheck(
-    (value) => isPlace(value) || createEndCheck(...names)(value) === null,
+    (value) => isBlockPosition(value) || createEndCheck(...names)(value) === null,
     `a block number or one of ${names.join(', ')}, or { number, hash } of the last block processed`,
   );
 
-function isPlace(value: unknown): boolean {
+function isBlockPosition(value: unknown): boolean {
   const { number, hash, channelId } = Object(value) as Partial<Record<keyof Place, unknown>>;
   const isHash = (text: unknown) => typeof text === 'string' && /^[0-9a-f]{64}$/.test(text);
   return isCount(number) && isHash(hash) && (channelId === undefined || isHash(channelId));

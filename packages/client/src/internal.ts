@@ -41,4 +41,4 @@ export {
 } from './verify/copies.ts';
 export { addHandovers } from './verify/proof-endings.ts';
 export { TreeSource } from './verify/tree-source.ts';
-export { parseState, trustIn } from './verify/verify-proof.ts';
+export { parseState, trustFromGenesis } from './verify/verify-proof.ts';

@@ -236,17 +236,17 @@ describe('resuming from a position in the old channel', () => {
     const old = ledgerOf(9, 1_700_000_000_000);
     serveReads(world, serveLeaderInfo(world, channel));
     const client = world.client.channel(CHANNEL);
-    const placeIn = ({ blocks }: SampleChannel, number: number) => ({
+    const positionIn = ({ blocks }: SampleChannel, number: number) => ({
       number,
       hash: Buffer.from(blocks[number]!.hash).toString('hex'),
     });
-    const same = await readAll(world, client.blocks({ from: placeIn(channel, 3) }));
+    const same = await readAll(world, client.blocks({ from: positionIn(channel, 3) }));
     expect(same).toEqual({ numbers: [4, 5] });
     for (const number of [3, 8]) {
-      const { error } = await readAll(world, client.follow({ from: placeIn(old, number) }));
+      const { error } = await readAll(world, client.follow({ from: positionIn(old, number) }));
       expect(error).toMatchObject({ code: 'CHANNEL_MISMATCH' });
     }
-    const named = { ...placeIn(old, 3), channelId: old.channelId };
+    const named = { ...positionIn(old, 3), channelId: old.channelId };
     const { error } = await readAll(world, client.follow({ from: named }));
     expect(error?.message).toContain(old.channelId);
     expect(error?.message).toContain(channel.channelId);
@@ -309,8 +309,15 @@ test('a transaction is not reported as unknown just because one orderer has not 
   let height = 5;
   ordererBus.subscribe(subjectsOf().transaction(CHANNEL), ({ payload, reply }) => {
     const id = utf8Decode(payload);
-    const place = height > 7 ? { state: 'committed', block: 7, index: 0 } : { state: 'unknown' };
-    const response = { status: 200, channel: CHANNEL, channelId: CHANNEL_ID, id, height, ...place };
+    const position = height > 7 ? { state: 'committed', block: 7, index: 0 } : { state: 'unknown' };
+    const response = {
+      status: 200,
+      channel: CHANNEL,
+      channelId: CHANNEL_ID,
+      id,
+      height,
+      ...position,
+    };
     ordererBus.publish(reply!, new TextEncoder().encode(JSON.stringify(response)));
   });
   submit(world, { id: 'a' });

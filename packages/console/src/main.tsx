@@ -8,10 +8,10 @@ import {
   channelHref,
   channelsHref,
   clusterHref,
-  type Place,
-  placeOf,
   proofHref,
+  type Route,
   root,
+  routeOf,
   searchHref,
   settingsHref,
 } from './browser/routes.ts';
@@ -59,7 +59,7 @@ function Root() {
   if (fault !== undefined) return null;
   const filter = findIgnoredFilter(path);
   if (filter !== undefined) return <UnsupportedFilter name={filter} />;
-  return <Console key={starts} place={placeOf(path)} />;
+  return <Console key={starts} route={routeOf(path)} />;
 }
 
 const UnsupportedFilter = ({ name }: { readonly name: string }) => (
@@ -74,7 +74,7 @@ const UnsupportedFilter = ({ name }: { readonly name: string }) => (
   </Layout>
 );
 
-function Console({ place }: { readonly place: Place }) {
+function Console({ route }: { readonly route: Route }) {
   const channels = useLoaded('channels', async () => {
     const found = await listChannels();
     // Treat an empty list as an error so that it is retried: the orderers may still be starting.
@@ -86,12 +86,12 @@ function Console({ place }: { readonly place: Place }) {
   }
   // Render the transactions page without waiting for the list of channels, which needs replies from
   // all orderers.
-  const isEarly = channels.state === 'loading' && place.page === 'channel';
+  const isEarly = channels.state === 'loading' && route.page === 'channel';
   if (channels.state !== 'loaded' && !isEarly) return <Layout>{waitingFor(channels)}</Layout>;
   const found = channels.state === 'loaded' ? channels.value : [];
-  if (place.page === 'channels') return <AllChannels channels={found} />;
-  const name = 'channel' in place ? place.channel : longestChannelOf(found);
-  return <WithChannel key={name} name={name} channels={found} place={place} />;
+  if (route.page === 'channels') return <AllChannels channels={found} />;
+  const name = 'channel' in route ? route.channel : longestChannelOf(found);
+  return <WithChannel key={name} name={name} channels={found} route={route} />;
 }
 
 /** The page layout. The header shows the console's name, `bar`, the signed-in user and `tabs`. */
@@ -146,7 +146,7 @@ function longestChannelOf(channels: readonly ChannelSummary[]): string {
 }
 
 type ChannelList = { readonly channels: readonly ChannelSummary[] };
-type ChannelProps = ChannelList & { readonly place: Place };
+type ChannelProps = ChannelList & { readonly route: Route };
 
 function WithChannel({ name, ...props }: ChannelProps & { readonly name: string }) {
   const info = useLoaded(name, () => channelInfo(name));
@@ -177,12 +177,12 @@ function ChannelSelector({ name, channels }: ChannelList & { readonly name: stri
   );
 }
 
-function ChannelPages({ info, channels, place }: ChannelProps & { readonly info: ChannelInfo }) {
+function ChannelPages({ info, channels, route }: ChannelProps & { readonly info: ChannelInfo }) {
   const [, redraw] = useState(0);
   const watch = useMemo(() => new ChannelWatch(info, () => redraw((count) => count + 1)), [info]);
   useEffect(() => watch.start(), [watch]);
   useDroppedFiles(() => navigate(proofHref(info.channel)));
-  useTitle(titleOf(place, info.channel));
+  useTitle(titleOf(route, info.channel));
   const bar = (
     <>
       <ChannelSelector name={info.channel} channels={channels} />
@@ -191,9 +191,9 @@ function ChannelPages({ info, channels, place }: ChannelProps & { readonly info:
     </>
   );
   return (
-    <Layout bar={bar} tabs={<Tabs channel={info.channel} place={place} />}>
+    <Layout bar={bar} tabs={<Tabs channel={info.channel} route={route} />}>
       <CertifiedFault watch={watch} />
-      <Page place={place} watch={watch} channels={channels} />
+      <Page route={route} watch={watch} channels={channels} />
     </Layout>
   );
 }
@@ -205,32 +205,32 @@ const tabs = [
   ['Verify a proof', proofHref, ['proof']],
 ] as const;
 
-const Tabs = ({ channel, place }: { readonly channel: string; readonly place: Place }) => (
+const Tabs = ({ channel, route }: { readonly channel: string; readonly route: Route }) => (
   <nav class="tabs" aria-label="Views">
     {tabs.map(([name, hrefOf, pages]) => (
-      <a key={name} href={hrefOf(channel)} aria-current={pages.some((page) => page === place.page)}>
+      <a key={name} href={hrefOf(channel)} aria-current={pages.some((page) => page === route.page)}>
         {name}
       </a>
     ))}
   </nav>
 );
 
-function titleOf(place: Place, channel: string): string {
-  if (place.page === 'block') return `Block ${place.number} of ${channel}`;
-  if (place.page === 'key') return `History of ${place.name}`;
-  return place.page === 'transaction' ? `Transaction ${place.id}` : channel;
+function titleOf(route: Route, channel: string): string {
+  if (route.page === 'block') return `Block ${route.number} of ${channel}`;
+  if (route.page === 'key') return `History of ${route.name}`;
+  return route.page === 'transaction' ? `Transaction ${route.id}` : channel;
 }
 
-function Page({ place, watch, channels }: ChannelProps & WatchProps) {
-  switch (place.page) {
+function Page({ route, watch, channels }: ChannelProps & WatchProps) {
+  switch (route.page) {
     case 'home':
       return <TransactionsPage watch={watch} start={{ kind: 'live' }} />;
     case 'channel':
-      return <TransactionsPage watch={watch} start={place.start} />;
+      return <TransactionsPage watch={watch} start={route.start} />;
     case 'key':
-      return <KeyPage watch={watch} name={place.name} start={place.start} />;
+      return <KeyPage watch={watch} name={route.name} start={route.start} />;
     case 'search':
-      return <SearchPage watch={watch} query={place.query} channels={channels} />;
+      return <SearchPage watch={watch} query={route.query} channels={channels} />;
     case 'cluster':
       return <ClusterPage watch={watch} />;
     case 'settings':
@@ -238,9 +238,9 @@ function Page({ place, watch, channels }: ChannelProps & WatchProps) {
     case 'proof':
       return <ProofPage watch={watch} channels={channels} />;
     case 'block':
-      return <BlockPage watch={watch} number={place.number} />;
+      return <BlockPage watch={watch} number={route.number} />;
     case 'transaction':
-      return <TransactionPage watch={watch} id={place.id} channels={channels} />;
+      return <TransactionPage watch={watch} id={route.id} channels={channels} />;
     default:
       return (
         <h1 class="page">

@@ -144,7 +144,7 @@ export class OnlineBackups implements Backups {
 
 /**
  * A request cannot choose an arbitrary path. The sender must have created an empty directory with
- * the name of an unfinished backup, which takes write access to that place on this machine.
+ * the name of an unfinished backup, which takes write access to that location on this machine.
  */
 const isPrepared = (path: string): boolean =>
   isAbsolute(path) && isUnfinishedBackup(path) && namesIn(path).length === 0;

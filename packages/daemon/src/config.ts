@@ -161,7 +161,7 @@ export function settingsInUse(path: string, environment: Environment): readonly 
 
 const environmentOverrides = (file: string, environment: Environment): SettingOverrides => ({
   apply: (value) => withEnvironment(requireMap(file, value), environment),
-  placeOf: (at) => {
+  locationOf: (at) => {
     const isThere = ({ path }: Setting): boolean => path.every((key, depth) => at[depth] === key);
     const given = ordererSettings.find(
       (setting) => isThere(setting) && variableIn(environment, setting.variable) !== undefined,

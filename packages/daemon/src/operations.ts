@@ -16,7 +16,7 @@ import {
 } from '@cairn/http';
 import { isName, utf8Decode } from '@cairn/ledger';
 import { type Health, type Readiness, STARTING_MESSAGE } from '@cairn/orderer';
-import { type Metrics, SharedPage } from '@cairn/orderer/metrics';
+import { type Metrics, MetricsRenderThrottle } from '@cairn/orderer/metrics';
 import { commitHash, version } from '@cairn/platform/version';
 import { CairnError, parseJson } from '@cairn/transport';
 import { Hono } from 'hono';
@@ -50,7 +50,7 @@ export function operationsApp(options: OperationsOptions): Hono<ServerEnvironmen
   const { ordererName, state, metrics, log } = options;
   const startupMessage = (): string => state.check?.message ?? STARTING_MESSAGE;
   const app = new Hono<ServerEnvironment>();
-  const metricsPage = new SharedPage(() => metrics.render());
+  const metricsPage = new MetricsRenderThrottle(() => metrics.render());
   app.get('/livez', () => json(200, { live: true }));
   app.get('/readyz', ({ req }) => {
     const { running, check } = state;

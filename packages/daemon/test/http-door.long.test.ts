@@ -299,8 +299,8 @@ describe('queries over HTTP return', () => {
         return transactionReplySchema.parse(json);
       };
       // A majority has the transaction, but the queried orderer may not have it yet.
-      const place = { id, state: 'committed', block: receipt.block };
-      await expect.poll(reply, { timeout: 5_000 }).toMatchObject(place);
+      const position = { id, state: 'committed', block: receipt.block };
+      await expect.poll(reply, { timeout: 5_000 }).toMatchObject(position);
     }
     expect((await get(channel('/transactions/never'))).json.state).toBe('unknown');
     expectRejected(await get(channel('/transactions/two%20words')), 400, 'BAD_ID');

@@ -30,11 +30,11 @@ test('no thread starts until a signature must be verified', async () => {
 test.each([
   ['with', sodiumPath],
   ['without', () => null],
-])('the threads give the same verdicts as the main thread %s libsodium', async (_, findSodium) => {
+])('the threads give the same results as the main thread %s libsodium', async (_, findSodium) => {
   threads = new SignatureThreads(1, { findSodium });
-  const flipped = Array.from({ length: 64 }, (_, place) => ({
+  const flipped = Array.from({ length: 64 }, (_, position) => ({
     ...good,
-    signature: good.signature.map((byte, at) => (at === place ? byte ^ (1 << (at % 8)) : byte)),
+    signature: good.signature.map((byte, at) => (at === position ? byte ^ (1 << (at % 8)) : byte)),
   }));
   const all = [good, bad, signedMessage(''), ...flipped];
   const verifier = nodeCrypto.createVerifier(signer.publicKey);

@@ -64,7 +64,7 @@ import { streamRoutes } from './routes/stream-routes.ts';
 import { submitRoute } from './routes/submit-route.ts';
 import { transactionEventsRoute } from './routes/transaction-events-route.ts';
 import { whoamiRoute } from './routes/whoami-route.ts';
-import { LiveStates } from './streams/raft-status-relay.ts';
+import { RaftStatusRelay } from './streams/raft-status-relay.ts';
 import { StreamMemory } from './streams/stream-memory.ts';
 
 export interface GatewayOptions {
@@ -115,7 +115,7 @@ export class Gateway {
   readonly app: Hono<ServerEnvironment>;
   readonly #streams = new Map<() => void, string | undefined>();
   readonly #users: HttpUsers;
-  readonly #liveStates: LiveStates;
+  readonly #raftStatusRelay: RaftStatusRelay;
   readonly #usersTimer: NodeJS.Timeout;
 
   constructor(options: GatewayOptions) {
@@ -140,13 +140,13 @@ export class Gateway {
     const { prefix, user } = subjects;
     const ports = { clock: realClock, random: realRandom, crypto: fastestCrypto() };
     const client = createClient(bus, { ...ports, prefix, user: user ?? undefined });
-    this.#liveStates = new LiveStates(bus, subjects, realClock);
+    this.#raftStatusRelay = new RaftStatusRelay(bus, subjects, realClock);
     this.app = createApp(options, {
       client,
       isLoginRejected: () => bus.isLoginRejected === true,
       channels: new ChannelClientCache(client, orderer, options.pinnedIdOf),
       ...createSurveys(options),
-      liveStates: this.#liveStates,
+      raftStatusRelay: this.#raftStatusRelay,
       streams: this.#streams,
       streamShares: new HardQuota(streamsMax),
       streamMemory: new StreamMemory(),
@@ -168,7 +168,7 @@ export class Gateway {
   close(): void {
     clearInterval(this.#usersTimer);
     this.#endStreams();
-    this.#liveStates.close();
+    this.#raftStatusRelay.close();
   }
 
   /** Ends the streams whose token has expired, or whose signing key was withdrawn. */

@@ -50,9 +50,9 @@ function operationOf(route: Route): Json {
   };
 }
 
-function parameterOf({ name, in: place, description, schema }: RouteParameter): Json {
+function parameterOf({ name, in: location, description, schema }: RouteParameter): Json {
   const required = !schema.safeParse(undefined).success;
-  return { name, in: place, description, required, schema: schemaOf(schema) };
+  return { name, in: location, description, required, schema: schemaOf(schema) };
 }
 
 function contentOf(schemas: Route['content']): Json {

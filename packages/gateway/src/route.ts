@@ -6,7 +6,7 @@ import type { z } from 'zod';
 import type { HttpUsers } from './access/http-users.ts';
 import type { Identity } from './access/identity.ts';
 import type { ChannelClientCache } from './channels.ts';
-import type { LiveStates } from './streams/raft-status-relay.ts';
+import type { RaftStatusRelay } from './streams/raft-status-relay.ts';
 import type { StreamMemory } from './streams/stream-memory.ts';
 
 export interface RouteParameter {
@@ -49,7 +49,7 @@ export interface RouteContext {
   readonly listChannels: () => Promise<readonly InfoReply[]>;
   readonly surveyCluster: () => Promise<ClusterStatus>;
   readonly surveyChannel: (channel: ChannelClient) => Promise<ChannelStatus>;
-  readonly liveStates: LiveStates;
+  readonly raftStatusRelay: RaftStatusRelay;
   /** For each open event stream, the function that closes it and its Authorization header. */
   readonly streams: Map<() => void, string | undefined>;
   readonly streamShares: HardQuota;

@@ -177,14 +177,14 @@ describe('a quoted Idempotency-Key', () => {
     respondOn(served.orderers, subjects.transaction(channel), ({ payload }) => {
       const id = Buffer.from(payload).toString();
       const state = id === known ? 'committed' : 'unknown';
-      const place = { block: 1, index: 0, blockHash: 'cd'.repeat(32) };
-      return { ...common, id, state, height: 5, ...(id === known && place) };
+      const position = { block: 1, index: 0, blockHash: 'cd'.repeat(32) };
+      return { ...common, id, state, height: 5, ...(id === known && position) };
     });
     respondOn(served.orderers, subjects.batch(channel), ({ payload }) => {
       const id = /"?payment-17"?/.exec(Buffer.from(payload).toString('latin1'))![0];
       ids.push(id);
-      const place = { block: 1, index: 0, blockHash: 'cd'.repeat(32) };
-      return { ...common, id, ...place, duplicate: id === known };
+      const position = { block: 1, index: 0, blockHash: 'cd'.repeat(32) };
+      return { ...common, id, ...position, duplicate: id === known };
     });
     return ids;
   }

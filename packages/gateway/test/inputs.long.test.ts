@@ -29,7 +29,7 @@ beforeAll(async () => {
 });
 afterAll(() => served.close().then(ledger.close));
 
-type Input = readonly (readonly [place: RouteParameter['in'], name: string, value: string])[];
+type Input = readonly (readonly [location: RouteParameter['in'], name: string, value: string])[];
 
 /** The parameters and the body without which a request would fail or wait. */
 const required: Readonly<Record<string, Input>> = {
@@ -59,8 +59,8 @@ async function observe(route: Route, input: Input): Promise<string> {
   const kept = required[route.operationId]?.filter(
     ([, name]) => !input.some((each) => each[1] === name),
   );
-  for (const [place, name, value] of [...(kept ?? []), ...input]) {
-    (place === 'query' ? url.searchParams : headers).append(name, value);
+  for (const [location, name, value] of [...(kept ?? []), ...input]) {
+    (location === 'query' ? url.searchParams : headers).append(name, value);
   }
   observed.requests.length = 0;
   const response = await fetch(url, { method: route.method, headers, body: bodyOf(route) });
@@ -120,17 +120,21 @@ const inputsOf = ({ parameters = [] }: Route) => parameters.filter((each) => eac
 
 describe.each(routes.filter((route) => inputsOf(route).length > 0))('$operationId', (route) => {
   test.each(inputsOf(route))('uses $name, and rejects two different values', async (parameter) => {
-    const { name, in: place } = parameter;
+    const { name, in: location } = parameter;
     const probe = probes[`${route.operationId} ${name}`] ?? probes[name];
     if (probe === undefined) throw new Error(`Add a probe that shows the effect of ${name}.`);
     const [value, effect, other, needed = []] = probe;
     const without = await observe(route, needed);
     if (needed.length === 0) expect(without).toMatch(/^200 /);
-    const seen = await observe(route, [...needed, [place, name, value]]);
+    const seen = await observe(route, [...needed, [location, name, value]]);
     expect(effect.test(seen), seen.slice(0, 300)).toBe(!effect.test(without));
     // W3C Trace Context forbids rejecting a request because of its trace headers.
     if (other === '') return;
-    const repeated = await observe(route, [...needed, [place, name, other], [place, name, value]]);
+    const repeated = await observe(route, [
+      ...needed,
+      [location, name, other],
+      [location, name, value],
+    ]);
     expect(repeated).toMatch(/^400 /);
   });
 });

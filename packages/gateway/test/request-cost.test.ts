@@ -5,8 +5,8 @@ import { expect, onTestFinished, test } from 'vitest';
 import { infoOf, respondOn, serveGateway, subjects } from './support/served-gateway.ts';
 
 const [channel, channelId, blockHash] = ['mychannel', 'ab'.repeat(32), 'cd'.repeat(32)];
-const place = { block: 1, index: 0, blockHash, duplicate: false };
-const receipt = { status: 200, channel, channelId, id: 'payment-17', ...place };
+const position = { block: 1, index: 0, blockHash, duplicate: false };
+const receipt = { status: 200, channel, channelId, id: 'payment-17', ...position };
 
 /** The counts include this test's client. Lower the limits when a change saves work. */
 const PROMISES_MAX = 35;

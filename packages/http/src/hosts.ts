@@ -31,7 +31,7 @@ export function hostNameOf(header: string): string | null {
 }
 
 export class AllowedHosts {
-  readonly #verdicts = new Map<string, boolean>();
+  readonly #results = new Map<string, boolean>();
   readonly #names: ReadonlySet<string>;
   /** The suffixes of the wildcard entries, including the leading dot. */
   readonly #suffixes: readonly string[];
@@ -44,7 +44,7 @@ export class AllowedHosts {
 
   /** Checks the value of a Host header, with or without a port. */
   has(header: string): boolean {
-    return getOrCreate(this.#verdicts, header, () => this.#isAllowed(header), CACHED_HOSTS_MAX);
+    return getOrCreate(this.#results, header, () => this.#isAllowed(header), CACHED_HOSTS_MAX);
   }
 
   #isAllowed(header: string): boolean {

@@ -47,10 +47,10 @@ test.each<[string, Chain, RegExp]>([
     /^broken: .*secp256k1/,
   ],
 ])('a renewal with %s is judged', (_, chain, expected) => {
-  const verdicts = findChainDefects(chain, previous).map(
+  const results = findChainDefects(chain, previous).map(
     ({ isBroken, reason }) => `${isBroken ? 'broken' : 'doubtful'}: ${reason}`,
   );
-  expect(verdicts.join()).toMatch(expected);
+  expect(results.join()).toMatch(expected);
 });
 
 test('a self-signed certificate has no defect', () => {

@@ -121,19 +121,19 @@ describe('an HTTPS listener', () => {
       { ...listener, certificate: new Certificate(files), ...options },
     );
     onTestFinished(() => server.close());
-    const place = { host: '127.0.0.1', port: server.port };
+    const address = { host: '127.0.0.1', port: server.port };
     const statusOf = (headers = {}) =>
       new Promise((resolve, reject) => {
-        const options = { ...place, ca, headers, servername: '', agent: false };
+        const options = { ...address, ca, headers, servername: '', agent: false };
         get(options, (response) => resolve(response.resume().statusCode)).on('error', reject);
       });
     const open = async () => {
-      const socket = connect(place).resume();
+      const socket = connect(address).resume();
       const closed = new Promise((resolve) => socket.on('error', () => {}).on('close', resolve));
       await once(socket, 'connect');
       return { socket, closed };
     };
-    return { server, place, statusOf, open };
+    return { server, address, statusOf, open };
   }
 
   test('checks the host, reports early rejections, and survives plain HTTP', async () => {
@@ -164,10 +164,10 @@ describe('an HTTPS listener', () => {
   });
 
   test('does not wait for unused connections at shutdown', async () => {
-    const { server, place, open } = await serve({ headersTimeoutMs: 3_600_000 });
+    const { server, address, open } = await serve({ headersTimeoutMs: 3_600_000 });
     const stalled = await open();
     stalled.socket.write(Buffer.of(0x16, 3, 1));
-    const unused = connectTls({ ...place, ca }).on('error', () => {});
+    const unused = connectTls({ ...address, ca }).on('error', () => {});
     await once(unused.resume(), 'session');
     // The deadline that closes all connections never fires.
     vi.useFakeTimers({ toFake: ['setTimeout'] });

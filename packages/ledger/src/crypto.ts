@@ -2,7 +2,7 @@
  * The interface to the ledger's cryptographic functions, SHA-256 and Ed25519.
  *
  * There are two implementations: the portable `nobleCrypto` in this file, and one based on
- * Node.js. They must return the same bytes and verdicts for every input, including malicious
+ * Node.js. They must return the same bytes and results for every input, including malicious
  * input. Ed25519 libraries disagree on edge cases, so both implementations apply these rules:
  * - A key must be canonical, torsion-free and not of small order (`checkPublicKey`, once per key).
  * - A signature must be 64 bytes with S < L and a canonical R (`isCanonicalSignature`), and R must

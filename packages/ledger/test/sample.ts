@@ -34,7 +34,7 @@ import { nodeCrypto } from '@cairn/platform';
 
 /**
  * Many times faster than `nobleCrypto`. `test/vectors` and the platform's tests check that both
- * return the same bytes and verdicts.
+ * return the same bytes and results.
  */
 export const crypto = nodeCrypto;
 

@@ -34,7 +34,7 @@ import type { Channel } from './channel/channel.ts';
 import { TurnScheduler } from './channel/turn-scheduler.ts';
 import { Operators } from './endpoints/operators.ts';
 import { serveOrderer } from './endpoints/orderer-endpoints.ts';
-import { LiveStates } from './endpoints/raft-status-publisher.ts';
+import { RaftStatusPublisher } from './endpoints/raft-status-publisher.ts';
 import { ChannelRegistry, PENDING_WORK_GRACE_MS, waitUntil } from './hosting/channel-registry.ts';
 import type { SharedComponents } from './hosting/hosted-channel.ts';
 import { KeepAlive } from './hosting/keep-alive.ts';
@@ -275,7 +275,7 @@ export class Orderer {
       pacer,
       pruner: new Pruner(record, pacer, this.#options.archive),
       peers: new Peers(record),
-      liveStates: new LiveStates(record),
+      raftStatusPublisher: new RaftStatusPublisher(record),
       ticker: new Ticker({
         clock,
         isIdle: () => turns.isIdle,
@@ -423,11 +423,13 @@ export class Orderer {
     }
     peers.begin();
     store.resumeDeletions();
-    for (const place of store.channels()) {
+    for (const catalogEntry of store.channels()) {
       this.#keepAlive.noteStep();
-      this.#registry.open(place.channelId);
-      if (this.whyUnopened(place.name)?.code !== 'DATA_DAMAGED') continue;
-      this.bootstrap.rebuild(place, () => logOf(place.name).warn({}, STATE_REBUILT_MESSAGE));
+      this.#registry.open(catalogEntry.channelId);
+      if (this.whyUnopened(catalogEntry.name)?.code !== 'DATA_DAMAGED') continue;
+      this.bootstrap.rebuild(catalogEntry, () =>
+        logOf(catalogEntry.name).warn({}, STATE_REBUILT_MESSAGE),
+      );
     }
     this.#scrub.start();
     this.#endpoints = serveOrderer({
@@ -455,13 +457,13 @@ export class Orderer {
   /** Runs the orderer-wide tasks for `steps` intervals of 100 ms. */
   #tick(lateMs: number, steps: number): void {
     const { telemetry, diskReserve, diskGrowth } = this.#record;
-    const { peers, liveStates, pruner, pacer } = this.#shared;
+    const { peers, raftStatusPublisher, pruner, pacer } = this.#shared;
     telemetry.ticked?.(lateMs);
     this.#keepAlive.noteTick();
     this.#isCatchingUp = null;
     for (let step = 0; step < steps; step++) {
       peers.tick();
-      liveStates.tick();
+      raftStatusPublisher.tick();
       this.#leaderTransfers.tick();
       this.#repairs.tick();
       pruner.tick();
@@ -512,12 +514,12 @@ export class Orderer {
 
   #close(done: () => void): void {
     const { ports, diskReserve, diskGrowth, turns } = this.#record;
-    const { ticker, endpointServices, liveStates, peers } = this.#shared;
+    const { ticker, endpointServices, raftStatusPublisher, peers } = this.#shared;
     ticker.stop();
     this.#registry.closeAll();
     this.#endpoints?.close();
     endpointServices.slices.close();
-    liveStates.close();
+    raftStatusPublisher.close();
     peers.close();
     ports.bus.flush();
     if (!diskReserve.isSpent) diskGrowth.store();

@@ -45,7 +45,7 @@ test.each([1, 2])('an idle channel behaves the same without quiet heartbeats, se
   expect(historyOfIdleChannel(seed)).toEqual(fast);
 });
 
-test("comparing an archived block with the local one gives the Merkle tree's verdict", () => {
+test("comparing an archived block with the local one gives the Merkle tree's result", () => {
   const cluster = new MemoryCluster({ seed: 1, orderers: 1 });
   cluster.start();
   const { blocks } = cluster.channelOf(cluster.awaitLeader());

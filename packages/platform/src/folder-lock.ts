@@ -107,9 +107,9 @@ function createShortPath(folder: string, name: string): { readonly path: string;
   // Fall back to /tmp if the path would be too long. On macOS, the path of the temporary directory
   // alone takes 48 bytes.
   const fits = Buffer.byteLength(join(tmpdir(), 'cairn-random/f', name)) <= SOCKET_PATH_BYTES_MAX;
-  const place = mkdtempSync(join(fits ? tmpdir() : '/tmp', 'cairn-'));
-  symlinkSync(absolute(folder), join(place, 'f'));
-  return { path: join(place, 'f', name), end: () => rmSync(place, { recursive: true }) };
+  const directory = mkdtempSync(join(fits ? tmpdir() : '/tmp', 'cairn-'));
+  symlinkSync(absolute(folder), join(directory, 'f'));
+  return { path: join(directory, 'f', name), end: () => rmSync(directory, { recursive: true }) };
 }
 
 /** Other users of a shared directory must be able to connect, to see that this process is alive. */

@@ -4,7 +4,7 @@
  *
  * The results are identical. Ed25519 signatures are deterministic, and libsodium checks the same
  * equation as the ledger. It rejects the identity as R, so `nodeCrypto` decides that case.
- * test/vectors/ed25519.test.ts holds every implementation to the same verdicts.
+ * test/vectors/ed25519.test.ts holds every implementation to the same results.
  */
 import { createRequire } from 'node:module';
 import { type Crypto, hasIdentityR, isCanonicalSignature, SIGNATURE_BYTES } from '@cairn/ledger';

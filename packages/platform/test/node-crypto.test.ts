@@ -8,7 +8,7 @@ const seed = fc.uint8Array({ minLength: 32, maxLength: 32 });
 const signature = fc.uint8Array({ minLength: 64, maxLength: 64 });
 const few = { numRuns: 30 };
 
-function verdictOn(crypto: Crypto, key: Uint8Array, message: Uint8Array, signed: Uint8Array) {
+function resultOn(crypto: Crypto, key: Uint8Array, message: Uint8Array, signed: Uint8Array) {
   try {
     return crypto.createVerifier(key).verify(message, signed);
   } catch (error) {
@@ -16,10 +16,10 @@ function verdictOn(crypto: Crypto, key: Uint8Array, message: Uint8Array, signed:
   }
 }
 
-function sameVerdict(key: Uint8Array, message: Uint8Array, signed: Uint8Array): unknown {
-  const verdict = verdictOn(nodeCrypto, key, message, signed);
-  expect(verdict).toEqual(verdictOn(nobleCrypto, key, message, signed));
-  return verdict;
+function sameResult(key: Uint8Array, message: Uint8Array, signed: Uint8Array): unknown {
+  const result = resultOn(nodeCrypto, key, message, signed);
+  expect(result).toEqual(resultOn(nobleCrypto, key, message, signed));
+  return result;
 }
 
 describe('node:crypto and noble', () => {
@@ -69,13 +69,13 @@ describe('node:crypto and noble', () => {
         const theirs = nobleCrypto.createSigner(secret);
         expect(ours.publicKey).toEqual(theirs.publicKey);
         expect(ours.sign(message)).toEqual(theirs.sign(message));
-        expect(sameVerdict(ours.publicKey, message, ours.sign(message))).toBe(true);
+        expect(sameResult(ours.publicKey, message, ours.sign(message))).toBe(true);
       }),
       few,
     );
   });
 
-  test('give the same verdict on damaged keys, messages and signatures', () => {
+  test('give the same result on damaged keys, messages and signatures', () => {
     const flip = fc.nat(8 * (32 + 64 + 5) - 1);
     fc.assert(
       fc.property(seed, flip, (secret, bit) => {
@@ -84,16 +84,16 @@ describe('node:crypto and noble', () => {
         const all = Uint8Array.from([...signer.publicKey, ...signer.sign(message), ...message]);
         all[bit >> 3]! ^= 1 << (bit & 7);
         const [key, signed] = [all.subarray(0, 32), all.subarray(32, 96)];
-        expect(sameVerdict(key, all.subarray(96), signed)).not.toBe(true);
+        expect(sameResult(key, all.subarray(96), signed)).not.toBe(true);
       }),
       few,
     );
   });
 
-  test('give the same verdict on arbitrary keys and signatures of any length', () => {
+  test('give the same result on arbitrary keys and signatures of any length', () => {
     fc.assert(
       fc.property(seed, bytes, fc.oneof(signature, bytes), (key, message, signed) => {
-        sameVerdict(key, message, signed);
+        sameResult(key, message, signed);
       }),
       few,
     );

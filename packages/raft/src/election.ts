@@ -133,14 +133,14 @@ const requestName = (pre: boolean): string => (pre ? 'MsgPreVote' : 'MsgVote');
 function traceVote(
   state: RaftState,
   { from, pre, lastTerm, lastIndex }: MessageOf<'vote'>,
-  verdict: 'cast' | 'rejected' | 'ignored',
+  decision: 'cast' | 'rejected' | 'ignored',
   why = '',
 ): void {
   const { id, log, vote, term } = state;
   const own = `${id} [logterm: ${log.lastTerm}, index: ${log.last}, vote: ${vote}]`;
-  const request = `${requestName(pre)} ${verdict === 'cast' ? 'for' : 'from'} ${from}`;
+  const request = `${requestName(pre)} ${decision === 'cast' ? 'for' : 'from'} ${from}`;
   const candidate = `[logterm: ${lastTerm}, index: ${lastIndex}] at term ${term}`;
-  trace(state, 'info', `${own} ${verdict} ${request} ${candidate}${why}`);
+  trace(state, 'info', `${own} ${decision} ${request} ${candidate}${why}`);
 }
 
 function mayVote(state: RaftState, message: MessageOf<'vote'>): boolean {

@@ -39,8 +39,9 @@ export function handleAppend(state: RaftState, message: MessageOf<'append'>): vo
 }
 
 /**
- * Checks the condition of F5. A response would tell the leader nothing new unless the previous
- * acknowledgement was lost, and in that case the leader retries after the next heartbeat.
+ * Returns whether an append only advances the commit index, and so needs no response (F5). A
+ * response would tell the leader nothing new unless the previous acknowledgement was lost, and in
+ * that case the leader retries after the next heartbeat.
  */
 function isCommitOnly(state: RaftState, message: MessageOf<'append'>, before: Index): boolean {
   if (message.entries.length > 0) return false;

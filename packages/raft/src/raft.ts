@@ -48,8 +48,8 @@ import type {
   RaftInit,
   RaftOptions,
   RaftPorts,
-  RaftStanding,
   RaftStatus,
+  RaftStatusSummary,
   RaftTicks,
   Role,
   Term,
@@ -395,7 +395,7 @@ export class RaftCore {
   }
 
   /** The part of `status` that is cheap enough to read after every event. */
-  get standing(): RaftStanding {
+  get statusSummary(): RaftStatusSummary {
     const { role, term, leader, log } = this.#state;
     return { role, term, leader, commit: log.commit, applied: log.applied, last: log.last };
   }
@@ -406,7 +406,7 @@ export class RaftCore {
     const progress = role === 'leader' ? tracker.members.map((member) => member.status) : [];
     const { conf } = tracker;
     // A spread is much slower here, and a scrape reads the status of every channel several times.
-    const { term, leader, commit, applied, last } = this.standing;
+    const { term, leader, commit, applied, last } = this.statusSummary;
     return { role, term, leader, commit, applied, last, id, vote, conf, transferee, progress };
   }
 }

@@ -178,7 +178,7 @@ export interface ProgressStatus {
 }
 
 /** The part of the status that changes often. */
-export interface RaftStanding {
+export interface RaftStatusSummary {
   readonly role: Role;
   readonly term: Term;
   readonly leader: MemberId;
@@ -187,7 +187,7 @@ export interface RaftStanding {
   readonly last: Index;
 }
 
-export interface RaftStatus extends RaftStanding {
+export interface RaftStatus extends RaftStatusSummary {
   readonly id: MemberId;
   readonly vote: MemberId;
   readonly conf: ConfState;

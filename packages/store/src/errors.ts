@@ -1,7 +1,7 @@
 /** Storage errors. `code` is stable, and `message` tells the operator what to do. */
 
 import { exitCodes, OperationalError } from '@cairn/platform';
-import type { ChannelPlace } from './types.ts';
+import type { CatalogEntry } from './types.ts';
 
 export type StoreErrorCode =
   /** The directory is locked by this or another process. `details.pid` identifies it, if known. */
@@ -98,7 +98,7 @@ const damageReasons = {
 export type DamageReason = keyof typeof damageReasons;
 
 export function damagedRecord(
-  place: ChannelPlace,
+  catalogEntry: CatalogEntry,
   record: string,
   number: number | null,
   why: DamageReason,
@@ -108,15 +108,15 @@ export function damagedRecord(
     record === ID_INDEX ? 'The orderer rebuilds it from the blocks while it runs.' : DAMAGE_REMEDY;
   return new StoreError(
     'RECORD_DAMAGED',
-    `Stored data of channel ${place.name} is damaged: ${which} ${damageReasons[why]}. ${remedy}`,
-    { channel: place.name, record, ...(number === null ? {} : { number }) },
+    `Stored data of channel ${catalogEntry.name} is damaged: ${which} ${damageReasons[why]}. ${remedy}`,
+    { channel: catalogEntry.name, record, ...(number === null ? {} : { number }) },
   );
 }
 
 export const storeMissing = (): StoreError =>
   new StoreError('STORE_MISSING', 'The data directory holds no store.');
 
-export const blockPruned = ({ name }: ChannelPlace, number: number): StoreError =>
+export const blockPruned = ({ name }: CatalogEntry, number: number): StoreError =>
   new StoreError(
     'BLOCK_ELSEWHERE',
     `Block ${number} of channel ${name} was pruned from this disk; it is available from an archive.`,

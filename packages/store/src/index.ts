@@ -32,7 +32,7 @@ export type { UnverifiedMark } from './recovery/unverified.ts';
 export { type StoreFinding, verifyStore } from './recovery/verify.ts';
 export { type ChannelWrite, deriveDirectoryId, Store } from './store.ts';
 export type {
-  ChannelPlace,
+  CatalogEntry,
   ChannelToCreate,
   ChannelUpdate,
   EntryToWrite,

@@ -70,8 +70,8 @@ import { PeerStarts } from './peer-starts.ts';
 import { type KeepBlock, ReplacedCopy } from './recovery/replaced-copy.ts';
 import { rebuiltState } from './recovery/state-rebuild.ts';
 import type {
+  CatalogEntry,
   ChannelIdentity,
-  ChannelPlace,
   ChannelState,
   ChannelToCreate,
   ChannelUpdate,
@@ -111,17 +111,17 @@ export class Store {
   readonly peerStarts: PeerStarts;
   readonly announcements: Announcements;
   readonly #disk: Disk;
-  readonly #places: ChannelPlace[];
+  readonly #catalogEntries: CatalogEntry[];
   readonly #channels: StoredChannel[] = [];
   /** Channels that this process is creating and that are not durable yet. */
-  readonly #creating = new Set<ChannelPlace>();
+  readonly #creating = new Set<CatalogEntry>();
   /** Channels whose genesis block is durable but that have not been created yet, by name. */
   readonly #prepared: Map<string, ChannelToCreate>;
   readonly #preparing = new Set<string>();
   readonly #withdrawnSlots: Set<number>;
-  readonly #left: ChannelPlace[] = [];
+  readonly #left: CatalogEntry[] = [];
   /** The damaged copies that still have records, keyed by their entry in `#left`. */
-  readonly #replaced = new Map<ChannelPlace, ReplacedCopy>();
+  readonly #replaced = new Map<CatalogEntry, ReplacedCopy>();
   readonly #indexResources: IndexResources;
   readonly #maintenance: IndexMaintenance;
   /**
@@ -165,9 +165,9 @@ export class Store {
     });
     this.peerStarts = new PeerStarts(disk);
     this.announcements = new Announcements(disk);
-    const { places, left, unreadable } = readCatalog(disk, this.#record);
-    this.#places = places;
-    for (const place of left) this.#addLeft(place);
+    const { catalogEntries, left, unreadable } = readCatalog(disk, this.#record);
+    this.#catalogEntries = catalogEntries;
+    for (const catalogEntry of left) this.#addLeft(catalogEntry);
     this.#unreadable = unreadable;
     this.#prepared = readAllPrepared(disk);
     this.#withdrawnSlots = new Set(
@@ -199,12 +199,13 @@ export class Store {
       try {
         const isEmpty = !hasRecords(this.#disk, slotRange(slot));
         const identity = isEmpty ? {} : identify(requireBlock(this.#disk, unknown, 0));
-        const place = { ...unknown, ...identity };
-        const isLeft = isEmpty || this.#places.some(({ name }) => name === place.name);
+        const catalogEntry = { ...unknown, ...identity };
+        const isLeft =
+          isEmpty || this.#catalogEntries.some(({ name }) => name === catalogEntry.name);
         const isReplaced = isLeft && !isEmpty;
-        if (isLeft) this.#addLeft({ ...place, isReplaced });
-        else this.#places.push(place);
-        this.#disk.commit([putChannel({ ...place, isReplaced }, isLeft)], () => {});
+        if (isLeft) this.#addLeft({ ...catalogEntry, isReplaced });
+        else this.#catalogEntries.push(catalogEntry);
+        this.#disk.commit([putChannel({ ...catalogEntry, isReplaced }, isLeft)], () => {});
         return false;
       } catch (error) {
         if (isDamage(error)) return true;
@@ -220,20 +221,20 @@ export class Store {
     this.#disk.commit([putStore(record)], () => done(record.starts));
   }
 
-  channels(): readonly ChannelPlace[] {
-    return this.#places.filter((place) => !this.#creating.has(place));
+  channels(): readonly CatalogEntry[] {
+    return this.#catalogEntries.filter((catalogEntry) => !this.#creating.has(catalogEntry));
   }
 
-  #placeOf(channelId: Uint8Array): ChannelPlace | undefined {
-    return this.channels().find((place) => equalBytes(place.channelId, channelId));
+  #catalogEntryOf(channelId: Uint8Array): CatalogEntry | undefined {
+    return this.channels().find((catalogEntry) => equalBytes(catalogEntry.channelId, channelId));
   }
 
-  left(): readonly ChannelPlace[] {
+  left(): readonly CatalogEntry[] {
     return this.#left;
   }
 
   hasLeft(channelId: Uint8Array): boolean {
-    return this.#left.some((place) => equalBytes(place.channelId, channelId));
+    return this.#left.some((catalogEntry) => equalBytes(catalogEntry.channelId, channelId));
   }
 
   /** Unlike `hasLeft`, which is also true for a former member, this proves that the ledger ended. */
@@ -243,20 +244,22 @@ export class Store {
 
   /** Returns whether a damaged copy of the channel is waiting to be replaced by a new one. */
   isReplacing(channelId: Uint8Array): boolean {
-    return [...this.#replaced.keys()].some((place) => equalBytes(place.channelId, channelId));
+    return [...this.#replaced.keys()].some((catalogEntry) =>
+      equalBytes(catalogEntry.channelId, channelId),
+    );
   }
 
   /** Returns whether a fork is recorded for the channel, even if it is too damaged to open. */
-  isForked({ slot }: ChannelPlace): boolean {
+  isForked({ slot }: CatalogEntry): boolean {
     return readFork(this.#disk, slot) !== null;
   }
 
-  isWithdrawn({ slot }: ChannelPlace): boolean {
+  isWithdrawn({ slot }: CatalogEntry): boolean {
     return this.#withdrawnSlots.has(slot);
   }
 
   /** Records whether a closed channel must stay closed. Its blocks and votes are kept. */
-  setWithdrawn({ slot }: ChannelPlace, isWithdrawn: boolean, done: () => void): void {
+  setWithdrawn({ slot }: CatalogEntry, isWithdrawn: boolean, done: () => void): void {
     const key = withdrawnKey(slot);
     this.#maintenance.closeIndexOf(this.#channels[slot]);
     this.#disk.commit([isWithdrawn ? put(key, CODECS.withdrawn, {}) : remove(key)], () => {
@@ -280,8 +283,8 @@ export class Store {
    * channel. `isRemoved` records that this copy held the committed block that removes the channel.
    */
   leaveChannel(channelId: Uint8Array, done: () => void, { isRemoved = false } = {}): void {
-    for (const place of [...this.#replaced.keys()]) {
-      if (equalBytes(place.channelId, channelId)) this.#discard(place);
+    for (const catalogEntry of [...this.#replaced.keys()]) {
+      if (equalBytes(catalogEntry.channelId, channelId)) this.#discard(catalogEntry);
     }
     const tombstone = isRemoved ? [put(removedKey(channelId), CODECS.removed, {})] : [];
     this.#leave(channelId, false, done, tombstone);
@@ -298,28 +301,29 @@ export class Store {
     done: () => void,
     more: DiskOperation[] = [],
   ): void {
-    const place = this.#placeOf(channelId);
-    assert(place !== undefined, 'a channel must be durable before it is left');
-    this.#maintenance.closeIndexOf(this.#channels[place.slot]);
-    this.#disk.commit([putChannel({ ...place, isReplaced }, true), ...more], () => {
-      this.#places.splice(this.#places.indexOf(place), 1);
-      delete this.#channels[place.slot];
-      this.#addLeft(isReplaced ? { ...place, isReplaced } : place);
-      if (!isReplaced) this.#clear(place.slot);
+    const catalogEntry = this.#catalogEntryOf(channelId);
+    assert(catalogEntry !== undefined, 'a channel must be durable before it is left');
+    this.#maintenance.closeIndexOf(this.#channels[catalogEntry.slot]);
+    this.#disk.commit([putChannel({ ...catalogEntry, isReplaced }, true), ...more], () => {
+      this.#catalogEntries.splice(this.#catalogEntries.indexOf(catalogEntry), 1);
+      delete this.#channels[catalogEntry.slot];
+      this.#addLeft(isReplaced ? { ...catalogEntry, isReplaced } : catalogEntry);
+      if (!isReplaced) this.#clear(catalogEntry.slot);
       done();
     });
   }
 
-  #addLeft(place: ChannelPlace): void {
-    this.#left.push(place);
-    if (place.isReplaced) this.#replaced.set(place, new ReplacedCopy(this.#disk, place.slot));
+  #addLeft(catalogEntry: CatalogEntry): void {
+    this.#left.push(catalogEntry);
+    if (catalogEntry.isReplaced)
+      this.#replaced.set(catalogEntry, new ReplacedCopy(this.#disk, catalogEntry.slot));
   }
 
-  #discard(place: ChannelPlace): void {
-    this.#replaced.delete(place);
-    const record = { ...place, isReplaced: false };
-    this.#left[this.#left.indexOf(place)] = record;
-    this.#disk.commit([putChannel(record, true)], () => this.#clear(place.slot));
+  #discard(catalogEntry: CatalogEntry): void {
+    this.#replaced.delete(catalogEntry);
+    const record = { ...catalogEntry, isReplaced: false };
+    this.#left[this.#left.indexOf(catalogEntry)] = record;
+    this.#disk.commit([putChannel(record, true)], () => this.#clear(catalogEntry.slot));
   }
 
   /**
@@ -327,14 +331,14 @@ export class Store {
    * `failed` receives the error, and that copy stays until the next start.
    */
   clearReplaced(keep: KeepBlock, failed: (channel: string, error: unknown) => void): void {
-    for (const [place, old] of this.#replaced) {
-      const copy = this.#channels[this.#placeOf(place.channelId)?.slot ?? -1];
+    for (const [catalogEntry, old] of this.#replaced) {
+      const copy = this.#channels[this.#catalogEntryOf(catalogEntry.channelId)?.slot ?? -1];
       if (this.#isClosed || old.isBusy || copy === undefined) continue;
       try {
         const removals = old.nextRemovals(copy, keep);
         if (removals === null) {
           assert(!old.hasBlocks, KEEP_DAMAGED_COPY);
-          this.#discard(place);
+          this.#discard(catalogEntry);
         } else if (removals.length > 0) {
           old.isBusy = true;
           this.#disk.commit(removals, () => {
@@ -346,7 +350,7 @@ export class Store {
         // A damaged block in the new copy may still be repaired.
         if (isDamage(error)) continue;
         old.isBusy = true;
-        failed(place.name, error);
+        failed(catalogEntry.name, error);
       }
     }
   }
@@ -356,7 +360,7 @@ export class Store {
    * false, and never calls `done`, if the state is intact or cannot be derived.
    */
   rebuildState(channelId: Uint8Array, crypto: Crypto, done: () => void): boolean {
-    const operations = rebuiltState(this.#disk, this.#placeOf(channelId)!, crypto);
+    const operations = rebuiltState(this.#disk, this.#catalogEntryOf(channelId)!, crypto);
     if (operations !== null) this.renumberChannel(channelId, done, operations);
     return operations !== null;
   }
@@ -367,13 +371,16 @@ export class Store {
    * read or write the channel until `done` is called. `more` is written in the same transaction.
    */
   renumberChannel(channelId: Uint8Array, done: () => void, more: DiskOperation[] = []): void {
-    const place = this.#placeOf(channelId);
-    assert(place !== undefined, 'a channel must be durable before it is renumbered');
-    const renumbered = { ...place, directory: this.#directoryFor(channelId, [place]) };
-    this.#maintenance.closeIndexOf(this.#channels[place.slot]);
+    const catalogEntry = this.#catalogEntryOf(channelId);
+    assert(catalogEntry !== undefined, 'a channel must be durable before it is renumbered');
+    const renumbered = {
+      ...catalogEntry,
+      directory: this.#directoryFor(channelId, [catalogEntry]),
+    };
+    this.#maintenance.closeIndexOf(this.#channels[catalogEntry.slot]);
     this.#disk.commit([putChannel(renumbered, false), ...more], () => {
-      this.#places[this.#places.indexOf(place)] = renumbered;
-      delete this.#channels[place.slot];
+      this.#catalogEntries[this.#catalogEntries.indexOf(catalogEntry)] = renumbered;
+      delete this.#channels[catalogEntry.slot];
       done();
     });
   }
@@ -394,7 +401,7 @@ export class Store {
    */
   #clear(slot: number, deletedKey: Uint8Array = new Uint8Array(0)): void {
     if (this.#isClosed) return;
-    const isKept = [...this.#replaced.keys()].some((place) => place.slot === slot);
+    const isKept = [...this.#replaced.keys()].some((catalogEntry) => catalogEntry.slot === slot);
     assert(!isKept, KEEP_DAMAGED_COPY);
     try {
       const operations = removalsIn(this.#disk, slot);
@@ -445,41 +452,44 @@ export class Store {
    * Opens a channel. Throws `CHANNEL_UNKNOWN`, or `RECORD_DAMAGED` if a required record is damaged.
    */
   channel(channelId: Uint8Array): ChannelStore {
-    const place = this.#placeOf(channelId);
-    if (place === undefined) {
+    const catalogEntry = this.#catalogEntryOf(channelId);
+    if (catalogEntry === undefined) {
       if (this.#unreadable.length > 0) throw this.#unreadable[0];
       const message = `The store has no channel with the id ${toHex(channelId)}.`;
       throw new StoreError('CHANNEL_UNKNOWN', message);
     }
-    return this.#channels[place.slot] ?? this.#open(place, readChannelState(this.#disk, place));
+    return (
+      this.#channels[catalogEntry.slot] ??
+      this.#open(catalogEntry, readChannelState(this.#disk, catalogEntry))
+    );
   }
 
   /** Commits the genesis block, which the caller must have verified, at log index 1 in term 1. */
   createChannel(channel: ChannelToCreate, done: (created: ChannelStore) => void): void {
     this.#checkNew(channel);
     const { name, channelId, genesis } = channel;
-    const place = {
+    const catalogEntry = {
       name,
       channelId: Uint8Array.from(channelId),
       slot: this.#record.channelCount,
       directory: this.#mayHaveHeld(name) ? this.#newDirectory() : this.#directoryFor(channelId),
     };
-    const record = { ...this.#record, channelCount: place.slot + 1 };
+    const record = { ...this.#record, channelCount: catalogEntry.slot + 1 };
     const state = stateAfterGenesis();
-    this.#places.push(place);
-    this.#creating.add(place);
+    this.#catalogEntries.push(catalogEntry);
+    this.#creating.add(catalogEntry);
     this.#record = record;
     const operations = [
       putStore(record),
-      putChannel(place, false),
-      ...operationsFor(place.slot, null, state, genesisUpdate(genesis), -1),
+      putChannel(catalogEntry, false),
+      ...operationsFor(catalogEntry.slot, null, state, genesisUpdate(genesis), -1),
       ...(this.#prepared.has(name) ? [remove(preparedKey(name))] : []),
       ...this.announcements.removalsFor(channelId),
     ];
     this.#disk.commit(operations, () => {
-      this.#creating.delete(place);
+      this.#creating.delete(catalogEntry);
       this.#prepared.delete(name);
-      done(this.#open(place, state));
+      done(this.#open(catalogEntry, state));
     });
   }
 
@@ -496,8 +506,11 @@ export class Store {
    * Chooses the directory number for a channel according to invariant I5. Rejoined channels share
    * one new number if possible.
    */
-  #directoryFor(channelId: Uint8Array, held: readonly ChannelPlace[] = []): number {
-    const used = [...held, ...this.#left.filter((place) => equalBytes(place.channelId, channelId))];
+  #directoryFor(channelId: Uint8Array, held: readonly CatalogEntry[] = []): number {
+    const used = [
+      ...held,
+      ...this.#left.filter((catalogEntry) => equalBytes(catalogEntry.channelId, channelId)),
+    ];
     if (used.length === 0) return this.#record.directory;
     const isTaken = used.some(({ directory }) => directory === this.#rejoinDirectory);
     if (this.#rejoinDirectory === null || isTaken) this.#rejoinDirectory = this.#newDirectory();
@@ -568,14 +581,14 @@ export class Store {
     return own;
   }
 
-  #open(place: ChannelPlace, state: ChannelState): StoredChannel {
-    const channel = new StoredChannel(this.#disk, place, state, {
+  #open(catalogEntry: CatalogEntry, state: ChannelState): StoredChannel {
+    const channel = new StoredChannel(this.#disk, catalogEntry, state, {
       ...this.#indexResources,
       requireFormat: (version) => this.#requireFormat(version),
-      isCurrent: (own) => !this.#isClosed && this.#channels[place.slot] === own,
+      isCurrent: (own) => !this.#isClosed && this.#channels[catalogEntry.slot] === own,
       maintainIndex: (own) => this.#maintenance.schedule(own),
     });
-    this.#channels[place.slot] = channel;
+    this.#channels[catalogEntry.slot] = channel;
     this.#maintenance.schedule(channel);
     if (this.#isClearing) channel.deletePruned();
     return channel;
@@ -592,8 +605,8 @@ export class Store {
     assert(!isPreparing, 'a channel must not be prepared or created while it is being prepared');
     assert(channelId.length === HASH_BYTES, 'a channel id has 32 bytes');
     assert(/^[\x21-\x7e]{1,255}$/.test(name), 'a channel name is 1 to 255 printable characters');
-    const existing = this.#places.find(
-      (place) => place.name === name || equalBytes(place.channelId, channelId),
+    const existing = this.#catalogEntries.find(
+      (catalogEntry) => catalogEntry.name === name || equalBytes(catalogEntry.channelId, channelId),
     );
     if (existing === undefined) return;
     throw new StoreError(
@@ -658,7 +671,7 @@ function stateAfterGenesis(): ChannelState {
 }
 
 function genesisUpdate(genesis: Uint8Array): ChannelUpdate {
-  const place = { index: GENESIS_INDEX, term: GENESIS_TERM };
-  const entry = { ...place, kind: 'config', block: { number: 0, bytes: genesis } } as const;
+  const position = { index: GENESIS_INDEX, term: GENESIS_TERM };
+  const entry = { ...position, kind: 'config', block: { number: 0, bytes: genesis } } as const;
   return { hard: GENESIS_HARD_STATE, truncateFrom: 0 as Index, entries: [entry], index: null };
 }

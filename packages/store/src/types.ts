@@ -3,7 +3,7 @@
  * block. Log indexes use Raft's branded type.
  */
 
-import type { BufferedIds } from '@cairn/ledger';
+import type { PackedIds } from '@cairn/ledger';
 import type { EntryKind, HardState, Index, Term, TermRun } from '@cairn/raft';
 
 export interface StoredBlock {
@@ -33,7 +33,7 @@ export interface InnerNodesRecord {
 export type HashAt = Required<Pick<StoredBlock, 'number' | 'hash'>>;
 
 /** Merkle tree records of committed blocks that are missing or incorrect on disk. */
-export interface TreePart {
+export interface MerkleTreeRepair {
   readonly hashes: readonly HashAt[];
   readonly roots: readonly SubtreeRoot[];
 }
@@ -67,7 +67,7 @@ export interface IndexSource {
   /**
    * The ids in block order, each 1 to 64 bytes of printable ASCII. A block's body fits this type.
    */
-  readonly ids: BufferedIds;
+  readonly ids: PackedIds;
   /** The 32-byte leaf hashes in block order. The index stores the first 16 bytes of each. */
   readonly leaves: Uint8Array;
 }
@@ -148,7 +148,7 @@ export interface ChannelIdentity {
   readonly channelId: Uint8Array;
 }
 
-export interface ChannelPlace extends ChannelIdentity {
+export interface CatalogEntry extends ChannelIdentity {
   /** Prefixes the channel's keys. */
   readonly slot: number;
   /**

@@ -36,7 +36,7 @@ function emptyDirectory(): string {
 }
 
 /** Pseudo-random offsets, the same in every run. */
-function places(total: number, below: number): number[] {
+function sampleOffsets(total: number, below: number): number[] {
   return Array.from({ length: total }, (_, at) =>
     Math.floor((((at + 1) * 0.618_033_988_7) % 1) * below),
   );
@@ -70,7 +70,9 @@ describe.each(PAGE_SIZES)('a damaged data file with pages of %i bytes', (pageByt
   });
 
   test('never returns wrong bytes after a bit flip anywhere in its pages', async () => {
-    const jobs = places(300, liveBytes).map((offset, at) => ({ flip: { offset, bit: at % 8 } }));
+    const jobs = sampleOffsets(300, liveBytes).map((offset, at) => ({
+      flip: { offset, bit: at % 8 },
+    }));
     const outcomes = await run(jobs);
     expect(outcomes.filter(({ result }) => result === 'wrong' || result === 'error')).toEqual([]);
     expect(count(outcomes, 'refused')).toBeGreaterThan(150);
@@ -91,7 +93,9 @@ describe.each(PAGE_SIZES)('a damaged data file with pages of %i bytes', (pageByt
       2 * pageBytes,
       liveBytes - 1,
     ];
-    const jobs = [...lengths, ...places(40, liveBytes)].map((truncateTo) => ({ truncateTo }));
+    const jobs = [...lengths, ...sampleOffsets(40, liveBytes)].map((truncateTo) => ({
+      truncateTo,
+    }));
     const outcomes = await run(jobs);
     expect(outcomes.filter(({ result }) => result !== 'refused')).toEqual([]);
     for (const { code, detail } of outcomes) {
@@ -101,7 +105,7 @@ describe.each(PAGE_SIZES)('a damaged data file with pages of %i bytes', (pageByt
   }, 30_000);
 
   test('never returns wrong bytes after a bit flip in its headers', async () => {
-    const offsets = [0, pageBytes].flatMap((page) => places(60, 168).map((at) => page + at));
+    const offsets = [0, pageBytes].flatMap((page) => sampleOffsets(60, 168).map((at) => page + at));
     const jobs = offsets.map((offset, at) => ({ flip: { offset, bit: at % 8 } }));
     const outcomes = await run(jobs);
     expect(outcomes.filter(({ result }) => result === 'wrong' || result === 'error')).toEqual([]);
@@ -116,19 +120,19 @@ describe("another application's file", () => {
     'a database of another byte order': Buffer.from(header(0xdec0efbe)),
   };
   test.each(Object.entries(foreign))('is rejected with a message: %s', async (name, bytes) => {
-    const place = emptyDirectory();
-    writeFileSync(`${place}/data.mdb`, bytes);
-    const opened = openLmdbDisk({ directory: place, mapBytes: 2 ** 30, fatal });
+    const directory = emptyDirectory();
+    writeFileSync(`${directory}/data.mdb`, bytes);
+    const opened = openLmdbDisk({ directory: directory, mapBytes: 2 ** 30, fatal });
     await expect(opened).rejects.toBeInstanceOf(StoreError);
     const code = name === 'zeros' ? 'DATA_FILE_DAMAGED' : 'DATA_FILE_UNUSABLE';
     await expect(opened).rejects.toMatchObject({ code });
     await expect(opened).rejects.toThrow(/: it.* (format|begin like a data file)/);
-    expect(Buffer.compare(readFileSync(`${place}/data.mdb`), bytes)).toBe(0);
+    expect(Buffer.compare(readFileSync(`${directory}/data.mdb`), bytes)).toBe(0);
   });
 
   test("is rejected if it is a valid database that lacks the store's own record", async () => {
-    const place = emptyDirectory();
-    const disk = await openLmdbDisk({ directory: place, mapBytes: 2 ** 30, fatal });
+    const directory = emptyDirectory();
+    const disk = await openLmdbDisk({ directory: directory, mapBytes: 2 ** 30, fatal });
     const put = { type: 'put', key: Buffer.from('theirs'), value: Buffer.from('x') } as const;
     await new Promise<void>((done) => disk.commit([put], done));
     expect(() => Store.open(disk, { directory: () => 1 })).toThrow(/first record is missing/);

@@ -65,7 +65,9 @@ export class Lanes<Lane> {
     if (lane !== undefined && !this.#isEmpty(lane)) this.#byUser.set(user, lane);
   }
 
-  /** Call this after removing an item out of turn. A user that is still waiting keeps its place. */
+  /**
+   * Call this after removing an item out of turn. A user that is still waiting keeps its position.
+   */
   dropIfEmpty(user: string): void {
     const lane = this.#byUser.get(user);
     if (lane !== undefined && this.#isEmpty(lane)) this.#byUser.delete(user);

@@ -112,7 +112,7 @@ describe('per-user queues', () => {
     expect(serveAll(lanes)).toEqual(['a1', 'b1', 'c1', 'a2', 'c2', 'a3']);
   });
 
-  test("keep a user's place in the rotation after an item is removed out of turn, unless that queue is now empty", () => {
+  test("keep a user's position in the rotation after an item is removed out of turn, unless that queue is now empty", () => {
     const lanes = lanesOf('a1', 'a2', 'b1', 'c1');
     for (const user of ['a', 'b']) {
       lanes.find(user)?.shift();

@@ -109,12 +109,12 @@ export class HostileMember {
       case 4:
         return { type: 'appendResponse', term, reject: false, index: huge };
       case 5: {
-        const index = Math.max(0, channel.standing.last + rng.between(-2, 2)) as Index;
+        const index = Math.max(0, channel.statusSummary.last + rng.between(-2, 2)) as Index;
         const hintTerm = rng.pick([0, term]) as Term;
         return { type: 'appendResponse', term, reject: true, index, hintIndex: huge, hintTerm };
       }
       case 6:
-        return { type: 'timeoutNow', term, lastIndex: channel.standing.last };
+        return { type: 'timeoutNow', term, lastIndex: channel.statusSummary.last };
       default:
         return this.#snapshot(term, huge);
     }
@@ -149,7 +149,7 @@ export class HostileMember {
   }
 
   /** Picks the current term, a slightly higher one, the highest plausible one, or an absurd one. */
-  #term({ standing: { term } }: Channel): Term {
+  #term({ statusSummary: { term } }: Channel): Term {
     const nowMs = EPOCH_MS + Math.floor(this.#cluster.world.nowMs);
     const soon = term + this.#rng.between(1, 3);
     const absurd = [2 ** 45, 2 ** 52, 2 ** 53 - 2 ** 32, HUGE];

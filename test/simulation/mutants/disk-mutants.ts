@@ -50,10 +50,10 @@ export const diskMutants: readonly Mutant[] = [
     bug: 'B-17',
     does: 'a damaged last entry is treated as the end of the log',
     file: 'packages/store/src/format/reading.ts',
-    find: 'const newest = requireLogRecord(disk, place, core.last);',
+    find: 'const newest = requireLogRecord(disk, catalogEntry, core.last);',
     replace: `let newest = null;
       while (newest === null) {
-        try { newest = requireLogRecord(disk, place, core.last); } catch { core.last = (core.last - 1) as Index; }
+        try { newest = requireLogRecord(disk, catalogEntry, core.last); } catch { core.last = (core.last - 1) as Index; }
       }
       core.newestNumber = newest.newestNumber;
       core.hard = { ...core.hard, commit: Math.min(core.hard.commit, core.last) as Index };
@@ -107,8 +107,9 @@ export const diskMutants: readonly Mutant[] = [
     bug: 'B-16',
     does: 'a member that has forgotten its vote continues as the same node',
     file: 'packages/store/src/store.ts',
-    find: 'this.#directoryFor(channelId, [place])',
-    replace: 'more.length > 0 ? place.directory : this.#directoryFor(channelId, [place])',
+    find: 'this.#directoryFor(channelId, [catalogEntry])',
+    replace:
+      'more.length > 0 ? catalogEntry.directory : this.#directoryFor(channelId, [catalogEntry])',
     expects: ['scenario'],
     scenario: 'B-16',
   },

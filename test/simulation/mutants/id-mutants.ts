@@ -16,10 +16,10 @@ export const idMutants: readonly Mutant[] = [
     bug: 'promise 2',
     does: 'an id in a proposed block is ordered again',
     file: 'packages/orderer/src/blocks/transaction-lookup.ts',
-    find: ': this.#findRecent(place.block, place.index);',
-    replace: `: place.block > this.#chain.log.base.state.number
+    find: ': this.#findRecent(position.block, position.index);',
+    replace: `: position.block > this.#chain.log.base.state.number
         ? null
-        : this.#findRecent(place.block, place.index);`,
+        : this.#findRecent(position.block, position.index);`,
     expects: ['promise 2', 'I-16'],
   },
   {
@@ -27,9 +27,9 @@ export const idMutants: readonly Mutant[] = [
     bug: 'promise 2',
     does: 'an id that is committed and not yet in the index is ordered again',
     file: 'packages/orderer/src/blocks/transaction-lookup.ts',
-    find: ': this.#findRecent(place.block, place.index);',
-    replace: `: place.block > this.#chain.log.base.state.number
-        ? this.#findRecent(place.block, place.index)
+    find: ': this.#findRecent(position.block, position.index);',
+    replace: `: position.block > this.#chain.log.base.state.number
+        ? this.#findRecent(position.block, position.index)
         : null;`,
     expects: ['promise 2', 'I-16'],
   },

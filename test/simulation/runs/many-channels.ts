@@ -179,12 +179,12 @@ class ManyChannelsRun {
 
   /** Returns whether there is one leader, and all nodes agree on it and on the commit index. */
   #isAgreed(name: string): boolean {
-    const standings = this.#cluster.nodes.map((node) => node.channel(name)?.standing);
-    const first = standings[0];
+    const summaries = this.#cluster.nodes.map((node) => node.channel(name)?.statusSummary);
+    const first = summaries[0];
     return (
       first !== undefined &&
-      standings.filter((each) => each?.role === 'leader').length === 1 &&
-      standings.every(
+      summaries.filter((each) => each?.role === 'leader').length === 1 &&
+      summaries.every(
         (each) =>
           each?.term === first.term &&
           each.leader === first.leader &&

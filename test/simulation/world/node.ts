@@ -488,7 +488,7 @@ export class SimulatedNode {
 
 /** Returns `before` itself if nothing has changed. */
 function viewOf(channel: Channel, before: ChannelView | null): ChannelView {
-  const { role, term, leader, commit, applied, last } = channel.standing;
+  const { role, term, leader, commit, applied, last } = channel.statusSummary;
   if (
     before !== null &&
     before.role === role &&

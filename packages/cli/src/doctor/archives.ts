@@ -97,8 +97,8 @@ function readArchiveId(reader: HttpArchive, address: string): Promise<string | N
   return new Promise((resolve) =>
     reader.read({ address, path: 'place', from: 1, to: 64, nonce: null }, (reply) => {
       if ('cause' in reply) return resolve(reply);
-      const place = Buffer.from(reply).toString().trim();
-      resolve(place === '' ? networkFailure('damaged') : place);
+      const archiveId = Buffer.from(reply).toString().trim();
+      resolve(archiveId === '' ? networkFailure('damaged') : archiveId);
     }),
   );
 }

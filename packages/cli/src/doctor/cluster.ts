@@ -42,12 +42,14 @@ export async function examineCluster(
   if (status.channels.length === 0)
     return withdrawn.length > 0 ? withdrawn : [explainNoChannels(status)];
   // Map each running orderer to a channel through which it can be queried.
-  const places = new Map(
+  const channelByOrderer = new Map(
     status.channels.flatMap(({ channel, members }) =>
       members.filter(hasReported).map(({ name }) => [name, channel] as const),
     ),
   );
-  const requests = [...places].map(([orderer, channel]) => readClock(connection, channel, orderer));
+  const requests = [...channelByOrderer].map(([orderer, channel]) =>
+    readClock(connection, channel, orderer),
+  );
   const clocks = (await Promise.all(requests)).filter((reading) => reading !== null);
   return [
     ...status.channels.flatMap((channel) =>

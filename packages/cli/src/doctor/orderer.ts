@@ -198,7 +198,7 @@ export async function examineListeners(
     return [...checkReadiness(name, readiness, isWithdrawn), ...(await examineAccess(config))];
   }
   const ports = Object.entries({ http, operations });
-  return await Promise.all(ports.map(([setting, place]) => examinePort(name, setting, place)));
+  return await Promise.all(ports.map(([setting, address]) => examinePort(name, setting, address)));
 }
 
 /** Accepts any certificate, because the request goes to a local address and carries no secret. */

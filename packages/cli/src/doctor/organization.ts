@@ -22,7 +22,10 @@ import { certificateFileExpiresMs, certificatesExpireMs } from '@cairn/transport
 import { type Finding, finding } from './finding.ts';
 import { checkExpiry } from './nats.ts';
 
-/** Established routes outlive a certificate, so its faults would show only at the next restart. */
+/**
+ * Checks the route certificate, the organizations' CAs and the operator keys on disk. NATS checks a
+ * certificate only when it opens a route, so a bad one would go unnoticed until the next restart.
+ */
 export function examineOrganizationFiles(clusterDir: ClusterDirectory): Finding[] {
   const files = readOrganizationFiles(clusterDir);
   const [own] = knownOrganizations(clusterDir, files);

@@ -116,14 +116,14 @@ function findCommand({ commands }: CommandLine, words: readonly string[]): Comma
       .map(({ kind }) => kind);
     return kinds.length > 0 && !kinds.includes('boolean');
   };
-  const places = [...words.keys()].filter(
+  const indexes = [...words.keys()].filter(
     (at) => !words[at]?.startsWith('-') && !isValue(words[at - 1]),
   );
   const commandAt = (at: number) =>
     commands.find(({ name, formerly = name }) => name === words[at] || formerly === words[at]);
-  const first = places.find(commandAt);
+  const first = indexes.find(commandAt);
   if (first === undefined || (first !== 0 && !words[0]?.startsWith('-'))) return null;
-  const second = places.find((at) => at > first);
+  const second = indexes.find((at) => at > first);
   const long = commands.find(({ name }) => name === `${words[first]} ${words[second ?? -1]}`);
   if (long !== undefined) {
     return { command: long, rest: words.filter((_, at) => at !== first && at !== second) };
@@ -154,7 +154,7 @@ const NEGATIVE_NUMBER_PREFIX = '\u0000';
 
 function tokenize({ options }: Command, args: readonly string[]): Token[] {
   const flags = options.filter(({ positional }) => !positional);
-  const places = options.filter(({ positional }) => positional);
+  const positionalArguments = options.filter(({ positional }) => positional);
   const config = flags.flatMap(({ flag, formerly, alias, kind }) => {
     const type = kind === 'boolean' ? ('boolean' as const) : ('string' as const);
     const current = [flag, { type, ...(alias && { short: alias }) }] as const;
@@ -180,7 +180,7 @@ function tokenize({ options }: Command, args: readonly string[]): Token[] {
       // `--json true` means the same as `--json=true`.
       const isOfFlag = before?.value === true && !isBehindSeparator;
       if (isOfFlag && /^(true|false)$/.test(token.value)) before.value = token.value;
-      else words.push({ option: places.shift(), name: value!, value });
+      else words.push({ option: positionalArguments.shift(), name: value!, value });
       continue;
     }
     const { name, rawName, inlineValue } = token;
@@ -262,7 +262,7 @@ function optionRow({ flag, alias, key, positional, ...option }: Option): string[
 function helpOf(line: CommandLine, { name, positionals, summary, options, examples }: Command) {
   const below = line.commands.filter((command) => command.name.startsWith(`${name} `));
   const others = below.map((each) => [`  cairn ${each.name} ${each.positionals}`, each.summary]);
-  const places = options.filter(({ positional }) => positional).map(optionRow);
+  const positionalArguments = options.filter(({ positional }) => positional).map(optionRow);
   const flags = options.filter(({ positional }) => !positional).map(optionRow);
   // Print each example on its own line, because a command wrapped in a column cannot be copied.
   const shown = Object.entries(examples).map(
@@ -271,7 +271,7 @@ function helpOf(line: CommandLine, { name, positionals, summary, options, exampl
   return [
     `${`cairn ${name} ${positionals}`.trimEnd()}\n\n${summary}\n`,
     ...(others.length === 0 ? [] : [table(line, 'Commands', others)]),
-    ...(places.length === 0 ? [] : [table(line, 'Arguments', places)]),
+    ...(positionalArguments.length === 0 ? [] : [table(line, 'Arguments', positionalArguments)]),
     table(line, 'Options', [...flags, ...globalOptionRows]),
     withTypedCommands(line.terminal, `Examples:\n${shown.join('\n')}`),
   ].join('\n');
@@ -293,19 +293,24 @@ function completionsFor(line: CommandLine, typed: readonly string[]): string[] {
     const { command, rest } = found;
     const words = tokenize(command, rest);
     const { options } = command;
-    const places = words.filter(({ option }) => option?.positional);
+    const positionalArguments = words.filter(({ option }) => option?.positional);
     const last = words.at(-1);
-    const place = options.filter(({ positional }) => positional)[places.length];
+    const nextPositional = options.filter(({ positional }) => positional)[
+      positionalArguments.length
+    ];
     const option = last?.value === undefined ? last?.option : undefined;
-    const next = option ?? (current.startsWith('-') ? undefined : place);
-    if (next === undefined || (next.after !== undefined && places.at(-1)?.value !== next.after)) {
+    const next = option ?? (current.startsWith('-') ? undefined : nextPositional);
+    if (
+      next === undefined ||
+      (next.after !== undefined && positionalArguments.at(-1)?.value !== next.after)
+    ) {
       return options.filter(({ positional }) => !positional).map(({ flag }) => `--${flag}`);
     }
     const directory = words.findLast(({ name }) => name === 'dir')?.value;
     // If there are no candidates, the shell falls back to file names.
     if (typeof next.words === 'string') return names(next.words, directory?.toString());
     const start = `${command.name} `;
-    const below = commands.filter(({ name }) => next === place && name.startsWith(start));
+    const below = commands.filter(({ name }) => next === nextPositional && name.startsWith(start));
     return [...next.words, ...below.map(({ name }) => name.slice(start.length))];
   };
   return offered().filter((word) => word.startsWith(current));

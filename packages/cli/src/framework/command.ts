@@ -186,8 +186,10 @@ export function defineCommand<Schema extends z.ZodObject>(
       return made;
     },
     get positionals() {
-      const places = this.options.filter(({ positional }) => positional);
-      return places.map(({ key, isOptional }) => (isOptional ? `[${key}]` : `<${key}>`)).join(' ');
+      const positionals = this.options.filter(({ positional }) => positional);
+      return positionals
+        .map(({ key, isOptional }) => (isOptional ? `[${key}]` : `<${key}>`))
+        .join(' ');
     },
     check(values, typed) {
       const parsed = schema.safeParse(values);

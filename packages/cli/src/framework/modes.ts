@@ -32,10 +32,10 @@ export const isSet = (value: unknown): boolean => value !== undefined && value !
 
 /** Returns the options that select a mode, each with the value that it must have, if any. */
 export function selectorsOf({ options }: DeclaredCommand, mode: string) {
-  const places = options.filter(({ positional }) => positional);
+  const positionals = options.filter(({ positional }) => positional);
   return (mode.match(/\S+/g) ?? []).map((word, at) => {
     const named = options.find((option) => labelOf(option) === word);
-    return { key: (named ?? places[at]!).key, value: named === undefined ? word : null };
+    return { key: (named ?? positionals[at]!).key, value: named === undefined ? word : null };
   });
 }
 

@@ -109,27 +109,27 @@ export function transactionLine(
   label: string,
   { timestamp, block, payload }: Transaction & Pick<TransactionPosition, 'timestamp' | 'block'>,
 ): string {
-  const place = paint('dim', `${timestamp}  block ${block}`);
+  const position = paint('dim', `${timestamp}  block ${block}`);
   // Hexadecimal takes two characters per byte, so this width is enough for the entire payload.
-  return `${paint('bold', label.padStart(6))}  ${place}  ${payloadPreview(payload, 2 * payload.length)}`;
+  return `${paint('bold', label.padStart(6))}  ${position}  ${payloadPreview(payload, 2 * payload.length)}`;
 }
 
 /** The time shown is the block timestamp, taken from the leader's clock when it cut the block. */
 export function transactionView(
   transaction: Transaction & { readonly authorVerified?: boolean },
-  place: TransactionPosition,
+  position: TransactionPosition,
   authorName?: string,
 ): string {
   const { id, payload, author, authorVerified } = transaction;
-  const verdict = authorVerified
+  const signatureNote = authorVerified
     ? `(${authorName === undefined ? '' : `${authorName}, `}signature verified)`
     : paint('red', '(not verified: the signature is invalid)');
   const rows = [
-    ['block', `${place.block}, transaction ${place.index}`],
-    ['time', place.timestamp],
-    ...(author === undefined ? [] : [['author', `${encodeKey(author)} ${verdict}`]]),
+    ['block', `${position.block}, transaction ${position.index}`],
+    ['time', position.timestamp],
+    ...(author === undefined ? [] : [['author', `${encodeKey(author)} ${signatureNote}`]]),
   ];
-  const heading = `${paint('bold', `${id} of ${place.channel}`)}\n${factTable(rows)}`;
+  const heading = `${paint('bold', `${id} of ${position.channel}`)}\n${factTable(rows)}`;
   return `${heading}\n\n${readableText(payload) ?? hexText(payload)}`;
 }
 

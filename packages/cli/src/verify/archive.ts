@@ -16,8 +16,8 @@ export async function verifyArchiveAt(
   const reason = 'An archive is verified against the genesis block.';
   const { genesis, state } = readTrust(input, reason);
   const isUrl = /^https?:\/\//.test(address);
-  const place = `${address.replace(/\/+$/, '')}/${genesis.channelId}`;
-  const source = isUrl ? httpSource(place, signal) : directorySource(place);
+  const location = `${address.replace(/\/+$/, '')}/${genesis.channelId}`;
+  const source = isUrl ? httpSource(location, signal) : directorySource(location);
   const audit = await withProgress(terminal, `verifying ${genesis.channel}`, 0, (progress) =>
     auditArchive({ source, genesis, state, signal, progress }),
   );

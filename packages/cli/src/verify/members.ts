@@ -89,10 +89,10 @@ export function compareCopies(state: ChainState | null, row: Row, crypto = nodeC
   for (const { member, fetched: bytes } of copies) {
     if (typeof bytes === 'string') continue;
     const same = versions.find((version) => Buffer.compare(bytes, version.bytes) === 0);
-    const verdict = same === undefined ? verifyNext(crypto, state, bytes) : null;
-    if (verdict === null) same?.members.push(member);
-    else if (verdict.ok) versions.push({ bytes, state: verdict.state, members: [member] });
-    else findings.push({ member, number, message: `${verdict.message} (${verdict.reason})` });
+    const result = same === undefined ? verifyNext(crypto, state, bytes) : null;
+    if (result === null) same?.members.push(member);
+    else if (result.ok) versions.push({ bytes, state: result.state, members: [member] });
+    else findings.push({ member, number, message: `${result.message} (${result.reason})` });
   }
   if (copies.length === 0) {
     findings.push({ member: 'every member', number, message: 'no member has it' });

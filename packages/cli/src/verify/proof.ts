@@ -203,13 +203,13 @@ export function verifyEvidenceFile(path: string, input: TrustInput): Result {
   const found = verifyEvidence(readTextOrFail(path), options);
   const { kind, of, height, liars, others } = found;
   const what = kind === 'fork' ? 'two histories' : 'two blocks at the same height';
-  const verdict = isKnown ? 'The evidence is valid' : 'These keys signed conflicting statements';
+  const conclusion = isKnown ? 'The evidence is valid' : 'These keys signed conflicting statements';
   const lineOf = (side: string) => (signer: { readonly name: string; readonly key: string }) =>
     isKnown
       ? `  ${signer.name.replace(/^cairn\//, '')} ${side} (${signer.key})`
       : `  ${signer.key} ${side}`;
   const text = [
-    `${verdict}: ${what} of ${of} were signed.`,
+    `${conclusion}: ${what} of ${of} were signed.`,
     `They differ within the first ${formatCount(height, 'block')}.`,
     ...liars.map(lineOf('signed both')),
     ...others.map(lineOf('signed one')),

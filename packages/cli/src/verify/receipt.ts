@@ -86,9 +86,9 @@ export async function verifyReceipt(
       caveats.push(`Block ${number} is signed by one orderer, but not certified by a majority.`);
     }
     if (fault === null && receipt.proof !== undefined) {
-      const verdict = checkEmbeddedProof(receipt, genesis ?? (await reader.block(0)).bytes);
-      if (verdict === OTHER_HISTORY) caveats.push(UNCHECKED_PROOF_NOTE);
-      else fault = verdict;
+      const result = checkEmbeddedProof(receipt, genesis ?? (await reader.block(0)).bytes);
+      if (result === OTHER_HISTORY) caveats.push(UNCHECKED_PROOF_NOTE);
+      else fault = result;
     }
     const json = { receipt, valid: fault === null, ...(caveats.length > 0 && { caveats }) };
     if (fault !== null) {

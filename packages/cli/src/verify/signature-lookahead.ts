@@ -4,7 +4,7 @@
  *
  * The caller verifies each block as usual, with `crypto`. A signature is accepted without further
  * work only if a worker thread found exactly this key, message and signature valid. Every other
- * signature is verified inline, so a wrong guess of the key costs time but cannot change a verdict.
+ * signature is verified inline, so a wrong guess of the key costs time but cannot change a result.
  */
 import { availableParallelism } from 'node:os';
 import type { SignatureThreads } from '@cairn/daemon';

@@ -219,10 +219,10 @@ describe("checking an orderer's files", () => {
 });
 
 describe('the data directory', () => {
-  const place = () => clusterDir.data('orderer1');
+  const directory = () => clusterDir.data('orderer1');
 
   async function withStore<T>(work: () => Promise<T>): Promise<T> {
-    const disk = await openLmdbDisk({ directory: place(), mapBytes: 1024 ** 3, fatal });
+    const disk = await openLmdbDisk({ directory: directory(), mapBytes: 1024 ** 3, fatal });
     try {
       const store = Store.open(disk, { directory: () => 1 });
       const channel = {
@@ -251,7 +251,7 @@ describe('the data directory', () => {
 
   test('is reported as a problem if it has a damaged file', async () => {
     await withStore(async () => {});
-    writeFileSync(join(place(), 'data.mdb'), Buffer.alloc(64 * 1024, 0x5a));
+    writeFileSync(join(directory(), 'data.mdb'), Buffer.alloc(64 * 1024, 0x5a));
     expect(found(await one(), 'data')).toMatchObject([{ state: 'problem' }]);
   });
 
@@ -259,7 +259,7 @@ describe('the data directory', () => {
     pinGenesis();
     const sentence = /does not hold mychannel: this orderer has lost its data/;
     expect(found(await one(), 'data')[0]?.message).toMatch(sentence);
-    mkdirSync(place(), { recursive: true });
+    mkdirSync(directory(), { recursive: true });
     expect(found(await one(), 'data')).toMatchObject([
       {
         state: 'problem',
@@ -272,10 +272,10 @@ describe('the data directory', () => {
   });
 
   test('is reported as waiting for a channel if it is empty', async () => {
-    mkdirSync(place(), { recursive: true });
+    mkdirSync(directory(), { recursive: true });
     const [finding] = found(await one(), 'data');
     expect(finding?.message).toContain('holds no channel. Create one with "cairn channel create"');
-    rmSync(place(), { recursive: true });
+    rmSync(directory(), { recursive: true });
   });
 });
 

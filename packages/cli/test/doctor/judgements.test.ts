@@ -251,12 +251,12 @@ describe('old blocks', () => {
     lag: 0,
     ...(kept !== undefined && { kept }),
   });
-  const look = (orderer: string, prunes: boolean, ...places: readonly string[]) => ({
+  const look = (orderer: string, prunes: boolean, ...archiveIds: readonly string[]) => ({
     orderer,
     prunes,
     canRead: true,
     findings: [],
-    archiveIds: new Map(places.map((id, at) => [`http://archive${at}`, id])),
+    archiveIds: new Map(archiveIds.map((id, at) => [`http://archive${at}`, id])),
   });
   const judged = (members: ReturnType<typeof member>[], looks: ReturnType<typeof look>[]) =>
     checkOldBlocks({ channel: 'mychannel', members, height: 2_000 }, looks).map(

@@ -17,13 +17,13 @@ import { labelOf, modeOf } from '../../src/framework/modes.ts';
 import { baselineOf, baselines, evidenceOf, modes, parse, wordsOf } from './command-probes.ts';
 
 let cluster: TestCluster;
-const places: Record<string, string> = {};
+const placeholders: Record<string, string> = {};
 let runs = 0;
 
 /** `{new}` is another directory each time. */
 const fill = (text: string): string =>
   text.replace(/\{(\w+)\}/g, (all, name) =>
-    name === 'new' ? join(places.scratch!, `new${runs++}`) : (places[name] ?? all),
+    name === 'new' ? join(placeholders.scratch!, `new${runs++}`) : (placeholders[name] ?? all),
   );
 
 /** The editor changes one setting, for `cairn channel config edit`. */
@@ -61,8 +61,8 @@ async function done(line: string): Promise<string> {
 }
 
 function save(name: string, content: string | Uint8Array): void {
-  places[name] = join(places.scratch!, name);
-  writeFileSync(places[name], content);
+  placeholders[name] = join(placeholders.scratch!, name);
+  writeFileSync(placeholders[name], content);
 }
 
 const channels = { mychannel: 1, frozen: 1, guarded: 1, load: 1, pair: 2 };
@@ -80,7 +80,7 @@ function prepareCertificates(scratch: string): void {
     cpSync(certFile, join(scratch, path));
   for (const path of ['tls/server.key', 'msp/keystore/own.pem'])
     cpSync(keyFile, join(scratch, path));
-  Object.assign(places, { certificate: certFile, key: keyFile });
+  Object.assign(placeholders, { certificate: certFile, key: keyFile });
 }
 
 beforeAll(async () => {
@@ -98,9 +98,9 @@ beforeAll(async () => {
   const { http, config } = cluster.place('orderer1');
   const closed = `${(await findFreePorts()).nats}`;
   for (const name of 'missing msp tls proof archive change data restored users'.split(' ')) {
-    places[name] = join(scratch, name);
+    placeholders[name] = join(scratch, name);
   }
-  Object.assign(places, {
+  Object.assign(placeholders, {
     cluster: cluster.directory,
     ...{ scratch, http, config, closed, busy: new URL(http).port },
     database: `postgres://nobody@127.0.0.1:${closed}/none`,
@@ -112,8 +112,8 @@ beforeAll(async () => {
   save('batch', '{"transactions":[{"id":"atomic-1","text":"a"}]}');
   save('table', '1,5\n2,6\n3,7\n');
   save('another.yaml', 'channel: another\n');
-  places.newDefinition = places['another.yaml']!;
-  places.party = join(scratch, 'party');
+  placeholders.newDefinition = placeholders['another.yaml']!;
+  placeholders.party = join(scratch, 'party');
   await done(
     'init --organization acme --dir {party} --nats-port 0 --http-port 0 --operations-port 0',
   );
@@ -129,7 +129,7 @@ beforeAll(async () => {
   await done('admin add app -c guarded');
   await done('writer add app,client -c guarded');
   const { path } = JSON.parse(await done('orderer backup orderer1 --json'));
-  places.data = path;
+  placeholders.data = path;
   await done('orderer restore {data} --to {restored}');
   settingsBefore = await settings();
 }, 180_000);

@@ -51,7 +51,9 @@ export const variants = Object.entries<Row>({
 export const describeOrderers = (it: Deployment) =>
   it.host.orderers.map((orderer) => ({
     name: orderer.name,
-    copies: orderer.store.channels().map((place) => [place, orderer.store.isWithdrawn(place)]),
+    copies: orderer.store
+      .channels()
+      .map((catalogEntry) => [catalogEntry, orderer.store.isWithdrawn(catalogEntry)]),
     prepared: [...orderer.store.prepared().keys()],
     open: orderer.channels.map(({ name, isDrained }) => [name, isDrained]),
     consent: orderer.consent.stateOf('trade'),

@@ -18,8 +18,8 @@ describe('a payload', () => {
   test('that is binary or contains control characters is labeled as hex', () => {
     expect(payloadPreview(Uint8Array.of(0xff, 0x00, 0x10), 40)).toBe('(hex) ff0010');
     expect(payloadPreview(Buffer.from('\u001b[2Jgone'), 40)).toBe('(hex) 1b5b324a676f6e65');
-    const place = { channel: 'mychannel', block: 1, index: 0, timestamp: '' };
-    const view = transactionView({ id: 'a' as TxId, payload: Uint8Array.of(0x10, 0x00) }, place);
+    const position = { channel: 'mychannel', block: 1, index: 0, timestamp: '' };
+    const view = transactionView({ id: 'a' as TxId, payload: Uint8Array.of(0x10, 0x00) }, position);
     expect(view).toMatch(/\n\(hex\) 1000$/);
   });
 

@@ -53,9 +53,9 @@ function blockOne(text: string): Block {
 }
 
 function afterGenesis(): ChainState {
-  const verdict = verifyChain(nodeCrypto, [genesis.bytes]);
-  if (!verdict.ok) throw new Error(verdict.message);
-  return verdict.state;
+  const result = verifyChain(nodeCrypto, [genesis.bytes]);
+  if (!result.ok) throw new Error(result.message);
+  return result.state;
 }
 
 function row(copies: Record<string, Uint8Array>) {

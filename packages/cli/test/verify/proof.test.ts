@@ -50,13 +50,13 @@ test('without --genesis, the error names the genesis file, or the command that w
 test("a proof that is embedded in a receipt must be for the receipt's transaction", () => {
   const { channel, proof } = provenTransaction();
   const { hash, header } = channel.blocks.at(-1)!;
-  const place = { block: header.number, index: 0, blockHash: toHex(hash) };
+  const position = { block: header.number, index: 0, blockHash: toHex(hash) };
   const receipt: Receipt = {
     status: 200,
     channel: 'mychannel',
     channelId: toHex(channel.blocks[0]!.hash),
     id: 'tx-3-a',
-    ...place,
+    ...position,
     duplicate: false,
     proof: readFileSync(proof, 'utf8'),
   };

@@ -32,9 +32,9 @@ test('the main thread rechecks only the signature that the worker threads reject
   const faults: unknown[] = [];
   for await (const batch of lookahead.readAhead([blocks.slice(0, 9), blocks.slice(9)], (b) => b)) {
     for (const bytes of batch) {
-      const verdict = verifyNext(lookahead.crypto, state, bytes);
-      if (verdict.ok) state = verdict.state;
-      else faults.push([verdict.number, verdict.reason]);
+      const result = verifyNext(lookahead.crypto, state, bytes);
+      if (result.ok) state = result.state;
+      else faults.push([result.number, result.reason]);
     }
   }
   spy.mockRestore();

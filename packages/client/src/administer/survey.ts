@@ -79,14 +79,14 @@ export async function surveyCluster(
 ): Promise<ClusterStatus> {
   // With a known channel, the known orderers are addressed by name anyway.
   const found = await discover(ports, known.channels.length === 0 ? known.orderers : []);
-  const places = found.filter(({ channel }) => channel !== undefined);
+  const withChannel = found.filter(({ channel }) => channel !== undefined);
   const twice = findDuplicateNames(found);
   const permitted = await queryPermitted(ports, channelsOf(found, known.channels), (channel) =>
     surveyChannel(ports, channel, [...known.orderers, ...orderersOf(found, channel)], twice),
   );
   // A login that is limited to some channels cannot tell whether other orderers are running.
   const expected = found.length === 0 && (await isDiscoveryDenied(ports)) ? [] : known.orderers;
-  const running = (permitted.length > 0 ? places : found).map(({ orderer }) => orderer);
+  const running = (permitted.length > 0 ? withChannel : found).map(({ orderer }) => orderer);
   const status = clusterStatus(servers, [...expected, ...running], permitted);
   if (permitted.length > 0) return status;
   // Without a channel to query, only discovery shows which orderers are running.

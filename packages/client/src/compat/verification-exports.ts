@@ -36,4 +36,4 @@ export type TreeSource = treeSource.TreeSource;
 /** @deprecated Internal to Cairn. */
 export const parseState = verifyProof.parseState;
 /** @deprecated Internal to Cairn. */
-export const trustIn = verifyProof.trustIn;
+export const trustIn = verifyProof.trustFromGenesis;

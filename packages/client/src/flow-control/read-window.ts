@@ -25,13 +25,13 @@ const READS_MAX = 1_024;
 const SLOW_REPLY_MS = 250;
 const CAUTIOUS_GROWTH = 1 / 4;
 
-/** One read's place in the window. */
+/** One read's slot in the window. */
 export interface WindowSlot {
   readonly deadline: Deadline;
   readonly startMs: number;
   readonly send: () => void;
   /** Only the window changes the remaining fields. */
-  place: QueueEntry<WindowSlot> | 'urgent' | 'inFlight' | null;
+  state: QueueEntry<WindowSlot> | 'urgent' | 'inFlight' | null;
   /** The number of reads in flight when this read was sent, including itself. */
   position: number;
 }
@@ -69,25 +69,25 @@ export class ReadWindow {
     // In a burst, a retry at the back of the queue would reveal a faulty member only at the end.
     const hasHadTurn = this.#queue.isOverloaded ? call.hasProgressed : slot.position > 0;
     if (isEssential || hasHadTurn) {
-      slot.place = 'urgent';
+      slot.state = 'urgent';
       this.#urgent.add(slot);
-    } else slot.place = this.#queue.add(slot);
+    } else slot.state = this.#queue.add(slot);
   }
 
   /** Removes a read, whether it is queued or in flight. */
   leave(slot: WindowSlot): void {
-    const { place } = slot;
-    slot.place = null;
-    if (place === 'urgent') this.#urgent.delete(slot);
-    else if (place === 'inFlight') {
+    const { state } = slot;
+    slot.state = null;
+    if (state === 'urgent') this.#urgent.delete(slot);
+    else if (state === 'inFlight') {
       this.#inFlight--;
       this.#admit();
-    } else if (place !== null) this.#queue.remove(place);
+    } else if (state !== null) this.#queue.remove(state);
   }
 
   /** Records that the read has expired or was aborted. */
-  noteAbandoned({ place, startMs }: WindowSlot): void {
-    if (place === null) return;
+  noteAbandoned({ state, startMs }: WindowSlot): void {
+    if (state === null) return;
     this.#queue.noteAbandoned(this.#clock.monotonicMs() - startMs);
   }
 
@@ -124,7 +124,7 @@ export class ReadWindow {
   }
 
   #start(slot: WindowSlot): void {
-    slot.place = 'inFlight';
+    slot.state = 'inFlight';
     slot.position = ++this.#inFlight;
     slot.send();
   }

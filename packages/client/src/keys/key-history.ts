@@ -146,8 +146,8 @@ function toEntry(reader: ChannelReader, excerpt: VerifiedExcerpt & { version: nu
   const { transaction, head, index, certified, version } = excerpt;
   const { number: block, timestampMs } = head.header;
   const timestamp = new Date(timestampMs).toISOString();
-  const place = { block, index, blockHash: toHex(head.hash), timestamp, timestampMs, certified };
-  return Object.assign(detach(reader, transaction), place, { version });
+  const position = { block, index, blockHash: toHex(head.hash), timestamp, timestampMs, certified };
+  return Object.assign(detach(reader, transaction), position, { version });
 }
 
 const isEmpty = ({ after, before, limit }: KeyQuery): boolean => limit <= 0 || before - after <= 1;

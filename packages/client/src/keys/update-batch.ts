@@ -264,8 +264,8 @@ export class UpdateBatch {
 export function duplicateReceiptOf(pin: ChannelPin, found: CommittedTransaction): UpdateReceipt {
   const { id, block, index, blockHash, timestampMs, payload } = found;
   const ledger = { channel: pin.channel, channelId: pin.channelId! };
-  const place = { id, block, index, blockHash, timestampMs };
-  const receipt = withBlockTime({ status: 200, ...ledger, ...place, duplicate: true });
+  const position = { id, block, index, blockHash, timestampMs };
+  const receipt = withBlockTime({ status: 200, ...ledger, ...position, duplicate: true });
   return Object.assign(receipt, { payload });
 }
 

@@ -84,7 +84,10 @@ export class UpdateReads {
     await this.#untilReadOrStalled(round, batch);
   }
 
-  /** Discards the versions of keys that may have changed, in a batch and in all detached calls. */
+  /**
+   * Discards the versions that were read for `keys`, which may have changed. This covers the calls
+   * in `batch`, and the calls that left a batch because their reads were slow.
+   */
   invalidate(batch: Iterable<UpdateCall>, keys: readonly string[]): void {
     const changed = new Set(keys);
     for (const { reads } of [...batch, ...this.#detached]) {

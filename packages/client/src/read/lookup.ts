@@ -32,10 +32,10 @@ export interface CommittedTransaction extends Transaction {
 /** Returns the JSON form that the REST API and the CLI use, in which the payload is base64. */
 export function jsonOfCommitted(committed: CommittedTransaction) {
   const { block, index, blockHash, timestamp, timestampMs, certified } = committed;
-  const place = { block, index, blockHash, timestamp, timestampMs, certified };
+  const position = { block, index, blockHash, timestamp, timestampMs, certified };
   const { authorVerified } = committed;
   const authorship = authorVerified === undefined ? {} : { authorVerified };
-  return { ...jsonOfTransaction(committed), ...authorship, ...place };
+  return { ...jsonOfTransaction(committed), ...authorship, ...position };
 }
 
 /** Returns the transaction with this id, or null if it is not committed. */
@@ -71,8 +71,8 @@ export function committedAt(
   { number, hash, timestamp, timestampMs, certified, transactions }: VerifiedBlock,
   index: number,
 ): CommittedTransaction {
-  const place = { block: number, index, blockHash: hash, timestamp, timestampMs, certified };
-  return Object.assign(detach(reader, transactions[index]!), place);
+  const position = { block: number, index, blockHash: hash, timestamp, timestampMs, certified };
+  return Object.assign(detach(reader, transactions[index]!), position);
 }
 
 type DetachedTransaction = Transaction & Pick<CommittedTransaction, 'authorVerified'>;

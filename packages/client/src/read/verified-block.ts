@@ -22,11 +22,12 @@ import {
  * genesis block have been verified, as have the channel's rules. Hashes and the signature are
  * lowercase hex, and `proposer` is null in the genesis block.
  *
- * For a certified data block from `block`, `blocks` or `follow`, the proposer's signature may be
- * checked only when you first use `signature`, `bytes` or `toJSON`, or spread the block. That
- * access throws `VERIFICATION_FAILED` if the signature is invalid. All other fields are
- * authenticated by a majority of the voters. For audits, the results of `blockOf` and
- * `block(n, { certified: true })` are checked in full before delivery.
+ * `block`, `blocks` and `follow` can defer one check of a certified data block: the proposer's
+ * signature. The check then runs when you first use `signature`, `bytes` or `toJSON`, or spread the
+ * block, and throws `VERIFICATION_FAILED` if the signature is invalid. The other fields do not
+ * depend on this check, because a majority of the voters has authenticated them.
+ *
+ * For audits, use `blockOf` or `block(n, { certified: true })`, which never defer the check.
  */
 export interface VerifiedBlock extends HeaderJson {
   /**

@@ -2,7 +2,7 @@
 import type { ErrorCode } from '@cairn/transport';
 
 export interface RetryPolicy {
-  /** Whether the request needs a place in the channel's read window. */
+  /** Whether the request needs a slot in the channel's read window. */
   readonly isWindowed: boolean;
   /** The silence after which to resend. By default, it depends on the usual latency. */
   readonly resendMs?: number;
@@ -28,7 +28,7 @@ export const SHARED_TREE: RetryPolicy = { ...CURRENT_TREE, isWindowed: false, re
  * Waits for a checkpoint that is known to exist. A member that cannot reach the others can hold one
  * that even the leader lacks, until the voters sign again.
  */
-export const PENDING_CHECKPOINT: RetryPolicy = { isWindowed: false, retryForMs: 3_000 };
+export const CHECKPOINT_RETRY_POLICY: RetryPolicy = { isWindowed: false, retryForMs: 3_000 };
 
 export const SINGLE_ATTEMPT: RetryPolicy = { isWindowed: false, retryForMs: 0 };
 

@@ -144,7 +144,7 @@ class PendingRequest<T> {
   readonly #caller: Caller<T>;
   readonly #open = new Set<Cancellable>();
   readonly #slot: WindowSlot;
-  /** An abandoned request has no caller, but keeps its place in the window until its reply. */
+  /** An abandoned request has no caller, but keeps its slot in the window until its reply. */
   #state: 'inactive' | 'open' | 'abandoned' = 'inactive';
   #isQueued = false;
   #hasQueued = false;
@@ -173,7 +173,7 @@ class PendingRequest<T> {
     this.#deadline = deadline;
     this.#caller = caller;
     const startMs = ports.clock.monotonicMs();
-    this.#slot = { deadline, startMs, send: this.#send, place: null, position: 0 };
+    this.#slot = { deadline, startMs, send: this.#send, state: null, position: 0 };
   }
 
   start(): void {
@@ -452,9 +452,9 @@ class PendingRequest<T> {
     return true;
   };
 
-  /** The reply still uses the link. If another read took its place, the backlog there would grow. */
+  /** The reply still uses the link. If another read took its slot, the backlog there would grow. */
   #abandon(error: unknown): void {
-    if (this.#slot.place !== 'inFlight' || this.#open.size === 0) return this.#reject(error);
+    if (this.#slot.state !== 'inFlight' || this.#open.size === 0) return this.#reject(error);
     this.#state = 'abandoned';
     this.#aborting?.cancel();
     this.#expiry?.cancel();
@@ -477,7 +477,7 @@ class PendingRequest<T> {
     this.#caller.reject(error);
   }
 
-  /** Also frees the read's place in the window, so that a pausing read delays no others. */
+  /** Also frees the read's slot in the window, so that a pausing read delays no others. */
   #stopWaiting(): void {
     this.#next?.cancel();
     this.#setQueued(false);

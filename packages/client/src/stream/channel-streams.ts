@@ -74,7 +74,7 @@ export class ChannelStreams {
     try {
       const known = await stall.wait(this.reader.extent(each));
       const start = await this.#resolveStart(range, known, began);
-      const check = createCheck(await stall.wait(this.#resolvePlace(range, start, known, each)));
+      const check = createCheck(await stall.wait(this.#resolvePosition(range, start, known, each)));
       const checkInTime: Check<T> = (...block) => stall.wait(check(...block));
       const read = (first: number, last: number | null) =>
         streamBlocks(live, { ...range, from: first, to: last }, checkInTime);
@@ -140,7 +140,7 @@ export class ChannelStreams {
    * `CHANNEL_MISMATCH` if it belongs to an earlier ledger with the same name. The stream would
    * otherwise wait silently or start in the middle of this ledger.
    */
-  async #resolvePlace(
+  async #resolvePosition(
     { from, onStart }: StreamRange,
     start: number,
     known: Extent,
@@ -154,17 +154,17 @@ export class ChannelStreams {
     // No position precedes the genesis block, which has no transactions of applications.
     const number = Math.max(start - 1, 0);
     const hash = given?.hash ?? (await this.#hashOf(number, known, deadline));
-    if (given !== null) await this.#requirePlace({ number, hash }, known, deadline);
+    if (given !== null) await this.#requirePosition({ number, hash }, known, deadline);
     onStart?.({ number, hash, channelId });
     return start === 0 ? null : { number, hash };
   }
 
-  async #requirePlace(place: Place, known: Extent, deadline: Deadline): Promise<void> {
+  async #requirePosition(position: Place, known: Extent, deadline: Deadline): Promise<void> {
     const found = await this.reader
-      .requireBlock(place.number, deadline)
-      .then(() => this.#hashOf(place.number, known, deadline))
+      .requireBlock(position.number, deadline)
+      .then(() => this.#hashOf(position.number, known, deadline))
       .catch(nullIfMissing);
-    if (found !== place.hash) throw this.#notInThisLedger(place, found);
+    if (found !== position.hash) throw this.#notInThisLedger(position, found);
   }
 
   /** The hash of the last pruned block is in the next header, so it needs no archive. */
@@ -224,14 +224,15 @@ export class ChannelStreams {
    * processed, because a new block has taken that number. If there was no recovery, this resolves,
    * and the caller rejects the next block for breaking the hash chain.
    */
-  async #requireNotLost(place: Place): Promise<void> {
+  async #requireNotLost(position: Place): Promise<void> {
     const { reader } = this;
     const deadline = Deadline.perStep(this.ports, {}, 'stream');
     try {
       await reader.findRecoveries(deadline);
-      if (reader.verifier.signatures.recoveryUpTo(place.number) === null) return;
-      const present = await reader.knownBlock(place.number, deadline).catch(nullIfMissing);
-      if (present?.hash !== place.hash) throw this.#notInThisLedger(place, present?.hash ?? null);
+      if (reader.verifier.signatures.recoveryUpTo(position.number) === null) return;
+      const present = await reader.knownBlock(position.number, deadline).catch(nullIfMissing);
+      if (present?.hash !== position.hash)
+        throw this.#notInThisLedger(position, present?.hash ?? null);
     } catch (error) {
       // `PIN_NEEDED` reports a recovery that no administrator approved.
       if (isAlarm(error) || hasCode(error, 'PIN_NEEDED')) throw error;

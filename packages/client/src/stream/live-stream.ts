@@ -20,7 +20,7 @@ export interface LiveStream extends StreamSource, Pick<HeightSource, 'readHeight
 /** `served` means that the stream is open, but has no block to send yet. It is reported once. */
 export type Arrival = BlockMessage | StreamEnd | { readonly kind: 'served' };
 
-/** One consumer's place among the streams, until its next interruption. */
+/** One consumer's position among the streams, until its next interruption. */
 export class Cursor {
   wake: (() => void) | null = null;
   readonly #shared: LiveStream;

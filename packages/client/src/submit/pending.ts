@@ -253,7 +253,7 @@ export function outcomeUnknown(channel: string, pending: SubmissionState): Rejec
 }
 
 /** Rejections that the client generates itself. */
-export type OwnRejection = keyof typeof messages;
+export type ClientRejectionCode = keyof typeof messages;
 
 const messages = {
   CLIENT_CLOSED:
@@ -266,7 +266,7 @@ const messages = {
 } as const;
 
 export function ownRejection(
-  code: OwnRejection,
+  code: ClientRejectionCode,
   channel: string,
   { id }: Pending,
   reason = '',

@@ -1,7 +1,7 @@
 /**
- * The retry policy, as a pure function from an attempt's result to a verdict for one submission.
+ * The retry policy, as a pure function from an attempt's result to a decision for one submission.
  *
- *   result                                   ambiguous  verdict
+ *   result                                   ambiguous  decision
  *   ---------------------------------------  ---------  ---------------------------------------
  *   receipt, including a duplicate           any        settled: committed
  *   rejection ID_CONFLICT, CHANNEL_MISMATCH  any        settled: rejected
@@ -38,7 +38,7 @@ export type AttemptResult =
   /** No valid reply arrived. `rejection` describes what happened instead. */
   | { readonly kind: 'silence'; readonly rejection: Rejection };
 
-export type Verdict =
+export type RetryDecision =
   | { readonly kind: 'settled'; readonly outcome: Receipt | Rejection }
   | { readonly kind: 'unknown'; readonly rejection: Rejection }
   | {
@@ -48,7 +48,7 @@ export type Verdict =
       readonly isOfId: boolean;
     };
 
-export function verdictOf(result: AttemptResult, isAmbiguous: boolean): Verdict {
+export function decideRetry(result: AttemptResult, isAmbiguous: boolean): RetryDecision {
   if (result.kind === 'receipt') return { kind: 'settled', outcome: result.receipt };
   const { kind, rejection } = result;
   if (kind === 'silence') return { kind: 'again', rejection, isAmbiguous: true, isOfId: false };

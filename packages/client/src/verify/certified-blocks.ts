@@ -34,8 +34,8 @@ import type { Clock } from '@cairn/platform/clock';
 import { CairnError, cairnError } from '@cairn/transport';
 import { Deadline } from '../call/deadline.ts';
 import {
+  CHECKPOINT_RETRY_POLICY,
   CURRENT_TREE,
-  PENDING_CHECKPOINT,
   PROMPT,
   type RetryPolicy,
   SHARED_TREE,
@@ -48,7 +48,7 @@ import { LightClient, type LightClientOptions } from './light-client.ts';
 import { proofSince } from './proof-endings.ts';
 import { type LightFetch, nullIfMissing, TreeSource } from './tree-source.ts';
 import { type CertifiedRange, isInRange, VerifiedTiles } from './verified-tiles.ts';
-import { parseState, trustIn } from './verify-proof.ts';
+import { parseState, trustFromGenesis } from './verify-proof.ts';
 
 export interface TreeReadOptions {
   /** By default, a request with a `waitMs` is a long poll. */
@@ -80,7 +80,7 @@ export interface CertifiedBlocksOptions {
 
 export type LightOptions = Pick<LightClientOptions, 'state' | 'checkpoint' | 'signatures'>;
 
-export interface TransactionPlace {
+export interface ClaimedPosition {
   readonly id: string;
   readonly block: number;
   readonly index: number;
@@ -218,7 +218,7 @@ export class CertifiedBlocks {
 
   /** Creates a separate light client for the application, over the same connection. */
   openLight(options: LightOptions): Promise<LightClient> {
-    return this.#openLight(options, PENDING_CHECKPOINT);
+    return this.#openLight(options, CHECKPOINT_RETRY_POLICY);
   }
 
   /** `updatePolicy` applies to the requests for a checkpoint that extends the client's own. */
@@ -401,12 +401,12 @@ export class CertifiedBlocks {
   }
 
   /**
-   * Fetches and verifies the proof of a transaction. `place` is the position that an orderer
+   * Fetches and verifies the proof of a transaction. `position` is the position that an orderer
    * reported, and `transaction` is the content, if the caller has it. Rejects with `FALSE_RECEIPT`
    * if the transaction is not at that position.
    */
   async prove(
-    place: TransactionPlace,
+    position: ClaimedPosition,
     transaction: Transaction | undefined,
     deadline: Deadline,
     state?: string,
@@ -414,7 +414,9 @@ export class CertifiedBlocks {
     // After a recovery, use a new light client. The proof's recipient starts from the genesis block
     // or the given trusted state, and does not know about later recoveries.
     const light = this.#recoveries === 0 ? this.light() : this.openLight({});
-    const proof = light.then((opened) => this.#prove(opened, place, transaction, deadline, state));
+    const proof = light.then((opened) =>
+      this.#prove(opened, position, transaction, deadline, state),
+    );
     return deadline.wait(proof);
   }
 
@@ -422,44 +424,44 @@ export class CertifiedBlocks {
    * Rejects with `FALSE_RECEIPT` if a majority of the voters certified something else at that
    * position.
    */
-  async confirm(receipt: TransactionPlace): Promise<void> {
+  async confirm(receipt: ClaimedPosition): Promise<void> {
     await this.#prove(await this.light(), receipt, undefined, this.#shared);
   }
 
   async #prove(
     light: LightClient,
-    place: TransactionPlace,
+    position: ClaimedPosition,
     transaction: Transaction | undefined,
     deadline: Deadline,
     state?: string,
   ): Promise<string> {
     const { channel } = this.#options;
-    const given = await this.#proofOf(`${place.block} ${place.index}`, deadline, 'proof');
+    const given = await this.#proofOf(`${position.block} ${position.index}`, deadline, 'proof');
     const { text, check } = await (state === undefined
-      ? this.#proofFrom(light, place.block, given)
+      ? this.#proofFrom(light, position.block, given)
       : this.#proofSince(state, given));
-    const verdict = check(transaction);
-    const { id, block, index } = place;
+    const result = check(transaction);
+    const { id, block, index } = position;
     const falseReceipt = (certified: string): CairnError => {
       const message =
         `An orderer reported that ${id} is transaction ${index} of block ${block} of ${channel}. ` +
         `The voters have certified ${certified}.`;
       return cairnError('FALSE_RECEIPT', { channel, id, message });
     };
-    if (verdict instanceof LedgerError) {
+    if (result instanceof LedgerError) {
       // If the proof is valid without the expected content, the voters certified a transaction with
       // different content.
       const isOther = transaction && !(check() instanceof LedgerError);
-      if (isOther) throw falseReceipt(`different content at that position: ${verdict.message}`);
-      const message = `The proof of ${id} in ${channel} is not valid: ${verdict.message}.`;
+      if (isOther) throw falseReceipt(`different content at that position: ${result.message}`);
+      const message = `The proof of ${id} in ${channel} is not valid: ${result.message}.`;
       throw cairnError('VERIFICATION_FAILED', { channel, id, message });
     }
-    const { blockHash, timestampMs } = verdict;
-    const isThere = verdict.id === id && verdict.index === index;
-    if (!isThere || (place.blockHash ?? blockHash) !== blockHash) {
-      throw falseReceipt(`${verdict.id} at that position, in block ${blockHash}`);
+    const { blockHash, timestampMs } = result;
+    const isThere = result.id === id && result.index === index;
+    if (!isThere || (position.blockHash ?? blockHash) !== blockHash) {
+      throw falseReceipt(`${result.id} at that position, in block ${blockHash}`);
     }
-    if ((place.timestampMs ?? timestampMs) === timestampMs) return text;
+    if ((position.timestampMs ?? timestampMs) === timestampMs) return text;
     throw falseReceipt(`a different timestamp for this block: ${timestampMs}`);
   }
 
@@ -468,7 +470,7 @@ export class CertifiedBlocks {
     const { trust, proof } = await light.verifyBlock(block, text);
     const check = (transaction?: Transaction) => {
       const found = checkPosition(this.#options.crypto, proof, trust, transaction);
-      return found instanceof LedgerError ? found : { id: found.transaction.id, ...found.place };
+      return found instanceof LedgerError ? found : { id: found.transaction.id, ...found.position };
     };
     return { text, check };
   }
@@ -478,7 +480,7 @@ export class CertifiedBlocks {
     const { channel, crypto } = this.#options;
     const genesis = await this.#readGenesis();
     try {
-      const root = parseState(crypto, trustIn(crypto, genesis), state);
+      const root = parseState(crypto, trustFromGenesis(crypto, genesis), state);
       const text = await proofSince(root, given, this.#tree);
       const check = (transaction?: Transaction) =>
         checkProof(text, { crypto, genesis, state: root, transaction });
@@ -492,10 +494,10 @@ export class CertifiedBlocks {
    * Fetches the proof for a block that is known to exist, because of a receipt, an earlier read or
    * the certified height.
    */
-  async #proofOf(place: string, deadline: Deadline, detour?: 'proof'): Promise<string> {
+  async #proofOf(position: string, deadline: Deadline, detour?: 'proof'): Promise<string> {
     const { channel, read } = this.#options;
     const readOptions = { waitMs: 1_000, policy: PROMPT, isKnown: true, detour };
-    const text = await read(`proof ${place}`, deadline, readOptions).catch(nullIfMissing);
+    const text = await read(`proof ${position}`, deadline, readOptions).catch(nullIfMissing);
     if (text === null) throw cairnError('NOT_CERTIFIED', { channel });
     return utf8Decode(text) ?? '';
   }
@@ -504,7 +506,7 @@ export class CertifiedBlocks {
 interface ProofToCheck {
   readonly text: string;
   /** Verifies the proof, and that it contains this transaction if one is given. */
-  check(transaction?: Transaction): Required<TransactionPlace> | LedgerError;
+  check(transaction?: Transaction): Required<ClaimedPosition> | LedgerError;
 }
 
 /** `unproved` means that the new history is valid, but no administrator approved the recovery. */

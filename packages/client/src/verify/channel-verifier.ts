@@ -234,7 +234,7 @@ export class ChannelVerifier {
         deadline,
         startMs: clock.monotonicMs(),
         send,
-        place: null,
+        state: null,
         position: 0,
       };
       this.#historyWindow.enter(own);

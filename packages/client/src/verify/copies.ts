@@ -40,7 +40,7 @@ import {
 import { unverified } from './fork-error.ts';
 import type { LightClient } from './light-client.ts';
 import { TreeSource } from './tree-source.ts';
-import { parseState, trustIn } from './verify-proof.ts';
+import { parseState, trustFromGenesis } from './verify-proof.ts';
 
 /** The proof of a config block that changed the voters. */
 export interface Handover {
@@ -137,7 +137,7 @@ export class CopyAudit {
   /** Throws `VERIFICATION_FAILED` if the genesis block or the state is invalid. */
   constructor({ genesis, state, crypto = nobleCrypto }: CopyAuditOptions) {
     this.#crypto = crypto;
-    const trust = trustIn(crypto, genesis);
+    const trust = trustFromGenesis(crypto, genesis);
     this.#genesis = trust.block.bytes;
     try {
       this.#root =

@@ -29,7 +29,7 @@ import { hasCode, unverified } from './fork-error.ts';
 import { type FromSeveralOptions, fromSeveral } from './from-several.ts';
 import { LightClient } from './light-client.ts';
 import { type LightFetch, readConfigHistory, TreeSource } from './tree-source.ts';
-import { formatState, trustIn } from './verify-proof.ts';
+import { formatState, trustFromGenesis } from './verify-proof.ts';
 
 export interface StateSource {
   readonly genesis: Uint8Array;
@@ -111,7 +111,11 @@ interface OlderState {
 async function stateFromHistory(source: StateSource, tree: TreeSource, older: OlderState | null) {
   const { crypto, genesis } = source;
   const checkpoint = await fetchLatestCheckpoint(tree);
-  const { trust, blocks } = await readConfigHistory(tree, trustIn(crypto, genesis), checkpoint);
+  const { trust, blocks } = await readConfigHistory(
+    tree,
+    trustFromGenesis(crypto, genesis),
+    checkpoint,
+  );
   orThrow(certifiersOf(crypto, trust, checkpoint));
   const lost = older && (await findLostBlocks(tree, older, blocks, checkpoint));
   const light = new LightClient({ ...source, state: formatState({ trust, checkpoint }) });

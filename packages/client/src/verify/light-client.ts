@@ -51,7 +51,12 @@ import { rejectConditions } from '../compat/released-options.ts';
 import { hasCode, unverified } from './fork-error.ts';
 import { type FromSeveralOptions, fromSeveral } from './from-several.ts';
 import { blockIn, type LightFetch, readConfigHistory, TreeSource } from './tree-source.ts';
-import { formatState, parseState, parseTrustedCheckpoint, trustIn } from './verify-proof.ts';
+import {
+  formatState,
+  parseState,
+  parseTrustedCheckpoint,
+  trustFromGenesis,
+} from './verify-proof.ts';
 
 /** The options of a `LightClient`. */
 export interface LightClientOptions {
@@ -153,7 +158,7 @@ export class LightClient {
       const message = 'signatures must be an integer: the number of voters that must have signed.';
       throw cairnError('MALFORMED_REQUEST', { message });
     }
-    this.#genesis = trustIn(crypto, genesis);
+    this.#genesis = trustFromGenesis(crypto, genesis);
     this.#state = { trust: this.#genesis, checkpoint: null };
     try {
       if (state !== null) this.#state = parseState(crypto, this.#genesis, state);

@@ -22,7 +22,7 @@ import {
 import { type CairnError, cairnError } from '@cairn/transport/errors';
 import { unverified } from './fork-error.ts';
 import { type LightFetch, nullIfMissing, TreeSource } from './tree-source.ts';
-import { parseState, trustIn } from './verify-proof.ts';
+import { parseState, trustFromGenesis } from './verify-proof.ts';
 
 interface TransactionProof extends ParsedProof {
   readonly content: Extract<ParsedProof['content'], { readonly kind: 'transaction' }>;
@@ -140,7 +140,7 @@ export async function addHandovers(
   { genesis, state, fetch, crypto = nobleCrypto }: AddHandoversOptions,
 ): Promise<string> {
   try {
-    const root = parseState(crypto, trustIn(crypto, genesis), state);
+    const root = parseState(crypto, trustFromGenesis(crypto, genesis), state);
     const tree = new TreeSource(crypto, fetch);
     return await withHandoversSince(root, parseTransactionProof(crypto, proof), tree);
   } catch (error) {

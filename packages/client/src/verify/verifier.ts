@@ -209,9 +209,9 @@ export class BlockVerifier {
 
   /** Verifies the block that follows `state`, hash chain included. */
   advance(state: ChainState, block: Block): ChainState {
-    const verdict = advanceChain(this.#options.crypto, state, block);
-    if (!verdict.ok) throw this.#failed(verdict.number, verdict.message, verdict.reason);
-    const next = verdict.state;
+    const result = advanceChain(this.#options.crypto, state, block);
+    if (!result.ok) throw this.#failed(result.number, result.message, result.reason);
+    const next = result.state;
     if (block.header.kind !== 'config') return next;
     if (isRecovery(block)) this.#cache([next], new Map([[next.number, next.hash]]));
     // After a recovery, `state` may belong to the discarded history, as in a stream that lags.
@@ -233,8 +233,8 @@ export class BlockVerifier {
 
   /** Checks the proposer's signature on the block that follows `state`. */
   checkSignature(state: ChainState, block: BlockHead): void {
-    const verdict = verifyProposer(block, expectationsOf(this.#options.crypto, state).verifierOf);
-    if (!verdict.ok) throw this.#failed(block.header.number, verdict.message, verdict.reason);
+    const result = verifyProposer(block, expectationsOf(this.#options.crypto, state).verifierOf);
+    if (!result.ok) throw this.#failed(block.header.number, result.message, result.reason);
   }
 
   #begin(block: Block): ChainState {

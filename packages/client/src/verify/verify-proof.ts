@@ -103,7 +103,7 @@ export function verifyProof(proof: string, options: VerifyProofOptions): Verifie
   }: VerifyProofOptions = Object(options);
   requireInput(typeof proof === 'string', 'proof must be the text of a .tlog-proof file');
   rejectConditions('verifyProof', options, PROOF_OPTIONS);
-  const first = trustIn(crypto, genesis);
+  const first = trustFromGenesis(crypto, genesis);
   const isCount = signatures === undefined || Number.isSafeInteger(signatures);
   requireInput(
     isCount,
@@ -171,7 +171,7 @@ export function verifyEvidence(
   const { genesis, state, crypto = nobleCrypto } = Object(options) as VerifyEvidenceOptions;
   requireInput(typeof evidence === 'string', 'evidence must be a string');
   requireInput(genesis !== undefined || state === undefined, 'state requires genesis');
-  const first = genesis === undefined ? null : trustIn(crypto, genesis);
+  const first = genesis === undefined ? null : trustFromGenesis(crypto, genesis);
   return verifyOrThrow('The evidence is not valid', () => {
     const later = state == null ? null : parseState(crypto, first!, state).trust;
     const known = [first, later].filter((trust) => trust !== null);
@@ -197,7 +197,7 @@ function namesIn(trusts: readonly Trust[]): ReadonlyMap<string, string> {
  * Returns the voters in a genesis block. Call it before verifying a proof, so that a damaged
  * genesis block is not reported as an invalid proof.
  */
-export function trustIn(crypto: Crypto, genesis: Uint8Array): Trust {
+export function trustFromGenesis(crypto: Crypto, genesis: Uint8Array): Trust {
   const bytes = asBytes(genesis);
   requireInput(bytes !== null, 'genesis must be the bytes of block 0 (a Uint8Array)');
   return verifyOrThrow('The given block 0 is not valid', () => trustGenesis(crypto, bytes!));

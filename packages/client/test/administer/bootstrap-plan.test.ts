@@ -39,18 +39,18 @@ function genesisMadeAt(createdMs: number, batch = {}) {
 const first = genesisMadeAt(1);
 const second = genesisMadeAt(2);
 
-type Standing = JoinState | null | readonly [JoinState, typeof first];
+type JoinStatus = JoinState | null | readonly [JoinState, typeof first];
 
 /**
  * Builds one reply per orderer, which reports the orderer's progress in creating the channel. Null
  * means no reply.
  */
-function replies(...standings: readonly Standing[]): JoinReplies {
+function replies(...statuses: readonly JoinStatus[]): JoinReplies {
   return new Map(
-    standings.map((standing, at) => {
+    statuses.map((status, at) => {
       const orderer = NAMES[at]!;
-      if (standing === null) return [orderer, null];
-      const [state, genesis] = typeof standing === 'string' ? [standing, first] : standing;
+      if (status === null) return [orderer, null];
+      const [state, genesis] = typeof status === 'string' ? [status, first] : status;
       const { block } = genesis;
       const held = { channelId: toHex(block.hash), genesis: toBase64(block.bytes) };
       const reply: JoinReply = {
@@ -83,8 +83,8 @@ describe('a channel', () => {
   });
 
   test('reuses the genesis block of an interrupted attempt only if the first member still has it', () => {
-    const timeOf = (...standings: Standing[]) =>
-      plan(replies(...standings)).genesis.config.createdMs;
+    const timeOf = (...statuses: JoinStatus[]) =>
+      plan(replies(...statuses)).genesis.config.createdMs;
     expect(timeOf(['prepared', first], 'none', ['prepared', second])).toBe(1);
     expect(timeOf(['prepared', second], ['prepared', first], 'none')).toBe(2);
     expect(timeOf('none', 'prepared', 'prepared')).toBe(7);

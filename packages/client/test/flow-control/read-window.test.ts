@@ -10,7 +10,7 @@ test('verification, streams and retries do not queue behind a burst', () => {
   const enter = (name: string, purpose?: Purpose): WindowSlot => {
     const deadline = Deadline.perCall({ clock }, {}, purpose);
     const send = () => void sent.push(name);
-    const slot = { deadline, startMs: clock.monotonicMs(), send, place: null, position: 0 };
+    const slot = { deadline, startMs: clock.monotonicMs(), send, state: null, position: 0 };
     window.enter(slot);
     return slot;
   };

@@ -153,8 +153,8 @@ describe('after a recovery that administrators approved, an application', () => 
     expect(error).toMatchObject({ code: 'CHANNEL_MISMATCH' });
     expect(error.message).toContain('`cairn recover` has lost the blocks from 6 on');
     const { hash } = before.blocks[8]!;
-    const place = { number: 8, hash: Buffer.from(hash).toString('hex') };
-    const again = world.client.channel(CHANNEL).follow({ from: place }).next();
+    const position = { number: 8, hash: Buffer.from(hash).toString('hex') };
+    const again = world.client.channel(CHANNEL).follow({ from: position }).next();
     expect(((await settled(world, again)) as unknown as CairnError).message).toContain('from 6 on');
   });
 
@@ -165,9 +165,9 @@ describe('after a recovery that administrators approved, an application', () => 
     recover(script, after);
     const { id, payload } = transactionAt(after.blocks[3]!.body, 1);
     const { hash } = after.blocks[3]!;
-    const place = { channelId: after.channelId, block: 3, index: 1 };
+    const position = { channelId: after.channelId, block: 3, index: 1 };
     const blockHash = Buffer.from(hash).toString('hex');
-    serveBatch(world, () => [receiptOf(id, { ...place, blockHash })]);
+    serveBatch(world, () => [receiptOf(id, { ...position, blockHash })]);
     const channel = world.client.channel(CHANNEL);
     const receipt = await settled(world, channel.submit(payload, { id, certified: true }));
     expect(receipt).toMatchObject({ status: 200, block: 3, unproved: { code: 'PIN_NEEDED' } });
@@ -231,10 +231,10 @@ test('a lookup requests the position again if a recovery has replaced its block'
   await settled(world, channel.block(1));
   const id = 'lost-payment';
   world.ordererBus.subscribe(subjectsOf().transaction(CHANNEL), ({ reply }) => {
-    const place = { block: 7, index: 0, blockHash: toHex(before.blocks[7]!.hash) };
+    const position = { block: 7, index: 0, blockHash: toHex(before.blocks[7]!.hash) };
     const state =
       script.channel === before
-        ? { state: 'committed', ...place, height: 8 }
+        ? { state: 'committed', ...position, height: 8 }
         : { state: 'unknown', height: after.size };
     const body = { status: 200, channel: CHANNEL, channelId: before.channelId, id, ...state };
     world.ordererBus.publish(reply!, utf8(JSON.stringify(body)));

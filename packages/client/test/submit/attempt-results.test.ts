@@ -48,10 +48,10 @@ describe('parsing the reply to a batch frame', () => {
       { count: 1, id: 'c', status, error },
     ]);
     const about = { channelId: CHANNEL_ID, channel: 'demo' };
-    const place = { ...about, block, blockHash, timestampMs, duplicate: false };
+    const position = { ...about, block, blockHash, timestampMs, duplicate: false };
     expect(resultsIn(pinned(), ['a', 'b', 'c'], reply)).toEqual([
-      { kind: 'receipt', receipt: { status: 200, id: 'a', index: 7, ...place } },
-      { kind: 'receipt', receipt: { status: 200, id: 'b', index: 8, ...place } },
+      { kind: 'receipt', receipt: { status: 200, id: 'a', index: 7, ...position } },
+      { kind: 'receipt', receipt: { status: 200, id: 'b', index: 8, ...position } },
       { kind: 'rejection', rejection: expect.objectContaining({ id: 'c', status: 409, error }) },
     ]);
   });

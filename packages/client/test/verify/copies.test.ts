@@ -177,7 +177,7 @@ test('overlapping calls of certifyCopy can share a light client across a change 
     const { text, handovers } = certificates[at]!;
     expect(certificates[at]).toEqual(await certify(lightOf(channel), number, proof));
     const blocks = channel.blocks.slice(0, number + 1).map(({ bytes }) => bytes);
-    const verdict = await judge(channel, { blocks, certificate: text, handovers });
-    expect(verdict).toEqual({ ...whole, blocks: number + 1 });
+    const result = await judge(channel, { blocks, certificate: text, handovers });
+    expect(result).toEqual({ ...whole, blocks: number + 1 });
   }
 });

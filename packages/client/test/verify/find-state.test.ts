@@ -24,7 +24,7 @@ import { findState } from '../../src/verify/find-state.ts';
 import { LightClient } from '../../src/verify/light-client.ts';
 import { proofSince } from '../../src/verify/proof-endings.ts';
 import { type LightFetch, TreeSource } from '../../src/verify/tree-source.ts';
-import { parseState, trustIn, verifyProof } from '../../src/verify/verify-proof.ts';
+import { parseState, trustFromGenesis, verifyProof } from '../../src/verify/verify-proof.ts';
 
 const administrators = [signerOf(101), signerOf(102)];
 
@@ -158,7 +158,7 @@ describe('the trusted state of a channel', () => {
 
 describe('a proof for a reader who has a trusted state', () => {
   const rootOf = (channel: ModelChannel, state: string) =>
-    parseState(crypto, trustIn(crypto, channel.genesis), state);
+    parseState(crypto, trustFromGenesis(crypto, channel.genesis), state);
 
   function proofIn(channel: ModelChannel, number: number): string {
     const source = { crypto, read: channel.read, checkpoint: channel.checkpoint() };

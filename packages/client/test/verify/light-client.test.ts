@@ -191,8 +191,8 @@ describe('two conflicting histories', () => {
       honest(request.startsWith('tile') && second < first ? left : right)(request);
     const error = await failureOf(lightClient(left, serve, { state: client.state }));
     expect(error.code).toBe('FORKED');
-    const verdict = orThrow(judgeEvidence(crypto, (error as ForkError).evidence));
-    expect(verdict.liars.map(({ name }) => name)).toEqual(
+    const result = orThrow(judgeEvidence(crypto, (error as ForkError).evidence));
+    expect(result.liars.map(({ name }) => name)).toEqual(
       [1, 2, 3].map((id) => `cairn/orderer${id}`),
     );
   });

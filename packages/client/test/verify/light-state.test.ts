@@ -24,7 +24,7 @@ const proof = proveTransaction(source, channel.blocks.at(-1)!, 0, handovers);
 const state = formatState(stateOf(channel));
 
 /** The result of `verifyProof` with this state. */
-function verdictWith(text: string): string {
+function resultWith(text: string): string {
   try {
     return `block ${verifyProof(proof, { genesis, state: text, crypto }).block}`;
   } catch (error) {
@@ -42,11 +42,11 @@ const changedAt = (text: string, at: number): string =>
 
 describe('a state with one changed character', () => {
   test('is rejected, or has the same meaning as before', () => {
-    expect(verdictWith(state)).toBe(valid);
-    const verdicts = Array.from({ length: Math.floor(state.length / 7) }, (_, at) =>
-      verdictWith(changedAt(state, at * 7)),
+    expect(resultWith(state)).toBe(valid);
+    const results = Array.from({ length: Math.floor(state.length / 7) }, (_, at) =>
+      resultWith(changedAt(state, at * 7)),
     );
-    expect(verdicts.filter((each) => each !== valid && !blamesState.test(each))).toEqual([]);
+    expect(results.filter((each) => each !== valid && !blamesState.test(each))).toEqual([]);
   });
 
   test.each(['origin', 'size', 'root'])(
@@ -59,7 +59,7 @@ describe('a state with one changed character', () => {
       const other = part === 'size' ? `${Number(line) + 1}` : changedAt(line, line.length - 5);
       const inJson = (each: string): string => JSON.stringify(each).slice(1, -1);
       const changed = state.replace(inJson(text), inJson(lines.with(at, other).join('\n')));
-      expect(verdictWith(changed)).toMatch(/^VERIFICATION_FAILED: The given state .* damaged/);
+      expect(resultWith(changed)).toMatch(/^VERIFICATION_FAILED: The given state .* damaged/);
     },
   );
 });
@@ -70,8 +70,8 @@ test.each([
   ['it is damaged', state.slice(0, 300)],
   ['a different channel', state.replace(channel.channelId, 'a'.repeat(64))],
 ])('the error blames the state and says "%s"', (why, text) => {
-  expect(verdictWith(text)).toMatch(blamesState);
-  expect(verdictWith(text)).toContain(why);
+  expect(resultWith(text)).toMatch(blamesState);
+  expect(resultWith(text)).toContain(why);
 });
 
 describe('an unsigned trusted state that the application supplies', () => {
@@ -79,13 +79,13 @@ describe('an unsigned trusted state that the application supplies', () => {
   const unsigned = { trust, checkpoint: { ...checkpoint!, signatures: [] } };
 
   test('is valid', () => {
-    expect(verdictWith(formatState(unsigned))).toBe(valid);
+    expect(resultWith(formatState(unsigned))).toBe(valid);
   });
 
   test('is blamed instead of the voters if it contradicts their checkpoint', () => {
     const root = checkpoint!.text.split('\n')[2]!;
     const other = formatState(unsigned).replace(root, changedAt(root, 5));
-    expect(verdictWith(other)).toMatch(blamesState);
+    expect(resultWith(other)).toMatch(blamesState);
   });
 });
 
@@ -97,5 +97,5 @@ test('a state that ends with a membership change is valid with the signatures of
   const by = nodes.filter(({ id }) => outgoing.includes(id));
   const checkpoint = channel.checkpoint({ size: number + 1, by });
   expect(formatNote(checkpoint)).toContain('cairn/orderer1 ');
-  expect(verdictWith(formatState({ trust, checkpoint }))).toBe(valid);
+  expect(resultWith(formatState({ trust, checkpoint }))).toBe(valid);
 });

@@ -56,15 +56,15 @@ const hashesOf = ({ channelId, settledBy }: ChangeBase) => ({
 /** Signs a change and returns the approvals in the order that a block requires. */
 export const signApprovals = (
   signers: readonly Signer[],
-  place: ChangeBase,
+  base: ChangeBase,
   settings: ChannelSettings,
 ): Approval[] =>
   signers
-    .map((signer) => approveSettings(nodeCrypto, signer, hashesOf(place), settings))
+    .map((signer) => approveSettings(nodeCrypto, signer, hashesOf(base), settings))
     .sort(byKey);
 
-export const findOutdatedApprovals = ({ approvals, settings, ...place }: ChangeFile): Approval[] =>
-  approvals.filter((each) => !isApprovalOf(nodeCrypto, hashesOf(place), settings, each));
+export const findOutdatedApprovals = ({ approvals, settings, ...base }: ChangeFile): Approval[] =>
+  approvals.filter((each) => !isApprovalOf(nodeCrypto, hashesOf(base), settings, each));
 
 export const byKey = (left: Approval, right: Approval): number => (left.key < right.key ? -1 : 1);
 

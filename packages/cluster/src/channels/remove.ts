@@ -40,7 +40,7 @@ import {
   unconfirmedError,
 } from './state.ts';
 
-type RemovedCopy = Extract<Copy, { readonly standing: 'channelRemoved' }>;
+type RemovedCopy = Extract<Copy, { readonly status: 'channelRemoved' }>;
 
 /** The next step of a removal. The owner must confirm `loss` first, unless it is null. */
 export type RemovalPlan = { readonly channel: string; readonly loss: string | null } & (
@@ -78,7 +78,7 @@ export async function planRemoval(channel: string, connection: Connection): Prom
     return planWithoutCopies(channel, replies.filter(isOwn), silent, connection);
   }
   const own = copies.filter(isOwn);
-  switch (ledger.standing) {
+  switch (ledger.status) {
     case 'member':
     case 'memberRemoved':
       return {
@@ -88,7 +88,7 @@ export async function planRemoval(channel: string, connection: Connection): Prom
         loss: describeLoss(ledger.state, clusterDir),
       };
     case 'channelRemoved': {
-      const deletions = own.filter((copy) => copy.standing === 'channelRemoved');
+      const deletions = own.filter((copy) => copy.status === 'channelRemoved');
       // Other organizations may have decided the removal without this one.
       const isAgreed = organizationOf(clusterDir) === null || deletions.length === 0;
       const loss = `${channel} was already removed. Its remaining blocks on ${listOf(deletions)} will be deleted.`;
@@ -219,9 +219,7 @@ export async function completeRemoval(
       (name) =>
         !isForeignOrderer(clusterDir, name) && !deletions.some(({ orderer }) => orderer === name),
     )
-    .map(
-      (orderer): Deletion => ({ orderer, channel, channelId, standing: 'channelRemoved', state }),
-    );
+    .map((orderer): Deletion => ({ orderer, channel, channelId, status: 'channelRemoved', state }));
   const all = [...deletions, ...returned];
   await deleteCopies(all, input, context);
   return all.map(({ orderer }) => orderer);

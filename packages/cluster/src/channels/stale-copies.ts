@@ -54,14 +54,14 @@ export async function readOwnCopy(
 
 export type Copy = Holder &
   (
-    | { readonly standing: 'channelRemoved'; readonly state: ChannelState }
-    | { readonly standing: 'memberRemoved'; readonly state: ConfirmedState }
-    | { readonly standing: 'member'; readonly state: ConfirmedState }
-    | { readonly standing: 'unverified'; readonly state: StaleState | UnknownState }
+    | { readonly status: 'channelRemoved'; readonly state: ChannelState }
+    | { readonly status: 'memberRemoved'; readonly state: ConfirmedState }
+    | { readonly status: 'member'; readonly state: ConfirmedState }
+    | { readonly status: 'unverified'; readonly state: StaleState | UnknownState }
   );
 
 /** A plan that includes an `unverified` copy must describe the loss for the owner to confirm. */
-export type Deletion = Exclude<Copy, { readonly standing: 'member' }>;
+export type Deletion = Exclude<Copy, { readonly status: 'member' }>;
 
 /**
  * Whether the orderers bear out the directory's record of a removal: all of them respond, and each
@@ -86,12 +86,12 @@ async function isRemovalCorroborated(
 /** `state` describes the holder's ledger. `isRemoved` means that its removal was verified before. */
 function assessCopy(holder: Holder, state: ChannelState, isRemoved: boolean): Copy {
   if (state.kind !== 'unknown' && state.config.removed)
-    return { ...holder, standing: 'channelRemoved', state };
+    return { ...holder, status: 'channelRemoved', state };
   if (state.kind === 'confirmed') {
     const isListed = participantsOf(state.config).includes(holder.orderer);
-    return { ...holder, standing: isListed ? 'member' : 'memberRemoved', state };
+    return { ...holder, status: isListed ? 'member' : 'memberRemoved', state };
   }
-  return { ...holder, standing: isRemoved ? 'channelRemoved' : 'unverified', state };
+  return { ...holder, status: isRemoved ? 'channelRemoved' : 'unverified', state };
 }
 
 /** Judges the copies in these replies. Waits for a leader only if nothing proves a removal. */
@@ -111,7 +111,7 @@ export async function assessCopies(
         .map((each) => assessCopy(each, state, isRemoved));
     };
     const copies = await judge(0);
-    return waitMs > 0 && copies[0]!.standing === 'unverified' ? await judge(waitMs) : copies;
+    return waitMs > 0 && copies[0]!.status === 'unverified' ? await judge(waitMs) : copies;
   });
   return (await Promise.all(judged)).flat();
 }
@@ -124,9 +124,7 @@ export async function findChannelCopies(
 ) {
   const copies = await assessCopies(await queryOrderers(names, channel, connection), connection, 0);
   return {
-    stale: copies.filter(
-      ({ standing }) => standing === 'channelRemoved' || standing === 'memberRemoved',
-    ),
+    stale: copies.filter(({ status }) => status === 'channelRemoved' || status === 'memberRemoved'),
   };
 }
 
@@ -159,7 +157,7 @@ export async function planLeave(
     return copies.some(isLeaving) ? null : true;
   };
   await until(patient.timeoutMs, isSettled, { signal: observer.signal });
-  const member = copies.find(({ standing }) => standing === 'member');
+  const member = copies.find(({ status }) => status === 'member');
   if (member !== undefined) {
     const message = isLeaving(member)
       ? `${member.orderer} is still needed in ${channel}, because the membership change is not complete. See "cairn status -c ${channel}".`
@@ -169,8 +167,8 @@ export async function planLeave(
   return planDeletion(copies, force === true, context.clusterDir);
 }
 
-const isLeaving = ({ standing, state, orderer }: Copy): boolean =>
-  standing === 'member' && !state.config.members.some(({ name }) => name === orderer);
+const isLeaving = ({ status, state, orderer }: Copy): boolean =>
+  status === 'member' && !state.config.members.some(({ name }) => name === orderer);
 
 /** Throws if a copy has no verified removal, unless the owner has chosen to override that. */
 function planDeletion(
@@ -178,8 +176,8 @@ function planDeletion(
   isForced: boolean,
   clusterDir: ClusterDirectory,
 ): DeletionPlan {
-  const deletions = copies.filter((copy) => copy.standing !== 'member');
-  const unverified = deletions.filter((copy) => copy.standing === 'unverified');
+  const deletions = copies.filter((copy) => copy.status !== 'member');
+  const unverified = deletions.filter((copy) => copy.status === 'unverified');
   const [first] = unverified;
   if (first === undefined) return { deletions, loss: null };
   if (!isForced) throw unverifiedError(unverified, first.state, clusterDir);
@@ -227,7 +225,7 @@ async function approveDeletion(
   const signers = loadApprovers(input, clusterDir, { config }, settings);
   if (signers.length === 0) return [];
   if (config.channel !== deletion.channel) return null;
-  if (deletion.standing === 'memberRemoved') {
+  if (deletion.status === 'memberRemoved') {
     const { orderer, state } = deletion;
     const own = await readFromCopy({ orderer, info }, connection);
     const isObsolete = own.block < state.block && own.settledBy !== state.settledBy;

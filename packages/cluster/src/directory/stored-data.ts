@@ -35,11 +35,14 @@ export interface StoredConfig {
 export const readStoredConfigs = (directory: string) =>
   readStore(directory, (store) => {
     if (store.unreadable.length > 0) throw store.unreadable[0];
-    return store.channels().map((place): StoredConfig => {
-      const ledger = store.channel(asHash(place.channelId));
+    return store.channels().map((catalogEntry): StoredConfig => {
+      const ledger = store.channel(asHash(catalogEntry.channelId));
       const { number } = ledger.load().configBlocks.at(-1)!;
       const block = orThrow(decodeBlock(nodeCrypto, ledger.block(number)!));
-      const [channelId, isWithdrawn] = [toHex(place.channelId), store.isWithdrawn(place)];
+      const [channelId, isWithdrawn] = [
+        toHex(catalogEntry.channelId),
+        store.isWithdrawn(catalogEntry),
+      ];
       return { channelId, number, config: orThrow(configOf(block)), isWithdrawn };
     });
   });

@@ -39,8 +39,8 @@ export async function backUp(
   const { signal, onWarning } = context.observer;
   // An unusable target must fail before the orderer spends time and space on a copy.
   if (to !== undefined) makeDirectory(to);
-  const continuesIn = (place: string) =>
-    `Interrupting does not cancel a backup that has started: ${orderer} continues, and leaves it in ${place}. Move or delete it when it is complete.`;
+  const continuesIn = (location: string) =>
+    `Interrupting does not cancel a backup that has started: ${orderer} continues, and leaves it in ${location}. Move or delete it when it is complete.`;
   let leftover = continuesIn('the "backups" folder of its data directory');
   const warn = () => onWarning(leftover);
   signal.addEventListener('abort', warn);

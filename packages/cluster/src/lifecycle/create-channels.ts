@@ -181,7 +181,7 @@ async function createAndAssess(
   const lost = [
     ...new Set([...(report.outcome === 'existed' ? empty : []), ...report.lost]),
   ].sort();
-  return { report, ...(await assessChannel({ ...report, lost }, connection)) };
+  return { report, ...(await checkQuorumAndDataLoss({ ...report, lost }, connection)) };
 }
 
 export function describeCreation({ genesis, outcome }: FoundingReport): string {
@@ -198,7 +198,7 @@ export function describeCreation({ genesis, outcome }: FoundingReport): string {
  * Returns whether the channel has a quorum, and a message for each current member that has lost its
  * data.
  */
-export async function assessChannel(
+export async function checkQuorumAndDataLoss(
   { genesis, outcome, lost }: FoundingReport,
   connection: Connection,
 ) {
@@ -266,7 +266,7 @@ export async function reviewCreation(
 ): Promise<void> {
   const { observer } = context;
   const { channel } = wish;
-  const { isAble, losses } = await assessChannel(report, context);
+  const { isAble, losses } = await checkQuorumAndDataLoss(report, context);
   if (losses.length > 0 && !isAble) {
     throw cairnError('DATA_LOST', { channel, message: losses.join(' ') });
   }

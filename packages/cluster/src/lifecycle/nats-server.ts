@@ -32,9 +32,9 @@ export function findNatsServer(
     throw unavailable('NATS_SERVER_MISSING', message);
   }
   const directories = [...(environment.PATH ?? '').split(delimiter), ...usualDirectories];
-  const places = directories.map((directory) => join(directory, 'nats-server'));
-  if (clusterDir !== null) places.push(clusterDir.natsProgram);
-  return places.find(isProgram) ?? null;
+  const candidates = directories.map((directory) => join(directory, 'nats-server'));
+  if (clusterDir !== null) candidates.push(clusterDir.natsProgram);
+  return candidates.find(isProgram) ?? null;
 }
 
 /**

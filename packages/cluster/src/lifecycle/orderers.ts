@@ -160,10 +160,10 @@ async function retireKey(name: string, inventory: Inventory, connection: Connect
 /** Returns the first of `directory`, `directory-2`, and so on that contains none of the files. */
 function findFreeDirectory(directory: string, files: readonly string[]): string {
   for (let count = 1; ; count++) {
-    const place = count === 1 ? directory : `${directory}-${count}`;
-    if (files.some((file) => existsSync(join(place, file)))) continue;
-    makeDirectory(place, 0o700);
-    return place;
+    const destination = count === 1 ? directory : `${directory}-${count}`;
+    if (files.some((file) => existsSync(join(destination, file)))) continue;
+    makeDirectory(destination, 0o700);
+    return destination;
   }
 }
 
@@ -190,24 +190,25 @@ function moveToRemoved(clusterDir: ClusterDirectory, name: string): string {
 const UNMOVED_ENTRIES = /^(?:lost\+found|removed(?:-\d+)?)$/;
 
 /**
- * Moves the data directory to `place`. If the directory is on its own disk, its files move into a
- * `removed` subdirectory instead, and `place` becomes a link to that. Either way, the next orderer
- * with this name starts without data.
+ * Moves the data directory to `destination`. If the directory is on its own disk, its files move
+ * into a `removed` subdirectory instead, and `destination` becomes a link to that. Either way, the
+ * next orderer with this name starts without data.
  */
-function moveData(data: string, place: string): void {
-  if (lstatSync(data).isDirectory() && tryRename(data, place)) return;
+function moveData(data: string, destination: string): void {
+  if (lstatSync(data).isDirectory() && tryRename(data, destination)) return;
   const files = readdirSync(data).filter((file) => !UNMOVED_ENTRIES.test(file));
   const inside = findFreeDirectory(join(data, 'removed'), files);
   for (const file of files) movePath(join(data, file), join(inside, file));
-  linkFile(inside, place, 'symbolic');
+  linkFile(inside, destination, 'symbolic');
 }
 
 /**
- * Renames the directory. Returns false if it is a mount point or on a different disk than `place`.
+ * Renames the directory. Returns false if it is a mount point or on a different disk than
+ * `destination`.
  */
-function tryRename(data: string, place: string): boolean {
+function tryRename(data: string, destination: string): boolean {
   try {
-    movePath(data, place);
+    movePath(data, destination);
     return true;
   } catch (error) {
     const code = errnoOf(error);

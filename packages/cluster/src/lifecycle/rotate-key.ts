@@ -118,7 +118,7 @@ export async function rotateKey(context: RotationContext) {
   for (const { channel } of ended) {
     const copies = await assessCopies(await queryOrderers([name], channel, context), context, 0);
     await deleteCopies(
-      copies.filter((copy) => copy.standing === 'channelRemoved'),
+      copies.filter((copy) => copy.status === 'channelRemoved'),
       input,
       context,
     );
@@ -126,7 +126,7 @@ export async function rotateKey(context: RotationContext) {
   const key = await keyNow();
   if (key === oldKey) return { name, key: null, channels: names };
   observer.onProgress(`${name} is joining ${names.join(', ') || 'no channel'} with its new key`);
-  throwFirst(await forEachConcurrently(channels, (place) => join(context, key, place)));
+  throwFirst(await forEachConcurrently(channels, (channelRef) => join(context, key, channelRef)));
   // New channels take the key from the seed, or from this file if the seed is on another machine.
   const [seed, old] = [clusterDir.signingSeed(name), clusterDir.removedSigningSeed(oldKey)];
   if (!isHere || existsSync(clusterDir.signingKey(name)))
@@ -240,7 +240,7 @@ async function resumeRotation(context: RotationContext): Promise<ActiveRotation 
   const isOver = ({ channel }: Membership): boolean =>
     isRemovedHere(clusterDir, channel) && !running.some((state) => state.channel === channel);
   const ended = channels.filter(isOver);
-  return { key, channels: channels.filter((place) => !ended.includes(place)), ended };
+  return { key, channels: channels.filter((channelRef) => !ended.includes(channelRef)), ended };
 }
 
 async function beginRotation(context: RotationContext): Promise<ActiveRotation> {

@@ -202,7 +202,7 @@ export interface CatchUpResult {
   /**
    * A suffix for the status sentence that describes any orderers and channels that are not ready.
    */
-  readonly standing: string;
+  readonly statusSuffix: string;
   /** Messages about stale channel copies and missing consent. */
   readonly stale: readonly string[];
 }
@@ -258,9 +258,9 @@ export const waitForCatchUp = (
       if (stopped[0] !== undefined) return { problem: stopped[0].problem };
       const share = catchUpProgress(channels, name);
       const stale = describeMissingConsent(clusterDir, channels, name);
-      if (share === null) return { result: { standing: '; it has no channel', stale } };
+      if (share === null) return { result: { statusSuffix: '; it has no channel', stale } };
       const lacking = share.lacking.join('; ');
-      if (lacking === '') return { result: { standing: '', stale } };
+      if (lacking === '') return { result: { statusSuffix: '', stale } };
       if (lacking !== reported && performance.now() > reportAtMs) {
         progress(`${name} is catching up on ${lacking}`);
         reported = lacking;
@@ -315,20 +315,20 @@ export async function explainMissingLeader(
   const stale = await findStaleCopies(clusterDir, names, [orderer]);
   if (stale.length > 0) {
     const sentences = stale.map(({ channel }) => describeStaleCopy(orderer, channel));
-    return { standing: '; it holds a stale copy of a channel', stale: sentences };
+    return { statusSuffix: '; it holds a stale copy of a channel', stale: sentences };
   }
   const clash = channels.find(({ namesakes }) => namesakes?.includes(orderer));
   if (clash !== undefined) {
     const sentence = `${orderer} holds another ledger named ${clash.channel}. ${problemTable.CHANNEL_ID_DIFFERS.nextStep}`;
-    return { standing: '', stale: [sentence] };
+    return { statusSuffix: '', stale: [sentence] };
   }
   const short = channels.find((survey) => !canFormQuorum(survey));
   if (short === undefined) return null;
   const { channel, up, voters, quorum, members } = channelStatus(short);
   const isAlone =
     voters === 1 && members.every(({ role, state }) => role !== 'voter' || state !== 'down');
-  const standing = isAlone
+  const statusSuffix = isAlone
     ? `; the only voter of ${channel} cannot vote: see "Recover a channel with one voter" in docs/operations/recover.md`
     : `; ${channel} has ${up} of ${voters} voters up and needs ${quorum}: start another orderer, or start them all with "cairn up"`;
-  return { standing, stale: [] };
+  return { statusSuffix, stale: [] };
 }

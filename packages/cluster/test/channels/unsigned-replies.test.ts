@@ -83,12 +83,12 @@ const unknown = {
   silent: [],
   error: cairnError('NO_ANSWER'),
 } as const;
-const removed = { standing: 'channelRemoved', state: unknown } as const;
+const removed = { status: 'channelRemoved', state: unknown } as const;
 
 test("deleting one orderer's copy does not sign the removal of the running channel", async () => {
   const { holder, connection, requests } = scriptedCluster();
   const state = await readConfirmedState('mychannel', connection);
-  await deleteCopies([{ ...holder, standing: 'memberRemoved', state }], {}, connection);
+  await deleteCopies([{ ...holder, status: 'memberRemoved', state }], {}, connection);
   expect(requests.at(-1)?.ended?.approvals).toEqual([]);
   await deleteCopies([{ ...holder, ...removed }], {}, connection);
   expect(requests.at(-1)?.ended?.approvals).toHaveLength(1);

@@ -5,7 +5,7 @@
 import { useState } from 'preact/hooks';
 import { storeControlsKey } from '../model/api.ts';
 import { useListener } from './listener.ts';
-import { placeOf } from './routes.ts';
+import { routeOf } from './routes.ts';
 
 /** Renders the current address. `useAddress` sets this function. */
 let notify: (isFresh: boolean) => void = () => {};
@@ -30,7 +30,7 @@ function hrefOf(event: MouseEvent): string | null {
   const isOther = event.ctrlKey || event.metaKey || event.shiftKey || event.altKey || button !== 0;
   if (link === null || isOther || defaultPrevented || link.hasAttribute('download')) return null;
   const isHere = link.origin === location.origin && (link.target || '_self') === '_self';
-  return isHere && placeOf(link.pathname).page !== 'nowhere' ? link.href : null;
+  return isHere && routeOf(link.pathname).page !== 'nowhere' ? link.href : null;
 }
 
 /** Returns the current path and query. `starts` counts the calls to `resetApp`. */

@@ -24,7 +24,7 @@ export type ListStart =
   /** `from` lists this transaction and older ones. `after` lists the next newer transactions. */
   | { readonly kind: 'from' | 'after'; readonly block: number; readonly index: number };
 
-export type Place =
+export type Route =
   | { readonly page: 'channels' }
   | { readonly page: 'channel'; readonly channel: string; readonly start: ListStart }
   | { readonly page: 'cluster' | 'settings' | 'proof'; readonly channel: string }
@@ -69,7 +69,7 @@ export const idInPath = (id: string): string =>
   encodeURIComponent(/^\.\.?$/.test(id) ? `"${id}"` : id);
 
 /** `address` is a path with an optional query string. */
-export function placeOf(address: string): Place {
+export function routeOf(address: string): Route {
   const [path = '', search] = address.split(/\?(.*)/);
   const query = new URLSearchParams(search);
   if (path === root) return { page: 'home' };

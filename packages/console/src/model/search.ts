@@ -27,7 +27,7 @@ export interface Match {
 export async function findMatches(info: SearchedChannel, text: string): Promise<readonly Match[]> {
   const { channel, height } = info;
   const number = /^(\d+|\d{1,3}(,\d{3})+)$/.test(text) ? Number(text.replaceAll(',', '')) : height;
-  const [place, version, hashed] = await Promise.all([
+  const [position, version, hashed] = await Promise.all([
     /^[\x21-\x7e]{1,64}$/.test(text) ? findTransactionPosition(channel, text) : null,
     newestVersion(info, text),
     blockHash.test(text) ? findBlock(info, text.toLowerCase()) : null,
@@ -38,10 +38,10 @@ export async function findMatches(info: SearchedChannel, text: string): Promise<
     detail,
   });
   return [
-    (place?.block !== undefined || place?.state === 'pending') && {
-      href: transactionHref(channel, place.id),
-      title: `Transaction ${place.id}`,
-      detail: place.block === undefined ? 'Pending' : `In block ${numberText(place.block)}`,
+    (position?.block !== undefined || position?.state === 'pending') && {
+      href: transactionHref(channel, position.id),
+      title: `Transaction ${position.id}`,
+      detail: position.block === undefined ? 'Pending' : `In block ${numberText(position.block)}`,
     },
     version > 0 && {
       href: keyHref(channel, text),

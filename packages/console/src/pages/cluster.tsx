@@ -80,7 +80,7 @@ function useControls(): Controls | null {
 
 function Ring({ watch }: WatchProps) {
   const names = watch.members.map(({ name }) => name);
-  const places = new Map(names.map((name, at) => [name, pointOnRing(at, names.length)]));
+  const points = new Map(names.map((name, at) => [name, pointOnRing(at, names.length)]));
   const { scene, leader, replayedLeader: shown } = watch;
   return (
     <svg class="ring" viewBox={`0 0 ${DIAGRAM_SIZE} ${DIAGRAM_SIZE}`} aria-hidden="true">
@@ -102,10 +102,10 @@ function Ring({ watch }: WatchProps) {
         </text>
       )}
       {names.map((name) => (
-        <Orderer key={name} name={name} at={places.get(name)!} watch={watch} />
+        <Orderer key={name} name={name} at={points.get(name)!} watch={watch} />
       ))}
       {(scene?.arrows ?? []).map((arrow) => (
-        <ArrowLine key={`${scene?.atMs}-${arrow.from}-${arrow.to}`} arrow={arrow} places={places} />
+        <ArrowLine key={`${scene?.atMs}-${arrow.from}-${arrow.to}`} arrow={arrow} points={points} />
       ))}
     </svg>
   );
@@ -142,9 +142,9 @@ function Orderer({ name, at, watch }: WatchProps & { readonly name: string; read
   );
 }
 
-function ArrowLine(props: { readonly arrow: Arrow; readonly places: ReadonlyMap<string, Point> }) {
-  const { arrow, places } = props;
-  const [from, to] = [places.get(arrow.from), places.get(arrow.to)];
+function ArrowLine(props: { readonly arrow: Arrow; readonly points: ReadonlyMap<string, Point> }) {
+  const { arrow, points } = props;
+  const [from, to] = [points.get(arrow.from), points.get(arrow.to)];
   if (from === undefined || to === undefined) return null;
   const length = Math.hypot(to.x - from.x, to.y - from.y);
   const gap = LAG_RADIUS + 6;

@@ -5,7 +5,7 @@ import { useLoaded } from '../components/loading.tsx';
 import { SaveGenesis } from '../components/save-button.tsx';
 import type { ChannelSummary } from '../model/api.ts';
 import type { WatchProps } from '../model/channel-watch.ts';
-import type { ProofVerdict } from '../proofs/proof-file.ts';
+import type { ProofResult } from '../proofs/proof-file.ts';
 import type { OpenedFile } from '../proofs/proof-inputs.ts';
 import { ProofVerifier } from '../proofs/proof-verifier.tsx';
 
@@ -17,12 +17,12 @@ export function ProofPage(props: WatchProps & { readonly channels: readonly Chan
     return { kind: 'genesis', name: `block 0 of ${channel} from this gateway`, bytes };
   });
   const genesis = loaded.state === 'loaded' ? loaded.value : undefined;
-  const noteOn = (verdict: ProofVerdict) => {
-    if (verdict.kind === 'valid' && verdict.proof.channelId === channelId) {
-      return <Comparison watch={watch} proof={verdict.proof} />;
+  const noteOn = (result: ProofResult) => {
+    if (result.kind === 'valid' && result.proof.channelId === channelId) {
+      return <Comparison watch={watch} proof={result.proof} />;
     }
-    if (verdict.kind !== 'elsewhere' || verdict.channelId === channelId) return null;
-    const there = channels.find((other) => other.channelId === verdict.channelId);
+    if (result.kind !== 'elsewhere' || result.channelId === channelId) return null;
+    const there = channels.find((other) => other.channelId === result.channelId);
     return there && <a href={proofHref(there.channel)}>Verify it there</a>;
   };
   return (
@@ -43,7 +43,7 @@ export function ProofPage(props: WatchProps & { readonly channels: readonly Chan
 
 /**
  * Compares the proof's block with the live channel, because an attacker with retired keys can forge
- * a proof that verifies against block 0. The comparison is separate from the verdict, which must
+ * a proof that verifies against block 0. The comparison is separate from the result, which must
  * not depend on a server.
  */
 function Comparison({ watch, proof }: WatchProps & { readonly proof: VerifiedProof }) {

@@ -27,15 +27,15 @@ interface TransactionProps extends WatchProps {
 export function TransactionPage({ watch, id: requested, channels }: TransactionProps) {
   const { channel, channelId } = watch.info;
   const load = async () => {
-    const place = await findTransactionPosition(channel, requested);
-    if (place.block === undefined || place.index === undefined) return { ...place, found: null };
-    const checked = await watch.verification.checkCertified(place.block);
-    const { fault, transaction } = transactionIn(checked, place.index, place.id);
-    const rowOf = (index: number) => rowAt(checked, { block: place.block!, index });
-    const row = fault === null ? rowOf(place.index) : null;
+    const lookup = await findTransactionPosition(channel, requested);
+    if (lookup.block === undefined || lookup.index === undefined) return { ...lookup, found: null };
+    const checked = await watch.verification.checkCertified(lookup.block);
+    const { fault, transaction } = transactionIn(checked, lookup.index, lookup.id);
+    const rowOf = (index: number) => rowAt(checked, { block: lookup.block!, index });
+    const row = fault === null ? rowOf(lookup.index) : null;
     const mentions = row === null ? [] : findMentions(checked, transaction!);
     const related = { count: mentions.length, rows: mentions.slice(0, PAGE_ROWS).map(rowOf) };
-    return { ...place, found: { checked, fault, transaction, row, related } };
+    return { ...lookup, found: { checked, fault, transaction, row, related } };
   };
   const loaded = useLoaded(`${channelId}/${requested}`, load, ({ found }) => found === null);
   const id = loaded.state === 'loaded' ? loaded.value.id : requested;

@@ -1,6 +1,6 @@
 /** Decodes and verifies saved proof files offline. */
 
-import { trustIn } from '@cairn/client/internal';
+import { trustFromGenesis } from '@cairn/client/internal';
 import { verifyProof } from '@cairn/client/verification';
 import {
   blockHash,
@@ -15,7 +15,7 @@ import {
   type VerifiedProof,
 } from '@cairn/ledger';
 
-export type ProofVerdict =
+export type ProofResult =
   | { readonly kind: 'valid'; readonly proof: VerifiedProof }
   /** The file refers to a different channel, where it may be valid. */
   | { readonly kind: 'elsewhere'; readonly why: string; readonly channelId: string }
@@ -94,11 +94,11 @@ export function kindOf(bytes: Uint8Array): FileKind | null {
  * Only `verifyProof` can declare a proof valid. The other checks only find the best explanation for
  * a failure.
  */
-export function checkProofFile(text: string, anchors: TrustAnchors): ProofVerdict {
+export function checkProofFile(text: string, anchors: TrustAnchors): ProofResult {
   const { genesis, state, policy, witnesses = [] } = anchors;
   let channelId: string | null = null;
   try {
-    channelId = toHex(trustIn(nobleCrypto, genesis).channelId);
+    channelId = toHex(trustFromGenesis(nobleCrypto, genesis).channelId);
     const optional = {
       ...(state !== undefined && { state }),
       ...(policy !== undefined && { policy }),
@@ -121,7 +121,7 @@ export function checkProofFile(text: string, anchors: TrustAnchors): ProofVerdic
 const RECOVERY_ADVICE =
   ' If the channel was recovered after an outage, ask an administrator for a new trusted state.';
 
-function findWrongFile(text: string, channelId: string): ProofVerdict | null {
+function findWrongFile(text: string, channelId: string): ProofResult | null {
   const parsed = parseProof(nobleCrypto, text);
   if (parsed instanceof LedgerError) {
     const kind = text.includes(FIRST_LINE) ? 'damaged' : 'no proof';

@@ -1,11 +1,13 @@
-/** Explains the verdict on one proof to an auditor. Times are in UTC, as in `cairn verify`. */
+/**
+ * Explains the result of verifying one proof to an auditor. Times are in UTC, as in `cairn verify`.
+ */
 import { nobleCrypto, toHex, type VerifiedProof } from '@cairn/ledger';
 import type { ComponentChildren } from 'preact';
 import { type Field, Fields } from '../components/fields.tsx';
 import { Payload } from '../components/payload.tsx';
 import { bytesText, namesText, numberText, timeText } from '../text/format.ts';
 import { previewOf } from '../text/preview.ts';
-import type { ProofVerdict } from './proof-file.ts';
+import type { ProofResult } from './proof-file.ts';
 
 /** Longer payloads are abbreviated in print, so that a report fits on one page. */
 const PRINTED_CHARACTERS = 800;
@@ -33,26 +35,26 @@ export interface Sources {
 }
 
 export function ProofReport(props: {
-  readonly verdict: ProofVerdict;
+  readonly result: ProofResult;
   readonly sources: Sources;
   readonly note: ComponentChildren;
 }) {
-  const { verdict, sources, note } = props;
-  if (verdict.kind !== 'valid') {
+  const { result, sources, note } = props;
+  if (result.kind !== 'valid') {
     return (
       <section class="report">
-        <h2 class="verdict bad">
-          ✗ {sources.proof} {headlines[verdict.kind]}
+        <h2 class="proof-result bad">
+          ✗ {sources.proof} {headlines[result.kind]}
         </h2>
-        <p>{verdict.why}</p>
+        <p>{result.why}</p>
         {note}
       </section>
     );
   }
-  const { proof } = verdict;
+  const { proof } = result;
   return (
     <section class="report">
-      <h2 class="verdict good">
+      <h2 class="proof-result good">
         ✓ {proof.id} is in {proof.channel}
       </h2>
       {note}

@@ -1,5 +1,5 @@
 /**
- * The proof verifier, shared by the console and the offline file. A verdict depends only on the
+ * The proof verifier, shared by the console and the offline file. A result depends only on the
  * inputs that the form shows, never on a server or on the time.
  */
 import type { ComponentChildren } from 'preact';
@@ -8,7 +8,7 @@ import {
   checkProofFile,
   type FileKind,
   genesisIn,
-  type ProofVerdict,
+  type ProofResult,
   textIn,
 } from './proof-file.ts';
 import { changeInputs, type OpenedFile, openFiles, useProofInputs } from './proof-inputs.ts';
@@ -30,8 +30,8 @@ const slots: Readonly<Record<FileKind, readonly [label: string, help: string]>> 
 interface VerifierProps {
   /** The block 0 to use unless the user provides one. */
   readonly defaultGenesis?: OpenedFile | undefined;
-  /** Renders additional information below a verdict. */
-  readonly noteOn?: (verdict: ProofVerdict) => ComponentChildren;
+  /** Renders additional information below a result. */
+  readonly noteOn?: (result: ProofResult) => ComponentChildren;
 }
 
 export function ProofVerifier({ defaultGenesis, noteOn }: VerifierProps) {
@@ -49,7 +49,7 @@ export function ProofVerifier({ defaultGenesis, noteOn }: VerifierProps) {
       witnesses: witnessKeys.match(/[^\s,]+/g) ?? [],
     };
     return proofs.map(({ name, bytes }) => ({
-      verdict: checkProofFile(textIn(bytes), anchors),
+      result: checkProofFile(textIn(bytes), anchors),
       sources: { proof: name, genesis: genesis.name, state: state?.name, policy: policy?.name },
     }));
   }, [files, genesis, witnessKeys]);
@@ -79,9 +79,9 @@ export function ProofVerifier({ defaultGenesis, noteOn }: VerifierProps) {
         )}
         {reports.map((report, at) => (
           <ProofReport
-            key={`${at}-${report.verdict.kind}`}
+            key={`${at}-${report.result.kind}`}
             {...report}
-            note={noteOn?.(report.verdict)}
+            note={noteOn?.(report.result)}
           />
         ))}
       </div>

@@ -44,8 +44,8 @@ test.each(Object.entries(savedAs))('a proof that was saved %s is valid', (_, byt
 
 test('a proof from another channel names that channel', () => {
   const { channelId } = other;
-  const verdict = judge(Buffer.from(proofIn(other)));
-  expect(verdict).toEqual({
+  const result = judge(Buffer.from(proofIn(other)));
+  expect(result).toEqual({
     kind: 'elsewhere',
     why: expect.stringContaining('payments'),
     channelId,

@@ -5,7 +5,7 @@ import {
   blockHref,
   keyHref,
   listHref,
-  placeOf,
+  routeOf,
   searchHref,
   transactionHref,
 } from '../../src/browser/routes.ts';
@@ -84,5 +84,5 @@ describe('a URL path', () => {
     ],
     [searchHref('a', 'x+y?&'), { page: 'search', channel: 'a', query: 'x+y?&' }],
     ['/elsewhere', { page: 'nowhere' }],
-  ])('%s leads to its page', (path, place) => expect(placeOf(path)).toEqual(place));
+  ])('%s leads to its page', (path, route) => expect(routeOf(path)).toEqual(route));
 });

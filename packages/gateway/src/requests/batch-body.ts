@@ -159,8 +159,10 @@ export function parseBody<Item>(
     const read = schema.safeParse(chunk ? { ...(value as object), transactions: chunk } : value);
     if (!read.success) {
       const { message, path } = read.error.issues[0]!;
-      const place = path.map((step) => (typeof step === 'number' ? first + step : step)).join('.');
-      throw malformed(`${place || source}: ${message.slice(0, FAULT_LENGTH_MAX)}.`);
+      const location = path
+        .map((step) => (typeof step === 'number' ? first + step : step))
+        .join('.');
+      throw malformed(`${location || source}: ${message.slice(0, FAULT_LENGTH_MAX)}.`);
     }
     valid.push(...read.data.transactions);
   } while (valid.length < length);

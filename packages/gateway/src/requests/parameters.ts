@@ -28,11 +28,11 @@ export const malformed = (message: string): CairnError =>
   cairnError('MALFORMED_REQUEST', { message });
 
 export const parameter = (
-  place: RouteParameter['in'],
+  location: RouteParameter['in'],
   name: string,
   description: string,
   schema: z.ZodType = z.string().optional(),
-): RouteParameter => ({ name, in: place, description, schema });
+): RouteParameter => ({ name, in: location, description, schema });
 
 const milliseconds = z.int().min(0).optional();
 
@@ -122,8 +122,8 @@ const idDescriptions = {
  * The transaction id parameter. It can be in the path, or in the query string for ids that a proxy
  * would rewrite in a path.
  */
-export const idParameter = (place: 'path' | 'query'): RouteParameter =>
-  parameter(place, 'id', idDescriptions[place], z.string().min(1).max(64));
+export const idParameter = (location: 'path' | 'query'): RouteParameter =>
+  parameter(location, 'id', idDescriptions[location], z.string().min(1).max(64));
 
 /**
  * Validates the requested id. Returns a function that takes a channel and determines whether any

@@ -82,13 +82,13 @@ export const infoRoutes: readonly Route[] = [
   transactionRoute('/v1/channels/{channel}/transactions', 'getTransactionById', 'query'),
 ];
 
-function transactionRoute(path: string, operationId: string, place: 'path' | 'query'): Route {
+function transactionRoute(path: string, operationId: string, location: 'path' | 'query'): Route {
   return {
     method: 'GET',
     path,
     operationId,
     summary: 'Get the state and position of a transaction, and optionally its payload.',
-    parameters: [...channelParameters, idParameter(place), payloadParameter],
+    parameters: [...channelParameters, idParameter(location), payloadParameter],
     returns: 'The state of the transaction, and its position if it is committed.',
     content: { [contentTypes.json]: transactionReplySchema },
     errorStatuses: [400, 404, 409, 410, 503],

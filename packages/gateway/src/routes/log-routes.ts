@@ -112,13 +112,13 @@ export const proofRoutes: readonly Route[] = [
   proofRoute('/v1/channels/{channel}/proof', 'proveTransactionById', 'query'),
 ];
 
-function proofRoute(path: string, operationId: string, place: 'path' | 'query'): Route {
+function proofRoute(path: string, operationId: string, location: 'path' | 'query'): Route {
   return {
     method: 'GET',
     path,
     operationId,
     summary: 'Get a file that proves offline that a transaction is in the channel.',
-    parameters: [...channelParameters, waitParameter, idParameter(place)],
+    parameters: [...channelParameters, waitParameter, idParameter(location)],
     returns: 'A .tlog-proof file, which `cairn verify --proof` checks.',
     content: { [textType]: null },
     errorStatuses: [400, 404, 409, 410, 503],
@@ -134,12 +134,12 @@ async function getProof({ channels }: RouteContext, request: RouteRequest): Prom
   const proving = { ...reading, waitMs, timeoutMs: reading.timeoutMs + 2 * waitMs };
   return await channels.use(parseChannel(request), async (channel) => {
     const id = await idOn(channel);
-    const place = await channel.transaction(id, reading);
-    if (place.state !== 'committed') {
+    const location = await channel.transaction(id, reading);
+    if (location.state !== 'committed') {
       const message = `Transaction ${id} is not in any block of ${channel.name}.`;
       throw cairnError('BLOCK_NOT_FOUND', { channel: channel.name, id, message });
     }
-    const { block, index } = place;
+    const { block, index } = location;
     const proof = await channel.readTree(`proof ${block} ${index}`, proving);
     return respond(proof, {
       'Content-Type': `${textType}; charset=utf-8`,

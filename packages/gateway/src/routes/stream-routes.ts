@@ -136,7 +136,7 @@ function stream(context: RouteContext, request: RouteRequest, isLive: boolean): 
     const start = { position: { number: last, hash: null }, height };
     const blocks = new EventCursor(channel, blockFormat(channel), start, opened);
     const events = isLive
-      ? context.liveStates.mergeWithBlocks(channel.name, blocks, opened.signal)
+      ? context.raftStatusRelay.mergeWithBlocks(channel.name, blocks, opened.signal)
       : blocks;
     return eventStreamResponse(events, seen === null ? last : null, opened);
   });
@@ -149,10 +149,10 @@ function isOnce(request: RouteRequest): boolean {
 }
 
 async function recentEvents(context: RouteContext, request: RouteRequest): Promise<Response> {
-  const { channels, liveStates } = context;
+  const { channels, raftStatusRelay } = context;
   const { seen, selector } = parseResumePoint(request);
   const blocks = await channels.use(selector, (channel) => recentBlocks(channel, seen, request));
-  return eventsResponse(blocks.join('') + (await liveStates.recentEvents(selector.name)));
+  return eventsResponse(blocks.join('') + (await raftStatusRelay.recentEvents(selector.name)));
 }
 
 /** Returns no blocks if no orderer responds. The caller can tell from the orderer states. */

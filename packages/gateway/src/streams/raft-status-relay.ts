@@ -78,7 +78,7 @@ interface WatchedChannel {
   renewal?: Cancellable;
 }
 
-export class LiveStates {
+export class RaftStatusRelay {
   readonly #bus: Bus;
   readonly #subjects: Subjects;
   readonly #clock: Clock;

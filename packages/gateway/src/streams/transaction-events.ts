@@ -104,12 +104,18 @@ async function encodeMatches(logged: FullBlock, indexes: readonly number[]): Pro
   }
   await verifyAuthors(logged, indexes);
   const { number, hash, channelId, timestamp, timestampMs, certified } = logged.block;
-  const place = { block: number, blockHash: hash, timestamp, timestampMs, certified };
+  const position = { block: number, blockHash: hash, timestamp, timestampMs, certified };
   const transactions = indexes.map((index) => {
     const transaction = logged.block.transactions[index]!;
     const authorVerified = logged.authorsVerified[index];
-    const verdict = authorVerified === undefined ? null : { authorVerified };
-    return Object.assign({ index }, transaction, place, parseVersionId(transaction.id), verdict);
+    const authorship = authorVerified === undefined ? null : { authorVerified };
+    return Object.assign(
+      { index },
+      transaction,
+      position,
+      parseVersionId(transaction.id),
+      authorship,
+    );
   });
   const event = encodeGroup({ position: { number, hash, channelId }, transactions });
   cachedCharacters += event.length;

@@ -3,8 +3,8 @@ import { expect, onTestFinished, test } from 'vitest';
 import { infoOf, respondOn, serveGateway, subjects } from '../support/served-gateway.ts';
 
 const [channel, channelId, blockHash] = ['mychannel', 'ab'.repeat(32), 'cd'.repeat(32)];
-const place = { block: 1, index: 0, blockHash, duplicate: false };
-const receipt = { status: 200, channel, channelId, ...place };
+const position = { block: 1, index: 0, blockHash, duplicate: false };
+const receipt = { status: 200, channel, channelId, ...position };
 
 /** Posts two transactions that do not fit in one frame. Returns the ids that the leader received. */
 async function post(reply: (attempt: number) => object) {

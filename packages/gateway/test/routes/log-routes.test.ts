@@ -80,8 +80,8 @@ test("a transaction's proof is a file, looked up by id", async () => {
   respondOn(served.orderers, subjects.transaction(channel), ({ payload }) => {
     const id = utf8Decode(payload)!;
     const known = { state: 'committed', block: 4, index: 2, blockHash: 'cd'.repeat(32) };
-    const place = id.startsWith('order/') ? known : { state: 'unknown' };
-    return { status: 200, channel, channelId, id, height: 5, ...place };
+    const position = id.startsWith('order/') ? known : { state: 'unknown' };
+    return { status: 200, channel, channelId, id, height: 5, ...position };
   });
   const proof = await get('/transactions/order/17/proof');
   expect(proof).toMatchObject({ status: 200, text: 'answer to proof 4 2', caching: 'no-store' });

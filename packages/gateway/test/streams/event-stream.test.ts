@@ -4,7 +4,7 @@ import { until } from '@cairn/test/support/until';
 import type { Bus, BusMessage } from '@cairn/transport';
 import { afterEach, describe, expect, test } from 'vitest';
 import { eventText } from '../../src/streams/event-stream.ts';
-import { LiveStates } from '../../src/streams/raft-status-relay.ts';
+import { RaftStatusRelay } from '../../src/streams/raft-status-relay.ts';
 import {
   infoOf,
   respondOn,
@@ -49,7 +49,7 @@ test('blocks and elections in quick succession are sent together, in order', asy
   } as unknown as Bus;
   const { signal } = new AbortController();
   const blocks = eventsThat('a', 'b', 'c', 250, 'd');
-  const pieces = new LiveStates(bus, subjects, realClock).mergeWithBlocks(
+  const pieces = new RaftStatusRelay(bus, subjects, realClock).mergeWithBlocks(
     'mychannel',
     blocks,
     signal,

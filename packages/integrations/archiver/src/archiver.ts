@@ -273,13 +273,13 @@ export class Archiver {
     // `existsSync` would report an I/O error as a missing file, which the caller then overwrites.
     if (statSync(this.#files.nameOf(path), { throwIfNoEntry: false }) === undefined) return false;
     this.#verifier ??= await this.#verifierBefore(file.index * TILE_WIDTH);
-    const verdict = await this.#verifier.verify(this.#files, file, hashes);
-    if (verdict.kind === 'whole') return true;
+    const result = await this.#verifier.verify(this.#files, file, hashes);
+    if (result.kind === 'whole') return true;
     this.#verifier = null;
-    if (verdict.kind !== 'other') return false;
+    if (result.kind !== 'other') return false;
     const { channel } = this.#options;
     const message =
-      `${this.#files.nameOf(path)} contains valid blocks that are not in channel ${channel.name}: ${verdict.message}. ` +
+      `${this.#files.nameOf(path)} contains valid blocks that are not in channel ${channel.name}: ${result.message}. ` +
       'Nothing was changed. Move this file, the later files in blocks/, and the checkpoint file out of the archive.';
     throw cairnError('ARCHIVE_CONTRADICTS', { channel: channel.name, message });
   }

@@ -5,7 +5,7 @@
  * Each block file is read once, and all tiles are recomputed from the block hashes. The audit can
  * therefore name every missing or damaged file, even if there are several.
  */
-import { parseState, TreeSource, trustIn } from '@cairn/client/internal';
+import { parseState, TreeSource, trustFromGenesis } from '@cairn/client/internal';
 import {
   type BlockFile,
   blockFilePath,
@@ -67,7 +67,7 @@ export interface AuditOptions {
 
 export async function auditArchive(options: AuditOptions): Promise<ArchiveAudit> {
   const { source, genesis, state, signal, progress } = options;
-  const first = trustIn(crypto, genesis.bytes);
+  const first = trustFromGenesis(crypto, genesis.bytes);
   const root = state === undefined ? null : parseState(crypto, first, state);
   const checkpoint = await certifiedCheckpoint(source, root ?? { trust: first, checkpoint: null });
   const files = new FilesAudit(source, checkpoint, fromHex(genesis.channelId));
@@ -200,18 +200,18 @@ class FilesAudit {
     onBlock: () => void,
   ): Promise<readonly Uint8Array[] | null> {
     const before = this.verified;
-    const verdict = await this.#chain.verify(this.#source, file, certified, (state) => {
+    const result = await this.#chain.verify(this.#source, file, certified, (state) => {
       this.verified++;
       if (state !== null) this.#recordConfig(state);
       onBlock();
     });
     for (const change of this.#changes.splice(0)) await this.#verifyHandovers(change);
-    if (verdict.kind === 'whole') return verdict.hashes;
+    if (result.kind === 'whole') return result.hashes;
     this.verified = before;
     // The newest blocks may be missing: they are archived once their file is complete.
-    if (verdict.kind === 'missing' && file.width < TILE_WIDTH) return null;
+    if (result.kind === 'missing' && file.width < TILE_WIDTH) return null;
     const path = blockFilePath(file);
-    const fault = verdict.kind === 'missing' ? this.#source.whyMissing(path) : verdict.message;
+    const fault = result.kind === 'missing' ? this.#source.whyMissing(path) : result.message;
     this.#report(path, fault);
     const last = file.index * TILE_WIDTH + file.width - 1;
     this.#chain.skipTo(last, certified?.at(-1) ?? null);

@@ -52,8 +52,8 @@ export class ChainVerifier {
         const number = file.index * TILE_WIDTH + hashes.length;
         const expected = certified?.[hashes.length];
         const block = orThrow(decodeBlock(crypto, bytes));
-        const place = { channelId: this.#channelId, number, hash: expected };
-        const fault = this.#chain.appendCertified(crypto, block, place);
+        const position = { channelId: this.#channelId, number, hash: expected };
+        const fault = this.#chain.appendCertified(crypto, block, position);
         if (fault !== null) return { kind: 'damaged', message: `block ${number}: ${fault}` };
         if (expected !== undefined && !equalBytes(expected, block.hash)) {
           const message = `block ${number} is valid, but the voters certified a different block: ${toHex(expected)}`;

@@ -22,12 +22,12 @@ export function require(condition: boolean, message: string): asserts condition 
   if (!condition) throw new InvalidConfiguration(message);
 }
 
-/** Runs `work`, and prefixes the message of any rejection with `place`. */
-export function withErrorContext<T>(place: string, work: () => T): T {
+/** Runs `work`, and prefixes the message of any rejection with `location`. */
+export function withErrorContext<T>(location: string, work: () => T): T {
   try {
     return work();
   } catch (error) {
-    if (error instanceof Rejected) error.message = `${place}: ${error.message}`;
+    if (error instanceof Rejected) error.message = `${location}: ${error.message}`;
     throw error;
   }
 }

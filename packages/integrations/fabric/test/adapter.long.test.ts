@@ -138,17 +138,17 @@ async function broadcast(
   return responses;
 }
 
-type Place = bigint | 'newest' | 'oldest' | 'nextCommit';
+type SeekTarget = bigint | 'newest' | 'oldest' | 'nextCommit';
 
-const position = (place: Place) => ({
+const position = (target: SeekTarget) => ({
   newest: undefined,
   oldest: undefined,
   nextCommit: undefined,
   specified: undefined,
-  ...(typeof place === 'bigint' ? { specified: { number: place } } : { [place]: {} }),
+  ...(typeof target === 'bigint' ? { specified: { number: target } } : { [target]: {} }),
 });
 
-function seek(member: Member, from: Place, to: Place, more = {}): Buffer {
+function seek(member: Member, from: SeekTarget, to: SeekTarget, more = {}): Buffer {
   const data = seekInfo.write({ start: position(from), stop: position(to), ...more });
   return signedEnvelope(member, { type: 5n, channelId: 'trial', data });
 }
@@ -347,7 +347,7 @@ describe('an adapter', () => {
     expect(await deliver(await startJoined(), make())).toEqual({ blocks: [], status });
   });
 
-  test.each<[Place, Place, number[], number]>([
+  test.each<[SeekTarget, SeekTarget, number[], number]>([
     [1n, 'oldest', [1], 200],
     ['oldest', 'nextCommit', [0], 200],
     ['newest', 'newest', [1], 200],
@@ -627,7 +627,7 @@ describe('an adapter', () => {
 
   test('keeps the blocks copied from another orderer if their index is lost, and does not start a new chain', async () => {
     const store = new BlockStore(join(directory, 'one', 'trial'));
-    for (const bytes of [genesis, genesis]) store.append({ bytes, lastConfig: 0, place: null });
+    for (const bytes of [genesis, genesis]) store.append({ bytes, lastConfig: 0, position: null });
     store.sync();
     store.close();
     truncateSync(join(directory, 'one', 'trial', 'index'));

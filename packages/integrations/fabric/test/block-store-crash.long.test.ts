@@ -17,7 +17,7 @@ const [COPIED, TOTAL] = [3, 9];
 const blockAt = (number: number, copied: number): StoredBlock => ({
   bytes: Buffer.alloc(1_000, `block ${number} `),
   lastConfig: 0,
-  place: number < copied ? null : { block: number, index: 2, previousHash: 'ab'.repeat(32) },
+  position: number < copied ? null : { block: number, index: 2, previousHash: 'ab'.repeat(32) },
 });
 
 function createStore(directory: string) {
@@ -46,9 +46,9 @@ function recover(directory: string, height: number): void {
   store.close();
   const again = new BlockStore(directory);
   for (let number = 0; number < height; number++) {
-    const { bytes, place } = blockAt(number, COPIED);
+    const { bytes, position } = blockAt(number, COPIED);
     const found = again.read(number);
-    expect([found.bytes.equals(bytes), found.place]).toEqual([true, place]);
+    expect([found.bytes.equals(bytes), found.position]).toEqual([true, position]);
   }
   again.close();
 }

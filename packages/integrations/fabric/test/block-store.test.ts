@@ -12,7 +12,7 @@ beforeEach(() => {
 const blockAt = (number: number): StoredBlock => ({
   bytes: Buffer.from(`block ${number}`),
   lastConfig: 0,
-  place: number === 0 ? null : { block: number, index: 2, previousHash: 'ab'.repeat(32) },
+  position: number === 0 ? null : { block: number, index: 2, previousHash: 'ab'.repeat(32) },
 });
 
 function fill(): void {

@@ -42,6 +42,6 @@ function evaluate(configuration: Buffer, bytes: Buffer): string {
 
 test.each(cases)('agrees with Fabric 3.1, or is stricter on purpose: $name', (each) => {
   const configuration = Buffer.from(configurations[each.configuration]!, 'base64');
-  const verdict = evaluate(configuration, Buffer.from(each.envelope, 'base64'));
-  expect(verdict).toBe(each.isUnsupported ? 'rejected' : each.fabric);
+  const result = evaluate(configuration, Buffer.from(each.envelope, 'base64'));
+  expect(result).toBe(each.isUnsupported ? 'rejected' : each.fabric);
 });

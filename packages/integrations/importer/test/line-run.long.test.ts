@@ -32,10 +32,10 @@ class Ledger {
       this.ids.push(id!);
       this.payloads.push(`${payload}`);
     }
-    return { ...this.#placeOf(id!), status: 200, channel: 'x', id: id!, duplicate: known >= 0 };
+    return { ...this.#positionOf(id!), status: 200, channel: 'x', id: id!, duplicate: known >= 0 };
   }
 
-  #placeOf(id: string) {
+  #positionOf(id: string) {
     return { block: this.ids.indexOf(id), index: 0, blockHash: '', channelId: '' };
   }
 
@@ -47,7 +47,9 @@ class Ledger {
         for await (const each of submissions) yield submitted(each);
       },
       transaction: async (id: string) =>
-        this.ids.includes(id) ? { state: 'committed', ...this.#placeOf(id) } : { state: 'unknown' },
+        this.ids.includes(id)
+          ? { state: 'committed', ...this.#positionOf(id) }
+          : { state: 'unknown' },
       block: async (number: number) => ({
         number,
         transactions: [{ id: this.ids[number], payload: Buffer.from(this.payloads[number]!) }],

@@ -145,12 +145,12 @@ export class BlockCopier {
   /** Copies blocks until the signal is aborted. */
   async run(signal: AbortSignal): Promise<void> {
     const { channel, database, onBlocks } = this.#options;
-    const place = await latestStoredPosition(database);
+    const position = await latestStoredPosition(database);
     this.#handoversFrom = Number((await queryOne(database, nextHandover)).next);
-    onBlocks(place === null ? 0 : place.number + 1);
+    onBlocks(position === null ? 0 : position.number + 1);
     const queue = new BlockQueue();
     const follow = async (until: AbortSignal): Promise<void> => {
-      const blocks = channel.follow({ from: place ?? 0, until });
+      const blocks = channel.follow({ from: position ?? 0, until });
       for await (const block of blocks) await queue.add(block, until);
     };
     await runTogether(signal, [follow, (until) => this.#writeAll(queue, until)]);

@@ -47,9 +47,9 @@ describe.skipIf(findPostgres() === null)('a long transaction', () => {
       SELECT 'many-' || number, number::text FROM generate_series(1, ${rows}) AS number`);
     const waiting = 'SELECT count(*) FROM many.outbox';
     await until('the outbox is empty', () => sql(waiting) === '0', 1_500_000);
-    const places = `SELECT count(*), count(*) FILTER (WHERE data::bigint = place) FROM (
+    const positions = `SELECT count(*), count(*) FILTER (WHERE data::bigint = place) FROM (
       SELECT data, row_number() OVER (ORDER BY block, index) AS place
       FROM many.transactions WHERE id ~ '^many-') AS ordered`;
-    expect(sql(places)).toBe(`${rows}|${rows}`);
+    expect(sql(positions)).toBe(`${rows}|${rows}`);
   }, 1_800_000);
 });

@@ -124,13 +124,13 @@ describe.skipIf(findPostgres() === null)('the guide', () => {
       const file = join(setting.cluster.directory, `shop.${language}`);
       writeFileSync(file, text);
       const before = balance();
-      const place = {
+      const variables = {
         PGHOST: '127.0.0.1',
         PGPORT: `${setting.server.port}`,
         PGDATABASE: 'shop',
         PGUSER: 'cairn',
       };
-      const run = () => execFileSync(program, [file], { env: { ...process.env, ...place } });
+      const run = () => execFileSync(program, [file], { env: { ...process.env, ...variables } });
       run();
       run();
       await isOrdered(id);

@@ -22,7 +22,7 @@ import {
 const RESERVED_ID_PREFIX = utf8(CONFIG_ID_PREFIX);
 
 /** Offsets into the scanned buffer. The leaf slice of transaction i is [starts[i] - 1, ends[i]). */
-export interface BodyIndex extends BufferedIds {
+export interface BodyIndex extends PackedIds {
   readonly starts: Uint32Array;
   readonly ends: Uint32Array;
   ids?: readonly TxId[] | undefined;
@@ -140,7 +140,7 @@ function truncated(): LedgerError {
 }
 
 /** Ids stored in a buffer. Id i is the `idLengths[i]` nonzero bytes at `idStarts[i]`. */
-export interface BufferedIds {
+export interface PackedIds {
   readonly bytes: Uint8Array;
   readonly count: number;
   readonly idStarts: Uint32Array;
@@ -151,7 +151,7 @@ export interface BufferedIds {
  * Detects duplicates while sorting. Every sorting algorithm must compare each pair of ids that end
  * up adjacent, so the comparator sees every duplicate.
  */
-export function areIdsDistinct(ids: BufferedIds): boolean {
+export function areIdsDistinct(ids: PackedIds): boolean {
   if (areIdsAscending(ids)) return true;
   const positions = new Uint32Array(ids.count);
   for (let position = 0; position < ids.count; position++) positions[position] = position;
@@ -164,11 +164,11 @@ export function areIdsDistinct(ids: BufferedIds): boolean {
   return isDistinct;
 }
 
-function areIdsAscending(ids: BufferedIds): boolean {
+function areIdsAscending(ids: PackedIds): boolean {
   for (let i = 1; i < ids.count; i++) if (compareAt(ids, i - 1, i) >= 0) return false;
   return true;
 }
 
-function compareAt({ bytes, idStarts, idLengths }: BufferedIds, i: number, j: number): number {
+function compareAt({ bytes, idStarts, idLengths }: PackedIds, i: number, j: number): number {
   return compareSlices(bytes, idStarts[i]!, idLengths[i]!, bytes, idStarts[j]!, idLengths[j]!);
 }

@@ -154,7 +154,7 @@ function findContradiction(crypto: Crypto, text: string, names: KeyNames | null)
   return judgeBlocks(crypto, cosigners[0], lines);
 }
 
-/** A key that the evidence lists, with its name in the verdict. */
+/** A key that the evidence lists, with its name in the result. */
 interface ListedKey extends Cosigner {
   readonly signatory: Signatory;
 }

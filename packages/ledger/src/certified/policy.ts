@@ -242,13 +242,13 @@ function checkLogSignature(
       `the policy has no "log" line for ${origin}. Either the policy is for another channel, or a recovery started a new history. Find out what the recovery changed before you edit the policy`,
     );
   }
-  const verdicts = listed.flatMap(({ name, verifier }) => {
+  const results = listed.flatMap(({ name, verifier }) => {
     const id = keyIdOf(crypto, { name, type: signatureTypes.log, publicKey: verifier.publicKey });
     const lines = signatures.filter((line) => line.name === name && equalBytes(line.keyId, id));
     return lines.map(({ signature }) => verifier.verify(utf8(text), signature));
   });
-  if (verdicts.length === 0)
+  if (results.length === 0)
     return notMet(`the policy's log key has not signed it. ${NEW_PROOF_ADVICE}`);
-  if (!verdicts.includes(false)) return null;
+  if (!results.includes(false)) return null;
   return badCosignature("the signature of the policy's log key is invalid");
 }

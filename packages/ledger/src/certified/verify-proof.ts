@@ -125,11 +125,11 @@ function check(text: string, options: ProofOptions): VerifiedProof {
   const policy = options.policy === undefined ? null : orThrow(parsePolicy(crypto, options.policy));
   const proof = orThrow(parseProof(crypto, text));
   const { checkpoint } = proof;
-  const { transaction, place, handovers } = orThrow(
+  const { transaction, position, handovers } = orThrow(
     checkPosition(crypto, proof, first, options.transaction),
   );
-  if (!isInTree(crypto, proof, asHash(fromHex(place.blockHash)))) {
-    throw alteredError(`the checkpoint covers a different block ${place.block}`);
+  if (!isInTree(crypto, proof, asHash(fromHex(position.blockHash)))) {
+    throw alteredError(`the checkpoint covers a different block ${position.block}`);
   }
   const certified = certify(options, first, handovers, checkpoint, transaction);
   const trusts = [first, state?.trust ?? first, certified.trust];
@@ -139,7 +139,7 @@ function check(text: string, options: ProofOptions): VerifiedProof {
     channel: first.config.channel,
     channelId: toHex(first.channelId),
     id,
-    ...place,
+    ...position,
     existedAtMs: existedAtMs(certified),
     payload,
     author: author && isSigned ? encodeKey(author) : null,
@@ -152,7 +152,7 @@ function check(text: string, options: ProofOptions): VerifiedProof {
 
 export interface IncludedTransaction {
   readonly transaction: Transaction;
-  readonly place: TransactionPosition;
+  readonly position: TransactionPosition;
   /** The handovers in the proof, which have not been verified. */
   readonly handovers: readonly string[];
 }
@@ -171,8 +171,8 @@ export function checkPosition(
   if (content.kind !== 'transaction') return invalidProof('it proves a block, not a transaction');
   return attempt(() => {
     const { bytes, transaction } = transactionIn(content, given);
-    const place = verifiedPositionOf(crypto, proof, content, bytes, channel);
-    return { transaction, place, handovers: content.handovers };
+    const position = verifiedPositionOf(crypto, proof, content, bytes, channel);
+    return { transaction, position, handovers: content.handovers };
   });
 }
 

@@ -97,17 +97,17 @@ function recoverySigningBytes({ channelId, previousHash, orderer }: RecoveryTarg
   return concatBytes(RECOVERY_DOMAIN, channelId, previousHash, utf8(orderer));
 }
 
-export const approveRecovery = (signer: Signer, place: RecoveryTarget): Approval =>
-  approvalOf(signer, recoverySigningBytes(place));
+export const approveRecovery = (signer: Signer, target: RecoveryTarget): Approval =>
+  approvalOf(signer, recoverySigningBytes(target));
 
 export function checkRecoveryApprovals(
   crypto: Crypto,
   settings: WithPolicies,
-  place: RecoveryTarget,
+  target: RecoveryTarget,
   approvals: readonly Approval[],
 ): LedgerError | null {
   const policies = policiesFor(settings, settings);
-  return checkSigned(crypto, policies, approvals, recoverySigningBytes(place));
+  return checkSigned(crypto, policies, approvals, recoverySigningBytes(target));
 }
 
 /**

@@ -70,9 +70,9 @@ export class ChainAuditor {
   /** Verifies the next block. Does nothing and returns null if the copy is no longer intact. */
   append(crypto: Crypto, bytes: Uint8Array): string | null {
     if (!this.#isIntact) return null;
-    const verdict = verifyNext(crypto, this.#state, bytes);
-    if (!verdict.ok) return this.#reject(`${verdict.message} (${verdict.reason})`);
-    this.#state = verdict.state;
+    const result = verifyNext(crypto, this.#state, bytes);
+    if (!result.ok) return this.#reject(`${result.message} (${result.reason})`);
+    this.#state = result.state;
     return null;
   }
 
@@ -112,9 +112,9 @@ export class ChainAuditor {
   }
 
   #advance(crypto: Crypto, before: ChainState, block: Block): string | null {
-    const verdict = advanceChain(crypto, before, block);
-    if (!verdict.ok) return this.#reject(verdict.message);
-    this.#state = verdict.state;
+    const result = advanceChain(crypto, before, block);
+    if (!result.ok) return this.#reject(result.message);
+    this.#state = result.state;
     this.#isAfterGap = false;
     return null;
   }

@@ -24,7 +24,7 @@ import type { IsAuthentic } from './write-rules.ts';
 
 export type ChainFault = BlockFault | 'GENESIS' | 'MALFORMED';
 
-export type ChainVerdict = { readonly ok: true; readonly state: ChainState } | Failure;
+export type ChainValidity = { readonly ok: true; readonly state: ChainState } | Failure;
 
 interface Failure {
   readonly ok: false;
@@ -66,10 +66,10 @@ export function expectationsOf(
   return { crypto, state, verifierOf: proposerOf, entryTerm, isAuthentic };
 }
 
-export function advanceChain(crypto: Crypto, state: ChainState, block: Block): ChainVerdict {
-  const verdict = verifyBlock(block, expectationsOf(crypto, state));
-  if (verdict.ok) return { ok: true, state: stepOver(state, block) };
-  return failure(parseBlockNumber(state.number + 1), verdict.reason, verdict.message);
+export function advanceChain(crypto: Crypto, state: ChainState, block: Block): ChainValidity {
+  const result = verifyBlock(block, expectationsOf(crypto, state));
+  if (result.ok) return { ok: true, state: stepOver(state, block) };
+  return failure(parseBlockNumber(state.number + 1), result.reason, result.message);
 }
 
 /** Returns the chain state after a block that has already been verified. */
@@ -96,7 +96,7 @@ export function verifyNext(
   crypto: Crypto,
   state: ChainState | null,
   bytes: Uint8Array,
-): ChainVerdict {
+): ChainValidity {
   const number = state === null ? GENESIS_NUMBER : parseBlockNumber(state.number + 1);
   const block = decodeBlock(crypto, bytes);
   if (block instanceof LedgerError) return failure(number, 'MALFORMED', block.message);
@@ -174,7 +174,7 @@ export function* walkConfigs(
   const states = [state];
   for (const block of path.toReversed()) {
     const isConfigBlock = block.header.kind === 'config' && 'body' in block;
-    const next: ChainVerdict = isConfigBlock
+    const next: ChainValidity = isConfigBlock
       ? advanceChain(crypto, state, block)
       : stepOverHeader(state, block);
     if (!next.ok) return next;
@@ -188,7 +188,7 @@ export function* walkConfigs(
  * Advances the state from a config block to a later data block, using only the header. The next
  * config block must contain this block's hash.
  */
-function stepOverHeader(state: ChainState, { header, hash }: WalkedBlock): ChainVerdict {
+function stepOverHeader(state: ChainState, { header, hash }: WalkedBlock): ChainValidity {
   const { number, channelId, timestampMs, term } = header;
   if (!equalBytes(channelId, state.channelId)) {
     return failure(number, 'CHANNEL_ID', 'the block belongs to another channel');

@@ -7,7 +7,7 @@
  * altered the block's body or position. The orderer's `ChainLog` distinguishes these two cases.
  * Limits come from the latest config block that precedes the block.
  *
- * All releases must reach the same verdict on a block, or a channel with mixed releases would halt.
+ * All releases must reach the same result on a block, or a channel with mixed releases would halt.
  * A new rule may therefore apply only when a new configuration field enables it.
  * `test/releases/rules.long.test.ts` compares the releases.
  */
@@ -240,8 +240,8 @@ function checkRecoveryBlock(
 ): BlockValidity | null {
   const error = checkRecovery(inForce.config, config);
   if (error !== null) return fault('CONFIG_CHANGE', error.message);
-  const place = { channelId, previousHash, orderer: votersOf(config)[0]!.name };
-  const unapproved = checkRecoveryApprovals(crypto, inForce.config, place, approvals);
+  const target = { channelId, previousHash, orderer: votersOf(config)[0]!.name };
+  const unapproved = checkRecoveryApprovals(crypto, inForce.config, target, approvals);
   return unapproved === null ? null : fault('CONFIG_APPROVAL', unapproved.message);
 }
 

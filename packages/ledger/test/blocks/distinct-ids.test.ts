@@ -1,9 +1,9 @@
-import { areIdsDistinct, type BufferedIds, txIdUuidV7 } from '@cairn/ledger';
+import { areIdsDistinct, type PackedIds, txIdUuidV7 } from '@cairn/ledger';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 
 /** Places the ids in a buffer out of order, with other bytes between them. */
-function placed(ids: readonly string[]): BufferedIds {
+function placed(ids: readonly string[]): PackedIds {
   const idStarts = new Uint32Array(ids.length);
   let text = '~';
   for (const [at, id] of [...ids.entries()].toReversed()) {
@@ -48,9 +48,9 @@ describe('the check for duplicate ids', () => {
   test('finds one duplicate among many ids, at any positions', () => {
     const ids = Array.from({ length: 5_000 }, (_, at) => `same-beginning-${(at * 7919) % 5_000}`);
     expectSameAsSet(ids);
-    const place = fc.nat({ max: ids.length - 1 });
+    const position = fc.nat({ max: ids.length - 1 });
     fc.assert(
-      fc.property(place, place, (one, other) => {
+      fc.property(position, position, (one, other) => {
         const changed = ids.with(one, ids[other]!);
         expect(areIdsDistinct(placed(changed))).toBe(one === other);
       }),

@@ -48,11 +48,11 @@ describe('two checkpoints of different histories', () => {
     [15, 15],
   ])('with %i and %i blocks identify the voter that signed both', (firstSize, secondSize) => {
     const evidence = formatFork(crypto, forkAt(firstSize, secondSize));
-    const verdict = orThrow(judgeEvidence(crypto, evidence));
-    expect(verdict).toMatchObject({ kind: 'fork', height: firstSize });
-    expect(verdict.liars).toEqual([signatory(2)]);
-    expect(verdict.others).toEqual([signatory(1), signatory(3)]);
-    expect(judgeEvidence(crypto, evidence.replaceAll('\n', '\r\n'))).toEqual(verdict);
+    const result = orThrow(judgeEvidence(crypto, evidence));
+    expect(result).toMatchObject({ kind: 'fork', height: firstSize });
+    expect(result.liars).toEqual([signatory(2)]);
+    expect(result.others).toEqual([signatory(1), signatory(3)]);
+    expect(judgeEvidence(crypto, evidence.replaceAll('\n', '\r\n'))).toEqual(result);
   });
 
   test('prove nothing if they are consistent, or were tampered with', () => {
@@ -80,8 +80,8 @@ describe('two blocks with the same number', () => {
     judgeEvidence(crypto, formatTwoBlocks(crypto, cosigner, [a, b]));
 
   test('in the same term identify the orderer that signed both', () => {
-    const verdict = orThrow(validate(one.bytes, other.bytes));
-    expect(verdict).toMatchObject({ kind: 'blocks', height: 11, liars: [signatory(1)] });
+    const result = orThrow(validate(one.bytes, other.bytes));
+    expect(result).toMatchObject({ kind: 'blocks', height: 11, liars: [signatory(1)] });
   });
 
   test('prove nothing if they are identical, at different heights, or signed by another key', () => {

@@ -88,15 +88,15 @@ function repeating(signer: Signer): Signer {
 }
 
 function remembering(verifier: Verifier): Verifier {
-  const verdicts = new Map<string, boolean>();
+  const results = new Map<string, boolean>();
   return {
     publicKey: verifier.publicKey,
     verify(message, signature) {
       const key = Buffer.concat([signature, message]).toString('latin1');
-      const verdict = verdicts.get(key) ?? verifier.verify(message, signature);
-      if (verdicts.size > 1_000) verdicts.clear();
-      verdicts.set(key, verdict);
-      return verdict;
+      const result = results.get(key) ?? verifier.verify(message, signature);
+      if (results.size > 1_000) results.clear();
+      results.set(key, result);
+      return result;
     },
   };
 }

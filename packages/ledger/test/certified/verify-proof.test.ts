@@ -44,7 +44,7 @@ const block = channel.blocks[217]!;
 const text = proveTransaction({ crypto, read: channel.read, checkpoint }, block, 1, []);
 const options = { crypto, genesis };
 
-const valid = (verdict: ReturnType<typeof checkProof>): VerifiedProof => orThrow(verdict);
+const valid = (result: ReturnType<typeof checkProof>): VerifiedProof => orThrow(result);
 
 /** Returns the proof with some parts replaced, and with a valid checksum. */
 function changed(change: (proof: ParsedProof) => Partial<ParsedProof>): string {
@@ -103,9 +103,9 @@ describe('a transaction proof', () => {
       [withContent({ transaction: null }), /omits the transaction/],
     ];
     for (const [proof, message] of broken) {
-      const verdict = checkProof(proof, options);
-      expectReturned(verdict, 'FALSE_PROOF');
-      expect(String(verdict)).toMatch(message);
+      const result = checkProof(proof, options);
+      expectReturned(result, 'FALSE_PROOF');
+      expect(String(result)).toMatch(message);
     }
     expectReturned(checkProof(text, { crypto, genesis: foreign.genesis }), 'FALSE_PROOF');
     const given = { id, payload };

@@ -76,9 +76,9 @@ describe('a newer checkpoint', () => {
     forged.grow(1, 'forged');
     const proof = prove({ from: forged, handovers: [] });
     expect(orThrow(validate(proof)).block).toBe(1);
-    const verdict = validate(proof, late);
-    expectReturned(verdict, 'OLD_KEYS');
-    expect(String(verdict)).toContain('cairn prove tx-1-a -c mychannel --state FILE --out FILE');
+    const result = validate(proof, late);
+    expectReturned(result, 'OLD_KEYS');
+    expect(String(result)).toContain('cairn prove tx-1-a -c mychannel --state FILE --out FILE');
   });
 
   test("with the trusted state's size but different blocks is evidence of a fork", () => {
@@ -93,7 +93,7 @@ test('the result reports the smallest quorum that the proof relies on, starting 
   founded.grow(1);
   founded.exchange(voters(1, 2, 3, 4, 5));
   const proof = prove({ from: founded, handovers: founded.handovers.map(({ text }) => text) });
-  const verdict = checkProof(proof, { crypto, genesis: founded.genesis, signatures: 5 });
-  expect(orThrow(verdict)).toMatchObject({ restsOn: { keys: 1, voters: 1, block: 0 } });
-  expect(orThrow(verdict).voters).toHaveLength(5);
+  const result = checkProof(proof, { crypto, genesis: founded.genesis, signatures: 5 });
+  expect(orThrow(result)).toMatchObject({ restsOn: { keys: 1, voters: 1, block: 0 } });
+  expect(orThrow(result).voters).toHaveLength(5);
 });

@@ -88,7 +88,7 @@ function begun(): ChainState {
   return orThrow(startChain(crypto, buildBlock({ crypto, signer: null, header, parts })));
 }
 
-function verdictOf(state: ChainState, change: object, proposer = 1) {
+function resultOf(state: ChainState, change: object, proposer = 1) {
   const parts = [partOf(state.number + 1, change)];
   return advanceChain(
     crypto,
@@ -98,9 +98,9 @@ function verdictOf(state: ChainState, change: object, proposer = 1) {
 }
 
 function changed(state: ChainState, change: object): ChainState {
-  const verdict = verdictOf(state, change);
-  if (!verdict.ok) throw new Error(verdict.message);
-  return verdict.state;
+  const result = resultOf(state, change);
+  if (!result.ok) throw new Error(result.message);
+  return result.state;
 }
 
 const batch = { ...first.batch, maxTransactions: 20 };
@@ -127,16 +127,16 @@ describe('a chain that begins with version 1', () => {
     ],
     ['another creation time', { createdMs: CREATED_MS + 1 }],
   ])('rejects %s', (_, change) => {
-    expect(verdictOf(begun(), change)).toMatchObject({ ok: false, reason: 'CONFIG_CHANGE' });
+    expect(resultOf(begun(), change)).toMatchObject({ ok: false, reason: 'CONFIG_CHANGE' });
   });
 
   test('continues with version 2, and never returns to version 1', () => {
     const state = begun();
     const next: ChannelConfig = changeSettings(state.config.config, { frozen: true });
-    const verdict = advanceChain(crypto, state, nextConfigBlock(state, next));
-    expect(verdict).toMatchObject({ ok: true });
-    if (!verdict.ok) return;
-    expect(verdictOf(verdict.state, { batch })).toMatchObject({
+    const result = advanceChain(crypto, state, nextConfigBlock(state, next));
+    expect(result).toMatchObject({ ok: true });
+    if (!result.ok) return;
+    expect(resultOf(result.state, { batch })).toMatchObject({
       ok: false,
       reason: 'CONFIG_CHANGE',
       message: 'a version 1 configuration cannot follow a newer version',

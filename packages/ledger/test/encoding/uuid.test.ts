@@ -29,8 +29,8 @@ test('the random bytes are not modified', () => {
 test('the random bytes may be at any offset in a larger buffer', () => {
   const draw = fc.uint8Array({ minLength: 10, maxLength: 60 });
   fc.assert(
-    fc.property(fc.nat(2 ** 48 - 1), draw, fc.nat(), (nowMs, drawn, place) => {
-      const start = place % (drawn.length - 9);
+    fc.property(fc.nat(2 ** 48 - 1), draw, fc.nat(), (nowMs, drawn, position) => {
+      const start = position % (drawn.length - 9);
       const alone = txIdUuidV7(nowMs, drawn.slice(start, start + 10));
       expect(txIdUuidV7(nowMs, drawn, start)).toBe(alone);
     }),

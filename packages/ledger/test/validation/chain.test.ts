@@ -63,9 +63,9 @@ const blocks = history();
 const bytes = blocks.map((block) => block.bytes);
 
 function stateAt(number: number): ChainState {
-  const verdict = verifyChain(crypto, bytes.slice(0, number + 1));
-  if (!verdict.ok) throw new Error(verdict.message);
-  return verdict.state;
+  const result = verifyChain(crypto, bytes.slice(0, number + 1));
+  if (!result.ok) throw new Error(result.message);
+  return result.state;
 }
 
 const verifierAt = (state: ChainState, node: number) =>
@@ -75,8 +75,8 @@ const proposersAt = (state: ChainState): number[] =>
 
 describe('verifying a chain', () => {
   test('follows the configuration through a membership change', () => {
-    const verdict = verifyChain(crypto, bytes);
-    expect(verdict.ok).toBe(true);
+    const result = verifyChain(crypto, bytes);
+    expect(result.ok).toBe(true);
     const state = stateAt(8);
     expect(state.number).toBe(8);
     expect(state.hash).toEqual(blocks[8]!.hash);
@@ -104,8 +104,8 @@ describe('verifying a chain', () => {
       recoveryOf(first.name),
       recoveryOf(second.name),
     ].map((block) => {
-      const verdict = advanceChain(crypto, state, block);
-      return verdict.ok ? 'ok' : verdict.reason;
+      const result = advanceChain(crypto, state, block);
+      return result.ok ? 'ok' : result.reason;
     });
     expect(reasons).toEqual(['PROPOSER', 'PROPOSER', 'PROPOSER', 'ok']);
   });
@@ -114,8 +114,8 @@ describe('verifying a chain', () => {
     const reasons = [1, 5, 7].flatMap((number) =>
       [3, 4].map((proposer) => {
         const state = stateAt(number);
-        const verdict = advanceChain(crypto, state, nextBlock(state, { proposer }));
-        return verdict.ok ? 'ok' : verdict.reason;
+        const result = advanceChain(crypto, state, nextBlock(state, { proposer }));
+        return result.ok ? 'ok' : result.reason;
       }),
     );
     expect(reasons).toEqual(['ok', 'PROPOSER', 'ok', 'ok', 'PROPOSER', 'ok']);

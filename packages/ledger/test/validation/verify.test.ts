@@ -46,8 +46,8 @@ function validate(block: Block, from: ChainState = state, entryTerm?: number): B
   );
 }
 
-function reasonOf(verdict: BlockValidity): BlockFault | 'ok' {
-  return verdict.ok ? 'ok' : verdict.reason;
+function reasonOf(result: BlockValidity): BlockFault | 'ok' {
+  return result.ok ? 'ok' : result.reason;
 }
 
 /** Changes bytes in the header and signs it again, as a faulty proposer could. */
@@ -118,8 +118,8 @@ describe('an invalid block with a valid signature', () => {
   test('is rejected if bodyBytes does not match the body', () => {
     const block = nextBlock(state);
     const header = { ...block.header, bodyBytes: block.header.bodyBytes + 1 };
-    const verdict = verifyBlockRules({ ...block, header }, expectationsOf(crypto, state));
-    expect(reasonOf(verdict)).toBe('BODY_BYTES');
+    const result = verifyBlockRules({ ...block, header }, expectationsOf(crypto, state));
+    expect(reasonOf(result)).toBe('BODY_BYTES');
   });
 
   test('is rejected if it has a duplicate id, regardless of the payloads', () => {
@@ -222,8 +222,8 @@ describe('a config block', () => {
 });
 
 test('every rejection has a message that explains the problem', () => {
-  const verdict = validate(nextBlock(state, { header: { channelId: asHash(new Uint8Array(32)) } }));
-  expect(verdict).toEqual({
+  const result = validate(nextBlock(state, { header: { channelId: asHash(new Uint8Array(32)) } }));
+  expect(result).toEqual({
     ok: false,
     reason: 'CHANNEL_ID',
     message: 'the block belongs to another channel',

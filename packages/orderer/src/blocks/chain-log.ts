@@ -71,7 +71,7 @@ export interface Conflict {
   readonly block: Uint8Array | null;
 }
 
-export type AppendVerdict =
+export type AppendCheck =
   /** Pass the append to Raft. `fresh` lists the entries that Raft will add. */
   | { readonly kind: 'pass'; readonly fresh: readonly LogEntry[] }
   /**
@@ -92,7 +92,7 @@ export type AppendVerdict =
       readonly evidence: Uint8Array;
     };
 
-type Rejection = Extract<AppendVerdict, { reason: VerifyReason }>;
+type Rejection = Extract<AppendCheck, { reason: VerifyReason }>;
 
 /** The sender of a frame, as the frame describes it. */
 export interface FrameSender {
@@ -110,7 +110,7 @@ export type LogView = Pick<ChainLog, 'base' | 'newest' | 'blocksInTail' | 'hasBe
 /** The log index of the genesis block, which exists before any election. */
 const GENESIS_INDEX = 1;
 
-const NO_NEW_ENTRIES: AppendVerdict = { kind: 'pass', fresh: [] };
+const NO_NEW_ENTRIES: AppendCheck = { kind: 'pass', fresh: [] };
 
 /** Returns true if the proposer's signature on the block was already verified with this key. */
 type IsSignedBy = (block: Uint8Array, publicKey: Uint8Array) => boolean;
@@ -246,7 +246,7 @@ export class ChainLog {
    * If the append's previous entry matches this log, validation starts at the first entry that is
    * missing from this log or has a different term here.
    */
-  checkAppend(message: AppendMessage, raft: RaftLogView): AppendVerdict {
+  checkAppend(message: AppendMessage, raft: RaftLogView): AppendCheck {
     if (message.term < raft.term) return NO_NEW_ENTRIES;
     const contradicted = this.#findContradiction(message, raft);
     if (contradicted !== null) return conflictAt(contradicted, message);
@@ -280,7 +280,7 @@ export class ChainLog {
     return !(head instanceof LedgerError) && equalBytes(head.hash, this.#base.state.hash);
   }
 
-  #checkNewEntries(message: AppendMessage, first: number): AppendVerdict {
+  #checkNewEntries(message: AppendMessage, first: number): AppendCheck {
     const entries = message.entries.slice(first);
     const before = this.pointAt((entries[0]!.index - 1) as Index);
     if (before === undefined) return { kind: 'drop', reason: 'conflictBelowCommit' };
@@ -315,9 +315,9 @@ export class ChainLog {
     const block = decodeBlockBody(head, entry.data);
     // The signature covers only the header, so another sender may have altered the body.
     if (block instanceof LedgerError) return { kind: 'drop', reason: 'MALFORMED' };
-    const verdict = verifyBlockRules(block, expectations);
-    if (!verdict.ok) {
-      const { reason, message } = verdict;
+    const result = verifyBlockRules(block, expectations);
+    if (!result.ok) {
+      const { reason, message } = result;
       // Drop an invalid block from a learner, which may propose only a recovery. Only an invalid
       // block from a voter is a reason to stop the channel.
       const hasVote = expectations.verifierOf(head.header.proposer, 'data') !== undefined;
@@ -348,7 +348,7 @@ function hasOtherTerm(raft: RaftLogView, index: Index, term: Term): boolean {
 }
 
 /** Reports a conflict, with the leader's first block at or after the index as evidence. */
-function conflictAt(index: Index, { entries }: AppendMessage): AppendVerdict {
+function conflictAt(index: Index, { entries }: AppendMessage): AppendCheck {
   const entry = entries.find((each) => each.index >= index && each.data.length > 0);
   return { kind: 'conflict', conflict: { index, block: entry?.data ?? null } };
 }

@@ -1,6 +1,6 @@
 /** Recognizes the errors that damaged and pruned records cause. `repair/` repairs the records. */
 import { type Block, type Crypto, decodeBlock, LedgerError } from '@cairn/ledger';
-import { type ChannelPlace, damagedRecord, StoreError } from '@cairn/store';
+import { type CatalogEntry, damagedRecord, StoreError } from '@cairn/store';
 
 /** Returns the block number if the error reports a pruned block, or null otherwise. */
 export function prunedBlockIn(error: unknown): number | null {
@@ -37,11 +37,11 @@ export const toStored = ({ header: { number }, bytes, hash }: Block) => ({ numbe
 /** Decodes a stored block that passed its checksum. Throws `RECORD_DAMAGED` if it is malformed. */
 export function decodeStored(
   crypto: Crypto,
-  place: ChannelPlace,
+  catalogEntry: CatalogEntry,
   number: number,
   bytes: Uint8Array,
 ): Block {
   const block = decodeBlock(crypto, bytes);
-  if (block instanceof LedgerError) throw damagedRecord(place, 'block', number, 'malformed');
+  if (block instanceof LedgerError) throw damagedRecord(catalogEntry, 'block', number, 'malformed');
   return block;
 }

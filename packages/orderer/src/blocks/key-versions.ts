@@ -22,7 +22,7 @@ export interface VersionPosition {
 }
 
 export interface LocatedVersions {
-  readonly places: readonly VersionPosition[];
+  readonly positions: readonly VersionPosition[];
   /** True if the query's limit ended the list. */
   readonly isTruncated: boolean;
   /** True if the result depends on a missing version, which the leader may have committed. */
@@ -42,7 +42,7 @@ export class KeyVersions {
 
   /** Returns true if a read in reverse must start with a search for the newest version. */
   startsAtNewest({ key, before, reverse }: KeyQuery): boolean {
-    return reverse && this.#transactions.placeOf(versionId(key, before - 1)) === null;
+    return reverse && this.#transactions.positionOf(versionId(key, before - 1)) === null;
   }
 
   /** Lists consecutive versions from the start of the range. See `isPastEnd` for its end time. */
@@ -52,20 +52,22 @@ export class KeyVersions {
     let step = search.next();
     while (step.done !== true) step = search.next(this.#probe(key, step.value));
     const needsQuorumCheck = this.startsAtNewest(query);
-    const places: VersionPosition[] = [];
+    const positions: VersionPosition[] = [];
     for (let version = step.value; version > after && version < before; ) {
-      if (places.length === limit) return { places, isTruncated: true, needsQuorumCheck };
-      const place = this.#transactions.placeOf(versionId(key, version));
-      if (place === null) return { places, isTruncated: false, needsQuorumCheck: true };
-      places.push({ version, block: place.block, index: place.index });
+      if (positions.length === limit) return { positions, isTruncated: true, needsQuorumCheck };
+      const position = this.#transactions.positionOf(versionId(key, version));
+      if (position === null) return { positions, isTruncated: false, needsQuorumCheck: true };
+      positions.push({ version, block: position.block, index: position.index });
       version += reverse ? -1 : 1;
     }
-    return { places, isTruncated: false, needsQuorumCheck };
+    return { positions, isTruncated: false, needsQuorumCheck };
   }
 
   #probe(key: string, { version, olderThanMs }: VersionProbe): boolean {
-    const place = this.#transactions.placeOf(versionId(key, version));
-    return place !== null && (olderThanMs === undefined || this.#isOlder(place.block, olderThanMs));
+    const position = this.#transactions.positionOf(versionId(key, version));
+    return (
+      position !== null && (olderThanMs === undefined || this.#isOlder(position.block, olderThanMs))
+    );
   }
 
   /** Returns true if a read has passed the time at which its range ends. */
@@ -85,16 +87,19 @@ export class KeyVersions {
   }
 
   /** Builds the entries for versions that share a block. */
-  prove(key: string, number: number, places: readonly VersionPosition[]): KeyReplyEntry[] {
+  prove(key: string, number: number, positions: readonly VersionPosition[]): KeyReplyEntry[] {
     const { crypto } = this.#chain;
     const block = this.#blocks.blockToProve(number);
     const { timestampMs } = block.header;
     const head = toBase64(block.bytes.subarray(0, BODY_OFFSET));
-    return places.map((place) => {
-      const transaction = transactionAt(block.body, place.index);
-      assert(transaction.id === versionId(key, place.version), 'the id index must match the block');
-      const path = toBase64(concatBytes(...merklePathOf(crypto, block, place.index)));
-      return { ...place, timestampMs, ...jsonOfTransaction(transaction), head, path };
+    return positions.map((position) => {
+      const transaction = transactionAt(block.body, position.index);
+      assert(
+        transaction.id === versionId(key, position.version),
+        'the id index must match the block',
+      );
+      const path = toBase64(concatBytes(...merklePathOf(crypto, block, position.index)));
+      return { ...position, timestampMs, ...jsonOfTransaction(transaction), head, path };
     });
   }
 }

@@ -7,7 +7,7 @@
  * and no id of a truncated block.
  */
 import type { BlockHeader, BlockNumber, BodyIndex } from '@cairn/ledger';
-import { IdTable, NO_PLACE, POSITION_LIMIT } from './id-table.ts';
+import { IdTable, NO_LOCATION, POSITION_LIMIT } from './id-table.ts';
 
 export interface TransactionPosition {
   readonly block: BlockNumber;
@@ -20,20 +20,20 @@ interface BlockOfIds {
 }
 
 export class TransactionIds {
-  readonly #places: IdTable;
-  /** The bodies of the blocks whose ids are in `#places`, by block number. */
+  readonly #locations: IdTable;
+  /** The bodies of the blocks whose ids are in `#locations`, by block number. */
   readonly #bodies = new Map<number, BodyIndex>();
   /**
-   * Blocks not yet added to `#places`. A follower rarely looks up an id, so most of its blocks stay
-   * here. A Set would keep removed blocks alive until the next full garbage collection.
+   * Blocks not yet added to `#locations`. A follower rarely looks up an id, so most of its blocks
+   * stay here. A Set would keep removed blocks alive until the next full garbage collection.
    */
   #unread: BlockOfIds[] = [];
 
   /** `seed` is the secret hash seed. See `IdTable`. */
   constructor(seed: number) {
-    this.#places = new IdTable(seed, (place) => {
-      const index = place % POSITION_LIMIT;
-      const { bytes, idStarts, idLengths } = this.#bodies.get((place - index) / POSITION_LIMIT)!;
+    this.#locations = new IdTable(seed, (location) => {
+      const index = location % POSITION_LIMIT;
+      const { bytes, idStarts, idLengths } = this.#bodies.get((location - index) / POSITION_LIMIT)!;
       return bytes.subarray(idStarts[index], idStarts[index]! + idLengths[index]!);
     });
   }
@@ -54,10 +54,10 @@ export class TransactionIds {
   /** Returns the position in the chain of the id at [start, start + length) of `bytes`. */
   find(bytes: Uint8Array, start: number, length: number): TransactionPosition | undefined {
     if (this.#unread.length > 0) this.#readAll();
-    const place = this.#places.find(bytes, start, length);
-    if (place === NO_PLACE) return undefined;
-    const index = place % POSITION_LIMIT;
-    return { block: ((place - index) / POSITION_LIMIT) as BlockNumber, index };
+    const location = this.#locations.find(bytes, start, length);
+    if (location === NO_LOCATION) return undefined;
+    const index = location % POSITION_LIMIT;
+    return { block: ((location - index) / POSITION_LIMIT) as BlockNumber, index };
   }
 
   #readAll(): void {
@@ -65,7 +65,7 @@ export class TransactionIds {
       const base = header.number * POSITION_LIMIT;
       this.#bodies.set(header.number, body);
       for (let at = 0; at < body.count; at++) {
-        this.#places.set(body.bytes, body.idStarts[at]!, body.idLengths[at]!, base + at);
+        this.#locations.set(body.bytes, body.idStarts[at]!, body.idLengths[at]!, base + at);
       }
     }
     this.#unread = [];
@@ -75,7 +75,7 @@ export class TransactionIds {
     if (this.#bodies.get(header.number) !== body) return;
     const base = header.number * POSITION_LIMIT;
     for (let at = 0; at < body.count; at++) {
-      this.#places.delete(body.bytes, body.idStarts[at]!, body.idLengths[at]!, base + at);
+      this.#locations.delete(body.bytes, body.idStarts[at]!, body.idLengths[at]!, base + at);
     }
     this.#bodies.delete(header.number);
   }

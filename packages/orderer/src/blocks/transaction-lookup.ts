@@ -68,18 +68,18 @@ export class TransactionLookup {
 
   /** Like `find`, for a non-reserved id at [start, start + length) of `bytes`. */
   findAt(bytes: Uint8Array, start: number, length: number): LookupResult | null {
-    const place = this.#chain.ids.find(bytes, start, length);
-    return place === undefined
+    const position = this.#chain.ids.find(bytes, start, length);
+    return position === undefined
       ? this.#findIndexed(bytes, start, length)
-      : this.#findRecent(place.block, place.index);
+      : this.#findRecent(position.block, position.index);
   }
 
   /** Returns the position of a committed, non-reserved id, without reading its block. */
-  placeOf(id: string): Pick<TransactionLocation, 'block' | 'index'> | null {
+  positionOf(id: string): Pick<TransactionLocation, 'block' | 'index'> | null {
     const { ids, store, log } = this.#chain;
     const bytes = utf8(id);
-    const place = ids.find(bytes, 0, bytes.length) ?? store.index.find(bytes, 0, bytes.length);
-    return place !== null && place.block < log.height ? place : null;
+    const position = ids.find(bytes, 0, bytes.length) ?? store.index.find(bytes, 0, bytes.length);
+    return position !== null && position.block < log.height ? position : null;
   }
 
   #findRecent(number: BlockNumber, index: number): LookupResult {

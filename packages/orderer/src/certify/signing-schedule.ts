@@ -224,7 +224,7 @@ export class SigningSchedule {
   #mayBegin(): boolean {
     if (this.#hasBegun) return true;
     const { raft, log, orderer } = this.#channel;
-    const { leader, term } = raft.standing;
+    const { leader, term } = raft.statusSummary;
     const isFoundApplied = log.entryAt(this.#logEndAtStart.index) !== this.#logEndAtStart;
     const isNamed = ownNodeIn(log.config, orderer) !== null;
     this.#hasBegun = leader !== 0 && log.base.term === term && isFoundApplied && isNamed;

@@ -2,7 +2,7 @@
  * Adjusts when this orderer campaigns: early if the leader's process has exited, and late or never
  * while this orderer is drained, has a slow disk or cannot write. Raft still decides every election.
  */
-import { NO_MEMBER, type RaftEvent, type RaftStanding } from '@cairn/raft';
+import { NO_MEMBER, type RaftEvent, type RaftStatusSummary } from '@cairn/raft';
 import type { ChannelRecord } from '../state/channel-record.ts';
 
 /** An orderer that yields campaigns only after this many election timeouts without a leader. */
@@ -53,7 +53,7 @@ export class Campaigns {
    * Campaigns after a random delay. Retries in case the vote was split or other voters had not yet
    * noticed that the leader exited.
    */
-  #campaignSoon(former: Pick<RaftStanding, 'leader' | 'term'>, round: number): void {
+  #campaignSoon(former: Pick<RaftStatusSummary, 'leader' | 'term'>, round: number): void {
     const { host, clock, random, raft } = this.#channel;
     const { term } = raft;
     const pauseMs = round === 0 ? 0 : EARLY_CAMPAIGN_WINDOW_MS;

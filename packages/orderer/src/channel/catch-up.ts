@@ -7,10 +7,10 @@
  * member has caught up, so a genuine index is always refreshed in time.
  */
 import type { RaftConfig } from '@cairn/ledger';
-import type { Message, RaftStanding } from '@cairn/raft';
+import type { Message, RaftStatusSummary } from '@cairn/raft';
 
 interface Follower {
-  readonly standing: Pick<RaftStanding, 'applied' | 'commit' | 'leader' | 'term'>;
+  readonly statusSummary: Pick<RaftStatusSummary, 'applied' | 'commit' | 'leader' | 'term'>;
   readonly config: { readonly raft: Pick<RaftConfig, 'tickMs' | 'electionTicks'> };
 }
 
@@ -25,7 +25,7 @@ export class CatchUp {
   /** Call this after Raft has handled the message. */
   received(channel: Follower, message: Message): void {
     if (message.type !== 'append') return;
-    const { leader, term, commit } = channel.standing;
+    const { leader, term, commit } = channel.statusSummary;
     if (leader !== message.from || term !== message.term) return;
     if (message.commit <= commit) this.#leaderCommits.delete(channel);
     else this.#leaderCommits.set(channel, { commit: message.commit, atMs: this.#monotonicMs() });
@@ -36,13 +36,13 @@ export class CatchUp {
    * entries are blocks, except for one no-op per term.
    */
   behind(channel: Follower): number {
-    return this.knownCommit(channel) - channel.standing.applied;
+    return this.knownCommit(channel) - channel.statusSummary.applied;
   }
 
   knownCommit(channel: Follower): number {
     const known = this.#leaderCommits.get(channel);
     const { tickMs, electionTicks } = channel.config.raft;
     const isFresh = known && this.#monotonicMs() - known.atMs <= tickMs * electionTicks;
-    return Math.max(channel.standing.commit, isFresh ? known.commit : 0);
+    return Math.max(channel.statusSummary.commit, isFresh ? known.commit : 0);
   }
 }

@@ -35,8 +35,8 @@ import {
   type MessageFault,
   NO_MEMBER,
   type RaftEvent,
-  type RaftStanding,
   type RaftStatus,
+  type RaftStatusSummary,
   type Term,
 } from '@cairn/raft';
 import type { ScrubPosition, ScrubStep } from '@cairn/store';
@@ -151,7 +151,7 @@ export class Channel {
         this.counters.transactions += block.body.count;
         if (kind === 'config') {
           this.#applyConfig(state.config, before, index);
-          host.standingChanged();
+          host.eligibilityChanged();
         } else {
           // Only data blocks count towards disk growth. A config block can carry the timestamp of
           // the genesis block, which would date the start of the growth far too early.
@@ -377,7 +377,7 @@ export class Channel {
     if (!isWaiting || !this.membership.receiveRemoval(from, block)) return;
     // This orderer will not learn the outcome of its pending submissions.
     this.submissions.endAll('NOT_LEADER');
-    this.#record.host.standingChanged();
+    this.#record.host.eligibilityChanged();
   }
 
   /** Handles a member's request for this orderer's commit point, or its reply to such a request. */
@@ -532,8 +532,8 @@ export class Channel {
   }
 
   /** The frequently changing subset of `status`, which is cheap to read. */
-  get standing(): RaftStanding {
-    return this.#record.raft.standing;
+  get statusSummary(): RaftStatusSummary {
+    return this.#record.raft.statusSummary;
   }
 
   get term(): number {

@@ -74,9 +74,9 @@ export class Leadership {
     // Rotate through the voters. Otherwise, two damaged members could pass leadership back and
     // forth forever.
     const transfersTo = (id: MemberId) => (isDamaged ? (this.#damageTransfers.get(id) ?? 0) : 0);
-    const standingOf = (id: MemberId) => ({ ...this.#successor(id), tries: transfersTo(id) });
+    const successorOf = (id: MemberId) => ({ ...this.#successor(id), tries: transfersTo(id) });
     const progress = status.progress.filter(({ id }) => peers.isActive(id) && isEligible(id));
-    const target = bestSuccessor({ ...status, progress }, standingOf);
+    const target = bestSuccessor({ ...status, progress }, successorOf);
     if (target === null) return status.conf.voters.length > 1;
     if (isDamaged) this.#damageTransfers.set(target, transfersTo(target) + 1);
     this.#transferAndCount(target);
@@ -237,11 +237,11 @@ export interface Successor {
  */
 export function bestSuccessor(
   { id: self, progress, conf }: Succession,
-  standingOf: (id: MemberId) => Successor,
+  successorOf: (id: MemberId) => Successor,
 ): MemberId | null {
   const candidates = progress
     .filter(({ id }) => id !== self && conf.voters.includes(id))
-    .map(({ id, match }) => ({ id, match, ...standingOf(id) }));
+    .map(({ id, match }) => ({ id, match, ...successorOf(id) }));
   candidates.sort(
     (left, right) =>
       left.burden - right.burden ||

@@ -158,7 +158,7 @@ export class ChannelEndpoints {
     return this.#isShared ? null : NOT_A_MEMBER_MESSAGE;
   }
 
-  // The endpoints.
+  // The subject and handler of each endpoint.
 
   /**
    * Returns the endpoints in the queue groups that all members share. One member handles each
@@ -238,7 +238,7 @@ export class ChannelEndpoints {
   // Lifecycle.
 
   /** Called when this orderer may have been removed from the channel or added again. */
-  standingChanged(): void {
+  eligibilityChanged(): void {
     if (this.#readers !== null && !this.#hasLeft && this.#shouldShare !== this.#isShared)
       this.#setShared(this.#shouldShare);
   }

@@ -130,7 +130,7 @@ export function serveOrderer(admin: AdminContext): Subscription {
 
 function serveEndpoints(admin: AdminContext): Subscription {
   const { bootstrap, ports, subjects, ordererName: orderer, site, version } = admin.orderer;
-  const place = site === undefined ? {} : { site };
+  const siteField = site === undefined ? {} : { site };
   const endpoint = (name: string, handle: ServiceEndpoint['handle']): ServiceEndpoint => ({
     name,
     subject: subjects.admin(orderer, name),
@@ -157,10 +157,11 @@ function serveEndpoints(admin: AdminContext): Subscription {
   return ports.bus.serve({
     version,
     description: 'Cairn: an orderer, independent of its channels',
-    metadata: { orderer, ...place },
+    metadata: { orderer, ...siteField },
     endpoints: [
       jsonEndpoint('join', joinSchema, (body, request) => {
-        const respond = (outcome: StepOutcome) => responderFor(request)({ ...outcome, ...place });
+        const respond = (outcome: StepOutcome) =>
+          responderFor(request)({ ...outcome, ...siteField });
         if (body.step === 'ask') bootstrap.report(body.channel, respond);
         else if (body.step === 'prepare') bootstrap.prepare(body.genesis, body.instead, respond);
         else bootstrap[body.step](body.channel, body.channelId, respond);

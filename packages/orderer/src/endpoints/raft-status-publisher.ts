@@ -36,7 +36,7 @@ interface WatchedChannel {
  */
 const STEPS_PER_MESSAGE_MAX = 200;
 
-export class LiveStates {
+export class RaftStatusPublisher {
   readonly #orderer;
   readonly #watched = new Map<string, WatchedChannel>();
   readonly #subscription: Subscription;
@@ -83,7 +83,7 @@ export class LiveStates {
   #publishIfChanged(channel: Channel, watched: WatchedChannel, nowMs: number): void {
     const { ports, subjects, ordererName } = this.#orderer;
     const state = {
-      role: stateOf(channel.standing.role),
+      role: stateOf(channel.statusSummary.role),
       term: channel.term,
       leader: channel.leaderName,
       height: channel.height,

@@ -73,9 +73,9 @@ function reject(
 /** Responds with one transaction's outcome. A rejection is also reported in the headers. */
 function respondOutcome(channel: Channel, request: ServiceRequest, parts: readonly Part[]): void {
   const line = utf8(linesOf(channel.identity, parts));
-  const { verdict } = parts[0]!;
-  if ('place' in verdict) request.respond(line);
-  else request.respondError(verdict.rejected.status, verdict.rejected.message, line);
+  const { result } = parts[0]!;
+  if ('location' in result) request.respond(line);
+  else request.respondError(result.rejected.status, result.rejected.message, line);
 }
 
 const badTimeout: RequestProblem = {
@@ -119,7 +119,7 @@ export function readBatch(context: ChannelServices, request: ServiceRequest): Ad
   const reply = (outcome: readonly Part[]): void => {
     const [first] = outcome;
     // An atomic batch has a single rejection, which names its first id.
-    if (frame.requiredIds !== undefined && first !== undefined && 'rejected' in first.verdict) {
+    if (frame.requiredIds !== undefined && first !== undefined && 'rejected' in first.result) {
       respondOutcome(channel, request, [{ ...first, count: 1 }]);
     } else if (form === 'range') respondAll(channel, request, rangesOf(channel.identity, outcome));
     // Omit timestamps from the JSON lines. The 0.1 client library passes each line to the

@@ -11,7 +11,7 @@
  */
 
 import { toHex, utf8 } from '@cairn/ledger';
-import type { ChannelPlace } from '@cairn/store';
+import type { CatalogEntry } from '@cairn/store';
 import type { InfoReply, ServiceRequest, Subscription } from '@cairn/transport';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
 import { forAllSenders } from '../requests/context.ts';
@@ -19,7 +19,7 @@ import { respondRejection } from '../requests/replies.ts';
 import { type ChannelProblem, problemOf } from '../state/problem.ts';
 
 interface UnopenedChannel {
-  readonly place: ChannelPlace;
+  readonly catalogEntry: CatalogEntry;
   readonly problem: ChannelProblem;
   readonly service: Subscription;
 }
@@ -52,10 +52,10 @@ export class UnopenedChannels {
     return this.problemOf(name) ?? (unreadable && problemOf(unreadable));
   }
 
-  add(place: ChannelPlace, problem: ChannelProblem): void {
+  add(catalogEntry: CatalogEntry, problem: ChannelProblem): void {
     const { ports, subjects, ordererName: orderer, version } = this.#orderer;
-    const { name } = place;
-    const identity = { channel: name, channelId: toHex(place.channelId) };
+    const { name } = catalogEntry;
+    const identity = { channel: name, channelId: toHex(catalogEntry.channelId) };
     const handle = (request: ServiceRequest): void =>
       respondRejection(request, identity, 'DATA_DAMAGED', { message: problem.message });
     const endpoints = forAllSenders(subjects, (ofSender) => [
@@ -66,7 +66,7 @@ export class UnopenedChannels {
     const description = 'Cairn: a channel whose data is damaged';
     const metadata = { channel: name, orderer };
     const service = ports.bus.serve({ version, description, metadata, endpoints });
-    this.#byName.set(name, { place, problem, service });
+    this.#byName.set(name, { catalogEntry, problem, service });
   }
 
   remove(name: string): boolean {
@@ -90,10 +90,10 @@ export class UnopenedChannels {
   }
 }
 
-const infoOf = ({ place, problem }: UnopenedChannel): InfoReply => ({
+const infoOf = ({ catalogEntry, problem }: UnopenedChannel): InfoReply => ({
   status: 200,
-  channel: place.name,
-  channelId: toHex(place.channelId),
+  channel: catalogEntry.name,
+  channelId: toHex(catalogEntry.channelId),
   height: 0,
   newestHash: '0'.repeat(64),
   newestTimestampMs: 0,

@@ -115,9 +115,9 @@ function readMessage(reader: FrameReader, kind: FrameKind, heading: Heading): Fr
   const { from, to, term } = heading;
   switch (kind) {
     case 'vote': {
-      const place = { lastIndex: readIndex(reader), lastTerm: readTerm(reader) };
+      const position = { lastIndex: readIndex(reader), lastTerm: readTerm(reader) };
       const [pre, force] = readBits(reader);
-      return { ...heading, type: 'vote', ...place, pre, force };
+      return { ...heading, type: 'vote', ...position, pre, force };
     }
     case 'voteResponse': {
       const [pre, granted] = readBits(reader);
@@ -137,8 +137,8 @@ function readMessage(reader: FrameReader, kind: FrameKind, heading: Heading): Fr
       return { ...heading, type: 'appendResponse', reject: true, index, hintIndex, hintTerm };
     }
     case 'snapshot': {
-      const place = { index: readIndex(reader), term: readTerm(reader) };
-      const snapshot = { ...place, conf: readConf(reader), data: reader.take(reader.u32()) };
+      const position = { index: readIndex(reader), term: readTerm(reader) };
+      const snapshot = { ...position, conf: readConf(reader), data: reader.take(reader.u32()) };
       return { ...heading, type: 'snapshot', snapshot };
     }
     case 'timeoutNow':

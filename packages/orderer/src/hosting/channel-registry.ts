@@ -66,15 +66,15 @@ export class ChannelRegistry {
   /** Opens a stored channel, unless it is withdrawn. Damage keeps only this channel closed. */
   open(channelId: Uint8Array): void {
     const { store, logOf } = this.#orderer;
-    const place = store.channels().find((each) => equalBytes(each.channelId, channelId))!;
-    if (store.isWithdrawn(place)) return;
+    const catalogEntry = store.channels().find((each) => equalBytes(each.channelId, channelId))!;
+    if (store.isWithdrawn(catalogEntry)) return;
     try {
       this.#start(store.channel(channelId));
     } catch (error) {
       if (error instanceof StartError && error.code !== 'DATA_DAMAGED') throw error;
       const problem = problemOf(error);
-      logOf(place.name).error({ code: problem.code }, problem.message);
-      this.unopened.add(place, problem);
+      logOf(catalogEntry.name).error({ code: problem.code }, problem.message);
+      this.unopened.add(catalogEntry, problem);
     }
   }
 

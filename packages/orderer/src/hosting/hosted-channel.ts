@@ -8,7 +8,7 @@ import type { ChannelStore } from '@cairn/store';
 import type { Channel } from '../channel/channel.ts';
 import { openChannel } from '../channel/open.ts';
 import { ChannelEndpoints } from '../endpoints/channel-endpoints.ts';
-import type { LiveStates } from '../endpoints/raft-status-publisher.ts';
+import type { RaftStatusPublisher } from '../endpoints/raft-status-publisher.ts';
 import type { Pruner } from '../maintenance/pruning/pruner.ts';
 import { createLink } from '../peers/channel-link.ts';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
@@ -27,7 +27,7 @@ export interface SharedComponents {
   readonly pacer: Pacer;
   readonly peers: Peers;
   readonly pruner: Pruner;
-  readonly liveStates: LiveStates;
+  readonly raftStatusPublisher: RaftStatusPublisher;
   readonly signatures: Signatures;
   readonly endpointServices: EndpointServices;
 }
@@ -90,7 +90,7 @@ export class HostedChannel {
       publishEvent: (payload) => ports.bus.publish(subjects.events(name), payload),
       noticed: (event) => {
         if (event.type === 'leader') shared.peers.probes.leaderChanged();
-        shared.liveStates.noticed(this.channel, event);
+        shared.raftStatusPublisher.noticed(this.channel, event);
       },
       leadershipChanged: (leads) => {
         if (this.#hasEnded) return;
@@ -98,7 +98,7 @@ export class HostedChannel {
         this.endpoints.setLeading(leads);
       },
       leaveSharedEndpoints: () => this.#openEndpoints?.leave(),
-      standingChanged: () => this.#openEndpoints?.standingChanged(),
+      eligibilityChanged: () => this.#openEndpoints?.eligibilityChanged(),
       keepEvidence: (reason, block) => telemetry.keepEvidence?.(name, reason, block),
       keepContradiction: (evidence) => telemetry.keepContradiction?.(name, evidence),
     };

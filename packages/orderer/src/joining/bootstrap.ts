@@ -32,7 +32,7 @@ import {
   toBase64,
   toHex,
 } from '@cairn/ledger';
-import type { ChannelPlace, ChannelStore, ChannelToCreate, ChannelUpdate } from '@cairn/store';
+import type { CatalogEntry, ChannelStore, ChannelToCreate, ChannelUpdate } from '@cairn/store';
 import type { ErrorCode, JoinReply } from '@cairn/transport';
 import { damageIn, unlessDamaged } from '../blocks/damage.ts';
 import { orNull } from '../errors.ts';
@@ -83,7 +83,7 @@ export class ChannelBootstrap {
   readonly #busy = new Map<string, (() => void)[]>();
   readonly #invited: InvitedChannels;
   /** The copies that are closed, but whose withdrawal is not durable yet. */
-  readonly #withdrawing = new Set<ChannelPlace>();
+  readonly #withdrawing = new Set<CatalogEntry>();
 
   constructor(deps: ChannelBootstrapDependencies) {
     this.#deps = deps;
@@ -151,13 +151,13 @@ export class ChannelBootstrap {
       return done({ code: 'NOT_ALLOWED', message });
     }
     this.step(name, done, (end) => {
-      const standing = this.#statusOf(name);
+      const status = this.#statusOf(name);
       const [unreadable] = store.unreadable;
-      if (standing.channelId === toHex(genesis.block.hash)) end(standing);
+      if (status.channelId === toHex(genesis.block.hash)) end(status);
       else if (unreadable !== undefined) end({ code: 'DATA_DAMAGED', message: unreadable.message });
-      else if (store.hasLeft(genesis.block.hash)) end(leftChannelRejection(standing));
-      else if (standing.state === 'active' || standing.channelId !== instead)
-        end(channelExistsRejection(standing));
+      else if (store.hasLeft(genesis.block.hash)) end(leftChannelRejection(status));
+      else if (status.state === 'active' || status.channelId !== instead)
+        end(channelExistsRejection(status));
       else store.prepareChannel(channelToCreateOf(genesis), () => end(this.#statusOf(name)));
     });
   }
@@ -185,7 +185,7 @@ export class ChannelBootstrap {
         consent.revoke(name, ended.channelId);
         return store.discardPrepared(name, () => end(this.#statusOf(name)));
       }
-      const held = store.channels().find((place) => place.name === name);
+      const held = store.channels().find((catalogEntry) => catalogEntry.name === name);
       if (held === undefined) return end(this.#statusOf(name));
       const message = whyNeeded(this.#deps, held, ended);
       if (message !== null) return end({ code: 'STILL_A_MEMBER', message });
@@ -200,11 +200,11 @@ export class ChannelBootstrap {
    * Rebuilds the Raft state of a channel that could not be opened, and calls `done` if the channel
    * then has a new identity. This needs no other member, and deletes nothing.
    */
-  rebuild(place: ChannelPlace, done: () => void): void {
+  rebuild(catalogEntry: CatalogEntry, done: () => void): void {
     const { store, crypto, end, open } = this.#deps;
-    const { name, channelId } = place;
+    const { name, channelId } = catalogEntry;
     // A lower commit index would let a leader overwrite the blocks of a fork.
-    if (store.isForked(place)) return;
+    if (store.isForked(catalogEntry)) return;
     this.step<void>(name, ignore, (finish) => {
       const reopen = (): void => {
         open(channelId);
@@ -223,7 +223,7 @@ export class ChannelBootstrap {
   renew(name: string, leader: string): void {
     const { store, end: stop, problemOf } = this.#deps;
     this.step<void>(name, ignore, (finish) => {
-      const held = store.channels().find((place) => place.name === name);
+      const held = store.channels().find((catalogEntry) => catalogEntry.name === name);
       // No other member has the blocks of a fork, so only an operator may discard them.
       if (held === undefined || store.isForked(held)) return finish();
       const { channelId } = held;
@@ -308,7 +308,7 @@ export class ChannelBootstrap {
   expect(channel: string, channelId: string, done: (outcome: StepOutcome) => void): void {
     const { store, consent, open } = this.#deps;
     const withdrawn = () =>
-      consent.withdrawn.find((place) => isSameLedger(place, channel, channelId));
+      consent.withdrawn.find((catalogEntry) => isSameLedger(catalogEntry, channel, channelId));
     // An invitation that is being verified needs the announcement before its step ends.
     if (withdrawn() === undefined) consent.announce(channel, channelId);
     this.step(channel, done, (end) => {
@@ -358,7 +358,7 @@ export class ChannelBootstrap {
       this.#voidVotes(held);
   }
 
-  #voidVotes(held: ChannelPlace): void {
+  #voidVotes(held: CatalogEntry): void {
     this.step<void>(held.name, ignore, (finish) => {
       // An earlier step may have renumbered or deleted the copy.
       if (!this.#deps.store.channels().includes(held)) return finish();
@@ -427,8 +427,8 @@ export function channelToCreateOf({ block, config }: Genesis): ChannelToCreate {
   return { name: config.channel, channelId: block.hash, genesis: block.bytes };
 }
 
-const isSameLedger = (place: ChannelPlace, name: string, channelId: string): boolean =>
-  place.name === name && toHex(place.channelId) === channelId;
+const isSameLedger = (catalogEntry: CatalogEntry, name: string, channelId: string): boolean =>
+  catalogEntry.name === name && toHex(catalogEntry.channelId) === channelId;
 
 const identityOf = (channelId: Uint8Array, genesis: Uint8Array | null) => ({
   channelId: toHex(channelId),
@@ -482,7 +482,7 @@ function channelExistsRejection({ orderer, channel, state, channelId }: JoinRepl
  */
 function whyNeeded(
   deps: InvitedChannelsDependencies,
-  held: ChannelPlace,
+  held: CatalogEntry,
   ended: EndedLedger | null,
 ): string | null {
   const { name } = held;

@@ -7,7 +7,7 @@
  * overrides a pin.
  */
 import { equalBytes, fromHex, toHex } from '@cairn/ledger';
-import type { ChannelPlace, Store } from '@cairn/store';
+import type { CatalogEntry, Store } from '@cairn/store';
 import type { ConsentState } from '@cairn/transport';
 import type { Clock } from '../ports.ts';
 
@@ -122,8 +122,8 @@ export class Consent {
     return [...this.#declinedAtMs.keys()];
   }
 
-  get withdrawn(): readonly ChannelPlace[] {
-    return this.#store.channels().filter((place) => this.#store.isWithdrawn(place));
+  get withdrawn(): readonly CatalogEntry[] {
+    return this.#store.channels().filter((catalogEntry) => this.#store.isWithdrawn(catalogEntry));
   }
 
   /** Returns null unless the owner must act before this orderer serves the channel. */

@@ -69,7 +69,7 @@ export class Invitations {
    * and otherwise tell it that it was removed.
    */
   #queryAll(channel: Channel): void {
-    const query = { kind: 'question', index: channel.standing.applied } as const;
+    const query = { kind: 'question', index: channel.statusSummary.applied } as const;
     // The nodes of a half-replayed configuration may all have been replaced.
     for (const { name, id } of [...channel.config.nodes, ...channel.nodes.unconfirmed]) {
       if (name === this.#orderer.ordererName) continue;

@@ -89,7 +89,7 @@ export class LostData {
     if (!this.#seal.isOwn(channel.channelId, notice)) return traffic.drop('badSeal');
     // An acknowledgement from a different directory proves nothing about this one.
     if (notice.directory !== channel.membership.directory) return;
-    const { term, last } = channel.standing;
+    const { term, last } = channel.statusSummary;
     if (term > notice.term || (term === notice.term && last >= notice.index)) return;
     const { index, term: then } = notice;
     this.#failAll(

@@ -109,15 +109,15 @@ function recoverOpen(
   done: Done,
 ): void {
   const continuation = continuationOf(survivor, channel);
-  const standing = describeLog(survivor, channel, continuation);
-  if (request.hash === null) return done(standing);
+  const logSummary = describeLog(survivor, channel, continuation);
+  if (request.hash === null) return done(logSummary);
   const rejection = checkRecovery(survivor, channel, continuation, request);
   if (rejection !== null) return done(rejection);
   survivor.bootstrap.renumber(
     channel.name,
     channel.channelId,
     ({ directory }) => recoveryUpdate(survivor, continuation, directory, request.approvals),
-    (damage) => done(damage ?? { ...standing, recovered: true }),
+    (damage) => done(damage ?? { ...logSummary, recovered: true }),
   );
 }
 
@@ -172,9 +172,9 @@ function findChainFault(
 ): string | null {
   let { state } = newest;
   for (const block of blocks) {
-    const verdict = advanceChain(crypto, state, block);
-    if (!verdict.ok) return `block ${verdict.number} would not verify, because ${verdict.message}`;
-    state = verdict.state;
+    const result = advanceChain(crypto, state, block);
+    if (!result.ok) return `block ${result.number} would not verify, because ${result.message}`;
+    state = result.state;
   }
   return null;
 }
@@ -242,8 +242,8 @@ function checkRecovery(
     const message = `The newest block of ${name} on ${orderer} has changed. Run the command again.`;
     return { code: 'CONFIG_STALE', message };
   }
-  const place = { channelId, previousHash, orderer };
-  const unapproved = checkRecoveryApprovals(crypto, config, place, approvals);
+  const target = { channelId, previousHash, orderer };
+  const unapproved = checkRecoveryApprovals(crypto, config, target, approvals);
   if (unapproved !== null) return { code: 'NOT_APPROVED', message: sentenceOf(unapproved.message) };
   const blocks = attempt(() => recoveryBlocks(survivor, continuation, TRIAL_DIRECTORY, approvals));
   const fault =

@@ -20,9 +20,9 @@ export type BackupOutcome = { readonly path: string } | { readonly fault: string
 
 export interface Backups {
   /**
-   * Copies the data to `offered`, or to a place of its own choice if that is null. It is not called
-   * again before `done`. A copy without channels protects nothing, so it is not recorded as the last
-   * backup.
+   * Copies the data to `offered`, or to a location of its own choice if that is null. It is not
+   * called again before `done`. A copy without channels protects nothing, so it is not recorded as
+   * the last backup.
    */
   create(
     offered: string | null,

@@ -221,7 +221,7 @@ export class Membership {
   #confirm(): void {
     if (this.#isConfirmed) return;
     this.#isConfirmed = true;
-    this.#channel.host.standingChanged();
+    this.#channel.host.eligibilityChanged();
   }
 
   warnIfRemoved(): void {
@@ -240,7 +240,7 @@ export class Membership {
   leaderKnown(): void {
     this.#isOutdated = false;
     this.#isConfirmed = true;
-    this.#channel.host.standingChanged();
+    this.#channel.host.eligibilityChanged();
   }
 
   /**

@@ -46,7 +46,7 @@ function whyMissing(pin: Pin, { store, crypto, identity }: PinContext): string |
   }
   const { channel } = config;
   if (channel !== name) throw badGenesis(`it belongs to channel ${channel}, not to ${name}`);
-  const held = store.channels().find((place) => place.name === name);
+  const held = store.channels().find((catalogEntry) => catalogEntry.name === name);
   if (held === undefined) {
     const missing = `The configuration names channel ${name}, but this data directory does not contain it. A configuration never creates a channel.`;
     const key = mismatchedKeyIn(config, identity);

@@ -198,8 +198,8 @@ export class SettingsChanges {
   #receiptOf({ number, settledBy }: SettingsBlock, duplicate: boolean): Receipt {
     const { log, channelId } = this.#channel;
     const identity = { channel: log.config.channel, channelId: toHex(channelId) };
-    const place = { block: number, index: 0, blockHash: toHex(settledBy) };
-    return { status: 200, ...identity, id: configTxId(number), ...place, duplicate };
+    const position = { block: number, index: 0, blockHash: toHex(settledBy) };
+    return { status: 200, ...identity, id: configTxId(number), ...position, duplicate };
   }
 }
 

@@ -23,7 +23,7 @@ import {
   type Write,
 } from '@cairn/raft';
 import type { ChannelWrite, IndexBatch } from '@cairn/store';
-import type { AppendMessage, AppendVerdict, ChainLog, LogEntry } from '../blocks/chain-log.ts';
+import type { AppendCheck, AppendMessage, ChainLog, LogEntry } from '../blocks/chain-log.ts';
 import { toStored } from '../blocks/damage.ts';
 import { assert } from '../errors.ts';
 import { type ChannelRecord, ownNodeIn } from '../state/channel-record.ts';
@@ -34,7 +34,7 @@ import { countReason } from '../telemetry.ts';
  * committed log makes this orderer query the other members. Null means that the message was passed
  * to Raft or dropped.
  */
-type Finding = Extract<AppendVerdict, { readonly kind: 'conflict' | 'violation' }> | null;
+type Finding = Extract<AppendCheck, { readonly kind: 'conflict' | 'violation' }> | null;
 
 export class Replica {
   readonly #channel;
@@ -70,15 +70,15 @@ export class Replica {
 
   #stepAppend(message: AppendMessage): Finding {
     const { raft, log, counters } = this.#channel;
-    const verdict = log.checkAppend(message, raft);
-    if (verdict.kind === 'pass') {
+    const result = log.checkAppend(message, raft);
+    if (result.kind === 'pass') {
       raft.step(message);
-      this.#adopt(verdict.fresh, message);
+      this.#adopt(result.fresh, message);
       return null;
     }
-    const reason = verdict.kind === 'conflict' ? 'conflictBelowCommit' : verdict.reason;
+    const reason = result.kind === 'conflict' ? 'conflictBelowCommit' : result.reason;
     countReason(counters.verifyFailures, reason);
-    return verdict.kind === 'drop' ? null : verdict;
+    return result.kind === 'drop' ? null : result;
   }
 
   #adopt(fresh: readonly LogEntry[], { from, commit: leaderCommit }: AppendMessage): void {

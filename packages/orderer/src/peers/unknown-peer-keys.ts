@@ -18,7 +18,7 @@ import {
   type WalkedBlock,
   walkConfigs,
 } from '@cairn/ledger';
-import type { ChannelPlace } from '@cairn/store';
+import type { CatalogEntry } from '@cairn/store';
 import type { Channel } from '../channel/channel.ts';
 import { orNull } from '../errors.ts';
 import type { Fetch } from '../fetch-result.ts';
@@ -30,7 +30,7 @@ const QUERY_PAUSE_TICKS = 10;
 /** Bounds the bytes that this orderer processes if another orderer serves forged blocks. */
 const CONFIG_WALK_BYTES_MAX = 32 * 1024 * 1024;
 
-type ChannelRef = Pick<ChannelPlace, 'name' | 'channelId'>;
+type ChannelRef = Pick<CatalogEntry, 'name' | 'channelId'>;
 
 export class UnknownPeerKeys {
   readonly #orderer;
@@ -91,20 +91,20 @@ export class UnknownPeerKeys {
     return [...open, ...unopened];
   }
 
-  #query(orderer: string, places: readonly ChannelRef[], done: () => void): void {
-    const [place, ...others] = places;
-    if (place === undefined) return done();
+  #query(orderer: string, channelRefs: readonly ChannelRef[], done: () => void): void {
+    const [channelRef, ...others] = channelRefs;
+    if (channelRef === undefined) return done();
     const next = (): void => this.#query(orderer, others, done);
-    const channel = this.#orderer.channels().find(({ name }) => name === place.name);
+    const channel = this.#orderer.channels().find(({ name }) => name === channelRef.name);
     // If the channel's local data is unreadable, start from block 0, which can be verified because
     // its hash is the channel id.
-    if (channel === undefined) return this.#walk(orderer, place, null, next);
+    if (channel === undefined) return this.#walk(orderer, channelRef, null, next);
     let known: ChainState | null = null;
     this.#orderer.turns.runOrFail(channel, () => {
       known = this.#stateOf(channel);
     });
     if (known === null) next();
-    else this.#walk(orderer, place, known, next);
+    else this.#walk(orderer, channelRef, known, next);
   }
 
   /**
@@ -120,9 +120,9 @@ export class UnknownPeerKeys {
   /**
    * Fetches and verifies the config blocks leading up to the latest one, and records the result.
    */
-  #walk(orderer: string, place: ChannelRef, known: ChainState | null, done: () => void): void {
+  #walk(orderer: string, channelRef: ChannelRef, known: ChainState | null, done: () => void): void {
     const { crypto } = this.#orderer;
-    const { name: channel, channelId } = place;
+    const { name: channel, channelId } = channelRef;
     let pathBytes = 0;
     const fetch = (number: number | 'config', take: (block: WalkedBlock) => void): void =>
       this.#fetch(orderer, channel, `${number}`, ({ bytes }) => {

@@ -50,17 +50,17 @@ export class KeyRead {
     this.#retryAfterFetch(() => {
       const located = keys.startsAtNewest(this.#query) ? null : keys.locate(this.#query);
       if (located?.needsQuorumCheck === false) this.#read(located);
-      else this.#checkQuorum(located?.places ?? []);
+      else this.#checkQuorum(located?.positions ?? []);
     });
   }
 
-  #checkQuorum(known: LocatedVersions['places']): void {
+  #checkQuorum(known: LocatedVersions['positions']): void {
     const { context, request, user } = this.#reader;
     const { channel, queryLeader } = context;
     // Committed versions stay readable without a leader, as a truncated page.
     const giveUp = (code: 'NO_LEADER' | 'NO_ANSWER', message: string): void => {
       if (known.length === 0) respondRejection(request, channel.identity, code, { message });
-      else this.#read({ places: known, isTruncated: true, needsQuorumCheck: false });
+      else this.#read({ positions: known, isTruncated: true, needsQuorumCheck: false });
     };
     queryLeader(request, user, (leaderState) => {
       if (leaderState === null) return giveUp('NO_LEADER', NO_LEADER_MESSAGE);
@@ -84,7 +84,7 @@ export class KeyRead {
     const isConfirmed = !located.needsQuorumCheck || this.#confirmedHeight !== null;
     assert(isConfirmed, 'a version must not be reported as missing without a quorum check');
     const deadlineMs = clock.monotonicMs() + PAGE_MS_MAX;
-    const newestBlock = Math.max(0, ...located.places.map(({ block }) => block));
+    const newestBlock = Math.max(0, ...located.positions.map(({ block }) => block));
     // A failure to read the first block fails the request. Later failures truncate the page.
     respondWhenVisible(this.#reader, newestBlock, () => {
       const isTruncated = this.#addBlock(located);
@@ -119,9 +119,9 @@ export class KeyRead {
    * Adds the versions of the next block. Returns null if the page can continue, and otherwise
    * whether it is truncated. Adds nothing if it throws.
    */
-  #addBlock({ places, isTruncated }: LocatedVersions): boolean | null {
+  #addBlock({ positions, isTruncated }: LocatedVersions): boolean | null {
     const { keys, certification } = this.#reader.context.channel;
-    const rest = places.slice(this.#entries.length);
+    const rest = positions.slice(this.#entries.length);
     const number = rest[0]?.block;
     if (number === undefined || keys.isPastEnd(this.#query, number)) return false;
     const end = rest.findIndex(({ block }) => block !== number);

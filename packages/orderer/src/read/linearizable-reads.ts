@@ -106,8 +106,8 @@ export class LinearizableReads {
     const request = { leader, callbacks: [...this.#queued.splice(0), ...callbacks] };
     this.#requests.push(request);
     const subject = subjectsOf(subjects.prefix, ordererName).infoFrom(channel.name, leader);
-    const { peers, standing } = channel;
-    const elections = REPLY_ROUND_TRIPS + peers.electionsToWrite(standing.leader);
+    const { peers, statusSummary } = channel;
+    const elections = REPLY_ROUND_TRIPS + peers.electionsToWrite(statusSummary.leader);
     const options = { timeoutMs: elections * peers.electionTimeoutMs };
     bus.request(subject, new Uint8Array(0), options, (outcome) =>
       this.#settle(

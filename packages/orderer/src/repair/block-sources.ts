@@ -1,4 +1,4 @@
-/** The places that can supply a copy of a damaged block: members, archives and this disk. */
+/** The sources that can supply a copy of a damaged block: members, archives and this disk. */
 import {
   BODY_OFFSET,
   decodeBlock,

@@ -100,10 +100,10 @@ function summaryOf(outcome: Parameters<ReplyTracer>[0]) {
   if (typeof outcome === 'string') return { committed: 0, refused: [outcome], blocks: [] };
   const [blocks, rejected] = [new Set<number>(), new Set<ErrorCode>()];
   let committed = 0;
-  for (const { count, verdict } of outcome) {
-    if ('rejected' in verdict) rejected.add(verdict.rejected.code);
+  for (const { count, result } of outcome) {
+    if ('rejected' in result) rejected.add(result.rejected.code);
     else {
-      blocks.add(verdict.place.block);
+      blocks.add(result.location.block);
       committed += count;
     }
   }
@@ -111,8 +111,8 @@ function summaryOf(outcome: Parameters<ReplyTracer>[0]) {
 }
 
 function describeReply({ committed, blocks, refused }: ReturnType<typeof summaryOf>): string {
-  const places = blocks.map((block) => `[${block}]`).join(', ');
-  const done = `committed ${committed} in block ${places}`;
+  const blockList = blocks.map((block) => `[${block}]`).join(', ');
+  const done = `committed ${committed} in block ${blockList}`;
   const not = `rejected with ${refused.join(', ')}`;
   const parts = [...(committed > 0 ? [done] : []), ...(refused.length > 0 ? [not] : [])];
   return `Answered a traced submission: ${parts.join('; ')}`;

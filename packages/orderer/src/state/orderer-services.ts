@@ -120,7 +120,7 @@ export interface ChannelHost extends OrdererServices {
    */
   leaveSharedEndpoints(): void;
   /** Called when this orderer's eligibility to serve the shared subjects may have changed. */
-  standingChanged(): void;
+  eligibilityChanged(): void;
   ticksChanged(tickMs: number): void;
   keepEvidence(reason: string, block: Uint8Array): void;
   /** Saves evidence that voters have signed conflicting blocks. */

@@ -123,8 +123,8 @@ describe('a block signed by an authorized proposer', () => {
   test('is accepted if it is valid, and so are the valid blocks after it', () => {
     const first = blockFor({});
     const noop = entry(new Uint8Array(0), 'noop', 3);
-    const verdict = judge(entry(first.bytes), noop);
-    expect(verdict).toMatchObject({
+    const result = judge(entry(first.bytes), noop);
+    expect(result).toMatchObject({
       kind: 'pass',
       fresh: [{ index: 2 }, { index: 3, block: null }],
     });
@@ -155,9 +155,9 @@ describe('a block signed by an authorized proposer', () => {
     ['CONFIG_SHAPE', { header: { kind: 'config' }, parts: [encoded('config-1', '{}')] }],
   ])('stops the channel with the error %s (%#)', (reason, wish) => {
     const { bytes, header } = blockFor(wish);
-    const verdict = judge(entry(bytes, header.kind));
-    expect(verdict).toMatchObject({ kind: 'violation', reason });
-    expect(verdict.kind === 'violation' && verdict.evidence).toBe(bytes);
+    const result = judge(entry(bytes, header.kind));
+    expect(result).toMatchObject({ kind: 'violation', reason });
+    expect(result.kind === 'violation' && result.evidence).toBe(bytes);
   });
 
   test('stops the channel if it breaks the writer policy, which the leader must enforce', () => {

@@ -46,12 +46,12 @@ test('a follower accepts a block if and only if the ledger package finds it vali
         },
         { term, commit: FIRST.index, termAt: (index) => (index === 1 ? FIRST.term : null) },
       );
-      const verdict = verifyNext(crypto, state, data);
-      const what = `seed ${seed}, block ${count}: ${JSON.stringify(verdict.ok || verdict)}`;
-      expect(judged.kind === 'pass', what).toBe(verdict.ok);
-      if (!verdict.ok) continue;
+      const result = verifyNext(crypto, state, data);
+      const what = `seed ${seed}, block ${count}: ${JSON.stringify(result.ok || result)}`;
+      expect(judged.kind === 'pass', what).toBe(result.ok);
+      if (!result.ok) continue;
       valid += 1;
-      state = verdict.state;
+      state = result.state;
     }
   }
   expect(valid).toBeGreaterThan(200);

@@ -65,8 +65,8 @@ test('a leader that sends two followers different blocks is reported by both', (
   cluster.world.runFor(3_000);
   const key = encodeKey(cluster.node(leader).signer.publicKey);
   const liars = kept.flatMap(({ by, text }) => {
-    const verdict = orThrow(judgeEvidence(nodeCrypto, text));
-    return verdict.liars.map((liar) => ({ by, kind: verdict.kind, ...liar }));
+    const result = orThrow(judgeEvidence(nodeCrypto, text));
+    return result.liars.map((liar) => ({ by, kind: result.kind, ...liar }));
   });
   expect(liars).toContainEqual({ by: followers[0], kind: 'blocks', name: `cairn/${leader}`, key });
   expect(liars).toContainEqual({ by: followers[1], kind: 'blocks', name: `cairn/${leader}`, key });

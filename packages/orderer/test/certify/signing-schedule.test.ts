@@ -27,7 +27,7 @@ function startVoter(foundNumber = 0) {
     host: { paces },
     clock: cluster.world.clockOf(() => true),
     time: { nowMs: 0 },
-    raft: { standing: { leader: 1, term: 1 } },
+    raft: { statusSummary: { leader: 1, term: 1 } },
     orderer: cluster.node('orderer1').orderer!.identity,
   };
   const tree = { isComplete: true, size: 1, root: () => channelId };

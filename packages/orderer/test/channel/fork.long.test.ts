@@ -146,7 +146,7 @@ describe('a fork', () => {
     for (const { name } of cluster.nodes) {
       if (name === leader) continue;
       const channel = cluster.channelOf(name);
-      const { term, commit } = channel.standing;
+      const { term, commit } = channel.statusSummary;
       const from = cluster.nodeId(leader) as MemberId;
       const prevTerm = (term + 5) as typeof term;
       const claim = { from, to: channel.nodeId, term: prevTerm, prevIndex: commit, prevTerm };

@@ -177,7 +177,7 @@ describe('a member that accuses another member of having lost its data', () => {
     const { cluster, victim, tell, dropped } = withHostileMember();
     const { directory, signer } = cluster.node(victim);
     const { hash: channelId } = cluster.genesis.get('mychannel')!;
-    const { term, last: index } = cluster.channelOf(victim).standing;
+    const { term, last: index } = cluster.channelOf(victim).statusSummary;
     const own = { directory, member: cluster.nodeId(victim), term, index };
     const seal = new AcknowledgementSeal(nodeCrypto, signer);
     tell({ kind: 'acknowledged', ...own, seal: seal.of(channelId, own) });

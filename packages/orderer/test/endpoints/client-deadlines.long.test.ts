@@ -23,7 +23,7 @@ const REPLY_DELAY_MS = 60;
 const author = nodeCrypto.createSigner(new Uint8Array(32).fill(7));
 const cluster = new MemoryCluster({ seed: 5, orderers: 3 });
 let change: Awaited<ReturnType<ChannelClient['configuration']>>;
-let place: { number: number; hash: string };
+let position: { number: number; hash: string };
 let names = 0;
 
 beforeAll(async () => {
@@ -35,7 +35,7 @@ beforeAll(async () => {
     await settle(cluster, channel.key('account').append(event, { after, certified: true }));
   }
   change = await settle(cluster, channel.configuration());
-  place = await settle(cluster, channel.block(2));
+  position = await settle(cluster, channel.block(2));
 });
 
 async function take(count: number, items: AsyncIterable<unknown>): Promise<void> {
@@ -109,7 +109,7 @@ const steppedCalls: Record<string, Call> = {
 };
 
 const callsWithoutTimeout: Record<string, Call> = {
-  follow: (channel, { signal }) => take(2, channel.follow({ from: place, signal })),
+  follow: (channel, { signal }) => take(2, channel.follow({ from: position, signal })),
   followTransactions: (channel, { signal }) =>
     take(2, channel.followTransactions({ from: 1, signal })),
   followHeaders: (channel, { signal }) => take(2, channel.followHeaders({ from: 1, signal })),

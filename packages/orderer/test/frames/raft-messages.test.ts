@@ -167,7 +167,7 @@ describe('two appends', () => {
   test.each<[string, Message]>([
     ['other data', appendOf([entry(42, new Uint8Array(100))])],
     ['more entries', appendOf([entry(42, data), entry(43, data)])],
-    ['another place', appendOf([entry(41, data)], 40)],
+    ['another position', appendOf([entry(41, data)], 40)],
     ['another commit index', { ...one, commit: 41 as Index }],
     ['another term', { ...one, term: 4 as Term }],
     ['another previous term', { ...one, prevTerm: 1 as Term }],

@@ -41,8 +41,8 @@ function recover(cluster: MemoryCluster, name: string, wish: object = {}) {
   const subject = subjects.admin(name, 'recover');
   const query = (body: object) =>
     cluster.call(subject, JSON.stringify({ channel: CHANNEL, ...body })).json;
-  const standing = query({ hash: null });
-  return query({ hash: standing.hash, ...wish });
+  const logSummary = query({ hash: null });
+  return query({ hash: logSummary.hash, ...wish });
 }
 
 describe('after the loss of a majority', () => {
@@ -132,9 +132,9 @@ describe('after the loss of a majority', () => {
     const query = JSON.stringify({ channel: CHANNEL, hash: null });
     const { hash, administrators } = cluster.call(subject, query).json;
     expect(administrators).toEqual([key]);
-    const place = { channelId, previousHash: asHash(fromHex(hash)), orderer: left };
+    const target = { channelId, previousHash: asHash(fromHex(hash)), orderer: left };
     expect(recover(cluster, left).error.code).toBe('NOT_APPROVED');
-    const approvals = [approveRecovery(administrator, place)];
+    const approvals = [approveRecovery(administrator, target)];
     expect(recover(cluster, left, { approvals })).toMatchObject({ recovered: true });
     expect(cluster.awaitLeader()).toBe(left);
     expect(submit(cluster, 'alone')).toMatchObject({ status: 200 });
@@ -219,8 +219,8 @@ describe('after the loss of a majority', () => {
     const approval = { key: encodeKey(stranger.publicKey), signature: '00'.repeat(64) };
     expect(recover(cluster, one!.name, { approvals: [approval] }).error.code).toBe('NOT_APPROVED');
     const channelId = cluster.genesis.get(CHANNEL)!.hash;
-    const place = { channelId, previousHash: channelId, orderer: one!.name };
-    const signed = approveRecovery(stranger, place);
+    const target = { channelId, previousHash: channelId, orderer: one!.name };
+    const signed = approveRecovery(stranger, target);
     expect(recover(cluster, one!.name, { approvals: [signed] }).error.code).toBe('NOT_APPROVED');
     expect(recover(cluster, one!.name)).toMatchObject({ recovered: true });
     cluster.awaitLeader();

@@ -158,7 +158,7 @@ describe('with an administrator policy, a change', () => {
   test('needs the signatures that the current policy requires', () => {
     const policies = { admins: { keys: keys.slice(0, 2), required: 2 } };
     const known = signers.map((signer) => keys.indexOf(encodeKey(signer.publicKey)));
-    const [first, second, stranger] = [0, 1, 2].map((place) => known.indexOf(place));
+    const [first, second, stranger] = [0, 1, 2].map((position) => known.indexOf(position));
     // If an administrator key that cannot sign were added, no further change could be approved.
     expect(change({ policies }).error).toMatchObject({
       code: 'NOT_APPROVED',

@@ -175,7 +175,7 @@ describe("an orderer's lag", () => {
   function follower() {
     const clock = { nowMs: 0 };
     const channel = {
-      standing: { leader: 2, term: 7, applied: 10, commit: 10 } as never,
+      statusSummary: { leader: 2, term: 7, applied: 10, commit: 10 } as never,
       config: { raft: { tickMs: 100, electionTicks: 10 } },
     };
     const catchUp = new CatchUp(() => clock.nowMs);
@@ -189,7 +189,7 @@ describe("an orderer's lag", () => {
     expect(catchUp.behind(channel)).toBe(490);
     catchUp.received(channel, append(400));
     expect(catchUp.behind(channel)).toBe(390);
-    channel.standing = { leader: 2, term: 7, applied: 400, commit: 600 } as never;
+    channel.statusSummary = { leader: 2, term: 7, applied: 400, commit: 600 } as never;
     expect(catchUp.behind(channel)).toBe(200);
   });
 

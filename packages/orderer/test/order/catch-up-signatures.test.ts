@@ -5,7 +5,7 @@ import type { Entry, Index, MemberId, Term } from '@cairn/raft';
 import { ModelChannel, signerOf } from '@cairn/test/support/model-channel';
 import { expect, test } from 'vitest';
 import { AuthorSignatures, inlineSignatures } from '../../src/blocks/author-signatures.ts';
-import { type AppendMessage, type AppendVerdict, ChainLog } from '../../src/blocks/chain-log.ts';
+import { type AppendCheck, type AppendMessage, ChainLog } from '../../src/blocks/chain-log.ts';
 import { UnverifiedAppends } from '../../src/order/unverified-appends.ts';
 import type { ChannelRecord } from '../../src/state/channel-record.ts';
 
@@ -36,7 +36,7 @@ function follower() {
   const termAt = (index: Index) => (index === first ? term : null);
   const raft = { term, commit: first, lastIndex: first, termAt };
   const appends = new UnverifiedAppends({ crypto, log, authors, raft } as ChannelRecord);
-  const receive = (blocks: readonly Uint8Array[]): AppendVerdict | undefined => {
+  const receive = (blocks: readonly Uint8Array[]): AppendCheck | undefined => {
     const entries = blocks.map(
       (data, at): Entry => ({ index: (at + 2) as Index, term, kind: 'data', data }),
     );
@@ -50,12 +50,12 @@ function follower() {
       commit: first,
       entries,
     };
-    let verdict: AppendVerdict | undefined;
+    let result: AppendCheck | undefined;
     const step = () => {
-      verdict = log.checkAppend(message, raft);
+      result = log.checkAppend(message, raft);
     };
     if (!appends.isHeld(message, step)) step();
-    return verdict;
+    return result;
   };
   return { counts, authors, receive };
 }

@@ -185,7 +185,7 @@ describe('repeated heartbeats', () => {
     const leader = cluster.awaitLeader();
     const follower = leader === 'orderer1' ? 'orderer2' : 'orderer1';
     const channel = cluster.channelOf(follower);
-    const { term, commit } = channel.standing;
+    const { term, commit } = channel.statusSummary;
     const { hash: channelId } = cluster.genesis.get('mychannel')!;
     const heartbeat = { type: 'heartbeat', channelId, node: 0, term, commit, probe: 77 } as const;
     const replies: number[] = [];

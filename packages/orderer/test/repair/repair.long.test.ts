@@ -154,9 +154,9 @@ describe('after a salvage', () => {
     expectRepaired(VICTIM, 15_000);
   });
 
-  test.each([0, 60, 150, -1])('a copy with a flipped bit in byte %i is rejected', (place) => {
+  test.each([0, 60, 150, -1])('a copy with a flipped bit in byte %i is rejected', (position) => {
     const forged = cluster.blocksOf(VICTIM).map(({ bytes }) => Uint8Array.from(bytes));
-    forged[50]![place < 0 ? forged[50]!.length + place : place]! ^= 1;
+    forged[50]![position < 0 ? forged[50]!.length + position : position]! ^= 1;
     cluster.archive.fill(ARCHIVE, toHex(channel().channelId), forged);
     cluster.archivesOf.set(VICTIM, [ARCHIVE]);
     for (const name of OTHERS) cluster.kill(name);

@@ -17,7 +17,7 @@ export function attacked() {
   cluster.world.runFor(2_000);
   const stateOf = () =>
     cluster.nodes.map(({ name }) => {
-      const { term, leader, commit, last } = cluster.channelOf(name).standing;
+      const { term, leader, commit, last } = cluster.channelOf(name).statusSummary;
       return { name, term, leader, commit, last, problems: cluster.problemsOf(name) };
     });
   const droppedBy = (name: string): number => {

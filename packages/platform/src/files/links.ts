@@ -101,8 +101,9 @@ export interface PinnedEntry {
 }
 
 /**
- * Opens the directory that contains `path` if necessary, so that another user cannot replace it
- * with a link. If the last component of `path` is a link, it is not resolved.
+ * Prevents another user from replacing the directory that contains `path` with a link, by holding
+ * the directory open. This applies only to root on Linux, and only if other users can write to the
+ * directory or an ancestor. If the last component of `path` is a link, it is not resolved.
  */
 export function pinEntry(path: string): PinnedEntry {
   const directory = resolveLinks(dirname(path));

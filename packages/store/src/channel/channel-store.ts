@@ -54,7 +54,7 @@ import {
   unverifiedMarkOperation,
 } from '../recovery/unverified.ts';
 import type {
-  ChannelPlace,
+  CatalogEntry,
   ChannelState,
   ChannelUpdate,
   ChannelView,
@@ -125,7 +125,7 @@ export interface ChannelPorts extends IndexResources {
   maintainIndex(channel: StoredChannel): void;
 }
 
-export class StoredChannel implements ChannelPlace {
+export class StoredChannel implements CatalogEntry {
   readonly name: string;
   readonly channelId: Uint8Array;
   readonly slot: number;
@@ -145,16 +145,16 @@ export class StoredChannel implements ChannelPlace {
   readonly #numberAt = (index: Index): number => this.#issuedNumberAt(index);
   #durable: ChannelState;
 
-  constructor(disk: Disk, place: ChannelPlace, durable: ChannelState, ports: ChannelPorts) {
-    this.name = place.name;
-    this.channelId = place.channelId;
-    this.slot = place.slot;
-    this.directory = place.directory;
+  constructor(disk: Disk, catalogEntry: CatalogEntry, durable: ChannelState, ports: ChannelPorts) {
+    this.name = catalogEntry.name;
+    this.channelId = catalogEntry.channelId;
+    this.slot = catalogEntry.slot;
+    this.directory = catalogEntry.directory;
     this.#disk = disk;
     this.#durable = durable;
     this.#ports = ports;
     this.tree = new TreeStore(disk, this);
-    const record = readIntact(disk, singletonKey(place.slot, TABLES.kept), CODECS.kept);
+    const record = readIntact(disk, singletonKey(catalogEntry.slot, TABLES.kept), CODECS.kept);
     const { end } = this.tree.old;
     // If the pruning record is damaged, derive the first unpruned block from the stored hashes of
     // pruned blocks. Any pruned records that were still awaiting deletion then stay on disk.
@@ -185,7 +185,7 @@ export class StoredChannel implements ChannelPlace {
     const entries: StoredEntry[] = [];
     let bytes = 0;
     for (let index = low; index < high; index = (index + 1) as Index) {
-      const { term, kind, number } = this.#placeAt(index);
+      const { term, kind, number } = this.#metadataAt(index);
       if (number !== null && this.isPruned(number)) {
         if (entries.length > 0) break;
         throw blockPruned(this, number);
@@ -201,7 +201,7 @@ export class StoredChannel implements ChannelPlace {
   /** Returns null if the index is outside [first, last]. */
   entryAt(index: Index): EntryMetadata | null {
     const within = index >= this.#durable.first && index <= this.#readableLast();
-    return within ? this.#placeAt(index) : null;
+    return within ? this.#metadataAt(index) : null;
   }
 
   /**
@@ -536,7 +536,7 @@ export class StoredChannel implements ChannelPlace {
     return this.#pending.every(({ readableNumber }) => number <= readableNumber);
   }
 
-  #placeAt(index: Index): EntryMetadata {
+  #metadataAt(index: Index): EntryMetadata {
     const { term, kind, newestNumber } = this.#entryAt(index);
     return { index, term, kind, number: kind === 'noop' ? null : newestNumber };
   }

@@ -19,9 +19,15 @@ import {
 } from '../format/keys.ts';
 import { lastIntactKey, readAllIn, recordsIn } from '../format/reading.ts';
 import { CODECS, hashesBetween, hasValidChecksum, put, readIntact } from '../format/records.ts';
-import type { ChannelPlace, HashAt, InnerNodesRecord, SubtreeRoot, TreePart } from '../types.ts';
+import type {
+  CatalogEntry,
+  HashAt,
+  InnerNodesRecord,
+  MerkleTreeRepair,
+  SubtreeRoot,
+} from '../types.ts';
 
-export interface TreeChannel extends ChannelPlace {
+export interface TreeChannel extends CatalogEntry {
   /** The number of the latest committed block on disk. */
   readonly committed: number;
   /**
@@ -110,7 +116,7 @@ export class TreeStore {
   }
 
   /** Writes missing or incorrect tree records for committed blocks. */
-  complete({ hashes, roots }: TreePart, done: () => void): void {
+  complete({ hashes, roots }: MerkleTreeRepair, done: () => void): void {
     const committed = this.committed;
     const { slot } = this.#channel;
     const isOld = ({ number }: HashAt): boolean => number < this.#channel.kept;

@@ -26,7 +26,7 @@ import { damagedIndex, idOfRecord, putChecked, readChecked, recordEnd } from '..
 import { prepareDirectory } from '../lmdb/data-directory.ts';
 import { removeUnfinished } from '../lmdb/partial-copies.ts';
 import { openLmdbDisk, withLmdbDisk } from '../open-disk.ts';
-import type { ChannelPlace, LegacyIndex } from '../types.ts';
+import type { CatalogEntry, LegacyIndex } from '../types.ts';
 import { isFirstFormat } from './first-release-format.ts';
 import { type LegacyPage, legacyPageOf } from './id-table.ts';
 import { memorySpill, type Spill, sampleBounds, sortedRecords } from './sorted-records.ts';
@@ -116,11 +116,11 @@ export function* downgradeSteps(
 ): Generator<DowngradeStep, void> {
   if (isFirstFormat(disk)) return;
   const store = requireStoreRecord(disk);
-  const { places, unreadable } = readCatalog(disk, store);
+  const { catalogEntries, unreadable } = readCatalog(disk, store);
   if (unreadable[0] !== undefined) throw unreadable[0];
-  const channels = places.map((place) => {
-    const state = readChannelState(disk, place);
-    const channel = new StoredChannel(disk, place, state, NO_WRITES);
+  const channels = catalogEntries.map((catalogEntry) => {
+    const state = readChannelState(disk, catalogEntry);
+    const channel = new StoredChannel(disk, catalogEntry, state, NO_WRITES);
     return { state, channel, ...survey(disk, channel, state.legacyIndex, sortedPages) };
   });
   const total = channels.reduce((sum, { newIds }) => sum + newIds, 0);
@@ -190,7 +190,7 @@ function* inSteps(sorted: Iterable<Uint8Array>): Generator<RecordsById, void> {
 }
 
 /** Rewrites the legacy pages that receive records. Ids above all others go to the last page. */
-function insert(disk: Disk, channel: ChannelPlace, legacy: LegacyIndex, added: RecordsById) {
+function insert(disk: Disk, channel: CatalogEntry, legacy: LegacyIndex, added: RecordsById) {
   const operations: DiskOperation[] = [];
   const ids = [...added.keys()].sort();
   const last = legacy.greatestId ?? '';

@@ -23,7 +23,7 @@ import {
 import { readAllIn, readChannelState, removalsOf } from '../format/reading.ts';
 import { FORMAT_VERSION, FORMAT_VERSION_RUNS, hasValidChecksum, put } from '../format/records.ts';
 import { changeData } from '../open-disk.ts';
-import type { ChannelPlace } from '../types.ts';
+import type { CatalogEntry } from '../types.ts';
 import { firstState } from './first-release-format.ts';
 
 /**
@@ -45,11 +45,13 @@ function rollbackOperations(disk: Disk): DiskOperation[] {
     throw rollbackError('its id index must first be converted with "cairn orderer downgrade"');
   }
   if (store.formatVersion > FORMAT_VERSION) throw rollbackError('old blocks have been pruned');
-  const { places, left, unreadable } = readCatalog(disk, store);
+  const { catalogEntries, left, unreadable } = readCatalog(disk, store);
   if (unreadable[0] !== undefined) throw unreadable[0];
   if (left.length > 0) throw rollbackError('this orderer has left a channel since the migration');
-  const states = places.flatMap((place) => channelRollbackOperations(disk, place));
-  const replaced = [storeKey(), ...places.map(({ slot }) => channelKey(slot))];
+  const states = catalogEntries.flatMap((catalogEntry) =>
+    channelRollbackOperations(disk, catalogEntry),
+  );
+  const replaced = [storeKey(), ...catalogEntries.map(({ slot }) => channelKey(slot))];
   const isIntact = savedRecords.every(({ key, value }) => hasValidChecksum(key.subarray(1), value));
   if (!isIntact || replaced.some((key) => disk.get(formerKey(key)) === undefined)) {
     throw rollbackError('a record that the migration saved is damaged or missing');
@@ -62,14 +64,14 @@ function rollbackOperations(disk: Disk): DiskOperation[] {
   return [...kept, ...states, ...later];
 }
 
-function channelRollbackOperations(disk: Disk, place: ChannelPlace): DiskOperation[] {
-  const state = readChannelState(disk, place);
+function channelRollbackOperations(disk: Disk, catalogEntry: CatalogEntry): DiskOperation[] {
+  const state = readChannelState(disk, catalogEntry);
   for (const { number } of state.configBlocks) {
-    const block = disk.get(numberedKey(place.slot, TABLES.block, number))!;
+    const block = disk.get(numberedKey(catalogEntry.slot, TABLES.block, number))!;
     const end = Buffer.from(block.subarray(-FIRST_DOCUMENT_END.length)).toString('latin1');
     if (end === FIRST_DOCUMENT_END) continue;
     throw rollbackError(
-      `block ${number} of ${place.name} contains a configuration from a later release`,
+      `block ${number} of ${catalogEntry.name} contains a configuration from a later release`,
     );
   }
   // In format 1, the snapshot fields always pointed at block 0.
@@ -77,8 +79,10 @@ function channelRollbackOperations(disk: Disk, place: ChannelPlace): DiskOperati
   const [termCount, configCount] = [state.terms.length, state.configBlocks.length];
   const first = { ...state, termCount, configCount, ...snapshot };
   const tables = [TABLES.fork, TABLES.innerNodes, TABLES.subtree, TABLES.handover];
-  const removals = tables.flatMap((table) => removalsOf(disk, tableRange(place.slot, table)));
-  return [put(singletonKey(place.slot, TABLES.state), firstState, first), ...removals];
+  const removals = tables.flatMap((table) =>
+    removalsOf(disk, tableRange(catalogEntry.slot, table)),
+  );
+  return [put(singletonKey(catalogEntry.slot, TABLES.state), firstState, first), ...removals];
 }
 
 const rollbackError = (why: string): StoreError =>

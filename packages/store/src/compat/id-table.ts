@@ -13,7 +13,7 @@ import type { Disk, DiskRecord } from '../disk.ts';
 import { KEY_SUFFIX_OFFSET, legacyIndexKey, TABLES, tableRange } from '../format/keys.ts';
 import { CHECKSUM_BYTES, hasValidChecksum } from '../format/records.ts';
 import { damagedIndex, idOfRecord } from '../id-index/pages.ts';
-import type { ChannelPlace } from '../types.ts';
+import type { CatalogEntry } from '../types.ts';
 
 export interface LegacyPage {
   readonly lower: string;
@@ -21,7 +21,7 @@ export interface LegacyPage {
   readonly records: Uint8Array;
 }
 
-function parseLegacyPage(channel: ChannelPlace, { key, value }: DiskRecord): LegacyPage {
+function parseLegacyPage(channel: CatalogEntry, { key, value }: DiskRecord): LegacyPage {
   if (!hasValidChecksum(key, value)) throw damagedIndex(channel, 'checksum');
   return {
     lower: idOfRecord(value, 0),
@@ -31,14 +31,14 @@ function parseLegacyPage(channel: ChannelPlace, { key, value }: DiskRecord): Leg
 }
 
 /** Returns up to `limit` pages, starting with the first whose greatest id is at least `id`. */
-function pagesFrom(disk: Disk, channel: ChannelPlace, id: string, limit: number): LegacyPage[] {
+function pagesFrom(disk: Disk, channel: CatalogEntry, id: string, limit: number): LegacyPage[] {
   const { to } = tableRange(channel.slot, TABLES.legacyIndex);
   const records = disk.range({ from: legacyIndexKey(channel.slot, id), to, limit });
   return records.map((record) => parseLegacyPage(channel, record));
 }
 
 /** Returns the page that covers an id, which must not be greater than all ids in the table. */
-export function legacyPageOf(disk: Disk, channel: ChannelPlace, id: string): LegacyPage {
+export function legacyPageOf(disk: Disk, channel: CatalogEntry, id: string): LegacyPage {
   const [page] = pagesFrom(disk, channel, id, 1);
   if (page === undefined || page.lower >= id) throw damagedIndex(channel, 'missing');
   return page;
@@ -49,7 +49,7 @@ export function legacyPageOf(disk: Disk, channel: ChannelPlace, id: string): Leg
  */
 export function legacyPagesAfter(
   disk: Disk,
-  channel: ChannelPlace,
+  channel: CatalogEntry,
   id: string,
   limit: number,
 ): LegacyPage[] {

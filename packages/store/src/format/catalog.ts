@@ -3,7 +3,7 @@ import { HASH_BYTES, readU32 } from '@cairn/ledger';
 import { isFirstFormat, migratedView, migrationOf } from '../compat/first-release-format.ts';
 import type { Disk, DiskOperation } from '../disk.ts';
 import { DAMAGE_REMEDY, StoreError, storeMissing } from '../errors.ts';
-import type { ChannelPlace } from '../types.ts';
+import type { CatalogEntry } from '../types.ts';
 import { channelKey, slotRange, storeKey } from './keys.ts';
 import { hasRecords, readAllIn } from './reading.ts';
 import {
@@ -20,8 +20,8 @@ import {
 
 export const putStore = (record: StoreRecord) => put(storeKey(), CODECS.store, record);
 
-export const putChannel = (place: ChannelPlace, isLeft: boolean): DiskOperation =>
-  put(channelKey(place.slot), CODECS.channel, { ...place, isLeft });
+export const putChannel = (catalogEntry: CatalogEntry, isLeft: boolean): DiskOperation =>
+  put(channelKey(catalogEntry.slot), CODECS.channel, { ...catalogEntry, isLeft });
 
 /**
  * Returns the writes that give the store a new identity (directory number), so that its earlier
@@ -30,8 +30,10 @@ export const putChannel = (place: ChannelPlace, isLeft: boolean): DiskOperation 
 export function renumberedStore(disk: Disk, directory: number): readonly DiskOperation[] {
   if (isFirstFormat(disk)) return migrationOf(disk, { known: directory, fresh: directory });
   const record = requireStoreRecord(disk);
-  const { places } = readCatalog(disk, record);
-  const channels = places.map((place) => putChannel({ ...place, directory }, false));
+  const { catalogEntries } = readCatalog(disk, record);
+  const channels = catalogEntries.map((catalogEntry) =>
+    putChannel({ ...catalogEntry, directory }, false),
+  );
   return [putStore({ ...record, directory, starts: 0 }), ...channels];
 }
 
@@ -86,21 +88,21 @@ export function requireStoreRecord(disk: Disk): StoreRecord {
 }
 
 export interface Catalog {
-  readonly places: ChannelPlace[];
-  readonly left: ChannelPlace[];
+  readonly catalogEntries: CatalogEntry[];
+  readonly left: CatalogEntry[];
   readonly unreadable: StoreError[];
 }
 
 export function readCatalog(disk: Disk, { channelCount }: StoreRecord): Catalog {
-  const found: Catalog = { places: [], left: [], unreadable: [] };
+  const found: Catalog = { catalogEntries: [], left: [], unreadable: [] };
   for (let slot = 0; slot < channelCount; slot += 1) {
     const record = readIntact(disk, channelKey(slot), CODECS.channel);
     if (record === null) {
       found.unreadable.push(damagedStore(`the record of channel number ${slot} is damaged`, slot));
       continue;
     }
-    const { isLeft, ...place } = record;
-    (isLeft ? found.left : found.places).push({ slot, ...place });
+    const { isLeft, ...catalogEntry } = record;
+    (isLeft ? found.left : found.catalogEntries).push({ slot, ...catalogEntry });
   }
   return found;
 }

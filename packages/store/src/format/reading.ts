@@ -7,7 +7,7 @@ import { readU64 } from '@cairn/ledger';
 import type { Index } from '@cairn/raft';
 import { type Disk, type DiskOperation, type DiskRange, type DiskRecord, remove } from '../disk.ts';
 import { damagedRecord } from '../errors.ts';
-import type { ChannelPlace, ChannelState, ConfigBlockPosition } from '../types.ts';
+import type { CatalogEntry, ChannelState, ConfigBlockPosition } from '../types.ts';
 import {
   KEY_SUFFIX_OFFSET,
   numberedKey,
@@ -29,7 +29,7 @@ import {
 
 function requireRecord<T>(
   disk: Disk,
-  place: ChannelPlace,
+  catalogEntry: CatalogEntry,
   key: Uint8Array,
   form: Codec<T>,
   record: string,
@@ -38,64 +38,83 @@ function requireRecord<T>(
   const bytes = disk.get(key);
   const value = open(key, bytes, form);
   if (value !== null) return value;
-  throw damagedRecord(place, record, number, bytes === undefined ? 'missing' : 'checksum');
+  throw damagedRecord(catalogEntry, record, number, bytes === undefined ? 'missing' : 'checksum');
 }
 
-export const requireLogRecord = (disk: Disk, place: ChannelPlace, index: Index): LogRecord =>
+export const requireLogRecord = (disk: Disk, catalogEntry: CatalogEntry, index: Index): LogRecord =>
   requireRecord(
     disk,
-    place,
-    numberedKey(place.slot, TABLES.log, index),
+    catalogEntry,
+    numberedKey(catalogEntry.slot, TABLES.log, index),
     CODECS.log,
     'entry',
     index,
   );
 
-export function requireNumberRecord(disk: Disk, place: ChannelPlace, number: number): NumberRecord {
-  const key = numberedKey(place.slot, TABLES.number, number);
-  return requireRecord(disk, place, key, CODECS.number, 'block', number);
+export function requireNumberRecord(
+  disk: Disk,
+  catalogEntry: CatalogEntry,
+  number: number,
+): NumberRecord {
+  const key = numberedKey(catalogEntry.slot, TABLES.number, number);
+  return requireRecord(disk, catalogEntry, key, CODECS.number, 'block', number);
 }
 
-export function requireBlock(disk: Disk, place: ChannelPlace, number: number): Uint8Array {
-  const record = requireNumberRecord(disk, place, number);
-  const key = numberedKey(place.slot, TABLES.block, number);
+export function requireBlock(disk: Disk, catalogEntry: CatalogEntry, number: number): Uint8Array {
+  const record = requireNumberRecord(disk, catalogEntry, number);
+  const key = numberedKey(catalogEntry.slot, TABLES.block, number);
   const bytes = disk.get(key);
-  if (bytes === undefined) throw damagedRecord(place, 'block', number, 'missing');
+  if (bytes === undefined) throw damagedRecord(catalogEntry, 'block', number, 'missing');
   if (bytes.length !== record.length || blockChecksum(key, bytes) !== record.checksum) {
-    throw damagedRecord(place, 'block', number, 'checksum');
+    throw damagedRecord(catalogEntry, 'block', number, 'checksum');
   }
   return bytes;
 }
 
 /** Reads the state needed at startup. This takes only a few records, however long the log is. */
-export function readChannelState(disk: Disk, place: ChannelPlace): ChannelState {
-  const { slot } = place;
-  const state = requireRecord(disk, place, singletonKey(slot, TABLES.state), CODECS.state, 'state');
+export function readChannelState(disk: Disk, catalogEntry: CatalogEntry): ChannelState {
+  const { slot } = catalogEntry;
+  const state = requireRecord(
+    disk,
+    catalogEntry,
+    singletonKey(slot, TABLES.state),
+    CODECS.state,
+    'state',
+  );
   const { termCount, configCount, ...core } = state;
-  const terms = requireRecord(disk, place, singletonKey(slot, TABLES.terms), CODECS.terms, 'terms');
-  const configBlocks = readConfigBlocks(disk, place);
-  if (terms.length !== termCount) throw damagedRecord(place, 'terms', null, 'contradiction');
+  const terms = requireRecord(
+    disk,
+    catalogEntry,
+    singletonKey(slot, TABLES.terms),
+    CODECS.terms,
+    'terms',
+  );
+  const configBlocks = readConfigBlocks(disk, catalogEntry);
+  if (terms.length !== termCount) throw damagedRecord(catalogEntry, 'terms', null, 'contradiction');
   if (configBlocks.length !== configCount) {
-    throw damagedRecord(place, 'list of config blocks', null, 'missing');
+    throw damagedRecord(catalogEntry, 'list of config blocks', null, 'missing');
   }
   // If an entry exists beyond the last index in the state record, that record is outdated, and the
   // vote in it might be outdated too.
   if (readIntact(disk, numberedKey(slot, TABLES.log, core.last + 1), CODECS.log) !== null) {
-    throw damagedRecord(place, 'state', null, 'contradiction');
+    throw damagedRecord(catalogEntry, 'state', null, 'contradiction');
   }
-  const newest = requireLogRecord(disk, place, core.last);
+  const newest = requireLogRecord(disk, catalogEntry, core.last);
   if (newest.term !== terms.at(-1)?.term || newest.newestNumber !== core.newestNumber) {
-    throw damagedRecord(place, 'entry', core.last, 'contradiction');
+    throw damagedRecord(catalogEntry, 'entry', core.last, 'contradiction');
   }
   return { ...core, terms, configBlocks };
 }
 
-function readConfigBlocks(disk: Disk, place: ChannelPlace): ConfigBlockPosition[] {
-  return readAllIn(disk, tableRange(place.slot, TABLES.configBlock)).map(({ key, value }) => {
-    const index = open(key, value, CODECS.configBlock);
-    if (index === null) throw damagedRecord(place, 'list of config blocks', null, 'checksum');
-    return { number: readU64(key, KEY_SUFFIX_OFFSET), index };
-  });
+function readConfigBlocks(disk: Disk, catalogEntry: CatalogEntry): ConfigBlockPosition[] {
+  return readAllIn(disk, tableRange(catalogEntry.slot, TABLES.configBlock)).map(
+    ({ key, value }) => {
+      const index = open(key, value, CODECS.configBlock);
+      if (index === null)
+        throw damagedRecord(catalogEntry, 'list of config blocks', null, 'checksum');
+      return { number: readU64(key, KEY_SUFFIX_OFFSET), index };
+    },
+  );
 }
 
 type KeyRange = Pick<DiskRange, 'from' | 'to'>;
@@ -127,7 +146,7 @@ export function lastIntactNumber(disk: Disk, slot: number, table: Table): number
 /** Iterates over a table, reading `chunk` records at a time. The table may change between reads. */
 export function* recordsIn(
   disk: Disk,
-  { slot }: ChannelPlace,
+  { slot }: CatalogEntry,
   table: Table,
   chunk = 1_000,
 ): Generator<DiskRecord, void> {

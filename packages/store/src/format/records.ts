@@ -15,7 +15,7 @@ import type { EntryKind, HardState, Index, Term, TermRun } from '@cairn/raft';
 import type { Disk, DiskOperation } from '../disk.ts';
 import { assert } from '../errors.ts';
 import type {
-  ChannelPlace,
+  CatalogEntry,
   ChannelState,
   ChannelToCreate,
   GrowthRecord,
@@ -236,7 +236,7 @@ const peerStarts: Codec<readonly PeerStart[]> = {
  * The record remains permanently after the orderer leaves the channel, so that neither the slot nor
  * the id is reused.
  */
-interface ChannelRecord extends Omit<ChannelPlace, 'slot'> {
+interface ChannelRecord extends Omit<CatalogEntry, 'slot'> {
   readonly isLeft: boolean;
 }
 

@@ -7,7 +7,7 @@
 import type { Disk } from '../disk.ts';
 import { StoreError } from '../errors.ts';
 import { TABLES } from '../format/keys.ts';
-import type { ChannelPlace } from '../types.ts';
+import type { CatalogEntry } from '../types.ts';
 import { readChecked } from './pages.ts';
 import {
   blockOfHash,
@@ -72,14 +72,14 @@ const MATCH_ALL = new Uint8Array(SEGMENT_FILTER_BYTES).fill(0xff);
 export class RunFilter {
   readonly run: Run;
   readonly #disk: Disk;
-  readonly #channel: ChannelPlace;
+  readonly #channel: CatalogEntry;
   readonly #blocks: number;
   /** One element for each chunk that may be cached. Memory is allocated on first use. */
   readonly #chunks: (Uint8Array | undefined)[] = [];
   readonly #isLoaded: Uint8Array;
   #preloaded = 0;
 
-  constructor(disk: Disk, channel: ChannelPlace, run: Run) {
+  constructor(disk: Disk, channel: CatalogEntry, run: Run) {
     this.run = run;
     this.#disk = disk;
     this.#channel = channel;

@@ -1,5 +1,5 @@
 /**
- * A channel's id index, which maps every transaction id to its place in the chain.
+ * A channel's id index, which maps every transaction id to its position in the chain.
  *
  * Records are appended to pages in chain order (`pages.ts`). Hash tables with Bloom filters, called
  * runs, lead from an id to its page (`runs.ts`), and are merged in the background (`update.ts`).
@@ -18,7 +18,7 @@ import type { Disk } from '../disk.ts';
 import type { StoreError } from '../errors.ts';
 import { TABLES } from '../format/keys.ts';
 import { resumeIn, SCRUB_PARTS, SCRUB_START, type ScrubRead } from '../format/scrub-position.ts';
-import type { ChannelPlace, IndexBatch, IndexedTransaction, LegacyIndex } from '../types.ts';
+import type { CatalogEntry, IndexBatch, IndexedTransaction, LegacyIndex } from '../types.ts';
 import type { FilterBudget } from './filters.ts';
 import { IndexLookup } from './lookup.ts';
 import {
@@ -68,7 +68,7 @@ export interface IndexStatistics {
 
 export class IdIndex {
   readonly #disk: Disk;
-  readonly #channel: ChannelPlace;
+  readonly #channel: CatalogEntry;
   readonly #isSpaceLow: () => boolean;
   readonly #lookup: IndexLookup;
   /** Searches the damaged index during a rebuild. */

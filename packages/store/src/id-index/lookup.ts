@@ -7,7 +7,7 @@ import { compareSlices, readAscii, utf8 } from '@cairn/ledger';
 import { legacyPageOf } from '../compat/id-table.ts';
 import type { Disk } from '../disk.ts';
 import { TABLES } from '../format/keys.ts';
-import type { ChannelPlace, IndexedTransaction } from '../types.ts';
+import type { CatalogEntry, IndexedTransaction } from '../types.ts';
 import { type FilterBudget, RunFilter } from './filters.ts';
 import { IdHash } from './hash.ts';
 import { isMigrating, LEGACY_PAGE, type Searchable } from './manifest.ts';
@@ -16,14 +16,14 @@ import { ENTRY_BYTES, highAt, lowAt, type Run, readEntryPageNumber, viewOf } fro
 
 export class IndexLookup {
   readonly #disk: Disk;
-  readonly #channel: ChannelPlace;
+  readonly #channel: CatalogEntry;
   readonly #budget: FilterBudget;
   readonly #hash: IdHash;
   #index: Searchable | null = null;
   #filters: RunFilter[] = [];
   #greatestId: Uint8Array = new Uint8Array(0);
 
-  constructor(disk: Disk, channel: ChannelPlace, hashKey: Uint8Array, budget: FilterBudget) {
+  constructor(disk: Disk, channel: CatalogEntry, hashKey: Uint8Array, budget: FilterBudget) {
     this.#disk = disk;
     this.#channel = channel;
     this.#budget = budget;

@@ -33,7 +33,7 @@ import {
   u32,
   u64,
 } from '../format/records.ts';
-import type { ChannelPlace, LegacyIndex } from '../types.ts';
+import type { CatalogEntry, LegacyIndex } from '../types.ts';
 import { HASH_KEY_BYTES } from './hash.ts';
 import { type Run, segmentsIn } from './runs.ts';
 
@@ -220,7 +220,7 @@ export function readManifest(
   return startRebuild({ ...start, mark: committed }, null);
 }
 
-export interface IndexedChannel extends ChannelPlace {
+export interface IndexedChannel extends CatalogEntry {
   readonly kept: number;
   readonly committed: number;
 }

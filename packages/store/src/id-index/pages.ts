@@ -14,7 +14,7 @@ import type { Disk, DiskOperation } from '../disk.ts';
 import { assert, type DamageReason, damagedRecord, ID_INDEX, StoreError } from '../errors.ts';
 import { numberedKey, type TABLES } from '../format/keys.ts';
 import { CHECKSUM_BYTES, hasValidChecksum, LEAF_BYTES } from '../format/records.ts';
-import type { ChannelPlace, IndexedTransaction, IndexSource } from '../types.ts';
+import type { CatalogEntry, IndexedTransaction, IndexSource } from '../types.ts';
 
 const POSITION_BYTES = 8 + 4;
 const RECORD_FIXED_BYTES = 1 + POSITION_BYTES + LEAF_BYTES;
@@ -25,7 +25,7 @@ const LEAF_HASH_BYTES = 32;
  */
 const PAGE_BYTES_MAX = 4_096 - 24 - CHECKSUM_BYTES;
 
-export const damagedIndex = (channel: ChannelPlace, why: DamageReason): StoreError =>
+export const damagedIndex = (channel: CatalogEntry, why: DamageReason): StoreError =>
   damagedRecord(channel, ID_INDEX, null, why);
 
 export const isIndexDamage = (error: unknown): error is StoreError =>
@@ -37,7 +37,7 @@ export type IndexTable = (typeof TABLES)['indexPage' | 'indexEntries' | 'indexFi
 /** Returns a record without its checksum. Throws `RECORD_DAMAGED` if it is missing or damaged. */
 export function readChecked(
   disk: Disk,
-  channel: ChannelPlace,
+  channel: CatalogEntry,
   table: IndexTable,
   number: number,
 ): Uint8Array {
@@ -134,10 +134,10 @@ function writeRecord(
     target[at + 1 + i] = byte;
   }
   assert(isValid, 'an id has 1 to 64 bytes of printable ASCII');
-  const place = at + 1 + length;
-  writeU64(target, place, block);
-  writeU32(target, place + 8, position);
-  const leaf = place + POSITION_BYTES;
+  const positionOffset = at + 1 + length;
+  writeU64(target, positionOffset, block);
+  writeU32(target, positionOffset + 8, position);
+  const leaf = positionOffset + POSITION_BYTES;
   const from = position * LEAF_HASH_BYTES;
   for (let i = 0; i < LEAF_BYTES; i += 1) target[leaf + i] = leaves[from + i]!;
   return leaf + LEAF_BYTES;

@@ -17,7 +17,7 @@ import { type Disk, type DiskOperation, remove } from '../disk.ts';
 import { assert, StoreError } from '../errors.ts';
 import { numberedKey, TABLES, tableRange } from '../format/keys.ts';
 import { CHECKSUM_BYTES } from '../format/records.ts';
-import type { ChannelPlace, IndexBatch, IndexSource } from '../types.ts';
+import type { CatalogEntry, IndexBatch, IndexSource } from '../types.ts';
 import { IdHash } from './hash.ts';
 import {
   blocksToRebuild,
@@ -77,10 +77,10 @@ export interface Quarantine {
 export class IndexUpdate {
   manifest: Manifest;
   readonly #disk: Disk;
-  readonly #channel: ChannelPlace;
+  readonly #channel: CatalogEntry;
   readonly #operations: DiskOperation[] = [];
 
-  constructor(disk: Disk, channel: ChannelPlace, manifest: Manifest) {
+  constructor(disk: Disk, channel: CatalogEntry, manifest: Manifest) {
     this.#disk = disk;
     this.#channel = channel;
     this.manifest = manifest;

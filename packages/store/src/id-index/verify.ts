@@ -8,7 +8,7 @@
 import { legacyPagesAfter } from '../compat/id-table.ts';
 import type { Disk } from '../disk.ts';
 import { TABLES } from '../format/keys.ts';
-import type { ChannelPlace, LegacyIndex } from '../types.ts';
+import type { CatalogEntry, LegacyIndex } from '../types.ts';
 import { IdHash } from './hash.ts';
 import { LEGACY_PAGE, type Manifest } from './manifest.ts';
 import { damagedIndex, idOfRecord, readChecked, recordEnd } from './pages.ts';
@@ -43,7 +43,7 @@ class EntryDigest {
 /** Returns the number of ids. Throws `RECORD_DAMAGED` at the first fault. */
 export function verifyIndex(
   disk: Disk,
-  channel: ChannelPlace,
+  channel: CatalogEntry,
   legacy: LegacyIndex,
   manifest: Manifest,
 ): number {
@@ -82,7 +82,7 @@ export function verifyIndex(
   return manifest.count;
 }
 
-function verifyRun(disk: Disk, channel: ChannelPlace, run: Run, digest: EntryDigest): void {
+function verifyRun(disk: Disk, channel: CatalogEntry, run: Run, digest: EntryDigest): void {
   for (let segment = 0; segment < segmentsIn(run); segment += 1) {
     const entries = viewOf(readChecked(disk, channel, TABLES.indexEntries, run.first + segment));
     const filter = readChecked(disk, channel, TABLES.indexFilter, run.first + segment);

@@ -11,28 +11,30 @@ import type { Disk } from '../disk.ts';
 import { StoreError } from '../errors.ts';
 import { readCatalog, requireStoreRecord } from '../format/catalog.ts';
 import { readChannelState, requireBlock } from '../format/reading.ts';
-import type { ChannelPlace } from '../types.ts';
+import type { CatalogEntry } from '../types.ts';
 import { attempt } from './verify.ts';
 
 /** Returns why no other member is known to have the log's blocks, or null if one has them. */
 export function whyLogIsNeeded(disk: Disk): string | null {
-  const { places, unreadable } = readCatalog(disk, requireStoreRecord(disk));
-  const verdicts = places.map((place) => attempt(() => isOnlyVoter(disk, place)));
-  const names = places.filter((_, at) => verdicts[at] === true).map(({ name }) => name);
+  const { catalogEntries, unreadable } = readCatalog(disk, requireStoreRecord(disk));
+  const results = catalogEntries.map((catalogEntry) =>
+    attempt(() => isOnlyVoter(disk, catalogEntry)),
+  );
+  const names = catalogEntries.filter((_, at) => results[at] === true).map(({ name }) => name);
   if (names.length > 0) return `This orderer is the only voter of ${names.join(', ')}`;
-  const isUnknown = unreadable.length > 0 || verdicts.some((each) => each instanceof StoreError);
+  const isUnknown = unreadable.length > 0 || results.some((each) => each instanceof StoreError);
   return isUnknown
     ? "A channel's membership is damaged too, and this orderer may be its only voter"
     : null;
 }
 
 /** The lost log may have committed any config block after the last one that is known to be. */
-function isOnlyVoter(disk: Disk, place: ChannelPlace): boolean {
-  const { configBlocks, hard } = readChannelState(disk, place);
+function isOnlyVoter(disk: Disk, catalogEntry: CatalogEntry): boolean {
+  const { configBlocks, hard } = readChannelState(disk, catalogEntry);
   const committed = configBlocks.findLastIndex(({ index }) => index <= hard.commit);
   return configBlocks.slice(committed).some(({ number }) => {
-    const block = orThrow(decodeBlock(nodeCrypto, requireBlock(disk, place, number)));
-    return votesAlone(orThrow(configOf(block)), place.directory);
+    const block = orThrow(decodeBlock(nodeCrypto, requireBlock(disk, catalogEntry, number)));
+    return votesAlone(orThrow(configOf(block)), catalogEntry.directory);
   });
 }
 

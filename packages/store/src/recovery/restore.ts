@@ -208,8 +208,8 @@ async function checkIndexes(
       randomBytes,
       filterCacheBytes: 0,
     });
-    const places = store.channels();
-    for (const [at, { name, channelId }] of places.entries()) {
+    const catalogEntries = store.channels();
+    for (const [at, { name, channelId }] of catalogEntries.entries()) {
       // The orderer reports a channel that cannot be opened, and still serves the others.
       const channel = attempt(() => store.channel(channelId));
       if (channel instanceof StoreError) continue;
@@ -218,7 +218,7 @@ async function checkIndexes(
       let readBytes = 0;
       for (const [, read] of index.scrub()) {
         attempt(() => (readBytes += read()));
-        onProgress((at + readBytes / Math.max(1, bytes, readBytes)) / places.length);
+        onProgress((at + readBytes / Math.max(1, bytes, readBytes)) / catalogEntries.length);
       }
       if (!index.needsRebuild) continue;
       damaged.push(name);

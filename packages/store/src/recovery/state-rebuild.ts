@@ -41,50 +41,52 @@ import {
 import { CODECS, put, readIntact } from '../format/records.ts';
 import { SCRUB_START } from '../format/scrub-position.ts';
 import { manifestKey, NO_LEGACY_INDEX } from '../id-index/manifest.ts';
-import type { ChannelPlace, ChannelState } from '../types.ts';
+import type { CatalogEntry, ChannelState } from '../types.ts';
 import { unverifiedMarkOperation } from './unverified.ts';
 import { attempt } from './verify.ts';
 
 /** Returns the writes that rebuild the state, or null if it is intact or cannot be derived. */
-export function rebuiltState(disk: Disk, place: ChannelPlace, crypto: Crypto) {
-  if (!(attempt(() => checkState(disk, place)) instanceof StoreError)) return null;
-  const operations = attempt(() => derive(disk, place, crypto));
+export function rebuiltState(disk: Disk, catalogEntry: CatalogEntry, crypto: Crypto) {
+  if (!(attempt(() => checkState(disk, catalogEntry)) instanceof StoreError)) return null;
+  const operations = attempt(() => derive(disk, catalogEntry, crypto));
   return operations instanceof StoreError ? null : operations;
 }
 
 /** Reads the derivable records that a channel needs to start. */
-function checkState(disk: Disk, place: ChannelPlace): void {
-  const { hard, last, newestNumber } = readChannelState(disk, place);
-  for (let index = hard.commit; index < last; index++) requireLogRecord(disk, place, index);
-  requireNumberRecord(disk, place, newestNumber);
+function checkState(disk: Disk, catalogEntry: CatalogEntry): void {
+  const { hard, last, newestNumber } = readChannelState(disk, catalogEntry);
+  for (let index = hard.commit; index < last; index++) requireLogRecord(disk, catalogEntry, index);
+  requireNumberRecord(disk, catalogEntry, newestNumber);
 }
 
-function derive(disk: Disk, place: ChannelPlace, crypto: Crypto): DiskOperation[] {
-  const { slot } = place;
+function derive(disk: Disk, catalogEntry: CatalogEntry, crypto: Crypto): DiskOperation[] {
+  const { slot } = catalogEntry;
   const termsKey = singletonKey(slot, TABLES.terms);
   const old = readIntact(disk, singletonKey(slot, TABLES.state), CODECS.state);
   const logged = lastIntactNumber(disk, slot, TABLES.log) as Index;
-  const terms = readIntact(disk, termsKey, CODECS.terms) ?? termsInLog(disk, place, logged);
-  const blocks = new StoredBlocks(disk, place, crypto);
+  const terms = readIntact(disk, termsKey, CODECS.terms) ?? termsInLog(disk, catalogEntry, logged);
+  const blocks = new StoredBlocks(disk, catalogEntry, crypto);
   const newestNumber = blocks.lastFrom(Math.max(0, numberOfIndex(terms, logged)));
   const last = Math.max(indexOfNumber(terms, newestNumber), terms.at(-1)!.first) as Index;
   const configNumbers = blocks.configNumbersUpTo(newestNumber);
-  const placeOf = (number: number) => ({ number, index: indexOfNumber(terms, number) });
-  const configBlocks = configNumbers.map(placeOf);
+  const positionOf = (number: number) => ({ number, index: indexOfNumber(terms, number) });
+  const configBlocks = configNumbers.map(positionOf);
   const log = { terms, first: 2 as Index, last, newestNumber, configBlocks };
   const term = Math.max(old?.hard.term ?? 0, terms.at(-1)!.term) as Term;
   const legacyIndex = old?.legacyIndex ?? NO_LEGACY_INDEX;
   const stateAt = (commit: Index): ChannelState => {
     return { ...log, legacyIndex, hard: { term, vote: 0 as MemberId, commit } };
   };
-  const proven = provenCommitted(new StoredChannel(disk, place, stateAt(1 as Index), NO_WRITES));
-  const commit = Math.max(old?.hard.commit ?? 0, placeOf(proven).index) as Index;
+  const proven = provenCommitted(
+    new StoredChannel(disk, catalogEntry, stateAt(1 as Index), NO_WRITES),
+  );
+  const commit = Math.max(old?.hard.commit ?? 0, positionOf(proven).index) as Index;
   const isConsistent =
     Math.max(commit, logged, old?.last ?? 0) <= last &&
     numberOfIndex(terms, last) === newestNumber &&
     (newestNumber === 0 ||
-      entryFrom(log, placeOf(newestNumber).index).term === blocks.at(newestNumber).header.term);
-  if (!isConsistent) throw damagedRecord(place, 'state', null, 'contradiction');
+      entryFrom(log, positionOf(newestNumber).index).term === blocks.at(newestNumber).header.term);
+  if (!isConsistent) throw damagedRecord(catalogEntry, 'state', null, 'contradiction');
   const operations: DiskOperation[] = [
     ...blocks.lostChecksums(configNumbers, newestNumber, terms),
     ...removalsOf(disk, tableRange(slot, TABLES.configBlock)),
@@ -105,10 +107,10 @@ function derive(disk: Disk, place: ChannelPlace, crypto: Crypto): DiskOperation[
 }
 
 /** Needs every log record, so this fails for a pruned channel. */
-function termsInLog(disk: Disk, place: ChannelPlace, last: Index): TermRun[] {
+function termsInLog(disk: Disk, catalogEntry: CatalogEntry, last: Index): TermRun[] {
   const terms: TermRun[] = [];
   for (let first = 1 as Index; first <= Math.max(1, last); first++) {
-    const { term } = requireLogRecord(disk, place, first);
+    const { term } = requireLogRecord(disk, catalogEntry, first);
     if (term !== terms.at(-1)?.term) terms.push({ first, term });
   }
   return terms;
@@ -121,20 +123,20 @@ const provenCommitted = ({ index, kept, tree }: StoredChannel): number =>
 /** The blocks of a channel. The latest ones may have lost their checksums with the state's page. */
 class StoredBlocks {
   readonly #disk: Disk;
-  readonly #place: ChannelPlace;
+  readonly #catalogEntry: CatalogEntry;
   readonly #crypto: Crypto;
   /** The last block that has a checksum. */
   readonly #checked: number;
 
-  constructor(disk: Disk, place: ChannelPlace, crypto: Crypto) {
+  constructor(disk: Disk, catalogEntry: CatalogEntry, crypto: Crypto) {
     this.#disk = disk;
-    this.#place = place;
+    this.#catalogEntry = catalogEntry;
     this.#crypto = crypto;
-    this.#checked = lastIntactNumber(disk, place.slot, TABLES.number);
+    this.#checked = lastIntactNumber(disk, catalogEntry.slot, TABLES.number);
   }
 
   #unchecked(number: number): Uint8Array | undefined {
-    return this.#disk.get(numberedKey(this.#place.slot, TABLES.block, number));
+    return this.#disk.get(numberedKey(this.#catalogEntry.slot, TABLES.block, number));
   }
 
   lastFrom(known: number): number {
@@ -146,7 +148,7 @@ class StoredBlocks {
   at(number: number): Block {
     const unchecked = number > this.#checked ? this.#unchecked(number) : undefined;
     return orThrow(
-      decodeBlock(this.#crypto, unchecked ?? requireBlock(this.#disk, this.#place, number)),
+      decodeBlock(this.#crypto, unchecked ?? requireBlock(this.#disk, this.#catalogEntry, number)),
     );
   }
 
@@ -167,15 +169,17 @@ class StoredBlocks {
       const block = this.at(number);
       config = configAfter(config, block, orThrow(configOf(block)));
     }
-    const channelId = this.#place.channelId as Hash;
+    const channelId = this.#catalogEntry.channelId as Hash;
     let state: ChainState | null = config && resumeChain(channelId, this.at(this.#checked), config);
     for (let number = this.#checked + 1; number <= newest; number += 1) {
       const { bytes, hash } = this.at(number);
-      const verdict = verifyNext(this.#crypto, state, bytes);
-      if (!verdict.ok) throw damagedRecord(this.#place, 'block', number, 'contradiction');
-      state = verdict.state;
+      const result = verifyNext(this.#crypto, state, bytes);
+      if (!result.ok) throw damagedRecord(this.#catalogEntry, 'block', number, 'contradiction');
+      state = result.state;
       const block = { number, bytes, hash };
-      operations.push(putsForBlock(this.#place.slot, block, indexOfNumber(terms, number))[0]!);
+      operations.push(
+        putsForBlock(this.#catalogEntry.slot, block, indexOfNumber(terms, number))[0]!,
+      );
     }
     return operations;
   }

@@ -16,11 +16,11 @@ import { KEY_SUFFIX_OFFSET, SUBTREE_WIDTH, subtreeOf, TABLES } from '../format/k
 import { readChannelState, recordsIn, requireLogRecord } from '../format/reading.ts';
 import { CODECS, hasValidChecksum, type LogRecord, open } from '../format/records.ts';
 import { verifyIndex } from '../id-index/verify.ts';
-import type { ChannelPlace, ChannelState, ChannelView, SubtreeRoot } from '../types.ts';
+import type { CatalogEntry, ChannelState, ChannelView, SubtreeRoot } from '../types.ts';
 
 export type StoreFinding =
   | { readonly type: 'store'; readonly formatVersion: number; readonly directory: number }
-  | ({ readonly channel: ChannelPlace } & ChannelFinding)
+  | ({ readonly channel: CatalogEntry } & ChannelFinding)
   | { readonly type: 'damage'; readonly error: StoreError };
 
 type ChannelFinding =
@@ -52,14 +52,14 @@ export function* verifyStore(
   const { directory } = store;
   const formatVersion = disk === given ? store.formatVersion : FIRST_FORMAT;
   yield { type: 'store', formatVersion, directory };
-  const { places, unreadable } = readCatalog(disk, store);
+  const { catalogEntries, unreadable } = readCatalog(disk, store);
   for (const error of unreadable) yield { type: 'damage', error };
-  for (const channel of places) yield* verifyChannel(disk, channel, skipsIndexes);
+  for (const channel of catalogEntries) yield* verifyChannel(disk, channel, skipsIndexes);
 }
 
 function* verifyChannel(
   disk: Disk,
-  channel: ChannelPlace,
+  channel: CatalogEntry,
   skipsIndex: boolean,
 ): Generator<StoreFinding, void> {
   const opened = attempt(() => {
@@ -117,7 +117,7 @@ export function attempt<Result>(read: () => Result): Result | StoreError {
   }
 }
 
-function verifiedBlock(stored: StoredChannel, channel: ChannelPlace, number: number): StoreFinding {
+function verifiedBlock(stored: StoredChannel, channel: CatalogEntry, number: number): StoreFinding {
   const [hash = null] = stored.tree.hashes(number, number + 1);
   if (hash === null && number < stored.kept) {
     throw damagedRecord(channel, 'block', number, 'missing');
@@ -135,7 +135,7 @@ function verifiedBlock(stored: StoredChannel, channel: ChannelPlace, number: num
 /** Entries before `firstEntry` have no record. The genesis entry was read with its block. */
 function verifyLog(
   disk: Disk,
-  channel: ChannelPlace,
+  channel: CatalogEntry,
   state: ChannelState,
   firstEntry: Index,
 ): void {
@@ -159,13 +159,13 @@ function blocksUnder(subtreeKey: Uint8Array): string {
   return `blocks ${index * width} to ${(index + 1) * width - 1}`;
 }
 
-function readIntactSubtree(channel: ChannelPlace, { key, value }: DiskRecord): StoreFinding {
+function readIntactSubtree(channel: CatalogEntry, { key, value }: DiskRecord): StoreFinding {
   const root = open(key, value, CODECS.subtree);
   if (root === null) throw recoverableDamageError(channel, `root of ${blocksUnder(key)}`);
   return { type: 'subtree', channel, ...subtreeOf(key), root };
 }
 
-function readIntactHandover(channel: ChannelPlace, { key, value }: DiskRecord): StoreFinding {
+function readIntactHandover(channel: CatalogEntry, { key, value }: DiskRecord): StoreFinding {
   const number = readU64(key, KEY_SUFFIX_OFFSET);
   const text = open(key, value, CODECS.handover);
   if (text === null) throw recoverableDamageError(channel, `handover of block ${number}`);
@@ -175,7 +175,7 @@ function readIntactHandover(channel: ChannelPlace, { key, value }: DiskRecord): 
 /**
  * Returns the error for a damaged record that can be derived from the blocks or fetched from peers.
  */
-const recoverableDamageError = ({ name }: ChannelPlace, record: string): StoreError =>
+const recoverableDamageError = ({ name }: CatalogEntry, record: string): StoreError =>
   new StoreError(
     'RECORD_DAMAGED',
     `Stored data of channel ${name} is damaged: the ${record} does not match its checksum. ` +

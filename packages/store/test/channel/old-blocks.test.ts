@@ -62,10 +62,10 @@ function openStore(): void {
     commit(operations, done);
   };
   store = Store.open(disk, { directory: () => 5 });
-  const [place] = store.channels();
-  if (place !== undefined) {
+  const [catalogEntry] = store.channels();
+  if (catalogEntry !== undefined) {
     store.resumeDeletions();
-    channel = store.channel(place.channelId);
+    channel = store.channel(catalogEntry.channelId);
     return;
   }
   store.createChannel({ name: 'orders', channelId: CHANNEL_ID, genesis: bytesOf(0) }, (created) => {
@@ -136,7 +136,7 @@ describe('pruning', () => {
     write();
     const told = () => ({
       hashes: channel.tree.hashes(0, 601),
-      places: Array.from({ length: 601 }, (_, at) => channel.indexOfBlock(at)),
+      indexes: Array.from({ length: 601 }, (_, at) => channel.indexOfBlock(at)),
       entries: Array.from({ length: 601 }, (_, at) => channel.entryAt((at + 2) as Index)),
       numbers: Array.from({ length: 602 }, (_, at) => channel.numberAtIndex((at + 1) as Index)),
       ids: Array.from({ length: 601 }, (_, at) => channel.lookup(`id-${at}`)),

@@ -23,8 +23,8 @@ beforeEach(() => {
 function open(): void {
   disk = new MemoryDisk({ schedule: (action) => action() }, content);
   store = Store.open(disk, { directory: () => 5 });
-  const [place] = store.channels();
-  if (place !== undefined) channel = store.channel(place.channelId);
+  const [catalogEntry] = store.channels();
+  if (catalogEntry !== undefined) channel = store.channel(catalogEntry.channelId);
   else {
     const genesis = { name: 'orders', channelId: CHANNEL_ID, genesis: new Uint8Array(9) };
     store.createChannel(genesis, (created) => {

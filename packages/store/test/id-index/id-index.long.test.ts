@@ -54,7 +54,7 @@ test('filters that exceed the memory budget are read from the disk', () => {
 test('an id that a faulty leader repeated keeps its first position', () => {
   const ledger = new Ledger().add(1, 3);
   for (let batch = 0; batch < 20; batch += 1) {
-    ledger.issue([...ledger.places.keys()]);
+    ledger.issue([...ledger.positions.keys()]);
     ledger.settle();
     expect(ledger.wrongResults()).toEqual([]);
   }
@@ -71,10 +71,11 @@ describe('a large merge', () => {
     for (; ledger.channel.index.statistics.backlogIds > 0; steps += 1) {
       ledger.step();
       // The second write is issued while the step is in flight.
-      const places = ledger.issue(ledger.newIds(5));
+      const positions = ledger.issue(ledger.newIds(5));
       expect(ledger.wrongResults(997)).toEqual([]);
       ledger.crash(steps % 3);
-      if (steps % 3 === 2) for (const [id, place] of places) ledger.places.set(id, place);
+      if (steps % 3 === 2)
+        for (const [id, position] of positions) ledger.positions.set(id, position);
       ledger.expectIntact(997);
     }
     expect(steps).toBeGreaterThan(3);

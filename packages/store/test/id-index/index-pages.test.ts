@@ -18,9 +18,9 @@ test('records that are written in place equal the concatenation of their fields'
       };
       const leaves = Buffer.concat(transactions.map(({ leaf }) => leaf));
       const plain = transactions.flatMap(({ id, leaf }, position) => {
-        const place = Buffer.alloc(12);
-        place.writeUInt32BE(position, place.writeBigUInt64BE(BigInt(block)));
-        return [Buffer.of(id.length), Buffer.from(id), place, leaf.subarray(0, LEAF_BYTES)];
+        const positionBytes = Buffer.alloc(12);
+        positionBytes.writeUInt32BE(position, positionBytes.writeBigUInt64BE(BigInt(block)));
+        return [Buffer.of(id.length), Buffer.from(id), positionBytes, leaf.subarray(0, LEAF_BYTES)];
       });
       const pages = buildPages([{ block, ids, leaves }]);
       const records = pages.map((page) => page.subarray(0, -CHECKSUM_BYTES));

@@ -24,10 +24,11 @@ describe.each([
     for (let step = 0; ledger.channel.index.needsRebuild; step += 1) {
       expect(step).toBeLessThan(100);
       ledger.issueRebuildStep();
-      const places = ledger.issue(ledger.newIds(5));
+      const positions = ledger.issue(ledger.newIds(5));
       expect(ledger.wrongResults(7).filter((reply) => reply !== 'damaged')).toEqual([]);
       ledger.crash(step % 3);
-      if (step % 3 === 2) for (const [id, place] of places) ledger.places.set(id, place);
+      if (step % 3 === 2)
+        for (const [id, position] of positions) ledger.positions.set(id, position);
       const wrong = ledger.wrongResults();
       expect(wrong.filter((reply) => reply !== 'damaged')).toEqual([]);
       // The intact parts of the old index keep serving lookups.

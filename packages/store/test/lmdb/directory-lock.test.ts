@@ -89,8 +89,8 @@ describe('a data directory', () => {
         expect(statSync(`${data}/lock/${name}`).mode & 0o077).toBe(0);
       }
       // Earlier versions locked a name that any user of the machine could take.
-      const place = statSync(data, { bigint: true });
-      const name = `cairn-data-${place.dev.toString(16)}-${place.ino.toString(16)}`;
+      const stats = statSync(data, { bigint: true });
+      const name = `cairn-data-${stats.dev.toString(16)}-${stats.ino.toString(16)}`;
       const squatter = createServer().listen({ path: `\0${name}`, exclusive: true });
       await once(squatter, 'listening');
       await (await open(data)).close();

@@ -24,7 +24,7 @@ export const randomId = (n: number): string => createHash('md5').update(`${n}`).
 
 /** One channel on a disk that completes its commits only in `settle`. */
 export class Ledger {
-  readonly places = new Map<string, string>();
+  readonly positions = new Map<string, string>();
   readonly reported: unknown[] = [];
   /** The ids of each block, which a rebuild reads. */
   readonly sources = new Map<number, IndexSource>();
@@ -97,7 +97,8 @@ export class Ledger {
 
   add(batches: number, idsPerBatch: number): this {
     for (let batch = 0; batch < batches; batch += 1) {
-      for (const [id, place] of this.issue(this.newIds(idsPerBatch))) this.places.set(id, place);
+      for (const [id, position] of this.issue(this.newIds(idsPerBatch)))
+        this.positions.set(id, position);
       this.settle();
     }
     return this;
@@ -167,7 +168,7 @@ export class Ledger {
     return this.disk.range({ ...tableRange(0, table), limit: 1e9 }).map(({ key }) => key);
   }
 
-  placeOf(id: string): string | null {
+  positionOf(id: string): string | null {
     try {
       const found = this.channel.lookup(id);
       return found && `${found.block}/${found.index}/${found.leaf16[15]}`;
@@ -179,11 +180,11 @@ export class Ledger {
 
   /** Looks up every `stride`th id, and an absent id next to it. Returns the wrong results. */
   wrongResults(stride = 1): (string | null)[] {
-    return [...this.places]
+    return [...this.positions]
       .filter((_, at) => at % stride === 0)
-      .flatMap(([id, place]) => {
-        const replies = [this.placeOf(id), this.placeOf(`!${id.slice(0, 63)}`)];
-        return replies.filter((reply, at) => reply !== [place, null][at]);
+      .flatMap(([id, position]) => {
+        const replies = [this.positionOf(id), this.positionOf(`!${id.slice(0, 63)}`)];
+        return replies.filter((reply, at) => reply !== [position, null][at]);
       });
   }
 
@@ -197,7 +198,7 @@ export class Ledger {
     expect(this.wrongResults(stride)).toEqual([]);
     expect(this.faults).toEqual([]);
     expect(this.reported).toEqual([]);
-    expect(this.channel.index.statistics.ids).toBe(this.places.size);
+    expect(this.channel.index.statistics.ids).toBe(this.positions.size);
   }
 
   get format(): number {

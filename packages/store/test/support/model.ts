@@ -109,20 +109,20 @@ function expectSameLog(channel: ChannelStore, log: readonly ModelEntry[]): void 
 function toldOf(channel: ChannelStore, { index, number }: ModelEntry) {
   const at = index as Index;
   const block = number === null ? null : hexOf(channel.block(number));
-  const place = number === null ? null : channel.indexOfBlock(number);
+  const position = number === null ? null : channel.indexOfBlock(number);
   const numberAt = channel.numberAtIndex(at);
-  if (index === 1) return { numberAt, block, place };
+  if (index === 1) return { numberAt, block, position };
   const [entry] = channel.entries(at, (at + 1) as Index, 0);
   const read = { ...entry, block: hexOf(entry?.block ?? null) };
-  return { numberAt, block, place, at: channel.entryAt(at), entry: read };
+  return { numberAt, block, position, at: channel.entryAt(at), entry: read };
 }
 
 function wantedOf({ index, term, kind, number, bytes }: ModelEntry, numberAt: number) {
   const block = hexOf(bytes);
-  const place = number === null ? null : index;
-  if (index === 1) return { numberAt, block, place };
+  const position = number === null ? null : index;
+  if (index === 1) return { numberAt, block, position };
   const at = { index, term, kind, number };
-  return { numberAt, block, place, at, entry: { ...at, block } };
+  return { numberAt, block, position, at, entry: { ...at, block } };
 }
 
 const hexOf = (bytes: Uint8Array | null): string | null =>

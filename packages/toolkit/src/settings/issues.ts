@@ -12,7 +12,7 @@ const typeDescriptions: Readonly<Record<string, string>> = {
 };
 
 /** Returns the source location of the value at a path, such as `line 5`. */
-export type PlaceOf = (path: readonly PropertyKey[]) => string | undefined;
+export type LocationOf = (path: readonly PropertyKey[]) => string | undefined;
 
 const alternatives = new Intl.ListFormat('en', { type: 'disjunction' });
 
@@ -54,13 +54,13 @@ function describeIssue(issue: z.core.$ZodIssue, ifEmpty: string): string {
 export function describeIssues(
   source: string,
   issues: readonly z.core.$ZodIssue[],
-  placeOf: PlaceOf,
+  locationOf: LocationOf,
   ifEmpty = EMPTY_VALUE_MESSAGE,
 ): string {
   const faults = issues.map(closestUnionIssue).map((issue) => {
     const [key] = issue.code === 'unrecognized_keys' ? issue.keys : [];
-    const place = placeOf(key === undefined ? issue.path : [...issue.path, key]);
-    return `${place === undefined ? '' : `${place}: `}${describeIssue(issue, ifEmpty)}`;
+    const location = locationOf(key === undefined ? issue.path : [...issue.path, key]);
+    return `${location === undefined ? '' : `${location}: `}${describeIssue(issue, ifEmpty)}`;
   });
   return `${source}: ${faults.join('; ')}.`;
 }

@@ -13,7 +13,7 @@ import {
 import type { z } from 'zod';
 import { isGroupedNumber } from '../compat/lenient-values.ts';
 import { withPlainIndents, withPlainSpaces } from '../compat/yaml-whitespace.ts';
-import { describeIssues, type PlaceOf } from './issues.ts';
+import { describeIssues, type LocationOf } from './issues.ts';
 import { validateSettings } from './validate.ts';
 
 /** The parser recurses for each level, and V8 can abort the process when the stack runs out. */
@@ -47,7 +47,7 @@ export function yamlDocumentIn(text: string, lineCounter = new LineCounter()) {
  * Returns a function that finds the line of a value, or of its nearest existing parent. It also
  * works for JSON, which is valid YAML.
  */
-export function linesOfValues(text: string): PlaceOf {
+export function linesOfValues(text: string): LocationOf {
   const lineCounter = new LineCounter();
   const document = yamlDocumentIn(text, lineCounter);
   return (path) => {
@@ -99,10 +99,10 @@ export function parseYaml(
 export interface SettingOverrides {
   readonly apply: (file: unknown) => unknown;
   /** Names the source of an overridden value. */
-  readonly placeOf: PlaceOf;
+  readonly locationOf: LocationOf;
 }
 
-/** Parses and validates the text. The error's message has the place of each problem. */
+/** Parses and validates the text. The error's message has the location of each problem. */
 export function parseYamlFile<Schema extends z.ZodType>(
   path: string,
   text: string,
@@ -115,7 +115,7 @@ export function parseYamlFile<Schema extends z.ZodType>(
   if (error === undefined) return data;
   const lineOf = linesOfValues(text);
   throw createError(
-    describeIssues(path, error.issues, (at) => overrides?.placeOf(at) ?? lineOf(at)),
+    describeIssues(path, error.issues, (at) => overrides?.locationOf(at) ?? lineOf(at)),
   );
 }
 

@@ -64,7 +64,7 @@ const countIn = (text: string | undefined): number | null =>
 /** Accepts every value of a Kubernetes zone label. */
 export const SITE_PATTERN = /^[\w.-]{1,63}$/;
 
-/** An orderer's place in the network. */
+/** An orderer's location in the network. */
 export interface NetworkView {
   readonly site?: string | undefined;
   /** The name of the NATS server through which the orderer reaches the other members. */

@@ -115,7 +115,7 @@ function channelView(status: ChannelStatus, catchingUp: CatchUpTracker): string 
     ...(archivedHeight === undefined ? [] : [`archived ${archivedHeight}`]),
     `${up} of ${voters} voters up, ${quorum} needed`,
   ];
-  const standing = voters === 0 ? [paint('red', 'no orderer is serving it')] : facts;
+  const summary = voters === 0 ? [paint('red', 'no orderer is serving it')] : facts;
   // A progress bar replaces MEMBER_LAGS.
   const hasBar = membersCatchingUp(status).map(({ name }) => name);
   const others = status.problems.filter(
@@ -124,7 +124,7 @@ function channelView(status: ChannelStatus, catchingUp: CatchUpTracker): string 
   const stuck = status.problems.flatMap((it) => (it.code === 'WRONG_KEY' ? it.members : []));
   const nextStep = status.problems.find(({ code }) => code === status.cause)?.nextStep;
   return [
-    [paint('bold', channel), ...standing].join('  '),
+    [paint('bold', channel), ...summary].join('  '),
     ...(members.length === 0 ? [] : [columns(members.map(memberRow))]),
     ...catchingUp.view({ ...status, members: members.filter(({ name }) => !stuck.includes(name)) }),
     verdictLine(status),

@@ -109,9 +109,9 @@ async function start(
   };
   const started = await startOrderer(clusterDir, orderer, progress);
   const wait = { started, timeoutMs, progress };
-  const { standing, stale } = await waitForCatchUp(clusterDir, orderer, wait);
+  const { statusSuffix, stale } = await waitForCatchUp(clusterDir, orderer, wait);
   for (const sentence of stale) terminal.note(sentence);
-  return resultOf(orderer, `${wasRunning ? 'was already running' : 'started'}${standing}`);
+  return resultOf(orderer, `${wasRunning ? 'was already running' : 'started'}${statusSuffix}`);
 }
 
 export const stopCommand = defineCommand({

@@ -28,7 +28,7 @@ import {
   toggle,
 } from '../../framework/options.ts';
 import { columns, tick } from '../../terminal/present.ts';
-import { changeOptions, outOption, savedFileResult } from './channel/change.ts';
+import { changeOptions, describeSavedChange, outOption } from './channel/change.ts';
 import { type Review, reviewSignatures } from './channel/review.ts';
 
 const schema = z.object({
@@ -68,7 +68,7 @@ async function saveRecovery(
   const review = await reviewRecovery(plan, approvals, session);
   const recovery = { channel, orderer, blocks, hash };
   writeOutput(file, formatRecoveryFile({ channelId, approvals, recovery }));
-  return savedFileResult(session, file, review);
+  return describeSavedChange(session, file, review);
 }
 
 export async function confirmRecovery(

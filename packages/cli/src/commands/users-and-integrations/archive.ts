@@ -72,12 +72,14 @@ type Input = z.output<typeof schema>;
 /** The interval between polls for new blocks. */
 const POLL_INTERVAL_MS = 2_000;
 
-/** `requirePlace` rejects if the directory has been replaced or unmounted since the start. */
+/**
+ * `requireSameDirectory` rejects if the directory has been replaced or unmounted since the start.
+ */
 async function archive(
   channel: ChannelClient,
   input: Input,
   session: Session,
-  requirePlace: () => Promise<void>,
+  requireSameDirectory: () => Promise<void>,
 ): Promise<Result> {
   const { signal, terminal } = session;
   const { name } = channel;
@@ -114,7 +116,7 @@ async function archive(
     const before = archiver;
     // After a failure, a new archiver rescans the files, since a write may have been interrupted.
     archiver = null;
-    await requirePlace();
+    await requireSameDirectory();
     const next = before ?? (await begin(!isChecked));
     const copied = await (before ? next.copy(false) : copyAll(next));
     const { blocks, directory } = copied;
@@ -210,12 +212,12 @@ export const archiveCommand = defineCommand({
     }
     const root = resolve(input.to);
     const state = readStateFile(input.state);
-    const place = channel === undefined ? null : await pinArchiveDirectory(root);
-    if (place?.isNew) {
+    const pinned = channel === undefined ? null : await pinArchiveDirectory(root);
+    if (pinned?.isNew) {
       const advice = 'If you expected an existing archive, check that its file system is mounted.';
       terminal.note(`${root} is a new archive. ${advice}`);
     }
-    if (place?.isIdReplaced) {
+    if (pinned?.isIdReplaced) {
       const advice = 'If other files were lost too, "cairn archive --check" repairs them.';
       const path = resolve(root, 'place');
       terminal.note(`! ${path} was missing or empty, so the archive has a new id. ${advice}`);
@@ -225,14 +227,14 @@ export const archiveCommand = defineCommand({
     const server = await files?.serveArchive(root, serve!, hosts);
     if (server) terminal.note(`Serving ${root} on port ${server.port}.`);
     try {
-      if (channel === undefined || place === null) {
+      if (channel === undefined || pinned === null) {
         await untilInterrupted(signal);
         return {};
       }
       const copy = (): Promise<Result> =>
         withConnection(input, session, ({ client }) => {
           const reader = client.channel(channel, { ...(state && { state }) });
-          return archive(reader, input, session, place.requireSame);
+          return archive(reader, input, session, pinned.requireSame);
         });
       if (server === undefined) return await copy();
       return await retryTransient(session, copy).catch(async (error: unknown) => {

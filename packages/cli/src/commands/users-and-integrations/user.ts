@@ -94,24 +94,24 @@ async function addNatsUser(
   const { name, access } = spec;
   const user = await addUser(clusterDir, spec);
   const isReloaded = cluster !== null && (await reloadUsers(clusterDir, user));
-  const place = cluster === null ? 'elsewhere' : isReloaded ? 'running' : 'stopped';
+  const clusterState = cluster === null ? 'elsewhere' : isReloaded ? 'running' : 'stopped';
   const { seedFile: login, signingSeedFile: signs, signingKey: key } = user;
   const facts = factLines({ may: describeAccess(access), login, signs, key });
   const text = [describeAdded(name, user.isNew), ...facts];
   const natsUser = natsUserOf(user.prefix, user);
-  if (place === 'elsewhere') {
+  if (clusterState === 'elsewhere') {
     text.push('  Add this to authorization.users of the NATS server, and reload it:\n');
     text.push(userBlock(natsUser));
   } else {
     const channel = access.channels?.[0] ?? 'mychannel';
     const what = access.maySubmit ? `submit -c ${channel} 'hello'` : `fetch newest -c ${channel}`;
     text.push(...factLines({ try: typedCommand(terminal, `cairn ${what} --user ${name}`) }));
-    if (place === 'stopped' && isLocal({ dir: clusterDir.directory }, terminal))
+    if (clusterState === 'stopped' && isLocal({ dir: clusterDir.directory }, terminal))
       text.push(`  ${quotedCommand(terminal, 'cairn up')} will load the user.`);
-    if (place === 'stopped') text.push(`  ${describeUsersUpdate(clusterDir)}`);
+    if (clusterState === 'stopped') text.push(`  ${describeUsersUpdate(clusterDir)}`);
   }
   return {
-    json: { ...user, place, permissions: natsUser.permissions },
+    json: { ...user, place: clusterState, permissions: natsUser.permissions },
     text,
     notes: user.warnings.map(warningLine),
   };

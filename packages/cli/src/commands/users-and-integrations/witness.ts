@@ -9,7 +9,7 @@
 import { existsSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';
 import { resolve } from 'node:path';
-import { parseState, trustIn } from '@cairn/client/internal';
+import { parseState, trustFromGenesis } from '@cairn/client/internal';
 import { fetchFromLog, LightClient } from '@cairn/client/verification';
 import { equalBytes, formatNote, LedgerError, parseOrigin } from '@cairn/ledger';
 import { nodeCrypto, withoutSpaces } from '@cairn/platform';
@@ -181,7 +181,7 @@ function readAllGenesis(input: Input): GivenGenesis[] {
 
 /** Returns the origin that a light client follows from a trust anchor. */
 function originOf(input: Input, { bytes, channel }: GivenGenesis, anchor?: TrustAnchor): string {
-  const genesis = trustIn(nodeCrypto, bytes);
+  const genesis = trustFromGenesis(nodeCrypto, bytes);
   if (anchor === undefined) return genesis.origin;
   try {
     if (anchor.state !== null) return parseState(nodeCrypto, genesis, anchor.state).trust.origin;

@@ -193,18 +193,18 @@ function unreachableLeaderProblems(
 
 /** Describes every problem that `assessHealth` can derive, whether or not the channel has it. */
 export function quorumProblems({ channel, voters, up, quorum }: Summary): Problem[] {
-  const standing = `${up} of ${voters} voters are up`;
+  const summary = `${up} of ${voters} voters are up`;
   return problemsIn({
     MAJORITY_FULL: problemTable.MAJORITY_FULL.message,
     NO_LEADER: `${channel} has no leader now: nothing is ordered until one is elected. ${up < quorum ? 'Acknowledged transactions are safe if the voters that do not answer still have their data.' : 'Acknowledged transactions are safe.'}`,
     // The leader also counts the outgoing voters of a membership change.
     NO_QUORUM:
       up < quorum
-        ? `${standing} and ${quorum} are needed. Ordering is paused until enough voters return, but blocks can still be read.`
+        ? `${summary} and ${quorum} are needed. Ordering is paused until enough voters return, but blocks can still be read.`
         : problemTable.NO_QUORUM.message,
     NO_SPARE:
       up === quorum
-        ? `${standing}: one more failure stops ordering.`
+        ? `${summary}: one more failure stops ordering.`
         : 'No spare voter is known to be ready: one more failure may stop ordering.',
   });
 }

@@ -115,7 +115,7 @@ export class Adapter {
     const store = this.#storeOf(name);
     const number = Number(header.number);
     if (number === 0 && store.height === 0 && store.baseHeight === 1) {
-      store.append({ bytes, lastConfig: 0, place: null });
+      store.append({ bytes, lastConfig: 0, position: null });
     }
     if (store.baseHeight > Math.max(1, store.height)) {
       store.close();

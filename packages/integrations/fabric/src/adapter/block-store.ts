@@ -31,7 +31,7 @@ export interface StoredBlock {
   /** The number of the latest config block. */
   readonly lastConfig: number;
   /** Null for blocks that were ordered before the channel migrated to Cairn. */
-  readonly place: CairnPosition | null;
+  readonly position: CairnPosition | null;
 }
 
 /**
@@ -72,7 +72,7 @@ export class BlockStore {
     this.#baseHeight = (existsSync(base) && Number(`${readInput(base)}`)) || 0;
     this.#height = this.#intactHeight(Math.floor(this.#index.size / INDEX_ENTRY_BYTES));
     const last = this.#height === 0 ? null : this.#entry(this.#height - 1);
-    this.#end = last?.place ? last.offset + last.length : this.#data.size;
+    this.#end = last?.position ? last.offset + last.length : this.#data.size;
   }
 
   /**
@@ -83,10 +83,10 @@ export class BlockStore {
     let baseHeight = 0;
     let intact = height;
     for (; intact > 0 && this.#readIntact(intact - 1) === null; intact--) {
-      const { length, place } = this.#entry(intact - 1);
-      if (length > 0 && place === null) baseHeight ||= intact;
+      const { length, position } = this.#entry(intact - 1);
+      if (length > 0 && position === null) baseHeight ||= intact;
     }
-    const isDerived = intact > 0 && this.#entry(intact - 1).place !== null;
+    const isDerived = intact > 0 && this.#entry(intact - 1).position !== null;
     if (!isDerived) this.#baseHeight ||= baseHeight;
     return intact;
   }
@@ -112,16 +112,16 @@ export class BlockStore {
   }
 
   append(block: StoredBlock): void {
-    const { bytes, lastConfig, place } = block;
+    const { bytes, lastConfig, position } = block;
     const entry = Buffer.alloc(INDEX_ENTRY_BYTES);
     entry.writeBigUInt64BE(BigInt(this.#end), 0);
     entry.writeUInt32BE(bytes.length, 8);
     entry.writeUInt32BE(crc32(bytes), 12);
     entry.writeUIntBE(lastConfig, 16, 6);
-    if (place !== null) {
-      entry.writeUIntBE(place.block, 22, 6);
-      entry.writeUInt32BE(place.index, 28);
-      entry.write(place.previousHash, 32, 'hex');
+    if (position !== null) {
+      entry.writeUIntBE(position.block, 22, 6);
+      entry.writeUInt32BE(position.index, 28);
+      entry.write(position.previousHash, 32, 'hex');
     }
     if (this.#needsTruncation) {
       this.#index.truncate(this.#height * INDEX_ENTRY_BYTES);
@@ -159,9 +159,9 @@ export class BlockStore {
     throw new DamagedBlock(`Block ${number} in ${this.#directory} is damaged. Deriving it again.`);
   }
 
-  placeAfter(number: number): CairnPosition | null {
+  positionAfter(number: number): CairnPosition | null {
     const entry = this.#entry(number);
-    return entry.length > 0 ? entry.place : this.read(number).place;
+    return entry.length > 0 ? entry.position : this.read(number).position;
   }
 
   /**
@@ -171,7 +171,7 @@ export class BlockStore {
   sync(): void {
     this.#data.sync();
     this.#index.sync();
-    if (this.#height < this.baseHeight || this.placeAfter(this.#height - 1) !== null) return;
+    if (this.#height < this.baseHeight || this.positionAfter(this.#height - 1) !== null) return;
     writeFile(join(this.#directory, BASE_HEIGHT_FILE), `${this.#height}\n`);
     this.#baseHeight = this.#height;
   }
@@ -182,17 +182,17 @@ export class BlockStore {
   }
 
   #readIntact(number: number): StoredBlock | null {
-    const { offset, length, checksum, lastConfig, place } = this.#entry(number);
+    const { offset, length, checksum, lastConfig, position } = this.#entry(number);
     // Reject a zero-filled index entry. It would pass the checksum test, because it describes an
     // empty block, whose checksum is also zero.
     if (length === 0 || offset + length > this.#data.size) return null;
     // The checksum does not cover the entry's Cairn position, so check separately that the position
     // is not zero-filled.
-    const followsDerived = number > 0 && this.#entry(number - 1).place !== null;
-    if (place === null ? followsDerived : /0{16}$/.test(place.previousHash)) return null;
+    const followsDerived = number > 0 && this.#entry(number - 1).position !== null;
+    if (position === null ? followsDerived : /0{16}$/.test(position.previousHash)) return null;
     const bytes = Buffer.alloc(length);
     readSync(this.#data.descriptor, bytes, 0, length, offset);
-    return crc32(bytes) === checksum ? { bytes, lastConfig, place } : null;
+    return crc32(bytes) === checksum ? { bytes, lastConfig, position } : null;
   }
 
   #entry(number: number) {
@@ -204,7 +204,7 @@ export class BlockStore {
       length: entry.readUInt32BE(8),
       checksum: entry.readUInt32BE(12),
       lastConfig: entry.readUIntBE(16, 6),
-      place: block === 0 ? null : { block, index, previousHash: entry.toString('hex', 32) },
+      position: block === 0 ? null : { block, index, previousHash: entry.toString('hex', 32) },
     };
   }
 }

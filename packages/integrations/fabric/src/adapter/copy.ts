@@ -103,7 +103,11 @@ export async function copyBlocks(options: CopyOptions): Promise<number> {
           `${source} sent a block that does not follow block ${store.height - 1}.`,
         );
       const isConfig = items.length === 1 && headerOf(items[0]!).type === headerTypes.config;
-      last = { bytes, lastConfig: isConfig ? store.height : (last?.lastConfig ?? 0), place: null };
+      last = {
+        bytes,
+        lastConfig: isConfig ? store.height : (last?.lastConfig ?? 0),
+        position: null,
+      };
       store.append(last);
       previous = header;
     }

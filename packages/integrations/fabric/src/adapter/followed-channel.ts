@@ -253,15 +253,15 @@ export class FollowedChannel {
   async #followCairn(): Promise<void> {
     const { orders, store } = this.#options;
     const signal = AbortSignal.any([this.#stop.signal, this.#round.signal]);
-    const place = store.placeAfter(store.height - 1);
+    const position = store.positionAfter(store.height - 1);
     const { point, config } = this.#storedEnd();
-    const first = place === null ? writeStartRecord(point, config) : null;
+    const first = position === null ? writeStartRecord(point, config) : null;
     if (first !== null) await this.#submitStartRecord(first);
-    this.#state = place === null ? null : stateAt(point, configurationIn(config), this.#rule);
+    this.#state = position === null ? null : stateAt(point, configurationIn(config), this.#rule);
     this.#checkSigner();
     const height = await orders.height({ signal });
     this.#cairnHeightAtStart = height;
-    const { block: number, previousHash: hash } = place ?? {};
+    const { block: number, previousHash: hash } = position ?? {};
     const from = number === undefined || hash === undefined ? 1 : { number: number - 1, hash };
     const onConnectionChange = (connected: boolean): void => this.#onConnectionChange(connected);
     let hasSettings = false;
@@ -271,7 +271,7 @@ export class FollowedChannel {
       if (!hasSettings) this.#applySettings(await orders.block(next.configNumber, { signal }));
       hasSettings = true;
       if (signal.aborted) return;
-      this.#processBlock(next, next.number === number ? (place?.index ?? 0) : 0, first);
+      this.#processBlock(next, next.number === number ? (position?.index ?? 0) : 0, first);
       this.#cairnHeight = next.number + 1;
       if (this.#cairnHeight === height) this.#options.log.info({}, 'Serving the channel');
       this.#scheduleCut();
@@ -337,11 +337,11 @@ export class FollowedChannel {
 
   #processBlock(cairn: VerifiedBlock, start: number, first: Buffer | null): void {
     const { number, previousHash, kind, transactions } = cairn;
-    const place = (index: number): CairnPosition => ({ block: number, index, previousHash });
+    const position = (index: number): CairnPosition => ({ block: number, index, previousHash });
     if (kind === 'config') {
       const isRecovered = this.#applySettings(cairn).recovered === true;
       if (this.#state !== null)
-        this.#storeBlocks(processConfigBlock(this.#state, isRecovered), place(1));
+        this.#storeBlocks(processConfigBlock(this.#state, isRecovered), position(1));
       const loss = 'Cairn has lost blocks: the Fabric chain must continue in another Cairn channel';
       if (isRecovered) this.#options.log.warn({}, loss);
       return;
@@ -363,8 +363,8 @@ export class FollowedChannel {
       const order = this.#orders.get(id);
       const known = order?.bytes.equals(bytes) === true ? order.read : undefined;
       const step = derive(this.#state, id, bytes, known);
-      this.#storeBlocks(step.before, place(index));
-      this.#storeBlocks(step.after, place(index + 1));
+      this.#storeBlocks(step.before, position(index));
+      this.#storeBlocks(step.after, position(index + 1));
       if (order !== undefined) order.outcome = step.rejection;
       this.#checkSigner();
       if (step.rejection === null) {
@@ -389,11 +389,11 @@ export class FollowedChannel {
     this.#signerCheckedIn = configuration;
   }
 
-  #storeBlocks(blocks: readonly DerivedBlock[], place: CairnPosition): void {
+  #storeBlocks(blocks: readonly DerivedBlock[], position: CairnPosition): void {
     const { store, signer } = this.#options;
     for (const derived of blocks) {
       const bytes = signedBlock(derived, signer);
-      store.append({ bytes, lastConfig: Number(derived.lastConfig), place });
+      store.append({ bytes, lastConfig: Number(derived.lastConfig), position });
       this.#times.previousAtMs = performance.now();
     }
   }
@@ -462,8 +462,8 @@ export class FollowedChannel {
   #storedOutcome(id: string, at: { readonly block: number; readonly index: number }): Outcome {
     const { store } = this.#options;
     const isAfter = (number: number): boolean => {
-      const place = store.placeAfter(number);
-      return place !== null && (place.block - at.block || place.index - at.index) > 0;
+      const position = store.positionAfter(number);
+      return position !== null && (position.block - at.block || position.index - at.index) > 0;
     };
     const first = findFirstIndex(store.height, isAfter);
     const items = first < store.height ? (block.read(this.read(first)).data?.items ?? []) : [];

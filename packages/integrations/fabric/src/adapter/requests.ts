@@ -74,8 +74,8 @@ export function denialOf(
   right: 'Readers' | 'Writers',
   signed: SignedData,
 ): Denial | null {
-  const place = configuration.isInMaintenance ? '/Channel/Orderer' : '/Channel';
-  const policy = `${place}/${right}`;
+  const groupPath = configuration.isInMaintenance ? '/Channel/Orderer' : '/Channel';
+  const policy = `${groupPath}/${right}`;
   const denied = (reason: string) => ({
     policy,
     organization: organizationOf(signed.creator),

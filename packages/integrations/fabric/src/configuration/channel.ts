@@ -45,13 +45,13 @@ type ValuesOf<S> = { readonly [K in keyof S]?: S[K] extends Codec<infer T> ? T :
 
 /** Decodes the values of a group, using the schema for each key. */
 function read<S extends Readonly<Record<string, Codec<unknown>>>>(
-  place: string,
+  location: string,
   group: ConfigGroup,
   schemas: S,
 ): ValuesOf<S> {
   const found = [...group.values].map(([key, { value }]) => {
     const schema = Object.hasOwn(schemas, key) ? schemas[key] : undefined;
-    require(schema !== undefined, `${place} has the unknown value ${key}.`);
+    require(schema !== undefined, `${location} has the unknown value ${key}.`);
     return [key, schema.read(value)];
   });
   return Object.fromEntries(found) as ValuesOf<S>;

@@ -66,8 +66,8 @@ function requireConsenters(now: ChannelConfiguration, next: ChannelConfiguration
     const isCertified = certificatesOf(consenter).every(
       (pem) => known.has(pem) || hasChain(pem, next),
     );
-    const place = `${consenter.host}:${consenter.port}`;
-    require(isCertified, `The TLS certificates of consenter ${place} are not currently valid for any orderer organization.`);
+    const address = `${consenter.host}:${consenter.port}`;
+    require(isCertified, `The TLS certificates of consenter ${address} are not currently valid for any orderer organization.`);
   }
   const { tickInterval = '', electionTick = 0, heartbeatTick = 0 } = options ?? {};
   const isPossible =

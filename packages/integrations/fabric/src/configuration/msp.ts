@@ -80,7 +80,7 @@ export class Msp {
   readonly #admins: readonly Certificate[];
   /** Cached results of `#chainOf` and `#validate`. Most requests use the same few certificates. */
   readonly #chains = new WeakMap<Certificate, Chain | null>();
-  readonly #verdicts = new WeakMap<Certificate, boolean>();
+  readonly #results = new WeakMap<Certificate, boolean>();
 
   constructor(organization: Organization, features: Features) {
     this.id = organization.mspId;
@@ -116,7 +116,7 @@ export class Msp {
 
   /** Returns true if the member's certificate is not revoked and has the required OUs. */
   isValid(certificate: Certificate): boolean {
-    return getOrCreate(this.#verdicts, certificate, () => this.#validate(certificate));
+    return getOrCreate(this.#results, certificate, () => this.#validate(certificate));
   }
 
   #validate(certificate: Certificate): boolean {

@@ -29,7 +29,7 @@ export function requireRegularPoint(point: Buffer): void {
   );
 }
 
-/** Verifies a signature. Throws `UnsupportedInput` if peers might reach a different verdict. */
+/** Verifies a signature. Throws `UnsupportedInput` if peers might reach a different result. */
 export function isSigned(data: Buffer, signature: Buffer, key: KeyObject): boolean {
   if (!isEd25519(key)) return ecdsa.isSigned(data, signature, key);
   if (signature.length !== ED25519_SIGNATURE_BYTES) return false;

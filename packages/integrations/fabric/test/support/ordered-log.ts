@@ -22,7 +22,7 @@ const hashAt = (number: number): string => number.toString(16).padStart(64, '0')
 export class OrderedLog {
   /** Config blocks have a document and no client transactions. */
   readonly #blocks: (readonly Ordered[] | Document)[] = [{}];
-  readonly #places = new Map<string, number>();
+  readonly #positions = new Map<string, number>();
   readonly #listeners: ConnectionListener[] = [];
   #isLost = false;
   infoRequests = 0;
@@ -36,7 +36,7 @@ export class OrderedLog {
   readonly lingeringIds: string[] = [];
 
   get ids(): string[] {
-    return [...this.#places.keys()];
+    return [...this.#positions.keys()];
   }
 
   configure(document: Document = {}): void {
@@ -79,7 +79,7 @@ export class OrderedLog {
   }
 
   #transaction(id: string): object {
-    const block = this.#places.get(id);
+    const block = this.#positions.get(id);
     return block === undefined ? { state: 'unknown' } : { state: 'committed', block, index: 0 };
   }
 
@@ -93,9 +93,9 @@ export class OrderedLog {
       } as never);
     if (this.isDown) throw reject('NO_LEADER', true);
     const bytes = Buffer.from(payload);
-    const before = this.#places.get(id);
+    const before = this.#positions.get(id);
     if (before === undefined) {
-      this.#places.set(id, this.#blocks.length);
+      this.#positions.set(id, this.#blocks.length);
       this.#blocks.push([{ id, payload: bytes }]);
       return { ...details, block: this.#blocks.length - 1, index: 0, duplicate: false };
     }

@@ -193,14 +193,14 @@ const modPolicies = [
 ];
 
 function randomEdit(random: Random, cast: Cast, root: ConfigGroup): ConfigGroup {
-  const places = [
+  const groupPaths = [
     ...[[], ['Orderer'], ['Application'], ['Orderer', 'OrdererMSP']],
     ...[...(root.groups.get('Application')?.groups.keys() ?? [])].map((name) => [
       'Application',
       name,
     ]),
   ];
-  const place = from(random, places);
+  const groupPath = from(random, groupPaths);
   const at = (path: readonly string[], change: Edit): ConfigGroup => edit(root, path, change);
   const newcomer = from(random, cast.newcomers);
   const pick = <T>(items: ReadonlyMap<string, T>): string | undefined =>
@@ -265,22 +265,22 @@ function randomEdit(random: Random, cast: Cast, root: ConfigGroup): ConfigGroup 
     },
     () =>
       at(
-        place,
+        groupPath,
         withPolicy(
           from(random, ['Admins', 'Readers', 'Writers', 'New', 'Bad name']),
           randomPolicy(random, cast),
         ),
       ),
-    () => at(place, (old) => ({ ...old, modPolicy: from(random, modPolicies) })),
+    () => at(groupPath, (old) => ({ ...old, modPolicy: from(random, modPolicies) })),
     () =>
-      at(place, (old) => {
+      at(groupPath, (old) => {
         const key = pick(old.policies);
         const policy = old.policies.get(key ?? '');
         if (key === undefined || policy === undefined) return old;
         return withPolicy(key, { ...policy, modPolicy: from(random, modPolicies) })(old);
       }),
-    () => at(place, (old) => ({ ...old, policies: without(old.policies, pick(old.policies)) })),
-    () => at(place, (old) => ({ ...old, values: without(old.values, pick(old.values)) })),
+    () => at(groupPath, (old) => ({ ...old, policies: without(old.policies, pick(old.policies)) })),
+    () => at(groupPath, (old) => ({ ...old, values: without(old.values, pick(old.values)) })),
     () => at(['Application'], (old) => ({ ...old, groups: without(old.groups, pick(old.groups)) })),
     () => at(['Application'], withGroup(newcomer.mspId || 'Empty', organizationGroup(newcomer))),
     () =>
@@ -290,7 +290,7 @@ function randomEdit(random: Random, cast: Cast, root: ConfigGroup): ConfigGroup 
         from(random, [['Orderer'], []]),
         withGroup(from(random, ['More', 'OrdererMSP']), group({})),
       ),
-    () => at(place, withValue('MSP', value(newcomer.value))),
+    () => at(groupPath, withValue('MSP', value(newcomer.value))),
     () => {
       const peers = [{ host: `peer${Math.floor(random() * 9)}`, port: 7051 }];
       const bytes = values.applicationOrganization.AnchorPeers.write({ peers });
@@ -310,7 +310,7 @@ function randomEdit(random: Random, cast: Cast, root: ConfigGroup): ConfigGroup 
         from(random, [[], ['Orderer'], ['Application']]),
         withValue('Capabilities', capability(from(random, ['V2_0', 'V2_5', 'V1_1', 'V3_0']))),
       ),
-    () => at(place, withValue(from(random, ['Unknown', 'Consortium']), value(Buffer.alloc(0)))),
+    () => at(groupPath, withValue(from(random, ['Unknown', 'Consortium']), value(Buffer.alloc(0)))),
   ];
   return from(random, edits)();
 }

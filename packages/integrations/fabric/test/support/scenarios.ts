@@ -78,8 +78,8 @@ const ed25519Orderer = enroll('OrdererMSP', {
 const usual = { orderers: [orderers], applications: [first], maxMessageCount: 3 };
 
 function startOf(root: ConfigGroup, next = 1): Buffer {
-  const place = { channel: channelId, config: next - 1, next, previous: 'ab'.repeat(32) };
-  return writeStartRecord(place, genesisEnvelope(channelId, root));
+  const position = { channel: channelId, config: next - 1, next, previous: 'ab'.repeat(32) };
+  return writeStartRecord(position, genesisEnvelope(channelId, root));
 }
 const root = channelGroup(usual);
 const usualStart = startOf(root);

@@ -44,8 +44,8 @@ export function assessAsFollower(view: MemberView): ChannelHealth {
   return health.cause === 'NO_LEADER' && !isReplicating ? assessUnobserved(null, own) : health;
 }
 
-function activeLeaderOf({ takesPart, leaderName, peers, standing }: Channel): string | null {
-  return takesPart && peers.isActive(standing.leader, 2) ? leaderName : null;
+function activeLeaderOf({ takesPart, leaderName, peers, statusSummary }: Channel): string | null {
+  return takesPart && peers.isActive(statusSummary.leader, 2) ? leaderName : null;
 }
 
 function assessWithoutLeader(view: MemberView): ChannelHealth {

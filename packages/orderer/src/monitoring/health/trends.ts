@@ -112,8 +112,8 @@ export class LeaderTrends {
   /** The problems of the whole channel. */
   get codes(): ProblemCode[] {
     const codes: ProblemCode[] = [];
-    const { standing, peers } = this.#channel;
-    const isStalled = this.#commits.durationMsAt(standing.applied) >= peers.stallMs;
+    const { statusSummary, peers } = this.#channel;
+    const isStalled = this.#commits.durationMsAt(statusSummary.applied) >= peers.stallMs;
     if (isStalled || this.#damaged.isSustained) codes.push('COMMIT_STALLED');
     if (this.#overload.isSustained) codes.push('OVERLOADED');
     if (this.#invalid.isSustained) codes.push('SUBMISSIONS_REJECTED');

@@ -2,5 +2,5 @@
 
 export { createHostReadings, expiriesOf } from './host-readings.ts';
 export { Metrics } from './metrics.ts';
-export { SharedPage } from './render-throttle.ts';
+export { MetricsRenderThrottle } from './render-throttle.ts';
 export { metricNames, metricTable, metricType } from './table.ts';

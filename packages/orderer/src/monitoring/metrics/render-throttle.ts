@@ -11,7 +11,7 @@ import { setImmediate, setTimeout } from 'node:timers/promises';
 const RENDER_PAUSE_FACTOR = 9;
 const PAGE_PAUSE_MS_MAX = 1_000;
 
-export class SharedPage<Page> {
+export class MetricsRenderThrottle<Page> {
   readonly #render: () => Promise<Page>;
   #next: Promise<Page> | null = null;
   #pause: Promise<unknown> = Promise.resolve();

@@ -151,12 +151,12 @@ export class Outcomes {
    * Replies with the committed position. `leafMark` identifies the content at that position, and
    * different bytes under the same id are a conflict.
    */
-  endWithPlace(waiter: Waiter, place: TransactionLocation, leafMark: LeafMark): void {
+  endWithLocation(waiter: Waiter, location: TransactionLocation, leafMark: LeafMark): void {
     const { id, request, position } = waiter;
-    const { block, index, blockHash, timestampMs } = place;
+    const { block, index, blockHash, timestampMs } = location;
     const duplicate = waiter.isDuplicate && request.isFirstSentAfter(timestampMs);
     if (equalBytes(waiter.leafMark, leafMark)) {
-      request.end(position, id, { place: { block, index, blockHash, timestampMs }, duplicate });
+      request.end(position, id, { location: { block, index, blockHash, timestampMs }, duplicate });
     } else this.reject(waiter, 'ID_CONFLICT');
   }
 }

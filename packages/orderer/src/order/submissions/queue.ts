@@ -13,7 +13,7 @@
  * and an atomic batch is always one run.
  */
 import { Lanes } from '@cairn/transport';
-import { IdTable, NO_PLACE, POSITION_LIMIT } from '../../blocks/id-table.ts';
+import { IdTable, NO_LOCATION, POSITION_LIMIT } from '../../blocks/id-table.ts';
 import { assert } from '../../errors.ts';
 import type { QueueLimits } from '../../state/orderer-services.ts';
 import { type BlockCapacity, countToCut } from './batcher.ts';
@@ -37,7 +37,7 @@ type OpenRun = { -readonly [Key in keyof Run]: Run[Key] };
 
 export class SubmissionQueue {
   readonly limits: QueueLimits;
-  readonly #places: IdTable;
+  readonly #locations: IdTable;
   readonly #requests = new Map<number, SubmitRequest>();
   readonly #lanes = new Lanes(
     () => new UserLane(),
@@ -50,9 +50,9 @@ export class SubmissionQueue {
   /** `seed` is the secret hash seed (see `IdTable`). */
   constructor(limits: QueueLimits, seed: number) {
     this.limits = limits;
-    this.#places = new IdTable(seed, (place) => {
-      const position = place % POSITION_LIMIT;
-      const request = this.#requests.get((place - position) / POSITION_LIMIT)!;
+    this.#locations = new IdTable(seed, (location) => {
+      const position = location % POSITION_LIMIT;
+      const request = this.#requests.get((location - position) / POSITION_LIMIT)!;
       const start = request.idStartOf(position);
       return request.bytes.subarray(start, start + request.idLengthOf(position));
     });
@@ -76,10 +76,10 @@ export class SubmissionQueue {
 
   /** Finds the queued transaction whose id is at [start, start + length) in `bytes`. */
   find(bytes: Uint8Array, start: number, length: number): TransactionRef | null {
-    const place = this.#places.find(bytes, start, length);
-    if (place === NO_PLACE) return null;
-    const position = place % POSITION_LIMIT;
-    return { request: this.#requests.get((place - position) / POSITION_LIMIT)!, position };
+    const location = this.#locations.find(bytes, start, length);
+    if (location === NO_LOCATION) return null;
+    const position = location % POSITION_LIMIT;
+    return { request: this.#requests.get((location - position) / POSITION_LIMIT)!, position };
   }
 
   /** Returns true if the queue has room, or if `user` would stay within an equal share. */
@@ -123,9 +123,9 @@ export class SubmissionQueue {
       this.#requests.set(request.number, request);
     }
     request.queued += 1;
-    const place = request.number * POSITION_LIMIT + position;
+    const location = request.number * POSITION_LIMIT + position;
     const length = request.idLengthOf(position);
-    this.#places.set(request.bytes, request.idStartOf(position), length, place);
+    this.#locations.set(request.bytes, request.idStartOf(position), length, location);
     this.#bytes += request.sizeOf(position);
     this.#count += 1;
   }
@@ -134,9 +134,9 @@ export class SubmissionQueue {
     assert(isWhole(run), 'an atomic batch must leave the queue as a whole');
     const { request, from, to } = run;
     for (let position = from; position < to; position++) {
-      const place = request.number * POSITION_LIMIT + position;
+      const location = request.number * POSITION_LIMIT + position;
       const length = request.idLengthOf(position);
-      this.#places.delete(request.bytes, request.idStartOf(position), length, place);
+      this.#locations.delete(request.bytes, request.idStartOf(position), length, location);
       this.#bytes -= request.sizeOf(position);
     }
     this.#count -= to - from;

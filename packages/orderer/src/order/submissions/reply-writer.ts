@@ -22,7 +22,7 @@ export interface EncodedRejection {
 
 /** A transaction's position in the chain, or the reason why it was rejected. */
 export type SubmissionResult =
-  | { readonly place: TransactionLocation; readonly duplicate: boolean }
+  | { readonly location: TransactionLocation; readonly duplicate: boolean }
   | { readonly rejected: EncodedRejection };
 
 /** Consecutive transactions of a request that have the same outcome, starting at position `at`. */
@@ -33,7 +33,7 @@ export interface Part {
    * For committed transactions, this holds the position of the first transaction. The others follow
    * it in the block.
    */
-  readonly verdict: SubmissionResult;
+  readonly result: SubmissionResult;
   /** Returns a transaction's id, or undefined if its bytes contain no valid id. */
   readonly idAt: (offset: number) => string | undefined;
 }
@@ -58,10 +58,10 @@ export function linesOf(
 ): string {
   const names = `"channel":"${channel}","channelId":"${channelId}"`;
   const lines: string[] = [];
-  for (const { count, verdict, idAt } of parts) {
-    const status = 'rejected' in verdict ? verdict.rejected.status : 200;
+  for (const { count, result: submissionResult, idAt } of parts) {
+    const status = 'rejected' in submissionResult ? submissionResult.rejected.status : 200;
     for (let offset = 0; offset < count; offset++) {
-      const result = resultText(verdict, offset, isDated);
+      const result = resultText(submissionResult, offset, isDated);
       lines.push(`{"status":${status},${names}${idText(idAt(offset))},${result}}`);
     }
   }
@@ -71,11 +71,11 @@ export function linesOf(
 const idText = (id: string | undefined): string =>
   id === undefined ? '' : `,"id":${JSON.stringify(id)}`;
 
-function resultText(verdict: SubmissionResult, offset: number, isDated: boolean): string {
-  if ('rejected' in verdict) return `"error":${verdict.rejected.error}`;
-  const { block, index, blockHash, timestampMs } = verdict.place;
+function resultText(submissionResult: SubmissionResult, offset: number, isDated: boolean): string {
+  if ('rejected' in submissionResult) return `"error":${submissionResult.rejected.error}`;
+  const { block, index, blockHash, timestampMs } = submissionResult.location;
   const time = isDated && timestampMs !== 0 ? `,"timestampMs":${timestampMs}` : '';
-  return `"block":${block},"index":${index + offset},"blockHash":"${blockHash}"${time},"duplicate":${verdict.duplicate}`;
+  return `"block":${block},"index":${index + offset},"blockHash":"${blockHash}"${time},"duplicate":${submissionResult.duplicate}`;
 }
 
 /** Returns a serialized `RangesReply`. */
@@ -96,21 +96,22 @@ export function rangesOf({ channel, channelId }: ChannelIdentity, parts: readonl
  * Returns whether `next` extends the range of `count` transactions that starts with the first
  * argument.
  */
-function extendsRange({ verdict: before, idAt }: Part, count: number, next: Part): boolean {
-  const { verdict } = next;
-  if ('rejected' in verdict) {
+function extendsRange({ result: before, idAt }: Part, count: number, next: Part): boolean {
+  const { result: submissionResult } = next;
+  if ('rejected' in submissionResult) {
     const isNamed = (idAt(0) === undefined) === (next.idAt(0) === undefined);
-    return 'rejected' in before && before.rejected === verdict.rejected && isNamed;
+    return 'rejected' in before && before.rejected === submissionResult.rejected && isNamed;
   }
   return (
-    'place' in before &&
-    before.duplicate === verdict.duplicate &&
-    before.place.block === verdict.place.block &&
-    before.place.index + count === verdict.place.index
+    'location' in before &&
+    before.duplicate === submissionResult.duplicate &&
+    before.location.block === submissionResult.location.block &&
+    before.location.index + count === submissionResult.location.index
   );
 }
 
-function rangeOf({ verdict, idAt }: Part, count: number): string {
-  const status = 'rejected' in verdict ? `,"status":${verdict.rejected.status}` : '';
-  return `{"count":${count}${idText(idAt(0))}${status},${resultText(verdict, 0, true)}}`;
+function rangeOf({ result: submissionResult, idAt }: Part, count: number): string {
+  const status =
+    'rejected' in submissionResult ? `,"status":${submissionResult.rejected.status}` : '';
+  return `{"count":${count}${idText(idAt(0))}${status},${resultText(submissionResult, 0, true)}}`;
 }

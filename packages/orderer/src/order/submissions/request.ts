@@ -271,27 +271,27 @@ export class SubmitRequest {
   }
 
   /** Settles one transaction. `id` is undefined if its bytes contain no valid id. */
-  end(position: number, id: string | undefined, verdict: SubmissionResult): void {
+  end(position: number, id: string | undefined, result: SubmissionResult): void {
     if (this.#states[position] === ENDED) return;
     const count = this.countSettledWith(position);
     if (this.isOpen(position)) this.#openCount -= count;
     this.#states.fill(ENDED, position, position + count);
-    this.#settle({ at: position, count, verdict, idAt: () => id });
+    this.#settle({ at: position, count, result, idAt: () => id });
   }
 
   /**
    * Settles transactions [from, to), which were proposed together and committed starting at
-   * `place`.
+   * `location`.
    */
-  endCommitted(from: number, to: number, place: TransactionLocation, duplicate = false): void {
+  endCommitted(from: number, to: number, location: TransactionLocation, duplicate = false): void {
     for (let at = from; at < to; at++) {
       assert(this.#states[at] === OPEN, 'a transaction must be open when its proposal commits');
     }
     this.#states.fill(ENDED, from, to);
     this.#openCount -= to - from;
-    const verdict = { place, duplicate };
+    const result = { location, duplicate };
     const idAt = (offset: number) => this.idOf(from + offset);
-    this.#settle({ at: from, count: to - from, verdict, idAt });
+    this.#settle({ at: from, count: to - from, result, idAt });
   }
 
   #settle(part: Part): void {

@@ -264,7 +264,7 @@ export class Submissions {
     const leafMark = leafMarkOf(this.#channel.crypto, request.bytes, start, end);
     const at = found.kind === 'tail' ? found.at : null;
     const waiter: Waiter = { ...transaction, leafMark, isDuplicate: true, at };
-    if (found.kind === 'committed') this.outcomes.endWithPlace(waiter, found, found.leafMark);
+    if (found.kind === 'committed') this.outcomes.endWithLocation(waiter, found, found.leafMark);
     else if (this.#waiters.tryReserve(request.user)) this.#waiters.add(waiter);
     else {
       request.hasOverflowed = true;

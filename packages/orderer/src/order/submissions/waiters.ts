@@ -95,7 +95,7 @@ export class Waiters {
       this.#byId.delete(id);
       for (const waiter of waiters.filter(isOpen)) {
         const leafMark = leafMarkIn(crypto, block!, position);
-        outcomes.endWithPlace(waiter, locationIn(block!, position), leafMark);
+        outcomes.endWithLocation(waiter, locationIn(block!, position), leafMark);
         settled(waiter.request, nowMs);
       }
     }
@@ -116,7 +116,7 @@ export class Waiters {
       outcomes.reject(waiter, 'NOT_LEADER', { message });
     } else if (found.kind === 'queued') waiter.at = null;
     else if (found.kind === 'tail') waiter.at = found.at;
-    else if (found.kind === 'committed') outcomes.endWithPlace(waiter, found, found.leafMark);
+    else if (found.kind === 'committed') outcomes.endWithLocation(waiter, found, found.leafMark);
     else outcomes.reject(waiter, 'OUTCOME_UNKNOWN');
   }
 

@@ -145,10 +145,10 @@ describe('a block that all orderers have pruned', () => {
     cut();
     const { name } = cluster.leader()!;
     const { fetcher } = cluster.channelOf(name);
-    const places = Array.from({ length: 20 }, (_, at) => 1 + at * 10);
-    const read = places.map(() => 0);
+    const positions = Array.from({ length: 20 }, (_, at) => 1 + at * 10);
+    const read = positions.map(() => 0);
     const next = (at: number): void => {
-      const number = places[at]! + read[at]!;
+      const number = positions[at]! + read[at]!;
       if (number >= 250) return;
       fetcher.fetch(number, (isFound) => {
         expect([isFound, fetcher.find(number)]).toEqual([true, blocks[number]]);
@@ -156,13 +156,13 @@ describe('a block that all orderers have pruned', () => {
         cluster.world.after(1, () => next(at));
       });
     };
-    for (const at of places.keys()) next(at);
+    for (const at of positions.keys()) next(at);
     cluster.world.runFor(2_000);
-    expect(read).toEqual(places.map((from) => 250 - from));
+    expect(read).toEqual(positions.map((from) => 250 - from));
     const fetched = cluster.archive.reads.reduce((sum, { from, to }) => sum + to - from, 0);
     const bytesFrom = (from: number) =>
       blocks.slice(from, 250).reduce((sum, { length }) => sum + length, 0);
-    const needed = places.reduce((sum, from) => sum + bytesFrom(from), 0);
+    const needed = positions.reduce((sum, from) => sum + bytesFrom(from), 0);
     expect(fetched).toBeLessThan(1.5 * needed);
   });
 
@@ -173,8 +173,8 @@ describe('a block that all orderers have pruned', () => {
     const again = cluster.call(submit, '100', { 'Nats-Msg-Id': 'id-100' }).json;
     expect(again).toMatchObject({ status: 200, block: first.block, blockHash: first.blockHash });
     expect(again.duplicate).toBe(true);
-    const place = cluster.call(subjects.transaction(CHANNEL), 'id-100').json;
-    expect(place).toMatchObject({ state: 'committed', block: first.block });
+    const position = cluster.call(subjects.transaction(CHANNEL), 'id-100').json;
+    expect(position).toMatchObject({ state: 'committed', block: first.block });
     expect(cluster.archive.reads).toEqual([]);
   });
 });

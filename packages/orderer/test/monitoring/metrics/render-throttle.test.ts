@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
-import { SharedPage } from '../../../src/monitoring/metrics/render-throttle.ts';
+import { MetricsRenderThrottle } from '../../../src/monitoring/metrics/render-throttle.ts';
 
 test('concurrent scrapes share one metrics page, and the next page is delayed by nine times the render time', async () => {
   let made = 0;
-  const page = new SharedPage(async () => {
+  const page = new MetricsRenderThrottle(async () => {
     const endsAtMs = performance.now() + 20;
     while (performance.now() < endsAtMs);
     made += 1;
@@ -18,7 +18,7 @@ test('concurrent scrapes share one metrics page, and the next page is delayed by
 
 test('a page that fails to render does not prevent the next one', async () => {
   let made = 0;
-  const page = new SharedPage(async () => {
+  const page = new MetricsRenderThrottle(async () => {
     made += 1;
     if (made === 1) throw new Error('no page');
     return 'page';

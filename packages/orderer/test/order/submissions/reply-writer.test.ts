@@ -15,12 +15,12 @@ const timestampMs = 1_766_530_800_000;
 test('no reply exceeds the space reserved for it in a message', () => {
   const longest = { channel: `c${'x'.repeat(62)}`, channelId: 'ab'.repeat(32) };
   const idAt = () => '"'.repeat(64);
-  const place = { block: Number.MAX_SAFE_INTEGER, index: 4_999, blockHash, timestampMs };
+  const location = { block: Number.MAX_SAFE_INTEGER, index: 4_999, blockHash, timestampMs };
   const rejections = errorCodes.map((code) => encodeRejection(code, { leader: longest.channel }));
-  const verdicts = [{ place, duplicate: false }, ...rejections.map((rejected) => ({ rejected }))];
+  const results = [{ location, duplicate: false }, ...rejections.map((rejected) => ({ rejected }))];
   const frame = rangesOf(longest, []).length;
-  for (const verdict of verdicts) {
-    const parts = [{ at: 0, count: 1, verdict, idAt }];
+  for (const result of results) {
+    const parts = [{ at: 0, count: 1, result, idAt }];
     expect(linesOf(longest, parts).length).toBeLessThan(RESULT_BYTES_MAX.line - 200);
     expect(rangesOf(longest, parts).length - frame).toBeLessThan(RESULT_BYTES_MAX.range);
   }
@@ -37,12 +37,12 @@ const parts = fc
   .array(
     fc.record({
       ids: fc.array(id, { minLength: 1, maxLength: 3 }),
-      verdict: fc.oneof(
+      result: fc.oneof(
         fc.constantFrom(...rejections).map((rejected) => ({ rejected })),
         fc
           .record({ block: fc.nat(1), index: fc.nat(4), duplicate: fc.boolean() })
           .map(({ block, index, duplicate }) => ({
-            place: { block, index, blockHash, timestampMs: block * timestampMs },
+            location: { block, index, blockHash, timestampMs: block * timestampMs },
             duplicate,
           })),
       ),
@@ -51,8 +51,8 @@ const parts = fc
   )
   .map((runs) => {
     let at = 0;
-    return runs.map(({ ids, verdict }): Part => {
-      const part = { at, count: ids.length, verdict, idAt: (offset: number) => ids[offset] };
+    return runs.map(({ ids, result }): Part => {
+      const part = { at, count: ids.length, result, idAt: (offset: number) => ids[offset] };
       at += ids.length;
       return part;
     });
@@ -60,11 +60,11 @@ const parts = fc
 
 test('the timestamp of a block is included if it is known', () => {
   const receiptAt = (knownMs: number) => {
-    const place = { block: 7, index: 0, blockHash, timestampMs: knownMs };
+    const location = { block: 7, index: 0, blockHash, timestampMs: knownMs };
     const part = {
       at: 0,
       count: 1,
-      verdict: { place, duplicate: false },
+      result: { location, duplicate: false },
       idAt: () => 'payment-17',
     };
     return JSON.parse(linesOf(identity, [part]));
@@ -84,8 +84,8 @@ test('a reply in range format is equivalent to one in line format, for any ids',
       for (const { count, id: firstId, index, ...rest } of ranges) {
         for (let offset = 0; offset < count; offset++) {
           const line = lines[from + offset];
-          const place = index === undefined ? {} : { index: index + offset };
-          expect(line).toEqual({ ...names, ...rest, ...place, id: line.id });
+          const location = index === undefined ? {} : { index: index + offset };
+          expect(line).toEqual({ ...names, ...rest, ...location, id: line.id });
         }
         expect(lines[from].id).toBe(firstId);
         from += count;

@@ -139,8 +139,8 @@ test('the parts of a request get one reply, in transaction order', () => {
   for (const part of [...parts].reverse()) {
     expect(outcomes).toEqual([]);
     for (let position = 0; position < part.count; position++) {
-      const place = { block: part.count, index: position, blockHash: 'ab', timestampMs: 0 };
-      part.end(position, part.idOf(position), { place, duplicate: false });
+      const location = { block: part.count, index: position, blockHash: 'ab', timestampMs: 0 };
+      part.end(position, part.idOf(position), { location, duplicate: false });
     }
   }
   expect(outcomes).toHaveLength(1);

@@ -48,7 +48,7 @@ export const policyOptions = {
   ...connectionOptions,
 };
 
-export function savedFileResult({ terminal }: Session, file: string, review: Review): Result {
+export function describeSavedChange({ terminal }: Session, file: string, review: Review): Result {
   const next = `  to sign it    ${typedCommand(terminal, `cairn channel config sign -f ${file}`)}
   to apply it   ${typedCommand(terminal, `cairn channel config apply -f ${file}`)}`;
   return {
@@ -64,7 +64,7 @@ export function savedChangeResult(session: CommandSession, sent: SentChange): Re
   if (unwritten !== undefined) session.terminal.note(warningLine(`${unwritten} was not written.`));
   if (saved === undefined) return null;
   const review = reviewChange(session.clusterDir, before.config, settings, saved.approvals);
-  return savedFileResult(session, saved.file, review);
+  return describeSavedChange(session, saved.file, review);
 }
 
 /** Lists what remains to be done after a change, or what a dry run did not check. */

@@ -40,7 +40,7 @@ import type { ConnectedSession } from '../../../framework/connection.ts';
 import { type ConnectionInput, withAdministration } from '../../../framework/connection.ts';
 import { showChannelState } from '../../../show-state.ts';
 import { tick } from '../../../terminal/present.ts';
-import { changeNotes, savedChangeResult, savedFileResult } from './change.ts';
+import { changeNotes, describeSavedChange, savedChangeResult } from './change.ts';
 import { indentLines, type Review, reviewChange } from './review.ts';
 
 export interface ChannelInput extends ConnectionInput, ChangeInput {
@@ -92,9 +92,9 @@ export function showConfig(input: ChannelInput, session: CommandSession): Promis
 function changeResult({ dryRun }: ChannelInput, sent: SentChange): Result {
   const { before, settings: after, receipt, isUnchanged, isUnsigned, warnings } = sent;
   const differences = isUnchanged ? [] : differencesOf(before.config, after);
-  const verdict = isUnsigned ? 'is valid' : 'would be accepted';
+  const conclusion = isUnsigned ? 'is valid' : 'would be accepted';
   const took = receipt?.duplicate ? 'already took' : 'took';
-  const done = receipt === null ? verdict : `${took} effect in block ${receipt.block}`;
+  const done = receipt === null ? conclusion : `${took} effect in block ${receipt.block}`;
   const text = isUnchanged
     ? `${tick} ${after.channel} already has these settings, so nothing was changed.`
     : [...indentLines(differences), `${tick} The change to ${after.channel} ${done}.`];
@@ -244,7 +244,7 @@ export async function editConfig(input: ChannelInput, session: CommandSession): 
             change.settings,
             approvals,
           );
-          return savedFileResult(session, input.out, review);
+          return describeSavedChange(session, input.out, review);
         }
         return await apply(change, open).catch((error: unknown) => {
           if (!isNotApproved(error)) throw error;

@@ -31,8 +31,8 @@ async function remove(removal: Removal): Promise<Result> {
   const { loss } = plan;
   if (plan.step === 'none') return resultOf(removal, 'is removed');
   if (out !== undefined && plan.step !== 'commit') {
-    const standing = plan.step === 'cancel' ? 'has not started' : 'accepts no more changes';
-    throw usageError(`${channel} ${standing}, so there is no change to write. Omit --out.`);
+    const reason = plan.step === 'cancel' ? 'has not started' : 'accepts no more changes';
+    throw usageError(`${channel} ${reason}, so there is no change to write. Omit --out.`);
   }
   const keepsBlocks = out !== undefined || (plan.step === 'delete' && input.detach);
   if (loss !== null && !keepsBlocks) {
