@@ -42,7 +42,7 @@ RUN npm ci --omit=dev --ignore-scripts --no-audit --no-fund --workspace @cairn/c
 
 FROM manifests AS build
 RUN npm ci --ignore-scripts --no-audit --no-fund --workspace @cairn/cli --workspace @cairn/console --include-workspace-root
-COPY deploy/local/compile.js deploy/local/
+COPY tools/build/compile.js tools/build/
 COPY packages packages
 RUN node_modules/.bin/turbo run build --filter=@cairn/cli \
     && rm -r packages/*/src packages/integrations/*/src \

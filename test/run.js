@@ -17,8 +17,8 @@ import { spawn, spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { delimiter, join, relative } from 'node:path';
 import { parseArgs } from 'node:util';
-import { checkout, checkTypes } from '../deploy/local/build.js';
-import { exitOnUsageError, printHelp } from '../deploy/local/help.js';
+import { checkout, checkTypes } from '../tools/build/build.js';
+import { exitOnUsageError, printHelp } from '../tools/build/help.js';
 import { baseEnvironment } from './runner/base-programs.js';
 import { countFailures, hasFailed, keepEvidence, readResults, testsIn } from './runner/report.js';
 import { findMissingTools, mayInstall } from './runner/tools.js';
@@ -175,7 +175,7 @@ function endWithNpm() {
 
 const { positionals, values } = parseWords();
 endWithNpm();
-step('Building', process.execPath, [join('deploy', 'local', 'build.js')]);
+step('Building', process.execPath, [join('tools', 'build', 'build.js')]);
 // Several long tests need these declaration files, and must not write them at the same time.
 if (isLong) checkTypes('packages/testing', 'grafana');
 say('\n── Set-up');

@@ -47,6 +47,7 @@ test('npm start explains what to install if the compiler is missing, for example
   const copy = mkdtempSync(join(tmpdir(), 'cairn-production-'));
   try {
     cpSync(join(checkout, 'deploy', 'local'), join(copy, 'deploy', 'local'), { recursive: true });
+    cpSync(join(checkout, 'tools', 'build'), join(copy, 'tools', 'build'), { recursive: true });
     cpSync(join(checkout, 'packages', 'cli', 'bin'), join(copy, 'packages', 'cli', 'bin'), {
       recursive: true,
     });

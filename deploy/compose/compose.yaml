@@ -20,7 +20,7 @@
 # that would detach existing volumes. For a new deployment, set COMPOSE_PROJECT_NAME in `.env`.
 #
 # Images are pinned to exact versions, whose end-of-support dates are in
-# deploy/release/supported.json. To pin an image by digest, append the digest that `docker buildx
+# tools/release/supported.json. To pin an image by digest, append the digest that `docker buildx
 # imagetools inspect` prints.
 
 x-hardened: &hardened

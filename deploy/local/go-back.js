@@ -9,7 +9,7 @@
  */
 import { parseArgs } from 'node:util';
 import { returnToFirstRelease } from '@cairn/store';
-import { exitOnUsageError, printHelp } from './help.js';
+import { exitOnUsageError, printHelp } from '../../tools/build/help.js';
 
 if (process.argv.includes('--help')) printHelp('deploy/local/go-back.js');
 try {

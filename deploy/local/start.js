@@ -8,9 +8,9 @@
  * The other options are those of `cairn up` in docs/reference/cli.md.
  */
 // This file is plain JavaScript, because it runs before the build.
-import './require-posix.js';
-import { build } from './build.js';
-import { printHelp } from './help.js';
+import '../../tools/build/require-posix.js';
+import { build } from '../../tools/build/build.js';
+import { printHelp } from '../../tools/build/help.js';
 
 if (process.argv.includes('--help')) printHelp('deploy/local/start.js');
 

@@ -18,7 +18,7 @@ if (!hasChromium)
 function installPacked(project: string): void {
   const modules = join(project, 'node_modules');
   mkdirSync(join(modules, '@cairn', 'client'), { recursive: true });
-  const pack = join(checkout, 'deploy', 'release', 'pack.js');
+  const pack = join(checkout, 'tools', 'release', 'pack.js');
   const words = [pack, '--built', '--to', project];
   const [tarball = ''] = execFileSync(process.execPath, words, { encoding: 'utf8' }).split('\n');
   const target = ['-C', join(modules, '@cairn', 'client'), '--strip-components=1'];

@@ -28,8 +28,8 @@ test.each(['start', 'watch', 'chaos'])('npm run %s exits with npm', async (name)
   mkdirSync(join(folder.path, dirname(place)), { recursive: true });
   writeFileSync(join(folder.path, place), RECORD);
   cpSync(
-    join(checkout, 'deploy/local/require-posix.js'),
-    join(folder.path, 'deploy/local/require-posix.js'),
+    join(checkout, 'tools/build/require-posix.js'),
+    join(folder.path, 'tools/build/require-posix.js'),
   );
   writeFileSync(join(folder.path, 'package.json'), JSON.stringify({ scripts }));
   const npm = spawn('npm', ['run', name], { cwd: folder.path, stdio: 'ignore' });
@@ -50,7 +50,7 @@ test.each(['start', 'watch'])('npm run %s prints its help without a build', (nam
 });
 
 test('on Windows, each script that needs a POSIX shell stops immediately with a one-sentence error', () => {
-  const guard = 'deploy/local/require-posix.js';
+  const guard = 'tools/build/require-posix.js';
   const needShell = Object.values<string>(scripts).filter((script) => /\bexec /.test(script));
   expect(needShell).toContain(scripts.start);
   expect(needShell.filter((script) => !script.startsWith(`node ${guard} && `))).toEqual([]);

@@ -54,7 +54,7 @@ beforeAll(async () => {
   project = join(directory.path, 'project');
   mkdirSync(project);
   writeFileSync(join(project, 'package.json'), '{ "type": "module" }');
-  const packing = [join(checkout, 'deploy', 'release', 'pack.js'), '--built', '--to', '..'];
+  const packing = [join(checkout, 'tools', 'release', 'pack.js'), '--built', '--to', '..'];
   const tarballs = done(process.execPath, ...packing).match(/^.+\.tgz$/gm)!;
   hasOldCompiler = run('npm', ...install, ...tarballs, ...oldCompiler).status === 0;
   if (!hasOldCompiler) done('npm', ...install, ...tarballs);

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { checkout } from '../docs/checkout.ts';
 
-const folder = join(checkout, 'deploy', 'release');
+const folder = join(checkout, 'tools', 'release');
 const table = JSON.parse(readFileSync(join(folder, 'supported.json'), 'utf8')) as {
   readonly checked: string;
   readonly programs: readonly {

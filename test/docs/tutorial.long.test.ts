@@ -28,7 +28,7 @@ beforeAll(async () => {
   directory = makeGuardedDirectory('cairn-tutorial-', { hasDetached: true });
   project = join(directory.path, 'wallet');
   mkdirSync(project);
-  await shell(`node '${join(checkout, 'deploy/release/pack.js')}' --built --to .`);
+  await shell(`node '${join(checkout, 'tools/release/pack.js')}' --built --to .`);
   // A reader stays in one terminal, so an exported variable also applies to the later steps.
   let exported = '';
   for (const [, language, text = ''] of fencesIn('docs/tutorial.md')) {

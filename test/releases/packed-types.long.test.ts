@@ -68,7 +68,7 @@ let directory: GuardedDirectory;
 
 beforeAll(() => {
   directory = makeGuardedDirectory('cairn-types-');
-  const pack = [join(checkout, 'deploy/release/pack.js'), '--built', '--to', directory.path];
+  const pack = [join(checkout, 'tools/release/pack.js'), '--built', '--to', directory.path];
   const tarballs = execFileSync(process.execPath, pack, { encoding: 'utf8' }).split('\n');
   const modules = join(directory.path, 'node_modules');
   for (const name of ['client', 'testing']) {

@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { checkout } from '../../deploy/local/build.js';
+import { checkout } from '../../tools/build/build.js';
 
 export const mayInstall = process.argv.includes('--install') || process.env.CI === 'true';
 

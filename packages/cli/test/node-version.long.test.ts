@@ -17,7 +17,7 @@ function runAs18(path: string): { readonly status: number | null; readonly stder
 const engines = JSON.parse(readFileSync(pathOf('packages/client/package.json'), 'utf8')).engines;
 const sentence = `needs Node.js ${engines.node.replace('>=', '')} or newer; this is 18.20.8.`;
 
-test.each(['packages/cli/bin/cairn.js', 'deploy/local/start.js', 'deploy/local/build.js'])(
+test.each(['packages/cli/bin/cairn.js', 'deploy/local/start.js', 'tools/build/build.js'])(
   '%s reports the required Node.js version',
   (path) => {
     expect(runAs18(path)).toMatchObject({ status: 1, stderr: `cairn: ${sentence}\n` });

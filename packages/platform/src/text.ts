@@ -1,6 +1,6 @@
 /**
  * Decodes text that users provide: settings, keys, lists and lines. All such text must be read
- * through this module, which `tools/rules/text-readers.grit` enforces.
+ * through this module, which `tools/check/rules/text-readers.grit` enforces.
  *
  * UTF-8 and UTF-16 are accepted, with or without a byte order mark, as saved by editors,
  * spreadsheets and Windows PowerShell. Any other encoding is rejected with the line and byte

@@ -27,7 +27,7 @@ async function installPackage(directory: string): Promise<string> {
   );
   const run = (command: string, ...words: string[]) =>
     promisify(execFile)(command, words, { cwd: directory, env });
-  const pack = join(checkout, 'deploy', 'release', 'pack.js');
+  const pack = join(checkout, 'tools', 'release', 'pack.js');
   const { stdout } = await run(process.execPath, pack, '--built', '--to', '.');
   const [tarball] = /^.*cairn-cli-[^/]*\.tgz$/m.exec(stdout)!;
   const prefix = join(directory, 'prefix');

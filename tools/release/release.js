@@ -15,8 +15,8 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { build, checkout, packageFolders } from '../local/build.js';
-import { exitOnUsageError, printHelp } from '../local/help.js';
+import { build, checkout, packageFolders } from '../build/build.js';
+import { exitOnUsageError, printHelp } from '../build/help.js';
 import { unsupported } from './supported.js';
 
 function stop(sentence) {
@@ -81,7 +81,7 @@ function release(version) {
   process.stdout.write(`v${version} is committed and tagged. Push it: git push --follow-tags\n`);
 }
 
-if (process.argv.includes('--help')) printHelp('deploy/release/release.js');
+if (process.argv.includes('--help')) printHelp('tools/release/release.js');
 try {
   const { positionals } = parseArgs({ allowPositionals: true });
   release(positionals[0] ?? '');

@@ -92,7 +92,7 @@ export function checkTypes(...packages) {
 }
 
 if (isMain(import.meta.url)) {
-  if (process.argv.includes('--help')) printHelp('deploy/local/build.js');
+  if (process.argv.includes('--help')) printHelp('tools/build/build.js');
   try {
     build(...parseArgs({ allowPositionals: true }).positionals);
   } catch (error) {

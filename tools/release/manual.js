@@ -1,7 +1,7 @@
 /** Selects the pages of the manual that a package includes, so that its links work once installed. */
 import { readFileSync } from 'node:fs';
 import { join, posix } from 'node:path';
-import { checkout } from '../local/build.js';
+import { checkout } from '../build/build.js';
 
 /** Matches a relative link or image, and captures its text, path and fragment. */
 const LINK = /!?\[([^\]]*)\]\((?![a-z]+:|#)([^)#\s]+)(#[^)\s]*)?\)/g;

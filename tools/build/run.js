@@ -1,7 +1,7 @@
 /**
  * Builds the packages and runs a TypeScript script, on behalf of `npm run NAME`.
  *
- *   node deploy/local/run.js test/chaos/main.ts --seconds 20
+ *   node tools/build/run.js test/chaos/main.ts --seconds 20
  *
  * With `--help`, it only prints the script's header comment.
  */

@@ -2,10 +2,10 @@
  * Checks that the software pinned by the deployments still receives security fixes. `npm run
  * release` fails if it does not. Tests never use the current date, so an old checkout still passes.
  *
- *   node deploy/release/supported.js                       check for today
- *   node deploy/release/supported.js --today 2027-08-01    check for another date
+ *   node tools/release/supported.js                       check for today
+ *   node tools/release/supported.js --today 2027-08-01    check for another date
  *
- * The dates are in deploy/release/supported.json. To update an entry, consult its source, and set
+ * The dates are in tools/release/supported.json. To update an entry, consult its source, and set
  * the new version in all of its pins.
  */
 import { readFileSync } from 'node:fs';
@@ -25,7 +25,7 @@ export function unsupported(today) {
     .map(
       ({ name, version, until, source, pins }) =>
         `${name} ${version} has had no security fixes since ${until} (${source}). Write a newer version into ` +
-        `deploy/release/supported.json and ${pins.map(({ file }) => file).join(', ')}.`,
+        `tools/release/supported.json and ${pins.map(({ file }) => file).join(', ')}.`,
     );
 }
 

@@ -8,7 +8,7 @@
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { isAbsolute, join, posix, relative, sep } from 'node:path';
-import { checkout, packageFolders } from '../local/build.js';
+import { checkout, packageFolders } from '../build/build.js';
 
 const folders = packageFolders();
 

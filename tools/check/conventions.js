@@ -4,9 +4,9 @@
  */
 import { readFileSync } from 'node:fs';
 import { posix } from 'node:path';
-import { listFiles } from '../test/dist/docs/checkout.js';
+import { listFiles } from '../../test/dist/docs/checkout.js';
 
-const read = (path) => readFileSync(new URL(`../${path}`, import.meta.url), 'utf8');
+const read = (path) => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8');
 
 /**
  * The layers within a package, from the entry points down to the shared code. A file may import
@@ -115,7 +115,7 @@ function* findViolations(path, text) {
 }
 
 const texts = listFiles().filter((path) => /\.(tsx?|js|jsonc?|md|ya?ml|txt)$|\/run$/.test(path));
-for (const path of texts.filter((each) => each !== 'tools/conventions.js')) {
+for (const path of texts.filter((each) => each !== 'tools/check/conventions.js')) {
   for (const message of findViolations(path, read(path))) {
     process.stderr.write(`${path}: ${message}\n`);
     process.exitCode = 1;

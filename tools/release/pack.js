@@ -17,8 +17,8 @@ import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { build, checkout, checkTypes, isMain, npmCommand } from '../local/build.js';
-import { exitOnUsageError, printHelp } from '../local/help.js';
+import { build, checkout, checkTypes, isMain, npmCommand } from '../build/build.js';
+import { exitOnUsageError, printHelp } from '../build/help.js';
 import {
   buildClient,
   buildTestLedger,
@@ -200,7 +200,7 @@ async function packAll(directory) {
 }
 
 if (isMain(import.meta.url)) {
-  if (process.argv.includes('--help')) printHelp('deploy/release/pack.js');
+  if (process.argv.includes('--help')) printHelp('tools/release/pack.js');
   try {
     const options = { to: { type: 'string', default: 'release' }, built: { type: 'boolean' } };
     const { values } = parseArgs({ options });

@@ -10,8 +10,8 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
 import { isAbsolute, join, relative } from 'node:path';
 import { parseArgs } from 'node:util';
-import { build, checkout, checkTypes, npmCommand } from '../local/build.js';
-import { exitOnUsageError, printHelp } from '../local/help.js';
+import { build, checkout, checkTypes, npmCommand } from '../build/build.js';
+import { exitOnUsageError, printHelp } from '../build/help.js';
 import { buildClient } from './libraries.js';
 
 /** Returns true if npm was invoked outside this checkout, according to INIT_CWD. */
@@ -33,7 +33,7 @@ function installDependencies() {
   if (status !== 0) process.exit(status ?? 1);
 }
 
-if (process.argv.includes('--help')) printHelp('deploy/release/prepare.js');
+if (process.argv.includes('--help')) printHelp('tools/release/prepare.js');
 try {
   parseArgs({ options: {} });
 } catch (error) {
