@@ -66,6 +66,7 @@ export interface Dashboard {
 
 export const dashboardsFolder = join(checkout, 'grafana', 'dashboards');
 export const prometheusFolder = join(checkout, 'deploy', 'prometheus');
+export const ruleTestsFolder = join(checkout, 'test', 'watch', 'rule-tests');
 
 /** The dashboards that have queries. */
 export const dashboards: readonly Dashboard[] = readdirSync(dashboardsFolder)

@@ -1,8 +1,7 @@
 /** Validates the configuration and the rules with promtool, and runs the rules' unit tests. */
 import { readdirSync } from 'node:fs';
-import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { prometheusFolder, ruleFiles } from './dashboard-files.ts';
+import { prometheusFolder, ruleFiles, ruleTestsFolder } from './dashboard-files.ts';
 import { hasPromtool, promtool } from './promtool.ts';
 
 test.skipIf(!hasPromtool).each([
@@ -14,7 +13,7 @@ test.skipIf(!hasPromtool).each([
 });
 
 test.skipIf(!hasPromtool)('every rule passes its unit test', { timeout: 600_000 }, () => {
-  const files = readdirSync(join(prometheusFolder, 'tests')).map((name) => join('tests', name));
-  const { isContent, text } = promtool(['test', 'rules', ...files], prometheusFolder);
+  const files = readdirSync(ruleTestsFolder);
+  const { isContent, text } = promtool(['test', 'rules', ...files], ruleTestsFolder);
   expect(isContent, text).toBe(true);
 });

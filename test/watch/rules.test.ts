@@ -4,10 +4,9 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { checkout } from '../docs/checkout.ts';
-import { dashboards, metricsIn, panelsOf, prometheusFolder, rules } from './dashboard-files.ts';
+import { dashboards, metricsIn, panelsOf, rules, ruleTestsFolder } from './dashboard-files.ts';
 
-const testsFolder = join(prometheusFolder, 'tests');
-const testFiles = readdirSync(testsFolder).map((name) => join('tests', name));
+const testFiles = readdirSync(ruleTestsFolder);
 
 interface RuleTest {
   readonly name: string;
@@ -16,7 +15,7 @@ interface RuleTest {
 }
 
 const ruleTests: readonly RuleTest[] = testFiles.flatMap(
-  (name) => parse(readFileSync(join(prometheusFolder, name), 'utf8')).tests,
+  (name) => parse(readFileSync(join(ruleTestsFolder, name), 'utf8')).tests,
 );
 
 const alerts = rules.flatMap(({ alert }) => alert ?? []);

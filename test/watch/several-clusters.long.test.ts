@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
-import { prometheusFolder } from './dashboard-files.ts';
+import { prometheusFolder, ruleTestsFolder } from './dashboard-files.ts';
 import { hasPromtool, promtool } from './promtool.ts';
 
 interface Series {
@@ -83,7 +83,7 @@ function besides(series: readonly Series[], labels: Labels, at: number): readonl
 }
 
 const { tests }: { tests: readonly RuleTest[] } = parse(
-  readFileSync(join(prometheusFolder, 'tests', 'alerts.test.yml'), 'utf8'),
+  readFileSync(join(ruleTestsFolder, 'alerts.test.yml'), 'utf8'),
 );
 const well = tests.find(({ name }) => name === 'nothing fires while all is well')!;
 

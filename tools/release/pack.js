@@ -62,7 +62,7 @@ const deploymentFiles = () =>
     'grafana/provisioning',
   ]
     .flatMap(filesIn)
-    .filter((path) => !/\/tests\/|\/kustomization\.yaml$/.test(path));
+    .filter((path) => !path.endsWith('/kustomization.yaml'));
 
 function commandPackage() {
   const bundle = 'packages/cli/dist/bundle';

@@ -1,8 +1,8 @@
 # Checks that each alert fires with the expected text, and that none fires on a healthy cluster. The
 # test suite runs this file. To run it manually:
 #
-#   promtool test rules tests/alerts.test.yml
-rule_files: [../alerts.rules.yml]
+#   promtool test rules test/watch/rule-tests/alerts.test.yml
+rule_files: [../../../deploy/prometheus/alerts.rules.yml]
 evaluation_interval: 15s
 tests:
   - name: "nothing fires while all is well"

@@ -1,6 +1,6 @@
 # Checks that each Fabric metric has the value of its Cairn equivalent. The last group runs the
 # blog's queries verbatim.
-rule_files: [../fabric.rules.yml]
+rule_files: [../../../deploy/prometheus/fabric.rules.yml]
 evaluation_interval: 15s
 tests:
   - name: "reads, except on a channel with adapters"
