@@ -35,6 +35,7 @@ COPY packages/cli/package.json packages/cli/
 COPY packages/testing/package.json packages/testing/
 COPY grafana/package.json grafana/
 COPY test/package.json test/
+COPY tools/package.json tools/
 
 # The runtime dependencies. LMDB ships prebuilt binaries, so no compiler is needed.
 FROM manifests AS dependencies

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { libraryPages, listUndocumented } from '@cairn/tools/docs/library-pages';
 import { expect, test } from 'vitest';
 import { checkout } from './checkout.ts';
-import { libraryPages, listUndocumented } from './library-pages.ts';
 
 const pages = libraryPages();
 const listHeadings = (text: string): string[] => text.match(/(?<=^#+ ).+/gm) ?? [];

@@ -46,7 +46,7 @@ describe('the documentation', () => {
   });
 
   test('mentions every environment variable that the code reads', () => {
-    const scripts = sourcePaths.filter((path) => path.startsWith('deploy/')).map(textOf);
+    const scripts = sourcePaths.filter((path) => /^(deploy|tools)\//.test(path)).map(textOf);
     const inSources = [...packageSources, ...scripts].flatMap(
       (text) => text.match(/(?<=')CAIRN_[A-Z_]+(?=')/g) ?? [],
     );

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { generatedPages } from '@cairn/tools/docs/pages';
 import { expect, test } from 'vitest';
 import { checkout } from './checkout.ts';
-import { generatedPages } from './pages.ts';
 
 test('the generated documentation is up to date (run "npm run docs" to update it)', async () => {
   for (const [path, text] of await generatedPages()) {

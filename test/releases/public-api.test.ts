@@ -1,8 +1,8 @@
 /** Every export, type, method, field and parameter of every release still exists. */
 import { readFileSync } from 'node:fs';
+import { findMissing, parsePaths } from '@cairn/tools/release/public-api';
 import { expect, test } from 'vitest';
 import { checkout } from '../docs/checkout.ts';
-import { findMissing, parsePaths } from './public-api.ts';
 import { releases } from './support.ts';
 
 const recorded = readFileSync(new URL('public-api.txt', import.meta.url), 'utf8');

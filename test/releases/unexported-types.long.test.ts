@@ -1,6 +1,6 @@
+import { withPublishedModules } from '@cairn/tools/release/entry-points';
 import { expect, test } from 'vitest';
 import { checkout } from '../docs/checkout.ts';
-import { withPublishedModules } from './entry-points.ts';
 import { listExports, listUsedTypes } from './unexported-types.ts';
 
 test('each entry point exports every type that its signatures use', () => {

@@ -5,6 +5,9 @@
  * Each entry point must be complete by itself, because the compiler finds names only in the modules
  * that a program imports.
  */
+
+import { isDeprecated, resolveAlias } from '@cairn/tools/docs/library-declarations';
+import { INTERNAL_CONSTRUCTORS, isOwn } from '@cairn/tools/release/entry-points';
 import * as ast from 'typescript/unstable/ast';
 import {
   type Checker,
@@ -13,8 +16,6 @@ import {
   SymbolFlags,
   type Type,
 } from 'typescript/unstable/sync';
-import { isDeprecated, resolveAlias } from '../docs/library-declarations.ts';
-import { INTERNAL_CONSTRUCTORS, isOwn } from './entry-points.ts';
 
 const NAMED = SymbolFlags.Class | SymbolFlags.Interface | SymbolFlags.TypeAlias;
 

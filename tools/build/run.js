@@ -12,8 +12,8 @@ import { exitOnUsageError, printHelp } from './help.js';
 
 /** Returns the path of the compiled script. */
 function builtPath(path) {
-  const inFolder = path.startsWith('test/')
-    ? path.replace('test/', 'test/dist/')
+  const inFolder = /^(test|tools)\//.test(path)
+    ? path.replace('/', '/dist/')
     : path.replace('/src/', '/dist/');
   return join(checkout, inFolder.replace(/\.ts$/, '.js'));
 }

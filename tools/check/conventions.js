@@ -4,7 +4,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { posix } from 'node:path';
-import { listFiles } from '../../test/dist/docs/checkout.js';
+import { listFiles } from '../dist/checkout.js';
 
 const read = (path) => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8');
 

@@ -37,7 +37,7 @@ function change(path, edit) {
 
 /** All Cairn packages share one version, and depend on each other at exactly that version. */
 function setVersion(version) {
-  for (const folder of ['.', ...packageFolders().values(), 'grafana', 'test']) {
+  for (const folder of ['.', ...packageFolders().values(), 'grafana', 'test', 'tools']) {
     change(join(folder, 'package.json'), (text) =>
       text.replace(/("version"|"@cairn\/\w+"): "[^"]*"/g, `$1: "${version}"`),
     );
@@ -53,8 +53,8 @@ function keepRelease(version) {
   build();
   const releases = join(checkout, 'test', 'releases');
   const data = join(releases, version, 'data');
-  run('node', join(releases, 'write-data.js'), '--from', checkout, '--to', data);
-  run('node', 'test/dist/releases/record-api.js', version);
+  run('node', 'tools/release/write-data.js', '--from', checkout, '--to', data);
+  run('node', 'tools/dist/release/record-api.js', version);
   run('git', 'add', join(releases, version));
 }
 

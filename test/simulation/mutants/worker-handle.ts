@@ -1,15 +1,12 @@
 /** A handle to a worker process that runs one trial at a time, and is killed if it hangs. */
 import { type ChildProcess, fork } from 'node:child_process';
-import { fileURLToPath, pathToFileURL } from 'node:url';
-import { checkout, isBuilt } from '../../docs/checkout.ts';
+import { join } from 'node:path';
+import { checkout } from '../../docs/checkout.ts';
 import type { Detection, Trial } from './trial.ts';
 import type { TrialRequest } from './trial-worker.ts';
 
 /** The worker always runs the built code, even when this file runs from source. */
-const folder = isBuilt
-  ? import.meta.url
-  : new URL('test/dist/simulation/mutants/', pathToFileURL(checkout));
-const workerScript = fileURLToPath(new URL('./trial-worker.js', folder));
+const workerScript = join(checkout, 'test/dist/simulation/mutants/trial-worker.js');
 /** A trial takes a second or two, so one that takes this long is in an infinite loop. */
 const TIMEOUT_MS = 180_000;
 

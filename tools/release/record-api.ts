@@ -1,11 +1,11 @@
 /**
  * Appends the names that a release adds to `public-api.txt`. `npm run release` runs this script.
  *
- *   node test/dist/releases/record-api.js RELEASE [CHECKOUT]
+ *   node tools/dist/release/record-api.js RELEASE [CHECKOUT]
  */
 import { appendFileSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { checkout } from '../docs/checkout.ts';
+import { checkout } from '../checkout.ts';
 import { formatPaths, listPaths, parsePaths } from './public-api.ts';
 
 const [release, sources = checkout] = process.argv.slice(2);

@@ -1,7 +1,7 @@
 /** Generates `docs/reference/http.md` from the same route table as /openapi.json. */
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { checkout, isBuilt } from './checkout.ts';
+import { checkout, isBuilt } from '../checkout.ts';
 import { code, generatedNote, sentence, table } from './markdown.ts';
 
 /** The fields of a route that this page shows. */

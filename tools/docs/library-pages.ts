@@ -2,8 +2,8 @@
 import { readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import type { Checker, Symbol as Declared } from 'typescript/unstable/sync';
-import { withPublishedModules } from '../releases/entry-points.ts';
-import { checkout } from './checkout.ts';
+import { checkout } from '../checkout.ts';
+import { withPublishedModules } from '../release/entry-points.ts';
 import {
   type Declaration,
   findSourcePath,

@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ordererFileSchema, variableName } from '@cairn/daemon/config';
 import { z } from 'zod';
-import { checkout } from './checkout.ts';
+import { checkout } from '../checkout.ts';
 import { code, generatedNote, sentence, table } from './markdown.ts';
 
 /** The subset of JSON Schema that these schemas use. */

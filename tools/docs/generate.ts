@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { checkout } from './checkout.ts';
+import { checkout } from '../checkout.ts';
 import { libraryPages } from './library-pages.ts';
 import { generatedPages } from './pages.ts';
 

@@ -7,7 +7,7 @@
 
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { checkout, isBuilt, packageFolders } from './checkout.ts';
+import { checkout, isBuilt, packageFolders } from '../checkout.ts';
 import { code, generatedNote, table } from './markdown.ts';
 
 interface LimitSource {

@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parse, stringify } from 'yaml';
-import { checkout } from './checkout.ts';
+import { checkout } from '../checkout.ts';
 
 const folder = join(checkout, 'deploy', 'prometheus');
 

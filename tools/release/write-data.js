@@ -1,8 +1,8 @@
 /**
  * Generates a release's `data/`: a small cluster, created with that release's CLI and library.
  *
- *   node test/releases/write-data.js --from CHECKOUT --to test/releases/NAME/data
- *   node test/releases/write-data.js ... --transactions 100000 --keep   also keep it unpacked
+ *   node tools/release/write-data.js --from CHECKOUT --to test/releases/NAME/data
+ *   node tools/release/write-data.js ... --transactions 100000 --keep   also keep it unpacked
  *
  * CHECKOUT is an installed and built clone of the release. Requires `nats-server` (or
  * NATS_SERVER_BIN) and `tar`.

@@ -6,7 +6,7 @@
  */
 import * as ast from 'typescript/unstable/ast';
 import { type Checker, type Symbol as Declared, SymbolFlags } from 'typescript/unstable/sync';
-import { INTERNAL_CONSTRUCTORS, isOwn } from '../releases/entry-points.ts';
+import { INTERNAL_CONSTRUCTORS, isOwn } from '../release/entry-points.ts';
 
 /** An export, or a member of a class or interface. */
 export interface Declaration {
