@@ -291,15 +291,15 @@ describe.skipIf(!hasChromium).sequential('the ledger explorer', () => {
     expect(requests.map((each) => each.split('=').at(-1))).toEqual(['10', '0']);
   }, 60_000);
 
-  test('gives the same verdicts as the offline verifier, which it offers for download', async () => {
+  test('gives the same results as the offline verifier, which it offers for download', async () => {
     const page = await open('mychannel/proof');
     const download = page.waitForEvent('download');
     await page.getByRole('link', { name: 'Download the offline verifier' }).click();
     expect((await download).suggestedFilename()).toBe('cairn-verifier.html');
     const built = new URL('../../packages/console/dist/cairn-verifier.html', import.meta.url);
     expect(readFileSync(await (await download).path(), 'utf8')).toBe(readFileSync(built, 'utf8'));
-    const verdicts = await judgeVectors(page);
-    expect(verdicts).toEqual(vectors.proofs.map(({ name, isTrue }) => [name, isTrue]));
+    const results = await judgeVectors(page);
+    expect(results).toEqual(vectors.proofs.map(({ name, isTrue }) => [name, isTrue]));
   }, 180_000);
 
   test('takes less than 100 kB to download', async () => {

@@ -49,9 +49,9 @@ describe.skipIf(!hasChromium)('the offline verifier', () => {
     return { channel, proof: proveTransaction(source, channel.blocks[1]!, 0, []) };
   }
 
-  test('gives the right verdict on every test vector', async () => {
-    const verdicts = await judgeVectors(await open());
-    expect(verdicts).toEqual(vectors.proofs.map(({ name, isTrue }) => [name, isTrue]));
+  test('gives the right result on every test vector', async () => {
+    const results = await judgeVectors(await open());
+    expect(results).toEqual(vectors.proofs.map(({ name, isTrue }) => [name, isTrue]));
   }, 180_000);
 
   test('shows the verified details with times in UTC, even if the proof and block 0 are swapped', async () => {

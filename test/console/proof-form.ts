@@ -30,9 +30,9 @@ export async function chooseFile(
 
 /** Returns the name of each test vector, and whether the page accepts its proof. */
 export async function judgeVectors(page: Page): Promise<[string, boolean][]> {
-  const verdicts = new Map<ProofVector, boolean>();
+  const results = new Map<ProofVector, boolean>();
   for (const first of vectors.proofs) {
-    if (verdicts.has(first)) continue;
+    if (results.has(first)) continue;
     const { genesis, state } = first;
     const group = vectors.proofs.filter((each) => each.genesis === genesis && each.state === state);
     while ((await page.locator('.slot button').count()) > 0) {
@@ -46,8 +46,8 @@ export async function judgeVectors(page: Page): Promise<[string, boolean][]> {
     const headings = page.locator('.proof-result');
     await headings.nth(group.length - 1).waitFor();
     for (const [at, text] of (await headings.allTextContents()).entries()) {
-      verdicts.set(group[at]!, text.startsWith('✓'));
+      results.set(group[at]!, text.startsWith('✓'));
     }
   }
-  return vectors.proofs.map((vector) => [vector.name, verdicts.get(vector)!]);
+  return vectors.proofs.map((vector) => [vector.name, results.get(vector)!]);
 }

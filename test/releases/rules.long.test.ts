@@ -1,5 +1,5 @@
 /**
- * Checks that all releases reach the same verdict on every block.
+ * Checks that all releases reach the same result on every block.
  *
  * Followers, clients and auditors validate blocks from leaders of other releases. A stricter rule
  * would stop a mixed cluster and make old chains unreadable. A more lenient rule would stop the
@@ -90,10 +90,10 @@ const newRules: readonly [string, (block: Block, before: ChainState) => boolean]
 
 test.each(newRules)('a new unconditional block rule is detected: %s', (_, isKept) => {
   const stricter: Validator = (crypto, state, bytes) => {
-    const verdict = verifyNext(crypto, state, bytes);
-    if (!verdict.ok || state === null) return verdict;
-    if (isKept(orThrow(decodeBlock(crypto, bytes)), state)) return verdict;
-    return { ok: false, number: verdict.state.number, reason: 'LIMITS', message: 'a new rule' };
+    const result = verifyNext(crypto, state, bytes);
+    if (!result.ok || state === null) return result;
+    if (isKept(orThrow(decodeBlock(crypto, bytes)), state)) return result;
+    return { ok: false, number: result.state.number, reason: 'LIMITS', message: 'a new rule' };
   };
   expect(compare(verifyNext, stricter, 20).differences).not.toEqual([]);
 });

@@ -1,4 +1,4 @@
-/** Compares the verdicts of two releases on the same blocks. */
+/** Compares the results of two releases on the same blocks. */
 import {
   type ChainState,
   type ChainValidity,

@@ -1,4 +1,4 @@
-/** Every implementation must give the expected verdict on every Ed25519 edge case. */
+/** Every implementation must give the expected result on every Ed25519 edge case. */
 import { readFileSync } from 'node:fs';
 import { SignatureThreads } from '@cairn/daemon';
 import {
@@ -74,9 +74,9 @@ test('the signature threads agree, and leave the identity as R to the main threa
     signature: fromHex(signature),
   }));
   const threads = new SignatureThreads(1);
-  const verdicts = await new Promise((done) => threads.verify(signed, done));
+  const results = await new Promise((done) => threads.verify(signed, done));
   await threads.close();
-  expect(verdicts).toEqual(
+  expect(results).toEqual(
     vectors.signatures.map((it) => it.accepted && !hasIdentityR(fromHex(it.signature))),
   );
 });

@@ -1,4 +1,4 @@
-/** The library and the CLI must give the same verdicts on evidence. */
+/** The library and the CLI must give the same results on evidence. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { verifyEvidence } from '@cairn/client/verification';

@@ -31,13 +31,13 @@ export function writeProofFiles(directory: string) {
     );
   }
 
-  async function expectTheirVerdicts(verifier: Verifier): Promise<void> {
+  async function expectTheirResults(verifier: Verifier): Promise<void> {
     const accepted: string[] = [];
     for (const vector of vectors.proofs) if (await verifier(vector)) accepted.push(vector.name);
     expect(accepted).toEqual(vectors.proofs.filter(({ isTrue }) => isTrue).map(({ name }) => name));
   }
 
-  return { vectors, pathsOf, expectTheirVerdicts };
+  return { vectors, pathsOf, expectTheirResults };
 }
 
 export function verifyWithCli([proof = '', genesis = '', state]: readonly string[]) {

@@ -26,7 +26,7 @@ import { ModelChannel, signerOf } from '../support/model-channel.ts';
 import { type Verifier, verifyWithCli, writeProofFiles } from './proof-files.ts';
 
 const directory = temporaryFolder(afterAll);
-const { vectors, pathsOf, expectTheirVerdicts } = writeProofFiles(directory);
+const { vectors, pathsOf, expectTheirResults } = writeProofFiles(directory);
 
 /**
  * Compares an example program's report with the CLI's. A long payload is left out of the
@@ -100,14 +100,14 @@ for line in sys.stdin:
     print(end=chr(0))
 `;
 
-test.skipIf(!hasPython)('proof.py reports the same verdicts and facts as the CLI', async () => {
+test.skipIf(!hasPython)('proof.py reports the same results and facts as the CLI', async () => {
   const lines = vectors.proofs.map((vector) => pathsOf(vector).join('\t')).join('\n');
   const output = execFileSync(PYTHON, ['-B', '-c', manyInPython, exampleAt('.')], {
     input: lines,
     encoding: 'utf8',
   });
   const replies = output.split('\0');
-  await expectTheirVerdicts(async (vector) => {
+  await expectTheirResults(async (vector) => {
     const reply = replies[vectors.proofs.indexOf(vector)]!;
     if (/^The proof is not valid: .+\n$/.test(reply)) return false;
     await expectSameFacts(reply, pathsOf(vector));
@@ -116,9 +116,9 @@ test.skipIf(!hasPython)('proof.py reports the same verdicts and facts as the CLI
   await expectOtherFacts((paths) => runPython('proof.py', paths));
 });
 
-test.skipIf(!hasGo)('proof.go reports the same verdicts and facts as the CLI', async () => {
+test.skipIf(!hasGo)('proof.go reports the same results and facts as the CLI', async () => {
   const program = join(directory, 'proof');
   await runGo(['build', '-o', program, exampleAt('proof.go')]);
-  await expectTheirVerdicts(byProgram((paths) => run(program, paths)));
+  await expectTheirResults(byProgram((paths) => run(program, paths)));
   await expectOtherFacts((paths) => run(program, paths));
 });

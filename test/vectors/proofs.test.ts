@@ -16,7 +16,7 @@ const made = proofVectors();
 if (process.env.UPDATE_VECTORS === '1')
   writeFileSync(vectorsFile, `${JSON.stringify(made, null, 2)}\n`);
 const directory = temporaryFolder(afterAll);
-const { vectors, pathsOf, expectTheirVerdicts } = writeProofFiles(directory);
+const { vectors, pathsOf, expectTheirResults } = writeProofFiles(directory);
 
 test('proofs.json matches the generated vectors', () => {
   expect(vectors).toEqual(made);
@@ -38,6 +38,6 @@ const byLibrary: Verifier = async (vector) => {
 
 const byCommand: Verifier = async (vector) => (await verifyWithCli(pathsOf(vector))).exitCode === 0;
 
-test('the library accepts only the valid proofs', () => expectTheirVerdicts(byLibrary));
+test('the library accepts only the valid proofs', () => expectTheirResults(byLibrary));
 
-test('cairn verify accepts only the valid proofs', () => expectTheirVerdicts(byCommand));
+test('cairn verify accepts only the valid proofs', () => expectTheirResults(byCommand));

@@ -103,9 +103,9 @@ describe('chains', () => {
   const chain = vectors.chain.map(fromHex);
 
   function stateAfter(number: number): ChainState {
-    const verdict = verifyChain(nodeCrypto, chain.slice(0, number + 1));
-    if (!verdict.ok) throw new Error(verdict.message);
-    return verdict.state;
+    const result = verifyChain(nodeCrypto, chain.slice(0, number + 1));
+    if (!result.ok) throw new Error(result.message);
+    return result.state;
   }
 
   test.each([
@@ -123,8 +123,8 @@ describe('chains', () => {
 
   test.each(vectors.faults)('rejected after block $after: $name', ({ after, block, reason }) => {
     const decoded = orThrow(decodeBlock(nodeCrypto, fromHex(block)));
-    const verdict = advanceChain(nodeCrypto, stateAfter(after), decoded);
-    expect(verdict.ok ? 'accepted' : verdict.reason).toBe(reason);
+    const result = advanceChain(nodeCrypto, stateAfter(after), decoded);
+    expect(result.ok ? 'accepted' : result.reason).toBe(reason);
   });
 });
 

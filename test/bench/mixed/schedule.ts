@@ -117,8 +117,8 @@ async function backUp({ deployment, timeline }: Run): Promise<void> {
   );
   const backup = join(backups, readdirSync(backups)[0]!);
   await runCommand(cluster, 'orderer', 'restore', backup, '--to', restored);
-  const verdict = await runCommand(cluster, 'verify', '--data', restored);
-  timeline.log(`Restored the backup elsewhere:\n${verdict.trimEnd()}`);
-  const missing = channels.find((channel) => !verdict.includes(`${channel}:`));
+  const result = await runCommand(cluster, 'verify', '--data', restored);
+  timeline.log(`Restored the backup elsewhere:\n${result.trimEnd()}`);
+  const missing = channels.find((channel) => !result.includes(`${channel}:`));
   if (missing !== undefined) throw new Error(`The restored backup has no channel ${missing}.`);
 }

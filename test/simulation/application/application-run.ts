@@ -2,7 +2,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { finalChain } from '../clients/guarantees.ts';
 import { allOracles } from '../oracle/index.ts';
-import { type Observer, observerOf, type Verdict } from '../oracle/observer.ts';
+import { type FailureReporter, type Observer, observerOf } from '../oracle/observer.ts';
 import { Coverage } from '../runs/coverage.ts';
 import type { Failure, RunOptions, RunResult } from '../runs/run.ts';
 import { Trace } from '../trace/trace.ts';
@@ -16,7 +16,7 @@ import { submit } from './writes.ts';
 /** Enough for a committed block to become readable on an orderer with a healthy disk. */
 const VISIBLE_MS = 1_000;
 
-export class ApplicationRun implements Verdict {
+export class ApplicationRun implements FailureReporter {
   readonly observer = observerOf([]);
   readonly cluster: Cluster;
   readonly workload: Workload;

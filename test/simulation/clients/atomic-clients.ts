@@ -17,7 +17,7 @@ import {
   type Rejection,
   type RequestOutcome,
 } from '@cairn/transport';
-import type { Verdict } from '../oracle/observer.ts';
+import type { FailureReporter } from '../oracle/observer.ts';
 import { type Cluster, subjects } from '../world/cluster.ts';
 import type { Rng } from '../world/random.ts';
 import type { FinalChain } from './guarantees.ts';
@@ -47,18 +47,18 @@ export class AtomicClients {
   readonly #cluster: Cluster;
   readonly #channel: string;
   readonly #rng: Rng;
-  readonly #verdict: Verdict;
+  readonly #reporter: FailureReporter;
   readonly #signers: Signers;
   readonly #bus: MemoryBus;
   readonly #submissions: Submission[] = [];
   #firstId = 0;
   #untilMs = 0;
 
-  constructor(cluster: Cluster, channel: string, rng: Rng, verdict: Verdict) {
+  constructor(cluster: Cluster, channel: string, rng: Rng, reporter: FailureReporter) {
     this.#cluster = cluster;
     this.#channel = channel;
     this.#rng = rng;
-    this.#verdict = verdict;
+    this.#reporter = reporter;
     this.#signers = new Signers(cluster, channel);
     this.#bus = cluster.connectClient(`${channel}-atomic`);
   }
@@ -128,7 +128,7 @@ export class AtomicClients {
     for (const [item, place] of places.entries()) {
       const id = batch.ids[item];
       if (place?.block !== first.block || place.index !== first.index + item) {
-        return this.#verdict.fail(
+        return this.#reporter.fail(
           'I-29',
           `block ${first.block} has part of a batch, without ${id}`,
         );
@@ -137,7 +137,7 @@ export class AtomicClients {
       const before = required === null ? null : chain.positions.get(required);
       if (before === null) continue;
       if (before === undefined || (before.block - place.block || before.index - place.index) >= 0) {
-        this.#verdict.fail('I-29', `${id} is committed, but ${required} is not before it`);
+        this.#reporter.fail('I-29', `${id} is committed, but ${required} is not before it`);
       }
     }
   }
@@ -147,7 +147,7 @@ export class AtomicClients {
     for (const { id, block, index } of receipts) {
       const place = ownPlaceOf(submission, id, chain);
       if (place?.block === block && place.index === index) continue;
-      this.#verdict.fail(
+      this.#reporter.fail(
         'promise 1',
         `${id} was acknowledged at ${block}/${index}, but is not there`,
       );
@@ -156,11 +156,14 @@ export class AtomicClients {
       const place = chain.positions.get(id);
       const isThere = ids[item] === id && place?.block === block && place.index === index;
       if (isThere && sameBytes === equalBytes(place.payload, submission.payload)) continue;
-      this.#verdict.fail('promise 2', `the conflict on ${id} does not match the chain`);
+      this.#reporter.fail('promise 2', `the conflict on ${id} does not match the chain`);
     }
     const isRejected = mayCommit === 0 || conflicts.length > 0;
     if (isRejected && ids.some((id) => ownPlaceOf(submission, id, chain) !== undefined)) {
-      this.#verdict.fail('promise 4', `the submission of ${ids[0]} was rejected, but is committed`);
+      this.#reporter.fail(
+        'promise 4',
+        `the submission of ${ids[0]} was rejected, but is committed`,
+      );
     }
   }
 }

@@ -11,7 +11,7 @@ import { encodeBodyTransaction, type Transaction, utf8, utf8Decode } from '@cair
 import type { MemoryBus } from '@cairn/testing/memory';
 import type { BusMessage, RequestOutcome } from '@cairn/transport';
 import { NEW_BYTES_MAX } from '../../support/next-release.ts';
-import type { Observer, Submission, SubmissionReply, Verdict } from '../oracle/observer.ts';
+import type { FailureReporter, Observer, Submission, SubmissionReply } from '../oracle/observer.ts';
 import { type Cluster, subjects } from '../world/cluster.ts';
 import type { Rng } from '../world/random.ts';
 import { type ClientRequest, type InvalidSigner, newRequest } from './requests.ts';
@@ -84,7 +84,7 @@ export class Clients {
   readonly acknowledged: ClientRequest[] = [];
   readonly #cluster: Cluster;
   readonly #observer: Observer;
-  readonly #verdict: Verdict;
+  readonly #reporter: FailureReporter;
   readonly #rng: Rng;
   readonly #behaviour: WorkloadBehaviour;
   readonly #repeats: Rng;
@@ -102,7 +102,7 @@ export class Clients {
     behaviour: WorkloadBehaviour,
     watch: {
       readonly observer: Observer;
-      readonly verdict: Verdict;
+      readonly reporter: FailureReporter;
       /** A separate random stream, so that resubmissions do not affect the other draws. */
       readonly repeats?: Rng;
       /** A connection for all clients to share. By default, each client has its own. */
@@ -116,7 +116,7 @@ export class Clients {
     this.#behaviour = behaviour;
     this.#repeats = watch.repeats ?? rng;
     this.#observer = watch.observer;
-    this.#verdict = watch.verdict;
+    this.#reporter = watch.reporter;
     this.#buses = Array.from({ length: behaviour.clients ?? CLIENTS }, (_, at) => {
       const name = `${channel}-client${at + 1}`;
       return { name, bus: watch.bus ?? cluster.connectClient(name) };
@@ -303,7 +303,7 @@ export class Clients {
   #receive(frame: readonly ClientRequest[], outcome: RequestOutcome): void {
     const replies = repliesTo(outcome, frame.length);
     if (replies === null) {
-      this.#verdict.fail('promise 4', `a frame of ${frame.length} was not answered line by line`);
+      this.#reporter.fail('promise 4', `a frame of ${frame.length} was not answered line by line`);
       return;
     }
     for (let at = 0; at < frame.length; at++)
@@ -363,7 +363,7 @@ export class Clients {
     request.outcome = 'refused';
     const isNewRule = this.#cluster.hasNewRule && request.payload.length > NEW_BYTES_MAX / 2;
     if (request.isInvalid || frameSize > 1 || isNewRule) return;
-    this.#verdict.fail('promise 4', `${request.id} is valid but was rejected: ${error?.code}`);
+    this.#reporter.fail('promise 4', `${request.id} is valid but was rejected: ${error?.code}`);
   }
 }
 

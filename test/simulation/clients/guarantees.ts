@@ -17,7 +17,7 @@ import {
   transactionAt,
 } from '@cairn/ledger';
 import { verifyChain } from '../../support/verify-chain.ts';
-import type { Verdict } from '../oracle/observer.ts';
+import type { FailureReporter } from '../oracle/observer.ts';
 import type { Cluster } from '../world/cluster.ts';
 import type { Channel, SimulatedNode } from '../world/node.ts';
 import type { ClientRequest } from './requests.ts';
@@ -41,7 +41,7 @@ export function finalChain(
   cluster: Cluster,
   nodes: readonly SimulatedNode[],
   channelName: string,
-  verdict: Verdict,
+  reporter: FailureReporter,
 ): FinalChain | null {
   const channels = nodes.flatMap((node) => node.channel(channelName) ?? []);
   const blockAt = (number: number): Uint8Array => {
@@ -62,30 +62,33 @@ export function finalChain(
   );
   if (longest === null) return null;
   const bytes = Array.from({ length: longest.visible.height }, (_, at) => blockAt(at));
-  for (const node of nodes) compare(node, channelName, bytes, verdict);
+  for (const node of nodes) compare(node, channelName, bytes, reporter);
   const valid = verifyChain(cluster.crypto, bytes);
   if (!valid.ok)
-    verdict.fail('promise 3', `the chain of ${channelName} is not valid: ${JSON.stringify(valid)}`);
+    reporter.fail(
+      'promise 3',
+      `the chain of ${channelName} is not valid: ${JSON.stringify(valid)}`,
+    );
   const blocks = bytes.map((each) => orThrow(decodeBlock(cluster.crypto, each)));
-  return { blocks, positions: positionsIn(blocks, verdict) };
+  return { blocks, positions: positionsIn(blocks, reporter) };
 }
 
 function compare(
   node: SimulatedNode,
   channelName: string,
   bytes: readonly Uint8Array[],
-  verdict: Verdict,
+  reporter: FailureReporter,
 ): void {
   const channel = node.channel(channelName);
   for (let number = 0; number < (channel?.visible.height ?? 0); number++) {
     if (node.isPruned(channelName, number)) continue;
     if (Buffer.compare(channel!.visible.bytesOf(number), bytes[number]!) === 0) continue;
-    verdict.fail('promise 3', `${node.name} has another block ${number} in ${channelName}`);
+    reporter.fail('promise 3', `${node.name} has another block ${number} in ${channelName}`);
     return;
   }
 }
 
-function positionsIn(blocks: readonly Block[], verdict: Verdict): Map<string, Position> {
+function positionsIn(blocks: readonly Block[], reporter: FailureReporter): Map<string, Position> {
   const positions = new Map<string, Position>();
   for (const { header, body } of blocks) {
     for (let index = 0; index < body.count; index++) {
@@ -93,7 +96,7 @@ function positionsIn(blocks: readonly Block[], verdict: Verdict): Map<string, Po
       const before = positions.get(id);
       if (before !== undefined) {
         const places = `${before.block}/${before.index} and ${header.number}/${index}`;
-        verdict.fail('promise 2', `${id} appears twice, at ${places}`);
+        reporter.fail('promise 2', `${id} appears twice, at ${places}`);
       }
       const { payload } = transactionAt(body, index);
       positions.set(id, { block: header.number, index, payload });
@@ -105,39 +108,39 @@ function positionsIn(blocks: readonly Block[], verdict: Verdict): Map<string, Po
 export function checkRequests(
   requests: readonly ClientRequest[],
   chain: FinalChain,
-  verdict: Verdict,
+  reporter: FailureReporter,
 ): void {
   const users = new Map<string, number>();
   for (const { id } of requests) users.set(id, (users.get(id) ?? 0) + 1);
   for (const request of requests)
-    checkRequest(request, chain, users.get(request.id) === 1, verdict);
+    checkRequest(request, chain, users.get(request.id) === 1, reporter);
 }
 
 function checkRequest(
   request: ClientRequest,
   chain: FinalChain,
   isAlone: boolean,
-  verdict: Verdict,
+  reporter: FailureReporter,
 ): void {
   const position = chain.positions.get(request.id);
   const isOwn = position !== undefined && equalBytes(position.payload, request.payload);
   if (request.isInvalid && isOwn) {
-    verdict.fail('promise 4', `${request.id} is invalid but is in the chain`);
+    reporter.fail('promise 4', `${request.id} is invalid but is in the chain`);
   }
   switch (request.outcome) {
     case 'committed':
-      checkReceipt(request, chain, isOwn ? position : undefined, verdict);
+      checkReceipt(request, chain, isOwn ? position : undefined, reporter);
       break;
     case 'conflict':
       if (position !== undefined && !isOwn) break;
-      verdict.fail(
+      reporter.fail(
         'promise 2',
         `${request.id} got a conflict, but the chain has no other payload under that id`,
       );
       break;
     case 'refused':
       if (!isAlone || position === undefined) break;
-      verdict.fail('promise 4', `${request.id} was rejected but is in block ${position.block}`);
+      reporter.fail('promise 4', `${request.id} was rejected but is in block ${position.block}`);
       break;
     case 'unknown':
     case 'open':
@@ -149,15 +152,15 @@ function checkReceipt(
   { id, place }: ClientRequest,
   { blocks }: FinalChain,
   position: Position | undefined,
-  verdict: Verdict,
+  reporter: FailureReporter,
 ): void {
   const { block, index, blockHash } = place!;
   const told = `${id} was acknowledged at ${block}/${index}`;
   if (position === undefined) {
-    verdict.fail('promise 1', `${told} and is not in the chain of ${blocks.length} blocks`);
+    reporter.fail('promise 1', `${told} and is not in the chain of ${blocks.length} blocks`);
   } else if (position.block !== block || position.index !== index) {
-    verdict.fail('promise 1', `${told} but is at ${position.block}/${position.index}`);
+    reporter.fail('promise 1', `${told} but is at ${position.block}/${position.index}`);
   } else if (toHex(blocks[block]!.hash) !== blockHash) {
-    verdict.fail('promise 1', `${told} in block ${blockHash}, which has another hash`);
+    reporter.fail('promise 1', `${told} in block ${blockHash}, which has another hash`);
   }
 }

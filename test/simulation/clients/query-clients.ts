@@ -8,7 +8,7 @@
 
 import type { MemoryBus } from '@cairn/testing/memory';
 import type { BusMessage } from '@cairn/transport';
-import type { Verdict } from '../oracle/observer.ts';
+import type { FailureReporter } from '../oracle/observer.ts';
 import { type Cluster, subjects } from '../world/cluster.ts';
 import type { Rng } from '../world/random.ts';
 import type { Clients } from './clients.ts';
@@ -32,7 +32,7 @@ export class QueryClients {
   readonly #channel: string;
   readonly #rng: Rng;
   readonly #clients: Pick<Clients, 'acknowledged'>;
-  readonly #verdict: Verdict;
+  readonly #reporter: FailureReporter;
   readonly #bus: MemoryBus;
 
   constructor(
@@ -41,14 +41,14 @@ export class QueryClients {
     watch: {
       readonly rng: Rng;
       readonly clients: Pick<Clients, 'acknowledged'>;
-      readonly verdict: Verdict;
+      readonly reporter: FailureReporter;
     },
   ) {
     this.#cluster = cluster;
     this.#channel = channel;
     this.#rng = watch.rng;
     this.#clients = watch.clients;
-    this.#verdict = watch.verdict;
+    this.#reporter = watch.reporter;
     this.#bus = cluster.connectClient(`${channel}-asker`);
   }
 
@@ -79,7 +79,7 @@ export class QueryClients {
         if (said === null) return;
         const query = `${subject} ${payload}, asked at ${requestedAtMs.toFixed(0)} ms`;
         const text = `${request.id} has a receipt for block ${block}, and the answer to ${query} is ${said}`;
-        this.#verdict.fail('promise 4', text);
+        this.#reporter.fail('promise 4', text);
       },
     );
   }

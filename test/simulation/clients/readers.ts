@@ -5,7 +5,7 @@
 
 import { decodeBlockHead, orThrow, toHex } from '@cairn/ledger';
 import type { MemoryBus } from '@cairn/testing/memory';
-import type { Observer, Verdict } from '../oracle/observer.ts';
+import type { FailureReporter, Observer } from '../oracle/observer.ts';
 import { type Cluster, subjects } from '../world/cluster.ts';
 import type { Rng } from '../world/random.ts';
 import type { FinalChain } from './guarantees.ts';
@@ -19,7 +19,7 @@ export class Readers {
   readonly #channel: string;
   readonly #rng: Rng;
   readonly #observer: Observer;
-  readonly #verdict: Verdict;
+  readonly #reporter: FailureReporter;
   readonly #bus: MemoryBus;
   readonly #hasLostData: (node: string) => boolean;
   readonly #seen = new Map<number, string>();
@@ -32,7 +32,7 @@ export class Readers {
     rng: Rng,
     watch: {
       readonly observer: Observer;
-      readonly verdict: Verdict;
+      readonly reporter: FailureReporter;
       /**
        * Whether the node's data directory was wiped or rolled back, which exempts the node from the
        * check.
@@ -45,7 +45,7 @@ export class Readers {
     this.#channel = channel;
     this.#rng = rng;
     this.#observer = watch.observer;
-    this.#verdict = watch.verdict;
+    this.#reporter = watch.reporter;
     this.#bus = cluster.connectClient(`${channel}-reader`);
   }
 
@@ -64,7 +64,7 @@ export class Readers {
       !this.#hasLostData(node.name)
     ) {
       const text = `${node.name} has shown block ${served} and now shows only ${channel.visible.height}`;
-      this.#verdict.fail('promise 6', text);
+      this.#reporter.fail('promise 6', text);
       return;
     }
     // Fetch the next block, the latest block, or a random one.
@@ -91,7 +91,7 @@ export class Readers {
     this.#observer.served({ node, channel: this.#channel, number, hash });
     const seen = this.#seen.get(number) ?? hash;
     if (head.header.number !== number || seen !== hash) {
-      this.#verdict.fail(
+      this.#reporter.fail(
         'promise 3',
         `${node} shows another block ${number} than was shown before`,
       );
@@ -104,7 +104,7 @@ export class Readers {
     for (const [number, hash] of this.#seen) {
       const block = blocks[number];
       if (block !== undefined && toHex(block.hash) === hash) continue;
-      this.#verdict.fail(
+      this.#reporter.fail(
         'promise 3',
         `block ${number} was shown and is ${block ? 'another' : 'gone'}`,
       );

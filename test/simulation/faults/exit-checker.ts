@@ -6,12 +6,12 @@
  * assertions.
  */
 
-import type { LifeEvent, NodeName, Observer, Verdict } from '../oracle/observer.ts';
+import type { FailureReporter, LifeEvent, NodeName, Observer } from '../oracle/observer.ts';
 import type { FaultBudget } from './fault-budget.ts';
 
 export class ExitChecker implements Partial<Observer> {
   readonly #budget: FaultBudget;
-  readonly #verdict: Verdict;
+  readonly #reporter: FailureReporter;
   /** Nodes with an injected disk failure whose process has not exited yet. */
   readonly #failed = new Set<NodeName>();
   /** Returns whether the node might have been removed from all its channels. */
@@ -19,11 +19,11 @@ export class ExitChecker implements Partial<Observer> {
 
   constructor(
     faultBudget: FaultBudget,
-    verdict: Verdict,
+    reporter: FailureReporter,
     mayBeRemoved: (node: NodeName) => boolean,
   ) {
     this.#budget = faultBudget;
-    this.#verdict = verdict;
+    this.#reporter = reporter;
     this.#mayBeRemoved = mayBeRemoved;
   }
 
@@ -41,6 +41,6 @@ export class ExitChecker implements Partial<Observer> {
     if (this.#budget.isDamaged(node)) return;
     if (/^WRITE_/.test(code) && this.#failed.delete(node)) return;
     if (code === 'BAD_CONFIGURATION' && this.#mayBeRemoved(node)) return;
-    this.#verdict.fail('I-21', `${node}: ${what} without an injected fault: ${code}: ${message}`);
+    this.#reporter.fail('I-21', `${node}: ${what} without an injected fault: ${code}: ${message}`);
   }
 }

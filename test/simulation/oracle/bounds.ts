@@ -7,7 +7,7 @@
  * outage.
  */
 import type { Checker, Model } from './model.ts';
-import type { ChannelView, NodeName, SentMessage, Verdict } from './observer.ts';
+import type { ChannelView, FailureReporter, NodeName, SentMessage } from './observer.ts';
 
 export const MESSAGES_PER_SECOND_MAX = 20_000;
 /** These match the orderer's Raft configuration. */
@@ -15,20 +15,20 @@ export const INFLIGHT_APPENDS_MAX = 64;
 export const APPEND_BYTES_MAX = 512 * 1024;
 const CHANGES_PER_CHECK = 8;
 
-export function bounds(model: Model, verdict: Verdict): Checker {
-  return new Bounds(model, verdict);
+export function bounds(model: Model, reporter: FailureReporter): Checker {
+  return new Bounds(model, reporter);
 }
 
 class Bounds implements Checker {
   readonly #model: Model;
-  readonly #verdict: Verdict;
+  readonly #reporter: FailureReporter;
   readonly #sent = new Map<NodeName, number>();
   #second = 0;
   #changes = 0;
 
-  constructor(model: Model, verdict: Verdict) {
+  constructor(model: Model, reporter: FailureReporter) {
     this.#model = model;
-    this.#verdict = verdict;
+    this.#reporter = reporter;
   }
 
   messageSent({ from, sentAtMs, channel, message }: SentMessage): void {
@@ -41,13 +41,13 @@ class Bounds implements Checker {
     this.#sent.set(from, count);
     if (count > MESSAGES_PER_SECOND_MAX) {
       const text = `${from} has sent ${count} messages in second ${second}`;
-      this.#verdict.fail('I-19', `${text}: at most ${MESSAGES_PER_SECOND_MAX}`);
+      this.#reporter.fail('I-19', `${text}: at most ${MESSAGES_PER_SECOND_MAX}`);
     }
     if (message.type !== 'append' || message.entries.length < 2) return;
     const bytes = message.entries.reduce((sum, { data }) => sum + data.length, 0);
     if (bytes <= APPEND_BYTES_MAX) return;
     const text = `${from} sends ${bytes} bytes of entries of ${channel} in one append`;
-    this.#verdict.fail('I-19', `${text}: at most ${APPEND_BYTES_MAX}, or one entry`);
+    this.#reporter.fail('I-19', `${text}: at most ${APPEND_BYTES_MAX}, or one entry`);
   }
 
   channelChanged(node: NodeName, channel: string, { role }: ChannelView): void {
@@ -57,13 +57,13 @@ class Bounds implements Checker {
     for (const { id, inflight } of status?.progress ?? []) {
       if (inflight <= INFLIGHT_APPENDS_MAX) continue;
       const text = `${node} has ${inflight} appends on their way to member ${id} of ${channel}`;
-      this.#verdict.fail('I-19', `${text}: at most ${INFLIGHT_APPENDS_MAX}`);
+      this.#reporter.fail('I-19', `${text}: at most ${INFLIGHT_APPENDS_MAX}`);
     }
     const load = cluster.loadOf(node, channel);
     if (load === undefined) return;
     const { queued, queuedMax, queuedBytes, queuedBytesMax } = load;
     if (queued <= queuedMax && queuedBytes <= queuedBytesMax) return;
     const text = `${queued} transactions of ${queuedBytes} bytes wait on ${node} for ${channel}`;
-    this.#verdict.fail('I-19', `${text}: at most ${queuedMax}, ${queuedBytesMax} bytes`);
+    this.#reporter.fail('I-19', `${text}: at most ${queuedMax}, ${queuedBytesMax} bytes`);
   }
 }

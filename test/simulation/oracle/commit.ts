@@ -12,20 +12,20 @@
  */
 import { describeEntry, type LogEntry } from './log-tree.ts';
 import type { Checker, CommitRaise, Model } from './model.ts';
-import type { ChannelView, NodeName, Verdict } from './observer.ts';
+import type { ChannelView, FailureReporter, NodeName } from './observer.ts';
 import type { LogImage } from './replica.ts';
 
-export function commits(model: Model, verdict: Verdict): Checker {
-  return new Commits(model, verdict);
+export function commits(model: Model, reporter: FailureReporter): Checker {
+  return new Commits(model, reporter);
 }
 
 class Commits implements Checker {
   readonly #model: Model;
-  readonly #verdict: Verdict;
+  readonly #reporter: FailureReporter;
 
-  constructor(model: Model, verdict: Verdict) {
+  constructor(model: Model, reporter: FailureReporter) {
     this.#model = model;
-    this.#verdict = verdict;
+    this.#reporter = reporter;
   }
 
   leaderCommitted: NonNullable<Checker['leaderCommitted']> = (raise) => {
@@ -33,13 +33,13 @@ class Commits implements Checker {
     if (entry?.term === term && this.#isOnQuorum(raise, entry)) return;
     const text = `${replica.node} commits ${index} of ${channel.name} in term ${term}`;
     if (entry === undefined) {
-      this.#verdict.fail('I-10', `${text}, which stands on no disk at all`);
+      this.#reporter.fail('I-10', `${text}, which stands on no disk at all`);
     } else if (entry.term !== term) {
-      this.#verdict.fail('I-11', `${text}, which is ${describeEntry(entry)}: not of its own term`);
+      this.#reporter.fail('I-11', `${text}, which is ${describeEntry(entry)}: not of its own term`);
     } else {
       const holders = [...channel.replicas.values()].filter((each) => each.holds(entry));
       const names = holders.map(({ node }) => node).join(', ');
-      this.#verdict.fail('I-10', `${text}, and only the disks of ${names || 'nobody'} hold it`);
+      this.#reporter.fail('I-10', `${text}, and only the disks of ${names || 'nobody'} hold it`);
     }
   };
 
@@ -55,7 +55,7 @@ class Commits implements Checker {
     const channel = this.#model.channel(name);
     const { durable } = channel.replica(node);
     const rule = brokenRule(now, before, durable, channel.commit);
-    if (rule !== null) this.#verdict.fail('I-12', `${describe(node, name, now)}: ${rule}`);
+    if (rule !== null) this.#reporter.fail('I-12', `${describe(node, name, now)}: ${rule}`);
     else if (now.applied !== before?.applied) this.#checkApplied(node, name, now);
   };
 
@@ -65,15 +65,15 @@ class Commits implements Checker {
     const committed = channel.committed[now.applied];
     if (own === committed) return;
     const text = `${describe(node, name, now)}: it applies ${describeEntry(own)}`;
-    this.#verdict.fail('I-9', `${text}, and ${describeEntry(committed)} was committed`);
+    this.#reporter.fail('I-9', `${text}, and ${describeEntry(committed)} was committed`);
   }
 
   wrote: NonNullable<Checker['wrote']> = ({ channel, replica, write, before }) => {
     const { commit } = write.hard;
     if (commit >= before.commit && commit <= write.last) return;
     const text = `${replica.node} writes commit ${commit} of ${channel.name}`;
-    if (commit < before.commit) this.#verdict.fail('I-12', `${text} after ${before.commit}`);
-    if (commit > write.last) this.#verdict.fail('I-12', `${text}, its log ends at ${write.last}`);
+    if (commit < before.commit) this.#reporter.fail('I-12', `${text} after ${before.commit}`);
+    if (commit > write.last) this.#reporter.fail('I-12', `${text}, its log ends at ${write.last}`);
   };
 }
 

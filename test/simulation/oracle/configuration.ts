@@ -15,17 +15,17 @@ import type { RaftStatus } from '@cairn/raft';
 import type { ChannelModel, Leading } from './channel-model.ts';
 import type { LogEntry } from './log-tree.ts';
 import type { Checker, Model } from './model.ts';
-import type { ChannelView, NodeName, SentMessage, Verdict } from './observer.ts';
+import type { ChannelView, FailureReporter, NodeName, SentMessage } from './observer.ts';
 import { type Contender, disjointQuorums } from './quorums.ts';
 import type { Replica } from './replica.ts';
 
-export function configuration(model: Model, verdict: Verdict): Checker {
-  return new Configuration(model, verdict);
+export function configuration(model: Model, reporter: FailureReporter): Checker {
+  return new Configuration(model, reporter);
 }
 
 class Configuration implements Checker {
   readonly #model: Model;
-  readonly #verdict: Verdict;
+  readonly #reporter: FailureReporter;
   /** The votes that each candidate has received, keyed by channel, term and candidate. */
   readonly #grants = new Map<string, Set<number>>();
   readonly #members = new Map<
@@ -33,13 +33,13 @@ class Configuration implements Checker {
     { readonly names: Map<number, string>; present: Set<number> }
   >();
 
-  constructor(model: Model, verdict: Verdict) {
+  constructor(model: Model, reporter: FailureReporter) {
     this.#model = model;
-    this.#verdict = verdict;
+    this.#reporter = reporter;
   }
 
   #fail(sentence: string): void {
-    this.#verdict.fail('I-14', sentence);
+    this.#reporter.fail('I-14', sentence);
   }
 
   messageSent(sent: SentMessage): void {

@@ -17,22 +17,22 @@
 import type { Message } from '@cairn/raft';
 import { describeEntry } from './log-tree.ts';
 import type { Checker, Model } from './model.ts';
-import type { SentMessage, Verdict } from './observer.ts';
+import type { FailureReporter, SentMessage } from './observer.ts';
 import type { Replica } from './replica.ts';
 
 type Vote = Extract<Message, { type: 'vote' }>;
 
-export function durability(model: Model, verdict: Verdict): Checker {
-  return new Durability(model, verdict);
+export function durability(model: Model, reporter: FailureReporter): Checker {
+  return new Durability(model, reporter);
 }
 
 class Durability implements Checker {
   readonly #model: Model;
-  readonly #verdict: Verdict;
+  readonly #reporter: FailureReporter;
 
-  constructor(model: Model, verdict: Verdict) {
+  constructor(model: Model, reporter: FailureReporter) {
     this.#model = model;
-    this.#verdict = verdict;
+    this.#reporter = reporter;
   }
 
   messageSent(sent: SentMessage): void {
@@ -78,7 +78,7 @@ class Durability implements Checker {
     if (committed === undefined || receiver.holds(committed) || receiver.hasLostData) return;
     const disk = `whose disk holds ${describeEntry(receiver.durable.entries[commit])} there`;
     const text = `${from} tells ${to} in term ${message.term} that ${commit} of ${name} is committed`;
-    this.#verdict.fail('I-13', `${text}, ${disk}, and not ${describeEntry(committed)}`);
+    this.#reporter.fail('I-13', `${text}, ${disk}, and not ${describeEntry(committed)}`);
   }
 
   #checkVote({ node, channel, durable }: Replica, term: number, vote: number, what: string): void {
@@ -86,7 +86,7 @@ class Durability implements Checker {
     if (hard.term > term || (hard.term === term && hard.vote === vote)) return;
     const disk = `its disk holds term ${hard.term}, vote ${hard.vote}`;
     const text = `${node} sends ${what} of ${channel} for member ${vote} in term ${term}`;
-    this.#verdict.fail('I-4', `${text}, and ${disk}: on disk first`);
+    this.#reporter.fail('I-4', `${text}, and ${disk}: on disk first`);
   }
 
   #checkRequest(replica: Replica, { term, from, lastIndex, lastTerm }: Vote): void {
@@ -97,7 +97,7 @@ class Durability implements Checker {
     if (last !== undefined && last.term === lastTerm) return;
     const quoted = `its log ends at ${lastIndex}/t${lastTerm}`;
     const disk = `its disk holds ${describeEntry(last)} there`;
-    this.#verdict.fail(
+    this.#reporter.fail(
       'I-4',
       `${node} asks for votes in ${channel}, saying ${quoted}, and ${disk}`,
     );
@@ -110,7 +110,7 @@ class Durability implements Checker {
     if (durable.hard.term < term || entry === undefined) {
       const disk = `its disk holds term ${durable.hard.term} and ends at ${durable.last}`;
       const text = describeAcknowledgement(replica, term, index);
-      this.#verdict.fail('I-4', `${text}, and ${disk}: on disk first`);
+      this.#reporter.fail('I-4', `${text}, and ${disk}: on disk first`);
       return;
     }
     const expected = this.#leaderEntry(channel, term, index);
@@ -118,7 +118,7 @@ class Durability implements Checker {
     if (expected === null) return;
     const text = describeAcknowledgement(replica, term, index);
     const disk = `its disk holds ${describeEntry(entry)}`;
-    this.#verdict.fail(
+    this.#reporter.fail(
       'I-4',
       `${text}, where the leader has ${describeEntry(expected)} and ${disk}`,
     );
@@ -141,7 +141,7 @@ class Durability implements Checker {
       .channel(channel)
       .committed.some((entry) => entry?.block != null && Buffer.compare(entry.block, bytes) === 0);
     if (!isCommitted) return;
-    this.#verdict.fail('I-30', `${node} deletes its last copy of block ${number} of ${channel}`);
+    this.#reporter.fail('I-30', `${node} deletes its last copy of block ${number} of ${channel}`);
   }
 
   channelChanged: NonNullable<Checker['channelChanged']> = (node, channel, now, before) => {
@@ -161,7 +161,7 @@ class Durability implements Checker {
     const found = `term ${now.term}, commit ${now.commit}, applied ${now.applied}, last ${now.last}`;
     const disk = `term ${hard.term}, commit ${hard.commit}, last ${last}`;
     const text = `${node} starts ${channel} with ${found}, and its disk holds ${disk}`;
-    this.#verdict.fail('I-15', text);
+    this.#reporter.fail('I-15', text);
   }
 
   #checkMatches(node: string, name: string): void {
@@ -179,7 +179,7 @@ class Durability implements Checker {
       }
       const text = `${node} leads ${name} in term ${status.term} with match ${match} of ${member.node}`;
       const disk = `whose disk holds ${describeEntry(held)} there`;
-      this.#verdict.fail('I-13', `${text}, ${disk}, and not ${describeEntry(own)}`);
+      this.#reporter.fail('I-13', `${text}, ${disk}, and not ${describeEntry(own)}`);
     }
   }
 }

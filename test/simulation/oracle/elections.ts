@@ -9,29 +9,29 @@
  * compared with its earlier ones. The log invariants detect any harm that its votes cause.
  */
 import type { Checker, Model } from './model.ts';
-import type { NodeName, SentMessage, Verdict } from './observer.ts';
+import type { FailureReporter, NodeName, SentMessage } from './observer.ts';
 import type { Replica } from './replica.ts';
 
-export function elections(model: Model, verdict: Verdict): Checker {
-  return new Elections(model, verdict);
+export function elections(model: Model, reporter: FailureReporter): Checker {
+  return new Elections(model, reporter);
 }
 
 class Elections implements Checker {
   readonly #model: Model;
-  readonly #verdict: Verdict;
+  readonly #reporter: FailureReporter;
   /** The candidate voted for in each term, keyed by node and channel. */
   readonly #votes = new Map<string, Map<number, number>>();
 
-  constructor(model: Model, verdict: Verdict) {
+  constructor(model: Model, reporter: FailureReporter) {
     this.#model = model;
-    this.#verdict = verdict;
+    this.#reporter = reporter;
   }
 
   led: NonNullable<Checker['led']> = (channel, { term, node, life }, before) => {
     if (before === undefined || this.#model.hasLostData(before.node)) return;
     const text = `${node} (life ${life}) leads ${channel.name} in term ${term}`;
     const other = `${before.node} (life ${before.life}) has led that term`;
-    this.#verdict.fail('I-1', `${text}, and ${other}: a term has one leader, once`);
+    this.#reporter.fail('I-1', `${text}, and ${other}: a term has one leader, once`);
   };
 
   messageSent({ from, channel, message }: SentMessage): void {
@@ -53,16 +53,16 @@ class Elections implements Checker {
     votes.set(term, candidate);
     if (before === candidate) return;
     const text = `${node} votes for member ${candidate} in term ${term} of ${channel}`;
-    this.#verdict.fail('I-2', `${text}, having voted for member ${before}: one vote a term`);
+    this.#reporter.fail('I-2', `${text}, having voted for member ${before}: one vote a term`);
   }
 
   wrote: NonNullable<Checker['wrote']> = ({ replica, write: { hard }, before }) => {
     if (hard.term < before.term) {
       const text = `term ${hard.term} after ${before.term}: it never falls`;
-      this.#verdict.fail('I-3', `${writes(replica)} ${text}`);
+      this.#reporter.fail('I-3', `${writes(replica)} ${text}`);
     } else if (hard.term === before.term && before.vote !== 0 && hard.vote !== before.vote) {
       const votes = `vote ${hard.vote} in term ${hard.term} after vote ${before.vote}`;
-      this.#verdict.fail('I-3', `${writes(replica)} ${votes}: a vote stays`);
+      this.#reporter.fail('I-3', `${writes(replica)} ${votes}: a vote stays`);
     }
   };
 
@@ -71,7 +71,7 @@ class Elections implements Checker {
     if (now.term >= least) return;
     const since = before === null ? 'on its disk' : 'an event ago';
     const text = `${node} is in term ${now.term} of ${channel}`;
-    this.#verdict.fail('I-3', `${text} and was in ${least} ${since}: it never falls`);
+    this.#reporter.fail('I-3', `${text} and was in ${least} ${since}: it never falls`);
   };
 
   forgot: NonNullable<Checker['forgot']> = (node, channel) => {

@@ -6,19 +6,19 @@
  * fetches the channel again. `ExitChecker` decides whether the failure itself was justified.
  */
 import type { Checker, Model } from './model.ts';
-import type { LifeEvent, NodeName, SentMessage, Verdict } from './observer.ts';
+import type { FailureReporter, LifeEvent, NodeName, SentMessage } from './observer.ts';
 
-export function failStop(_model: Model, verdict: Verdict): Checker {
-  return new FailStop(verdict);
+export function failStop(_model: Model, reporter: FailureReporter): Checker {
+  return new FailStop(reporter);
 }
 
 class FailStop implements Checker {
-  readonly #verdict: Verdict;
+  readonly #reporter: FailureReporter;
   /** The nodes and channels that must stay silent, with the reason. */
   readonly #silent = new Map<string, string>();
 
-  constructor(verdict: Verdict) {
-    this.#verdict = verdict;
+  constructor(reporter: FailureReporter) {
+    this.#reporter = reporter;
   }
 
   diskFailed(node: NodeName, kind: string): void {
@@ -54,19 +54,19 @@ class FailStop implements Checker {
     if (this.#silent.size === 0) return;
     const why = this.#silent.get(from) ?? this.#silent.get(`${from} ${channel}`);
     if (why === undefined) return;
-    this.#verdict.fail('I-21', `${from} sends a ${message.type} of ${channel} after ${why}`);
+    this.#reporter.fail('I-21', `${from} sends a ${message.type} of ${channel} after ${why}`);
   }
 
   wrote: NonNullable<Checker['wrote']> = ({ replica: { node, channel }, write }) => {
     if (this.#silent.size === 0 || write.entries.length === 0) return;
     const why = this.#silent.get(`${node} ${channel}`);
     if (why === undefined) return;
-    this.#verdict.fail('I-21', `${node} writes entries of ${channel} after ${why}`);
+    this.#reporter.fail('I-21', `${node} writes entries of ${channel} after ${why}`);
   };
 
   diskDurable(node: NodeName): void {
     const why = this.#silent.get(node);
     if (why === undefined) return;
-    this.#verdict.fail('I-21', `something of ${node} became durable after ${why}`);
+    this.#reporter.fail('I-21', `something of ${node} became durable after ${why}`);
   }
 }

@@ -15,14 +15,14 @@ import { elections } from './elections.ts';
 import { failStop } from './fail-stop.ts';
 import { logs } from './logs.ts';
 import { type Checker, type ClusterProbe, Model } from './model.ts';
-import type { Observer, Verdict } from './observer.ts';
+import type { FailureReporter, Observer } from './observer.ts';
 import { reads } from './reads.ts';
 import { replies } from './replies.ts';
 import { snapshots } from './snapshots.ts';
 import { time } from './time.ts';
 import { wire } from './wire.ts';
 
-const families: readonly ((model: Model, verdict: Verdict) => Checker)[] = [
+const families: readonly ((model: Model, reporter: FailureReporter) => Checker)[] = [
   elections,
   durability,
   logs,
@@ -37,15 +37,22 @@ const families: readonly ((model: Model, verdict: Verdict) => Checker)[] = [
   time,
 ];
 
-export type MakeOracles = (cluster: Cluster, verdict: Verdict) => readonly Partial<Observer>[];
+export type MakeOracles = (
+  cluster: Cluster,
+  reporter: FailureReporter,
+) => readonly Partial<Observer>[];
 
 /** Creates all the checkers of a run, in the order in which they receive events. */
-export const allOracles: MakeOracles = (cluster, verdict) => oraclesOver(probeOf(cluster), verdict);
+export const allOracles: MakeOracles = (cluster, reporter) =>
+  oraclesOver(probeOf(cluster), reporter);
 
 /** The model comes first, so checkers see an event's derived effects before the event itself. */
-export function oraclesOver(cluster: ClusterProbe, verdict: Verdict): readonly Partial<Observer>[] {
-  const model = new Model(cluster, verdict);
-  const checkers = families.map((family) => family(model, verdict));
+export function oraclesOver(
+  cluster: ClusterProbe,
+  reporter: FailureReporter,
+): readonly Partial<Observer>[] {
+  const model = new Model(cluster, reporter);
+  const checkers = families.map((family) => family(model, reporter));
   model.setCheckers(checkers);
   return [model, ...checkers];
 }

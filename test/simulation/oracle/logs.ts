@@ -10,19 +10,19 @@
 import type { ChannelModel, Leading } from './channel-model.ts';
 import { describeEntry, type LogEntry } from './log-tree.ts';
 import type { Checker, Model, SeenWrite } from './model.ts';
-import type { SentMessage, Verdict } from './observer.ts';
+import type { FailureReporter, SentMessage } from './observer.ts';
 
-export function logs(model: Model, verdict: Verdict): Checker {
-  return new Logs(model, verdict);
+export function logs(model: Model, reporter: FailureReporter): Checker {
+  return new Logs(model, reporter);
 }
 
 class Logs implements Checker {
   readonly #model: Model;
-  readonly #verdict: Verdict;
+  readonly #reporter: FailureReporter;
 
-  constructor(model: Model, verdict: Verdict) {
+  constructor(model: Model, reporter: FailureReporter) {
     this.#model = model;
-    this.#verdict = verdict;
+    this.#reporter = reporter;
   }
 
   messageSent({ from, channel, message }: SentMessage): void {
@@ -46,7 +46,7 @@ class Logs implements Checker {
     for (const entry of entries) {
       if (entry.term >= entry.parent!.term && entry.term <= hard.term) continue;
       const text = `${replica.node} writes ${describeEntry(entry)} in term ${hard.term}`;
-      this.#verdict.fail('I-5', `${text}: terms never fall along a log, nor pass the term`);
+      this.#reporter.fail('I-5', `${text}: terms never fall along a log, nor pass the term`);
     }
   }
 
@@ -54,15 +54,15 @@ class Logs implements Checker {
     const { node, acknowledged } = replica;
     const text = `${node} takes ${describeEntry(first)} out of ${channel.name}`;
     if (replica.isLeaderIn(write.hard.term)) {
-      this.#verdict.fail('I-6', `${text} while it leads term ${write.hard.term}`);
+      this.#reporter.fail('I-6', `${text} while it leads term ${write.hard.term}`);
     }
     if (first.index <= before.commit) {
-      this.#verdict.fail('I-7', `${text}, and has written that ${before.commit} is committed`);
+      this.#reporter.fail('I-7', `${text}, and has written that ${before.commit} is committed`);
     } else if (acknowledged.term === write.hard.term && first.index <= acknowledged.index) {
       const promise = `has acknowledged up to ${acknowledged.index} in term ${acknowledged.term}`;
-      this.#verdict.fail('I-7', `${text}, and ${promise}`);
+      this.#reporter.fail('I-7', `${text}, and ${promise}`);
     } else if (channel.committed[first.index] === first) {
-      this.#verdict.fail('I-7', `${text}, which is committed`);
+      this.#reporter.fail('I-7', `${text}, which is committed`);
     }
   }
 
@@ -75,7 +75,7 @@ class Logs implements Checker {
     const committed = channel.committed[index];
     if (own === committed) return;
     const text = `${node} leads ${channel.name} in term ${term} with ${describeEntry(own)}`;
-    this.#verdict.fail('I-8', `${text} where ${describeEntry(committed)} was committed`);
+    this.#reporter.fail('I-8', `${text} where ${describeEntry(committed)} was committed`);
   };
 
   life: NonNullable<Checker['life']> = (node, { kind }) => {

@@ -14,11 +14,11 @@ import type {
   ChannelView,
   DiskDamage,
   DiskTransaction,
+  FailureReporter,
   LifeEvent,
   NodeName,
   Observer,
   SentMessage,
-  Verdict,
 } from './observer.ts';
 import type { HardImage, Replica, ResolvedWrite } from './replica.ts';
 
@@ -108,14 +108,14 @@ interface PendingWrite {
 export class Model implements Partial<Observer> {
   readonly cluster: ClusterProbe;
   readonly channels = new Map<string, ChannelModel>();
-  readonly #verdict: Verdict;
+  readonly #reporter: FailureReporter;
   readonly #pending = new Map<NodeName, PendingWrite[]>();
   readonly #lives = new Map<NodeName, number>();
   #handlers = handlersOf([]);
 
-  constructor(cluster: ClusterProbe, verdict: Verdict) {
+  constructor(cluster: ClusterProbe, reporter: FailureReporter) {
     this.cluster = cluster;
-    this.#verdict = verdict;
+    this.#reporter = reporter;
   }
 
   setCheckers(checkers: readonly Checker[]): void {
@@ -127,7 +127,7 @@ export class Model implements Partial<Observer> {
     if (channel === undefined) {
       channel = new ChannelModel(name, this.cluster, (first, other) => {
         const both = `${describeEntry(first)} and another ${describeEntry(other)}`;
-        this.#verdict.fail('I-5', `${name}: two logs of one term and index hold ${both}`);
+        this.#reporter.fail('I-5', `${name}: two logs of one term and index hold ${both}`);
       });
       this.channels.set(name, channel);
     }
@@ -193,7 +193,7 @@ export class Model implements Partial<Observer> {
     const { node } = replica;
     const other = describeEntry(channel.committed[contradicted.index]);
     const text = `${node} commits ${describeEntry(contradicted)} in term ${term}, where ${other} was committed`;
-    this.#verdict.fail('I-9', text);
+    this.#reporter.fail('I-9', text);
   }
 
   #commit(channel: ChannelModel, entry: LogEntry): LogEntry | null {
@@ -225,7 +225,7 @@ export class Model implements Partial<Observer> {
     const { last } = replica.issued;
     if (record.last !== last && !replica.hasLostData) {
       const text = `${node} rebuilds a log of ${channel.name} that ends at ${record.last}`;
-      this.#verdict.fail('I-15', `${text}, and its disk ends at ${last}`);
+      this.#reporter.fail('I-15', `${text}, and its disk ends at ${last}`);
     }
     replica.acknowledged = { term: 0, index: 0 };
     replica.view = null;
@@ -260,7 +260,7 @@ export class Model implements Partial<Observer> {
     for (const written of record.entries) {
       if (parent === undefined || written.index !== parent.index + 1) {
         const text = `${node} writes entry ${written.index} after ${parent?.index ?? issued.last}`;
-        this.#verdict.fail('I-15', `${text} in ${channel.name}: the log has a gap`);
+        this.#reporter.fail('I-15', `${text} in ${channel.name}: the log has a gap`);
         break;
       }
       parent = channel.tree.after(parent, written);
@@ -271,7 +271,7 @@ export class Model implements Partial<Observer> {
     const end = entries.at(-1)?.index ?? Math.min(record.last, issued.last);
     if (end !== record.last) {
       const text = `${node} writes that its log of ${channel.name} ends at ${record.last}`;
-      this.#verdict.fail('I-15', `${text}, and it ends at ${end}`);
+      this.#reporter.fail('I-15', `${text}, and it ends at ${end}`);
     }
     return { hard: record.hard, last: end, entries };
   }
@@ -281,7 +281,7 @@ export class Model implements Partial<Observer> {
     const oldest = this.#pending.get(node)?.shift();
     if (oldest?.seq !== seq) {
       const text = `${node}: transaction ${seq} is durable before ${oldest?.seq ?? 'it was issued'}`;
-      this.#verdict.fail('I-15', text);
+      this.#reporter.fail('I-15', text);
       return;
     }
     for (const { replica, write } of oldest.writes) replica.durable.apply(write);

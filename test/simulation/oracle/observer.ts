@@ -3,7 +3,7 @@
  *
  * All events are observed at ports: messages as they are sent and delivered, disk transactions as
  * they are issued and become durable, process starts and exits, channel status, and client requests
- * and replies. Observers never change the simulation, and report violations with `Verdict.fail`.
+ * and replies. Observers never change the simulation, and report violations with `FailureReporter.fail`.
  *
  * Nodes are identified by orderer name (`orderer1`), and members by Raft id. Byte arrays are
  * shared, so observers must not modify them.
@@ -181,7 +181,7 @@ export interface Observer {
 }
 
 /** Ends the run at the first failure. `invariant` is a name such as 'I-4' or 'liveness'. */
-export interface Verdict {
+export interface FailureReporter {
   fail(invariant: string, sentence: string): void;
 }
 

@@ -7,9 +7,9 @@
  */
 import { describeEntry } from './log-tree.ts';
 import type { Checker, Model } from './model.ts';
-import type { ServedBlock, Verdict } from './observer.ts';
+import type { FailureReporter, ServedBlock } from './observer.ts';
 
-export function reads(model: Model, verdict: Verdict): Checker {
+export function reads(model: Model, reporter: FailureReporter): Checker {
   return {
     served: ({ node, channel: name, number, hash }: ServedBlock) => {
       const channel = model.channel(name);
@@ -17,17 +17,20 @@ export function reads(model: Model, verdict: Verdict): Checker {
       const text = `${node} shows block ${number} of ${name}`;
       if (entry === undefined) {
         const blocks = channel.committedBlocks.length;
-        verdict.fail('I-17', `${text}, and only ${blocks} blocks are committed`);
+        reporter.fail('I-17', `${text}, and only ${blocks} blocks are committed`);
         return;
       }
       if (model.cluster.hashOf(entry.block!) !== hash) {
-        verdict.fail('I-17', `${text} with hash ${hash}, and ${describeEntry(entry)} is committed`);
+        reporter.fail(
+          'I-17',
+          `${text} with hash ${hash}, and ${describeEntry(entry)} is committed`,
+        );
         return;
       }
       const { durable, hasLostData } = channel.replica(node);
       if (hasLostData || durable.hard.commit >= entry.index) return;
       const disk = `its disk knows of commit ${durable.hard.commit} only`;
-      verdict.fail('I-17', `${text}, which is log index ${entry.index}, and ${disk}`);
+      reporter.fail('I-17', `${text}, which is log index ${entry.index}, and ${disk}`);
     },
   };
 }

@@ -14,7 +14,13 @@
 import type { ChannelModel } from './channel-model.ts';
 import { describeEntry, type LogEntry } from './log-tree.ts';
 import type { Checker, Model } from './model.ts';
-import type { LifeEvent, NodeName, Submission, SubmissionReply, Verdict } from './observer.ts';
+import type {
+  FailureReporter,
+  LifeEvent,
+  NodeName,
+  Submission,
+  SubmissionReply,
+} from './observer.ts';
 import type { Replica } from './replica.ts';
 
 const UNKNOWN = 504;
@@ -37,22 +43,22 @@ interface IdHistory {
   index: number;
 }
 
-export function replies(model: Model, verdict: Verdict): Checker {
-  return new Replies(model, verdict);
+export function replies(model: Model, reporter: FailureReporter): Checker {
+  return new Replies(model, reporter);
 }
 
 class Replies implements Checker {
   readonly #model: Model;
-  readonly #verdict: Verdict;
+  readonly #reporter: FailureReporter;
   /** Keyed by channel and then by id, which is faster than hashing a combined key each time. */
   readonly #known = new Map<string, Map<string, IdHistory>>();
   #moments = 0;
   /** For each channel, the latest entry that a leader may have committed as it exited. */
   readonly #unreportedCommits = new Map<string, LogEntry>();
 
-  constructor(model: Model, verdict: Verdict) {
+  constructor(model: Model, reporter: FailureReporter) {
     this.#model = model;
-    this.#verdict = verdict;
+    this.#reporter = reporter;
   }
 
   #of(channel: string, id: string): IdHistory {
@@ -128,15 +134,15 @@ class Replies implements Checker {
     if (isTrue) return;
     const text = `${id} of ${name} was acknowledged at ${place.block}/${place.index}`;
     if (entry === undefined) {
-      this.#verdict.fail('I-16', `${text}, and that block is not committed`);
+      this.#reporter.fail('I-16', `${text}, and that block is not committed`);
     } else if (cluster.hashOf(entry.block!) !== place.blockHash) {
-      this.#verdict.fail(
+      this.#reporter.fail(
         'I-16',
         `${text} in ${place.blockHash}, and that is not ${describeEntry(entry)}`,
       );
     } else if (cluster.idsIn(entry.block!)[place.index] !== id) {
       const other = cluster.idsIn(entry.block!)[place.index];
-      this.#verdict.fail('I-16', `${text}, where ${other ?? 'nothing'} stands`);
+      this.#reporter.fail('I-16', `${text}, where ${other ?? 'nothing'} stands`);
     }
   }
 
@@ -148,12 +154,12 @@ class Replies implements Checker {
       known.index = index;
       if (before !== 0) {
         const text = `${id} of ${name} is committed at log indexes ${before} and ${index}`;
-        this.#verdict.fail('I-16', text);
+        this.#reporter.fail('I-16', text);
       }
       if (!wasTried || open.length > 0) continue;
       const text = `${id} of ${name} is committed at log index ${index}`;
       const rejected = `every attempt that could commit it was refused before, last with ${lastRejection}`;
-      this.#verdict.fail('I-24', `${text}, and ${rejected}`);
+      this.#reporter.fail('I-24', `${text}, and ${rejected}`);
     }
   };
 }

@@ -7,21 +7,21 @@
  * exceed the receiver's commit index, and are installed atomically.
  */
 import type { Checker, Model } from './model.ts';
-import type { Verdict } from './observer.ts';
+import type { FailureReporter } from './observer.ts';
 
 const GENESIS_INDEX = 1;
 
-export function snapshots(_model: Model, verdict: Verdict): Checker {
+export function snapshots(_model: Model, reporter: FailureReporter): Checker {
   return {
     messageSent: ({ from, to, channel, message }) => {
       if (message.type !== 'snapshot') return;
       const text = `${from} sends ${to} a snapshot of ${channel} at ${message.snapshot.index}`;
-      verdict.fail('I-18', `${text}: no orderer sends one`);
+      reporter.fail('I-18', `${text}: no orderer sends one`);
     },
     wrote: ({ replica, record: { first } }) => {
       if (first === GENESIS_INDEX + 1) return;
       const text = `${replica.node} writes that its log of ${replica.channel} begins at ${first}`;
-      verdict.fail('I-18', `${text}: logs are whole`);
+      reporter.fail('I-18', `${text}: logs are whole`);
     },
   };
 }

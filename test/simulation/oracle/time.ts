@@ -11,7 +11,7 @@ import { EPOCH_MS } from '../world/node-clock.ts';
 import type { ChannelModel } from './channel-model.ts';
 import type { LogEntry } from './log-tree.ts';
 import type { Checker, Model } from './model.ts';
-import type { LifeEvent, NodeName, SentMessage, Verdict } from './observer.ts';
+import type { FailureReporter, LifeEvent, NodeName, SentMessage } from './observer.ts';
 
 export const OFF_MS_MAX = 10_000;
 /** A clock with a larger offset counts as wrong. */
@@ -26,13 +26,13 @@ interface BlockCreation {
   readonly heard: ReadonlySet<NodeName>;
 }
 
-export function time(model: Model, verdict: Verdict): Checker {
-  return new Time(model, verdict);
+export function time(model: Model, reporter: FailureReporter): Checker {
+  return new Time(model, reporter);
 }
 
 class Time implements Checker {
   readonly #model: Model;
-  readonly #verdict: Verdict;
+  readonly #reporter: FailureReporter;
   readonly #made = new Map<string, BlockCreation>();
   /** When each clock was last seen to be wrong. */
   readonly #wrongAtMs = new Map<NodeName, number>();
@@ -40,9 +40,9 @@ class Time implements Checker {
   readonly #heard = new Map<NodeName, Set<NodeName>>();
   #second = 0;
 
-  constructor(model: Model, verdict: Verdict) {
+  constructor(model: Model, reporter: FailureReporter) {
     this.#model = model;
-    this.#verdict = verdict;
+    this.#reporter = reporter;
   }
 
   life(node: NodeName, event: LifeEvent): void {
@@ -96,7 +96,7 @@ class Time implements Checker {
     if (!this.#isMinority(channel, entry, isWrong)) return;
     const text = `block ${number} of ${channel.name} is dated ${offMs} ms off`;
     const wrong = made.wrong.size === 0 ? 'no clock' : `only the clock of ${[...made.wrong]}`;
-    this.#verdict.fail('I-25', `${text}, and ${wrong} was wrong`);
+    this.#reporter.fail('I-25', `${text}, and ${wrong} was wrong`);
   };
 
   /** Returns whether wrong clocks were a minority of each voter set when the block was created. */

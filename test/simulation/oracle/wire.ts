@@ -9,27 +9,27 @@
  * are exempt too: any member can depose a leader, and the other invariants detect real harm.
  */
 import type { Checker, Model } from './model.ts';
-import type { NodeName, Verdict } from './observer.ts';
+import type { FailureReporter, NodeName } from './observer.ts';
 
-export function wire(model: Model, verdict: Verdict): Checker {
-  return new Wire(model, verdict);
+export function wire(model: Model, reporter: FailureReporter): Checker {
+  return new Wire(model, reporter);
 }
 
 class Wire implements Checker {
   readonly #model: Model;
-  readonly #verdict: Verdict;
+  readonly #reporter: FailureReporter;
   #node: NodeName = '';
   #event = -1;
   #what = '';
 
-  constructor(model: Model, verdict: Verdict) {
+  constructor(model: Model, reporter: FailureReporter) {
     this.#model = model;
-    this.#verdict = verdict;
+    this.#reporter = reporter;
   }
 
   garbageDelivered: NonNullable<Checker['garbageDelivered']> = (to, what, kind) => {
     if (kind === 'accepted') {
-      return this.#verdict.fail('I-23', `${to} accepts a frame on ${what} with an invalid MAC`);
+      return this.#reporter.fail('I-23', `${to} accepts a frame on ${what} with an invalid MAC`);
     }
     if (kind === 'damagedBlock' || kind === 'hostile' || kind === 'late') return;
     this.#node = to;
@@ -48,6 +48,6 @@ class Wire implements Checker {
   #checkEvent(node: NodeName, what: string, channel: string): void {
     if (node !== this.#node || this.#model.cluster.eventNumber() !== this.#event) return;
     const text = `${node} ${what} ${channel} because of garbage on ${this.#what}`;
-    this.#verdict.fail('I-23', text);
+    this.#reporter.fail('I-23', text);
   }
 }

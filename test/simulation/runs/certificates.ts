@@ -27,7 +27,7 @@ import {
   type SignedCheckpoint,
 } from '@cairn/ledger';
 import type { FinalChain } from '../clients/guarantees.ts';
-import type { Verdict } from '../oracle/observer.ts';
+import type { FailureReporter } from '../oracle/observer.ts';
 import type { Cluster } from '../world/cluster.ts';
 import type { SimulatedNode } from '../world/node.ts';
 
@@ -53,15 +53,15 @@ interface Seen {
 export class Certificates {
   readonly #cluster: Cluster;
   readonly #channel: string;
-  readonly #verdict: Verdict;
+  readonly #reporter: FailureReporter;
   readonly #seen = new Map<string, Seen>();
   /** Samples of the current leader's height, taken since all orderers have been running. */
   #led: { readonly leader: string; readonly height: number; readonly atMs: number }[] = [];
 
-  constructor(cluster: Cluster, channel: string, verdict: Verdict) {
+  constructor(cluster: Cluster, channel: string, reporter: FailureReporter) {
     this.#cluster = cluster;
     this.#channel = channel;
-    this.#verdict = verdict;
+    this.#reporter = reporter;
   }
 
   /**
@@ -103,7 +103,7 @@ export class Certificates {
     const { certification } = leading.channel;
     if (before!.atMs > world.nowMs - LATE_MS || certification.height >= before!.height) return;
     const text = `${LATE_MS} ms after ${leader} had ${before!.height} blocks, ${certification.height} are certified`;
-    this.#verdict.fail('I-26', text);
+    this.#reporter.fail('I-26', text);
   }
 
   /**
@@ -117,7 +117,7 @@ export class Certificates {
     if (!world.runUntil(() => behind() === undefined, REACH_MS) && !world.stopped) {
       const { certification, height } = behind()!;
       const text = `${REACH_MS} ms after all faults were healed, ${certification.height} of ${height} blocks are certified`;
-      this.#verdict.fail('I-26', text);
+      this.#reporter.fail('I-26', text);
     }
     this.#awaitHandovers(core);
   }
@@ -132,13 +132,13 @@ export class Certificates {
       );
     if (!world.runUntil(areThere, HANDOVERS_MS) && !world.stopped) {
       const text = `${HANDOVERS_MS} ms after all faults were healed, a member still awaits a handover, or a membership change is unfinished`;
-      this.#verdict.fail('I-27', text);
+      this.#reporter.fail('I-27', text);
     }
     const [lost] = this.#membersOf(core).flatMap(
       ({ certification }) => certification.handovers.lost,
     );
     if (lost === undefined) return;
-    this.#verdict.fail(
+    this.#reporter.fail(
       'I-27',
       `the membership change in block ${lost.number} ended without its handover`,
     );
@@ -172,7 +172,7 @@ export class Certificates {
         ? 'that no majority of the voters has signed'
         : 'that is not the beginning of the final chain';
       const text = `${node} showed a certified checkpoint of ${size} blocks ${fault}`;
-      this.#verdict.fail('I-26', text);
+      this.#reporter.fail('I-26', text);
       return;
     }
     this.#prove(blocks, core);
@@ -208,7 +208,7 @@ export class Certificates {
       const verified = checkProof(proof.text, { crypto, genesis: blocks[0]!.bytes });
       if (!(verified instanceof LedgerError)) continue;
       const text = `a proof of block ${first.header.number} does not verify from block 0: ${verified.message}`;
-      this.#verdict.fail('I-27', text);
+      this.#reporter.fail('I-27', text);
       return;
     }
   }

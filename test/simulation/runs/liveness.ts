@@ -1,7 +1,7 @@
 /** Checks that the cluster makes progress and stabilizes after all faults are healed (I-20). */
 import type { Clients } from '../clients/clients.ts';
 import type { Profile } from '../faults/profile.ts';
-import type { Verdict } from '../oracle/observer.ts';
+import type { FailureReporter } from '../oracle/observer.ts';
 import type { Cluster } from '../world/cluster.ts';
 import type { Channel, SimulatedNode } from '../world/node.ts';
 import { EPOCH_MS } from '../world/node-clock.ts';
@@ -17,7 +17,7 @@ export function checkLiveness(
   core: readonly SimulatedNode[],
   clients: readonly Clients[],
   { raft, drift }: Profile,
-  verdict: Verdict,
+  reporter: FailureReporter,
 ): void {
   const { world } = cluster;
   const termsBefore = termsOf(cluster, core);
@@ -26,20 +26,20 @@ export function checkLiveness(
   const isCommitted = () => probes.every(({ outcome }) => outcome === 'committed');
   if (!world.runUntil(isCommitted, ELECTIONS * electionMs) && !world.stopped) {
     const text = `no fresh submission was committed within ${ELECTIONS} election time-outs`;
-    verdict.fail('liveness', `${text}; ${describe(cluster, core)}`);
+    reporter.fail('liveness', `${text}; ${describe(cluster, core)}`);
     return;
   }
   const isQuiet = () => clients.every(({ hasOpen }) => !hasOpen) && isAgreed(cluster, core);
   if (!world.runUntil(isQuiet, SETTLE_MS) && !world.stopped) {
     const open = clients.flatMap((each) => each.open).length;
     const text = `${SETTLE_MS} ms later ${open} submissions are open; ${describe(cluster, core)}`;
-    verdict.fail('liveness', text);
+    reporter.fail('liveness', text);
     return;
   }
   world.runFor(VISIBLE_MS);
   if (world.stopped) return;
-  checkTerms(cluster, core, termsBefore, verdict);
-  checkQueues(cluster, core, verdict);
+  checkTerms(cluster, core, termsBefore, reporter);
+  checkQueues(cluster, core, reporter);
 }
 
 function termsOf(cluster: Cluster, core: readonly SimulatedNode[]): number[] {
@@ -77,19 +77,23 @@ function checkTerms(
   cluster: Cluster,
   core: readonly SimulatedNode[],
   before: readonly number[],
-  verdict: Verdict,
+  reporter: FailureReporter,
 ): void {
   const explained = EPOCH_MS + cluster.world.nowMs;
   for (const [at, term] of termsOf(cluster, core).entries()) {
     if (term > explained) {
-      verdict.fail('liveness', `the term is ${term}, which no number of elections explains`);
+      reporter.fail('liveness', `the term is ${term}, which no number of elections explains`);
     }
     if (term - before[at]! <= TERMS_MAX) continue;
-    verdict.fail('liveness', `the term grew from ${before[at]} to ${term} in a healthy cluster`);
+    reporter.fail('liveness', `the term grew from ${before[at]} to ${term} in a healthy cluster`);
   }
 }
 
-function checkQueues(cluster: Cluster, core: readonly SimulatedNode[], verdict: Verdict): void {
+function checkQueues(
+  cluster: Cluster,
+  core: readonly SimulatedNode[],
+  reporter: FailureReporter,
+): void {
   for (const name of cluster.channels) {
     const leading = cluster.leader(name);
     for (const node of leading === null ? core : membersOf(leading.channel, core)) {
@@ -98,10 +102,10 @@ function checkQueues(cluster: Cluster, core: readonly SimulatedNode[], verdict: 
       const open = channel.submissions.openRequests;
       const behind = node.orderer!.blocksBehind(channel);
       if (open > 0) {
-        verdict.fail('liveness', `${node.name} still has ${open} open requests in ${name}`);
+        reporter.fail('liveness', `${node.name} still has ${open} open requests in ${name}`);
       }
       if (behind > 0) {
-        verdict.fail('liveness', `${node.name} says that ${behind} blocks of ${name} are missing`);
+        reporter.fail('liveness', `${node.name} says that ${behind} blocks of ${name} are missing`);
       }
     }
   }

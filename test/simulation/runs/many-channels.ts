@@ -86,7 +86,7 @@ class ManyChannelsRun {
     this.#plan = mildFaults(createRng(seed, 'plan'), simulatedMs);
     const workload = { ...standardWorkload, rate: SUBMISSIONS_RATE / channels, clients: 1 };
     const bus = this.#cluster.connectClient('clients');
-    const watch = { observer, verdict: { fail: (...words: string[]) => this.#fail(words) }, bus };
+    const watch = { observer, reporter: { fail: (...words: string[]) => this.#fail(words) }, bus };
     this.#clients = names.map((channel) => {
       const rng = createRng(seed, `workload ${channel}`);
       return new Clients(this.#cluster, channel, rng, workload, watch);
@@ -198,12 +198,12 @@ class ManyChannelsRun {
   #checkChains(at: number): FinalChain | null {
     const { nodes, channels } = this.#cluster;
     const name = channels[at]!;
-    const verdict = { fail: (...words: string[]) => this.#fail(words) };
-    const chain = finalChain(this.#cluster, nodes, name, verdict);
+    const reporter = { fail: (...words: string[]) => this.#fail(words) };
+    const chain = finalChain(this.#cluster, nodes, name, reporter);
     this.#checkStates(name, chain?.blocks.length ?? 0);
     if (chain === null) return null;
     this.#blocks += chain.blocks.length;
-    checkRequests(this.#clients[at]!.requests, chain, verdict);
+    checkRequests(this.#clients[at]!.requests, chain, reporter);
     return chain;
   }
 

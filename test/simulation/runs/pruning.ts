@@ -5,7 +5,7 @@
 import { equalBytes, TILE_WIDTH } from '@cairn/ledger';
 import type { MemoryBus } from '@cairn/testing/memory';
 import type { FinalChain } from '../clients/guarantees.ts';
-import type { Verdict } from '../oracle/observer.ts';
+import type { FailureReporter } from '../oracle/observer.ts';
 import type { Archives } from '../world/archives.ts';
 import { type Cluster, subjects } from '../world/cluster.ts';
 import type { SimulatedNode } from '../world/node.ts';
@@ -21,7 +21,7 @@ export class PruningChecker {
   readonly #cluster: Cluster;
   readonly #archives: Archives;
   readonly #channel: string;
-  readonly #verdict: Verdict;
+  readonly #reporter: FailureReporter;
   readonly #rng: Rng;
   readonly #bus: MemoryBus;
   readonly #kept = new Map<string, number>();
@@ -31,12 +31,12 @@ export class PruningChecker {
     cluster: Cluster,
     archives: Archives,
     channel: string,
-    watch: { readonly verdict: Verdict; readonly rng: Rng; readonly left: () => void },
+    watch: { readonly reporter: FailureReporter; readonly rng: Rng; readonly left: () => void },
   ) {
     this.#cluster = cluster;
     this.#archives = archives;
     this.#channel = channel;
-    this.#verdict = watch.verdict;
+    this.#reporter = watch.reporter;
     this.#rng = watch.rng;
     this.#onPruned = watch.left;
     this.#bus = cluster.connectClient(`${channel}-historian`);
@@ -57,7 +57,7 @@ export class PruningChecker {
       this.#onPruned();
       if (this.#archives.hasServed(node.name, channel.channelId, number / TILE_WIDTH)) continue;
       const text = `${node.name} has deleted the blocks from ${number} on`;
-      this.#verdict.fail('I-28', `${text}, and some archive has never served them to it`);
+      this.#reporter.fail('I-28', `${text}, and some archive has never served them to it`);
     }
   }
 
@@ -75,14 +75,14 @@ export class PruningChecker {
         ({ number, bytes }) => !equalBytes(bytes!, blocks[number]!.bytes),
       );
       if (wrong === undefined) return;
-      this.#verdict.fail(
+      this.#reporter.fail(
         'I-28',
         `${wrong.node} shows another block ${wrong.number} than there was`,
       );
       return;
     }
     const { node, number, said } = requested.find(({ bytes }) => bytes === null)!;
-    this.#verdict.fail('I-28', `${node} does not show the old block ${number}: ${said}`);
+    this.#reporter.fail('I-28', `${node} does not show the old block ${number}: ${said}`);
   }
 
   #query(node: string, number: number): Fetch {

@@ -21,7 +21,7 @@ import type { Plan } from '../faults/plan.ts';
 import { planOf } from '../faults/planner.ts';
 import { type Profile, profileOf } from '../faults/profile.ts';
 import { allOracles, type MakeOracles } from '../oracle/index.ts';
-import { type Observer, observerOf, type Verdict } from '../oracle/observer.ts';
+import { type FailureReporter, type Observer, observerOf } from '../oracle/observer.ts';
 import { Trace, type TracedEvent } from '../trace/trace.ts';
 import { Cluster, standardLimits } from '../world/cluster.ts';
 import { keyedHashCrypto } from '../world/crypto.ts';
@@ -114,7 +114,7 @@ class Run {
   readonly #queryClients: readonly QueryClients[];
   readonly #certificates: readonly Certificates[];
   readonly #pruning: readonly PruningChecker[];
-  readonly #verdict: Verdict;
+  readonly #reporter: FailureReporter;
   readonly #onlyInvariant: string | undefined;
   #failure: Failure | null = null;
   #blocks = 0;
@@ -127,16 +127,16 @@ class Run {
     const observer = observerOf([]);
     this.#cluster = clusterOf(profile, plan.seed, observer, options.currentCode);
     if (options.recordsMessageFaults === true) this.#cluster.network.messageFaults.written = [];
-    this.#verdict = { fail: (invariant, sentence) => this.#fail(invariant, sentence) };
+    this.#reporter = { fail: (invariant, sentence) => this.#fail(invariant, sentence) };
     const doMembersChange = plan.actions.some(([, { kind }]) => kind === 'member');
     this.#budget = new FaultBudget(profile.orderers, doMembersChange);
     const flood = (count: number) => this.#clients[0]!.flood(count);
     this.#nemesis = new Nemesis(this.#cluster, this.#budget, observer, flood);
     this.#trace = new Trace(this.#cluster.world, options.listener ?? null);
     const own = [this.#trace, this.#coverage, this.#exitChecker(), this.#nemesis];
-    const oracles = (options.oracles ?? allOracles)(this.#cluster, this.#verdict);
+    const oracles = (options.oracles ?? allOracles)(this.#cluster, this.#reporter);
     Object.assign(observer, observerOf([...own, ...oracles]));
-    const watch = { observer, verdict: this.#verdict };
+    const watch = { observer, reporter: this.#reporter };
     const { seed } = plan;
     this.#clients = this.#cluster.channels.map((channel) => {
       const rng = createRng(seed, `workload ${channel}`);
@@ -145,7 +145,7 @@ class Run {
     });
     this.#atomicClients = (profile.hasAtomicBatches ? this.#cluster.channels : []).map(
       (name) =>
-        new AtomicClients(this.#cluster, name, createRng(seed, `atomic ${name}`), this.#verdict),
+        new AtomicClients(this.#cluster, name, createRng(seed, `atomic ${name}`), this.#reporter),
     );
     this.#readers = this.#cluster.channels.map((channel) => {
       const hasLostData = (node: string) => this.#nemesis.nodesWithLostData.has(node);
@@ -154,11 +154,11 @@ class Run {
     });
     this.#queryClients = this.#cluster.channels.map((channel, at) => {
       const rng = createRng(seed, `askers ${channel}`);
-      const parts = { rng, clients: this.#clients[at]!, verdict: this.#verdict };
+      const parts = { rng, clients: this.#clients[at]!, reporter: this.#reporter };
       return new QueryClients(this.#cluster, channel, parts);
     });
     this.#certificates = this.#cluster.channels.map(
-      (name) => new Certificates(this.#cluster, name, this.#verdict),
+      (name) => new Certificates(this.#cluster, name, this.#reporter),
     );
     const { archives } = this.#cluster;
     const archived = archives === null ? [] : this.#cluster.channels;
@@ -166,7 +166,7 @@ class Run {
       const rng = createRng(seed, `historian ${name}`);
       const left = () => this.#coverage.mark('blocks pruned');
       return new PruningChecker(this.#cluster, archives!, name, {
-        verdict: this.#verdict,
+        reporter: this.#reporter,
         rng,
         left,
       });
@@ -175,7 +175,7 @@ class Run {
 
   #exitChecker(): ExitChecker {
     const mayBeRemoved = (name: string) => this.#nemesis.mayBeRemovedFromAll(name);
-    return new ExitChecker(this.#budget, this.#verdict, mayBeRemoved);
+    return new ExitChecker(this.#budget, this.#reporter, mayBeRemoved);
   }
 
   #fail(invariant: string, sentence: string): void {
@@ -224,7 +224,7 @@ class Run {
   #liveness(): void {
     this.#nemesis.heal();
     const { core } = this.#nemesis;
-    checkLiveness(this.#cluster, core, this.#clients, this.#profile, this.#verdict);
+    checkLiveness(this.#cluster, core, this.#clients, this.#profile, this.#reporter);
     for (const each of this.#certificates) {
       if (this.#failure === null) each.awaitCertification(core);
     }
@@ -232,10 +232,10 @@ class Run {
 
   #checkChains(): void {
     for (const [at, channel] of this.#cluster.channels.entries()) {
-      const chain = finalChain(this.#cluster, this.#nemesis.core, channel, this.#verdict);
+      const chain = finalChain(this.#cluster, this.#nemesis.core, channel, this.#reporter);
       if (chain === null) continue;
       this.#blocks += chain.blocks.length;
-      checkRequests(this.#clients[at]!.requests, chain, this.#verdict);
+      checkRequests(this.#clients[at]!.requests, chain, this.#reporter);
       this.#atomicClients[at]?.check(chain);
       this.#readers[at]!.check(chain);
       this.#certificates[at]!.check(chain, this.#nemesis.core);

@@ -69,8 +69,8 @@ export class Harness {
     const limits = { ...standardLimits, pipeline };
     this.cluster = new Cluster({ seed, orderers: 3, limits, ...options }, observer);
     this.interceptor = new Interceptor(this.cluster.world, this.cluster.network);
-    const verdict = { fail: (by: string, sentence: string) => this.#fail(by, sentence) };
-    const oracles = allOracles(this.cluster, verdict);
+    const reporter = { fail: (by: string, sentence: string) => this.#fail(by, sentence) };
+    const oracles = allOracles(this.cluster, reporter);
     Object.assign(observer, observerOf([this.interceptor, this.#recorder(), ...oracles]));
     this.#client = this.cluster.connectClient('client');
     this.#signers = new Signers(this.cluster, CHANNEL);
@@ -321,9 +321,9 @@ export class Harness {
   }
 
   #checkChain(among: readonly string[]): void {
-    const verdict = { fail: (by: string, sentence: string) => this.#fail(by, sentence) };
+    const reporter = { fail: (by: string, sentence: string) => this.#fail(by, sentence) };
     const nodes = among.map((name) => this.node(name));
-    const chain = finalChain(this.cluster, nodes, CHANNEL, verdict);
+    const chain = finalChain(this.cluster, nodes, CHANNEL, reporter);
     for (const { id, reply } of this.submissions) {
       const position = chain?.positions.get(id);
       if (
