@@ -8,7 +8,7 @@ import { existsSync, statSync } from 'node:fs';
 import type { OrdererConfig } from '@cairn/daemon/config';
 import { type ChannelConfig, proposersOf } from '@cairn/ledger';
 import { linkFile, movePath, removeFile } from '@cairn/platform/files';
-import { deriveDirectoryId, renumberData } from '@cairn/store';
+import { dataSetAsideMs, deriveDirectoryId, renumberData } from '@cairn/store';
 import { readTextOrFail, rejected, writeSecret } from '@cairn/toolkit';
 import { generateSeed, publicKeyOf } from '../directory/keys.ts';
 import { readStoredConfigs } from '../directory/stored-data.ts';
@@ -69,6 +69,12 @@ async function requireNoMember({ name, directory }: Orderer): Promise<void> {
   if (channels === null) {
     throw rejected(
       `${directory} contains no data for ${name}, so nothing was changed. Run this command with the same environment variables as the orderer, such as CAIRN_DIRECTORY.`,
+    );
+  }
+  // The current file lacks any channel that the orderer could not rejoin after the damage.
+  if (dataSetAsideMs(directory) !== null) {
+    throw rejected(
+      `A channel in the damaged data file that ${name} set aside may need its key, so nothing was changed. Once "cairn status" lists every channel without problems, move the damaged-*.mdb files out of ${directory}, and try again.`,
     );
   }
   // A removed member keeps its vote until the membership change is complete.

@@ -1,5 +1,5 @@
 /** Tests `cairn orderer rotate-key --config` on a remote orderer's own machine. */
-import { existsSync, linkSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, linkSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import {
   encodeSeed,
@@ -143,4 +143,18 @@ test('the seed is not replaced while the orderer runs', async () => {
   expect(notes).toMatch(/use|runs|lock/i);
   expect(readFileSync(seedFile, 'utf8')).toBe(before);
   await disk.close();
+});
+
+test('keeps the key while a damaged data file is set aside', async () => {
+  const { directory, seedFile, words } = await orderer();
+  await (await opened(directory)).disk.close();
+  const key = publicKeyOf(seedFile);
+  const damaged = join(directory, 'damaged-1000.mdb');
+  writeFileSync(damaged, 'the only copy of a channel');
+  expect((await cairn(words)).notes).toContain('may need its key, so nothing was changed');
+  expect(publicKeyOf(seedFile)).toBe(key);
+
+  rmSync(damaged);
+  await cairn(words);
+  expect(publicKeyOf(seedFile)).not.toBe(key);
 });
