@@ -19,6 +19,10 @@ export const HUNG_WRITE_MS = 1_000;
 export const SUSTAINED_SECONDS = 5;
 /** A second without a write says little, but a disk that has recovered must not stay slow forever. */
 const IDLE_SECOND_WEIGHT = 1 / 8;
+const PROBE_INTERVAL_TICKS = 5 * TICKS_PER_SECOND;
+
+/** Makes a small synced write, and reports its duration. Returns false if it cannot write now. */
+type Probe = (done: (durationMs: number) => void) => boolean;
 
 interface Writes {
   /** How long the current write has been pending, or 0 if there is none. */
@@ -27,6 +31,8 @@ interface Writes {
 }
 
 export class DiskWatch {
+  readonly #probe: Probe;
+  #isProbing = false;
   /** The duration of the current write, as far as ticks have observed it. */
   #pendingMs = 0;
   #completedWrites = 0;
@@ -37,6 +43,10 @@ export class DiskWatch {
   #isSlow = false;
   #wasLastWriteFast = true;
 
+  constructor(probe: Probe) {
+    this.#probe = probe;
+  }
+
   /** Call this every 100 ms. */
   tick({ writingMs, completedWrites }: Writes): void {
     const hasCompleted = completedWrites !== this.#completedWrites;
@@ -45,7 +55,21 @@ export class DiskWatch {
     this.#pendingMs = Math.min(writingMs, (hasCompleted ? 0 : this.#pendingMs) + TICK_MS);
     if (this.#pendingMs >= SLOW_WRITE_MS) this.#second = 'slow';
     else if (hasCompleted && !wasSlow && this.#second === 'idle') this.#second = 'fast';
-    if (++this.#ticks % TICKS_PER_SECOND === 0) this.#endSecond();
+    this.#ticks += 1;
+    if (this.#ticks % PROBE_INTERVAL_TICKS === 0 && writingMs === 0) this.#probeIfIdle();
+    if (this.#ticks % TICKS_PER_SECOND === 0) this.#endSecond();
+  }
+
+  /**
+   * Without a write, an idle orderer would never learn that its disk has recovered. A slow probe is
+   * ignored, because a busy process can also cause it.
+   */
+  #probeIfIdle(): void {
+    if (this.isFast || this.#second !== 'idle' || this.#isProbing) return;
+    this.#isProbing = this.#probe((durationMs) => {
+      this.#isProbing = false;
+      if (durationMs < SLOW_WRITE_MS && this.#second === 'idle') this.#second = 'fast';
+    });
   }
 
   #endSecond(): void {
@@ -70,7 +94,7 @@ export class DiskWatch {
   /**
    * Whether no recent write was slow. One slow write ends this, well before `isSlow` or `isHung`
    * begins, so orderers whose disks become slow together do not transfer channels to each other.
-   * Only a fast write restores it, so an idle orderer gets no channel that it would give up again.
+   * Only a fast write or probe restores it, so an orderer gets no channel that it would give up again.
    */
   get isFast(): boolean {
     return this.#slowSeconds === 0 && this.#wasLastWriteFast && this.#second !== 'slow';

@@ -74,3 +74,19 @@ test('balancing gives no channel to an orderer with a slow disk', () => {
   write(30_000);
   expect(leadsOfSlow()).toBe(2);
 });
+
+test('idle followers take over from a drained leader once their disks have recovered', () => {
+  const cluster = new MemoryCluster({ seed: 3, orderers: 3 });
+  cluster.start();
+  const leader = cluster.awaitLeader();
+  for (const { name } of cluster.nodes) if (name !== leader) cluster.syncDelayMs.set(name, 700);
+  cluster.request(subjects.submit('mychannel'), 'the last write');
+  cluster.world.runFor(20_000);
+  expect(cluster.node(leader).orderer!.drain(true).stays).toEqual(['mychannel']);
+  cluster.world.runFor(60_000);
+  expect(cluster.leader()?.name).toBe(leader);
+
+  cluster.syncDelayMs.clear();
+  cluster.world.runFor(10_000);
+  expect(cluster.awaitLeader()).not.toBe(leader);
+});

@@ -2,10 +2,12 @@ import { expect, test } from 'vitest';
 import { DiskWatch, HUNG_WRITE_MS, SUSTAINED_SECONDS } from '../../src/resources/disk-watch.ts';
 
 function startWatch() {
-  const watch = new DiskWatch();
+  const probes: ((durationMs: number) => void)[] = [];
+  const watch = new DiskWatch((done) => probes.push(done) > 0);
   let completedWrites = 0;
   return {
     watch,
+    probes,
     idle(forMs: number): void {
       for (let atMs = 0; atMs < forMs; atMs += 100) watch.tick({ writingMs: 0, completedWrites });
     },
@@ -31,7 +33,7 @@ test('a write hangs once it has been pending for ten ticks, until it finishes', 
 });
 
 test('late ticks of a busy or suspended process make no write slow', () => {
-  const watch = new DiskWatch();
+  const { watch } = startWatch();
   for (let tick = 0; tick < 100; tick++) {
     watch.tick({ writingMs: 60_000, completedWrites: Math.floor(tick / 3) });
     expect(watch.isFast).toBe(true);
@@ -77,4 +79,19 @@ test.each([
   expect(watch).toMatchObject({ isSlow: true, isFast: false });
   pass(1_000);
   expect(watch).toMatchObject({ isSlow: false, isFast: kind === 'fast writes' });
+});
+
+test('an idle disk is probed only after a slow write, one probe at a time, until a probe is fast', () => {
+  const { watch, probes, write, idle } = startWatch();
+  idle(20_000);
+  write(700, 7_000);
+  expect(probes).toHaveLength(0);
+  idle(60_000);
+  expect(probes).toHaveLength(1);
+  probes.pop()!(700);
+  idle(5_000);
+  expect(watch.isFast).toBe(false);
+  probes.pop()!(5);
+  idle(60_000);
+  expect([watch.isFast, probes]).toEqual([true, []]);
 });
