@@ -531,7 +531,7 @@ groups:
           summary: "{{ $labels.instance }} receives nothing from {{ $labels.peer }}"
           description: "{{ $labels.peer }} has been silent for {{ $value | humanizeDuration }}. If it is running, the route between the NATS servers of the two orderers is down."
           runbook_url: docs/operations/alerts.md#cairnpeersilent
-      # Only the leader reports missing members, and another organization may be running the leader.
+      # Only other members report this orderer as missing, and other organizations may run them.
       - alert: CairnAwaitingConsent
         expr: cairn_channel_awaiting_consent > 0 unless timestamp(cairn_channel_awaiting_consent) < cairn:cutoff
         for: 1m

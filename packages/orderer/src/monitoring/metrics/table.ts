@@ -81,7 +81,7 @@ export const metricTable = {
     clusterSize,
   ),
   cairn_raft_active_nodes: perChannel(
-    'Number of active voters, including this orderer. The leader counts voters heard from within an election timeout, and a member with no leader counts the voters it can hear. Other members report 0, so aggregate with max.',
+    'Number of active voters, including this orderer. The leader counts voters that acknowledge blocks and were heard from within an election timeout, and a member with no leader counts the voters it can hear. Other members report 0, so aggregate with max.',
     activeNodes,
   ),
   cairn_raft_leader_changes_total: perChannel(
@@ -89,7 +89,7 @@ export const metricTable = {
     ({ channel }) => channel.counters.leaderChanges,
   ),
   cairn_raft_handovers_total: perChannel(
-    'Number of times this orderer became the leader through a leadership transfer, caused by a shutdown, a drain, a full disk or rebalancing.',
+    'Number of times this orderer became the leader through a leadership transfer, for example because of a shutdown, a drain, a full or slow disk, or rebalancing.',
     ({ channel }) => channel.counters.transfersReceived,
   ),
   cairn_raft_elections_total: perChannel(
