@@ -17,7 +17,7 @@ test('each step of the code tour links to the file that defines its functions', 
   const missing = steps.flatMap(([, names = '', path = '']) =>
     (names.match(/[#\w]+/g) ?? [])
       .filter((name) => {
-        const definition = `(class|function) ${name}\\b|^  (async )?${name}[(<]`;
+        const definition = `(class|function) ${name}\\b|^  (async |readonly )?${name}( = )?[(<]`;
         return !new RegExp(definition, 'm').test(textOf(path));
       })
       .map((name) => `${path}: ${name}`),

@@ -7,6 +7,7 @@
  *
  * Streams and verification go first. So do a call's later steps under overload, and otherwise retries.
  * `call-queue.ts` orders all other reads. A read that gets no turn expires in the queue.
+ * The window rejects nothing itself: `retry/retry.ts` sheds reads.
  */
 import type { Clock } from '@cairn/platform/clock';
 import type { Deadline } from '../call/deadline.ts';

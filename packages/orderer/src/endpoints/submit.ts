@@ -1,6 +1,6 @@
 /**
  * The `submit` and `batch` endpoints, which accept one raw payload or a frame of transactions in
- * block body encoding.
+ * block body encoding, and reply with their receipts or rejections.
  */
 import { attempt, encodeBodyTransaction, LedgerError, parseTxId, utf8 } from '@cairn/ledger';
 import {
@@ -70,7 +70,7 @@ function reject(
   return null;
 }
 
-/** Responds with one transaction's outcome. A rejection is also reported in the headers. */
+/** Responds with one transaction's receipt or rejection. A rejection also appears in the headers. */
 function respondOutcome(channel: Channel, request: ServiceRequest, parts: readonly Part[]): void {
   const line = utf8(linesOf(channel.identity, parts));
   const { result } = parts[0]!;
