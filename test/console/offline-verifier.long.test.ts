@@ -75,7 +75,7 @@ describe.skipIf(!hasChromium)('the offline verifier', () => {
     }
     expect(await violationsIn(page)).toEqual([]);
     await page.getByLabel('Witness keys').fill('not-a-key');
-    await page.locator('.verdict.bad').waitFor();
+    await page.locator('.proof-result.bad').waitFor();
     expect(await violationsIn(page)).toEqual([]);
   }, 60_000);
 
@@ -109,7 +109,7 @@ describe.skipIf(!hasChromium)('the offline verifier', () => {
       const page = await open();
       await chooseFile(page, 'Proof', 'payment-17.tlog-proof', proof);
       await chooseFile(page, 'Block 0', 'mychannel.genesis', channel.genesis);
-      await page.locator('.verdict.good').waitFor();
+      await page.locator('.proof-result.good').waitFor();
       const margin = { top: '1.5cm', bottom: '1.5cm', left: '1.5cm', right: '1.5cm' };
       for (const format of ['A4', 'Letter']) {
         const pdf = (await page.pdf({ format, margin })).toString('latin1');
