@@ -54,17 +54,17 @@ export class VerifiedTiles {
   readonly #crypto: Crypto;
   /** Tiles by `keyOf`, least recently used first. */
   readonly #tiles = new Map<string, Uint8Array>();
-  /** The recent reads in each tile of leaves that is not cached, by index. */
+  /** The recent reads in each tile of leaves that is partial or not cached, by index. */
   readonly #misses = new Map<number, number>();
-  #consecutiveHits = 0;
+  #consecutiveTileReads = 0;
 
   constructor(crypto: Crypto) {
     this.#crypto = crypto;
   }
 
-  /** Whether recent reads suggest that the next block's tile is cached, whichever block it is. */
+  /** Whether recent reads suggest that the next read will use a tile, whichever block it needs. */
   get isWarm(): boolean {
-    return this.#consecutiveHits >= PATHS_PER_TILE;
+    return this.#consecutiveTileReads >= PATHS_PER_TILE;
   }
 
   /**
@@ -73,17 +73,21 @@ export class VerifiedTiles {
    */
   countRead(checkpoint: Checkpoint, number: number): boolean {
     const index = Math.floor(number / TILE_WIDTH);
-    if (this.#tiles.has(keyOf(tileAt(checkpoint, 0, index)))) {
-      this.#consecutiveHits++;
-      this.#misses.delete(index);
-      return true;
-    }
-    this.#consecutiveHits = 0;
+    const tile = tileAt(checkpoint, 0, index);
+    const isCached = this.#tiles.has(keyOf(tile));
+    // Each checkpoint replaces a partial tile. Counting afresh would pay for paths and then the tile.
+    if (isCached && tile.width === TILE_WIDTH) this.#misses.delete(index);
+    const usesTile = isCached || this.#countMiss(index) > PATHS_PER_TILE;
+    this.#consecutiveTileReads = usesTile ? this.#consecutiveTileReads + 1 : 0;
+    return usesTile;
+  }
+
+  #countMiss(index: number): number {
     const misses = (this.#misses.get(index) ?? 0) + 1;
     // Reads that spread over more tiles than the cache holds would only evict each other's tiles.
     if (misses === 1 && this.#misses.size >= CACHED_TILES_MAX) this.#misses.clear();
     this.#misses.set(index, misses);
-    return misses > PATHS_PER_TILE;
+    return misses;
   }
 
   /** Returns the range that contains the block, or null if a tile is missing or does not verify. */

@@ -87,3 +87,16 @@ test('rejects a genuine tile from another position', async () => {
   const swapped = (path: string) => honest(path.replace('entries/001', 'entries/002'));
   expect(await new VerifiedTiles(crypto).rangeOf(checkpointAt(1_000), 300, swapped)).toBeNull();
 });
+
+test('frequent reads of a growing chain do not return to paths at each checkpoint', async () => {
+  const tiles = new VerifiedTiles(crypto);
+  let paths = 0;
+  for (let size = 100; size < 120; size++) {
+    const checkpoint = checkpointAt(size);
+    for (let number = 0; number < 20; number++) {
+      if (!tiles.isWarm) paths++;
+      if (tiles.countRead(checkpoint, number)) await tiles.rangeOf(checkpoint, number, honest);
+    }
+  }
+  expect(paths).toBe(32);
+});
