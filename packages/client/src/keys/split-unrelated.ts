@@ -1,23 +1,36 @@
 /** Divides a batch of updates into parts that can run concurrently. */
+import { getOrCreate } from '@cairn/platform';
+
+interface Call {
+  readonly keys: readonly string[];
+}
 
 /**
- * Cuts the calls into runs of at least `callsMin`, apart from the last. No key occurs in two runs,
+ * Returns parts of at least `callsMin` calls, apart from the last. No key occurs in two parts,
  * because its later calls would have to wait for another batch, which would lower the capacity.
  */
-export function splitUnrelated<T extends { readonly keys: readonly string[] }>(
-  calls: readonly T[],
-  callsMin: number,
-): T[][] {
-  const lastUses = new Map(calls.flatMap(({ keys }, at) => keys.map((key) => [key, at])));
+export function splitUnrelated<T extends Call>(calls: readonly T[], callsMin: number): T[][] {
   const parts: T[][] = [];
-  let lastOfPart = -1;
-  for (const [at, call] of calls.entries()) {
-    if (at > lastOfPart) {
-      parts.push([]);
-      lastOfPart = at + Math.ceil(callsMin) - 1;
-    }
-    parts.at(-1)!.push(call);
-    for (const key of call.keys) lastOfPart = Math.max(lastOfPart, lastUses.get(key)!);
+  for (const group of groupRelated(calls)) {
+    const last = parts.at(-1);
+    if (last !== undefined && last.length < callsMin) last.push(...group);
+    else parts.push(group);
   }
   return parts;
+}
+
+/** Groups the calls that shared keys connect, with union-find. Each group keeps its calls in order. */
+function groupRelated<T extends Call>(calls: readonly T[]): Iterable<T[]> {
+  const parents = calls.map((_, at) => at);
+  const rootOf = (at: number): number => (parents[at] === at ? at : rootOf(parents[at]!));
+  const lastUses = new Map<string, number>();
+  for (const [at, { keys }] of calls.entries()) {
+    for (const key of keys) {
+      parents[rootOf(lastUses.get(key) ?? at)] = at;
+      lastUses.set(key, at);
+    }
+  }
+  const groups = new Map<number, T[]>();
+  for (const [at, call] of calls.entries()) getOrCreate(groups, rootOf(at), () => []).push(call);
+  return groups.values();
 }
