@@ -1,4 +1,4 @@
-/** Makes synchronous reads of a part of a file fail with EIO, as a bad sector does. */
+/** Makes synchronous reads of a part of a file fail, as a bad sector does. */
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { onTestFinished } from 'vitest';
@@ -35,7 +35,8 @@ export function failReads(path: string, bad: BadRange): () => void {
       if (bypassesCache && !isDirect) throw systemError('EINVAL');
       const unit = bypassesCache ? 1 : cacheUnitBytes;
       const isHit = at - (at % unit) < to && Math.ceil((at + length) / unit) * unit > from;
-      if (isHit) throw systemError('EIO');
+      // Linux reports a medium error as EIO only through the page cache.
+      if (isHit) throw systemError(bypassesCache ? 'ENODATA' : 'EIO');
     }
     return readSync(file, bytes, start, length, at);
   }) as typeof readSync;

@@ -268,6 +268,9 @@ describe('after a crash', () => {
       expect(warn.mock.calls).toEqual([
         [expect.stringContaining(`4096 bytes are unreadable, starting at offset ${bad.from}.`)],
       ]);
+      expect(`${warn.mock.lastCall}`.includes('Direct I/O is unavailable')).toBe(
+        !isDirect && 'O_DIRECT' in fs.constants,
+      );
     },
   );
 

@@ -9,6 +9,9 @@ import { type LogContent, SECTOR_BYTES } from './log-format.ts';
 /** Node.js has this global, but only the DOM's types declare it. */
 declare const WebAssembly: { Memory: new (pages: { initial: number }) => { buffer: ArrayBuffer } };
 
+/** With direct I/O, Linux reports a medium error as ENODATA, and a failed integrity check as EILSEQ. */
+const IO_ERRORS: readonly unknown[] = ['EIO', 'ENODATA', 'EILSEQ'];
+
 /** Returns false after an I/O error. */
 function tryRead(descriptor: number, target: Uint8Array, position: number): boolean {
   try {
@@ -16,7 +19,7 @@ function tryRead(descriptor: number, target: Uint8Array, position: number): bool
       count = readSync(descriptor, target, at, target.length - at, position + at);
     return true;
   } catch (error) {
-    if (errnoOf(error) !== 'EIO') throw error;
+    if (!IO_ERRORS.includes(errnoOf(error))) throw error;
     return false;
   }
 }
@@ -36,15 +39,15 @@ function readSectors(descriptor: number, bytes: Buffer, buffer: Uint8Array): Set
 
 /**
  * The page cache fails in units of up to several MiB, which hold both copies of a record, so only
- * direct I/O confines an error to its sector. Returns null if the system does not support it.
+ * direct I/O confines an error to its sector. Returns the reason if direct I/O is unavailable.
  */
-function readSectorsDirectly(path: string, bytes: Buffer): Set<number> | null {
+function readSectorsDirectly(path: string, bytes: Buffer): Set<number> | string {
   try {
     // Direct I/O needs an aligned buffer, and Node.js aligns only WebAssembly's memory to a page.
     const aligned = new Uint8Array(new WebAssembly.Memory({ initial: 1 }).buffer, 0, SECTOR_BYTES);
     return withDescriptor(openFile(path, 'r-direct'), (it) => readSectors(it, bytes, aligned));
-  } catch {
-    return null;
+  } catch (error) {
+    return String(error);
   }
 }
 
@@ -57,15 +60,23 @@ export function readLog(
   return withDescriptor(openFile(path, 'r'), (descriptor) => {
     const bytes = Buffer.alloc(Math.min(fstatSync(descriptor).size, bytesMax));
     if (tryRead(descriptor, bytes, 0)) return { bytes };
-    const unreadable =
-      readSectorsDirectly(path, bytes) ??
-      readSectors(descriptor, bytes, Buffer.alloc(SECTOR_BYTES));
+    const direct = readSectorsDirectly(path, bytes);
+    const isDirect = typeof direct !== 'string';
+    const unreadable = isDirect
+      ? direct
+      : readSectors(descriptor, bytes, Buffer.alloc(SECTOR_BYTES));
     const [first = 0] = unreadable;
     const outcome =
       unreadable.size === 0
         ? 'A second attempt succeeded'
         : `${unreadable.size * SECTOR_BYTES} bytes are unreadable, starting at offset ${first * SECTOR_BYTES}`;
-    warn(`Reading the write-ahead log ${path} failed with EIO. ${outcome}. Check the disk.`);
+    const caveat =
+      isDirect || unreadable.size === 0
+        ? ''
+        : ` Direct I/O is unavailable (${direct}), so that range may include intact sectors. Before you give up the log, remove any "ulimit -v", or copy the file with "ddrescue -d".`;
+    warn(
+      `Reading the write-ahead log ${path} failed with EIO. ${outcome}. Check the disk.${caveat}`,
+    );
     return { bytes, unreadable };
   });
 }
