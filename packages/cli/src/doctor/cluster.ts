@@ -6,6 +6,7 @@ import {
   describeWithdrawn,
   explainRemovedChannels,
   isForeignStatus,
+  omitRemovedChannels,
   surveyCurrentLedgers,
 } from '@cairn/cluster';
 import { formatBytes, formatCount } from '@cairn/toolkit';
@@ -29,7 +30,8 @@ export async function examineCluster(
   archives: readonly OrdererArchives[],
   keySources: KeySources = {},
 ): Promise<Finding[]> {
-  const surveyed = await surveyCurrentLedgers(connection, [], known);
+  const listed = await surveyCurrentLedgers(connection, [], known);
+  const surveyed = await omitRemovedChannels(listed, connection);
   const { asAdministrator = (work) => work(connection) } = keySources;
   const status = await explainWrongKeys(
     await explainRemovedChannels(surveyed, connection.clusterDir, asAdministrator),

@@ -224,3 +224,18 @@ test('a removal advises removing a restored member, which is already running', a
   await it.must(remove);
   expect(it.storedHeights().size).toBe(0);
 });
+
+test('a channel that was removed from another copy of the directory is not an outage', async () => {
+  const it = await start();
+  it.write('books.yaml', 'channel: books\nmembers: [orderer1, orderer2, orderer3]');
+  await it.must('channel create -f @books.yaml');
+  const listing = readFileSync(it.path('acme', 'cluster.json'));
+  await it.must('channel remove -c trade --yes');
+  writeFileSync(it.path('acme', 'cluster.json'), listing);
+  renameSync(it.directory().removedGenesis('trade'), it.directory().genesis('trade'));
+  expect(await it.must('status')).not.toContain('trade');
+  expect(await it.examine()).not.toContain('trade');
+
+  it.host.kill('orderer1', 'orderer2', 'orderer3');
+  expect(await expectUnavailable(it, 'status')).toContain('trade');
+});

@@ -1,15 +1,16 @@
 /**
- * Follows a channel that was removed and re-created from another directory, which leaves the saved
+ * Follows a channel that was removed or re-created from another directory, which leaves the saved
  * genesis block outdated. Only the connection switches ledgers: applications and auditors may use
  * the file as their trust anchor.
  */
 import { existsSync } from 'node:fs';
-import { type ClusterStatus, type Known, surveyCluster } from '@cairn/client';
+import { type ChannelStatus, type ClusterStatus, type Known, surveyCluster } from '@cairn/client';
+import { rejectIfRemoved } from '@cairn/client/internal';
 import { fromBase64 } from '@cairn/ledger';
 import { nullOnCairnError } from '@cairn/toolkit';
 import { headerNames, type RequestOutcome, rejectionIn } from '@cairn/transport';
 import { type Connection, withClusterUser } from '../connection.ts';
-import { readGenesisConfig } from '../directory/genesis.ts';
+import { readGenesisConfig, savedChannelIds } from '../directory/genesis.ts';
 import { organizationOf } from '../directory/own-organization.ts';
 import { administratorName, type ClusterDirectory } from '../directory/paths.ts';
 import { ordererNames, queryOrderers } from './administration.ts';
@@ -81,4 +82,22 @@ export async function surveyCurrentLedgers(
     if (await followRecreated(channel, connection)) hasSwitched = true;
   }
   return hasSwitched ? await surveyCluster(connection, servers, known) : status;
+}
+
+/** Omits each listed channel that no orderer serves, if an orderer confirms its removal. */
+export async function omitRemovedChannels(
+  status: ClusterStatus,
+  connection: Connection,
+): Promise<ClusterStatus> {
+  const unlessRemoved = async (each: ChannelStatus): Promise<ChannelStatus | null> => {
+    const { channel, channelId, problems } = each;
+    if (channelId !== null || problems.some(({ code }) => code === 'CHANNEL_ID_DIFFERS'))
+      return each;
+    const savedId = savedChannelIds(connection.clusterDir)(channel);
+    if (savedId === null) return each;
+    const query = rejectIfRemoved(connection, { channel, answers: [] }, [savedId]);
+    return await query.then(() => each, nullOnCairnError('CHANNEL_REMOVED'));
+  };
+  const channels = await Promise.all(status.channels.map(unlessRemoved));
+  return { ...status, channels: channels.filter((each) => each !== null) };
 }

@@ -19,6 +19,7 @@ import {
   isForeignStatus,
   isRemovedHere,
   listingOf,
+  omitRemovedChannels,
   surveyCurrentLedgers,
   unfinishedRotations,
 } from '@cairn/cluster';
@@ -61,12 +62,13 @@ type StatusSession = ConnectedSession<z.output<typeof schema>>;
 const REDRAW_INTERVAL_MS = 500;
 const SAMPLE_INTERVAL_MS = 1_000;
 
-export function statusOf(connection: Connection, only?: string): Promise<ClusterStatus> {
+export async function statusOf(connection: Connection, only?: string): Promise<ClusterStatus> {
   const { channels, orderers } = listingOf(connection);
-  return surveyCurrentLedgers(connection, connection.servers, {
+  const status = await surveyCurrentLedgers(connection, connection.servers, {
     channels: only === undefined ? channels : [only],
     orderers,
   });
+  return only === undefined ? await omitRemovedChannels(status, connection) : status;
 }
 
 function memberRow(member: MemberStatus): string[] {
