@@ -126,10 +126,14 @@ export class Leadership {
     return bestSuccessor({ id: status.id, conf, progress }, this.#successor);
   }
 
-  /** Electing a slow voter stops writes for seconds, so a fast leader keeps the channel instead. */
+  /**
+   * Electing a slow voter stops writes for seconds, so a leader keeps the channel instead if it is
+   * fast and clients can reach it.
+   */
   get #successorOfDrained(): MemberId | null {
-    const { isFast } = this.#channel.host.diskWatch;
-    return this.#caughtUpSuccessor(successorPenalties[isFast ? 'none' : 'slowDisk']);
+    const { diskWatch, spread } = this.#channel.host;
+    const servesWell = diskWatch.isFast && !spread.isUnreachable;
+    return this.#caughtUpSuccessor(successorPenalties[servesWell ? 'none' : 'slowDisk']);
   }
 
   get isTransferring(): boolean {

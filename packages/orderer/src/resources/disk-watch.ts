@@ -19,7 +19,9 @@ export const HUNG_WRITE_MS = 1_000;
 export const SUSTAINED_SECONDS = 5;
 /** A second without a write says little, but a disk that has recovered must not stay slow forever. */
 const IDLE_SECOND_WEIGHT = 1 / 8;
-const PROBE_INTERVAL_TICKS = 5 * TICKS_PER_SECOND;
+const PROBE_AFTER_IDLE_MS = 5_000;
+/** A probe delays any write behind it, so probes get at most this share of the disk's time. */
+const PROBE_SHARE_MAX = 1 / 20;
 
 /** Makes a small synced write, and reports its duration. Returns false if it cannot write now. */
 type Probe = (done: (durationMs: number) => void) => boolean;
@@ -32,11 +34,13 @@ interface Writes {
 
 export class DiskWatch {
   readonly #probe: Probe;
-  #isProbing = false;
+  /** Infinite while a probe is running. */
+  #nextProbeTick = 0;
   /** The duration of the current write, as far as ticks have observed it. */
   #pendingMs = 0;
   #completedWrites = 0;
   #ticks = 0;
+  #wroteAtTick = 0;
   #second: 'idle' | 'fast' | 'slow' = 'idle';
   /** From 0 to `SUSTAINED_SECONDS`. `isSlow` changes only at either end, so it does not flap. */
   #slowSeconds = 0;
@@ -55,21 +59,24 @@ export class DiskWatch {
     this.#pendingMs = Math.min(writingMs, (hasCompleted ? 0 : this.#pendingMs) + TICK_MS);
     if (this.#pendingMs >= SLOW_WRITE_MS) this.#second = 'slow';
     else if (hasCompleted && !wasSlow && this.#second === 'idle') this.#second = 'fast';
-    this.#ticks += 1;
-    if (this.#ticks % PROBE_INTERVAL_TICKS === 0 && writingMs === 0) this.#probeIfIdle();
-    if (this.#ticks % TICKS_PER_SECOND === 0) this.#endSecond();
+    if (writingMs > 0 || hasCompleted) this.#wroteAtTick = this.#ticks;
+    else if (!this.isFast) this.#probeIfDue();
+    if (++this.#ticks % TICKS_PER_SECOND === 0) this.#endSecond();
   }
 
   /**
    * Without a write, an idle orderer would never learn that its disk has recovered. A slow probe is
    * ignored, because a busy process can also cause it.
    */
-  #probeIfIdle(): void {
-    if (this.isFast || this.#second !== 'idle' || this.#isProbing) return;
-    this.#isProbing = this.#probe((durationMs) => {
-      this.#isProbing = false;
+  #probeIfDue(): void {
+    const idleMs = (this.#ticks - this.#wroteAtTick) * TICK_MS;
+    if (idleMs < PROBE_AFTER_IDLE_MS || this.#ticks < this.#nextProbeTick) return;
+    const hasStarted = this.#probe((durationMs) => {
+      const pauseTicks = durationMs / PROBE_SHARE_MAX / TICK_MS;
+      this.#nextProbeTick = this.#ticks + Math.max(TICKS_PER_SECOND, pauseTicks);
       if (durationMs < SLOW_WRITE_MS && this.#second === 'idle') this.#second = 'fast';
     });
+    if (hasStarted) this.#nextProbeTick = Number.POSITIVE_INFINITY;
   }
 
   #endSecond(): void {

@@ -87,6 +87,19 @@ test('idle followers take over from a drained leader once their disks have recov
   expect(cluster.leader()?.name).toBe(leader);
 
   cluster.syncDelayMs.clear();
-  cluster.world.runFor(10_000);
+  cluster.world.runFor(20_000);
+  expect(cluster.awaitLeader()).not.toBe(leader);
+});
+
+test('a leader without its client connection hands over even if the other voters are slow', () => {
+  const cluster = new MemoryCluster({ seed: 3, orderers: 3 });
+  cluster.hasMemberBus = true;
+  cluster.start();
+  const leader = cluster.awaitLeader();
+  for (const { name } of cluster.nodes) if (name !== leader) cluster.syncDelayMs.set(name, 700);
+  cluster.request(subjects.submit('mychannel'), 'a slow write');
+  cluster.world.runFor(3_000);
+  cluster.node(leader).bus!.disconnect();
+  cluster.world.runFor(5_000);
   expect(cluster.awaitLeader()).not.toBe(leader);
 });

@@ -89,8 +89,9 @@ test('an idle disk is probed only after a slow write, one probe at a time, until
   idle(60_000);
   expect(probes).toHaveLength(1);
   probes.pop()!(700);
-  idle(5_000);
-  expect(watch.isFast).toBe(false);
+  idle(13_000);
+  expect([watch.isFast, probes]).toEqual([false, []]);
+  idle(2_000);
   probes.pop()!(5);
   idle(60_000);
   expect([watch.isFast, probes]).toEqual([true, []]);
