@@ -2,6 +2,7 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { exitCodes } from '@cairn/platform';
 import { expect, test } from 'vitest';
+import { withTypedCommands } from '../../src/framework/typed-commands.ts';
 import { Deployment } from './deployment.ts';
 import { enterState } from './states.ts';
 
@@ -177,4 +178,40 @@ test('leaving and removing end the consent, and the name can be used again', asy
   await it.must('channel create -f @books.yaml');
   await it.must('orderer restart acme-1 --force');
   await it.must('submit -c books payment');
+});
+
+/** Moves `books` to globex, and then loses its only initial member, which acme-2 is to replace. */
+async function replaceOnlyInitialMember() {
+  const it = await start();
+  it.write('books.yaml', 'channel: books\nmembers: [acme-1]');
+  await it.must('channel create -f @books.yaml --out @books.genesis');
+  await it.must('channel join -f @books.genesis --yes');
+  await it.must('member add globex-1,globex-2 -c books');
+  await it.must('channel join -f @books.genesis --yes', 'globex');
+  await it.must('member remove acme-1 -c trade');
+  it.wait(5_000);
+  it.host.kill('acme-1');
+  it.wait(5_000);
+  await it.must('member replace acme-1 acme-2 -c books --out @change.yaml');
+  return { it, applied: await it.must('channel config apply -f @change.yaml --yes', 'globex') };
+}
+
+test('a replacement joins although no initial member responds', async () => {
+  const { it } = await replaceOnlyInitialMember();
+  expect(await it.must('channel join -f @books.genesis --yes')).toContain('acme-2 joined books');
+  it.wait(5_000);
+  await it.must('orderer remove acme-1');
+});
+
+test('orderer remove explains that a removed voter waits for its replacement', async () => {
+  const { it } = await replaceOnlyInitialMember();
+  const { text } = await it.run('orderer remove acme-1');
+  expect(text).toMatch(/acme-1 is leaving books.*cairn status -c books/);
+  expect(text).not.toContain('member remove acme-1');
+});
+
+test("the command for a replacement's owner omits the reader's directory", async () => {
+  const { applied } = await replaceOnlyInitialMember();
+  const shown = withTypedCommands({ environment: {}, directory: 'globex' }, applied);
+  expect(shown).toMatch(/cairn channel join -f books.genesis(?! --dir)/);
 });

@@ -118,6 +118,18 @@ function describeWait(replies: Replies, channel: string, channelId: string): str
   return `${channel} has not started${reasons.length === 0 ? ', although all have joined' : `: ${reasons.join(', ')}`}.`;
 }
 
+/** Also queries the channel itself, because its initial members may all be down or replaced. */
+async function hasChannelStarted(
+  replies: Replies,
+  channel: string,
+  channelId: string,
+  connection: Connection,
+): Promise<boolean> {
+  if ([...replies.values()].some((reply) => reply?.state === 'active')) return true;
+  const state = await readChannelState(channel, connection, { channelId, waitMs: 0 });
+  return state.kind !== 'unknown';
+}
+
 /** Returns null unless this directory has joined the channel, and no member has started it. */
 export async function describePendingChannel(channel: string, connection: Connection) {
   const { members } = readGenesisConfig(connection.clusterDir.genesis(channel));
@@ -125,8 +137,9 @@ export async function describePendingChannel(channel: string, connection: Connec
   const own = [...replies.values()].find(
     (it) => it?.state === 'prepared' && !isForeignOrderer(connection.clusterDir, it.orderer),
   );
-  const isStarted = [...replies.values()].some((reply) => reply?.state === 'active');
-  return own == null || isStarted ? null : describeWait(replies, channel, own.channelId!);
+  if (own == null) return null;
+  const isStarted = await hasChannelStarted(replies, channel, own.channelId!, connection);
+  return isStarted ? null : describeWait(replies, channel, own.channelId!);
 }
 
 interface JoinProposal {
@@ -198,7 +211,7 @@ export async function joinChannel(
     throw cairnError('CHANNEL_EXISTS', { channel, message });
   }
   const founders = nodes.filter(({ name }) => own.includes(name));
-  const isStarted = [...before.values()].some((reply) => reply?.state === 'active');
+  const isStarted = await hasChannelStarted(before, channel, channelId, connection);
   const isLost = founders.some(({ name, directory }) => {
     const reply = before.get(name);
     return reply && (reply.directory !== directory || (isSaved && reply.state === 'none'));
@@ -207,7 +220,7 @@ export async function joinChannel(
     const why = isLost
       ? 'one of your orderers no longer has the data directory that the genesis block lists'
       : 'the genesis block lists none of your orderers';
-    // The channel may be running with none of its initial members.
+    // These orderers cannot start the channel, so give its current members the full timeout.
     await client.info(channel).catch(() => {
       const message = `No orderer serves ${channel}, and ${why}. If the channel has not started, it needs a new genesis block. Otherwise, check "cairn status".`;
       throw cairnError('NO_ANSWER', { channel, message });

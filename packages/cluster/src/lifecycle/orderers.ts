@@ -18,6 +18,7 @@ import {
   type Inventory,
   takeInventory,
 } from '../channels/inventory.ts';
+import { roleOf } from '../channels/plan.ts';
 import { findWithdrawnMemberships, requireChannelsOfOrderer } from '../channels/roles.ts';
 import type { Connection } from '../connection.ts';
 import { requireClusterFile, writeClusterFile } from '../directory/cluster-file.ts';
@@ -101,7 +102,12 @@ export async function removeOrderer(
   const { states } = inventory;
   const [serving] = requireChannelsOfOrderer(name, states, clusterDir);
   if (serving !== undefined) {
-    const { channel } = serving;
+    const { channel, config } = serving;
+    if (roleOf(config, name) === undefined) {
+      throw rejected(
+        `${name} is leaving ${channel}, but keeps its vote until the new voters have joined and caught up. See "cairn status -c ${channel}" for the next step, then run this command again.`,
+      );
+    }
     const remedy = `Remove it from the channel with "cairn member remove ${name} -c ${channel}"`;
     throw rejected(`${name} is a member of ${channel}. ${remedy}, then run this command again.`);
   }

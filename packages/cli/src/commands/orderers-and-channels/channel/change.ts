@@ -73,9 +73,10 @@ export function changeNotes(sent: SentChange): string[] {
   if (isUnsigned)
     return ['The dry run sent no signatures, so the leader checked neither them nor the quorum.'];
   if (isPreview) return [];
+  // Another owner runs this command. In quotation marks, it would get the reader's path and --dir.
   const command = `cairn channel join -f ${settings.channel}.genesis`;
   return [
-    ...awaitingConsent.map((name) => `${name} joins once its owner runs "${command}".`),
+    ...awaitingConsent.map((name) => `${name} joins once its owner runs: ${command}`),
     ...remainingVoters(sent).map((name) => `${name} still votes until then.`),
   ];
 }
