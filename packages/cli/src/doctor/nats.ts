@@ -115,10 +115,8 @@ export function checkRoutes(greetings: ReadonlyMap<string, Greeting>): Finding[]
       const text = `It has no route to ${missing.join(', ')}${own ? '' : ', or sets no_advertise'}. Every server needs a direct route to every other server.`;
       found.push(finding('routes', address, 'warning', text, problemTable.ROUTE_DOWN.nextStep));
     }
-    if (
-      (own !== undefined || others.length > 0) &&
-      !isVersionAtLeast(version, OLDEST_CLUSTERED_VERSION)
-    ) {
+    // With no_advertise, the cluster's name is the only sign of other servers.
+    if (cluster !== undefined && !isVersionAtLeast(version, OLDEST_CLUSTERED_VERSION)) {
       const text = `Version ${version} can keep sending requests to a lost server for half a minute or more.`;
       const remedy = `Install nats-server ${OLDEST_CLUSTERED_VERSION} or newer on all clustered servers.`;
       found.push(finding('nats', address, 'warning', text, remedy));

@@ -112,8 +112,9 @@ describe('a NATS cluster', () => {
     const old = { version: '2.9.15' };
     expect(judged(['ab'], old)).toEqual([expect.stringContaining('a: Version 2.9.15 can keep')]);
     expect(judged([null, null], old)).toHaveLength(2);
-    expect(judged([null], old)).toEqual([]);
-    expect(judged([null, null], { ...old, server_id: 'a' })).toEqual([]);
+    // An organization sees only its own server, which sets no_advertise.
+    expect(judged([null], old)).toHaveLength(1);
+    expect(judged([null], { ...old, cluster: undefined })).toEqual([]);
     expect(judged(['ab'], { version: '2.9.16' })).toEqual([]);
   });
 });
