@@ -198,8 +198,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.channel }} has no leader"
-          description: "No orderer has reported a leader for {{ $labels.channel }} for at least one of the last two minutes. Unless this is only a scrape failure, the channel is rejecting submissions with NO_LEADER."
+          summary: "No scraped orderer reports a leader for {{ $labels.channel }}"
+          description: "No scraped orderer has reported a leader for {{ $labels.channel }} for at least one of the last two minutes. Either the channel cannot commit, or it continues on members that Prometheus does not reach."
           runbook_url: docs/operations/alerts.md#cairnnoleader
       # Orderers are scraped at different times, so the last sample of a former leader can outlast the
       # first sample of its successor. Two orderers led at the same time only if both did so in the

@@ -251,9 +251,9 @@ tests:
               channel: mychannel
               severity: critical
             exp_annotations:
-              summary: "mychannel has no leader"
+              summary: "No scraped orderer reports a leader for mychannel"
               runbook_url: docs/operations/alerts.md#cairnnoleader
-              description: "No orderer has reported a leader for mychannel for at least one of the last two minutes. Unless this is only a scrape failure, the channel is rejecting submissions with NO_LEADER."
+              description: "No scraped orderer has reported a leader for mychannel for at least one of the last two minutes. Either the channel cannot commit, or it continues on members that Prometheus does not reach."
   - name: "a channel whose members are all gone"
     interval: 15s
     input_series:
@@ -299,9 +299,9 @@ tests:
               ledger: ab12
               severity: critical
             exp_annotations:
-              summary: "mychannel has no leader"
+              summary: "No scraped orderer reports a leader for mychannel"
               runbook_url: docs/operations/alerts.md#cairnnoleader
-              description: "No orderer has reported a leader for mychannel for at least one of the last two minutes. Unless this is only a scrape failure, the channel is rejecting submissions with NO_LEADER."
+              description: "No scraped orderer has reported a leader for mychannel for at least one of the last two minutes. Either the channel cannot commit, or it continues on members that Prometheus does not reach."
   - name: "two that say they lead: for a moment it is normal, longer it is not"
     interval: 15s
     input_series:
