@@ -145,8 +145,10 @@ END`);
 
     await deployment.administer('touch /tmp/busy');
     const submitting = submit('replacing');
+    const steps = stepsIn('recover.md#replace-a-lost-machine');
+    // A first attempt at step 3 was interrupted between its two commands.
     const output = await deployment
-      .follow(stepsIn('recover.md#replace-a-lost-machine'))
+      .follow(steps.toSpliced(2, 0, 'cairn orderer remove $names\n'))
       .finally(() => deployment.administer('rm /tmp/busy'));
     receipts.push(...(await submitting));
 
