@@ -345,7 +345,7 @@ describe.skipIf(!hasOpenSsl3)('in the guide', { timeout: 280_000 }, () => {
     const rejected = () => readFileSync(join(dirOf('acme'), 'logs', 'nats-server.log'), 'utf8');
     await expect.poll(rejected).toMatch(/TLS route handshake error/);
     const output = await play(scripts.slice(-1));
-    const [, blocks] = /trade: (\d+) blocks/.exec(output) ?? [];
+    const [, blocks] = /trade: (\d+) blocks/.exec(output.replaceAll(',', '')) ?? [];
     expect(Number(blocks), output).toBeGreaterThan(5);
     await untilOrdering();
   });
