@@ -117,7 +117,7 @@ function channelView(status: ChannelStatus, catchingUp: CatchUpTracker): string 
     ...(archivedHeight === undefined ? [] : [`archived ${archivedHeight}`]),
     `${up} of ${voters} voters up, ${quorum} needed`,
   ];
-  const summary = voters === 0 ? [paint('red', 'no orderer is serving it')] : facts;
+  const summary = voters === 0 ? [paint('red', 'no orderer answers for it')] : facts;
   // A progress bar replaces MEMBER_LAGS.
   const hasBar = membersCatchingUp(status).map(({ name }) => name);
   const others = status.problems.filter(
@@ -228,7 +228,8 @@ async function localNotes(session: StatusSession, status: ClusterStatus): Promis
   const isDown = status.channels.some(
     ({ cause }) => cause === 'NO_QUORUM' || cause === 'NO_ANSWER',
   );
-  const start = isDown && isLocal(input, terminal) ? [START_ADVICE] : [];
+  const areAllUp = status.orderers.length > 0 && status.orderers.every(({ up }) => up);
+  const start = isDown && !areAllUp && isLocal(input, terminal) ? [START_ADVICE] : [];
   return [...silent, ...notes.map(warningLine), ...start];
 }
 

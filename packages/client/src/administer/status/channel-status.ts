@@ -66,7 +66,7 @@ function assess(survey: ChannelAnswers, summary: Summary, voters: readonly Voter
     ...overriding,
   ];
   const last = [
-    ...problemsOf(summary, voters, answers),
+    ...problemsOf(summary, voters, survey),
     ...namesakeProblems(survey),
     ...timeProblems(survey),
   ];

@@ -41,13 +41,20 @@ const problemsIn = (table: ProblemTable, ...members: string[]): Problem[] =>
 const withdrawnMessage = (name: string, channel: string): string =>
   `${name} has withdrawn from ${channel}, and keeps its blocks: it resumes when its owner runs "cairn channel join".`;
 
+/** NATS reports an absent orderer immediately, so a timeout means that it still has a connection. */
+const overdueMessage = (name: string): string =>
+  `${name} does not answer in time, and may be overloaded, hung or cut off.`;
+
 /** Orderers without the channel prove nothing about the orderers that did not respond. */
 export function noReplyProblems({
   channel,
   without = [],
   consent,
   namesakes,
+  overdue,
 }: ChannelAnswers): Problem[] {
+  if (overdue !== undefined)
+    return problemsIn({ NO_ANSWER: overdue.map(overdueMessage).join(' ') });
   const withdrawn = without.find((name) => consent?.get(name) === 'withdrawn');
   return problemsIn({
     NO_CONSENT: withdrawn && withdrawnMessage(withdrawn, channel),
@@ -77,11 +84,11 @@ export const namesakeProblems = ({ channel, answers, namesakes = [] }: ChannelAn
 export function problemsOf(
   summary: Summary,
   voters: readonly Voter[],
-  answers: readonly InfoAnswer[],
+  survey: ChannelAnswers,
 ): Problem[] {
-  const { channel } = summary;
+  const { channel, answers } = survey;
   return [
-    ...summary.members.flatMap((member) => problemsOfMember(member, summary, voters, answers)),
+    ...summary.members.flatMap((member) => problemsOfMember(member, summary, voters, survey)),
     ...summary.members.flatMap(({ name, leaving }) =>
       problemsIn(
         {
@@ -214,7 +221,7 @@ function problemsOfMember(
   member: MemberStatus,
   { channel, leader }: Summary,
   voters: readonly Voter[],
-  answers: readonly InfoAnswer[],
+  { answers, overdue }: ChannelAnswers,
 ): Problem[] {
   const { id, name, role, state, lag } = member;
   const remedy =
@@ -224,7 +231,10 @@ function problemsOfMember(
   return problemsIn(
     {
       MEMBER_DOWN:
-        state === 'down' && `${name} does not answer: it is down, or disconnected from NATS.`,
+        state === 'down' &&
+        (overdue?.includes(name)
+          ? overdueMessage(name)
+          : `${name} does not answer: it is down, or disconnected from NATS.`),
       NO_CONSENT:
         state === 'unjoined'
           ? `${name} is waiting for its owner's consent: it receives no blocks until its owner runs "cairn channel join -f ${channel}.genesis".`

@@ -469,3 +469,14 @@ describe('a broken route', () => {
     expect(routesIn(first, second, hearing('orderer3', { orderer1: 0, orderer2: 0 }))).toEqual([]);
   });
 });
+
+test('an orderer that timed out is not described as stopped, or its channel as missing', () => {
+  const message = 'orderer5 does not answer in time, and may be overloaded, hung or cut off.';
+  const survey = { channel: 'mychannel', overdue: ['orderer5'] };
+  const answers = NAMES.slice(0, 4).map((name) => respond(name));
+  expect(channelStatus({ ...survey, answers }).problems).toMatchObject([{ message }]);
+  expect(channelStatus({ ...survey, answers: [], without: ['orderer1'] })).toMatchObject({
+    verdict: 'unknown',
+    problems: [{ code: 'NO_ANSWER', message }],
+  });
+});
