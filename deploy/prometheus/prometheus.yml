@@ -7,7 +7,7 @@
 # include "cairn" in its name so that CairnOrdererDown can find its targets.
 global:
   scrape_interval: 5s
-  scrape_timeout: 2s
+  scrape_timeout: 5s
   evaluation_interval: 5s
 
 rule_files:

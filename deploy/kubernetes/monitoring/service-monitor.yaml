@@ -9,7 +9,7 @@ spec:
   endpoints:
     - port: operations
       interval: 5s
-      scrapeTimeout: 2s
+      scrapeTimeout: 5s
       relabelings:
         # Dashboards and alerts use the orderer's name: pod orderer-1 becomes orderer1.
         - sourceLabels: [__meta_kubernetes_pod_name]
