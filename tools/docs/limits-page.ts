@@ -126,7 +126,7 @@ const sections: readonly Section[] = [
         ],
       },
       {
-        file: ['orderer', 'endpoints/deliver'],
+        file: ['orderer', 'read/deliver'],
         limits: [
           ['UNACKNOWLEDGED_MESSAGES_MAX', 'Maximum number of unacknowledged messages per stream.'],
           [
@@ -177,7 +177,7 @@ const sections: readonly Section[] = [
         ],
       },
       {
-        file: ['orderer', 'endpoints/request-slices'],
+        file: ['orderer', 'requests/request-slices'],
         limits: [
           [
             'WAITING_REQUESTS_MAX',
@@ -229,7 +229,7 @@ const sections: readonly Section[] = [
         ],
       },
       {
-        file: ['orderer', 'hosting/scrub'],
+        file: ['orderer', 'maintenance/scrub'],
         limits: [
           [
             'SCRUB_BYTES_PER_SECOND_MAX',
