@@ -8,7 +8,7 @@ const client = await connect({ servers: [nats], credentials: creds });
 const channel = client.channel('mychannel');
 
 const receipt = await channel.submit('pay 5');
-const waiting = channel.block(receipt.block + 1_000_000, { waitMs: 20_000, timeoutMs: 5_000 });
+const waiting = channel.block(receipt.block + 10, { waitMs: 20_000, timeoutMs: 5_000 });
 await assert.rejects(waiting, ({ code, refusal }) => {
   assert.equal(code, 'NO_ANSWER');
   assert.ok(refusal.error.height > receipt.block);
