@@ -54,7 +54,7 @@ export function drawChart({ series, sizeBytes }: Results): string {
   const groups = groupByCallers(series);
   if (groups.length === 0) throw new Error('--chart needs writes to one channel from one process.');
   const title = 'Transactions per second, with one call per transaction';
-  const note = `Three members, ${sizeBytes}-byte payloads, random ids. Each group has its own scale.`;
+  const note = `Three members, ${sizeBytes}-byte payloads, random ids, one client process. Each group has its own scale.`;
   const description = groups.map(
     (group) =>
       `${group.title}: ${group.bars.map(({ label, rate }) => `${label} ${format(rate)}`).join('; ')}.`,
