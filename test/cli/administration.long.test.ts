@@ -455,6 +455,7 @@ describe('a channel', () => {
     await done('start', name);
     expect(await done(...remove)).toMatch(/brief is removed; .* deleted its blocks/);
     expect(await done(...remove)).toMatch(/brief is removed/);
+    await done(...create, '--skip-removed');
     expect(await done('channel', 'list')).not.toContain('brief');
 
     await done(...create);
