@@ -22,6 +22,8 @@ const IDLE_SECOND_WEIGHT = 1 / 8;
 const PROBE_AFTER_IDLE_MS = 5_000;
 /** A probe delays any write behind it, so probes get at most this share of the disk's time. */
 const PROBE_SHARE_MAX = 1 / 20;
+/** Overrides that share, so that one hung probe does not hide a recovery for hours. */
+const PROBE_PAUSE_MS_MAX = 60_000;
 
 /** Makes a small synced write, and reports its duration. Returns false if it cannot write now. */
 type Probe = (done: (durationMs: number) => void) => boolean;
@@ -72,7 +74,7 @@ export class DiskWatch {
     const idleMs = (this.#ticks - this.#wroteAtTick) * TICK_MS;
     if (idleMs < PROBE_AFTER_IDLE_MS || this.#ticks < this.#nextProbeTick) return;
     const hasStarted = this.#probe((durationMs) => {
-      const pauseTicks = durationMs / PROBE_SHARE_MAX / TICK_MS;
+      const pauseTicks = Math.min(durationMs / PROBE_SHARE_MAX, PROBE_PAUSE_MS_MAX) / TICK_MS;
       this.#nextProbeTick = this.#ticks + Math.max(TICKS_PER_SECOND, pauseTicks);
       if (durationMs < SLOW_WRITE_MS && this.#second === 'idle') this.#second = 'fast';
     });

@@ -96,3 +96,15 @@ test('an idle disk is probed only after a slow write, one probe at a time, until
   idle(60_000);
   expect([watch.isFast, probes]).toEqual([true, []]);
 });
+
+test('a disk that recovers after a very slow probe is fast again within about a minute', () => {
+  const { watch, probes, write, idle } = startWatch();
+  write(700, 700);
+  idle(10_000);
+  probes.pop()!(300_000);
+  idle(60_100);
+  expect(probes).toHaveLength(1);
+  probes.pop()!(5);
+  idle(1_000);
+  expect(watch.isFast).toBe(true);
+});
