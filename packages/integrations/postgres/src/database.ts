@@ -96,7 +96,14 @@ export class Database implements Queries {
       const look = async (other: pg.Client): Promise<void> => {
         cause = (await this.#run(other, describeWait, [session?.pid]))[0]?.cause;
       };
-      watch = setInterval(() => this.#withClient(look).catch(() => {}), SLOW_QUERY_POLL_MS);
+      // One at a time, because an overloaded server would get another connection at each interval.
+      let isLooking = false;
+      watch = setInterval(async () => {
+        if (isLooking) return;
+        isLooking = true;
+        await this.#withClient(look).catch(() => {});
+        isLooking = false;
+      }, SLOW_QUERY_POLL_MS);
       const timeoutMs = isLong ? 0 : QUERY_TIMEOUT_MS;
       const result = await work({
         query: (text, values) => this.#run(client, text, values, timeoutMs),
