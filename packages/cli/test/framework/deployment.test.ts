@@ -91,3 +91,14 @@ test('commands say what they could not do on other machines', async () => {
     Object.values(expected).map((pattern) => expect.stringMatching(pattern)),
   );
 });
+
+test("orderer add suggests one of the cluster's own channels", async () => {
+  const withPayments: Prepare = (dir) => {
+    const path = join(dir, 'cluster.json');
+    const cluster = JSON.parse(readFileSync(path, 'utf8'));
+    writeFileSync(path, JSON.stringify({ ...cluster, channels: ['payments'] }));
+    return {};
+  };
+  const [output] = await outputsOf(withPayments, ['orderer add orderer2']);
+  expect(output).toContain('member add orderer2 -c payments');
+});

@@ -92,6 +92,7 @@ async function add(input: Input, session: CommandSession): Promise<Result> {
   const { addOrderer } = await import('@cairn/cluster/orderers');
   const added = await withProcessLock(clusterDir, () => addOrderer(clusterDir, { ...input, name }));
   const { configuration, isRunning } = added;
+  const [channel = 'CHANNEL'] = requireClusterFile(clusterDir).channels;
   const start = isLocal(input, terminal)
     ? `Start it with ${quotedCommand(terminal, 'cairn up')}.`
     : 'Install and start it on its machine: see docs/operations/maintain.md.';
@@ -99,7 +100,7 @@ async function add(input: Input, session: CommandSession): Promise<Result> {
     `${tick} ${name} ${isRunning ? 'is running' : 'is ready to start'}.`,
     `  configuration  ${configuration}`,
     ...(isRunning ? [] : [`  ${describeUsersUpdate(clusterDir)}`, `  ${start}`]),
-    `  next           ${typedCommand(terminal, `cairn member add ${name} -c mychannel`)}`,
+    `  next           ${typedCommand(terminal, `cairn member add ${name} -c ${channel}`)}`,
   ];
   return { json: added, text: lines };
 }
