@@ -341,12 +341,7 @@ function parameterRows(routes: readonly ShownRoute[]): string[][] {
   }
   const ofChannels = routes.filter(({ path }) => path.includes('{channel}'));
   return [...rows].map(([key, taking]) => {
-    const [name, place] = key.split('\n');
-    const others = ofChannels
-      .filter(
-        ({ parameters }) => !parameters?.some((it) => code(it.name) === name && it.in === place),
-      )
-      .map(shortName);
+    const others = ofChannels.filter((route) => !taking.includes(route)).map(shortName);
     const except = others.length === 0 ? '' : `, except ${others.join(', ')}`;
     const isCommon = others.length < taking.length;
     const names = isCommon ? `All routes of a channel${except}` : taking.map(shortName).join(', ');
