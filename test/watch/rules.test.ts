@@ -79,3 +79,11 @@ test("on Kubernetes, each namespace's cluster has its own job, which the alerts 
     replacement: '$1/cairn',
   });
 });
+
+test('a scrape may take the whole interval, because a timeout looks like a stopped orderer', () => {
+  const read = (path: string) => parse(readFileSync(join(checkout, 'deploy', path), 'utf8'));
+  const { global } = read('prometheus/prometheus.yml');
+  const [endpoint] = read('kubernetes/monitoring/service-monitor.yaml').spec.endpoints;
+  expect(global.scrape_timeout).toBe(global.scrape_interval);
+  expect(endpoint.scrapeTimeout).toBe(endpoint.interval);
+});
