@@ -18,7 +18,8 @@ const data = (orderer: string): string => join(dir, 'data', orderer);
 /** Gives each transaction its own block. */
 async function submit(count: number, prefix: string): Promise<void> {
   const lines = Array.from({ length: count }, (_, at) => `${prefix} ${at}`);
-  const words = ['submit', '-c', 'small', '--lines', '-', '--dir', dir];
+  // The lines share a request, whose reply waits for hundreds of blocks.
+  const words = ['submit', '-c', 'small', '--lines', '-', '--timeout-ms', '90000', '--dir', dir];
   const { exitCode, stderr } = await cairn(words, { input: `${lines.join('\n')}\n` });
   expect(exitCode, stderr).toBe(0);
 }

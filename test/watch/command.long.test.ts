@@ -6,6 +6,7 @@ import { once } from 'node:events';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
+import { preparePreview } from '@cairn/grafana';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { type LocalCluster, startLocalCluster } from '../cli/support.ts';
 import { checkout } from '../docs/checkout.ts';
@@ -86,6 +87,8 @@ describe.skipIf(!hasProgram('Prometheus')).sequential('next to a cluster', () =>
   let cluster: LocalCluster;
   let port: string;
 
+  // Otherwise, the first test would have to install the preview within its own time limit.
+  beforeAll(preparePreview, 600_000);
   beforeAll(async () => {
     cluster = await startLocalCluster(3);
     port = `${(await findFreePorts()).nats}`;
