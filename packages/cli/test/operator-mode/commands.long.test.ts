@@ -56,7 +56,7 @@ async function launch(orderer: OrdererProcess): Promise<void> {
     ...environmentWithoutSettings(),
     ...settingsOf(name),
   });
-  await orderer.waitFor('it is live', async () => (await fetch(`${operations}/livez`)).ok, 50);
+  await orderer.waitFor('it started', async () => (await fetch(`${operations}/metrics`)).ok, 50);
 }
 
 /** Copies only the orderer's own files to its machine, and starts it. */
