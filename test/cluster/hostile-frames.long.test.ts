@@ -18,9 +18,9 @@ const [to, from, third] = ['orderer1', 'orderer2', 'orderer3'] as const;
 const COPIES = 10_000;
 /**
  * The most frames that the test sends before the receiver has counted them. The limit keeps the
- * connections from overflowing.
+ * connections from overflowing, and a leader on a busy machine from missing an election timeout.
  */
-const AHEAD = 20_000;
+const AHEAD = 2_500;
 
 describe("frames of every kind without their sender's signing key", () => {
   let cluster: TestCluster;

@@ -38,6 +38,8 @@ async function serveBackups(orderer: string, handle: (request: ServiceRequest) =
   });
   const endpoint = { name: 'backup', subject: subjects.admin(orderer, 'backup'), handle };
   own.serve({ version: '0.0.0', description: '', metadata: { orderer }, endpoints: [endpoint] });
+  // After this round trip, the server has the subscriptions, so another connection can reach them.
+  await new Promise((resolve) => own.request('nobody', utf8(''), { timeoutMs: 30_000 }, resolve));
   return own;
 }
 
