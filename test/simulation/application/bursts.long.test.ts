@@ -414,3 +414,39 @@ scenario(
     expect(outcomes).toEqual({ ok: 30 });
   },
 );
+
+scenario(
+  'retried transfers keep completing when their reads exceed the link',
+  150,
+  async ({ channel, nearby, link, rng, world }) => {
+    const [accounts, perBlock] = [1_000, 50];
+    const payload = JSON.stringify({ eventId: 'opened' });
+    for (let first = 0; first < accounts; first += perBlock) {
+      const keys = Array.from({ length: perBlock }, (_, at) => `${first + at}`);
+      await nearby.submitAtomic(keys.map((key) => ({ key, after: 0, payload })));
+    }
+    await channel.height();
+    // This carries about 12 of the 25 transfers that arrive per second.
+    link.bytesPerMs = 30;
+    world.in(5_000, () => link.stall(10_000));
+    const [countFromMs, endMs] = [world.nowMs + 25_000, world.nowMs + 45_000];
+    let completed = 0;
+    async function transfer(id: string): Promise<void> {
+      const from = rng.below(accounts);
+      const keys = [`${from}`, `${(from + rng.between(1, accounts - 1)) % accounts}`];
+      const move = () => ({ payload: 'moved', append: ['-1', '+1'] });
+      while ((await outcomeOf(channel.update({ id, keys, timeoutMs: 3_000 }, move))) !== 'ok') {
+        if (world.nowMs > endMs) return;
+        await world.sleep(1_000);
+      }
+      if (world.nowMs >= countFromMs && world.nowMs < endMs) completed++;
+    }
+    const transfers: Promise<void>[] = [];
+    while (world.nowMs < endMs) {
+      transfers.push(transfer(`transfer-${transfers.length}`));
+      await world.sleep(40);
+    }
+    await Promise.all(transfers);
+    expect(completed).toBeGreaterThan((12 * 20) / 2);
+  },
+);

@@ -25,6 +25,8 @@ const READS_MAX = 1_024;
  */
 const SLOW_REPLY_MS = 250;
 const CAUTIOUS_GROWTH = 1 / 4;
+/** A short backlog keeps the window full, and lets it grow. This is a share of the limit. */
+const URGENT_BACKLOG_SHARE = 1 / 4;
 
 /** One read's slot in the window. */
 export interface WindowSlot {
@@ -60,6 +62,11 @@ export class ReadWindow {
 
   get hasRoom(): boolean {
     return this.#inFlight < this.#limit && !this.#hasQueued;
+  }
+
+  /** How many more urgent reads would be sent soon. They are never overtaken, so callers must hold back. */
+  get urgentRoom(): number {
+    return (1 + URGENT_BACKLOG_SHARE) * this.#limit - this.#inFlight - this.#urgent.size;
   }
 
   /** Sends the read when the window has room, which may be immediately. */
