@@ -4,19 +4,28 @@
  * LMDB reuses no pages while a copy reads its snapshot, so the data file grows quickly, and a copy
  * must be able to stop before the disk is full. LMDB cannot interrupt a copy, but a process can be
  * killed. A killed process stays in LMDB's table of readers, so the caller must call `readerCheck`.
+ *
+ * No transaction may commit while the child opens the file. Even for a reader, `mdb_env_open2` of
+ * lmdb-js copies the transaction id from the file's header to the shared lock file, without a lock.
+ * After a commit in between, the writer would continue from an older id, and lose or overwrite data.
  */
-import { spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
+import { createInterface } from 'node:readline';
 import { openSafeFiles } from '@cairn/platform/files';
 import { LMDB_FILE_ACCESS, lmdbOptions } from './lmdb-file.ts';
 
+const LOADED_MESSAGE = 'loaded';
+const OPENED_MESSAGE = 'opened';
 const COPIED_MESSAGE = 'copied';
+/** Opening takes milliseconds. A child that hangs must fail before the waiting write counts as stalled. */
+const OPEN_TIMEOUT_MS = 10_000;
 
 /**
  * Inline JavaScript, so that the child runs the same from sources, builds and bundles. Its standard
- * input ends if the parent dies.
+ * input gives it permission to open the file, and ends if the parent dies.
  *
  * The child reports its result on standard output, and always ends by killing itself. A normal exit
  * waits for a running copy, and can deadlock with V8's compiler threads (nodejs/node#54918).
@@ -24,8 +33,15 @@ const COPIED_MESSAGE = 'copied';
 const CHILD_SOURCE = `
 const { lmdbPath, from, to, options } = JSON.parse(process.argv[1]);
 const end = () => process.kill(process.pid, 'SIGKILL');
-process.stdin.on('close', end).resume();
-(async () => require(lmdbPath).open(from, options).backup(to, true))()
+process.stdin.on('close', end);
+(async () => {
+  const { open } = require(lmdbPath);
+  console.log('${LOADED_MESSAGE}');
+  await new Promise((resolve) => process.stdin.on('data', resolve));
+  const database = open(from, options);
+  console.log('${OPENED_MESSAGE}');
+  await database.backup(to, true);
+})()
   .then(() => '${COPIED_MESSAGE}', (error) => error.message)
   .then((result) => process.stdout.write(result, end));`;
 
@@ -36,10 +52,13 @@ export interface CopyRequest {
   readonly to: string;
   readonly mapBytes: number;
   readonly signal: AbortSignal;
+  /** Runs `work` after the current transaction, and delays the next one until `work` has finished. */
+  readonly betweenTransactions: (work: () => Promise<void>) => Promise<void>;
 }
 
 /** Settles only after the child has exited. If cancelled, rejects with the signal's reason. */
-export async function copyInChildProcess({ from, to, mapBytes, signal }: CopyRequest) {
+export async function copyInChildProcess(request: CopyRequest): Promise<void> {
+  const { from, to, mapBytes, signal } = request;
   signal.throwIfAborted();
   const lmdbPath = createRequire(import.meta.url).resolve('lmdb');
   const files = openSafeFiles(from, LMDB_FILE_ACCESS);
@@ -54,8 +73,7 @@ export async function copyInChildProcess({ from, to, mapBytes, signal }: CopyReq
       // The parent's options may load instrumentation, or open a debugger port.
       env: { ...process.env, NODE_OPTIONS: '' },
     });
-    // A child that could not be started has no streams, and reports an error below.
-    child.stdout?.on('data', (text) => (result += text));
+    superviseChild(child, request, (text) => (result ||= text));
     const kill = (): void => void child.kill('SIGKILL');
     signal.addEventListener('abort', kill);
     const [exitCode, signalName] = await once(child, 'close').finally(() =>
@@ -71,4 +89,34 @@ export async function copyInChildProcess({ from, to, mapBytes, signal }: CopyReq
   } finally {
     files.close();
   }
+}
+
+/** Lets the child open the file between two transactions, and reports its result. */
+function superviseChild(
+  child: ChildProcess,
+  { betweenTransactions }: CopyRequest,
+  onResult: (text: string) => void,
+): void {
+  const { stdin, stdout } = child;
+  // A child that could not be started has no streams, and emits an error.
+  if (!stdin || !stdout) return;
+  // The caller reports a child that has exited.
+  stdin.on('error', () => {});
+  const openedOrExited = new Promise<void>((resolve) => {
+    child.once('exit', () => resolve());
+    createInterface(stdout).on('line', (line) => {
+      if (line === LOADED_MESSAGE) void betweenTransactions(letOpen);
+      else if (line === OPENED_MESSAGE) resolve();
+      else onResult(line);
+    });
+  });
+  const letOpen = async (): Promise<void> => {
+    const timer = setTimeout(() => {
+      onResult(`the copying process did not open the data file in ${OPEN_TIMEOUT_MS / 1_000} s`);
+      child.kill('SIGKILL');
+    }, OPEN_TIMEOUT_MS);
+    stdin.write('\n');
+    await openedOrExited;
+    clearTimeout(timer);
+  };
 }

@@ -13,6 +13,7 @@
  *     startup-check.ts).
  * I6  LMDB is reopened to change the limits of its free list (see free-list-policy.ts), but only
  *     between transactions, on the same file, and while no other code can use it.
+ * I7  Another process opens the file only between transactions (see copy-process.ts).
  *
  * Values are passed to LMDB's writer thread by reference. This module copies no values on the write
  * path, and the event loop never waits for a write.
@@ -173,6 +174,8 @@ class LmdbDisk implements DataFile {
   #pagesMax = Number.POSITIVE_INFINITY;
   #waiting: PendingCommit[] = [];
   #running = false;
+  /** Resolves when all work that was passed to `#exclusively` has ended. */
+  #lastTurn = Promise.resolve();
   #state: 'open' | 'closing' | 'closed' | 'failed' = 'open';
   #idle: (() => void) | null = null;
   /** Set when LMDB reports a damaged page, so that the next start checks the file. */
@@ -295,8 +298,13 @@ class LmdbDisk implements DataFile {
     const cancel = new AbortController();
     const forward = (): void => cancel.abort(signal?.reason);
     signal?.addEventListener('abort', forward);
-    const request = { from, to, mapBytes: limit.mapBytes, signal: cancel.signal };
-    const copying = copyInChildProcess(request).finally(() => {
+    const copying = copyInChildProcess({
+      from,
+      to,
+      mapBytes: limit.mapBytes,
+      signal: cancel.signal,
+      betweenTransactions: (work) => this.#exclusively(work),
+    }).finally(() => {
       signal?.removeEventListener('abort', forward);
       this.#copies.delete(cancel);
       if (this.isOpen) this.#database.readerCheck();
@@ -367,7 +375,7 @@ class LmdbDisk implements DataFile {
     const operations = operationsOf(group);
     const { stallMs } = this;
     const cancelTimeout = startWriteTimeout(stallMs, () => this.fail(writeStalledError(stallMs)));
-    this.#write(operations).then(
+    this.#exclusively(() => this.#write(operations)).then(
       () => {
         cancelTimeout();
         this.#committed(group);
@@ -379,7 +387,14 @@ class LmdbDisk implements DataFile {
     );
   }
 
+  #exclusively(work: () => Promise<void>): Promise<void> {
+    const turn = this.#lastTurn.then(work);
+    this.#lastTurn = turn.catch(() => {});
+    return turn;
+  }
+
   async #write(operations: readonly DiskOperation[]): Promise<void> {
+    if (this.#hasFailed()) return;
     this.#freeList.observe(operations);
     if (this.#freeList.shouldUnload) await unloadFreeList(this.#database);
     if (this.#freeList.limits !== this.#limits && this.#copies.size === 0) await this.#reopen();
