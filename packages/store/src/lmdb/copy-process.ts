@@ -16,6 +16,7 @@ import { createRequire } from 'node:module';
 import { createInterface } from 'node:readline';
 import { openSafeFiles } from '@cairn/platform/files';
 import { LMDB_FILE_ACCESS, lmdbOptions } from './lmdb-file.ts';
+import { startWriteTimeout } from './write-errors.ts';
 
 const LOADED_MESSAGE = 'loaded';
 const OPENED_MESSAGE = 'opened';
@@ -111,12 +112,12 @@ function superviseChild(
     });
   });
   const letOpen = async (): Promise<void> => {
-    const timer = setTimeout(() => {
+    const cancelTimeout = startWriteTimeout(OPEN_TIMEOUT_MS, () => {
       onResult(`the copying process did not open the data file in ${OPEN_TIMEOUT_MS / 1_000} s`);
       child.kill('SIGKILL');
-    }, OPEN_TIMEOUT_MS);
+    });
     stdin.write('\n');
     await openedOrExited;
-    clearTimeout(timer);
+    cancelTimeout();
   };
 }

@@ -13,7 +13,7 @@
  * process is opening it, after which two processes can own the directory.
  */
 
-import { statSync } from 'node:fs';
+import { accessSync, constants, existsSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { errnoOf, FileError, removeFile, resolveLinks, withSafeFiles } from '@cairn/platform/files';
@@ -21,7 +21,7 @@ import { type FolderLock, type Holder, lockFolder } from '@cairn/platform/lock';
 import type { Database } from 'lmdb';
 import { mayHaveFirstLock, takeFirstLock } from '../compat/first-release-lock.ts';
 import { StoreError } from '../errors.ts';
-import { DATA_FILE, LMDB_FILES, loadLmdb } from './lmdb-file.ts';
+import { DATA_FILE, LMDB_FILES, LOCK_FILE, loadLmdb } from './lmdb-file.ts';
 import { checkBeforeOpening } from './startup-check.ts';
 
 const LOCK_DIRECTORY = 'lock';
@@ -59,12 +59,26 @@ export async function lockDirectory(directory: string, readOnly = false): Promis
 const isForbidden = (error: unknown): boolean =>
   ['EROFS', 'EACCES', 'EPERM', 'ENOENT'].includes(errnoOf(error));
 
+/** A reader that can write LMDB's lock file may undo an orderer's commit (see copy-process.ts). */
+function mayDisturbWriter(directory: string): boolean {
+  try {
+    accessSync(join(directory, LOCK_FILE), constants.W_OK);
+    return existsSync(join(directory, LOCK_DIRECTORY));
+  } catch {
+    return false;
+  }
+}
+
 /**
  * Stands in for the lock on read-only media and on another user's data. An orderer could still be
  * writing to the directory, which would invalidate everything read from it, so `release` rejects if
  * the data file has changed.
  */
 function createNoopLock(directory: string): FolderLock {
+  if (mayDisturbWriter(directory)) {
+    const message = `An orderer may be using ${directory}, but this user cannot check its lock. Run the command as the directory's owner.`;
+    throw new StoreError('DATA_DIRECTORY_IN_USE', message, { path: directory });
+  }
   const path = join(directory, DATA_FILE);
   const version = (): string => {
     const { ino, size, mtimeNs } = statSync(path, { bigint: true });

@@ -17,7 +17,8 @@ import { StoreError } from '../errors.ts';
 import type { FreeListLimits } from './free-list-policy.ts';
 
 export const DATA_FILE = 'data.mdb';
-export const LMDB_FILES = [DATA_FILE, 'lock.mdb'];
+export const LOCK_FILE = 'lock.mdb';
+export const LMDB_FILES = [DATA_FILE, LOCK_FILE];
 export const LMDB_FILE_ACCESS = { names: LMDB_FILES, mode: 0o664 };
 
 /**

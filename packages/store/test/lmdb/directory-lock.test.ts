@@ -138,6 +138,19 @@ describe('a data directory', () => {
     },
   );
 
+  unprivilegedTest("is not inspected unlocked by a user who can write LMDB's lock", async () => {
+    const data = `${directory}/shared`;
+    const disk = await open(data);
+    const program = await bundleChild('foreign-reader', directory);
+    for (const path of [directory, data]) chmodSync(path, 0o755);
+    for (const name of ['data.mdb', 'lock.mdb']) chmodSync(`${data}/${name}`, 0o666);
+    chmodSync(`${data}/lock`, 0o000);
+    const { errors } = await startChild([process.execPath, program, data, `${data}-copy`]).ended;
+    chmodSync(`${data}/lock`, 0o700);
+    await disk.close();
+    expect(errors).toContain(`An orderer may be using ${data}`);
+  });
+
   test('that does not exist is created for writing, but not for inspection', async () => {
     await expect(open(`${directory}/nowhere`, true)).rejects.toMatchObject({
       code: 'DATA_FILE_UNUSABLE',

@@ -183,9 +183,9 @@ test('a cancelled backup leaves no files, and the data file reuses its pages aga
   await commit(disk, [put(0, 32 * MEBIBYTE), put(1, 100)]);
   const cancel = new AbortController();
   const copying = disk.copyTo(`${root}/half`, undefined, cancel.signal);
-  while (!existsSync(`${root}/half.part`)) await nextTurn();
-  // The event loop must not run, or the copy could finish before it is cancelled.
-  while (!statSync(`${root}/half.part/data.mdb`, { throwIfNoEntry: false })?.size);
+  // A check in every turn sees the file before the disk can learn that the copy has finished.
+  const hasBegun = () => statSync(`${root}/half.part/data.mdb`, { throwIfNoEntry: false })?.size;
+  while (!hasBegun()) await nextTurn();
   cancel.abort(new Error('no room'));
   await expect(copying).rejects.toThrow('no room');
   expect([`${root}/half`, `${root}/half.part`].filter(existsSync)).toEqual([]);
