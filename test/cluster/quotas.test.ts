@@ -3,7 +3,8 @@
  * counts toward its sender's quota, regardless of its reply inbox.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { NatsConnection } from 'nats';
+import { headerNames } from '@cairn/transport';
+import { createInbox, type Msg, type NatsConnection } from 'nats';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { makeCluster, type TestCluster } from '../support/cluster.ts';
 import { request } from '../support/plain-nats.ts';
@@ -25,22 +26,20 @@ beforeAll(async () => {
 
 afterAll(() => cluster?.close());
 
-/** Opens streams for the user, and returns the statuses of those that were rejected. */
-async function follow(connection: NatsConnection, user: string, reply: string): Promise<string[]> {
-  const ended: string[] = [];
-  const subscription = connection.subscribe(`_INBOX.${user}.stream`, {
-    callback: (_error, message) => {
-      const code = message.headers?.get('Nats-Service-Error-Code');
-      if (code) ended.push(code);
-    },
+/**
+ * Opens a stream, and returns its first reply: block 0, or the status of a rejection. The
+ * subscription stays open, because the orderer closes a stream whose inbox disappears.
+ */
+function follow(connection: NatsConnection, user: string): Promise<string> {
+  const reply = createInbox(`_INBOX.${user}`);
+  return new Promise((resolve) => {
+    connection.subscribe(reply, { callback: (_error, message) => resolve(describeReply(message)) });
+    connection.publish(`cairn.mychannel.deliver.any.${user}`, '{"start":"oldest"}', { reply });
   });
-  const subject = `cairn.mychannel.deliver.any.${user}`;
-  connection.publish(subject, '{"start":"next"}', { reply });
-  // The requests on one connection are handled in order.
-  await request(connection, `cairn.mychannel.info.orderer1.${user}`);
-  subscription.unsubscribe();
-  return ended;
 }
+
+const describeReply = ({ headers }: Msg): string =>
+  headers?.get(headerNames.errorCode) || `block ${headers?.get(headerNames.block)}`;
 
 test("a flood with another user's reply inbox does not use up that user's quota", async () => {
   const replied: string[] = [];
@@ -51,13 +50,12 @@ test("a flood with another user's reply inbox does not use up that user's quota"
     const reply = '_INBOX.honest.victim';
     flood.publish('cairn.mychannel.deliver.any.flood', '{"start":"next"}', { reply });
   }
-  await request(flood, 'cairn.mychannel.info.orderer1.flood');
   await until('the flood is refused', () => replied.length >= 4 * STREAMS);
   for (let at = 0; at < STREAMS / 2; at++) {
-    expect(await follow(honest, 'honest', '_INBOX.honest.stream')).toEqual([]);
+    expect(await follow(honest, 'honest')).toBe('block 0');
   }
-  expect(await follow(honest, 'honest', '_INBOX.honest.stream')).toEqual(['429']);
-  expect(await follow(flood, 'flood', '_INBOX.flood.stream')).toEqual(['429']);
+  expect(await follow(honest, 'honest')).toBe('429');
+  expect(await follow(flood, 'flood')).toBe('429');
 });
 
 test('a user cannot send requests in the name of another', async () => {
