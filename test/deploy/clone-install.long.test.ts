@@ -12,7 +12,7 @@ import { makeGuardedDirectory } from '../support/guarded-directory.ts';
 import { pagesOf } from '../support/page-bundles.ts';
 
 const INSTALL_MS = 15 * 60_000;
-const guarded = makeGuardedDirectory('cairn-clone-install-');
+const guarded = makeGuardedDirectory('cairn-clone-install-', { hasDetached: true });
 afterAll(() => guarded.remove());
 
 const others = Object.entries(process.env).filter(
