@@ -13,7 +13,7 @@
  * process is opening it, after which two processes can own the directory.
  */
 
-import { accessSync, constants, existsSync, statSync } from 'node:fs';
+import { accessSync, constants, statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { errnoOf, FileError, removeFile, resolveLinks, withSafeFiles } from '@cairn/platform/files';
@@ -63,9 +63,11 @@ const isForbidden = (error: unknown): boolean =>
 function mayDisturbWriter(directory: string): boolean {
   try {
     accessSync(join(directory, LOCK_FILE), constants.W_OK);
-    return existsSync(join(directory, LOCK_DIRECTORY));
-  } catch {
-    return false;
+    accessSync(join(directory, LOCK_DIRECTORY));
+    return true;
+  } catch (error) {
+    if (isForbidden(error)) return false;
+    throw error;
   }
 }
 
