@@ -17,6 +17,7 @@ const testIn =
   (name: string): KillingTest => ({ file: `packages/store/test/${file}.test.ts`, name });
 const model = testIn('wal/write-ahead-log');
 const files = testIn('open-disk.long');
+const copyProcess = testIn('lmdb/copy-process.long');
 const powerCut = testIn('power-cut.long');
 
 // biome-ignore format: a table is easier to read than seven lines for each mutant
@@ -57,6 +58,8 @@ const rowsByTopic: Readonly<Record<string, readonly Row[]>> = {
     ['a backup keeps the gate', 'lmdb/lmdb-disk',
       '? lowerGate(gate.storeRecord)', "? [{ type: 'put', ...first }]",
       files('a backup is one file')],
+    ['a backup opens the data file during a transaction', 'lmdb/lmdb-disk',
+      'this.#lastTurn = turn.catch(() => {});', '', copyProcess('undoes no commit')],
   ],
   'lost logs': [
     ['a missing log counts as empty', 'wal/replay',

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { createVitest, type Vitest } from 'vitest/node';
 import { checkout } from '../../docs/checkout.ts';
+import { hasProgram } from '../../support/programs.ts';
 import { canTrace } from '../../support/sync-trace.ts';
 import { escapeRegExp, mutated } from './mutant.ts';
 import { typeErrors } from './type-check.ts';
@@ -19,9 +20,10 @@ declare module 'vitest' {
   }
 }
 
-const mutants = walMutants.filter(
-  ({ killedBy }) => canTrace || !killedBy.file.includes('power-cut'),
-);
+const canPreload = hasProgram('gcc') && process.platform === 'linux';
+const mutants = walMutants
+  .filter(({ killedBy }) => canTrace || !killedBy.file.includes('power-cut'))
+  .filter(({ killedBy }) => canPreload || !killedBy.file.includes('copy-process'));
 const mutatedSources: Record<string, string> = {};
 let vitest: Vitest;
 

@@ -21,8 +21,6 @@ import { startWriteTimeout } from './write-errors.ts';
 const LOADED_MESSAGE = 'loaded';
 const OPENED_MESSAGE = 'opened';
 const COPIED_MESSAGE = 'copied';
-/** Opening takes milliseconds. A child that hangs must fail before the waiting write counts as stalled. */
-const OPEN_TIMEOUT_MS = 10_000;
 
 /**
  * Inline JavaScript, so that the child runs the same from sources, builds and bundles. Its standard
@@ -53,6 +51,8 @@ export interface CopyRequest {
   readonly to: string;
   readonly mapBytes: number;
   readonly signal: AbortSignal;
+  /** How long the child may delay transactions. It excludes the child's startup and the copying. */
+  readonly openTimeoutMs: number;
   /** Runs `work` after the current transaction, and delays the next one until `work` has finished. */
   readonly betweenTransactions: (work: () => Promise<void>) => Promise<void>;
 }
@@ -95,7 +95,7 @@ export async function copyInChildProcess(request: CopyRequest): Promise<void> {
 /** Lets the child open the file between two transactions, and reports its result. */
 function superviseChild(
   child: ChildProcess,
-  { betweenTransactions }: CopyRequest,
+  { betweenTransactions, openTimeoutMs }: CopyRequest,
   onResult: (text: string) => void,
 ): void {
   const { stdin, stdout } = child;
@@ -103,19 +103,22 @@ function superviseChild(
   if (!stdin || !stdout) return;
   // The caller reports a child that has exited.
   stdin.on('error', () => {});
+  const stop = (reason: string): void => {
+    onResult(reason);
+    child.kill('SIGKILL');
+  };
   const openedOrExited = new Promise<void>((resolve) => {
     child.once('exit', () => resolve());
     createInterface(stdout).on('line', (line) => {
-      if (line === LOADED_MESSAGE) void betweenTransactions(letOpen);
+      if (line === LOADED_MESSAGE) betweenTransactions(letOpen).catch((error) => stop(`${error}`));
       else if (line === OPENED_MESSAGE) resolve();
       else onResult(line);
     });
   });
   const letOpen = async (): Promise<void> => {
-    const cancelTimeout = startWriteTimeout(OPEN_TIMEOUT_MS, () => {
-      onResult(`the copying process did not open the data file in ${OPEN_TIMEOUT_MS / 1_000} s`);
-      child.kill('SIGKILL');
-    });
+    const cancelTimeout = startWriteTimeout(openTimeoutMs, () =>
+      stop(`the copying process did not open the data file in ${openTimeoutMs / 1_000} s`),
+    );
     stdin.write('\n');
     await openedOrExited;
     cancelTimeout();

@@ -176,6 +176,7 @@ class LmdbDisk implements DataFile {
   #running = false;
   /** Resolves when all work that was passed to `#exclusively` has ended. */
   #lastTurn = Promise.resolve();
+  #isTurnTaken = false;
   #state: 'open' | 'closing' | 'closed' | 'failed' = 'open';
   #idle: (() => void) | null = null;
   /** Set when LMDB reports a damaged page, so that the next start checks the file. */
@@ -303,6 +304,8 @@ class LmdbDisk implements DataFile {
       to,
       mapBytes: limit.mapBytes,
       signal: cancel.signal,
+      // A child that hangs must fail well before the write that waits for it counts as stalled.
+      openTimeoutMs: Math.ceil(this.stallMs / 3),
       betweenTransactions: (work) => this.#exclusively(work),
     }).finally(() => {
       signal?.removeEventListener('abort', forward);
@@ -388,7 +391,11 @@ class LmdbDisk implements DataFile {
   }
 
   #exclusively(work: () => Promise<void>): Promise<void> {
-    const turn = this.#lastTurn.then(work);
+    const turn = this.#lastTurn.then(() => {
+      assert(!this.#isTurnTaken, 'another process opens the file only between transactions');
+      this.#isTurnTaken = true;
+      return work().finally(() => (this.#isTurnTaken = false));
+    });
     this.#lastTurn = turn.catch(() => {});
     return turn;
   }

@@ -27,7 +27,7 @@ async function startWriting(openDelayMs: number) {
   const [library, directory] = [join(folder, 'slow-map.so'), join(folder, 'data')];
   const delay = `-DDELAY_MICROSECONDS=${1_000 * openDelayMs}`;
   execFileSync('gcc', ['-shared', '-fPIC', delay, '-o', library, source]);
-  const disk = await openDataFile({ directory, fatal });
+  const disk = await openDataFile({ directory, fatal, stallMs: 27_000 });
   vi.stubEnv('LD_PRELOAD', library);
   let [acknowledged, isWriting] = [0, true];
   async function append(): Promise<void> {
@@ -66,7 +66,7 @@ describe.skipIf(!hasProgram('gcc') || process.platform !== 'linux')('a copying p
 
   test('that hangs while it opens the data file is stopped, and commits continue', async () => {
     const { backUpAndCheck, stopAndCheck } = await startWriting(60_000);
-    await expect(backUpAndCheck('backup')).rejects.toThrow('did not open the data file in 10 s');
+    await expect(backUpAndCheck('backup')).rejects.toThrow('did not open the data file in 9 s');
     await stopAndCheck();
   });
 });
