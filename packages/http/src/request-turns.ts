@@ -33,8 +33,9 @@ export class RequestTurns {
    * side of the connection after sending it, and Node.js then discards a pending request.
    */
   run(caller: string, handle: () => void, isFirst = false): void {
+    const nowMs = this.#clock.monotonicMs();
     if (!this.#isScheduled) this.#schedule();
-    if (isFirst && this.#clock.monotonicMs() < this.#scheduledAtMs + HTTP_SLICE_MS) handle();
+    if (isFirst && nowMs < this.#scheduledAtMs + HTTP_SLICE_MS) handle();
     else this.#waiting.of(caller).push(handle);
   }
 

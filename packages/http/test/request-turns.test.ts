@@ -8,9 +8,11 @@ import { AllowedHosts } from '../src/hosts.ts';
 import { ACCEPT_PRIORITY_MS_MAX, HTTP_SLICE_MS, RequestTurns } from '../src/request-turns.ts';
 import { type ServerEnvironment, startServer } from '../src/server.ts';
 
-/** Time passes only while requests are handled. */
+/** By default, time passes only while requests are handled. */
 class Loop {
   nowMs = 0;
+  /** Imitates a busy machine, which can suspend the process at any point. */
+  pauseMs = 0;
   readonly handled: string[] = [];
   readonly #soon: (() => void)[] = [];
   readonly #turns: RequestTurns;
@@ -18,7 +20,7 @@ class Loop {
   constructor() {
     const clock: Clock = {
       wallMs: () => 0,
-      monotonicMs: () => this.nowMs,
+      monotonicMs: () => (this.nowMs += this.pauseMs),
       after: () => ({ cancel: () => {} }),
       soon: (callback) => void this.#soon.push(callback),
     };
@@ -64,6 +66,13 @@ describe('HTTP requests', () => {
     const loop = new Loop();
     for (let at = 0; at < 100; at++) await loop.call('10.0.0.1', true);
     expect(loop.handled).toHaveLength(HTTP_SLICE_MS);
+  });
+
+  test('on a new connection to an idle listener are handled immediately, even on a busy machine', async () => {
+    const loop = new Loop();
+    loop.pauseMs = 2 * HTTP_SLICE_MS;
+    await loop.call('10.0.0.1', true);
+    expect(loop.handled).toHaveLength(1);
   });
 
   test('wait until the pending connections have been accepted', async () => {
