@@ -6,8 +6,8 @@
  * Relative paths are resolved against the configuration file's directory, so that the directory can
  * be moved. Each error names the file and the key, and has exit code 2.
  */
-import { constants } from 'node:fs';
-import { dirname, resolve } from 'node:path';
+import { constants, existsSync } from 'node:fs';
+import { basename, dirname, resolve } from 'node:path';
 import { type Environment, readTextFile, TextError, variableIn } from '@cairn/platform';
 import { accessErrorOf, FileError } from '@cairn/platform/files';
 import {
@@ -116,6 +116,17 @@ function withAbsolutePaths(file: OrdererConfig, folder: string): OrdererConfig {
   return { ...config, keys, channels };
 }
 
+/**
+ * A cluster directory keeps its configuration files in `orderers`. Its tokens apply to those
+ * orderers however they are started.
+ */
+function withDirectoryTokens(config: OrdererConfig, folder: string): OrdererConfig {
+  if (config.http.usersFile !== undefined || basename(folder) !== 'orderers') return config;
+  const usersFile = resolve(folder, '../http-users.json');
+  const hasTokenFile = existsSync(usersFile) || existsSync(resolve(folder, '../http-access.json'));
+  return hasTokenFile ? { ...config, http: { ...config.http, usersFile } } : config;
+}
+
 function checkFiles(source: string, { nats, keys, http, channels }: OrdererConfig): void {
   readSeedFile(keys.signingSeedFile);
   requireFile(source, 'nats.credentialsFile', nats.credentialsFile);
@@ -174,7 +185,9 @@ const environmentOverrides = (file: string, environment: Environment): SettingOv
 export function loadOrdererConfig(path: string, environment: Environment): OrdererConfig {
   const overrides = environmentOverrides(path, environment);
   const parsed = parseYamlFile(path, readText(path), ordererFileSchema, invalid, overrides);
-  const config = withAbsolutePaths(parsed, dirname(resolve(path)));
+  const folder = dirname(resolve(path));
+  const config = withAbsolutePaths(parsed, folder);
   checkFiles(path, config);
-  return config;
+  // An unreadable default file closes the REST API, so it does not have to prevent ordering.
+  return withDirectoryTokens(config, folder);
 }

@@ -1,4 +1,4 @@
-import { chmodSync, chownSync, writeFileSync } from 'node:fs';
+import { chmodSync, chownSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { encodeKey, encodeSeed, nobleCrypto } from '@cairn/ledger';
 import { temporaryFolder } from '@cairn/test/support/folder';
@@ -47,6 +47,24 @@ describe('a valid orderer configuration', () => {
     };
     expect(loadOrdererConfig(write(MINIMAL), environment).keys).not.toHaveProperty('loginSeedFile');
   });
+
+  test.each(['http-users.json', 'http-access.json'])(
+    'uses the tokens of a cluster directory with %s',
+    (name) => {
+      const usersFileIn = (subfolder: string, environment = {}) => {
+        mkdirSync(join(folder, subfolder), { recursive: true });
+        const path = join(folder, subfolder, 'orderer1.yaml');
+        writeFileSync(path, MINIMAL.replace('signing.nk', '../signing.nk'));
+        return loadOrdererConfig(path, environment).http.usersFile;
+      };
+      expect(usersFileIn('orderers')).toBeUndefined();
+      writeFileSync(join(folder, name), '');
+      expect(usersFileIn('orderers')).toBe(join(folder, 'http-users.json'));
+      expect(usersFileIn('unrelated')).toBeUndefined();
+      const chosen = write('');
+      expect(usersFileIn('orderers', { CAIRN_HTTP_USERS_FILE: chosen })).toBe(chosen);
+    },
+  );
 
   test('is completed with defaults and absolute paths', () => {
     const config = loadOrdererConfig(write(MINIMAL), {});

@@ -161,6 +161,10 @@ export class Gateway {
     return this.#users.failingKeyRefreshes;
   }
 
+  get requiresTokens(): boolean {
+    return !this.#users.isOpen;
+  }
+
   get isAuthUnavailable(): boolean {
     return this.#users.isClosed;
   }

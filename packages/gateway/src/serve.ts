@@ -2,6 +2,7 @@
 import {
   Certificate,
   type CertificateFiles,
+  isLoopback,
   type RenewalEvents,
   type RunningServer,
   type ServerOptions,
@@ -43,6 +44,12 @@ export async function serveGateway(
     await close();
     throw error;
   });
+  if (!gateway.requiresTokens && !isLoopback(listener.host)) {
+    log.warn(
+      {},
+      `REST API: no token is required, so anyone who can reach port ${server.port} on ${listener.host} can submit and read. Run "cairn user add NAME --http", and set CAIRN_HTTP_USERS_FILE to the users file.`,
+    );
+  }
   const warnOfDefects = (): void => {
     for (const { reason } of certificate?.defects ?? []) {
       log.warn({ code: 'CONFIG_INVALID' }, `REST API: ${tls?.certFile} ${reason}.`);

@@ -30,6 +30,9 @@ export function hostNameOf(header: string): string | null {
   return name === '' || name.endsWith('.') ? null : name;
 }
 
+/** Returns true if only this machine can reach a listener on `host`. */
+export const isLoopback = (host: string): boolean => /^(127\.[\d.]+|::1|localhost)$/.test(host);
+
 export class AllowedHosts {
   readonly #results = new Map<string, boolean>();
   readonly #names: ReadonlySet<string>;

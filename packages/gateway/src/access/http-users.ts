@@ -76,6 +76,11 @@ export class HttpUsers {
     return problems;
   }
 
+  /** True if callers needed no token at the last check. */
+  get isOpen(): boolean {
+    return this.#byToken === 'open';
+  }
+
   /** True if a file was unusable at the last check. */
   get isClosed(): boolean {
     return this.#byToken === 'closed';

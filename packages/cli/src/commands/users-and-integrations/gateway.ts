@@ -4,7 +4,8 @@
  * The gateway is stateless, so any number can run side by side. SIGTERM and SIGINT close its event
  * streams and stop it. SIGHUP reopens the access log and reloads the certificate.
  */
-import type { Connection } from '@cairn/cluster';
+import { existsSync } from 'node:fs';
+import type { ClusterDirectory, Connection } from '@cairn/cluster';
 import { logLevels } from '@cairn/daemon/config';
 import type { LocalControls, RunningGateway } from '@cairn/gateway';
 import { version } from '@cairn/platform/version';
@@ -47,7 +48,7 @@ const schema = z.object({
   ),
   controls: toggle('Let the console stop and start the orderers of the local cluster'),
   usersFile: text(
-    'REST API users file, written by "cairn user add --http"; default: the local cluster\'s file, or no authentication without a local cluster',
+    'REST API users file, written by "cairn user add --http"; default: the file in --dir, even with --server, or no authentication without a cluster directory',
     environmentVariable('USERS_FILE'),
   ),
   httpsCertFile: text(
@@ -81,15 +82,16 @@ const STREAMS_MAX = 1_000;
 
 async function serve(input: Input, session: Session): Promise<Result> {
   // Imported lazily, so that other commands do not load the HTTP server.
-  const [{ AllowedHosts }, { serveGateway }, { createLog }, { tuneEngine }] = await Promise.all([
-    import('@cairn/http'),
-    import('@cairn/gateway'),
-    import('@cairn/daemon/log'),
-    import('@cairn/daemon/engine'),
-  ]);
+  const [{ AllowedHosts, isLoopback }, { serveGateway }, { createLog }, { tuneEngine }] =
+    await Promise.all([
+      import('@cairn/http'),
+      import('@cairn/gateway'),
+      import('@cairn/daemon/log'),
+      import('@cairn/daemon/engine'),
+    ]);
   tuneEngine();
   const { host, port, idleTimeoutMs, hosts = [], logLevel, controls } = input;
-  if (controls && !/^(127\.|::1$|localhost$)/.test(host)) {
+  if (controls && !isLoopback(host)) {
     throw usageError(
       '--controls requires a loopback --host, so that the controls are available only on this machine.',
     );
@@ -98,8 +100,7 @@ async function serve(input: Input, session: Session): Promise<Result> {
   const processLog = createLog({ name: 'gateway', log: { level: logLevel } });
   const log = processLog.channelLog(null);
   return withConnection(input, session, async (connection) => {
-    const { bus, servers, subjects, cluster, clusterDir } = connection;
-    const localFile = cluster === null ? null : clusterDir.httpUsers;
+    const { bus, servers, subjects, clusterDir } = connection;
     const options = {
       bus,
       subjects,
@@ -111,7 +112,7 @@ async function serve(input: Input, session: Session): Promise<Result> {
       version,
       streamsMax: STREAMS_MAX,
       log,
-      usersFile: input.usersFile ?? localFile,
+      usersFile: input.usersFile ?? usersFileOf(clusterDir),
     };
     const listen = { host, port, idleTimeoutMs, setting: '--', hosts: new AllowedHosts(hosts) };
     const gateway = await serveGateway(options, { ...listen, ...files });
@@ -134,6 +135,14 @@ async function serve(input: Input, session: Session): Promise<Result> {
     processLog.flush();
     return {};
   });
+}
+
+/**
+ * A lost users file may have required tokens. Its path is therefore returned for every cluster
+ * directory, and the API stays closed while the file is missing.
+ */
+function usersFileOf({ clusterFile, httpUsers, httpAccess }: ClusterDirectory): string | null {
+  return [clusterFile, httpUsers, httpAccess].some((path) => existsSync(path)) ? httpUsers : null;
 }
 
 function certificateFilesOf({ httpsCertFile: certFile, httpsKeyFile: keyFile }: Input) {
