@@ -126,6 +126,8 @@ curl -N http://127.0.0.1:8080/v1/channels/mychannel/events
 
 A payload can be any bytes, but must not be empty. By default, a transaction is limited to 256 KiB, including its id and
 [encoding](format.md#block-layout) (see [\`batch.maxTransactionBytes\`](configuration.md#channel-definition)). A larger one gets 413 \`TRANSACTION_TOO_LARGE\`.
+After an early rejection, the server discards the rest of the body, so that the client can finish sending and read the response.
+It closes the connection after about 256 MiB, or after \`http.bodyTimeoutMs\`.
 
 In every response, \`payload\` is base64-encoded. The first command returns a receipt:
 

@@ -20,6 +20,7 @@ import {
 } from './callers.ts';
 import { FileBudget } from './file-budget.ts';
 import { MemoryQuota } from './memory-quota.ts';
+import { discardUnreadBody, limitDiscarding } from './unread-body.ts';
 
 /** The shutdown deadline for in-flight requests, needed for clients that never read. */
 const SHUTDOWN_TIMEOUT_MS = 5_000;
@@ -47,6 +48,7 @@ export interface ConnectionOptions {
   readonly callerLimits?: CallerLimits;
   readonly fileBudget?: FileBudget;
   readonly idleTimeoutMs: number;
+  readonly bodyTimeoutMs: number;
   /** While this returns true, responses tell clients to close the connection and go elsewhere. */
   readonly isStopping?: () => boolean;
 }
@@ -162,20 +164,26 @@ export class Connections {
       }
     }
     connection?.closed.abort('The client sent a malformed request.');
-    socket.destroySoon();
+    if (code !== 'HPE_HEADER_OVERFLOW') socket.destroySoon();
+    // A body may follow oversized headers. The parser repeats its error for each part of that body.
+    else if (socket.writable) limitDiscarding(socket.end(), this.#options.bodyTimeoutMs);
   }
 
   /** Admits a request. Returns null if the connection was closed instead. */
-  begin({ socket }: IncomingMessage, response: ServerResponse): Caller | Rejection | null {
+  begin(request: IncomingMessage, response: ServerResponse): Caller | Rejection | null {
+    const { socket } = request;
     const connection = this.#open.get(socket);
     if (connection === undefined || socket.destroyed) return null;
     const { name, address, requests, isFirst, disconnect } = connection;
     const { signal } = connection.closed;
     connection.isFirst = false;
-    if (requests.size >= PIPELINED_REQUESTS_MAX) {
+    if (requests.size >= PIPELINED_REQUESTS_MAX || socket.writableEnded) {
       socket.destroy();
       return null;
     }
+    response.prependListener('finish', () => {
+      if (!request.complete) discardUnreadBody(request, this.#options.bodyTimeoutMs);
+    });
     if (this.#isClosing || this.#options.isStopping?.()) closeAfterResponse(response);
     if (!this.#requests.take(name)) return throttled();
     let reserved = 0;

@@ -51,7 +51,6 @@ export interface ServerOptions extends Partial<ConnectionOptions> {
   readonly setting: string;
   readonly hosts: AllowedHosts;
   readonly headersTimeoutMs?: number;
-  readonly bodyTimeoutMs?: number;
   /** Makes the listener serve HTTPS instead of HTTP. */
   readonly certificate?: Certificate | undefined;
 }
@@ -77,7 +76,8 @@ export async function startServer(
   const server: Server = certificate
     ? createSecureServer({ ...limits, ...certificate.pair, handshakeTimeout: headersTimeoutMs })
     : createServer(limits);
-  const connections = new Connections(server, { ...options, idleTimeoutMs, onRejected });
+  const timeouts = { idleTimeoutMs, bodyTimeoutMs };
+  const connections = new Connections(server, { ...options, ...timeouts, onRejected });
   // Each listener has its own queue, so that probes on the operations listener never wait behind
   // API requests.
   const turns = new RequestTurns(realClock);
@@ -135,6 +135,8 @@ function createGuardedListener(
     // Replaces the global `Response` with a compatible class that creates no web stream for a body
     // that is already in memory. The results of `fetch` are then not `instanceof Response`.
     overrideGlobalObjects: true,
+    // The adapter allows only 500 ms for the rest of a body, so `unread-body.ts` discards it instead.
+    autoCleanupIncoming: false,
     errorHandler: () => rejectWith('MALFORMED_REQUEST'),
   });
   const canonicalHosts = new Map<string | undefined, string | undefined>();
@@ -168,10 +170,6 @@ function createGuardedListener(
   };
 }
 
-/**
- * Leaves the connection open while Node.js discards the rest of the body. Closing it while bytes
- * are arriving causes a reset, and the client could lose the response (RFC 9112, section 9.6).
- */
 function rejectEarly(response: ServerResponse, rejection: Rejection): void {
   const body = Buffer.from(JSON.stringify(rejection));
   response.writeHead(rejection.status, {
