@@ -29,6 +29,9 @@ const RELEASED_ROUTES = `submitTransaction submitBatch appendToKey getKeyHistory
   getBlocks getCheckpoint getUpdate getHandover getBlockProof getTile followEvents watchChannel
   getLocalCluster actOnOrderer sendLoad`.split(/\s+/);
 
+/** A client that sent its position under one of these names would get the first page forever. */
+const POSITION_NAME = /^(next|page[-_]?token|from[-_]?height)$/i;
+
 const CONDITIONAL_APPEND_ADVICE =
   'To append conditionally, post to /v1/channels/{channel}/keys/{key}?after=VERSION.';
 const SIGNATURE_ADVICE =
@@ -73,6 +76,7 @@ function checkQuery(route: Route, request: RouteRequest, names: readonly string[
     isConditionName(name) ||
     nearestOf(name, filters) !== null ||
     (method === 'POST' && isVersionName(name)) ||
+    (isList === true && POSITION_NAME.test(name)) ||
     // Lists are already in ascending order.
     (isList === true && isListOptionName(name) && !/^asc/i.test(request.query(name) ?? ''));
   const isStrict = !RELEASED_ROUTES.includes(route.operationId);
