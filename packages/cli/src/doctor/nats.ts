@@ -155,7 +155,8 @@ export function examineOwnExpiry(config: OrdererConfig): Finding[] {
     subject,
     what: `The NATS login in ${nats.credentialsFile}`,
     expiresMs: credentialsExpireMs(natsLoginOf(config)),
-    remedy: 'Create new credentials ("nsc generate creds"), and restart the orderer.',
+    remedy:
+      'Extend the expiry ("nsc edit user --name NAME --expiry 1y"), replace the file ("nsc generate creds --name NAME"), and restart the orderer.',
   };
   const certificate = {
     subject,
