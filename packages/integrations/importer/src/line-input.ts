@@ -11,7 +11,7 @@ import { extname } from 'node:path';
 import { promisify } from 'node:util';
 import { textParts } from '@cairn/platform';
 import { openInput } from '@cairn/platform/files';
-import { CommandError, readError, readOrFail } from '@cairn/toolkit';
+import { CommandError, type Line, readError, readOrFail } from '@cairn/toolkit';
 import { isJson, separatorIn } from './cells.ts';
 import { TotalsDetector } from './compat/totals.ts';
 import { InputError, unreadable } from './input-error.ts';
@@ -87,6 +87,27 @@ async function* withProgressInErrors(rows: Rows, idPrefix: string): Rows {
   }
 }
 
+/**
+ * Throws if a table ends with a row of totals. Only the next record or the end of the input shows
+ * whether such a row is the last, so the row is held back until then. No other row is delayed.
+ */
+async function* rejectFinalTotals(rows: Rows, name: string, reader: () => RecordReader): Rows {
+  let totals: TotalsDetector | null = null;
+  let held: Line | null = null;
+  for await (const row of rows) {
+    if (held !== null) yield held;
+    if (reader().hasCells) totals ??= new TotalsDetector(separatorIn(reader().sample));
+    totals?.see(row.bytes.toString('utf8'));
+    held = totals?.isTotal ? row : null;
+    if (held === null) yield row;
+  }
+  if (held === null) return;
+  throw new InputError(
+    `${name} ends with a row of totals (line ${held.number}), which is not a transaction`,
+    `Delete the row, or use --records lines to submit each line as is.`,
+  );
+}
+
 /** Reads records. If the input is ambiguous, the error suggests options that were tested on it. */
 class Input {
   readonly #source: Source;
@@ -137,7 +158,8 @@ export async function openLines(path: string, options: LineOptions): Promise<Lin
   if (!stat.isFile()) {
     const prefix = idPrefix ?? randomBytes(ID_PREFIX_BYTES).toString('hex');
     const chunks = path === '-' ? process.stdin : stream();
-    const records = () => withProgressInErrors(input.records(textOf(chunks, name), null), prefix);
+    const rows = input.records(textOf(chunks, name), null);
+    const records = () => withProgressInErrors(rejectFinalTotals(rows, name, reader), prefix);
     const unknown = { lineCount: null, recordCount: 0, texts: null };
     return { name, idPrefix: prefix, isVerbatim, notes: [], records, reader, ...unknown };
   }
@@ -148,20 +170,10 @@ export async function openLines(path: string, options: LineOptions): Promise<Lin
   let lineCount = 0;
   let recordCount = 0;
   let last = '';
-  let totals: TotalsDetector | null = null;
-  for await (const { number, bytes } of records()) {
+  for await (const { number, bytes } of rejectFinalTotals(records(), name, reader)) {
     lineCount = number;
     recordCount++;
     last = bytes.toString('utf8');
-    if (!input.reader.hasCells) continue;
-    totals ??= new TotalsDetector(separatorIn(input.reader.sample));
-    totals.see(last);
-  }
-  if (totals?.isTotal) {
-    throw new InputError(
-      `${name} ends with a row of totals (line ${lineCount}), which is not a transaction`,
-      `Delete the row, or use --records lines to submit each line as is.`,
-    );
   }
   // If a file was truncated within a line of plain text or within the last cell of a row, the
   // missing line ending is the only sign.

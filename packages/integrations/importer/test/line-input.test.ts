@@ -2,7 +2,7 @@ import { execFileSync, spawn } from 'node:child_process';
 import { appendFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryFolder } from '@cairn/test/support/folder';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { contentIds } from '../src/import-ids.ts';
 import { type LineOptions, openLines } from '../src/line-input.ts';
 
@@ -190,6 +190,22 @@ describe('a table without a specified record format', () => {
       /--records csv.* Lines up to 1 may already be in a block.*--id-prefix/,
     );
   });
+});
+
+test('a pipe yields ordinary rows immediately, and a row of totals only if it is not the last', async () => {
+  const path = join(temporaryFolder(), 'pipe');
+  execFileSync('mkfifo', [path], { timeout: 10_000 });
+  const { stdin } = spawn('sh', ['-c', `cat > "${path}"`]);
+  onTestFinished(() => void stdin.end());
+  const rows = (await open(path, { headerRows: 1, records: 'csv' })).records();
+  const next = async () => `${(await rows.next()).value?.bytes}`;
+
+  stdin.write('customer,amount\nnorth,10\nTotal Energies,5\n');
+  expect([await next(), await next()]).toEqual(['north,10', 'Total Energies,5']);
+  stdin.write('Total Energies,15\nsouth,20\n');
+  expect([await next(), await next()]).toEqual(['Total Energies,15', 'south,20']);
+  stdin.end('Total,50\n,\n\n');
+  await expect(next()).rejects.toThrow(/totals \(line 6\).* Lines up to 5 may already be/);
 });
 
 test('an empty file has no lines', async () => {
