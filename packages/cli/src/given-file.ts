@@ -52,7 +52,7 @@ function kindOf(content: Uint8Array): FileKind | null {
 export function requireKind(path: string, wanted: FileKind): void {
   const given = kindOf(readFileOrFail(path));
   if (given === null || given === wanted) return;
-  throw verificationFailed(
+  throw usageError(
     `--${wanted} expects ${kinds[wanted]}, but ${path} is ${kinds[given]}. Pass it as --${given}.`,
   );
 }

@@ -35,7 +35,7 @@ test('a file passed to the wrong option is identified by its content, however it
   for (const block of blocks) {
     const { exitCode, notes } = await cairn(['verify', '--proof', block, '--genesis', proofs[0]!]);
     expect(notes).toContain(`${block} is a genesis block. Pass it as --genesis.`);
-    expect(exitCode).toBe(exitCodes.verificationFailed);
+    expect(exitCode).toBe(exitCodes.usage);
   }
   for (const proof of proofs) {
     const { notes } = await cairn(['verify', '--proof', proofs[0]!, '--genesis', proof]);
