@@ -49,14 +49,15 @@ const contentsOf = (output, folder = '.') =>
 
 /**
  * Generates the entry point for `require`. Node.js 22.0 to 22.11 cannot `require` an ES module, and
- * their own error mentions neither this package nor the version that can.
+ * their own error mentions neither this package nor the version that can. Jest has its own `require`, which
+ * can fail with the same code on any Node.js. Its error lists the remedies, so it is rethrown.
  */
-function commonJsEntry(name, specifier) {
+export function commonJsEntry(name, specifier) {
   return `'use strict';
 try {
   module.exports = require('./${name}.js');
 } catch (error) {
-  if (error.code !== 'ERR_REQUIRE_ESM') throw error;
+  if (error.code !== 'ERR_REQUIRE_ESM' || process.features.require_module) throw error;
   const { node } = process.versions;
   throw new Error(
     \`require('${specifier}') needs Node.js 20.19, 22.12 or newer; this is \${node}. Update it, or write: await import('${specifier}')\`,

@@ -43,8 +43,10 @@ export interface TestLedger {
  * independent of each other, so tests can run concurrently.
  *
  * The ledger needs real timers. To test dates, fake only `Date` and move it forward, as with
- * Vitest's `vi.useFakeTimers({ toFake: ['Date'] })`. The packages are ES modules, so Jest needs
- * `NODE_OPTIONS=--experimental-vm-modules`.
+ * Vitest's `vi.useFakeTimers({ toFake: ['Date'] })`.
+ *
+ * In a CommonJS project, Jest 29 and 30 need the setup file in the README of `@cairn/testing`. In a
+ * project of ES modules, they need `NODE_OPTIONS=--experimental-vm-modules`.
  *
  * @example
  * const ledger = await startTestLedger();
