@@ -16,6 +16,7 @@ import {
   type Checks,
   checkOptions,
   configureChecks,
+  malformed,
   proveChecks,
   readChecks,
   treeChecks,
@@ -43,6 +44,7 @@ import type { ChannelPin } from './pin.ts';
 import { type CommittedTransaction, createLookup } from './read/lookup.ts';
 import { type BlockName, ChannelReader } from './read/reader.ts';
 import type { VerifiedBlock } from './read/verified-block.ts';
+import { requireTransactionBytes } from './require-bytes.ts';
 import { portsForNewCall, type RequestPorts } from './retry/retry.ts';
 import { ChannelStreams } from './stream/channel-streams.ts';
 import {
@@ -528,8 +530,16 @@ export class ChannelClient {
 
   /**
    * Verifies a transaction's author signature for this channel. Returns false if it is unsigned.
+   * Throws `MALFORMED_REQUEST` if its fields are not bytes, as after a JSON round trip, or if it is
+   * signed and `channelId` is still null.
    */
   isSignedByAuthor(transaction: Transaction): boolean {
+    requireTransactionBytes(transaction);
+    if (transaction.signature !== undefined && this.channelId === null) {
+      throw malformed(
+        'isSignedByAuthor needs the channel id. Open the channel with genesis or channelId, or call info() first.',
+      );
+    }
     return this.#reader.isSignedByAuthor(transaction);
   }
 }

@@ -1,3 +1,4 @@
+import { runInNewContext } from 'node:vm';
 import { utf8 } from '@cairn/ledger';
 import { expect, test } from 'vitest';
 import { jsonOf, textOf } from '../src/index.ts';
@@ -11,4 +12,21 @@ test.each([
 ])('a payload is decoded as text and as JSON where possible', (payload, text, json) => {
   expect(textOf({ payload })).toBe(text);
   expect(jsonOf({ payload })).toEqual(json);
+});
+
+test.each(['Uint8Array.of(0x35)', 'Uint8Array.of(0x35).buffer'])(
+  '%s from another realm is decoded',
+  (code) => {
+    expect(jsonOf({ payload: runInNewContext(code) })).toBe(5);
+  },
+);
+
+test.each([
+  '{"payload":"NQ=="}',
+  '{"payload":{"type":"Buffer","data":[53]}}',
+  '{"payload":null}',
+  '{}',
+])('%s is rejected, because its payload is not bytes', (json) => {
+  for (const decode of [textOf, jsonOf])
+    expect(() => decode(JSON.parse(json))).toThrow(/payload must be bytes/);
 });

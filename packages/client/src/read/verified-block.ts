@@ -28,6 +28,9 @@ import {
  * depend on this check, because a majority of the voters has authenticated them.
  *
  * For audits, use `blockOf` or `block(n, { certified: true })`, which never defer the check.
+ *
+ * A method cannot be cloned, so pass `{ ...block, toJSON: undefined }` to a worker thread. Blocks can
+ * share memory, so never transfer `bytes.buffer`.
  */
 export interface VerifiedBlock extends HeaderJson {
   /**

@@ -43,6 +43,7 @@ import {
 } from '@cairn/ledger';
 import { CairnError, cairnError } from '@cairn/transport/errors';
 import type { ChannelPin } from '../pin.ts';
+import { requireBytes } from '../require-bytes.ts';
 
 /** One transaction of a block, with the evidence that the block contains it. */
 export interface BlockExcerpt {
@@ -110,6 +111,7 @@ export class BlockVerifier {
    * Decodes a block and checks its number and channel id, but not its transactions or signatures.
    */
   read(bytes: Uint8Array, number: number | null): Block {
+    requireBytes('A block', bytes);
     const { crypto, pin } = this.#options;
     const block = decodeBlock(crypto, bytes);
     if (block instanceof LedgerError) throw this.#failed(number, block.message);

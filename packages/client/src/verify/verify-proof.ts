@@ -17,6 +17,7 @@ import {
   orThrow,
   parseCheckpoint,
   parseCheckpointText,
+  parseNoteKey,
   parseTxId,
   type Root,
   type Signatory,
@@ -33,6 +34,7 @@ import {
 import { parseEditedJson } from '@cairn/platform/edited-json';
 import { cairnError } from '@cairn/transport/errors';
 import { rejectConditions } from '../compat/released-options.ts';
+import { requireTransactionBytes } from '../require-bytes.ts';
 import { unverified } from './fork-error.ts';
 
 /** A witness, identified by its verifier key (`name+id+base64`). */
@@ -62,7 +64,7 @@ export interface VerifyProofOptions {
   readonly policy?: string;
   /**
    * The expected transaction. Pass it if the proof omits the transaction, or to check that it
-   * matches.
+   * matches. A string payload is encoded as UTF-8, so decode the base64 of a block's JSON first.
    */
   readonly transaction?: {
     readonly id: string;
@@ -118,11 +120,20 @@ export function verifyProof(proof: string, options: VerifyProofOptions): Verifie
       genesis,
       signatures,
       policy,
-      witnesses: witnesses.map((each: Witness | string) => Object(each).vkey ?? String(each)),
+      witnesses: witnesses.map((each) => requireWitnessKey(crypto, each)),
       transaction: transaction && toLedgerTransaction(transaction),
       state: state == null ? undefined : parseState(crypto, first, state),
     }),
   );
+}
+
+/** Returns the verifier key. A typo in the key must not be reported as an invalid proof. */
+function requireWitnessKey(crypto: Crypto, witness: Witness | string): string {
+  const text: string = Object(witness).vkey ?? String(witness);
+  const key = parseNoteKey(crypto, text);
+  if (key instanceof LedgerError)
+    throw invalidArgument(`witnesses has an invalid key: ${key.message}`);
+  return text;
 }
 
 function toLedgerTransaction({
@@ -131,6 +142,7 @@ function toLedgerTransaction({
   ...authorship
 }: NonNullable<VerifyProofOptions['transaction']>) {
   const bytes = typeof payload === 'string' ? utf8(payload) : payload;
+  requireTransactionBytes({ payload: bytes, ...authorship });
   return { id: parseTxId(id), payload: bytes, ...authorship };
 }
 
@@ -203,8 +215,11 @@ export function trustFromGenesis(crypto: Crypto, genesis: Uint8Array): Trust {
   return verifyOrThrow('The given block 0 is not valid', () => trustGenesis(crypto, bytes!));
 }
 
+const invalidArgument = (reason: string) =>
+  cairnError('MALFORMED_REQUEST', { message: `Invalid argument: ${reason}.` });
+
 function requireInput(holds: boolean, rule: string): void {
-  if (!holds) throw cairnError('MALFORMED_REQUEST', { message: `Invalid argument: ${rule}.` });
+  if (!holds) throw invalidArgument(rule);
 }
 
 function verifyOrThrow<T>(what: string, check: () => T | LedgerError): T {

@@ -40,6 +40,15 @@ test('a corrupt block 0 is not reported as a false proof', () => {
   }
 });
 
+test('a mistyped witness key is not reported as a false proof', () => {
+  const channel = new ModelChannel();
+  channel.grow(3);
+  const source = { crypto, read: channel.read, checkpoint: channel.checkpoint() };
+  const proof = proveTransaction(source, channel.blocks.at(-1)!, 0, []);
+  const options = { genesis: channel.genesis, witnesses: ['typo'] };
+  expect(() => verifyProof(proof, options)).toThrow(/^Invalid argument: witnesses/);
+});
+
 test('an edited proof is reported as altered, even if its checksum was recomputed', () => {
   const channel = new ModelChannel();
   channel.grow(3);
