@@ -7,10 +7,13 @@ import { checkout } from '../docs/checkout.ts';
 const { commonJsEntry } = await import(join(checkout, 'tools', 'release', 'libraries.js'));
 
 test.each([
-  [true, 'the error of Jest'],
-  [undefined, 'needs Node.js 20.19'],
-])('if require_module is %s, a failed require reports "%s"', (isSupported, message) => {
-  const process = { versions: {}, features: { require_module: isSupported } };
+  ['20.19.0', 'the error of Jest'],
+  ['22.12.0', 'the error of Jest'],
+  ['24.0.0', 'the error of Jest'],
+  ['20.18.3', 'needs Node.js 20.19'],
+  ['22.11.0', 'needs Node.js 20.19'],
+])('on Node.js %s, a failed require reports "%s"', (node, message) => {
+  const process = { versions: { node }, features: { require_module: false } };
   const require = () => {
     throw Object.assign(new Error('the error of Jest'), { code: 'ERR_REQUIRE_ESM' });
   };

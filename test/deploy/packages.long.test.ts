@@ -208,7 +208,8 @@ for (const [at, client] of clients.entries()) {
   });
 
   test('require reports the Node.js version that it needs if it cannot load ES modules', () => {
-    const words = ['--no-experimental-require-module', '-e', "require('@cairn/client')"];
+    const older = "Object.defineProperty(process.versions, 'node', { value: '22.11.0' })";
+    const words = ['--no-experimental-require-module', '-e', `${older}; require('@cairn/client')`];
     expect(run(process.execPath, ...words).output).toMatch(
       /Error: require\('@cairn\/client'\) needs Node\.js 20\.19, 22\.12 or newer; this is \d/,
     );

@@ -51,14 +51,17 @@ const contentsOf = (output, folder = '.') =>
  * Generates the entry point for `require`. Node.js 22.0 to 22.11 cannot `require` an ES module, and
  * their own error mentions neither this package nor the version that can. Jest has its own `require`, which
  * can fail with the same code on any Node.js. Its error lists the remedies, so it is rethrown.
+ * Jest 30 overrides `process.features.require_module`, so only the version tells the cases apart.
  */
 export function commonJsEntry(name, specifier) {
   return `'use strict';
 try {
   module.exports = require('./${name}.js');
 } catch (error) {
-  if (error.code !== 'ERR_REQUIRE_ESM' || process.features.require_module) throw error;
   const { node } = process.versions;
+  const [major, minor] = node.split('.').map(Number);
+  const isNewEnough = major > 22 || (major === 22 && minor >= 12) || (major === 20 && minor >= 19);
+  if (error.code !== 'ERR_REQUIRE_ESM' || isNewEnough) throw error;
   throw new Error(
     \`require('${specifier}') needs Node.js 20.19, 22.12 or newer; this is \${node}. Update it, or write: await import('${specifier}')\`,
   );
