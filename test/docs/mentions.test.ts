@@ -23,6 +23,8 @@ const foreignNames = {
   fsGroup: 'a field of Kubernetes',
   readyState: 'a field of EventSource',
   structuredClone: 'a function of JavaScript',
+  toEqual: 'a matcher of Jest',
+  toStrictEqual: 'a matcher of Jest',
   timoutMs: 'an example of a misspelled option (docs/reference/library.md)',
   idempotencyKey: 'an example of a misspelled option (docs/reference/library.md)',
   orderId: 'an example of an unknown option (docs/reference/library.md)',
