@@ -158,6 +158,8 @@ export function isReceipt(outcome: Outcome): outcome is Receipt {
   return outcome.status === 200;
 }
 
+export const isNewReceipt = (outcome: Outcome): boolean => isReceipt(outcome) && !outcome.duplicate;
+
 /**
  * Returns the outcome to report to the application. `channelId` identifies the ledger that the
  * transaction was submitted to.

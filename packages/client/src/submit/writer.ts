@@ -16,6 +16,7 @@ import {
 import { Deadline } from '../call/deadline.ts';
 import { onAbort, throwIfAborted } from '../call/signals.ts';
 import { checkOptions, malformed, submitChecks, submitManyChecks, warnOnce } from '../checks.ts';
+import { OpenLimit } from '../flow-control/open-limit.ts';
 import { TIMEOUT_MS_DEFAULT } from '../limits.ts';
 import type { AtomicOptions, SubmitManyOptions, SubmitOptions } from '../options.ts';
 import type { ChannelReader, ReaderOptions } from '../read/reader.ts';
@@ -30,11 +31,11 @@ import {
   receiptsOf,
 } from './atomic.ts';
 import { AwaitableSubmissions, warnIfUnread } from './awaited.ts';
-import { OpenLimit } from './open-limit.ts';
 import {
   bodyBytesOf,
   errorOf,
   errorOfPreparation,
+  isNewReceipt,
   isReceipt,
   type Outcome,
   type PendingDetails,
@@ -221,7 +222,7 @@ export class ChannelWriter {
     }
     const timeoutMs = untilCommitted ? Number.POSITIVE_INFINITY : (options.timeoutMs ?? defaultMs);
     const trace = parseTrace(options.trace);
-    const limit = new OpenLimit(clock);
+    const limit = new OpenLimit(clock, isNewReceipt);
     const freshId = () => ids.next();
     const deadline = options[ONE_DEADLINE]
       ? Deadline.perCall(this.#ports, { timeoutMs }, 'stream')

@@ -4,7 +4,8 @@ import {
   OPEN_TRANSACTIONS_MAX,
   OPEN_TRANSACTIONS_MIN,
   OpenLimit,
-} from '../../src/submit/open-limit.ts';
+} from '../../src/flow-control/open-limit.ts';
+import { isNewReceipt } from '../../src/submit/pending.ts';
 import { receiptOf, rejectionOf } from '../support/scripted-orderer.ts';
 
 interface Orderers {
@@ -20,12 +21,15 @@ class Load {
    * only later submissions.
    */
   #open = OPEN_TRANSACTIONS_MIN;
-  readonly limit = new OpenLimit({
-    monotonicMs: () => this.#nowMs,
-    wallMs: () => 0,
-    after: () => ({ cancel() {} }),
-    soon() {},
-  });
+  readonly limit = new OpenLimit(
+    {
+      monotonicMs: () => this.#nowMs,
+      wallMs: () => 0,
+      after: () => ({ cancel() {} }),
+      soon() {},
+    },
+    isNewReceipt,
+  );
 
   /** Returns the mean limit over `count` outcomes. */
   run(count: number, { distanceMs, transactionsPerMs }: Orderers): number {

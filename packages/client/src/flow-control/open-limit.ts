@@ -15,7 +15,6 @@
 
 import type { Clock } from '@cairn/platform/clock';
 import { BATCH_BYTES_MAX, BATCH_TRANSACTIONS_MAX } from '@cairn/transport';
-import { isReceipt, type Outcome } from './pending.ts';
 
 export const OPEN_TRANSACTIONS_MIN = 4 * BATCH_TRANSACTIONS_MAX;
 export const OPEN_TRANSACTIONS_MAX = 32 * BATCH_TRANSACTIONS_MAX;
@@ -43,8 +42,9 @@ const QUEUING_RATIO = 1.4;
 /** Allows a short queue, so that the orderers always have work. */
 const QUEUE_HEADROOM_FACTOR = 1.2;
 
-export class OpenLimit {
+export class OpenLimit<Outcome> {
   readonly #clock: Clock;
+  readonly #isNewReceipt: (outcome: Outcome) => boolean;
   #max = OPEN_TRANSACTIONS_MIN;
   #isMeasuring = false;
   #outcomes = -DISCARDED_SAMPLES;
@@ -54,8 +54,9 @@ export class OpenLimit {
   #isResting = false;
   #restOutcomes = SAMPLES_AFTER_FIRST_SEARCH;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, isNewReceipt: (outcome: Outcome) => boolean) {
     this.#clock = clock;
+    this.#isNewReceipt = isNewReceipt;
   }
 
   get max(): number {
@@ -76,8 +77,7 @@ export class OpenLimit {
     const startMs = this.#clock.monotonicMs();
     return (outcome) => {
       this.#isMeasuring = false;
-      const isNew = isReceipt(outcome) && !outcome.duplicate;
-      if (isNew) this.#recordLatency(this.#clock.monotonicMs() - startMs);
+      if (this.#isNewReceipt(outcome)) this.#recordLatency(this.#clock.monotonicMs() - startMs);
       settled();
     };
   }

@@ -18,8 +18,8 @@
  * as distance, which makes room for a second frame. Otherwise, the link would idle for each round trip.
  */
 
-import { ServiceTime } from '../flow-control/service-time.ts';
 import { TIMEOUT_MS_DEFAULT } from '../limits.ts';
+import { ServiceTime } from './service-time.ts';
 
 /** Limits on one channel's frames that are waiting for a reply or for a retry. */
 export const FRAMES_IN_FLIGHT_MAX = 32;
@@ -41,7 +41,7 @@ export interface SentFrame {
   readonly timeoutMs: number;
 }
 
-export class Window {
+export class FrameWindow {
   readonly serviceTime = new ServiceTime();
   #frames = 0;
   #bytes = 0;

@@ -1,5 +1,9 @@
 import { expect, test } from 'vitest';
-import { BYTES_IN_FLIGHT_MAX, FRAMES_IN_FLIGHT_MAX, Window } from '../../src/submit/window.ts';
+import {
+  BYTES_IN_FLIGHT_MAX,
+  FRAMES_IN_FLIGHT_MAX,
+  FrameWindow,
+} from '../../src/flow-control/frame-window.ts';
 
 const smallFrame = {
   sentAtMs: 0,
@@ -10,7 +14,7 @@ const smallFrame = {
 };
 
 /** Counts how many one-byte frames the window admits, then releases them. */
-function roomOf(window: Window): number {
+function roomOf(window: FrameWindow): number {
   let frames = 0;
   for (; window.isOpen; frames++) window.enter({ ...smallFrame, bytes: 1 });
   for (let i = 0; i < frames; i++) window.leave(1);
@@ -18,11 +22,11 @@ function roomOf(window: Window): number {
 }
 
 test('the window limits the number of frames', () => {
-  expect(roomOf(new Window())).toBe(FRAMES_IN_FLIGHT_MAX);
+  expect(roomOf(new FrameWindow())).toBe(FRAMES_IN_FLIGHT_MAX);
 });
 
 test('the window is closed while too many bytes are in flight', () => {
-  const window = new Window();
+  const window = new FrameWindow();
   window.enter({ ...smallFrame, bytes: BYTES_IN_FLIGHT_MAX });
   expect(window.isOpen).toBe(false);
   window.leave(BYTES_IN_FLIGHT_MAX);
@@ -30,7 +34,7 @@ test('the window is closed while too many bytes are in flight', () => {
 });
 
 test('a backlog beyond the smallest window is not mistaken for distance', () => {
-  const window = new Window();
+  const window = new FrameWindow();
   // The link has a round trip of 400 ms, and carries 25 bytes per millisecond.
   for (let bytesAhead = 0; bytesAhead < 20_000; bytesAhead += 1_000) {
     window.noteLatency({ ...smallFrame, bytesAhead }, 440 + bytesAhead / 25, 'reply');
@@ -40,14 +44,14 @@ test('a backlog beyond the smallest window is not mistaken for distance', () => 
 });
 
 test('the timeout of a lone small frame does not lower the byte limit', () => {
-  const window = new Window();
+  const window = new FrameWindow();
   window.noteLatency(smallFrame, 2_000, 'timeout');
   window.enter({ ...smallFrame, sentAtMs: 2_000, bytes: 1_000_000 });
   expect(window.isOpen).toBe(true);
 });
 
 test('a lowered byte limit lasts while it is reached, and is lifted one timeout later', () => {
-  const window = new Window();
+  const window = new FrameWindow();
   window.noteLatency({ ...smallFrame, bytesAhead: 100_000 }, 2_000, 'timeout');
   const isOpenAfter = (sentAtMs: number, bytes: number): boolean => {
     window.enter({ ...smallFrame, sentAtMs, bytes });
@@ -63,7 +67,7 @@ test('a lowered byte limit lasts while it is reached, and is lifted one timeout 
 const largeFrame = { ...smallFrame, bytes: 100_000, isIndivisible: true };
 
 /** Counts how many large frames the window admits, then releases them. */
-function largeRoomOf(window: Window, sentAtMs: number): number {
+function largeRoomOf(window: FrameWindow, sentAtMs: number): number {
   let frames = 0;
   for (; window.isOpen; frames++) window.enter({ ...largeFrame, sentAtMs });
   for (let i = 0; i < frames; i++) window.leave(largeFrame.bytes);
@@ -76,14 +80,14 @@ test.each([
   { tookMs: 1_000, frames: 10 },
   { tookMs: 1_001, frames: 4 },
 ])('if eight frames take $tookMs of 2,000 ms, $frames may follow', ({ tookMs, frames }) => {
-  const window = new Window();
+  const window = new FrameWindow();
   window.noteLatency(smallFrame, 35, 'reply');
   window.noteLatency({ ...largeFrame, bytesAhead: 7 * largeFrame.bytes }, tookMs, 'reply');
   expect(largeRoomOf(window, tookMs)).toBe(frames);
 });
 
 test('late replies halve the load until the distance is measured, and then the load grows', () => {
-  const window = new Window();
+  const window = new FrameWindow();
   window.noteLatency(smallFrame, 35, 'reply');
   const roomAfterReply = (frames: number): number => {
     const bytesAhead = (frames - 1) * largeFrame.bytes;
