@@ -102,6 +102,19 @@ for (const [stallMs, timeoutMs, failuresMax] of [
   );
 }
 
+scenario('the backlog of a stall is submitted within five round trips', 300, async (stage) => {
+  const { channel, link, world } = stage;
+  await channel.submit('first');
+  world.in(2_000, () => link.stall(6_000));
+  const resumedAtMs = world.nowMs + 8_000;
+  const outcomes = await burst(800, async (at) => {
+    await world.sleep(10 * at);
+    await channel.submit('x'.repeat(4_000));
+  });
+  expect(outcomes).toEqual({ ok: 800 });
+  expect(world.nowMs - resumedAtMs).toBeLessThanOrEqual(5 * 300);
+});
+
 scenario('a backlog of submissions that drains in time loses none', 40, async (stage) => {
   const { channel, link, world } = stage;
   await channel.submit('first');

@@ -8,6 +8,7 @@
  *
  *   latency of a frame                             | next limit, relative to the frame's load
  *   ---------------------------------------------- | ----------------------------------------
+ *   fast, and without queuing                      | at least 1.5 to 4, as the timeout allows
  *   fast: a quarter of the timeout, or distance    | at least 1.5
  *   slow: up to half of the timeout                | 1.25
  *   late                                           | 0.5
@@ -28,7 +29,7 @@ const BYTES_IN_FLIGHT_MIN = 8 * 1024;
 /** The byte limit is divided among several frames, so that the link is busy during a round trip. */
 const FRAMES_PER_BYTE_LIMIT = 8;
 /** The factors by which the load may change in one round trip. */
-const GROWTH = { fast: 1.5, slow: 1.25, late: 0.5 };
+const GROWTH = { max: 4, fast: 1.5, slow: 1.25, late: 0.5 };
 
 /** A frame as it entered the window. */
 export interface SentFrame {
@@ -79,13 +80,23 @@ export class FrameWindow {
     const load = bytesAhead + bytes;
     const tookMs = nowMs - sentAtMs;
     time.record(sentAtMs, nowMs, outcome === 'reply' && this.#wasUnloaded(frame));
-    if (outcome === 'reply' && tookMs <= time.targetMs(timeoutMs)) {
-      return this.#setByteLimit(Math.max(this.#bytesMax, GROWTH.fast * load));
+    const targetMs = time.targetMs(timeoutMs);
+    if (outcome === 'reply' && tookMs <= targetMs) {
+      return this.#setByteLimit(Math.max(this.#bytesMax, this.#growth(tookMs, targetMs) * load));
     }
     // Even the smallest window would have admitted this load, so the delay had another cause.
     if (load < BYTES_IN_FLIGHT_MIN) return;
     this.#keepByteLimit(nowMs, timeoutMs);
     this.#setByteLimit(load * (tookMs <= timeoutMs / 2 ? GROWTH.slow : GROWTH.late));
+  }
+
+  /**
+   * A stall lowers the limit even on a wide link, so the limit regrows quickly until frames queue.
+   * On a narrow link, the latency grows with the load, so the target latency bounds that growth.
+   */
+  #growth(tookMs: number, targetMs: number): number {
+    if (this.serviceTime.isQueuing(tookMs)) return GROWTH.fast;
+    return Math.min(GROWTH.max, Math.max(GROWTH.fast, targetMs / tookMs));
   }
 
   /** If queuing counted as distance, the target would grow with the backlog. */

@@ -96,3 +96,20 @@ test('late replies halve the load until the distance is measured, and then the l
   };
   expect([4, 2, 1, 2, 3].map(roomAfterReply)).toEqual([2, 1, 2, 3, 5]);
 });
+
+test.each([
+  { distanceMs: 50, tookMs: 50, frames: 16 },
+  { distanceMs: 250, tookMs: 250, frames: 8 },
+  { distanceMs: 450, tookMs: 450, frames: 6 },
+  { distanceMs: 50, tookMs: 100, frames: 6 },
+])(
+  'after a stall, if four frames take $tookMs ms at a distance of $distanceMs ms, $frames may follow',
+  ({ distanceMs, tookMs, frames }) => {
+    const window = new FrameWindow();
+    window.noteLatency(smallFrame, distanceMs, 'reply');
+    window.noteLatency({ ...largeFrame, bytesAhead: 7 * largeFrame.bytes }, 1_500, 'reply');
+    const fourth = { ...largeFrame, sentAtMs: 1_500, bytesAhead: 3 * largeFrame.bytes };
+    window.noteLatency(fourth, 1_500 + tookMs, 'reply');
+    expect(largeRoomOf(window, 1_500 + tookMs)).toBe(frames);
+  },
+);
