@@ -230,7 +230,7 @@ export class Orderer {
           logDiskState(logOf(null), state, freeBytes, this.#options.sizeLimitMessage);
         },
       }),
-      diskWatch: new DiskWatch((done) => this.#probeDisk(done)),
+      diskWatch: new DiskWatch(),
       diskGrowth: new DiskGrowth({ clock, store, disk: ports.disk }),
       cache: new BlockCache(clock),
       archives: new Archives(ports, archive, (...miss) => this.#shared.pruner.missed(...miss)),
@@ -479,15 +479,6 @@ export class Orderer {
     // Send all messages from this tick in one write.
     peers.outbound.flush();
     pacer.tick();
-  }
-
-  /** Times a write of the growth record, which goes directly to the data file, as a vote does. */
-  #probeDisk(done: (durationMs: number) => void): boolean {
-    const { ports, diskReserve, diskGrowth } = this.#record;
-    if (diskReserve.isSpent || this.stopping) return false;
-    const startMs = ports.clock.monotonicMs();
-    diskGrowth.write(() => done(ports.clock.monotonicMs() - startMs));
-    return true;
   }
 
   /**

@@ -559,8 +559,8 @@ export class Store {
     return readIntact(this.#disk, growthKey(), CODECS.growth);
   }
 
-  storeGrowth(record: GrowthRecord, done = (): void => {}): void {
-    this.#disk.commit([put(growthKey(), CODECS.growth, record)], done);
+  storeGrowth(record: GrowthRecord): void {
+    this.#disk.commit([put(growthKey(), CODECS.growth, record)], () => {});
   }
 
   /** Returns null if the record is missing or damaged, in which case the scrub starts over. */

@@ -153,15 +153,15 @@ test('a disk that has recovered is no longer reported, and leadership stays', ()
 });
 
 test.each([
-  ['keeps leading if only the other disks are slow', ['orderer2', 'orderer3'], 0],
-  ['hands over once if all disks are slow', ['orderer1', 'orderer2', 'orderer3'], 1],
-])('a drained leader %s', (_name, slow, changes) => {
+  ['only the other disks', ['orderer2', 'orderer3']],
+  ['all disks', ['orderer1', 'orderer2', 'orderer3']],
+])('a drained leader hands over once if %s are slow', (_name, slow) => {
   const { harness, slowDown, newLeaders } = startChannel(3);
   slowDown(slow, 1_500);
   harness.run(10_000);
   harness.node('orderer1').orderer!.drain(true);
   harness.run(40_000);
-  expect(newLeaders()).toEqual(Array(changes).fill(expect.toBeOneOf(['orderer2', 'orderer3'])));
+  expect(newLeaders()).toEqual([expect.toBeOneOf(['orderer2', 'orderer3'])]);
 });
 
 test.each([

@@ -126,14 +126,9 @@ export class Leadership {
     return bestSuccessor({ id: status.id, conf, progress }, this.#successor);
   }
 
-  /**
-   * Electing a slow voter stops writes for seconds, so a leader keeps the channel instead if it is
-   * fast and clients can reach it.
-   */
+  /** A drained leader prefers a voter with a fast disk, but accepts one with a slow disk. */
   get #successorOfDrained(): MemberId | null {
-    const { diskWatch, spread } = this.#channel.host;
-    const servesWell = diskWatch.isFast && !spread.isUnreachable;
-    return this.#caughtUpSuccessor(successorPenalties[servesWell ? 'none' : 'slowDisk']);
+    return this.#caughtUpSuccessor(successorPenalties.slowDisk);
   }
 
   get isTransferring(): boolean {

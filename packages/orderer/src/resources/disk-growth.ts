@@ -87,21 +87,16 @@ export class DiskGrowth {
 
   store(): void {
     this.#storedAtMs = this.#deps.clock.monotonicMs();
-    if (!this.#isStored) this.write();
-  }
-
-  /** Writes the record even if it is unchanged, and calls `done` when it is on disk. */
-  write(done?: () => void): void {
+    if (this.#isStored) return;
     this.#isStored = true;
-    const record = {
+    this.#deps.store.storeGrowth({
       emptyBytes: this.#emptyBytes,
       blockBytes: this.#blockBytes,
       sinceMs: this.#sinceMs,
       hours: [...this.#hours],
       leftBytes: this.#prunedBytes,
       leftHours: [...this.#prunedHours],
-    };
-    this.#deps.store.storeGrowth(record, done);
+    });
   }
 
   /** The ratio of disk usage to block bytes, calculated as if nothing had been pruned. */

@@ -19,14 +19,6 @@ export const HUNG_WRITE_MS = 1_000;
 export const SUSTAINED_SECONDS = 5;
 /** A second without a write says little, but a disk that has recovered must not stay slow forever. */
 const IDLE_SECOND_WEIGHT = 1 / 8;
-const PROBE_AFTER_IDLE_MS = 5_000;
-/** A probe delays any write behind it, so probes get at most this share of the disk's time. */
-const PROBE_SHARE_MAX = 1 / 20;
-/** Overrides that share, so that one hung probe does not hide a recovery for hours. */
-const PROBE_PAUSE_MS_MAX = 60_000;
-
-/** Makes a small synced write, and reports its duration. Returns false if it cannot write now. */
-type Probe = (done: (durationMs: number) => void) => boolean;
 
 interface Writes {
   /** How long the current write has been pending, or 0 if there is none. */
@@ -35,23 +27,14 @@ interface Writes {
 }
 
 export class DiskWatch {
-  readonly #probe: Probe;
-  /** Infinite while a probe is running. */
-  #nextProbeTick = 0;
   /** The duration of the current write, as far as ticks have observed it. */
   #pendingMs = 0;
   #completedWrites = 0;
   #ticks = 0;
-  #wroteAtTick = 0;
   #second: 'idle' | 'fast' | 'slow' = 'idle';
   /** From 0 to `SUSTAINED_SECONDS`. `isSlow` changes only at either end, so it does not flap. */
   #slowSeconds = 0;
   #isSlow = false;
-  #wasLastWriteFast = true;
-
-  constructor(probe: Probe) {
-    this.#probe = probe;
-  }
 
   /** Call this every 100 ms. */
   tick({ writingMs, completedWrites }: Writes): void {
@@ -61,29 +44,11 @@ export class DiskWatch {
     this.#pendingMs = Math.min(writingMs, (hasCompleted ? 0 : this.#pendingMs) + TICK_MS);
     if (this.#pendingMs >= SLOW_WRITE_MS) this.#second = 'slow';
     else if (hasCompleted && !wasSlow && this.#second === 'idle') this.#second = 'fast';
-    if (writingMs > 0 || hasCompleted) this.#wroteAtTick = this.#ticks;
-    else if (!this.isFast) this.#probeIfDue();
     if (++this.#ticks % TICKS_PER_SECOND === 0) this.#endSecond();
-  }
-
-  /**
-   * Without a write, an idle orderer would never learn that its disk has recovered. A slow probe is
-   * ignored, because a busy process can also cause it.
-   */
-  #probeIfDue(): void {
-    const idleMs = (this.#ticks - this.#wroteAtTick) * TICK_MS;
-    if (idleMs < PROBE_AFTER_IDLE_MS || this.#ticks < this.#nextProbeTick) return;
-    const hasStarted = this.#probe((durationMs) => {
-      const pauseTicks = Math.min(durationMs / PROBE_SHARE_MAX, PROBE_PAUSE_MS_MAX) / TICK_MS;
-      this.#nextProbeTick = this.#ticks + Math.max(TICKS_PER_SECOND, pauseTicks);
-      if (durationMs < SLOW_WRITE_MS && this.#second === 'idle') this.#second = 'fast';
-    });
-    if (hasStarted) this.#nextProbeTick = Number.POSITIVE_INFINITY;
   }
 
   #endSecond(): void {
     const change = { slow: 1, fast: -1, idle: -IDLE_SECOND_WEIGHT }[this.#second];
-    if (this.#second !== 'idle') this.#wasLastWriteFast = this.#second === 'fast';
     this.#second = 'idle';
     this.#slowSeconds = Math.max(0, Math.min(SUSTAINED_SECONDS, this.#slowSeconds + change));
     if (this.#slowSeconds === SUSTAINED_SECONDS) this.#isSlow = true;
@@ -103,9 +68,8 @@ export class DiskWatch {
   /**
    * Whether no recent write was slow. One slow write ends this, well before `isSlow` or `isHung`
    * begins, so orderers whose disks become slow together do not transfer channels to each other.
-   * Only a fast write or probe restores it, so an orderer gets no channel that it would give up again.
    */
   get isFast(): boolean {
-    return this.#slowSeconds === 0 && this.#wasLastWriteFast && this.#second !== 'slow';
+    return this.#slowSeconds === 0 && this.#second !== 'slow';
   }
 }

@@ -75,19 +75,15 @@ test('balancing gives no channel to an orderer with a slow disk', () => {
   expect(leadsOfSlow()).toBe(2);
 });
 
-test('idle followers take over from a drained leader once their disks have recovered', () => {
+test('a drain moves the channel even if the other voters are slow', () => {
   const cluster = new MemoryCluster({ seed: 3, orderers: 3 });
   cluster.start();
   const leader = cluster.awaitLeader();
   for (const { name } of cluster.nodes) if (name !== leader) cluster.syncDelayMs.set(name, 700);
   cluster.request(subjects.submit('mychannel'), 'the last write');
-  cluster.world.runFor(20_000);
-  expect(cluster.node(leader).orderer!.drain(true).stays).toEqual(['mychannel']);
-  cluster.world.runFor(60_000);
-  expect(cluster.leader()?.name).toBe(leader);
-
-  cluster.syncDelayMs.clear();
-  cluster.world.runFor(20_000);
+  cluster.world.runFor(3_000);
+  expect(cluster.node(leader).orderer!.drain(true).stays).toEqual([]);
+  cluster.world.runFor(4_000);
   expect(cluster.awaitLeader()).not.toBe(leader);
 });
 

@@ -2,12 +2,10 @@ import { expect, test } from 'vitest';
 import { DiskWatch, HUNG_WRITE_MS, SUSTAINED_SECONDS } from '../../src/resources/disk-watch.ts';
 
 function startWatch() {
-  const probes: ((durationMs: number) => void)[] = [];
-  const watch = new DiskWatch((done) => probes.push(done) > 0);
+  const watch = new DiskWatch();
   let completedWrites = 0;
   return {
     watch,
-    probes,
     idle(forMs: number): void {
       for (let atMs = 0; atMs < forMs; atMs += 100) watch.tick({ writingMs: 0, completedWrites });
     },
@@ -78,33 +76,5 @@ test.each([
   pass(afterMs - 1_000);
   expect(watch).toMatchObject({ isSlow: true, isFast: false });
   pass(1_000);
-  expect(watch).toMatchObject({ isSlow: false, isFast: kind === 'fast writes' });
-});
-
-test('an idle disk is probed only after a slow write, one probe at a time, until a probe is fast', () => {
-  const { watch, probes, write, idle } = startWatch();
-  idle(20_000);
-  write(700, 7_000);
-  expect(probes).toHaveLength(0);
-  idle(60_000);
-  expect(probes).toHaveLength(1);
-  probes.pop()!(700);
-  idle(13_000);
-  expect([watch.isFast, probes]).toEqual([false, []]);
-  idle(2_000);
-  probes.pop()!(5);
-  idle(60_000);
-  expect([watch.isFast, probes]).toEqual([true, []]);
-});
-
-test('a disk that recovers after a very slow probe is fast again within about a minute', () => {
-  const { watch, probes, write, idle } = startWatch();
-  write(700, 700);
-  idle(10_000);
-  probes.pop()!(300_000);
-  idle(60_100);
-  expect(probes).toHaveLength(1);
-  probes.pop()!(5);
-  idle(1_000);
-  expect(watch.isFast).toBe(true);
+  expect(watch).toMatchObject({ isSlow: false, isFast: true });
 });

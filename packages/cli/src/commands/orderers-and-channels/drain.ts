@@ -55,7 +55,7 @@ export const drainCommand = defineCommand({
     const names = json.leads.join(', ');
     const reason =
       json.stays.length > 0
-        ? 'no other voter can take over. Start the other members first, or run "cairn status" to find those that are slow or behind'
+        ? 'no other voter can take over. Start the other members first, or run "cairn status" to find those that are behind'
         : 'a transfer has not finished yet. Repeat the command';
     const note = `${orderer} is drained but still leads ${names}, because ${reason}.`;
     return { json, notes: [note], exitCode: exitCodes.unavailable };
