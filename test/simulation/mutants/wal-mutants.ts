@@ -58,8 +58,10 @@ const rowsByTopic: Readonly<Record<string, readonly Row[]>> = {
     ['a backup keeps the gate', 'lmdb/lmdb-disk',
       '? lowerGate(gate.storeRecord)', "? [{ type: 'put', ...first }]",
       files('a backup is one file')],
-    ['a backup opens the data file during a transaction', 'lmdb/lmdb-disk',
-      'this.#lastTurn = turn.catch(() => {});', '', copyProcess('undoes no commit')],
+    ['a backup opens the lock file', 'lmdb/copy-process',
+      'MDB_NOLOCK = 0x40_0000', 'MDB_NOLOCK = 0', copyProcess('undoes no commit')],
+    ['the pages of a backup are reused during the copy', 'lmdb/lmdb-disk',
+      'this.#database.useReadTransaction()', '{ done() {} }', copyProcess('pauses while copying')],
   ],
   'lost logs': [
     ['a missing log counts as empty', 'wal/replay',

@@ -3,58 +3,57 @@
  *
  * LMDB reuses no pages while a copy reads its snapshot, so the data file grows quickly, and a copy
  * must be able to stop before the disk is full. LMDB cannot interrupt a copy, but a process can be
- * killed. A killed process stays in LMDB's table of readers, so the caller must call `readerCheck`.
+ * killed.
  *
- * No transaction may commit while the child opens the file. Even for a reader, `mdb_env_open2` of
- * lmdb-js copies the transaction id from the file's header to the shared lock file, without a lock.
- * After a commit in between, the writer would continue from an older id, and lose or overwrite data.
+ * The child opens the data file read-only, and never opens LMDB's lock file. It therefore cannot
+ * affect a writer, even if it outlives its parent. Without the lock file, the writer does not know of
+ * the child's snapshot, so the caller must hold a read transaction until the child has exited. That
+ * transaction preserves the pages of its own snapshot and of every later one.
+ *
+ * A private lock file would not work. It keeps the transaction id from when the file was opened, so
+ * the copy's header could be older than its pages.
  */
-import { type ChildProcess, spawn } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { createInterface } from 'node:readline';
 import { openSafeFiles } from '@cairn/platform/files';
-import { LMDB_FILE_ACCESS, lmdbOptions } from './lmdb-file.ts';
-import { startWriteTimeout } from './write-errors.ts';
+import { DATA_FILE, LMDB_FILE_ACCESS } from './lmdb-file.ts';
 
-const LOADED_MESSAGE = 'loaded';
-const OPENED_MESSAGE = 'opened';
+/** Flags of `mdb_env_open`. Only the native class of lmdb-js accepts `MDB_NOLOCK`. */
+const MDB_RDONLY = 0x2_0000;
+const MDB_NOLOCK = 0x40_0000;
 const COPIED_MESSAGE = 'copied';
 
 /**
  * Inline JavaScript, so that the child runs the same from sources, builds and bundles. Its standard
- * input gives it permission to open the file, and ends if the parent dies.
+ * input ends if the parent dies.
  *
  * The child reports its result on standard output, and always ends by killing itself. A normal exit
  * waits for a running copy, and can deadlock with V8's compiler threads (nodejs/node#54918).
  */
 const CHILD_SOURCE = `
-const { lmdbPath, from, to, options } = JSON.parse(process.argv[1]);
+const { lmdbPath, from, to, mapBytes } = JSON.parse(process.argv[1]);
 const end = () => process.kill(process.pid, 'SIGKILL');
-process.stdin.on('close', end);
+process.stdin.on('close', end).resume();
 (async () => {
-  const { open } = require(lmdbPath);
-  console.log('${LOADED_MESSAGE}');
-  await new Promise((resolve) => process.stdin.on('data', resolve));
-  const database = open(from, options);
-  console.log('${OPENED_MESSAGE}');
-  await database.backup(to, true);
+  const environment = new (require(lmdbPath).nativeAddon.Env)();
+  const options = { path: from, mapSize: mapBytes, keyBytes: Buffer.alloc(4096) };
+  environment.open(options, ${MDB_RDONLY | MDB_NOLOCK}, 0);
+  // Garbage collection would close the environment during the copy.
+  globalThis.environment = environment;
+  await require('node:util').promisify(environment.copy).call(environment, to, true);
 })()
   .then(() => '${COPIED_MESSAGE}', (error) => error.message)
   .then((result) => process.stdout.write(result, end));`;
 
 export interface CopyRequest {
-  /** A data directory that this process has open. */
+  /** A data directory in which this process holds a read transaction. */
   readonly from: string;
   /** An empty directory. */
   readonly to: string;
   readonly mapBytes: number;
   readonly signal: AbortSignal;
-  /** How long the child may delay transactions. It excludes the child's startup and the copying. */
-  readonly openTimeoutMs: number;
-  /** Runs `work` after the current transaction, and delays the next one until `work` has finished. */
-  readonly betweenTransactions: (work: () => Promise<void>) => Promise<void>;
 }
 
 /** Settles only after the child has exited. If cancelled, rejects with the signal's reason. */
@@ -62,19 +61,20 @@ export async function copyInChildProcess(request: CopyRequest): Promise<void> {
   const { from, to, mapBytes, signal } = request;
   signal.throwIfAborted();
   const lmdbPath = createRequire(import.meta.url).resolve('lmdb');
-  const files = openSafeFiles(from, LMDB_FILE_ACCESS);
+  const files = openSafeFiles(from, { ...LMDB_FILE_ACCESS, names: [DATA_FILE] });
   // An upgrade may have deleted this Node.js. Linux can still start it through the running process.
   const isInstalled = existsSync(process.execPath);
   const node = isInstalled ? process.execPath : '/proc/self/exe';
   let result = '';
   try {
-    const input = { lmdbPath, from: files.directory, to, options: lmdbOptions(mapBytes, true) };
+    const input = { lmdbPath, from: files.directory, to, mapBytes };
     const child = spawn(node, ['--eval', CHILD_SOURCE, JSON.stringify(input)], {
       stdio: ['pipe', 'pipe', 'ignore'],
       // The parent's options may load instrumentation, or open a debugger port.
       env: { ...process.env, NODE_OPTIONS: '' },
     });
-    superviseChild(child, request, (text) => (result ||= text));
+    // A child that could not be started has no streams, and emits an error.
+    child.stdout?.setEncoding('utf8').on('data', (text: string) => (result += text));
     const kill = (): void => void child.kill('SIGKILL');
     signal.addEventListener('abort', kill);
     const [exitCode, signalName] = await once(child, 'close').finally(() =>
@@ -90,37 +90,4 @@ export async function copyInChildProcess(request: CopyRequest): Promise<void> {
   } finally {
     files.close();
   }
-}
-
-/** Lets the child open the file between two transactions, and reports its result. */
-function superviseChild(
-  child: ChildProcess,
-  { betweenTransactions, openTimeoutMs }: CopyRequest,
-  onResult: (text: string) => void,
-): void {
-  const { stdin, stdout } = child;
-  // A child that could not be started has no streams, and emits an error.
-  if (!stdin || !stdout) return;
-  // The caller reports a child that has exited.
-  stdin.on('error', () => {});
-  const stop = (reason: string): void => {
-    onResult(reason);
-    child.kill('SIGKILL');
-  };
-  const openedOrExited = new Promise<void>((resolve) => {
-    child.once('exit', () => resolve());
-    createInterface(stdout).on('line', (line) => {
-      if (line === LOADED_MESSAGE) betweenTransactions(letOpen).catch((error) => stop(`${error}`));
-      else if (line === OPENED_MESSAGE) resolve();
-      else onResult(line);
-    });
-  });
-  const letOpen = async (): Promise<void> => {
-    const cancelTimeout = startWriteTimeout(openTimeoutMs, () =>
-      stop(`the copying process did not open the data file in ${openTimeoutMs / 1_000} s`),
-    );
-    stdin.write('\n');
-    await openedOrExited;
-    cancelTimeout();
-  };
 }

@@ -59,7 +59,11 @@ export async function lockDirectory(directory: string, readOnly = false): Promis
 const isForbidden = (error: unknown): boolean =>
   ['EROFS', 'EACCES', 'EPERM', 'ENOENT'].includes(errnoOf(error));
 
-/** A reader that can write LMDB's lock file may undo an orderer's commit (see copy-process.ts). */
+/**
+ * Even for a reader, `mdb_env_open2` of lmdb-js copies the transaction id from the file's header to
+ * the shared lock file, without a lock. If an orderer commits in between, it continues from an older
+ * id. A reader that can write the lock file may therefore undo a commit.
+ */
 function mayDisturbWriter(directory: string): boolean {
   try {
     accessSync(join(directory, LOCK_FILE), constants.W_OK);

@@ -13,7 +13,6 @@
  *     startup-check.ts).
  * I6  LMDB is reopened to change the limits of its free list (see free-list-policy.ts), but only
  *     between transactions, on the same file, and while no other code can use it.
- * I7  Another process opens the file only between transactions (see copy-process.ts).
  *
  * Values are passed to LMDB's writer thread by reference. This module copies no values on the write
  * path, and the event loop never waits for a write.
@@ -55,7 +54,6 @@ import {
   DATA_FILE,
   freeListPagesOf,
   freePagesOf,
-  LMDB_FILES,
   type LmdbDatabase,
   lmdbOpener,
   type OpenLmdb,
@@ -174,9 +172,6 @@ class LmdbDisk implements DataFile {
   #pagesMax = Number.POSITIVE_INFINITY;
   #waiting: PendingCommit[] = [];
   #running = false;
-  /** Resolves when all work that was passed to `#exclusively` has ended. */
-  #lastTurn = Promise.resolve();
-  #isTurnTaken = false;
   #state: 'open' | 'closing' | 'closed' | 'failed' = 'open';
   #idle: (() => void) | null = null;
   /** Set when LMDB reports a damaged page, so that the next start checks the file. */
@@ -292,25 +287,18 @@ class LmdbDisk implements DataFile {
   #copySnapshot(to: string, signal: AbortSignal | undefined): Promise<void> {
     const { directory: from, limit } = this.#options;
     if (!this.isOpen) throw new Error(STOPPING_REASON);
-    // The child opens both files by name. With a new lock file, its snapshot would be overwritten.
-    for (const name of LMDB_FILES) statSync(join(from, name));
+    // The child opens the data file by name.
     this.#checkSameFile();
     signal?.throwIfAborted();
     const cancel = new AbortController();
     const forward = (): void => cancel.abort(signal?.reason);
     signal?.addEventListener('abort', forward);
-    const copying = copyInChildProcess({
-      from,
-      to,
-      mapBytes: limit.mapBytes,
-      signal: cancel.signal,
-      // A child that hangs must fail well before the write that waits for it counts as stalled.
-      openTimeoutMs: Math.ceil(this.stallMs / 3),
-      betweenTransactions: (work) => this.#exclusively(work),
-    }).finally(() => {
+    const reader = this.#database.useReadTransaction();
+    const request = { from, to, mapBytes: limit.mapBytes, signal: cancel.signal };
+    const copying = copyInChildProcess(request).finally(() => {
       signal?.removeEventListener('abort', forward);
       this.#copies.delete(cancel);
-      if (this.isOpen) this.#database.readerCheck();
+      if (!this.#hasFailed()) reader.done();
     });
     this.#copies.set(cancel, copying);
     return copying;
@@ -318,7 +306,8 @@ class LmdbDisk implements DataFile {
 
   /**
    * Writes both meta pages of a copy. A fresh LMDB copy has only one, and `checkDataFile` requires
-   * both. The copy has no write-ahead log, so its gate is lowered.
+   * both, so the output of a child that outlived its parent never passes for a backup. The copy has
+   * no write-ahead log, so its gate is lowered.
    */
   async #writeHeaders(directory: string): Promise<void> {
     const mapBytes = fileBytesIn(directory) + 2 * FILE_EXTENSION_BYTES;
@@ -378,7 +367,7 @@ class LmdbDisk implements DataFile {
     const operations = operationsOf(group);
     const { stallMs } = this;
     const cancelTimeout = startWriteTimeout(stallMs, () => this.fail(writeStalledError(stallMs)));
-    this.#exclusively(() => this.#write(operations)).then(
+    this.#write(operations).then(
       () => {
         cancelTimeout();
         this.#committed(group);
@@ -390,18 +379,7 @@ class LmdbDisk implements DataFile {
     );
   }
 
-  #exclusively(work: () => Promise<void>): Promise<void> {
-    const turn = this.#lastTurn.then(() => {
-      assert(!this.#isTurnTaken, 'another process opens the file only between transactions');
-      this.#isTurnTaken = true;
-      return work().finally(() => (this.#isTurnTaken = false));
-    });
-    this.#lastTurn = turn.catch(() => {});
-    return turn;
-  }
-
   async #write(operations: readonly DiskOperation[]): Promise<void> {
-    if (this.#hasFailed()) return;
     this.#freeList.observe(operations);
     if (this.#freeList.shouldUnload) await unloadFreeList(this.#database);
     if (this.#freeList.limits !== this.#limits && this.#copies.size === 0) await this.#reopen();
@@ -480,8 +458,6 @@ class LmdbDisk implements DataFile {
     if (this.#pagesMax * pageBytes <= this.#fileBytes) return;
     const bytes =
       Math.ceil((this.#pagesMax * pageBytes) / FILE_EXTENSION_BYTES) * FILE_EXTENSION_BYTES;
-    // The copying process of an earlier run may have died after this run opened the file.
-    this.#database.readerCheck();
     ftruncateSync(this.#file, bytes);
     this.#fileBytes = bytes;
   }
