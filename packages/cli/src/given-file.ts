@@ -63,8 +63,10 @@ export function readGenesis(path: string) {
   const bytes = genesisIn(content);
   const genesis = decodeGenesis(nodeCrypto, bytes);
   if (genesis instanceof LedgerError) {
-    const mistake = detectSaveMistake(content) ?? `${genesis.message}. Get the file again`;
-    throw verificationFailed(`${path} is not a valid genesis block: ${mistake}.`);
+    const problem = `${path} is not a valid genesis block`;
+    const mistake = detectSaveMistake(content);
+    if (mistake !== null) throw usageError(`${problem}: ${mistake}.`);
+    throw verificationFailed(`${problem}: ${genesis.message}. Get the file again.`);
   }
   const { block, config } = genesis;
   return { bytes, channel: config.channel, channelId: toHex(channelIdOf(block)) };
@@ -89,7 +91,7 @@ export function readStateFile(path: string | undefined): string | undefined {
   requireKind(path, 'state');
   const text = readTextOrFail(path);
   if (text.trim() !== '') return text;
-  throw verificationFailed(
+  throw usageError(
     `${path} is empty. Get the state again from an administrator: \`cairn channel info -c CHANNEL --state\`.`,
   );
 }

@@ -4,7 +4,7 @@
  */
 import { existsSync } from 'node:fs';
 import { discoverChannels } from '@cairn/client';
-import { START_ADVICE } from '@cairn/client/internal';
+import { isSameServer, START_ADVICE } from '@cairn/client/internal';
 import {
   type AsAdministrator,
   type ClusterDirectory,
@@ -169,10 +169,10 @@ function setupsOf(
   cluster: ClusterFile | null,
 ): OrdererSetup[] {
   if (config !== undefined) return [setupOfFile(config, terminal.environment)];
+  if (cluster === null || context !== undefined) return [];
   // `server` can come from an environment variable and still refer to the local cluster.
-  const isElsewhere = server !== undefined && server !== cluster?.nats;
-  if (isElsewhere || context !== undefined) return [];
-  return cluster?.orderers.map(({ name }) => setupInCluster(clusterDir, name)) ?? [];
+  const isElsewhere = server?.split(',').some((each) => !isSameServer(each, cluster.nats));
+  return isElsewhere ? [] : cluster.orderers.map(({ name }) => setupInCluster(clusterDir, name));
 }
 
 const isOfCluster = (cluster: ClusterFile | null, { directory }: OrdererConfig): boolean =>

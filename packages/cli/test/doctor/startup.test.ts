@@ -1,6 +1,11 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type ClusterDirectory, clusterDirectoryAt, setupOfFile } from '@cairn/cluster';
+import {
+  type ClusterDirectory,
+  clusterDirectoryAt,
+  readClusterFile,
+  setupOfFile,
+} from '@cairn/cluster';
 import { loadOrdererConfig } from '@cairn/daemon/config';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { cairn } from '@cairn/test/support/session';
@@ -30,6 +35,13 @@ test('doctor reads the access file and the channel definitions of a local cluste
   const problems = findings.filter(({ state }) => state === 'problem').map((it) => it.message);
   expect(problems).toContainEqual(expect.stringContaining('http-access.json'));
   expect(problems).toContainEqual(expect.stringContaining('"orderer7" is not an orderer'));
+});
+
+test('doctor checks the local files if --server spells the local address differently', async () => {
+  writeFileSync(join(clusterDir.directory, 'http-access.json'), '{"isuers":[]}');
+  const { host } = new URL(readClusterFile(clusterDir)!.nats);
+  const { out } = await cairn(['doctor', '--dir', clusterDir.directory, '--server', host]);
+  expect(out).toContain('http-access.json');
 });
 
 function obstaclesWith(shell: NodeJS.ProcessEnv): string {

@@ -58,7 +58,8 @@ test.each([
   writeFileSync(path, spoil(new ModelChannel().genesis));
   const { notes, exitCode } = await cairn(['verify', '--genesis', path]);
   expect(notes).toContain(cause);
-  expect(exitCode).toBe(exitCodes.verificationFailed);
+  const isDamaged = cause.startsWith('a block must');
+  expect(exitCode).toBe(isDamaged ? exitCodes.verificationFailed : exitCodes.usage);
 });
 
 test('an error in a trusted state or a proof names the file, and explains how to get a new file', async () => {
@@ -91,7 +92,7 @@ test('an error in a trusted state or a proof names the file, and explains how to
     const { notes, exitCode } = await cairn([...words, '--proof', proof, '--state', path]);
     expect(notes, name).toMatch(/Get (it|the state) again from an administrator: `cairn channel/);
     expect(notes).toMatch(new RegExp(`^cairn: ${path} `));
-    expect(exitCode).toBe(exitCodes.verificationFailed);
+    expect(exitCode).toBe(text === '' ? exitCodes.usage : exitCodes.verificationFailed);
   }
   for (const text of ['', Buffer.from(proofText).toString('base64')]) {
     const { notes } = await cairn([...words, '--proof', file('bad', text)]);
