@@ -25,6 +25,7 @@ export {
   findTarget,
   hasLogin,
   isLocalCluster,
+  isSameServer,
   type Target,
   targetVariables,
 } from './connect/resolve-target.ts';

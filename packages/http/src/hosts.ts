@@ -4,10 +4,6 @@
  * always allowed, because such a page always sends its host name.
  */
 import { isIP } from 'node:net';
-import { getOrCreate } from '@cairn/platform';
-
-/** Clients repeat the same Host header in every request, so its analysis is cached. */
-export const CACHED_HOSTS_MAX = 64;
 
 /**
  * Allows host name, address and port characters, but none that a URL parser would strip or decode.
@@ -34,7 +30,6 @@ export function hostNameOf(header: string): string | null {
 export const isLoopback = (host: string): boolean => /^(127\.[\d.]+|::1|localhost)$/.test(host);
 
 export class AllowedHosts {
-  readonly #results = new Map<string, boolean>();
   readonly #names: ReadonlySet<string>;
   /** The suffixes of the wildcard entries, including the leading dot. */
   readonly #suffixes: readonly string[];
@@ -47,10 +42,6 @@ export class AllowedHosts {
 
   /** Checks the value of a Host header, with or without a port. */
   has(header: string): boolean {
-    return getOrCreate(this.#results, header, () => this.#isAllowed(header), CACHED_HOSTS_MAX);
-  }
-
-  #isAllowed(header: string): boolean {
     const name = hostNameOf(header);
     if (name === null) return false;
     if (name.startsWith('[') || isIP(name) !== 0 || this.#names.has(name)) return true;

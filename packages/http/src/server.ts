@@ -15,7 +15,7 @@ import {
 } from 'node:http';
 import { createServer as createSecureServer, Server as SecureServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
-import { exitCodes, getOrCreate, OperationalError, realClock } from '@cairn/platform';
+import { exitCodes, OperationalError, realClock } from '@cairn/platform';
 import { contentTypes, type Rejection } from '@cairn/transport';
 import { getRequestListener } from '@hono/node-server';
 import type { Hono } from 'hono';
@@ -24,7 +24,7 @@ import { type Caller, REQUEST_HEADER_BYTES_MAX } from './callers.ts';
 import type { Certificate } from './certificate.ts';
 import { type ConnectionOptions, Connections, type EarlyRejection } from './connections.ts';
 import { forwardedPrefix, stripPrefix } from './forwarded.ts';
-import { type AllowedHosts, CACHED_HOSTS_MAX } from './hosts.ts';
+import type { AllowedHosts } from './hosts.ts';
 import { rejectWith, retryFields } from './replies.ts';
 import { isProbe, normalizeHost, rejectionOf } from './request-guard.ts';
 import { RequestTurns } from './request-turns.ts';
@@ -139,9 +139,6 @@ function createGuardedListener(
     autoCleanupIncoming: false,
     errorHandler: () => rejectWith('MALFORMED_REQUEST'),
   });
-  const canonicalHosts = new Map<string | undefined, string | undefined>();
-  const canonicalHost = (host: string | undefined) =>
-    getOrCreate(canonicalHosts, host, () => normalizeHost(host) ?? host, CACHED_HOSTS_MAX);
   const reply = (caller: Caller, request: IncomingMessage, response: ServerResponse): void => {
     // The connection was closed while the request was queued.
     if (request.socket.destroyed) return;
@@ -153,7 +150,7 @@ function createGuardedListener(
       response.setHeader('Content-Length', 0);
     } else if (rejection !== null) return reject(request, response, rejection);
     // The Hono adapter accepts IPv6 addresses only in their canonical form.
-    request.headers.host = canonicalHost(request.headers.host);
+    request.headers.host = normalizeHost(request.headers.host) ?? request.headers.host;
     const prefix = forwardedPrefix(request.headersDistinct['x-forwarded-prefix']?.join());
     request.url = stripPrefix(request.url ?? '/', prefix);
     (request as AdmittedRequest).caller = caller;

@@ -1,6 +1,5 @@
 /** Ensures that a route never silently drops a condition or filter of a request. */
 
-import { getOrCreate } from '@cairn/platform';
 import { nearestOf } from '@cairn/platform/nearest';
 import {
   headerNames,
@@ -95,15 +94,9 @@ function isDroppedHeader(route: Route, request: RouteRequest, name: string): boo
   if (route.method === 'POST' && signatureHeaders.includes(name)) {
     return !route.parameters?.some((each) => each.name.toLowerCase() === name);
   }
-  const classify = () => ({ isId: isIdHeader(name), isCondition: isConditionHeader(name) });
-  const { isId, isCondition } = getOrCreate(headerKinds, name, classify, CACHED_HEADERS_MAX);
-  if (!isId) return isCondition && name !== channelIdHeader;
+  if (!isIdHeader(name)) return isConditionHeader(name) && name !== channelIdHeader;
   return route.transactionIdOf !== undefined && route.transactionIdOf(request) === undefined;
 }
-
-/** Clients repeat the same header names in every request, so their analysis is cached. */
-const CACHED_HEADERS_MAX = 64;
-const headerKinds = new Map<string, { readonly isId: boolean; readonly isCondition: boolean }>();
 
 const signatureHeaders = [headerNames.author.toLowerCase(), headerNames.signature.toLowerCase()];
 const channelIdHeader = headerNames.channelId.toLowerCase();

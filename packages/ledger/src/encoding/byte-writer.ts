@@ -1,25 +1,10 @@
 /** Writes big-endian binary layouts into a growable buffer. */
 
 import { assert } from '../errors.ts';
-import { viewOf, writeU32, writeU64 } from './bytes.ts';
+import { writeU32, writeU64 } from './bytes.ts';
 
 /** Enough for most records and frames. */
 const INITIAL_BYTES = 256;
-
-/** Small writers share a pool, because a separate allocation costs more than writing a record. */
-const POOL_BYTES = 32 * 1024;
-let shared = new Uint8Array(POOL_BYTES);
-let sharedUsed = 0;
-
-function allocate(count: number): Uint8Array {
-  if (count > POOL_BYTES / 8) return new Uint8Array(count);
-  if (sharedUsed + count > POOL_BYTES) {
-    shared = new Uint8Array(POOL_BYTES);
-    sharedUsed = 0;
-  }
-  sharedUsed += count;
-  return viewOf(shared, sharedUsed - count, sharedUsed);
-}
 
 export class ByteWriter {
   /** Number of bytes written. */
@@ -27,7 +12,7 @@ export class ByteWriter {
   #bytes: Uint8Array;
 
   constructor(expectedBytes = INITIAL_BYTES) {
-    this.#bytes = allocate(expectedBytes);
+    this.#bytes = new Uint8Array(expectedBytes);
   }
 
   /** Reserves space for `count` more bytes in one step, to avoid copying the buffer repeatedly. */
@@ -38,7 +23,7 @@ export class ByteWriter {
   }
 
   #grow(size: number): void {
-    const larger = allocate(size);
+    const larger = new Uint8Array(size);
     larger.set(this.#bytes.subarray(0, this.length));
     this.#bytes = larger;
   }
@@ -90,6 +75,6 @@ export class ByteWriter {
 
   /** Returns a view of the bytes written so far. */
   finish(): Uint8Array {
-    return viewOf(this.#bytes, 0, this.length);
+    return this.#bytes.subarray(0, this.length);
   }
 }

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ByteWriter } from '../../src/encoding/byte-writer.ts';
 
-test('writers that share the pool produce the same bytes as separate buffers', () => {
+test('a writer keeps its bytes when it grows', () => {
   const write = fc.tuple(fc.nat(3), fc.nat(5_000), fc.nat(255));
   fc.assert(
     fc.property(fc.array(write, { maxLength: 40, size: 'max' }), (writes) => {
