@@ -10,9 +10,9 @@ import {
 } from '@cairn/toolkit';
 import { normalizeRecord } from './cells.ts';
 import { ColumnIds } from './column-ids.ts';
+import { continuedIds, earlierLinesOf } from './compat/earlier-imports.ts';
 import { recordsOf } from './csv-records.ts';
 import { rejectDifferentFile } from './different-file.ts';
-import { continuedIds, earlierLinesOf } from './earlier-imports.ts';
 import { bothSpellings } from './excerpts.ts';
 import { contentIds, type IdOf, lineId, prefixIds } from './import-ids.ts';
 import { ImportPlan, type SimilarChoice } from './import-plan.ts';

@@ -3,9 +3,9 @@ import { Readable } from 'node:stream';
 import { textParts } from '@cairn/platform';
 import type { TransactionReply } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
-import { continuedIds, earlierLinesOf } from '../src/earlier-imports.ts';
-import { contentIds, lineId } from '../src/import-ids.ts';
-import { RecordReader } from '../src/records.ts';
+import { continuedIds, earlierLinesOf } from '../../src/compat/earlier-imports.ts';
+import { contentIds, lineId } from '../../src/import-ids.ts';
+import { RecordReader } from '../../src/records.ts';
 
 const hashOf = (content: string | Buffer): string =>
   createHash('sha256').update(content).digest('hex').slice(0, 20);

@@ -8,9 +8,9 @@
  */
 import { createHash, type Hash } from 'node:crypto';
 import { type Line, linesOf } from '@cairn/toolkit';
-import { contentIds, type IdOf, lineId } from './import-ids.ts';
-import { filterKnown, type LookupOptions, type Transactions } from './ledger-lookup.ts';
-import { isBlank, type Rows, type Texts } from './records.ts';
+import { contentIds, type IdOf, lineId } from '../import-ids.ts';
+import { filterKnown, type LookupOptions, type Transactions } from '../ledger-lookup.ts';
+import { isBlank, type Rows, type Texts } from '../records.ts';
 
 /** 20 hex digits are 80 bits. */
 const ID_PREFIX_DIGITS = 20;
