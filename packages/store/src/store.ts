@@ -24,6 +24,7 @@ import { type ChannelStore, StoredChannel } from './channel/channel-store.ts';
 import { removalsIn } from './channel/clearing.ts';
 import { IndexMaintenance } from './channel/index-maintenance.ts';
 import { operationsFor } from './channel/operations.ts';
+import { NO_LEGACY_INDEX } from './compat/id-table.ts';
 import { type Disk, type DiskOperation, operationsOf, remove } from './disk.ts';
 import { assert, isDamage, StoreError, storeMissing } from './errors.ts';
 import {
@@ -65,7 +66,6 @@ import { type ScrubPosition, scrubPositionCodec } from './format/scrub-position.
 import { FILTER_CACHE_BYTES, FilterBudget } from './id-index/filters.ts';
 import { HASH_KEY_BYTES } from './id-index/hash.ts';
 import type { IndexResources } from './id-index/id-index.ts';
-import { NO_LEGACY_INDEX } from './id-index/manifest.ts';
 import { PeerStarts } from './peer-starts.ts';
 import { type KeepBlock, ReplacedCopy } from './recovery/replaced-copy.ts';
 import { rebuiltState } from './recovery/state-rebuild.ts';

@@ -112,7 +112,7 @@ export const idMutants: readonly Mutant[] = [
     name: 'hash key not kept',
     bug: 'promise 2',
     does: 'after a restart, the id index is searched with a new hash key',
-    file: 'packages/store/src/id-index/manifest.ts',
+    file: 'packages/store/src/compat/legacy-ids.ts',
     find: 'stored.mark > legacy.mark) return stored;',
     replace:
       'stored.mark > legacy.mark) return { ...stored, hashKey: stored.hashKey.map((byte) => byte + 1) };',

@@ -18,6 +18,7 @@
 
 import { HASH_BYTES, utf8 } from '@cairn/ledger';
 import type { Index } from '@cairn/raft';
+import { NO_LEGACY_INDEX } from '../compat/id-table.ts';
 import { type Disk, type DiskOperation, remove } from '../disk.ts';
 import { assert, blockPruned, damagedRecord, StoreError } from '../errors.ts';
 import { numberedKey, singletonKey, TABLES } from '../format/keys.ts';
@@ -46,7 +47,6 @@ import {
 import { FilterBudget } from '../id-index/filters.ts';
 import { HASH_KEY_BYTES } from '../id-index/hash.ts';
 import { IdIndex, type IndexResources } from '../id-index/id-index.ts';
-import { NO_LEGACY_INDEX } from '../id-index/manifest.ts';
 import type { IndexUpdate } from '../id-index/update.ts';
 import {
   readUnverified,

@@ -1,15 +1,9 @@
 /** Shares the background work on id indexes fairly between the channels of a store. */
 
+import { isRollbackTooCostly } from '../compat/rollback-cost.ts';
 import { FORMAT_VERSION_RUNS } from '../format/records.ts';
 import type { FilterBudget } from '../id-index/filters.ts';
 import type { ChannelStore, StoredChannel } from './channel-store.ts';
-
-/**
- * After a rollback, release 0.5 loads into memory every block that its own index does not cover,
- * and indexes them in one transaction. Once that would need more memory than this limit, the store
- * format is raised, so that 0.5 rejects the data instead of running out of memory.
- */
-const ROLLBACK_BYTES_MAX = 1024 ** 3;
 
 export class IndexMaintenance {
   readonly #filterBudget: FilterBudget;
@@ -43,7 +37,8 @@ export class IndexMaintenance {
       this.#queue.delete(channel);
       const { index } = channel;
       try {
-        if (index.rollbackBytes > ROLLBACK_BYTES_MAX) this.#raiseFormat(FORMAT_VERSION_RUNS);
+        if (isRollbackTooCostly(index.manifest, index.legacy))
+          this.#raiseFormat(FORMAT_VERSION_RUNS);
         const hadWork = index.maintain();
         const damage = index.takeDamage();
         if (damage !== null) report(channel, damage);

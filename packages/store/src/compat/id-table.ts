@@ -11,9 +11,43 @@
 import { readAscii } from '@cairn/ledger';
 import type { Disk, DiskRecord } from '../disk.ts';
 import { KEY_SUFFIX_OFFSET, legacyIndexKey, TABLES, tableRange } from '../format/keys.ts';
-import { CHECKSUM_BYTES, hasValidChecksum } from '../format/records.ts';
+import {
+  blockMark,
+  CHECKSUM_BYTES,
+  fields,
+  hasValidChecksum,
+  text,
+  u64,
+} from '../format/records.ts';
 import { damagedIndex, idOfRecord } from '../id-index/pages.ts';
-import type { CatalogEntry } from '../types.ts';
+import type { CatalogEntry, LegacyIndex } from '../types.ts';
+
+export const NO_LEGACY_INDEX: LegacyIndex = { mark: -1, count: 0, greatestId: null };
+
+/** The page number in the entry of an id whose record is in the legacy table. */
+export const LEGACY_PAGE = 0;
+
+/** Progress in adding entries for the ids of the legacy table to the runs. */
+export interface LegacyIndexMigration {
+  /**
+   * The last block that the legacy table covered, and the table's size, when the manifest was
+   * created.
+   */
+  readonly mark: number;
+  readonly count: number;
+  readonly migrated: number;
+  /** All ids of the legacy table up to this one have an entry. */
+  readonly cursor: string;
+}
+
+export const NO_MIGRATION: LegacyIndexMigration = { mark: -1, count: 0, migrated: 0, cursor: '' };
+
+export const migrationCodec = fields<LegacyIndexMigration>({
+  mark: blockMark,
+  count: u64(),
+  migrated: u64(),
+  cursor: text,
+});
 
 export interface LegacyPage {
   readonly lower: string;

@@ -13,7 +13,7 @@
  * cause a duplicate.
  */
 
-import { legacyPageOf } from '../compat/id-table.ts';
+import { countUnmigrated, LegacyIds } from '../compat/legacy-ids.ts';
 import type { Disk } from '../disk.ts';
 import type { StoreError } from '../errors.ts';
 import { TABLES } from '../format/keys.ts';
@@ -21,31 +21,14 @@ import { resumeIn, SCRUB_PARTS, SCRUB_START, type ScrubRead } from '../format/sc
 import type { CatalogEntry, IndexBatch, IndexedTransaction, LegacyIndex } from '../types.ts';
 import type { FilterBudget } from './filters.ts';
 import { IndexLookup } from './lookup.ts';
-import {
-  blocksToRebuild,
-  type IndexedChannel,
-  isMigrating,
-  type Manifest,
-  NO_LEGACY_INDEX,
-  readManifest,
-  type Searchable,
-  startRebuild,
-} from './manifest.ts';
+import { blocksToRebuild, type Manifest, type Searchable, startRebuild } from './manifest.ts';
 import { damagedIndex, type IndexTable, isIndexDamage, readChecked } from './pages.ts';
+import { type IndexedChannel, readManifest } from './read-manifest.ts';
 import { buildSegments, ENTRY_BYTES, filterBytesIn, type Run, segmentsIn, viewOf } from './runs.ts';
-import { IndexUpdate, idsIn, isPaused, type Quarantine, STEP_SEGMENTS } from './update.ts';
+import { countIds, IndexUpdate, isPaused, type Quarantine, STEP_SEGMENTS } from './update.ts';
 
 /** The number of Bloom filters loaded in one step. Each page of the data file holds two filters. */
 const PRELOAD_SEGMENTS = 256;
-
-/**
- * The memory that release 0.5 needs after a rollback: per id that it indexes, and per page of its
- * table that it rewrites.
- */
-const ROLLBACK_ID_BYTES = 1_024;
-const ROLLBACK_PAGE_BYTES = 16 * 1_024;
-/** A half-full page of the legacy table holds this many of the longest ids. */
-const LEGACY_PAGE_IDS_MIN = 20;
 
 export interface IndexResources {
   readonly filterBudget: FilterBudget;
@@ -75,7 +58,7 @@ export class IdIndex {
   readonly #previous: IndexLookup;
   readonly #pending: Manifest[] = [];
   #quarantine = emptyQuarantine();
-  #legacy: LegacyIndex;
+  #legacy: LegacyIds | null;
   #durable: Manifest;
   #isClosed = false;
 
@@ -83,9 +66,9 @@ export class IdIndex {
   constructor(disk: Disk, channel: IndexedChannel, legacy: LegacyIndex, resources: IndexResources) {
     this.#disk = disk;
     this.#channel = channel;
-    this.#legacy = legacy;
     this.#isSpaceLow = resources.isSpaceLow;
     this.#durable = readManifest(disk, channel, legacy, resources.newHashKey);
+    this.#legacy = LegacyIds.open(disk, channel, legacy, this.#durable);
     const { hashKey } = this.#durable;
     this.#lookup = new IndexLookup(disk, channel, hashKey, resources.filterBudget);
     this.#previous = new IndexLookup(disk, channel, hashKey, resources.filterBudget);
@@ -101,26 +84,20 @@ export class IdIndex {
     return this.#durable;
   }
 
-  /**
-   * An estimate of the memory that release 0.5 would need after a rollback, to index the blocks
-   * that its legacy table does not cover. In the worst case, each new id falls into a different
-   * page of that table.
-   */
-  get rollbackBytes(): number {
-    const newIds = this.#durable.count - this.#legacy.count;
-    const pages = Math.min(newIds, this.#legacy.count / LEGACY_PAGE_IDS_MIN);
-    return this.#durable.rollbackBytes + newIds * ROLLBACK_ID_BYTES + pages * ROLLBACK_PAGE_BYTES;
+  /** Null unless the channel has ids in the table of releases 0.1 to 0.5. */
+  get legacy(): LegacyIds | null {
+    return this.#legacy;
   }
 
   get statistics(): IndexStatistics {
-    const { count, pageBytes, runs, merges, migration } = this.#durable;
+    const { count, pageBytes, runs, merges } = this.#durable;
     const runBytes = runs.map((run) => run.count * ENTRY_BYTES + filterBytesIn(run));
     const unmerged = merges.map(({ output, entries }) => output.count - entries);
     return {
       ids: count,
       bytes: pageBytes + sum(runBytes),
       runs: runs.length,
-      backlogIds: migration.count - migration.migrated + sum(unmerged),
+      backlogIds: countUnmigrated(this.#durable) + sum(unmerged),
       rebuildBlocks: blocksToRebuild(this.#durable),
     };
   }
@@ -150,8 +127,7 @@ export class IdIndex {
   prepare(batch: IndexBatch): IndexUpdate {
     const manifest = this.#pending.at(-1) ?? this.#durable;
     const update = new IndexUpdate(this.#disk, this.#channel, manifest);
-    if (this.#pending.length === 0)
-      update.maintain(idsIn(batch.sources), this.#quarantine, this.#isSpaceLow);
+    if (this.#pending.length === 0) this.#addMaintenance(update, countIds(batch.sources));
     update.addBatch(batch);
     return update;
   }
@@ -165,11 +141,14 @@ export class IdIndex {
     const manifest =
       latest.rebuild === null ? startRebuild(latest, this.#searchable(latest)) : latest;
     const update = new IndexUpdate(this.#disk, this.#channel, manifest);
-    if (manifest === this.#durable)
-      update.maintain(idsIn(batch?.sources ?? []), this.#quarantine, this.#isSpaceLow);
+    if (manifest === this.#durable) this.#addMaintenance(update, countIds(batch?.sources ?? []));
     update.removeReplaced();
     if (batch !== null) update.addRebuilt(batch);
     return update;
+  }
+
+  #addMaintenance(update: IndexUpdate, newIds: number): void {
+    update.maintain(newIds, this.#quarantine, this.#isSpaceLow, this.#legacy);
   }
 
   /** Called when an update has been handed to the disk. */
@@ -187,7 +166,7 @@ export class IdIndex {
     if (manifest.rebuild !== null) {
       // The known damage and the legacy table belong to the previous index, and do not carry over.
       if (this.#durable.rebuild === null) this.#quarantine = emptyQuarantine();
-      this.#legacy = NO_LEGACY_INDEX;
+      this.#legacy = null;
     }
     this.#durable = manifest;
     this.#lookup.use(this.#searchable(manifest));
@@ -195,7 +174,12 @@ export class IdIndex {
   }
 
   #searchable({ greatestId, runs, migration }: Manifest): Searchable {
-    return { greatestId, runs, migration, greatestLegacyId: this.#legacy.greatestId };
+    return {
+      greatestId,
+      runs,
+      migration,
+      greatestLegacyId: this.#legacy?.extent.greatestId ?? null,
+    };
   }
 
   /**
@@ -208,14 +192,14 @@ export class IdIndex {
     const isLoading =
       this.#lookup.preload(PRELOAD_SEGMENTS) || this.#previous.preload(PRELOAD_SEGMENTS);
     const { merges, garbage } = this.#durable;
-    const mustMigrate = isMigrating(this.#durable) && !this.#quarantine.isLegacyTableDamaged;
+    const mustMigrate = this.#legacy?.canMigrate(this.#durable) ?? false;
     const hasWork =
       merges.some((merge) => !isPaused(merge, this.#isSpaceLow)) ||
       sum(garbage.map(({ from, to }) => to - from)) > 4 * STEP_SEGMENTS ||
       (mustMigrate && !this.#isSpaceLow());
     if (hasWork && this.#pending.length === 0) {
       const update = new IndexUpdate(this.#disk, this.#channel, this.#durable);
-      update.maintain(0, this.#quarantine, this.#isSpaceLow);
+      this.#addMaintenance(update, 0);
       this.issue(update);
       this.#disk.commit(update.operations, () => this.persisted());
     }
@@ -234,19 +218,12 @@ export class IdIndex {
    * a rebuild will replace.
    */
   *scrub(from = SCRUB_START): Generator<ScrubRead, void> {
-    const { legacyTable, pages, segments } = SCRUB_PARTS;
-    let { id = '' } = from;
-    while (from.part === legacyTable && id < (this.#legacy.greatestId ?? '')) {
-      const after = id;
-      const readPage = (): number => {
-        // The pages after a damaged one are skipped, because the whole table will be replaced.
-        id = this.#legacy.greatestId!;
-        const page = legacyPageOf(this.#disk, this.#channel, `${after}\0`);
-        id = page.greatest;
-        return page.records.length;
-      };
-      yield [{ part: legacyTable, number: 0, id }, () => this.#verify(readPage)];
+    for (const [position, read] of this.#legacy?.scrub(from) ?? []) {
+      // A rebuild that has started in the meantime deletes the table.
+      if (this.#legacy === null) break;
+      yield [position, () => this.#verify(read)];
     }
+    const { pages, segments } = SCRUB_PARTS;
     const { firstPage, nextPage } = this.#durable;
     let number = Math.max(firstPage, resumeIn(pages, from));
     for (; number < nextPage && number >= this.#durable.firstPage; number += 1) {
@@ -295,7 +272,6 @@ export class IdIndex {
 const emptyQuarantine = (): Quarantine => ({
   needsRebuild: false,
   runs: new Set(),
-  isLegacyTableDamaged: false,
   error: null,
 });
 

@@ -3,14 +3,15 @@
  * only if a page holds its exact bytes. An id is reported as absent only if the records that show
  * its absence pass their checksums.
  */
-import { compareSlices, readAscii, utf8 } from '@cairn/ledger';
-import { legacyPageOf } from '../compat/id-table.ts';
+import { compareSlices, utf8 } from '@cairn/ledger';
+import { LEGACY_PAGE } from '../compat/id-table.ts';
+import { findLegacyId, isUnmigrated } from '../compat/legacy-ids.ts';
 import type { Disk } from '../disk.ts';
 import { TABLES } from '../format/keys.ts';
 import type { CatalogEntry, IndexedTransaction } from '../types.ts';
 import { type FilterBudget, RunFilter } from './filters.ts';
 import { IdHash } from './hash.ts';
-import { isMigrating, LEGACY_PAGE, type Searchable } from './manifest.ts';
+import type { Searchable } from './manifest.ts';
 import { findRecord, readChecked } from './pages.ts';
 import { ENTRY_BYTES, highAt, lowAt, type Run, readEntryPageNumber, viewOf } from './runs.ts';
 
@@ -63,11 +64,9 @@ export class IndexLookup {
   find(bytes: Uint8Array, start: number, length: number): IndexedTransaction | null {
     const greatest = this.#greatestId;
     if (compareSlices(bytes, start, length, greatest, 0, greatest.length) > 0) return null;
-    const index = this.#index!;
-    let found: IndexedTransaction | null = null;
-    if (isMigrating(index) && readAscii(bytes, start, length) > index.migration.cursor) {
-      found = this.#findLegacy(bytes, start, length);
-    }
+    let found = isUnmigrated(this.#index!, bytes, start, length)
+      ? this.#findInPage(LEGACY_PAGE, bytes, start, length)
+      : null;
     this.#hash.compute(bytes, start, length);
     const { high, low } = this.#hash;
     for (const filter of this.#filters) {
@@ -84,14 +83,9 @@ export class IndexLookup {
   }
 
   #findInPage(page: number, bytes: Uint8Array, start: number, length: number) {
-    if (page === LEGACY_PAGE) return this.#findLegacy(bytes, start, length);
+    if (page === LEGACY_PAGE)
+      return findLegacyId(this.#disk, this.#channel, this.#index!, bytes, start, length);
     const records = readChecked(this.#disk, this.#channel, TABLES.indexPage, page);
     return findRecord(records, bytes, start, length);
-  }
-
-  #findLegacy(bytes: Uint8Array, start: number, length: number): IndexedTransaction | null {
-    const id = readAscii(bytes, start, length);
-    if (length === 0 || id > (this.#index!.greatestLegacyId ?? '')) return null;
-    return findRecord(legacyPageOf(this.#disk, this.#channel, id).records, bytes, start, length);
   }
 }

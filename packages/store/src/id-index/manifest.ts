@@ -8,32 +8,21 @@
  * rebuild, the manifest's checksum is therefore computed with a different key, so that 0.6 rejects
  * it.
  */
-import { readU64 } from '@cairn/ledger';
-import type { Disk, DiskOperation } from '../disk.ts';
-import {
-  KEY_SUFFIX_OFFSET,
-  numberedKey,
-  singletonKey,
-  TABLES,
-  tableRange,
-} from '../format/keys.ts';
+
+import { type LegacyIndexMigration, migrationCodec, NO_MIGRATION } from '../compat/id-table.ts';
+import type { DiskOperation } from '../disk.ts';
+import { singletonKey, TABLES } from '../format/keys.ts';
 import {
   blockMark,
   bytes,
-  CODECS,
   fields,
-  hasValidChecksum,
   list,
   nullable,
-  open,
   optionalId,
   put,
-  readIntact,
-  text,
   u32,
   u64,
 } from '../format/records.ts';
-import type { CatalogEntry, LegacyIndex } from '../types.ts';
 import { HASH_KEY_BYTES } from './hash.ts';
 import { type Run, segmentsIn } from './runs.ts';
 
@@ -51,19 +40,6 @@ export interface Garbage {
   readonly table: number;
   readonly from: number;
   readonly to: number;
-}
-
-/** Progress in adding entries for the ids of the legacy table to the runs. */
-export interface LegacyIndexMigration {
-  /**
-   * The last block that the legacy table covered, and the table's size, when the manifest was
-   * created.
-   */
-  readonly mark: number;
-  readonly count: number;
-  readonly migrated: number;
-  /** All ids of the legacy table up to this one have an entry. */
-  readonly cursor: string;
 }
 
 /** The part of an index that lookups need. */
@@ -103,29 +79,15 @@ export interface Manifest {
   readonly merges: readonly Merge[];
   readonly garbage: readonly Garbage[];
   readonly migration: LegacyIndexMigration;
-  /**
-   * An estimate of the memory that release 0.5 would need after a rollback, to load the blocks that
-   * its legacy table does not cover.
-   */
+  /** See `compat/rollback-cost.ts`. */
   readonly rollbackBytes: number;
   readonly rebuild: Rebuild | null;
 }
 
-/** The page number in the entry of an id whose record is in the legacy table. */
-export const LEGACY_PAGE = 0;
-
 /** The memory that a decoded block needs, in addition to the block's bytes. */
 export const DECODED_BLOCK_BYTES = 4_096;
-const BACKLOG_BYTES_MAX = 256 * 1024 * 1024;
 
 const run = fields<Run>({ first: u64(), count: u64() });
-
-const migration = fields<LegacyIndexMigration>({
-  mark: blockMark,
-  count: u64(),
-  migrated: u64(),
-  cursor: text,
-});
 
 const manifestFields = {
   hashKey: bytes(HASH_KEY_BYTES),
@@ -139,17 +101,17 @@ const manifestFields = {
   runs: list(run),
   merges: list(fields<Merge>({ inputs: list(run), output: run, segments: u64(), entries: u64() })),
   garbage: list(fields<Garbage>({ table: u32, from: u64(), to: u64() })),
-  migration,
+  migration: migrationCodec,
   rollbackBytes: u64(),
 };
-const completeCodec = fields<Omit<Manifest, 'rebuild'>>(manifestFields);
+export const completeCodec = fields<Omit<Manifest, 'rebuild'>>(manifestFields);
 const searchable = fields<Searchable>({
   greatestId: optionalId,
   runs: list(run),
-  migration,
+  migration: migrationCodec,
   greatestLegacyId: optionalId,
 });
-const rebuildingCodec = fields<Manifest>({
+export const rebuildingCodec = fields<Manifest>({
   ...manifestFields,
   rebuild: nullable(
     fields<Rebuild>({
@@ -163,7 +125,8 @@ const rebuildingCodec = fields<Manifest>({
 
 export const manifestKey = (slot: number): Uint8Array => singletonKey(slot, TABLES.indexManifest);
 
-const rebuildChecksumKey = (slot: number): Uint8Array => Uint8Array.of(...manifestKey(slot), 1);
+export const rebuildChecksumKey = (slot: number): Uint8Array =>
+  Uint8Array.of(...manifestKey(slot), 1);
 
 export function putManifest(slot: number, manifest: Manifest): DiskOperation {
   const key = manifestKey(slot);
@@ -171,14 +134,9 @@ export function putManifest(slot: number, manifest: Manifest): DiskOperation {
   return { ...put(rebuildChecksumKey(slot), rebuildingCodec, manifest), key };
 }
 
-export const NO_LEGACY_INDEX: LegacyIndex = { mark: -1, count: 0, greatestId: null };
-
 /** Returns how many blocks a rebuild has yet to read. */
 export const blocksToRebuild = ({ rebuild }: Manifest): number =>
   rebuild === null ? 0 : rebuild.lastBlock + 1 - rebuild.nextBlock;
-
-export const isMigrating = ({ migration }: Pick<Manifest, 'migration'>): boolean =>
-  migration.migrated < migration.count;
 
 export function garbageOf(runs: readonly Run[]): Garbage[] {
   return [TABLES.indexEntries, TABLES.indexFilter].flatMap((table) =>
@@ -186,73 +144,7 @@ export function garbageOf(runs: readonly Run[]): Garbage[] {
   );
 }
 
-/**
- * Reads the manifest, or creates a manifest that covers the legacy table. Older releases ignore the
- * manifest and extend the legacy table. If an older release has indexed more blocks than the
- * manifest covers, the legacy table is the complete index again, and the pages and runs are
- * discarded. If the manifest is damaged or lost, returns the start of a rebuild.
- */
-export function readManifest(
-  disk: Disk,
-  channel: IndexedChannel,
-  legacy: LegacyIndex,
-  newHashKey: () => Uint8Array,
-): Manifest {
-  const { slot, kept, committed } = channel;
-  const record = disk.get(manifestKey(slot));
-  const stored = open(manifestKey(slot), record, completeCodec);
-  const found =
-    stored === null
-      ? open(rebuildChecksumKey(slot), record, rebuildingCodec)
-      : reconcileManifest({ ...stored, rebuild: null }, legacy);
-  if (found !== null && found.mark + 1 >= kept) return found;
-  const nextPage = endOf(disk, slot, TABLES.indexPage);
-  const nextSegment = endOf(disk, slot, TABLES.indexEntries);
-  const start = {
-    hashKey: newHashKey(),
-    nextPage: nextPage ?? LEGACY_PAGE + 1,
-    nextSegment: nextSegment ?? 0,
-  };
-  // Pages and runs are only ever written together with a manifest.
-  const isNew = record === undefined && nextPage === null && nextSegment === null;
-  const isUsable = isNew && legacy.mark + 1 >= kept && isBacklogShort(disk, channel, legacy.mark);
-  if (isUsable) return manifestFromLegacy(legacy, start);
-  return startRebuild({ ...start, mark: committed }, null);
-}
-
-export interface IndexedChannel extends CatalogEntry {
-  readonly kept: number;
-  readonly committed: number;
-}
-
-function reconcileManifest(stored: Manifest, legacy: LegacyIndex): Manifest {
-  if (stored.mark > legacy.mark) return stored;
-  if (stored.mark === legacy.mark) return { ...stored, rollbackBytes: 0 };
-  return { ...manifestFromLegacy(legacy, stored), garbage: allRecordsOf(stored) };
-}
-
-/**
- * Returns whether the committed blocks after block `mark` are few enough to load at startup. No
- * release leaves more than a few batches unindexed.
- */
-function isBacklogShort(disk: Disk, { slot, committed }: IndexedChannel, mark: number): boolean {
-  let bytes = 0;
-  for (let number = mark + 1; number <= committed && bytes <= BACKLOG_BYTES_MAX; number += 1) {
-    const key = numberedKey(slot, TABLES.number, number);
-    bytes += (readIntact(disk, key, CODECS.number)?.length ?? 0) + DECODED_BLOCK_BYTES;
-  }
-  return bytes <= BACKLOG_BYTES_MAX;
-}
-
-/** Returns the number after the table's last intact record, or null if the table is empty. */
-function endOf(disk: Disk, slot: number, table: number): number | null {
-  const records = disk.range({ ...tableRange(slot, table), reverse: true, limit: 16 });
-  if (records.length === 0) return null;
-  const last = records.find(({ key, value }) => hasValidChecksum(key, value));
-  return last === undefined ? 1 : readU64(last.key, KEY_SUFFIX_OFFSET) + 1;
-}
-
-type ManifestStart = Pick<Manifest, 'hashKey' | 'nextPage' | 'nextSegment'>;
+export type ManifestStart = Pick<Manifest, 'hashKey' | 'nextPage' | 'nextSegment'>;
 
 /** Returns an empty index that is to replace `previous` for the blocks up to `mark`. */
 export function startRebuild(
@@ -261,13 +153,14 @@ export function startRebuild(
 ): Manifest {
   const { mark, nextSegment } = start;
   const rebuild = { nextBlock: 0, lastBlock: mark, firstSegment: nextSegment, previous };
-  return { ...manifestFromLegacy(NO_LEGACY_INDEX, start), mark, rebuild };
+  return { ...emptyManifest(start), mark, rebuild };
 }
 
-function manifestFromLegacy(legacy: LegacyIndex, start: ManifestStart): Manifest {
-  const { hashKey, nextPage, nextSegment } = start;
+export function emptyManifest({ hashKey, nextPage, nextSegment }: ManifestStart): Manifest {
   return {
-    ...legacy,
+    mark: -1,
+    count: 0,
+    greatestId: null,
     hashKey,
     firstPage: nextPage,
     nextPage,
@@ -276,13 +169,8 @@ function manifestFromLegacy(legacy: LegacyIndex, start: ManifestStart): Manifest
     runs: [],
     merges: [],
     garbage: [],
-    migration: { mark: legacy.mark, count: legacy.count, migrated: 0, cursor: '' },
+    migration: NO_MIGRATION,
     rollbackBytes: 0,
     rebuild: null,
   };
-}
-
-function allRecordsOf({ garbage, runs, merges, firstPage, nextPage }: Manifest): Garbage[] {
-  const pages = { table: TABLES.indexPage, from: firstPage, to: nextPage };
-  return [...garbage, ...garbageOf([...runs, ...merges.map(({ output }) => output)]), pages];
 }

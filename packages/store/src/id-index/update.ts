@@ -12,7 +12,8 @@
  *     may see a transaction before it is durable.
  */
 import { compareSlices, readAscii, utf8 } from '@cairn/ledger';
-import { legacyPagesAfter } from '../compat/id-table.ts';
+import type { LegacyIds } from '../compat/legacy-ids.ts';
+import { addRollbackBytes } from '../compat/rollback-cost.ts';
 import { type Disk, type DiskOperation, remove } from '../disk.ts';
 import { assert, StoreError } from '../errors.ts';
 import { numberedKey, TABLES, tableRange } from '../format/keys.ts';
@@ -21,25 +22,13 @@ import type { CatalogEntry, IndexBatch, IndexSource } from '../types.ts';
 import { IdHash } from './hash.ts';
 import {
   blocksToRebuild,
-  DECODED_BLOCK_BYTES,
   type Garbage,
   garbageOf,
-  isMigrating,
-  LEGACY_PAGE,
   type Manifest,
   type Merge,
   putManifest,
 } from './manifest.ts';
-import {
-  buildPages,
-  damagedIndex,
-  type IndexTable,
-  idOfRecord,
-  isIndexDamage,
-  putChecked,
-  readChecked,
-  recordEnd,
-} from './pages.ts';
+import { buildPages, type IndexTable, isIndexDamage, putChecked, readChecked } from './pages.ts';
 import {
   buildSegments,
   ENTRY_BYTES,
@@ -53,9 +42,8 @@ import {
 } from './runs.ts';
 
 const MERGE_FAN_IN = 8;
-/** The size of a step. With a cold cache, each segment and each legacy page costs a disk read. */
+/** The size of a step. With a cold cache, each segment costs a disk read. */
 export const STEP_SEGMENTS = 32;
-const STEP_LEGACY_PAGES = 128;
 const STEP_REPLACED_RECORDS = 128;
 
 /**
@@ -69,7 +57,6 @@ export interface Quarantine {
    * segment.
    */
   readonly runs: Set<number>;
-  isLegacyTableDamaged: boolean;
   /** The latest error, until it has been reported. */
   error: StoreError | null;
 }
@@ -150,16 +137,13 @@ export class IndexUpdate {
       return { number, records: page.subarray(0, -CHECKSUM_BYTES) };
     });
     const count = this.#addRun(entriesOf(pages, new IdHash(before.hashKey), mark));
-    assert(count === idsIn(sources), 'every id of a batch has an entry');
+    assert(count === countIds(sources), 'every id of a batch has an entry');
     this.#change({
       count: before.count + count,
       greatestId: greatestIdOf(sources, before.greatestId),
       nextPage: before.nextPage + pages.length,
       pageBytes: pages.reduce((sum, { records }) => sum + records.length, before.pageBytes),
-      rollbackBytes: sources.reduce(
-        (sum, { ids }) => sum + ids.bytes.length + DECODED_BLOCK_BYTES,
-        before.rollbackBytes,
-      ),
+      rollbackBytes: addRollbackBytes(before, sources),
     });
   }
 
@@ -168,7 +152,12 @@ export class IndexUpdate {
    * accompanies a batch merges eight entries for each new id. Each id needs only one merge per size
    * tier, so this rate keeps up with any load, and spreads the cost evenly over the batches.
    */
-  maintain(newIds: number, quarantine: Quarantine, isSpaceLow: () => boolean): void {
+  maintain(
+    newIds: number,
+    quarantine: Quarantine,
+    isSpaceLow: () => boolean,
+    legacy: LegacyIds | null,
+  ): void {
     const segmentsMax = Math.max(
       STEP_SEGMENTS,
       Math.ceil((MERGE_FAN_IN * newIds) / SEGMENT_ENTRIES),
@@ -185,8 +174,7 @@ export class IndexUpdate {
       this.#advanceMerge(merge, to, quarantine);
       segmentsLeft -= to - merge.segments;
     }
-    if (isMigrating(this.manifest) && !quarantine.isLegacyTableDamaged && !isSpaceLow())
-      this.#migrate(quarantine);
+    if (legacy?.canMigrate(this.manifest) && !isSpaceLow()) this.#migrate(legacy, quarantine);
   }
 
   #change(changes: Partial<Manifest>): void {
@@ -283,26 +271,12 @@ export class IndexUpdate {
     return read;
   }
 
-  /** Adds a run with entries for the next pages of the legacy table. */
-  #migrate(quarantine: Quarantine): void {
-    const { migration, hashKey, pageBytes } = this.manifest;
+  #migrate(legacy: LegacyIds, quarantine: Quarantine): void {
     try {
-      const read = legacyPagesAfter(this.#disk, this.#channel, migration.cursor, STEP_LEGACY_PAGES);
-      if (read.length === 0) throw damagedIndex(this.#channel, 'missing');
-      // An older release may have split or extended the page at the cursor in the meantime.
-      const pages = read.map(({ records }) => ({
-        number: LEGACY_PAGE,
-        records: recordsAfter(records, migration.cursor),
-      }));
-      const count = this.#addRun(entriesOf(pages, new IdHash(hashKey), migration.mark));
-      const cursor = read.at(-1)!.greatest;
-      this.#change({
-        migration: { ...migration, migrated: migration.migrated + count, cursor },
-        pageBytes: pages.reduce((sum, { records }) => sum + records.length, pageBytes),
-      });
+      this.#change(legacy.migrate(this.manifest, (entries) => this.#addRun(entries)));
     } catch (error) {
       noteDamage(quarantine, error);
-      quarantine.isLegacyTableDamaged = true;
+      legacy.stopMigration();
     }
   }
 }
@@ -314,7 +288,7 @@ export class IndexUpdate {
 export const isPaused = ({ output }: Merge, isSpaceLow: () => boolean): boolean =>
   segmentsIn(output) > STEP_SEGMENTS && isSpaceLow();
 
-export const idsIn = (sources: readonly IndexSource[]): number =>
+export const countIds = (sources: readonly IndexSource[]): number =>
   sources.reduce((sum, { ids }) => sum + ids.count, 0);
 
 /** The runs of a tier differ in size by less than a factor of eight, the fan-in. */
@@ -325,12 +299,6 @@ function noteDamage(quarantine: Quarantine, error: unknown): void {
   if (!(error instanceof StoreError) || error.code === 'RULE_BROKEN') throw error;
   quarantine.error = error;
   quarantine.needsRebuild ||= isIndexDamage(error);
-}
-
-function recordsAfter(sorted: Uint8Array, id: string): Uint8Array {
-  let at = 0;
-  while (at < sorted.length && idOfRecord(sorted, at) <= id) at = recordEnd(sorted, at);
-  return sorted.subarray(at);
 }
 
 function greatestIdOf(sources: readonly IndexSource[], before: string | null): string | null {

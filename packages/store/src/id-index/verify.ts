@@ -5,13 +5,13 @@
  * needs constant memory.
  */
 
-import { legacyPagesAfter } from '../compat/id-table.ts';
+import { countUnmigrated } from '../compat/legacy-ids.ts';
 import type { Disk } from '../disk.ts';
 import { TABLES } from '../format/keys.ts';
-import type { CatalogEntry, LegacyIndex } from '../types.ts';
+import type { CatalogEntry } from '../types.ts';
 import { IdHash } from './hash.ts';
-import { LEGACY_PAGE, type Manifest } from './manifest.ts';
-import { damagedIndex, idOfRecord, readChecked, recordEnd } from './pages.ts';
+import type { IdIndex } from './id-index.ts';
+import { damagedIndex, readChecked } from './pages.ts';
 import {
   blockOfHash,
   blocksIn,
@@ -44,29 +44,12 @@ class EntryDigest {
 export function verifyIndex(
   disk: Disk,
   channel: CatalogEntry,
-  legacy: LegacyIndex,
-  manifest: Manifest,
+  { manifest, legacy }: IdIndex,
 ): number {
   if (manifest.rebuild !== null) throw damagedIndex(channel, 'incomplete');
   const hash = new IdHash(manifest.hashKey);
-  const { migration } = manifest;
   const expected = new EntryDigest();
-  let legacyCount = 0;
-  for (let id = ''; id < (legacy.greatestId ?? ''); ) {
-    const [page] = legacyPagesAfter(disk, channel, id, 1);
-    if (page === undefined) throw damagedIndex(channel, 'missing');
-    const { records } = page;
-    let migratedEnd = 0;
-    for (let at = 0; at < records.length; at = recordEnd(records, at), legacyCount += 1) {
-      const previous = id;
-      id = idOfRecord(records, at);
-      if (id <= previous) throw damagedIndex(channel, 'contradiction');
-      if (id <= migration.cursor) migratedEnd = recordEnd(records, at);
-    }
-    if (id !== page.greatest) throw damagedIndex(channel, 'contradiction');
-    const migrated = { number: LEGACY_PAGE, records: records.subarray(0, migratedEnd) };
-    expected.add(entriesOf([migrated], hash, migration.mark));
-  }
+  legacy?.verify(manifest, (entries) => expected.add(entries));
   for (let number = manifest.firstPage; number < manifest.nextPage; number += 1) {
     const records = readChecked(disk, channel, TABLES.indexPage, number);
     expected.add(entriesOf([{ number, records }], hash, manifest.mark));
@@ -74,8 +57,7 @@ export function verifyIndex(
   const actual = new EntryDigest();
   for (const run of manifest.runs) verifyRun(disk, channel, run, actual);
   const isConsistent =
-    legacyCount === legacy.count &&
-    actual.count === manifest.count - migration.count + migration.migrated &&
+    actual.count === manifest.count - countUnmigrated(manifest) &&
     actual.count === expected.count &&
     actual.sum === expected.sum;
   if (!isConsistent) throw damagedIndex(channel, 'contradiction');

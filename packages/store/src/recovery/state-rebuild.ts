@@ -26,6 +26,7 @@ import type { Index, MemberId, Term, TermRun } from '@cairn/raft';
 import { entryFrom, indexOfNumber, numberOfIndex } from '../channel/block-log-index.ts';
 import { NO_WRITES, StoredChannel } from '../channel/channel-store.ts';
 import { putConfigBlock, putState, putsForBlock } from '../channel/operations.ts';
+import { NO_LEGACY_INDEX } from '../compat/id-table.ts';
 import type { Disk, DiskOperation } from '../disk.ts';
 import { damagedRecord, StoreError } from '../errors.ts';
 import { numberedKey, singletonKey, TABLES, tableRange } from '../format/keys.ts';
@@ -40,7 +41,7 @@ import {
 } from '../format/reading.ts';
 import { CODECS, put, readIntact } from '../format/records.ts';
 import { SCRUB_START } from '../format/scrub-position.ts';
-import { manifestKey, NO_LEGACY_INDEX } from '../id-index/manifest.ts';
+import { manifestKey } from '../id-index/manifest.ts';
 import type { CatalogEntry, ChannelState } from '../types.ts';
 import { unverifiedMarkOperation } from './unverified.ts';
 import { attempt } from './verify.ts';

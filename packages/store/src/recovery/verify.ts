@@ -87,7 +87,7 @@ function* verifyChannel(
     verifyLog(disk, channel, state, stored.firstEntry);
     return { type: 'log', channel, records: state.last - state.first + 1 };
   });
-  const countIds = () => verifyIndex(disk, channel, state.legacyIndex, stored.index.manifest);
+  const countIds = () => verifyIndex(disk, channel, stored.index);
   if (!skipsIndex) yield runCheck(() => ({ type: 'index', channel, records: countIds() }));
   for (const record of recordsIn(disk, channel, TABLES.subtree)) {
     yield runCheck(() => readIntactSubtree(channel, record));
