@@ -38,7 +38,7 @@ const layersWithin = {
     /^(index|administration|verification|internal|client|channel)\.ts$|^compat\/.*-exports\.ts$/,
     /^supporting-types\//,
     /^administer\//,
-    /^keys\//,
+    /^keys\/|^compat\/key-lookups\.ts$/,
     /^submit\//,
     /^stream\//,
     /^read\//,
@@ -65,7 +65,7 @@ const layersWithin = {
     /^lifecycle\//,
     /^channels\//,
     /^[a-z-]+\.ts$/,
-    /^directory\//,
+    /^(directory|compat)\//,
   ],
   transport: [
     /^index\.ts$/,

@@ -1,18 +1,16 @@
 /**
- * Reads a range of a key's versions, with several pages in flight.
- *
- * An orderer of release 0.6 or earlier rejects key requests. The rest of the call then looks up one
- * version at a time, and verifies its whole block.
+ * Reads a range of a key's versions, with several pages in flight. If an orderer cannot serve pages,
+ * the rest of the call looks up one version at a time (`compat/key-lookups.ts`).
  */
-import { findFirstVersion, toHex, VERSION_MAX, type VersionProbe, versionId } from '@cairn/ledger';
+import { toHex, VERSION_MAX } from '@cairn/ledger';
 import type { KeyQuery } from '@cairn/transport';
 import type { Deadline } from '../call/deadline.ts';
 import { throwIfAborted } from '../call/signals.ts';
-import type { KeyPage } from '../read/key-replies.ts';
-import { type CommittedTransaction, createLookup, detach, type Lookup } from '../read/lookup.ts';
+import { KeyLookups, LOOKUP_LIMITS, requiresLookups } from '../compat/key-lookups.ts';
+import { EMPTY_LAST_PAGE, type KeyPage } from '../read/key-replies.ts';
+import { type CommittedTransaction, detach } from '../read/lookup.ts';
 import type { ChannelReader } from '../read/reader.ts';
 import type { VerifiedExcerpt } from '../verify/channel-verifier.ts';
-import { hasCode } from '../verify/fork-error.ts';
 
 /** One version of a key. Decode its payload with `jsonOf` or `textOf`. */
 export interface KeyEntry extends CommittedTransaction {
@@ -24,12 +22,11 @@ type Page = KeyPage<CommittedTransaction>;
 
 /** Small pages spread the hashing over the orderers. */
 const PAGE_LIMITS = { entriesMax: 50, aheadMax: 4 };
-const LOOKUP_LIMITS = { entriesMax: 1, aheadMax: 16 };
 
 export class KeyHistory {
   readonly #reader: ChannelReader;
   readonly #deadline: Deadline;
-  readonly #lookup: Lookup;
+  readonly #fallback: KeyLookups;
   #mode = PAGE_LIMITS;
   /** Shrinks to what the orderers return, because the rest of a short page is read serially. */
   #pageEntries = PAGE_LIMITS.entriesMax;
@@ -39,7 +36,7 @@ export class KeyHistory {
   constructor(reader: ChannelReader, deadline: Deadline) {
     this.#reader = reader;
     this.#deadline = deadline;
-    this.#lookup = createLookup(reader, deadline);
+    this.#fallback = new KeyLookups(reader, deadline);
   }
 
   /** Yields up to `query.limit` versions, which may be infinite. Call this only once. */
@@ -106,26 +103,10 @@ export class KeyHistory {
         return { entries: entries.map((each) => toEntry(this.#reader, each)), truncated };
       }
     } catch (error) {
-      if (!hasCode(error, 'BAD_NUMBER', 'MALFORMED_REQUEST', 'REPLY_TOO_LARGE')) throw error;
+      if (!requiresLookups(error)) throw error;
       this.#mode = LOOKUP_LIMITS;
     }
-    const search = findFirstVersion(query);
-    let step = search.next();
-    while (step.done !== true) step = search.next(await this.#probe(query.key, step.value));
-    const version = step.value;
-    if (version <= query.after || version >= query.before) return EMPTY_LAST_PAGE;
-    const found = await this.#lookup(versionId(query.key, version));
-    if (found !== null) return { entries: [{ ...found, version }], truncated: true };
-    // The search has seen this version, so `cairn recover` has just discarded its block.
-    return query.reverse && query.until === undefined ? this.#fetchPage(query) : EMPTY_LAST_PAGE;
-  }
-
-  async #probe(key: string, { version, olderThanMs }: VersionProbe): Promise<boolean> {
-    const id = versionId(key, version);
-    const { state, timestampMs } = await this.#reader.transaction(id, this.#deadline);
-    if (state !== 'committed' || olderThanMs === undefined) return state === 'committed';
-    // The reply has no timestamp if the block is pruned.
-    return (timestampMs ?? (await this.#lookup(id))?.timestampMs ?? olderThanMs) < olderThanMs;
+    return this.#fallback.fetchPage(query);
   }
 }
 
@@ -139,8 +120,6 @@ export async function readNewest(
   for await (const entry of new KeyHistory(reader, deadline).read(query)) return entry;
   return null;
 }
-
-const EMPTY_LAST_PAGE: Page = { entries: [], truncated: false };
 
 function toEntry(reader: ChannelReader, excerpt: VerifiedExcerpt & { version: number }): KeyEntry {
   const { transaction, head, index, certified, version } = excerpt;

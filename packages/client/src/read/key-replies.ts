@@ -31,6 +31,8 @@ export interface KeyPage<Entry> {
   readonly truncated: boolean;
 }
 
+export const EMPTY_LAST_PAGE: KeyPage<never> = { entries: [], truncated: false };
+
 /**
  * Returns a parser for the reply to a request that is about to be sent. The parser throws
  * `BAD_REPLY`, `CHANNEL_MISMATCH`, or `NO_ANSWER` if the orderer is lagging.
