@@ -10,7 +10,6 @@ import {
   type ChannelConfig,
   type ChannelSettings,
   decodeGenesis,
-  defaultBatch,
   initialSettings,
   LedgerError,
   nobleCrypto,
@@ -27,6 +26,7 @@ import {
   readFileOrFail,
   verificationFailed,
 } from '@cairn/toolkit';
+import { withFormerDefaults } from '../compat/old-directories.ts';
 import { type ChannelFile, invalidFile } from './channel-file.ts';
 import { forgetConsent } from './consent.ts';
 import { signingKeyOf } from './keys.ts';
@@ -134,14 +134,6 @@ export function markChannelRemoved(clusterDir: ClusterDirectory, channel: string
     movePath(clusterDir.genesis(channel), clusterDir.removedGenesis(channel));
   }
 }
-
-/** The default of `batch.maxTransactions` in release 0.1. */
-const FORMER_MAX_TRANSACTIONS = 500;
-
-const withFormerDefaults = (settings: ChannelSettings): ChannelSettings =>
-  settings.batch.maxTransactions === defaultBatch.maxTransactions
-    ? { ...settings, batch: { ...settings.batch, maxTransactions: FORMER_MAX_TRANSACTIONS } }
-    : settings;
 
 /**
  * Returns whether the definition differs from the genesis block. Throws if the definition is

@@ -12,6 +12,7 @@ import {
   yamlDocumentIn,
 } from '@cairn/toolkit';
 import { type Document, isNode } from 'yaml';
+import { removeGeneratedChannels } from '../compat/old-directories.ts';
 import type { ClusterFile, OrdererEntry } from './cluster-file.ts';
 import { ownAdministrator } from './organizations.ts';
 import { organizationOf } from './own-organization.ts';
@@ -151,8 +152,7 @@ export function writeOrdererFile(
   set(['nats', 'servers'], [nats]);
   set(['http', 'port'], portOf(http));
   set(['operations', 'port'], portOf(operations));
-  // Release 0.1 generated this list. In any later file, it holds the operator's own pins.
-  if (isFirstRelease) document.delete('channels');
+  if (isFirstRelease) removeGeneratedChannels(document);
   writeIfDifferent(path, document.toString());
 }
 

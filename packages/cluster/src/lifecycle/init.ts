@@ -12,12 +12,15 @@ import {
   CommandError,
   clusterMismatch,
   isBlankFile,
-  readFileOrFail,
   readTextOrFail,
   usageError,
   writeIfDifferent,
 } from '@cairn/toolkit';
-import { stringify } from 'yaml';
+import {
+  isFromFirstRelease,
+  predatesRoutePassword,
+  reconstructDefinition,
+} from '../compat/old-directories.ts';
 import { requireAccess } from '../directory/access.ts';
 import {
   type ChannelFile,
@@ -187,8 +190,7 @@ export function initialise(clusterDir: ClusterDirectory, options: InitOptions): 
   requireKeysOfMembers(clusterDir, names);
   const isNew = present === null && knownChannels(clusterDir).length === 0;
   const spareAdministrator = isNew && hasOneOwner ? generateSpareAdministrator(clusterDir) : null;
-  // Release 0.1 had no console, administrator or list of REST API users.
-  const isFirstRelease = present?.console === null;
+  const isFirstRelease = isFromFirstRelease(present);
   const { generated, warnings } = ensureKeys(clusterDir, names);
   if (options.startsOrderers && !hasOneOwner)
     generated.push(...replaceLostSeeds(clusterDir, names));
@@ -221,10 +223,6 @@ export function initialise(clusterDir: ClusterDirectory, options: InitOptions): 
   const channelsEdited = edited.map(({ channel }) => channel);
   return { cluster, keysMade: keys.length, warnings, channelsEdited, spareAdministrator };
 }
-
-/** Releases before 0.6 had no route password, and began the NATS configuration with these words. */
-const predatesRoutePassword = ({ natsConfiguration: path }: ClusterDirectory): boolean =>
-  existsSync(path) && readFileOrFail(path).indexOf('# Written by ') === 0;
 
 /**
  * Generates the missing keys, except signing keys that a channel may list: those of configured
@@ -307,10 +305,9 @@ const firstChannel = 'mychannel';
 function defineFirstChannel(clusterDir: ClusterDirectory): void {
   if (hasChannelFiles(clusterDir.channelsDirectory)) return;
   const known = knownChannels(clusterDir);
-  // Release 0.1 did not keep definitions, so reconstruct them from the genesis blocks.
   for (const name of known) {
-    const { channel, members, batch, raft } = readGenesisConfig(clusterDir.genesis(name));
-    writeFile(clusterDir.definition(name), stringify({ channel, members, batch, raft }));
+    const config = readGenesisConfig(clusterDir.genesis(name));
+    writeFile(clusterDir.definition(name), reconstructDefinition(config));
   }
   if (known.length > 0) return;
   writeFile(clusterDir.definition(firstChannel), `channel: ${firstChannel}\n`);

@@ -8,6 +8,7 @@ import { canFormQuorum } from '@cairn/client/internal';
 import { version } from '@cairn/platform/version';
 import { unlessInterrupted, until } from '@cairn/toolkit';
 import { forEachConcurrently } from '../channels/administration.ts';
+import { isFromFirstRelease, UPGRADE_NOTICE } from '../compat/old-directories.ts';
 import { type Connection, withClusterUser } from '../connection.ts';
 import {
   type ClusterFile,
@@ -244,12 +245,8 @@ export const bringUp = (
 ) =>
   withProcessLock(clusterDir, async () => {
     const running = await runningCluster(clusterDir);
-    // Release 0.1 had no console, so a cluster file without one was written by that release.
-    if (running === null && readClusterFile(clusterDir)?.console === null) {
-      progress(
-        'upgrading the data, NATS users and orderer files of this cluster from an earlier release; blocks, keys and your settings are preserved',
-      );
-    }
+    if (running === null && isFromFirstRelease(readClusterFile(clusterDir)))
+      progress(UPGRADE_NOTICE);
     const { cluster, channelsEdited, warnings } =
       running === null
         ? await prepareCluster(clusterDir, spec, { startsOrderers: true })
