@@ -1,14 +1,13 @@
 /**
- * Converts data directories back to the format of release 0.1, keeping all blocks ordered since the
- * upgrade.
+ * Does the same as `cairn orderer downgrade --to 0.1` for each of the given directories.
  *
  *   node deploy/local/go-back.js .cairn/data/*      data directories of stopped orderers
  *
- * This works only if no channel has been created or changed since then. Downgrade all orderers of a
- * cluster together.
+ * This works only if no channel has been created or changed since the upgrade. Downgrade all orderers
+ * of a cluster together.
  */
 import { parseArgs } from 'node:util';
-import { returnToFirstRelease } from '@cairn/store';
+import { downgradeTo } from '@cairn/store';
 import { exitOnUsageError, printHelp } from '../../tools/build/help.js';
 
 if (process.argv.includes('--help')) printHelp('deploy/local/go-back.js');
@@ -16,7 +15,7 @@ try {
   const { positionals } = parseArgs({ allowPositionals: true });
   if (positionals.length === 0) printHelp('deploy/local/go-back.js');
   for (const directory of positionals) {
-    await returnToFirstRelease(directory);
+    await downgradeTo(directory, '0.1');
     process.stdout.write(`${directory} can be used by the first release.\n`);
   }
 } catch (error) {

@@ -214,7 +214,6 @@ export const elsewhere: readonly Elsewhere[] = [
     where: 'test/deploy/packages.long.test.ts',
     commands: [/^npm install (--global )?(@cairn|\.\/cairn-(cli|client)-)/],
   },
-  { where: 'test/releases/migration.long.test.ts', commands: [/go-back\.js/] },
   { where: 'test/scripts.long.test.ts', commands: [/^npm (ci|run|start|test)\b/] },
   { where: 'a container engine', commands: [/^docker compose|^cd deploy\/compose/] },
   { where: 'a Kubernetes cluster', commands: [/^kubectl|deploy\/kubernetes/m] },

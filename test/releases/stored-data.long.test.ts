@@ -1,7 +1,7 @@
 /** Checks that the data of every release opens intact. */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { openLmdbDisk, returnToFirstRelease, Store, withLmdbDisk } from '@cairn/store';
+import { downgradeTo, openLmdbDisk, Store, withLmdbDisk } from '@cairn/store';
 import { afterAll, describe, expect, test } from 'vitest';
 import { cairnHere } from '../support/command.ts';
 import { fatal } from '../support/fatal.ts';
@@ -86,9 +86,9 @@ test('migrated data can be downgraded to the first release, byte for byte', asyn
     const before = await recordsIn(directory);
     expect(await migrateHere(directory)).toBe(true);
     expect(await recordsIn(directory)).not.toEqual(before);
-    await returnToFirstRelease(directory);
+    await downgradeTo(directory, '0.1');
     expect((await recordsIn(directory)).join('\n') === before.join('\n')).toBe(true);
-    await expect(returnToFirstRelease(directory)).rejects.toMatchObject({ code: 'STORE_TOO_OLD' });
+    expect(await downgradeTo(directory, '0.1')).toBe(false);
   } finally {
     await data.remove();
   }
@@ -110,7 +110,7 @@ test.each(['damaged', 'missing'])(
       );
       await disk.close();
       const before = await recordsIn(directory);
-      await expect(returnToFirstRelease(directory)).rejects.toThrow(/damaged or missing/);
+      await expect(downgradeTo(directory, '0.1')).rejects.toThrow(/damaged or missing/);
       expect((await recordsIn(directory)).join('\n') === before.join('\n')).toBe(true);
     } finally {
       await data.remove();

@@ -1,8 +1,8 @@
 /** Stores blocks, Raft logs and id indexes on one disk. */
 export type { ChannelStore, ScrubStep } from './channel/channel-store.ts';
 export { TreeStore } from './channel/stored-tree.ts';
-export { downgradeData, downgradeSteps, emptyLog } from './compat/downgrade.ts';
-export { returnToFirstRelease } from './compat/first-release-return.ts';
+export { downgradeData, downgradeSteps } from './compat/downgrade.ts';
+export { downgradeTo, RELEASES } from './compat/releases.ts';
 export {
   type CommitOptions,
   checkedBytes,

@@ -30,7 +30,7 @@ import { readIntact, u32 } from '../src/format/records.ts';
 import {
   type Disk,
   downgradeData,
-  emptyLog,
+  downgradeTo,
   renumberData,
   restoreData,
   withLmdbDisk,
@@ -139,7 +139,7 @@ test('a backup is one file in the earlier format, with the logged commits', asyn
 describe('after a crash', () => {
   test.each([
     ['a start', restart, INTACT],
-    ['a downgrade to 0.9', emptyLog, INTACT],
+    ['a downgrade to 0.9', (directory: string) => downgradeTo(directory, '0.9'), INTACT],
     ['a downgrade to 0.5', (directory: string) => downgradeData(directory, () => {}), INTACT],
     ['a new identity', (directory: string) => renumberData(directory, 5), RENUMBERED],
   ])('%s replays the log, and lowers the gate', async (_, action, expected) => {
@@ -181,7 +181,7 @@ describe('after a crash', () => {
       await new Promise<void>((done) => disk.commit([], done, { changesVote: true }));
       await write(BLOCKS);
       const { directory, data } = copyFiles(live);
-      if (when === 'after') await emptyLog(directory);
+      if (when === 'after') await downgradeTo(directory, '0.9');
       damageFile(data, () => 0, [{ target: 'newer header', kind: 'zeroed page' }]);
       // Before a replay, the direct commit is lost with its header, and the last block is beyond that gap.
       const blocks = when === 'after' ? BLOCKS + 1 : BLOCKS;
@@ -199,7 +199,7 @@ describe('after a crash', () => {
           .map(({ key, value }) => createHash('sha256').update(key).update(value).digest('hex')),
       );
     const before = await readAll();
-    await emptyLog(directory);
+    await downgradeTo(directory, '0.9');
     expect(await readAll()).toEqual(before);
   });
 
@@ -277,7 +277,7 @@ describe('after a crash', () => {
   test('a last record with two unreadable copies does not count as torn', async () => {
     const { directory, log } = await crashed();
     failReads(log, lastRecordIn(log));
-    await expect(emptyLog(directory)).rejects.toThrow(/cannot be read/);
+    await expect(downgradeTo(directory, '0.9')).rejects.toThrow(/cannot be read/);
     expect(await restart(directory)).toEqual({ ...RENUMBERED, blocks: BLOCKS - 1 });
     expect(filesIn(directory)[0]).toMatch(/^damaged-\d+\.wal$/);
   });
@@ -285,7 +285,7 @@ describe('after a crash', () => {
   test('a log that outlasts its replay or a stop is deleted without a warning', async () => {
     const { directory, log } = await crashed();
     const bytes = readFileSync(log);
-    await emptyLog(directory);
+    await downgradeTo(directory, '0.9');
     writeFileSync(log, bytes);
     expect([await restart(directory), filesIn(directory)]).toEqual([INTACT, ['data.mdb']]);
   });
@@ -296,7 +296,7 @@ describe('after a crash', () => {
   ])('a leftover log with %s sectors is kept', async (_, damage) => {
     const { directory, log } = await crashed();
     const bytes = readFileSync(log);
-    await emptyLog(directory);
+    await downgradeTo(directory, '0.9');
     writeFileSync(log, bytes);
     damage(log);
     await restart(directory);
@@ -322,7 +322,7 @@ describe('a lost log', () => {
     await expect(withLmdbDisk({ directory, fatal, readOnly: true }, inspect)).rejects.toThrow(
       /is missing/,
     );
-    await expect(emptyLog(directory)).rejects.toThrow(/is missing/);
+    await expect(downgradeTo(directory, '0.9')).rejects.toThrow(/is missing/);
     await expect(renumberData(directory, 5)).rejects.toThrow(/is missing/);
     expect(await restart(directory)).toEqual(WITHOUT_LOG);
   });

@@ -6,7 +6,7 @@ import {
   acceptLogLoss,
   asBackupWriter,
   downgradeData,
-  emptyLog,
+  downgradeTo,
   newBackupName,
   openLmdbDisk,
   removeAbandonedBackups,
@@ -105,7 +105,7 @@ export async function deleteUnreadableLeftover(): Promise<Trial> {
   const { directory, log } = await crashOrderer();
   const saved = join(temporaryFolder(), 'data.wal');
   cpSync(log, saved);
-  await emptyLog(directory);
+  await downgradeTo(directory, '0.9');
   renameSync(saved, log);
   const logs = () => Object.entries(hashFiles(directory)).filter(([name]) => name.endsWith('.wal'));
   let endFault = (): void => {};

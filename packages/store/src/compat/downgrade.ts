@@ -18,14 +18,14 @@ import { NO_WRITES, StoredChannel } from '../channel/channel-store.ts';
 import { putState } from '../channel/operations.ts';
 import { type Disk, type DiskOperation, remove } from '../disk.ts';
 import { StoreError } from '../errors.ts';
-import { currentFormatView, putStore, readCatalog, requireStoreRecord } from '../format/catalog.ts';
+import { putStore, readCatalog, requireStoreRecord } from '../format/catalog.ts';
 import { legacyIndexKey, TABLES } from '../format/keys.ts';
 import { readChannelState } from '../format/reading.ts';
 import { FORMAT_VERSION, FORMAT_VERSION_CUT, FORMAT_VERSION_RUNS } from '../format/records.ts';
 import { damagedIndex, idOfRecord, putChecked, readChecked, recordEnd } from '../id-index/pages.ts';
 import { prepareDirectory } from '../lmdb/data-directory.ts';
 import { removeUnfinished } from '../lmdb/partial-copies.ts';
-import { openLmdbDisk, withLmdbDisk } from '../open-disk.ts';
+import { openLmdbDisk } from '../open-disk.ts';
 import type { CatalogEntry, LegacyIndex } from '../types.ts';
 import { isFirstFormat } from './first-release-format.ts';
 import { type LegacyPage, legacyPageOf } from './id-table.ts';
@@ -54,31 +54,29 @@ export interface DowngradeStep {
 
 type RecordsById = Map<string, Uint8Array>;
 
-/** Moves the commits that a crash left in the write-ahead log to the data file, and nothing else. */
-export async function emptyLog(directory: string): Promise<void> {
-  prepareDirectory(directory, true);
-  await withLmdbDisk({ directory, fatal: () => {} }, (disk) =>
-    requireStoreRecord(currentFormatView(disk)),
-  );
-}
-
-/** Converts a data directory. Rejects with a `StoreError` if it is in use, missing or damaged. */
+/**
+ * Converts a data directory, and returns false if it needed no conversion. Rejects with a
+ * `StoreError` if it is in use, missing or damaged.
+ */
 export async function downgradeData(
   directory: string,
   onProgress: (converted: number, total: number) => void,
-): Promise<void> {
+): Promise<boolean> {
   prepareDirectory(directory, true);
   let fail: (error: StoreError) => void = () => {};
   const disk = await openLmdbDisk({ directory, fatal: (error) => fail(error) });
   try {
+    let isChanged = false;
     const steps = downgradeSteps(disk, PAGES_PER_SORT, fileSpill(directory));
     for (const { operations, converted, total } of steps) {
       await new Promise<void>((resolve, reject) => {
         fail = reject;
         disk.commit(operations, resolve);
       });
+      isChanged = true;
       onProgress(converted, total);
     }
+    return isChanged;
   } finally {
     await removeUnfinished(directory);
     await disk.close();
@@ -116,11 +114,7 @@ export function* downgradeSteps(
 ): Generator<DowngradeStep, void> {
   if (isFirstFormat(disk)) return;
   const store = requireStoreRecord(disk);
-  const { catalogEntries, unreadable } = readCatalog(disk, store);
-  if (unreadable[0] !== undefined) throw unreadable[0];
-  const channels = catalogEntries.map((catalogEntry) => {
-    const state = readChannelState(disk, catalogEntry);
-    const channel = new StoredChannel(disk, catalogEntry, state, NO_WRITES);
+  const channels = openChannels(disk).map(({ state, channel }) => {
     return { state, channel, ...survey(disk, channel, state.legacyIndex, sortedPages) };
   });
   const total = channels.reduce((sum, { newIds }) => sum + newIds, 0);
@@ -144,10 +138,22 @@ export function* downgradeSteps(
     }
     last.push(putState(channel.slot, { ...state, legacyIndex: { ...legacyIndex, mark } }));
   }
-  const isPruned = channels.some(({ channel }) => channel.kept > 0);
-  last.push(putFormat(isPruned ? FORMAT_VERSION_CUT : FORMAT_VERSION));
-  yield { operations: last, converted: total, total };
+  const format = hasPrunedBlocks(disk) ? FORMAT_VERSION_CUT : FORMAT_VERSION;
+  if (last.length === 0 && format === store.formatVersion) return;
+  yield { operations: [...last, putFormat(format)], converted: total, total };
 }
+
+function openChannels(disk: Disk) {
+  const { catalogEntries, unreadable } = readCatalog(disk, requireStoreRecord(disk));
+  if (unreadable[0] !== undefined) throw unreadable[0];
+  return catalogEntries.map((catalogEntry) => {
+    const state = readChannelState(disk, catalogEntry);
+    return { state, channel: new StoredChannel(disk, catalogEntry, state, NO_WRITES) };
+  });
+}
+
+export const hasPrunedBlocks = (disk: Disk): boolean =>
+  openChannels(disk).some(({ channel }) => channel.kept > 0);
 
 function* pagesOf(disk: Disk, channel: StoredChannel): Generator<Uint8Array, void> {
   const { firstPage, nextPage } = channel.index.manifest;

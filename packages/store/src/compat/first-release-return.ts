@@ -21,8 +21,7 @@ import {
   tableRange,
 } from '../format/keys.ts';
 import { readAllIn, readChannelState, removalsOf } from '../format/reading.ts';
-import { FORMAT_VERSION, FORMAT_VERSION_RUNS, hasValidChecksum, put } from '../format/records.ts';
-import { changeData } from '../open-disk.ts';
+import { hasValidChecksum, put } from '../format/records.ts';
 import type { CatalogEntry } from '../types.ts';
 import { firstState } from './first-release-format.ts';
 
@@ -31,20 +30,16 @@ import { firstState } from './first-release-format.ts';
  */
 const FIRST_DOCUMENT_END = '"version":1}';
 
-/** Rejects with a `StoreError`, without modifying the data, if a rollback is impossible. */
-export const returnToFirstRelease = (directory: string): Promise<void> =>
-  changeData(directory, rollbackOperations);
-
-function rollbackOperations(disk: Disk): DiskOperation[] {
+/**
+ * Returns the writes of the rollback, or throws a `StoreError` if it is impossible. Commit them only
+ * if no block has been pruned, and after the id index has been converted.
+ */
+export function planFirstReleaseReturn(disk: Disk): DiskOperation[] {
   const store = readStoreRecord(disk);
   const savedRecords = readAllIn(disk, formerRange());
   if (store === null || savedRecords.length === 0) {
     throw rollbackError('it was not written by that release');
   }
-  if (store.formatVersion === FORMAT_VERSION_RUNS) {
-    throw rollbackError('its id index must first be converted with "cairn orderer downgrade"');
-  }
-  if (store.formatVersion > FORMAT_VERSION) throw rollbackError('old blocks have been pruned');
   const { catalogEntries, left, unreadable } = readCatalog(disk, store);
   if (unreadable[0] !== undefined) throw unreadable[0];
   if (left.length > 0) throw rollbackError('this orderer has left a channel since the migration');

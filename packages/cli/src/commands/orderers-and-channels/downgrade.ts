@@ -1,6 +1,6 @@
 /** `cairn orderer downgrade`: prepares a data directory for a rollback to an earlier release. */
 
-import { downgradeData, emptyLog, StoreError } from '@cairn/store';
+import { downgradeTo, RELEASES, StoreError } from '@cairn/store';
 import { rejected } from '@cairn/toolkit';
 import { z } from 'zod';
 import { defineCommand } from '../../framework/command.ts';
@@ -19,20 +19,17 @@ export const downgradeCommand = defineCommand({
   },
   schema: z.object({
     data: argument(z.string().min(1), 'Data directory of the orderer'),
-    to: option(
-      z.enum(['0.5', '0.6', '0.7', '0.8', '0.9']).default('0.5'),
-      'Release that must open the data; 0.5 also needs a conversion of the id index',
-    ),
+    to: option(z.enum(RELEASES).default('0.5'), 'Release that must open the data, such as 0.9'),
     ...commonOptions,
   }),
   run: async ({ data, to }, { terminal }) => {
-    const downgrading =
-      to === '0.5'
-        ? withProgress(terminal, 'converting ids', 0, (progress) => downgradeData(data, progress))
-        : emptyLog(data);
-    await downgrading.catch((error: unknown) => {
+    const changed = await withProgress(terminal, 'converting ids', 0, (progress) =>
+      downgradeTo(data, to, progress),
+    ).catch((error: unknown) => {
       throw error instanceof StoreError ? rejected(error.message) : error;
     });
-    return { json: { data }, text: [`${tick} Release ${to} can now open ${data}.`] };
+    const note = changed ? '' : ' There was nothing to do.';
+    const text = [`${tick} Release ${to} can now open ${data}.${note}`];
+    return { json: { data, changed }, text };
   },
 });
