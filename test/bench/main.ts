@@ -1,6 +1,7 @@
 /** `npm run bench` lists the benchmarks, and `npm run bench -- <name> [flags]` runs one. */
 import { ageBench } from './age/age.ts';
 import { type Bench, say } from './bench.ts';
+import { blockBench } from './block/block.ts';
 import { callsBench } from './calls/calls.ts';
 import { churnBench } from './churn/churn.ts';
 import { consumersBench } from './consumers/consumers.ts';
@@ -21,6 +22,7 @@ import { scaleBench } from './scale/scale.ts';
 
 const benches: readonly Bench[] = [
   callsBench,
+  blockBench,
   readsBench,
   consumersBench,
   overloadBench,
