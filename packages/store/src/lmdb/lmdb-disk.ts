@@ -67,7 +67,7 @@ import {
   type OpenMarker,
   type StartupCheckOptions,
 } from './startup-check.ts';
-import { causeOf, startWriteTimeout, writeFailedError, writeStalledError } from './write-errors.ts';
+import { causeOf, WriteTimeout, writeFailedError, writeStalledError } from './write-errors.ts';
 
 const STALL_MS = 30_000;
 const FILE_EXTENSION_BYTES = 16 * 1024 * 1024;
@@ -156,6 +156,7 @@ interface OpenedOptions extends LmdbDiskOptions {
 
 class LmdbDisk implements DataFile {
   readonly stallMs: number;
+  readonly #timeout: WriteTimeout;
   readonly #failure = new AbortController();
   readonly #options: OpenedOptions;
   readonly #open: OpenLmdb;
@@ -178,7 +179,9 @@ class LmdbDisk implements DataFile {
   #isSuspect = false;
 
   constructor(options: OpenedOptions, open: OpenLmdb, lock: FolderLock) {
-    this.stallMs = options.stallMs ?? STALL_MS;
+    const { stallMs = STALL_MS } = options;
+    this.stallMs = stallMs;
+    this.#timeout = new WriteTimeout(stallMs, () => this.fail(writeStalledError(stallMs)));
     this.#options = options;
     this.#open = open;
     this.#database = open(this.#limits);
@@ -365,15 +368,14 @@ class LmdbDisk implements DataFile {
     this.#running = true;
     const group = takeGroup(this.#waiting);
     const operations = operationsOf(group);
-    const { stallMs } = this;
-    const cancelTimeout = startWriteTimeout(stallMs, () => this.fail(writeStalledError(stallMs)));
+    this.#timeout.start();
     this.#write(operations).then(
       () => {
-        cancelTimeout();
+        this.#timeout.stop();
         this.#committed(group);
       },
       (error: unknown) => {
-        cancelTimeout();
+        this.#timeout.stop();
         void causeOf(error).then((cause) => this.fail(writeFailedError(cause)));
       },
     );

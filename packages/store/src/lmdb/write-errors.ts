@@ -34,22 +34,42 @@ export function writeStalledError(stallMs: number): StoreError {
 const TIMEOUT_TICKS = 10;
 
 /**
- * Calls `onStall` if a commit takes longer than `allowedMs`. Returns a function that cancels the
- * timeout.
+ * Calls `onStall` if a write takes longer than `allowedMs`, with a delay of up to a tenth of that time.
+ * Writes must not overlap. Consecutive writes share one timer, which stops when it finds no write.
  *
  * The time is counted in ten ticks, because a single timer cannot distinguish a stalled disk from a
  * suspended process. A process that resumes after a minute finds its timer due before it has seen
  * that the commit completed. With ticks, the suspension costs one tick instead of the whole
  * timeout.
  */
-export function startWriteTimeout(allowedMs: number, onStall: () => void): () => void {
-  let remaining = TIMEOUT_TICKS;
-  let timer: NodeJS.Timeout;
-  const tick = (): void => {
-    if (remaining === 0) return onStall();
-    remaining -= 1;
-    timer = setTimeout(tick, allowedMs / TIMEOUT_TICKS);
-  };
-  tick();
-  return () => clearTimeout(timer);
+export class WriteTimeout {
+  readonly #tickMs: number;
+  readonly #onStall: () => void;
+  /** The ticks until the current write has stalled, or null between writes. */
+  #ticksLeft: number | null = null;
+  #timer: NodeJS.Timeout | null = null;
+
+  constructor(allowedMs: number, onStall: () => void) {
+    this.#tickMs = allowedMs / TIMEOUT_TICKS;
+    this.#onStall = onStall;
+  }
+
+  start(): void {
+    this.#ticksLeft = TIMEOUT_TICKS;
+    if (this.#timer === null) this.#tick();
+    else this.#timer.ref();
+  }
+
+  stop(): void {
+    this.#ticksLeft = null;
+    this.#timer?.unref();
+  }
+
+  #tick(): void {
+    this.#timer = null;
+    if (this.#ticksLeft === null) return;
+    if (this.#ticksLeft === 0) return this.#onStall();
+    this.#ticksLeft -= 1;
+    this.#timer = setTimeout(() => this.#tick(), this.#tickMs);
+  }
 }

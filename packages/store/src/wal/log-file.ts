@@ -14,7 +14,7 @@ import { isLinux } from '@cairn/platform/system';
 import { StoreError } from '../errors.ts';
 import type { DataFile } from '../lmdb/lmdb-disk.ts';
 import { DATA_FILE } from '../lmdb/lmdb-file.ts';
-import { startWriteTimeout, writeFailedError, writeStalledError } from '../lmdb/write-errors.ts';
+import { WriteTimeout, writeFailedError, writeStalledError } from '../lmdb/write-errors.ts';
 import { encodeFiller, LOG_ID_BYTES, type LogContent } from './log-format.ts';
 import { readLog } from './log-reader.ts';
 import { isRedundant } from './replay.ts';
@@ -73,12 +73,15 @@ export class LogFile implements LogDevice {
   readonly #path: string;
   readonly #descriptor: number;
   readonly #dataFile: DataFile;
+  readonly #timeout: WriteTimeout;
 
   /** Creates the file. A failure of either file fails `dataFile`, and ends all acknowledgements. */
   constructor(directory: string, dataFile: DataFile, bytes: number) {
     this.bytes = bytes;
     this.#path = join(directory, LOG_FILE);
     this.#dataFile = dataFile;
+    const { stallMs } = dataFile;
+    this.#timeout = new WriteTimeout(stallMs, () => dataFile.fail(writeStalledError(stallMs)));
     const { mode } = statSync(join(directory, DATA_FILE));
     withDescriptor(openFile(this.#path, 'wx', mode & 0o666), (descriptor) => {
       // A write to a hole would also wait for the file system's journal. The file is filled in
@@ -93,12 +96,9 @@ export class LogFile implements LogDevice {
 
   write(bytes: Uint8Array, offset: number, done: () => void): void {
     const dataFile = this.#dataFile;
-    const { stallMs } = dataFile;
-    const cancelTimeout = startWriteTimeout(stallMs, () =>
-      dataFile.fail(writeStalledError(stallMs)),
-    );
+    this.#timeout.start();
     const finish = (error: Error | null): void => {
-      cancelTimeout();
+      this.#timeout.stop();
       if (error !== null) dataFile.fail(writeFailedError(error));
       else if (dataFile.isOpen) done();
     };

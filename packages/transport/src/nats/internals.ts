@@ -134,14 +134,15 @@ function packSmallBuffers(buffers: readonly Uint8Array[]): readonly Uint8Array[]
  * megabytes per second. `resetOutbound` creates a new parser per connection, so it is patched too.
  */
 export function patchNatsLibrary(protocol: NatsProtocol): void {
-  const takeTurn = createReadLimiter(protocol);
+  const countRead = createReadLimiter(protocol);
   const prepareParser = (): void => {
     const { parser } = protocol;
     const parse = parser.parse.bind(parser);
     parser.parse = (chunk) => {
-      takeTurn();
+      const startMs = performance.now();
       parse(chunk);
       preallocateMessage(parser);
+      countRead(performance.now() - startMs);
     };
   };
   prepareParser();
@@ -154,24 +155,17 @@ export function patchNatsLibrary(protocol: NatsProtocol): void {
 
 /**
  * Node.js reads a socket up to 32 times in a row and handles the messages in between, so a flood
- * can block timers for a second. This pauses the socket after `readSliceMsMax`, until other events
- * have been handled.
+ * can block timers for a second. The returned function adds up the time that reads take. After each
+ * `readSliceMsMax`, it pauses the socket until other events have been handled.
  */
-function createReadLimiter(protocol: NatsProtocol): () => void {
-  let startedAtMs: number | null = null;
-  let paused: NodeTransport['socket'] | null = null;
-  const end = (): void => {
-    startedAtMs = null;
-    paused?.resume();
-    paused = null;
-  };
-  return () => {
-    if (startedAtMs === null) {
-      startedAtMs = performance.now();
-      setImmediate(end);
-    } else if (paused === null && performance.now() - startedAtMs > readSliceMsMax) {
-      paused = protocol.transport.socket?.pause() ?? null;
-    }
+function createReadLimiter(protocol: NatsProtocol): (durationMs: number) => void {
+  let spentMs = 0;
+  return (durationMs) => {
+    spentMs += durationMs;
+    if (spentMs <= readSliceMsMax) return;
+    spentMs = 0;
+    const paused = protocol.transport.socket?.pause();
+    setImmediate(() => paused?.resume());
   };
 }
 
