@@ -34,8 +34,8 @@ export function broadcastAppend(state: RaftState, evenEmpty = true): void {
 
 /** Sends one append. Returns false if it sent nothing, for example if entries are unreadable. */
 function sendAppend(state: RaftState, member: Progress, evenEmpty: boolean): boolean {
-  if (member.isPaused) return false;
   const { id: from, log, term } = state;
+  if (member.isPaused || (member.next > log.last && !evenEmpty)) return false;
   const { id: to } = member;
   const prevIndex = indexBefore(member.next);
   const prevTerm = log.termAt(prevIndex);
@@ -53,8 +53,8 @@ function sendAppend(state: RaftState, member: Progress, evenEmpty: boolean): boo
  * were lost, the member rejects the next empty append, and the rejection clears the window.
  */
 function entriesFor(state: RaftState, member: Progress): readonly Entry[] | null {
-  if (member.state === 'replicate' && member.isWindowFull(state.log.commit)) return [];
   if (member.next > state.log.last) return [];
+  if (member.state === 'replicate' && member.isWindowFull(state.log.commit)) return [];
   const { appendEntriesMax, appendBytesMax } = state.options;
   const isCatchingUp = member.next <= state.log.commit;
   const bytesMax = isCatchingUp ? Math.min(appendBytesMax, member.catchUpBytes) : appendBytesMax;

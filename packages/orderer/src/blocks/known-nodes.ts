@@ -39,8 +39,12 @@ export class KnownNodes {
   }
 
   nameOf(id: number): OrdererName | null {
-    const inTail = nodeNameOf(this.#log.newest.state.config.config, id);
-    return this.#nodes.get(id)?.name ?? inTail ?? this.#unconfirmedNames.get(id) ?? null;
+    return (
+      this.#nodes.get(id)?.name ??
+      nodeNameOf(this.#log.newest.state.config.config, id) ??
+      this.#unconfirmedNames.get(id) ??
+      null
+    );
   }
 
   /** Returns the signing key of a node in any committed configuration, or null. */

@@ -115,8 +115,12 @@ export class Channel {
   }
 
   #mayPropose(): boolean {
-    const { raft, host } = this.#record;
-    return raft.isLeader && this.state === 'active' && !host.diskReserve.isSpent;
+    return this.#hasProposal() && this.state === 'active' && !this.#record.host.diskReserve.isSpent;
+  }
+
+  #hasProposal(): boolean {
+    if (!this.#record.raft.isLeader) return false;
+    return this.submissions.queue.count > 0 || this.#nodeChanges.isPending;
   }
 
   #propose(): void {
@@ -443,8 +447,7 @@ export class Channel {
     return (
       raft.hasEffects() ||
       quorumChecks.isPending ||
-      this.submissions.queue.count > 0 ||
-      (raft.isLeader && this.#nodeChanges.isPending) ||
+      this.#hasProposal() ||
       this.#record.backlog.isDue(nowMs) ||
       this.#isCommitWanted
     );

@@ -9,7 +9,7 @@
  * `persisted` is called only for writes that are on disk.
  */
 
-import type { HardState, Index } from '@cairn/raft';
+import type { Index } from '@cairn/raft';
 import type { ChannelWrite, Store } from '@cairn/store';
 import { assert } from '../errors.ts';
 import type { Clock } from '../ports.ts';
@@ -20,8 +20,8 @@ import type { Channel } from './channel.ts';
 /** Longer than the usual gap between two transactions under normal load. */
 const IDLE_AFTER_MS = 5_000;
 
+/** A channel's merged writes, and the sequence number of the last one. */
 interface IssuedWrite {
-  readonly channel: Channel;
   readonly seq: number;
   readonly write: ChannelWrite;
 }
@@ -44,9 +44,10 @@ export class TurnScheduler {
    * begins.
    */
   #dirty: Channel[] = [];
-  #issued: IssuedWrite[] = [];
+  /** The writes for the next commit. A disk transaction takes one write per channel. */
+  #issued = new Map<Channel, IssuedWrite>();
   /** The writes in the commit that is in progress. */
-  #writing: readonly IssuedWrite[] = [];
+  #writing: ReadonlyMap<Channel, IssuedWrite> | null = null;
   #scheduled = false;
   #running = false;
   #writingSinceMs = 0;
@@ -79,12 +80,13 @@ export class TurnScheduler {
   };
 
   issue(channel: Channel, seq: number, write: ChannelWrite): void {
-    this.#issued.push({ channel, seq, write });
+    const earlier = this.#issued.get(channel);
+    this.#issued.set(channel, { seq, write: earlier ? mergeWrites(earlier.write, write) : write });
   }
 
   /** How long the current commit has been running, or 0 if none is in progress. */
   get writingMs(): number {
-    return this.#writing.length > 0 ? this.#options.clock.monotonicMs() - this.#writingSinceMs : 0;
+    return this.#writing === null ? 0 : this.#options.clock.monotonicMs() - this.#writingSinceMs;
   }
 
   /** Whether all channels have been idle for several seconds. */
@@ -93,7 +95,7 @@ export class TurnScheduler {
   }
 
   isWriting(channel: Channel): boolean {
-    return [...this.#issued, ...this.#writing].some((each) => each.channel === channel);
+    return this.#issued.has(channel) || this.#writing?.has(channel) === true;
   }
 
   /**
@@ -105,7 +107,7 @@ export class TurnScheduler {
       this.#isEnded = true;
       done();
     };
-    if (this.#writing.length > 0 || this.#issued.length > 0) this.#afterCommit.push(end);
+    if (this.#writing !== null || this.#issued.size > 0) this.#afterCommit.push(end);
     else end();
   }
 
@@ -140,26 +142,27 @@ export class TurnScheduler {
   }
 
   #commitIssued(): void {
-    if (this.#writing.length > 0) return;
+    if (this.#writing !== null) return;
     const issued = this.#issued;
-    if (issued.length === 0) {
+    if (issued.size === 0) {
       for (const done of this.#afterCommit.splice(0)) done();
       return;
     }
-    this.#issued = [];
+    this.#issued = new Map();
     this.#writing = issued;
     this.#writingSinceMs = this.#options.clock.monotonicMs();
     const synced = (): void => {
       this.#options.observer.persisted(this.writingMs / 1000);
-      this.#writing = [];
+      this.#writing = null;
       this.completedWrites += 1;
       this.#report(issued);
       this.#run();
     };
     try {
-      this.#options.store.commit(mergedByChannel(issued), synced);
+      const writes = [...issued.values()].map(({ write }) => write);
+      this.#options.store.commit(writes, synced);
     } catch (error) {
-      this.#writing = [];
+      this.#writing = null;
       this.#commitWithoutFaulty(issued, error);
     }
   }
@@ -168,42 +171,24 @@ export class TurnScheduler {
    * Handles a commit that wrote nothing because one of its writes is invalid or depends on a
    * damaged record. Fails that write's channel and retries the other writes.
    */
-  #commitWithoutFaulty(issued: readonly IssuedWrite[], error: unknown): void {
-    const faulty = new Set<Channel>();
-    for (const write of mergedByChannel(issued)) {
-      const { channel } = issued.find((each) => each.write.channel === write.channel)!;
-      if (!this.runOrFail(channel, () => this.#options.store.check(write))) faulty.add(channel);
+  #commitWithoutFaulty(issued: Map<Channel, IssuedWrite>, error: unknown): void {
+    const count = issued.size;
+    this.#issued = issued;
+    for (const [channel, { write }] of issued) {
+      if (!this.runOrFail(channel, () => this.#options.store.check(write))) issued.delete(channel);
     }
-    if (faulty.size === 0) throw error;
-    this.#issued = [...issued.filter(({ channel }) => !faulty.has(channel)), ...this.#issued];
+    if (issued.size === count) throw error;
     this.#commitIssued();
   }
 
-  #report(issued: readonly IssuedWrite[]): void {
+  #report(issued: ReadonlyMap<Channel, IssuedWrite>): void {
     this.#running = true;
-    for (const { channel, write } of issued) {
+    for (const [channel, { seq, write }] of issued) {
       if (write.index !== null) this.runOrFail(channel, () => channel.indexed());
-    }
-    // Find each channel's last write, and the last hard state among its writes.
-    const newest = new Map<Channel, { readonly seq: number; readonly hard: HardState | null }>();
-    for (const { channel, seq, write } of issued) {
-      newest.set(channel, { seq, hard: write.hard ?? newest.get(channel)?.hard ?? null });
-    }
-    for (const [channel, { seq, hard }] of newest) {
-      this.runOrFail(channel, () => channel.persisted(seq, hard));
+      this.runOrFail(channel, () => channel.persisted(seq, write.hard));
     }
     this.#running = false;
   }
-}
-
-/** Merges each channel's writes, because a disk transaction takes one write per channel. */
-function mergedByChannel(issued: readonly IssuedWrite[]): ChannelWrite[] {
-  const merged = new Map<Channel, ChannelWrite>();
-  for (const { channel, write } of issued) {
-    const earlier = merged.get(channel);
-    merged.set(channel, earlier === undefined ? write : mergeWrites(earlier, write));
-  }
-  return [...merged.values()];
 }
 
 /**

@@ -65,7 +65,8 @@ export class Proposer {
   /** Cuts and proposes data blocks as long as the batching rules and the pipeline allow. */
   proposeQueued(): void {
     while (this.#mayCut()) {
-      if (!this.#cut()) return;
+      const wallMs = this.#readTimestampMs();
+      if (wallMs === null || !this.#cut(wallMs)) return;
     }
   }
 
@@ -90,7 +91,7 @@ export class Proposer {
     const { batch } = log.config;
     const cutInMs = decideBatch(situation, batch, host.limits.pipeline);
     if (cutInMs > 0 && Number.isFinite(cutInMs)) this.#wakeIn(cutInMs);
-    if (cutInMs !== 0 || !this.#hasTimestamp()) return false;
+    if (cutInMs !== 0) return false;
     if (!canPostpone(situation, batch, PAUSE_MS_MAX)) return true;
     return host.batchPause.admit(host, submissions.openRequests);
   }
@@ -99,7 +100,7 @@ export class Proposer {
    * Cuts and proposes a block. Returns false and requeues the transactions if Raft rejects the
    * proposal.
    */
-  #cut(): boolean {
+  #cut(wallMs: number): boolean {
     const { log, host, clock, counters } = this.#channel;
     const submissions = this.#submissions;
     const { queue } = submissions;
@@ -108,7 +109,7 @@ export class Proposer {
     const taken = queue.takeFor(log.config.batch);
     const runs = submissions.dropInvalid(taken, nowMs);
     if (runs.length === 0) return true;
-    const block = this.#buildBlock(bodyParts(runs));
+    const block = this.#buildBlock(wallMs, bodyParts(runs));
     const accepted = this.#propose(block);
     if (accepted === null) {
       queue.putBack(runs);
@@ -135,19 +136,19 @@ export class Proposer {
       rejection === null,
       `a proposed configuration must be a valid successor: ${rejection?.message}`,
     );
-    if (!this.#hasTimestamp()) return false;
-    const block = this.#buildBlock((number) => configBlockPart(number, config, approvals));
+    const wallMs = this.#readTimestampMs();
+    if (wallMs === null) return false;
+    const block = this.#buildBlock(wallMs, (number) => configBlockPart(number, config, approvals));
     if (this.#propose(block) === null) return false;
     counters.proposalsConfig += 1;
     host.markDirty();
     return true;
   }
 
-  #buildBlock(content: Parameters<typeof nextBlock>[2]): Block {
-    const { crypto, host, raft, log, time } = this.#channel;
+  #buildBlock(wallMs: number, content: Parameters<typeof nextBlock>[2]): Block {
+    const { crypto, host, raft, log } = this.#channel;
     const { state } = log.newest;
     const { term, id: proposer } = raft;
-    const wallMs = time.blockTimestampMs ?? 0;
     return nextBlock({ crypto, signer: host.signer, term, proposer, wallMs }, state, content);
   }
 
@@ -171,10 +172,11 @@ export class Proposer {
     return result;
   }
 
-  #hasTimestamp(): boolean {
-    if (this.#channel.time.blockTimestampMs !== null) return true;
-    this.#wakeIn(CLOCK_POLL_MS);
-    return false;
+  /** Returns null, and schedules another attempt, while the clocks of other voters are awaited. */
+  #readTimestampMs(): number | null {
+    const { blockTimestampMs } = this.#channel.time;
+    if (blockTimestampMs === null) this.#wakeIn(CLOCK_POLL_MS);
+    return blockTimestampMs;
   }
 
   #wakeIn(delayMs: number): void {

@@ -72,7 +72,8 @@ export class Quiescence {
 
   /** Applies the skipped ticks and ends quiescence. Call this before handling any other input. */
   wake(raft: Pick<RaftCore, 'passQuietTicks'>): void {
-    raft.passQuietTicks(this.takeMissedTicks());
+    const missed = this.takeMissedTicks();
+    if (missed > 0) raft.passQuietTicks(missed);
     this.end();
   }
 
