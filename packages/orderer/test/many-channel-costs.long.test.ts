@@ -91,7 +91,7 @@ test('blocks of 32 busy channels share commits, and few of them get a checkpoint
   const costs = cluster.costsOf(() => cluster.world.runFor(1_600));
   expect(costs.commits).toBeLessThan(0.4);
   expect(costs.frames).toBeLessThan(4.6);
-  expect(costs.signatures).toBeLessThan(1.45);
+  expect(costs.signatures).toBeLessThan(1.1);
 });
 
 test('a reader gets its certificate within one short window, while other channels sign rarely', () => {
@@ -121,4 +121,19 @@ test('a client sends its submissions to 32 channels in one socket write', async 
   const flush = vi.spyOn(cluster.clientBus, 'flush');
   await submitToAll();
   expect(flush).toHaveBeenCalledTimes(1);
+});
+
+test('no member reports a checkpoint that nobody has asked for as late', () => {
+  const cluster = new MeteredCluster(32);
+  const { world, names, nodes } = cluster;
+  const channels = nodes.flatMap(({ orderer }) => orderer!.channels);
+  // The rate varies, so that the windows of the voters grow and shrink.
+  for (const writesPerStep of [8, 1, 0, 2, 0, 0]) {
+    for (let step = 0; step < 40; step++) {
+      for (let at = 0; at < writesPerStep; at++) cluster.submit(names[world.random.below(32)]!);
+      world.runFor(100);
+      expect(channels.flatMap(({ certification }) => certification.delay() ?? [])).toEqual([]);
+    }
+  }
+  expect(channels.filter(({ certification, height }) => certification.height < height)).toEqual([]);
 });

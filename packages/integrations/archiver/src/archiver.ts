@@ -182,10 +182,14 @@ export class Archiver {
    * Returns the latest checkpoint, after waiting up to the timeout for it to cover `height` blocks.
    */
   async #checkpointCovering(height: number): Promise<SignedCheckpoint> {
-    const { light, timeoutMs, signal } = this.#options;
+    const { channel, light, timeoutMs, signal } = this.#options;
     const look = async (): Promise<true | null> => {
       await light.update({ maxAgeMs: Number.POSITIVE_INFINITY });
-      return light.checkpoint!.size >= height || null;
+      if (light.checkpoint!.size >= height) return true;
+      // Voters sign promptly only for a reader of a proof. The next update reports any failure.
+      const briefly = { timeoutMs: RETRY_DELAY_MS, signal };
+      await channel.readTree(`proof ${height - 1}`, briefly).catch(() => {});
+      return null;
     };
     await until(timeoutMs, look, { signal });
     return light.checkpoint!;

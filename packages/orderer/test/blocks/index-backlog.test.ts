@@ -47,6 +47,16 @@ describe('the index backlog', () => {
     expect(() => staged.stage(nodeCrypto)).toThrow(/one index batch/);
   });
 
+  test.each([
+    [10, 5_000],
+    [20_000, 1_000],
+  ])('with a block of %i bytes every 500 ms, is due after %i ms', (payloadBytes, dueAtMs) => {
+    const backlog = new IndexBacklog();
+    for (const [at, block] of blocks(1, dueAtMs / 500, 1, payloadBytes).entries())
+      backlog.add(block, at * 500);
+    expect([backlog.isDue(dueAtMs - 1), backlog.isDue(dueAtMs)]).toEqual([false, true]);
+  });
+
   test('is due once it has many blocks, even if they have few transactions', () => {
     const backlog = new IndexBacklog({ ...limits, batchBlocks: 3 });
     const isDueAfter = (block: Block): boolean => {
