@@ -29,6 +29,8 @@ export interface Frame {
    */
   readonly isOfOne?: boolean;
   readonly sections: readonly Section[];
+  /** The ids of removed panels. Saved links use panel ids, so the later panels must keep theirs. */
+  readonly retiredIds?: readonly number[];
 }
 
 const all = { text: 'All', value: '$__all', selected: true } as const;
@@ -131,6 +133,6 @@ export function dashboardOf(frame: Frame): Dashboard {
     );
   }
   if (frame.isOfOne === true) builder.annotation(leaderChanges());
-  placeSections(builder, frame.sections);
+  placeSections(builder, frame.sections, frame.retiredIds);
   return builder.build();
 }

@@ -24,17 +24,22 @@ export interface Section {
 /** Wraps a finished panel as a builder. */
 const asIs = (panel: Panel) => ({ build: () => panel });
 
-export function placeSections(builder: DashboardBuilder, sections: readonly Section[]): void {
+export function placeSections(
+  builder: DashboardBuilder,
+  sections: readonly Section[],
+  retiredIds: readonly number[] = [],
+): void {
   let y = 0;
-  let id = 1;
+  let id = 0;
+  const nextId = (): number => (retiredIds.includes(++id) ? nextId() : id);
   for (const { title, height, panels, isCollapsed = false } of sections) {
     const gridPos = { x: 0, y, w: COLUMNS, h: 1 };
     const rows =
-      title === undefined ? [] : [new RowBuilder(title).id(id++).gridPos(gridPos).build()];
+      title === undefined ? [] : [new RowBuilder(title).id(nextId()).gridPos(gridPos).build()];
     const place = { x: 0, y: y + rows.length };
     const placed = panels.map((panel) => {
       if (place.x + panel.width > COLUMNS) Object.assign(place, { x: 0, y: place.y + height });
-      const built = panel.build({ ...place, h: height, id: id++ });
+      const built = panel.build({ ...place, h: height, id: nextId() });
       place.x += panel.width;
       return built;
     });

@@ -104,7 +104,7 @@ describe.skipIf(program === null).sequential('Prometheus next to a cluster', () 
     ),
   );
 
-  const isOfAlerts = (expression: string): boolean => /^ALERTS/.test(expression);
+  const isOfAlerts = (expression: string): boolean => /^\(\s*ALERTS/.test(expression);
   /** These need an archive, PostgreSQL, an incompatible release, TLS or an access log. */
   const absentHere = [
     'cairn_archive_',
@@ -117,7 +117,7 @@ describe.skipIf(program === null).sequential('Prometheus next to a cluster', () 
   /** A healthy cluster has no alerts, problems, failed reads or silent peers. Other tests cover them. */
   const isOfTrouble = (expression: string): boolean =>
     isOfAlerts(expression) ||
-    /^0 \* |^-group by|^topk by|result!="ok"/.test(expression) ||
+    /code="NO_LEADER"|^-group by|^topk by|result!="ok"/.test(expression) ||
     expression.includes('cairn_transport_peer_silent_seconds') ||
     absentHere.some((name) => expression.includes(name));
   /** An orderer reports its growth only an hour after its first block. */
