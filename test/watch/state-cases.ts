@@ -52,6 +52,10 @@ export function testStates(check: typeof checkWithPromtool): void {
     check(seriesIn(state), monitor, [
       [queryOf('Health', 'health'), NOW_SECONDS, verdict],
       [queryOf('Channels', ''), NOW_SECONDS, verdict],
+      ...['Healthy', 'Degraded', 'Unknown', 'Unavailable'].map(
+        (tile, rank) =>
+          [queryOf(tile, tile.toLowerCase()), NOW_SECONDS, Number(rank === verdict)] as const,
+      ),
       [queryOf('Leader', '{{instance}}'), NOW_SECONDS, ['instance', leader]],
       [queryOf('Failures tolerated', '{{spares}}'), NOW_SECONDS, ['spares', ...spares]],
       [queryOf('Problems', ''), NOW_SECONDS, ['code', ...codes]],
