@@ -81,6 +81,17 @@ export const programs = {
     versionMin: '2.42',
     neededFor: 'the tests of dashboards and alerts',
   },
+  VictoriaMetrics: {
+    // Debian's build prints an empty version.
+    probe: [
+      'sh',
+      '-c',
+      'victoria-metrics --version 2>&1 && { dpkg-query -W victoria-metrics || :; }',
+    ],
+    versionMin: '1.79',
+    packages: 'victoria-metrics',
+    neededFor: 'the tests of the dashboards on VictoriaMetrics',
+  },
   Go: { probe: ['/usr/bin/go', 'version'], versionMin: '1.18', neededFor: 'the examples in Go' },
   // This version is the first with Kustomize 5. Debian's is older.
   kubectl: {

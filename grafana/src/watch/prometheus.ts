@@ -24,6 +24,8 @@ export interface PrometheusOptions {
   /** The scrape interval and the rule evaluation interval. */
   readonly intervalSeconds: number;
   readonly orderers: readonly WatchedOrderer[];
+  /** Further top-level settings for `prometheus.yml`, in YAML. */
+  readonly settings?: string;
 }
 
 export type RunningPrometheus = RunningServer;
@@ -59,14 +61,14 @@ export async function startPrometheus(options: PrometheusOptions): Promise<Runni
   return { ...server, stop: () => server.stop().then(() => forgetRunning(directory)) };
 }
 
-function prepare({ directory, intervalSeconds, orderers }: PrometheusOptions): void {
+function prepare({ directory, intervalSeconds, orderers, settings = '' }: PrometheusOptions): void {
   mkdirSync(join(directory, 'targets'), { recursive: true });
   // Prometheus logs an error if a discovery directory is missing.
   mkdirSync(join(directory, 'alertmanagers'), { recursive: true });
   const configuration = readFileSync(join(deployFolder, 'prometheus.yml'), 'utf8')
     .replace(/^( *(?:scrape|evaluation)_interval:) .*$/gm, `$1 ${intervalSeconds}s`)
     .replace(/^( *scrape_timeout:) .*$/m, `$1 ${intervalSeconds}s`);
-  writeFileSync(join(directory, 'prometheus.yml'), configuration);
+  writeFileSync(join(directory, 'prometheus.yml'), configuration + settings);
   for (const name of readdirSync(deployFolder).filter((file) => file.endsWith('.rules.yml'))) {
     copyFileSync(join(deployFolder, name), join(directory, name));
   }
