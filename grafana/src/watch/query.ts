@@ -18,10 +18,14 @@ type QueryResponse<T> =
 const RESPONSE_TIMEOUT_MS = 30_000;
 
 /** Returns the data of a response, or throws the error that Prometheus reports. */
-async function fetchData<T>(url: URL, form?: URLSearchParams): Promise<T> {
+async function fetchData<T>(
+  url: URL,
+  form?: URLSearchParams,
+  timeoutMs = RESPONSE_TIMEOUT_MS,
+): Promise<T> {
   const response = await fetch(url, {
     ...(form && { method: 'POST', body: form }),
-    signal: AbortSignal.timeout(RESPONSE_TIMEOUT_MS),
+    signal: AbortSignal.timeout(timeoutMs),
   });
   const body = (await response.json()) as QueryResponse<T>;
   if (body.status === 'success') return body.data;
@@ -50,11 +54,12 @@ export async function queryRange(
   prometheus: string,
   query: string,
   { start, end, step }: Readonly<Record<'start' | 'end' | 'step', number>>,
+  timeoutMs?: number,
 ): Promise<Series[]> {
   const search = new URLSearchParams({ query, start: `${start}`, end: `${end}`, step: `${step}` });
   const { result } = await fetchData<{
     readonly result: readonly { metric: Vector['metric']; values: Vector['value'][] }[];
-  }>(new URL('/api/v1/query_range', prometheus), search);
+  }>(new URL('/api/v1/query_range', prometheus), search, timeoutMs);
   return result.map(({ metric, values }) => ({
     labels: metric,
     points: new Map(values.map(([time, text]) => [time, numberOf(text)])),

@@ -1,13 +1,12 @@
-/** `monitoring`: the CPU time that the dashboards and the rules cost Prometheus. */
-import { join } from 'node:path';
-import { dashboards, metricsIn, ruleGroupsIn, rules } from '../../watch/dashboard-files.ts';
+/** `monitoring`: the CPU time that the dashboards cost Prometheus. */
+import { metricsIn } from '../../watch/dashboard-files.ts';
 import type { Bench } from '../bench.ts';
 import { dataFolder, parseChoice, readFlags, type Values } from '../options.ts';
 import { checkoutsOf, otherCheckout } from '../support/checkout.ts';
 import { report, systemOf } from '../support/report.ts';
 import { runRounds } from '../support/rounds.ts';
 import { type Workspace, withWorkspace } from '../support/workspace.ts';
-import { backfill, type Line, type Past, scrapeCluster, withChannels } from './history.ts';
+import { type Line, type Past, scrapeCluster, withChannels } from './history.ts';
 import { dashboardIn, startMeasured } from './prometheus.ts';
 
 const flags = {
@@ -21,7 +20,7 @@ type Options = Values<typeof flags>;
 
 export const monitoringBench: Bench = {
   name: 'monitoring',
-  summary: "Prometheus's CPU time for timelines of 30 days, and for many channels",
+  summary: "Prometheus's CPU time for timelines of a week, and for many channels",
   flags,
   async run(words) {
     const options = readFlags(flags, words);
@@ -52,8 +51,8 @@ async function runTimelines({ rounds, against }: Options, workspace: Workspace):
   const targets = checkouts.flatMap(({ panels }) => panels.flatMap((each) => each.targets ?? []));
   const used = new Set(targets.flatMap(({ expr }) => metricsIn(expr)));
   const end = Math.floor(nowSeconds() / HOUR_SECONDS) * HOUR_SECONDS;
-  const view = { channel: 'mychannel', end, seconds: 30 * DAY_SECONDS, stepSeconds: HOUR_SECONDS };
-  const outage = end - 10 * DAY_SECONDS - 1_000;
+  const view = { channel: 'mychannel', end, seconds: 7 * DAY_SECONDS, stepSeconds: HOUR_SECONDS };
+  const outage = end - 3 * DAY_SECONDS - 1_000;
   const pasts = (await scrapeCluster(5))
     .filter(({ name }) => used.has(name))
     .map((line) => ({
@@ -61,14 +60,12 @@ async function runTimelines({ rounds, against }: Options, workspace: Workspace):
       seconds: view.seconds + HOUR_SECONDS,
       intervalSeconds: SCRAPE_SECONDS,
       valueAt: (time: number) =>
-        time === outage && line.name === 'cairn_channel_health' ? UNAVAILABLE : line.value,
+        time === outage && line.name === 'cairn_channel_health' ? UNAVAILABLE : Number(line.value),
     }));
-  const data = join(workspace.folder, 'data');
-  backfill(data, end, pasts);
-  const prometheus = await startMeasured(data, workspace);
+  const prometheus = await startMeasured(end, pasts, workspace);
   const trials = checkouts.map(({ system, panels }) => ({
     system,
-    load: 'timelines of 30 days',
+    load: 'timelines of a week',
     async measure() {
       const seconds = await prometheus.cpuSecondsOf(async () => {
         const [verdicts] = await prometheus.refresh(panels, view);
@@ -91,34 +88,28 @@ function pastsOf(line: Line): Past[] {
     seconds,
     intervalSeconds,
   });
-  const seen = { ...past('cairn:seen', DAY_SECONDS, 15), valueAt: (time: number) => time };
-  const lastSeen = { ...seen, ...past('cairn:last_seen', RATE_SECONDS, 15) };
-  const cutoff = { ...past('cairn:cutoff', RATE_SECONDS), valueAt: (time: number) => time - 10 };
-  const ofChannel = (name: string): Past[] =>
-    line.instance === 'orderer1'
-      ? [{ ...past(name, RATE_SECONDS), line: { ...line, name, instance: '' } }]
-      : [];
+  const recorded = (name: string, labels: Partial<Line>): Past => ({
+    ...past(name, VIEW_SECONDS, 15),
+    line: { ...line, ...labels, name },
+  });
   switch (line.name) {
     case 'cairn_build_info':
       return [
         past(line.name, DAY_SECONDS),
-        ...[seen, lastSeen, cutoff].map((each) => ({
-          ...each,
-          line: { ...each.line, labels: '' },
-        })),
+        ...['cairn:seen', 'cairn:last_seen'].map((name) => recorded(name, { labels: '' })),
       ];
-    case 'cairn_channel_info':
+    case 'cairn_channel_relation':
       return [
-        ...[past(line.name, RATE_SECONDS), past('cairn:member', HOUR_SECONDS), seen, lastSeen],
-        ...['cairn:channel_known', 'cairn:channel_members_missing'].flatMap(ofChannel),
+        ...[line.name, 'cairn:member'].map((name) => past(name, RATE_SECONDS)),
+        ...(line.instance === 'orderer1'
+          ? [recorded('cairn:channel_known', { instance: '' })]
+          : []),
       ];
     case 'cairn_ledger_transactions_total':
       return [
         past(line.name, VIEW_SECONDS),
         past('cairn:submit_failures:rate2m', VIEW_SECONDS, 15),
       ];
-    case 'cairn_raft_term':
-      return [past(line.name, DAY_SECONDS, 30)];
     case 'cairn_raft_cluster_size':
       return [
         past(line.name, line.labels.includes('mychannel') ? DAY_SECONDS : HOUR_SECONDS),
@@ -127,8 +118,6 @@ function pastsOf(line: Line): Past[] {
     case 'cairn_raft_is_leader':
       return [past(line.name, VIEW_SECONDS), past('consensus_etcdraft_is_leader', VIEW_SECONDS)];
     case 'cairn_channel_health':
-    case 'cairn_raft_handovers_total':
-    case 'cairn_raft_leader_since_timestamp_seconds':
       return [past(line.name, VIEW_SECONDS)];
     default:
       return [past(line.name, /channel="c\d/.test(line.labels) ? RATE_SECONDS : VIEW_SECONDS)];
@@ -137,39 +126,34 @@ function pastsOf(line: Line): Past[] {
 
 async function runChannels(options: Options, workspace: Workspace): Promise<void> {
   const { channels, rounds, against } = options;
-  const queries = JSON.stringify([dashboards, rules]);
-  const used = (await scrapeCluster(3)).filter(({ name }) => queries.includes(name));
-  const data = join(workspace.folder, 'data');
+  const checkouts = checkoutsOf(against);
+  const readBy = (name: string) =>
+    new Set(
+      checkouts
+        .flatMap(({ path }) => dashboardIn(path, name).panels)
+        .flatMap(({ targets = [] }) => targets)
+        .flatMap(({ expr }) => metricsIn(expr)),
+    );
+  const [ofAll, ofOne] = [readBy('overview'), readBy('channel')];
+  const lines = await scrapeCluster(3);
   const end = nowSeconds();
-  backfill(data, end, withChannels(used, channels).flatMap(pastsOf));
-  const prometheus = await startMeasured(data, workspace);
+  const pasts = lines
+    .filter(({ name }) => ofAll.has(name) || ofOne.has(name))
+    .flatMap((line) => withChannels(line, ofAll.has(line.name) ? channels : 1))
+    .flatMap(pastsOf);
+  const prometheus = await startMeasured(end, pasts, workspace);
   const view = { end, seconds: VIEW_SECONDS, stepSeconds: SCRAPE_SECONDS };
-  const trials = checkoutsOf(against).map((checkout) => ({
+  const trials = checkouts.map((checkout) => ({
     system: systemOf('Cairn', checkout),
     load: `${channels} channels`,
     async measure() {
-      let rulesSeconds = 0;
-      for (const group of ruleGroupsIn(join(checkout.path, 'deploy', 'prometheus'))) {
-        const seconds = await prometheus.cpuSecondsOf(async () => {
-          for (const { expr } of group.rules) await prometheus.evaluate(expr, end);
-        });
-        rulesSeconds += (seconds * 60) / Number.parseInt(group.interval ?? `${SCRAPE_SECONDS}`, 10);
-      }
       const refresh = (name: string, channel: string) =>
         prometheus.cpuSecondsOf(() =>
           prometheus.refresh(dashboardIn(checkout.path, name).panels, { ...view, channel }),
         );
-      const { list } = dashboardIn(checkout.path, 'channel').templating;
-      const selector = /^query_result\((.+)\)$/.exec(list.at(-1)?.definition ?? '')?.[1];
       return {
-        'Rules (CPU s/min)': rulesSeconds,
         'Overview (CPU s/refresh)': await refresh('overview', '.*'),
         'Channel (CPU s/refresh)': await refresh('channel', 'mychannel'),
-        ...(selector && {
-          'Channel selector (CPU s/load)': await prometheus.cpuSecondsOf(() =>
-            prometheus.evaluate(selector, end),
-          ),
-        }),
       };
     },
   }));

@@ -6,8 +6,13 @@ import { startGuarded } from '../../support/guarded-process.ts';
 import { freePorts } from '../../support/ports.ts';
 import { until } from '../../support/until.ts';
 import { type Dashboard, fillVariables, type Panel } from '../../watch/dashboard-files.ts';
+import { remoteWrite } from '../../watch/remote-write.ts';
 import { cpuSecondsOf } from '../support/cpu-time.ts';
 import type { Workspace } from '../support/workspace.ts';
+import { historyOf, type Past } from './history.ts';
+
+/** Prometheus's own limit. */
+const QUERY_TIMEOUT_MS = 120_000;
 
 export const dashboardIn = (checkout: string, name: string): Dashboard =>
   JSON.parse(readFileSync(join(checkout, 'grafana', 'dashboards', `${name}.json`), 'utf8'));
@@ -20,7 +25,9 @@ export interface View {
   readonly stepSeconds: number;
 }
 
-export async function startMeasured(data: string, { defer }: Workspace) {
+export async function startMeasured(end: number, pasts: readonly Past[], workspace: Workspace) {
+  const { defer, folder } = workspace;
+  const data = join(folder, 'data');
   const [port] = await freePorts(1);
   const url = `http://127.0.0.1:${port}`;
   const configuration = `${data}.yml`;
@@ -30,18 +37,23 @@ export async function startMeasured(data: string, { defer }: Workspace) {
     parameters: [
       ...[`--config.file=${configuration}`, `--storage.tsdb.path=${data}`],
       ...[`--web.listen-address=127.0.0.1:${port}`, '--storage.tsdb.retention.time=1y'],
+      '--web.enable-remote-write-receiver',
+      // The whole history fits in one block, so old samples are accepted and no compaction runs.
+      ...['min', 'max'].map((limit) => `--storage.tsdb.${limit}-block-duration=90d`),
     ],
     outputFile: `${data}.log`,
   });
   defer(() => child.kill());
   const isReady = async () => (await fetch(`${url}/-/ready`).catch(() => null))?.ok;
   await until('Prometheus is ready', isReady, 60_000);
+  await remoteWrite(url, historyOf(end, pasts));
+  // Until a series is written again, Prometheus checks every sample of its last write for isolation,
+  // which makes reading a long history take quadratic time.
+  const next = pasts.map((past) => ({ ...past, seconds: 0 }));
+  await remoteWrite(url, historyOf(end + 1, next));
   const cpuSeconds = () => cpuSecondsOf([{ name: '', pid: child.pid }]).get('')!;
 
   return {
-    /** Counts the result in Prometheus, because a rule does not encode its result as JSON. */
-    evaluate: (expression: string, time: number) =>
-      queryRange(url, `count(${fillVariables(expression)})`, { start: time, end: time, step: 1 }),
     async cpuSecondsOf(work: () => Promise<unknown>): Promise<number> {
       const before = cpuSeconds();
       await work();
@@ -56,7 +68,9 @@ export async function startMeasured(data: string, { defer }: Workspace) {
         const step = Math.max(view.stepSeconds, Number.parseInt(interval, 10));
         const query = fillVariables(expr, { channel: view.channel, __interval: `${step}s` });
         const start = instant ? view.end : view.end - view.seconds;
-        results.push(await queryRange(url, query, { start, end: view.end, step }));
+        results.push(
+          await queryRange(url, query, { start, end: view.end, step }, QUERY_TIMEOUT_MS),
+        );
       }
       return results.flat();
     },
