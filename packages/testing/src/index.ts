@@ -19,7 +19,10 @@ export interface TestLedgerOptions {
 
 /** A running in-process ledger. */
 export interface TestLedger {
-  /** A connected client. */
+  /**
+   * A connected client, with a generated administrator key. Its `createChannel` starts an orderer
+   * for each new name in `members`. These orderers generate their keys, so omit a member's `key`.
+   */
   readonly client: Client;
   /** The first channel, opened with `client`. */
   readonly channel: ChannelClient;
@@ -34,7 +37,7 @@ export interface TestLedger {
    * concurrent submissions. The fault stops a `submitMany` call with `ordered: true`.
    */
   injectUnknownOutcome(options: { readonly committed: boolean }): void;
-  /** Closes all clients, stops the orderer and discards the blocks. */
+  /** Closes all clients, stops the orderers and discards the blocks. */
   close(): Promise<void>;
 }
 
@@ -64,14 +67,22 @@ export async function startTestLedger(options: TestLedgerOptions = {}): Promise<
   }
   const broker = createMemoryBroker();
   const orderer = await startMemoryOrderer(broker, [...new Set(channels)]);
-  const faults = new UnknownOutcomes(orderer.submissionSubjects);
+  const faults = new UnknownOutcomes();
+  const administrator = nodeCrypto.createSigner(realRandom.bytes(32));
+  const ports = { clock: realClock, random: realRandom, crypto: nodeCrypto, administrator };
   const clients: Client[] = [];
   let isClosed = false;
   const connect = (): Client => {
     if (isClosed) throw new Error('The test ledger is closed. Start a new ledger for each test.');
     const bus = broker.connect({ name: `client${clients.length + 1}` });
     faults.intercept(bus);
-    const client = createClient(bus, { clock: realClock, random: realRandom, crypto: nodeCrypto });
+    const client = createClient(bus, ports);
+    // Only the application knows the names of its orderers, so they start when it lists them.
+    const createChannel = client.createChannel.bind(client);
+    client.createChannel = (name, definition) => {
+      orderer.startMembers(definition?.members);
+      return createChannel(name, definition);
+    };
     clients.push(client);
     return client;
   };

@@ -1,10 +1,12 @@
-/** Runs one orderer in this process, as the only voter of its channels. */
+/** Runs the only voter of the initial channels in this process, and the members of later channels. */
 import { setImmediate, setTimeout } from 'node:timers';
 import {
   decodeGenesis,
   encodeKey,
   genesisBlock,
   initialConfig,
+  isName,
+  type OrdererName,
   orThrow,
   parseChannelName,
   parseOrdererName,
@@ -15,7 +17,7 @@ import { defaultSubjectPrefix } from '@cairn/transport';
 import type { MemoryBroker } from './memory/broker.ts';
 import { MemoryDisk } from './memory/disk.ts';
 
-const ORDERER_NAME = parseOrdererName('orderer1');
+const FIRST_ORDERER = parseOrdererName('orderer1');
 const MEBIBYTE = 1024 * 1024;
 
 const limits = {
@@ -29,8 +31,8 @@ const limits = {
 export interface MemoryOrderer {
   /** The genesis block of the first channel. */
   readonly genesis: Uint8Array;
-  /** The subjects on which clients submit transactions. */
-  readonly submissionSubjects: readonly string[];
+  /** Starts other members, until `stop`. Leaves invalid input for the client to reject. */
+  startMembers(members: unknown): void;
   stop(): void;
 }
 
@@ -41,16 +43,10 @@ export async function startMemoryOrderer(
   const channels = names.map(parseChannelName);
   const lifetime = new AbortController();
   const clock = backgroundClock(lifetime.signal);
-  const bus = broker.connect({ name: ORDERER_NAME });
-  const signer = nodeCrypto.createSigner(realRandom.bytes(32));
-  const disk = new MemoryDisk({ schedule: clock.soon });
-  const identity = { name: ORDERER_NAME, prefix: defaultSubjectPrefix, version: '0.0.0', signer };
-  const ports = { clock, random: realRandom, bus, memberBus: bus, disk };
-  const orderer = new Orderer({ ...identity, crypto: nodeCrypto, limits }, ports);
-  orderer.open();
-  const members = [
-    { name: ORDERER_NAME, key: encodeKey(signer.publicKey), role: 'voter' as const },
-  ];
+  const first = startOrderer(FIRST_ORDERER, broker, clock);
+  const running = new Map([[`${FIRST_ORDERER}`, first]]);
+  const { orderer, key } = first;
+  const members = [{ name: FIRST_ORDERER, key, role: 'voter' as const }];
   const blocks = channels.map((channel) => {
     const definition = { channel, createdMs: clock.wallMs(), members };
     const config = initialConfig(definition, () => orderer.identity.directory);
@@ -63,19 +59,33 @@ export async function startMemoryOrderer(
   }
   // A sole voter elects itself as soon as its vote is on disk.
   while (!orderer.channels.every(({ isLeader }) => isLeader)) await new Promise(setImmediate);
-  const { subjects } = orderer;
   return {
     genesis: blocks[0]!,
-    submissionSubjects: channels.flatMap((channel) => [
-      ...[subjects.batch(channel), subjects.batchTo(channel, ORDERER_NAME)],
-      ...[subjects.submit(channel), subjects.submitTo(channel, ORDERER_NAME)],
-    ]),
+    startMembers(wanted) {
+      if (!Array.isArray(wanted) || lifetime.signal.aborted) return;
+      for (const member of wanted) {
+        const name: unknown = member?.name ?? member;
+        if (typeof name !== 'string' || !isName(name) || running.has(name)) continue;
+        running.set(name, startOrderer(parseOrdererName(name), broker, clock));
+      }
+    },
     // The data is discarded, so a graceful shutdown would only slow tests down.
     stop() {
       lifetime.abort();
-      void bus.close();
+      for (const { bus } of running.values()) void bus.close();
     },
   };
+}
+
+function startOrderer(name: OrdererName, broker: MemoryBroker, clock: Clock) {
+  const bus = broker.connect({ name });
+  const signer = nodeCrypto.createSigner(realRandom.bytes(32));
+  const disk = new MemoryDisk({ schedule: clock.soon });
+  const identity = { name, prefix: defaultSubjectPrefix, version: '0.0.0', signer };
+  const ports = { clock, random: realRandom, bus, memberBus: bus, disk };
+  const orderer = new Orderer({ ...identity, crypto: nodeCrypto, limits }, ports);
+  orderer.open();
+  return { orderer, bus, key: encodeKey(signer.publicKey) };
 }
 
 /**

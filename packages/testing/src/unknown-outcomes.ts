@@ -14,17 +14,16 @@ import {
   ReceivedMessage,
   type RequestOutcome,
   rejection,
+  rejectionIn,
 } from '@cairn/transport';
 import { encodeHeaders } from './memory/connection.ts';
 
+/** Matches `PREFIX.CHANNEL.submit` and `PREFIX.CHANNEL.batch`, with or without an orderer's name. */
+const SUBMISSION_SUBJECT = /^[^.]+\.[^.]+\.(submit|batch)(\.|$)/;
+
 export class UnknownOutcomes {
-  readonly #subjects: readonly string[];
   /** For each pending fault, whether the request reaches the orderer. */
   readonly #faults: boolean[] = [];
-
-  constructor(submissionSubjects: readonly string[]) {
-    this.#subjects = submissionSubjects;
-  }
 
   add(committed: boolean): void {
     if (typeof committed !== 'boolean') {
@@ -40,7 +39,7 @@ export class UnknownOutcomes {
     const send = bus.request.bind(bus);
     let expectedResends = 0;
     bus.request = (subject, payload, options, done) => {
-      if (!this.#subjects.includes(subject)) return send(subject, payload, options, done);
+      if (!SUBMISSION_SUBJECT.test(subject)) return send(subject, payload, options, done);
       const isResend = options.headers?.[headerNames.sentWithinMs] !== undefined;
       if (isResend && expectedResends > 0) {
         expectedResends--;
@@ -48,7 +47,12 @@ export class UnknownOutcomes {
       }
       const isCommitted = this.#faults.shift();
       if (isCommitted === undefined) return send(subject, payload, options, done);
-      return send(isCommitted ? subject : NO_RESPONDERS_SUBJECT, payload, options, () => {
+      return send(isCommitted ? subject : NO_RESPONDERS_SUBJECT, payload, options, (outcome) => {
+        // A new channel may have no leader yet, so the fault waits for an attempt that is processed.
+        if (isCommitted && needsRetry(outcome)) {
+          this.#faults.unshift(true);
+          return done(outcome);
+        }
         expectedResends++;
         done({ kind: 'timeout' });
       });
@@ -58,6 +62,9 @@ export class UnknownOutcomes {
 
 /** A request to this subject ends immediately, because it has no responders. */
 const NO_RESPONDERS_SUBJECT = 'nowhere';
+
+const needsRetry = (outcome: RequestOutcome): boolean =>
+  outcome.kind !== 'reply' || rejectionIn(outcome.message)?.error.retryable === true;
 
 function finalRejection(subject: string): RequestOutcome {
   // The rejection needs an id. Without an id, the library would keep retrying, because the

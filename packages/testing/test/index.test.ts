@@ -76,6 +76,30 @@ test.each([true, false])(
   },
 );
 
+test.each([
+  [['orderer1'], true],
+  [['orderer1', 'orderer2', 'orderer3'], true],
+  [['east', 'north', 'west'], false],
+])('a channel is created on %j, and gets injected faults', async (members, committed) => {
+  const created = await ledger.client.createChannel('acme', { members });
+  const acme = ledger.client.channel('acme', created);
+  const submit = () => acme.submit('welcome', { id: 'signup' });
+  ledger.injectUnknownOutcome({ committed });
+  await expect(submit()).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' });
+  expect(await submit()).toMatchObject({ duplicate: committed });
+  expect((await acme.info()).members.map(({ name }) => name)).toEqual(members);
+  const again = await ledger.connect().createChannel('acme', { members });
+  expect(again.channelId).toBe(created.channelId);
+});
+
+test.each([undefined, { members: 'east' }, { members: [null, 'Not Valid'] }])(
+  'createChannel rejects the definition %j as it does in production',
+  async (definition) => {
+    const creation = ledger.client.createChannel('acme', definition as never);
+    await expect(creation).rejects.toMatchObject({ code: 'MALFORMED_REQUEST' });
+  },
+);
+
 test('closing the ledger closes all of its clients', async () => {
   const other = ledger.connect();
   await ledger.close();
