@@ -20,6 +20,7 @@ import {
 } from '@cairn/transport';
 import { checkOldBlocks, type OrdererArchives } from './archives.ts';
 import { type Finding, finding } from './finding.ts';
+import { checkSpareKey } from './spare-key.ts';
 import { explainWrongKeys, type KeySources } from './wrong-keys.ts';
 
 const SKEW_WARNING_MS = 1_000;
@@ -69,6 +70,7 @@ export async function examineCluster(
         `Delete the outdated ${connection.clusterDir.genesis(channel)}.`,
       ),
     ),
+    ...(await checkSpareKey(status, connection)),
     ...checkSites(status),
     ...status.channels.flatMap((channel) => checkOldBlocks(channel, archives)),
     ...(clocks.length < 1 ? [] : [checkDisks(status.orderers)]),

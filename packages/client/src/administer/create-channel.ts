@@ -66,8 +66,8 @@ export interface CreateChannelOptions
   /**
    * The administrators' signing seeds or signers. Any one of them may change the channel, unless
    * `policies.admins` is set. They also sign for orderers that have the `operators` setting.
-   * Defaults to the signing seed next to the login seed, such as `admin.signing.nk`. The cluster's
-   * spare key is not included.
+   * Defaults to the signing seed next to the login seed, such as `admin.signing.nk`. To include the
+   * cluster's spare key, set `policies.admins` to the keys in `keys/administrators.pub`.
    */
   readonly signers?: readonly Author[] | undefined;
   /** Allows the name of a removed channel. In the new ledger, all transaction ids are unused. */
