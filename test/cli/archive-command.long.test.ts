@@ -39,6 +39,7 @@ import { cairnHere } from '../support/command.ts';
 import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-directory.ts';
 import { startGuarded } from '../support/guarded-process.ts';
 import { listenDuringTest } from '../support/listen.ts';
+import { fileOfBlocks } from '../support/memory-archive.ts';
 import { firstVoters, ModelChannel, repliesOf } from '../support/model-channel.ts';
 import { startNatsServer, type TestNatsServer } from '../support/nats-server.ts';
 import { hasProgram } from '../support/programs.ts';
@@ -381,20 +382,136 @@ test('a partial file with blocks that a recovery abandoned is never deleted', as
 test('an archive that is older than the trusted state is reported as such', async () => {
   expect(await archive()).toMatchObject({ exitCode: 0 });
   channel.grow(7);
-  const state = await cairnHere([
-    'channel',
-    'info',
-    '-c',
-    'mychannel',
-    '--state',
-    '--server',
-    nats.url,
-  ]);
-  writeFileSync(join(folder.path, 'state'), state.stdout);
-  expect(await verify(undefined, '--state', join(folder.path, 'state'))).toMatchObject({
+  expect(await verify(undefined, ...(await stateOptions()))).toMatchObject({
     exitCode: 0,
     text: expect.stringContaining('ends 7 blocks before the trusted state'),
   });
+});
+
+/** Saves a proof of the first transaction in a block, and returns the options that require it. */
+function proofOptions(of = channel, block = of.size - 1): string[] {
+  const path = join(folder.path, randomUUID());
+  writeFileSync(path, repliesOf(of)(`proof ${block} 0`)!);
+  return ['--proof', path];
+}
+
+async function stateOptions(): Promise<string[]> {
+  const path = join(folder.path, randomUUID());
+  const words = ['channel', 'info', '-c', 'mychannel', '--state', '--server', nats.url];
+  writeFileSync(path, (await cairnHere([...words, '--dir', folder.path])).stdout);
+  return ['--state', path];
+}
+
+function follow(...more: string[]) {
+  const files = ['--archive', dirname(at()), '--genesis', join(folder.path, 'block0')];
+  return cairnHere(['follow', ...files, '--dir', folder.path, ...more]);
+}
+
+const outcome = (exitCode: number, text: string) => ({
+  exitCode,
+  text: expect.stringContaining(text),
+});
+
+test('--complete reports where the trail ends, and fails without the newest blocks', async () => {
+  await archive();
+  const time = new Date(channel.blocks[279]!.header.timestampMs).toISOString();
+  expect(await verify(undefined, '--complete')).toEqual(
+    outcome(0, `complete up to block 279, dated ${time}. Nothing later is covered.`),
+  );
+  rmSync(at('blocks/001.p/24'));
+  expect(await verify()).toEqual(outcome(0, 'Not archived yet'));
+  expect(await verify(undefined, '--complete')).toEqual(outcome(5, '001.p/24: it is missing'));
+  expect((await verify(undefined, '--complete', '--json')).text).not.toContain('completeTo');
+  expect(await verify(undefined, ...proofOptions())).toEqual(outcome(5, 'it is missing'));
+  expect((await follow('--json')).stderr).toContain('Not archived yet: the latest 24 blocks');
+});
+
+test('a proof or a state exposes an older copy, and a proof exposes another history', async () => {
+  await archive();
+  const earlier = proofOptions();
+  channel.grow(7);
+  for (const newer of [proofOptions(), proofOptions(channel, 5), await stateOptions()]) {
+    expect(await verify(undefined, '--complete', ...newer)).toEqual(
+      outcome(5, 'reached block 286'),
+    );
+  }
+  await archive();
+  expect(await verify(undefined, ...earlier)).toEqual(outcome(0, 'contains tx-279-a in block 279'));
+  // Both histories have block 5.
+  expect(await verify(undefined, ...proofOptions(history('fork'), 5))).toEqual(
+    outcome(5, 'covers different blocks than the proof'),
+  );
+});
+
+test('the trail of a recovered channel is complete, with a proof from before or after', async () => {
+  const before = proofOptions();
+  channel.recover(1);
+  channel.grow(3);
+  const state = await stateOptions();
+  expect(await archive(...state)).toMatchObject({ exitCode: 0 });
+  for (const proof of [before, proofOptions()]) {
+    expect(await verify(undefined, '--complete', ...state, ...proof)).toEqual(
+      outcome(0, `complete up to block ${channel.size - 1}`),
+    );
+  }
+  expect((await follow(...state)).stdout.trimEnd().split('\n')).toHaveLength(channel.size);
+});
+
+test('deleting, truncating or rolling back any file fails the audit or loses no event', async () => {
+  const versions: Record<string, string>[] = [];
+  for (const generation of [0, 1, 2]) {
+    if (generation === 1)
+      channel.exchange([
+        [4, 0],
+        [5, 0],
+        [6, 0],
+      ]);
+    channel.grow(3);
+    await archive();
+    versions.push(contents());
+  }
+  const audit = ['--complete', ...proofOptions()];
+  expect(await verify(undefined, ...audit)).toMatchObject({ exitCode: 0 });
+  const events = (await follow('--transactions')).stdout;
+  expect(events.trimEnd().split('\n')).toHaveLength(2 * 288);
+  // The versions of a partial file differ in the width at the end of their paths.
+  const stemOf = (path: string) => path.replace(/\.p\/\d+$/, '');
+  const earlier = versions.slice(0, -1).flatMap((version) => Object.entries(version));
+  for (const [path, content] of Object.entries(contents())) {
+    const bytes = Buffer.from(content, 'base64');
+    const others = earlier.filter(
+      ([name, old]) => stemOf(name) === stemOf(path) && old !== content,
+    );
+    const older = [...new Set(others.map(([, old]) => old))].map((old) =>
+      Buffer.from(old, 'base64'),
+    );
+    for (const damaged of [null, bytes.subarray(0, bytes.length >> 1), ...older]) {
+      if (damaged === null) rmSync(at(path));
+      else writeFileSync(at(path), damaged);
+      const { exitCode, text } = await verify(undefined, ...audit);
+      const read = await follow('--transactions');
+      if (exitCode === 0) expect(read, path).toMatchObject({ exitCode: 0, stdout: events });
+      else expect(text, path).toContain(at());
+      expect(events.startsWith(read.stdout), path).toBe(true);
+    }
+    writeFileSync(at(path), bytes);
+  }
+}, 300_000);
+
+test('follow prints no block that is validly signed but not certified', async () => {
+  await archive();
+  writeFileSync(
+    at('blocks/000'),
+    fileOfBlocks(
+      history('fork')
+        .blocks.slice(0, 256)
+        .map(({ bytes }) => bytes),
+    ),
+  );
+  const { exitCode, stdout } = await follow();
+  expect([exitCode, stdout.trimEnd().split('\n').length]).toEqual([5, 200]);
+  rmSync(at('tile/entries/000'));
+  expect(await follow()).toMatchObject({ exitCode: 5, stdout: '' });
 });
 
 test('only the two newest partial block files are kept, and missing block files are detected', async () => {

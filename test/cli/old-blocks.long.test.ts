@@ -108,6 +108,18 @@ test('pruned blocks can be read, proved and verified from block 0', async () => 
   expect(await done('verify', '-c', 'mychannel')).toContain('mychannel');
 });
 
+test('a new archive of a pruned channel is a complete trail', async () => {
+  const [copy, proof] = [`${root()}-copy`, `${root()}.tlog-proof`];
+  const { transactions } = await client.channel('mychannel').block(BLOCKS);
+  await done('prove', '-c', 'mychannel', '--out', proof, transactions[0]!.id);
+  await done('archive', '-c', 'mychannel', '--to', copy, '--once');
+  const genesis = join(cluster.dir, 'channels', 'mychannel.genesis');
+  const files = ['--archive', copy, '--genesis', genesis];
+  expect(await done('verify', ...files, '--complete', '--proof', proof)).toContain('is complete');
+  const events = await done('follow', ...files, '--transactions');
+  expect(events.match(/payment \d+$/gm)).toEqual(await payloads());
+});
+
 test.skipIf(findPostgres() === null)(
   'pruned blocks are copied into PostgreSQL and verified there',
   async () => {

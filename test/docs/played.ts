@@ -105,6 +105,8 @@ cairn archive -c mychannel --to /archive --once --check
 ~ cairn archive --to /archive --serve 0.0.0.0:8000
 cairn fetch 0 -c mychannel --out mychannel.genesis
 cairn verify --archive /archive --genesis mychannel.genesis
+cairn verify --archive /archive --genesis mychannel.genesis --complete
+cairn follow --archive /archive --genesis mychannel.genesis --transactions
 cairn orderer backup orderer1
 cairn orderer stop orderer1
 + cp -r .cairn/data/orderer1/backups/* of-orderer1

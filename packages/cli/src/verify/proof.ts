@@ -1,6 +1,12 @@
 /** `cairn verify --proof` and `--evidence`: offline verification of files from other parties. */
 import { type VerifiedProof, verifyEvidence, verifyProof } from '@cairn/client/verification';
-import { describeTrustBasis, LedgerError } from '@cairn/ledger';
+import {
+  type Checkpoint,
+  describeTrustBasis,
+  LedgerError,
+  orThrow,
+  parseProof,
+} from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import {
   type CommandError,
@@ -111,6 +117,31 @@ export function verifyProofFile(path: string, input: ProofInput): Result {
     json: { valid: true, ...found, payload },
     text: [`${tick} ${id} is transaction ${index} of block ${block} of ${channel}.`, ...facts],
   };
+}
+
+/**
+ * Verifies a proof that an archive must contain. The proof only adds a requirement, and the archive
+ * is verified against the trusted state, so the proof may be signed with keys from before that state.
+ */
+export function readProofForArchive(
+  path: string,
+  genesis: Uint8Array,
+  state: string | undefined,
+  input: ProofInput,
+): VerifiedProof & { readonly checkpoint: Checkpoint } {
+  requireKind(path, 'proof');
+  const proof = readTextOrFail(path);
+  const options = { genesis, crypto: nodeCrypto };
+  let found: VerifiedProof;
+  try {
+    found = verifyProof(proof, { ...options, ...(state && { state }) });
+  } catch (error) {
+    const { cause } = error as Error;
+    const hasOldKeys = cause instanceof LedgerError && cause.code === 'OLD_KEYS';
+    if (!hasOldKeys) throw withAdvice(error, path, proof, input);
+    found = verifyProof(proof, options);
+  }
+  return { ...found, checkpoint: orThrow(parseProof(nodeCrypto, proof)).checkpoint };
 }
 
 export const OTHER_HISTORY = Symbol('The proof was signed after a recovery.');

@@ -18,6 +18,7 @@ const SAMPLES = [
   'skip',
   'debug',
   'show',
+  'oldest',
   `0:${'0'.repeat(64)}`,
   '0'.repeat(64),
 ];

@@ -209,6 +209,22 @@ test('a typo in a key is reported even with --after', async () => {
   expect((await attempt('history acount -c mychannel --after 1')).exitCode).toBe(3);
 });
 
+test.each(['', ' --json', ' --transactions', ' --transactions --json'])(
+  'follow%s prints the same for an archive as for its channel',
+  async (format) => {
+    await done('submit -c mychannel --author {cluster}/keys/app.nk signed');
+    await done('archive -c mychannel --to {archive} --once');
+    const archive = 'follow --archive {archive} --genesis {genesis}';
+    const count = (await done(`${archive}${format} --json`)).split('\n').length;
+    const live = await done(`follow -c mychannel --from 0 --count ${count}${format}`);
+    // A live stream also reports positions, and can receive a block before its certificate.
+    const expected = live
+      .replace(/^.*"transactions":\[\]\}\n/gm, '')
+      .replaceAll('"certified":false', '"certified":true');
+    expect(await done(`${archive}${format}`)).toBe(expected);
+  },
+);
+
 test('follow says when its range is empty', async () => {
   const { text } = await attempt('follow -c mychannel --from newest --until 1d');
   expect(text).toContain('no blocks in this range');

@@ -1,12 +1,13 @@
 /**
- * Verifies a whole chain from archive files alone, for `cairn verify --archive`. The only trusted
- * input is the genesis block or a newer trusted state.
+ * Verifies a whole chain from archive files alone, for `cairn verify --archive` and `cairn follow
+ * --archive`. The only trusted input is the genesis block or a newer trusted state.
  *
  * Each block file is read once, and all tiles are recomputed from the block hashes. The audit can
  * therefore name every missing or damaged file, even if there are several.
  */
 import { parseState, TreeSource, trustFromGenesis } from '@cairn/client/internal';
 import {
+  type Block,
   type BlockFile,
   blockFilePath,
   type ChainState,
@@ -24,6 +25,7 @@ import {
   TileWriter,
   tilePath,
   tileWidthAt,
+  toHex,
   utf8Decode,
 } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
@@ -53,6 +55,12 @@ export interface ArchiveAudit {
   readonly verified: number;
   /** The number of blocks in the trusted state. Present only if the archive is older. */
   readonly trusted?: number;
+  /** The last block. Present only if completeness was required, and there are no faults. */
+  readonly completeTo?: {
+    readonly number: number;
+    readonly hash: string;
+    readonly timestamp: string;
+  };
   readonly faults: readonly ArchiveFault[];
 }
 
@@ -61,28 +69,46 @@ export interface AuditOptions {
   readonly genesis: GivenGenesis;
   /** A trusted state, as printed by `cairn channel info --state`. */
   readonly state: string | undefined;
+  /** Whether to require every block of the archive's checkpoint, of `state` and of `proved`. */
+  readonly complete?: boolean;
+  /** The checkpoint of a verified proof, whose history the archive must share. */
+  readonly proved?: Checkpoint | undefined;
+  /**
+   * Receives each block once it is known to be valid and certified, with the chain state after it.
+   * A reader must see no gaps, so with this option the audit ends at the first fault.
+   */
+  readonly read?: (block: Block, state: ChainState) => Promise<void>;
   readonly signal: AbortSignal;
-  readonly progress: (done: number, total: number) => void;
+  readonly progress?: (done: number, total: number) => void;
 }
 
 export async function auditArchive(options: AuditOptions): Promise<ArchiveAudit> {
-  const { source, genesis, state, signal, progress } = options;
+  const { source, genesis, state, complete, proved, signal } = options;
   const first = trustFromGenesis(crypto, genesis.bytes);
   const root = state === undefined ? null : parseState(crypto, first, state);
   const checkpoint = await certifiedCheckpoint(source, root ?? { trust: first, checkpoint: null });
-  const files = new FilesAudit(source, checkpoint, fromHex(genesis.channelId));
-  while (files.size < checkpoint.size) {
+  const files = new FilesAudit(options, checkpoint);
+  if (root?.checkpoint) await files.requireExtends(root.checkpoint, 'the trusted state');
+  if (proved) await files.requireExtends(proved, 'the proof');
+  while (files.size < checkpoint.size && !files.isStopped) {
     signal.throwIfAborted();
-    await files.next(() => progress(files.verified, checkpoint.size));
+    await files.next();
   }
-  await files.end();
+  if (!files.isStopped) await files.end();
   const { channel, channelId } = genesis;
-  const { verified, faults } = files;
+  const { verified, faults, last } = files;
   const trusted = root?.checkpoint?.size ?? 0;
   const certified = checkpoint.size;
   const behind = trusted > certified && { trusted };
-  return { channel, channelId, certified, verified, ...behind, faults };
+  const end = complete && faults.length === 0 && last && { completeTo: summaryOf(last) };
+  return { channel, channelId, certified, verified, ...behind, ...end, faults };
 }
+
+const summaryOf = ({ header, hash }: Block) => ({
+  number: header.number,
+  hash: toHex(hash),
+  timestamp: new Date(header.timestampMs).toISOString(),
+});
 
 /**
  * Returns the archived checkpoint, after using the archived proofs of voter changes (handovers) to
@@ -110,10 +136,7 @@ async function certifiedCheckpoint(source: ArchiveSource, root: Root): Promise<S
     return fetch(request);
   });
   const { found } = await tree.certify(root, checkpoint);
-  if (!(found instanceof LedgerError)) {
-    await requireExtends(tree, root.checkpoint, checkpoint, name);
-    return checkpoint;
-  }
+  if (!(found instanceof LedgerError)) return checkpoint;
   const handover =
     requiredFiles === '' ? '' : ` ${source.nameOf(requiredFiles.replace(' ', '/'))} was read last.`;
   const help =
@@ -121,22 +144,6 @@ async function certifiedCheckpoint(source: ArchiveSource, root: Root): Promise<S
       ? ` If the channel was recovered, pass --state with the output of "cairn channel info -c ${channel} --state".`
       : '';
   throw verificationFailed(`${name} failed verification: ${found.message}.${handover}${help}`);
-}
-
-/**
- * Checks that the archive extends the trusted state. An archive that is older than the state is
- * verified by its signatures only.
- */
-async function requireExtends(
-  tree: TreeSource,
-  known: Checkpoint | null,
-  checkpoint: Checkpoint,
-  name: string,
-): Promise<void> {
-  if (known === null || known.size > checkpoint.size) return;
-  const beginning = await tree.beginning(known.size, checkpoint).catch(nullIfDamaged);
-  if (beginning === null || equalBytes(beginning.root, known.root)) return;
-  throw verificationFailed(`${name} covers different blocks than the trusted state.`);
 }
 
 function nullIfDamaged(error: unknown): null {
@@ -159,6 +166,9 @@ class FilesAudit {
   readonly faults: ArchiveFault[] = [];
   size = 0;
   verified = 0;
+  /** The latest valid block. */
+  last: Block | null = null;
+  readonly #options: AuditOptions;
   readonly #source: ArchiveSource;
   readonly #tree: TreeSource;
   readonly #checkpoint: Checkpoint;
@@ -172,20 +182,54 @@ class FilesAudit {
   readonly #requiredFiles: number[] = [1];
   readonly #changes: MembershipChange[] = [];
 
-  constructor(source: ArchiveSource, checkpoint: Checkpoint, channelId: Uint8Array) {
+  constructor(options: AuditOptions, checkpoint: Checkpoint) {
+    const { source, genesis } = options;
+    this.#options = options;
     this.#source = source;
     this.#tree = new TreeSource(crypto, fetchFromArchive(source));
     this.#checkpoint = checkpoint;
-    this.#chain = new ChainVerifier(channelId, null);
+    this.#chain = new ChainVerifier(fromHex(genesis.channelId), null);
+  }
+
+  get isStopped(): boolean {
+    return this.#options.read !== undefined && this.faults.length > 0;
+  }
+
+  /**
+   * Checks that the archive starts with the blocks of a checkpoint that the auditor has. An archive
+   * that is older cannot be compared, which is a fault only if it must be complete.
+   */
+  async requireExtends(known: Checkpoint, label: string): Promise<void> {
+    const { complete, read } = this.#options;
+    const { size } = this.#checkpoint;
+    if (known.size > size) {
+      const fault = `it ends at block ${size - 1}, but ${label} shows that the channel reached block ${known.size - 1}`;
+      if (complete) this.#report('checkpoint', fault);
+      return;
+    }
+    const prefix = await this.#tree.beginning(known.size, this.#checkpoint).catch(nullIfDamaged);
+    if (prefix === null) {
+      const fault = `the tiles that link it to ${label} are missing or damaged`;
+      if (complete || read) this.#report('checkpoint', fault);
+    } else if (!equalBytes(prefix.root, known.root)) {
+      const name = this.#source.nameOf('checkpoint');
+      throw verificationFailed(`${name} covers different blocks than ${label}.`);
+    }
   }
 
   /** Verifies the next block file and the tiles that it completes. */
-  async next(onBlock: () => void): Promise<void> {
+  async next(): Promise<void> {
     const index = this.size / TILE_WIDTH;
     const { size } = this.#checkpoint;
     const width = tileWidthAt(size, { level: 'entries', index });
     const certified = await this.#tree.blockHashes(this.#checkpoint, index).catch(nullIfDamaged);
-    const hashes = (await this.#blocks({ index, width }, certified, onBlock)) ?? certified;
+    // Without these hashes, only the root at the end shows that the blocks are certified, which is
+    // too late for a reader.
+    if (certified === null && this.#options.read) {
+      const fault = 'the tiles that link it to the checkpoint are missing or damaged';
+      return this.#report(blockFilePath({ index, width }), fault);
+    }
+    const hashes = (await this.#blocks({ index, width }, certified)) ?? certified;
     this.size += width;
     if (hashes === null) this.#tiles = null;
     for (const hash of hashes ?? []) {
@@ -197,19 +241,22 @@ class FilesAudit {
   async #blocks(
     file: BlockFile,
     certified: readonly Uint8Array[] | null,
-    onBlock: () => void,
   ): Promise<readonly Uint8Array[] | null> {
+    const { complete, read, progress } = this.#options;
     const before = this.verified;
-    const result = await this.#chain.verify(this.#source, file, certified, (state) => {
+    const result = await this.#chain.verify(this.#source, file, certified, async (block, state) => {
       this.verified++;
-      if (state !== null) this.#recordConfig(state);
-      onBlock();
+      this.last = block;
+      progress?.(this.verified, this.#checkpoint.size);
+      if (state === null) return;
+      this.#recordConfig(state);
+      await read?.(block, state);
     });
     for (const change of this.#changes.splice(0)) await this.#verifyHandovers(change);
     if (result.kind === 'whole') return result.hashes;
     this.verified = before;
     // The newest blocks may be missing: they are archived once their file is complete.
-    if (result.kind === 'missing' && file.width < TILE_WIDTH) return null;
+    if (result.kind === 'missing' && file.width < TILE_WIDTH && !complete) return null;
     const path = blockFilePath(file);
     const fault = result.kind === 'missing' ? this.#source.whyMissing(path) : result.message;
     this.#report(path, fault);

@@ -3,6 +3,7 @@
  * the voters has certified.
  */
 import {
+  type Block,
   type BlockFile,
   blockFilePath,
   ChainAuditor,
@@ -42,7 +43,7 @@ export class ChainVerifier {
     source: ArchiveSource,
     file: BlockFile,
     certified: readonly Uint8Array[] | null,
-    onBlock: (state: ChainState | null) => void = () => {},
+    onBlock?: (block: Block, state: ChainState | null) => Promise<void>,
   ): Promise<FileValidity> {
     const pieces = await source.open(blockFilePath(file));
     if (pieces === null) return { kind: 'missing' };
@@ -60,7 +61,7 @@ export class ChainVerifier {
           return { kind: 'other', message };
         }
         hashes.push(block.hash);
-        onBlock(this.#chain.state);
+        await onBlock?.(block, this.#chain.state);
       }
     } catch (error) {
       if (!(error instanceof LedgerError)) throw error;

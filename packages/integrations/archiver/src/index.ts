@@ -5,6 +5,6 @@
 
 export { pinArchiveDirectory } from './archive-id.ts';
 export { Archiver, type CopyResult } from './archiver.ts';
-export { auditArchive } from './audit.ts';
+export { type ArchiveAudit, type AuditOptions, auditArchive } from './audit.ts';
 export { checkHandover, parseHandover } from './handover.ts';
 export { directorySource, httpSource, readSmallFile } from './source.ts';

@@ -10,15 +10,19 @@ import { defineCommand } from '../../framework/command.ts';
 import { withConnection } from '../../framework/connection.ts';
 import {
   blockName,
-  channelOption,
+  connectionOptionNames,
   connectionOptions,
   option,
+  optionalChannelOption,
+  stateOption,
+  text,
   toggle,
   wholeNumber,
 } from '../../framework/options.ts';
 import { timeSchema } from '../../since.ts';
 import { blockLine, transactionLine } from '../../terminal/present.ts';
 import type { Terminal } from '../../terminal/terminal.ts';
+import { followArchive } from '../../verify/follow-archive.ts';
 
 const afterSchema = z
   .string()
@@ -66,6 +70,15 @@ export function noteLostConnection(
   return { cancel };
 }
 
+const LIVE_OPTIONS = [
+  'channel',
+  'from',
+  'after',
+  'since',
+  'count',
+  ...connectionOptionNames,
+] as const;
+
 export const followCommand = defineCommand({
   name: 'follow',
   summary: 'Print and verify every new block, without gaps, until Ctrl-C',
@@ -80,10 +93,12 @@ export const followCommand = defineCommand({
       'continue after the last block that you have processed',
     'cairn follow -c mychannel --key-prefix account- --from oldest --json':
       'the versions of some keys, with a position for --after on each line',
+    'cairn follow --archive /archive --genesis mychannel.genesis --transactions':
+      'verify and print all transactions of an archive, without the cluster',
   },
   handlesInterrupt: true,
   schema: z.object({
-    channel: channelOption,
+    channel: optionalChannelOption,
     from: option(
       blockName('next', 'newest', 'oldest').optional(),
       'Start at this block: next, newest, oldest or a number; default next',
@@ -107,11 +122,24 @@ export const followCommand = defineCommand({
       'Print only versions of the keys that start with this text; implies --transactions',
     ),
     count: option(wholeNumber(1).optional(), 'Exit after printing this many blocks'),
+    archive: text(
+      'Print the archive at this directory or URL instead of a channel, then exit; requires --genesis',
+    ),
+    genesis: text('Verify --archive against the genesis block in this file'),
+    state: stateOption,
     ...connectionOptions,
   }),
-  modes: { '--key-prefix': ['transactions'], '--transactions': [], '': ['until', 'kind'] },
-  run: (input, session) =>
-    withConnection(input, session, async ({ client, bus }) => {
+  modes: {
+    '--archive': ['genesis', 'state', 'transactions'],
+    '--key-prefix': ['transactions', ...LIVE_OPTIONS],
+    '--transactions': LIVE_OPTIONS,
+    '': ['until', 'kind', ...LIVE_OPTIONS],
+  },
+  run: async (input, session) => {
+    const { archive, channel: name } = input;
+    if (archive !== undefined) return await followArchive(archive, input, session);
+    if (name === undefined) throw usageError('--channel is missing. See "cairn follow --help".');
+    return await withConnection(input, session, async ({ client, bus }) => {
       const { signal, terminal } = session;
       const { json, kind, after, since, until, keyPrefix, count } = input;
       if ([since, after, input.from].filter((start) => start !== undefined).length > 1) {
@@ -125,7 +153,7 @@ export const followCommand = defineCommand({
       }
       terminal.endWithReader(exitCodes.done);
       const lostConnection = noteLostConnection(bus, terminal, realClock);
-      const channel = client.channel(input.channel);
+      const channel = client.channel(name);
       let printed = 0;
       try {
         let from = after ?? (input.from === 'next' ? undefined : input.from);
@@ -133,7 +161,7 @@ export const followCommand = defineCommand({
           // Fix the start first, so that every block after this note is printed.
           if (from === 'newest') from = (await channel.height({ signal })) - 1;
           else if (since === undefined) from ??= await channel.height({ signal });
-          terminal.note(`Following ${input.channel}. Press Ctrl-C to stop.`);
+          terminal.note(`Following ${name}. Press Ctrl-C to stop.`);
         }
         if (input.transactions || keyPrefix !== undefined) {
           const groups = channel.followTransactions({ from, since, keyPrefix, signal });
@@ -164,5 +192,6 @@ export const followCommand = defineCommand({
       } finally {
         lostConnection.cancel();
       }
-    }),
+    });
+  },
 });

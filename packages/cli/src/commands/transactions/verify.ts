@@ -15,6 +15,7 @@ import {
   option,
   stateOption,
   text,
+  toggle,
   wholeNumber,
 } from '../../framework/options.ts';
 import { readGenesis, readStateFile, withStateFileName } from '../../given-file.ts';
@@ -34,11 +35,14 @@ const schema = z.object({
   ),
   data: text('Verify the data directory of a stopped orderer', { once: true }),
   receipt: text('Verify the receipt in this file; - reads standard input'),
-  proof: text('Verify the transaction proof in this file offline; requires --genesis'),
+  proof: text(
+    'Verify the transaction proof in this file offline; requires --genesis. With --archive, require a complete archive with the transaction and history of the proof',
+  ),
   evidence: text('Verify the evidence in this file that orderers signed contradictory statements'),
   archive: text(
     'Verify the archive at this directory or URL, without the cluster; requires --genesis',
   ),
+  complete: toggle('Require --archive to have every block of its checkpoint and of --state'),
   postgres: text(
     'Verify the "cairn postgres" mirror at this database URL, without the cluster; requires --genesis',
   ),
@@ -61,9 +65,9 @@ type Input = z.output<typeof schema>;
 
 async function verify(input: Input, session: Session): Promise<Result> {
   const { channel, data, receipt, proof, evidence, archive, postgres, genesis } = input;
+  if (archive !== undefined) return await verifyArchiveAt(archive, input, session);
   if (proof !== undefined) return verifyProofFile(proof, input);
   if (evidence !== undefined) return verifyEvidenceFile(evidence, input);
-  if (archive !== undefined) return await verifyArchiveAt(archive, input, session);
   if (postgres !== undefined) return await verifyMirror(postgres, input, session);
   if (data !== undefined) return await verifyData(data, input, session);
   if (receipt !== undefined) return await verifyReceipt(receipt, input, session);
@@ -95,6 +99,8 @@ export const verifyCommand = defineCommand({
       'also require cosignatures from outside witnesses',
     'cairn verify --archive /archive --genesis mychannel.genesis':
       'an archive written by "cairn archive", by path or URL',
+    'cairn verify --archive /archive --genesis mychannel.genesis --complete':
+      'also fail if the newest blocks are missing',
     'cairn verify --postgres postgres://shop@127.0.0.1/shop --genesis mychannel.genesis':
       'the tables written by "cairn postgres"',
   },
@@ -103,9 +109,9 @@ export const verifyCommand = defineCommand({
     '--channel': ['genesis', 'state', ...connectionOptionNames],
     '--data': ['genesis'],
     '--receipt': ['genesis', ...connectionOptionNames],
+    '--archive': ['genesis', 'state', 'complete', 'proof'],
     '--proof': ['genesis', 'state', 'signatures', 'witnesses', 'policy'],
     '--evidence': ['genesis', 'state'],
-    '--archive': ['genesis', 'state'],
     '--postgres': ['genesis', 'state', 'schema'],
     '--genesis': [],
   },

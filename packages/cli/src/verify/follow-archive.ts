@@ -1,0 +1,83 @@
+/**
+ * `cairn follow --archive`: prints an archive in the formats of `cairn follow`. Each block is printed
+ * from the bytes that were just verified, and only one block is in memory at a time.
+ */
+
+import { auditArchive } from '@cairn/archiver';
+import { jsonOfGroup } from '@cairn/client/internal';
+import {
+  authorsOf,
+  type Block,
+  type ChainState,
+  jsonOfHeader,
+  jsonOfTransaction,
+  nodeNameOf,
+  parseVersionId,
+  transactionAt,
+} from '@cairn/ledger';
+import { exitCodes, nodeCrypto } from '@cairn/platform';
+import type { Result, Session } from '../framework/command.ts';
+import { type TrustInput, withStateFileName } from '../given-file.ts';
+import { blockLine, transactionLine } from '../terminal/present.ts';
+import { describeOmissions, failureOf, openArchive } from './archive.ts';
+
+interface Format {
+  readonly json: boolean;
+  readonly transactions: boolean;
+}
+
+export async function followArchive(
+  address: string,
+  input: TrustInput & Format,
+  { terminal, signal }: Session,
+): Promise<Result> {
+  const read = async (block: Block, state: ChainState): Promise<void> => {
+    signal.throwIfAborted();
+    if (input.transactions && block.header.kind !== 'data') return;
+    terminal.print(formatBlock(block, state, input));
+    await terminal.drain(signal);
+  };
+  try {
+    const archive = openArchive(address, input, signal);
+    terminal.endWithReader(exitCodes.done);
+    const audit = await auditArchive({ ...archive, read });
+    const failure = failureOf(audit, archive);
+    if (failure !== null) return { failure };
+    for (const line of describeOmissions(audit)) terminal.note(line);
+    return {};
+  } catch (error) {
+    if (signal.aborted) return { exitCode: exitCodes.interrupted };
+    throw withStateFileName(error, input.state);
+  }
+}
+
+function formatBlock(
+  block: Block,
+  { channelId, config: { config } }: ChainState,
+  format: Format,
+): string {
+  const nameOf = (nodeId: number) => nodeNameOf(config, nodeId);
+  const header = jsonOfHeader(block, { channel: config.channel, channelId, nameOf });
+  const all = Array.from({ length: block.body.count }, (_, at) => transactionAt(block.body, at));
+  if (!format.transactions) {
+    return format.json
+      ? JSON.stringify({ ...header, transactions: all.map((each) => jsonOfTransaction(each)) })
+      : blockLine({ ...header, transactions: all });
+  }
+  const { number, hash, timestamp, timestampMs } = header;
+  if (!format.json) {
+    return all
+      .map(({ id, payload }) => transactionLine(id, { id, payload, timestamp, block: number }))
+      .join('\n');
+  }
+  const transactions = all.map((each, index) =>
+    Object.assign(
+      { block: number, index, blockHash: hash, timestamp, timestampMs, certified: true },
+      each,
+      parseVersionId(each.id),
+      each.author && { authorVerified: authorsOf(nodeCrypto).isSigned(each, channelId) },
+    ),
+  );
+  const position = { number, hash, channelId: header.channelId };
+  return JSON.stringify(jsonOfGroup({ position, transactions }));
+}
