@@ -168,7 +168,7 @@ export class ChannelClient {
    * Submits a transaction, and resolves with its receipt once a majority of the channel's voters
    * has it on disk. Rejects with a `CairnError` if the transaction is rejected or its outcome is
    * unknown. After `OUTCOME_UNKNOWN` (504), it is always safe to resubmit with the error's
-   * `refusal.id`.
+   * `refusal.id`. With `untilCommitted`, the call waits out an outage of any length.
    *
    * The payload must be at least one byte long. Together with its id, it must fit within the
    * channel's `batch.maxTransactionBytes`. Do not modify its buffer until the call has completed.
@@ -188,7 +188,8 @@ export class ChannelClient {
    *
    * After any error except `OUTCOME_UNKNOWN` and `FALSE_RECEIPT`, no attempt of this call can still
    * commit. After an abort, the outcome is unknown. If one item caused the error,
-   * `error.refusal.error.item` is its position.
+   * `error.refusal.error.item` is its position. Even with `untilCommitted`, a permanent error that
+   * follows a lost reply can be reported as the `cause` of an `OUTCOME_UNKNOWN`.
    *
    * Each batch is one request. A client has up to 32 requests in flight per channel, and queues the
    * rest.

@@ -76,7 +76,7 @@ const isEmptyTrace = (value: unknown): boolean =>
   isPlain(value as object) &&
   Object.keys(value as object).length === 0;
 
-export const writeChecks: Checks<Omit<SubmitOptions, 'id'>> = {
+export const writeChecks: Checks<Omit<SubmitOptions, 'id' | 'untilCommitted'>> = {
   timeoutMs: duration,
   signal,
   author,
@@ -94,7 +94,11 @@ export const writeChecks: Checks<Omit<SubmitOptions, 'id'>> = {
 };
 
 // The id is checked with the transaction, because there are specific error codes for it.
-export const submitChecks: Checks<SubmitOptions> = { id: () => null, ...writeChecks };
+export const submitChecks: Checks<SubmitOptions> = {
+  id: () => null,
+  ...writeChecks,
+  untilCommitted: boolean,
+};
 
 export const submitManyChecks: Checks<SubmitManyOptions> = {
   timeoutMs: duration,
@@ -191,6 +195,7 @@ export const followChecks: Checks<FollowOptions> = {
   until: signal,
   signal,
   onConnectionChange: createCheck((value) => typeof value === 'function', 'a function'),
+  waitForOrderers: boolean,
 };
 
 /**

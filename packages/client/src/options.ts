@@ -94,6 +94,12 @@ export interface SubmitOptions {
    * 10,000.
    */
   readonly timeoutMs?: number | undefined;
+  /**
+   * If true, retries until a commit or a permanent error, and ignores `timeoutMs`. The call also
+   * ends if its `signal` is aborted or the client is closed. It waits even if the client's queue is
+   * full, so limit the number of open calls.
+   */
+  readonly untilCommitted?: boolean | undefined;
   /** Stops waiting and rejects with the signal's reason. The transaction may still be ordered. */
   readonly signal?: AbortSignal | undefined;
   /** The author that signs the transaction. Defaults to the channel's `author` option, if set. */
@@ -200,6 +206,12 @@ export interface FollowOptions {
    * blocks can be received again. `follow` resumes automatically and skips no blocks.
    */
   readonly onConnectionChange?: ConnectionListener | undefined;
+  /**
+   * If true, waits out an outage at the start of the stream, like any later outage. By default, the
+   * stream fails if its first request gets no reply within 10 seconds. With this option,
+   * `onConnectionChange` receives that error instead. A permanent error still ends the stream.
+   */
+  readonly waitForOrderers?: boolean | undefined;
 }
 
 /** The options of `Client.drain`. */

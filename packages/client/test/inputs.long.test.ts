@@ -221,6 +221,8 @@ const probes: Readonly<Record<string, Probe | { readonly testedIn: string }>> = 
   kind: probe('data', /items 1\+2;/),
   stallTimeoutMs: timeout,
   onConnectionChange: { testedIn: 'stream/stream.test.ts' },
+  waitForOrderers: { testedIn: './outages.test.ts' },
+  untilCommitted: probe(true, /Timeout-Ms":"\d{1,3}"/, { with: { timeoutMs: 999 } }),
   'connect servers': {
     value: () => nats.url.replace('127.0.0.1', 'localhost'),
     effect: /localhost/,
@@ -236,7 +238,6 @@ const probes: Readonly<Record<string, Probe | { readonly testedIn: string }>> = 
   'channel channelId': probe('0'.repeat(64), /^failed CHANNEL_MISMATCH/),
   'channel verify': probe(false, /cannot be used on a channel with verify: false/),
   'submitMany concurrency': probe(1, inOneFrame),
-  'submitMany untilCommitted': probe(true, /Timeout-Ms":"\d{1,3}"/, { with: { timeoutMs: 999 } }),
   'submitMany timeoutMs': probe(1, /OUTCOME_UNKNOWN/, { lose: /./ }),
   'submitMany ordered': { testedIn: 'submit/sequence.test.ts' },
   'An item key': probe('seat', /either \{ id, payload \}/),
@@ -333,11 +334,14 @@ test("an application's own option is not taken for a typo of an option that is n
   expect(await observe('submitMany', { trade: 1, orderer: 'a' })).toMatch(/^ok/);
 });
 
-test('submitMany warns that untilCommitted overrides timeoutMs', async () => {
-  const warning = vi.spyOn(checks, 'warnOnce');
-  await observe('submitMany', { untilCommitted: true, timeoutMs: 1 });
-  expect(warning).toHaveBeenCalledWith(expect.stringContaining('ignores timeoutMs'));
-});
+test.each(['submit', 'submitAtomic', 'submitMany'])(
+  '%s warns that untilCommitted overrides timeoutMs',
+  async (call) => {
+    const warning = vi.spyOn(checks, 'warnOnce');
+    await observe(call, { untilCommitted: true, timeoutMs: 1 });
+    expect(warning).toHaveBeenCalledWith(expect.stringContaining('ignores timeoutMs'));
+  },
+);
 
 test.each<[string, object, RegExp]>([
   ['blocks', { from: 3, to: 1 }, /to must not be less than from/],

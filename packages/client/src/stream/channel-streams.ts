@@ -8,11 +8,13 @@ import { type Block, type HeaderJson, toHex } from '@cairn/ledger';
 import { CairnError, cairnError } from '@cairn/transport';
 import { Deadline } from '../call/deadline.ts';
 import { headerIn } from '../call/replies.ts';
+import { untilDoneOrAborted } from '../call/signals.ts';
 import { MISMATCHED_REPLIES_MAX } from '../limits.ts';
 import type { Place } from '../options.ts';
 import { type ChannelPin, isMismatch } from '../pin.ts';
 import { type ChannelReader, checkBlockName, type ReaderOptions } from '../read/reader.ts';
 import type { VerifiedBlock } from '../read/verified-block.ts';
+import { backoffMs } from '../retry/backoff.ts';
 import type { RequestPorts } from '../retry/retry.ts';
 import { findLast } from '../search.ts';
 import { hasCode, isAlarm } from '../verify/fork-error.ts';
@@ -20,7 +22,10 @@ import { nullIfMissing } from '../verify/tree-source.ts';
 import type { LiveStream } from './live-stream.ts';
 import { type Check, type StreamRange, streamBlocks } from './stream.ts';
 
-type Extent = Awaited<ReturnType<ChannelReader['extent']>>;
+interface Extent extends Awaited<ReturnType<ChannelReader['extent']>> {
+  /** Set if the stream has waited out an outage, so that the height may include new blocks. */
+  readonly isLate: boolean;
+}
 
 /** Starting early can replay the whole ledger, which one more leader change should not cause. */
 const LEADER_TIME_ATTEMPTS_MAX = 3;
@@ -72,9 +77,13 @@ export class ChannelStreams {
     const each = Deadline.perStep(this.ports, { signal }, 'stream');
     const began = { atMs: this.ports.clock.monotonicMs(), height: this.#pin.height };
     try {
-      const known = await stall.wait(this.reader.extent(each));
-      const start = await this.#resolveStart(range, known, began);
-      const check = createCheck(await stall.wait(this.#resolvePosition(range, start, known, each)));
+      const known = await this.readForStart(range, async (isLate) => ({
+        ...(await stall.wait(this.reader.extent(each))),
+        isLate,
+      }));
+      const start = await this.readForStart(range, () => this.#resolveStart(range, known, began));
+      const readPosition = () => stall.wait(this.#resolvePosition(range, start, known, each));
+      const check = createCheck(await this.readForStart(range, readPosition));
       const checkInTime: Check<T> = (...block) => stall.wait(check(...block));
       const read = (first: number, last: number | null) =>
         streamBlocks(live, { ...range, from: first, to: last }, checkInTime);
@@ -85,6 +94,27 @@ export class ChannelStreams {
     } catch (error) {
       if (isMismatch(error)) this.#pin.giveUpFor(error.refusal.channelId);
       throw error;
+    }
+  }
+
+  /**
+   * Runs a read that a stream needs before its first block. With `waitForOrderers`, a read that has
+   * used up its own retries is reported as a lost connection, and is repeated.
+   */
+  async readForStart<T>(range: StreamRange, read: (isRepeated: boolean) => Promise<T>): Promise<T> {
+    const { waitForOrderers, onConnectionChange, signal } = range;
+    const { budget, random } = this.ports;
+    for (let failures = 0; ; ) {
+      try {
+        const result = await read(failures > 0);
+        if (failures > 0) onConnectionChange?.(true, null);
+        return result;
+      } catch (error) {
+        if (waitForOrderers !== true || signal.aborted || !isOutage(error)) throw error;
+        if (++failures === 1) onConnectionChange?.(false, error);
+      }
+      const delayMs = backoffMs(random, failures, null);
+      await untilDoneOrAborted([signal], (done) => budget.after(this.#pin.channel, delayMs, done));
     }
   }
 
@@ -118,9 +148,10 @@ export class ChannelStreams {
    * wait. If that is unclear, the stream starts early.
    */
   async #resolveNext(range: StreamRange, known: Extent, began: IterationStart): Promise<number> {
-    if (known.isConfirmed && !known.wasRetried) return known.height;
+    if (known.isConfirmed && !known.wasRetried && !known.isLate) return known.height;
     const height = await this.#confirmHeight(range, known);
-    const earliest = known.isConfirmed ? Math.max(1, began.height, known.kept) : known.height;
+    const earliest =
+      known.isConfirmed || known.isLate ? Math.max(1, began.height, known.kept) : known.height;
     if (height <= earliest) return height;
     const deadline = this.#leaderDeadline(range);
     let leaderNowMs: number | null = null;
@@ -259,6 +290,10 @@ export class ChannelStreams {
     return cairnError('CHANNEL_MISMATCH', { channel, channelId: pin.channelId!, message });
   }
 }
+
+/** `BLOCK_NOT_FOUND` is retryable, but here it means that the start is not in this ledger. */
+const isOutage = (error: unknown): error is CairnError =>
+  error instanceof CairnError && error.retryable && error.code !== 'BLOCK_NOT_FOUND';
 
 /** Payloads are mutable views, so consumers must not share their bytes. */
 function copyOf(block: Block): Block {

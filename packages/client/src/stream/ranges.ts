@@ -84,10 +84,11 @@ export function followHeaders(streams: ChannelStreams, options: FollowOptions) {
 /** `timeoutMs` applies to each read of a search by time. */
 export type Selection = Omit<TimeRange, 'signal' | 'deadline'> & Pick<SearchOptions, 'timeoutMs'>;
 
-export function followRange({ from, since, kind, onConnectionChange }: FollowOptions): Selection {
+export function followRange(options: FollowOptions): Selection {
+  const { from, since, kind, onConnectionChange, waitForOrderers } = options;
   const start = from ?? (since === undefined ? 'next' : 'oldest');
   const bounds = { from: start, to: null, since, until: undefined };
-  return { ...bounds, stallTimeoutMs: null, kind, onConnectionChange };
+  return { ...bounds, stallTimeoutMs: null, kind, onConnectionChange, waitForOrderers };
 }
 
 /** Combines everything that can end a stream into the one signal that `open` receives. */
@@ -104,7 +105,7 @@ export const openBlocks = (streams: ChannelStreams, range: Selection, signal: Ab
   narrowByTime(streams, range, signal, (each) => streams.blocks(each));
 
 function narrowByTime<T extends HeaderJson>(
-  { reader, ports }: ChannelStreams,
+  streams: ChannelStreams,
   range: Selection,
   signal: AbortSignal,
   open: (range: StreamRange) => AsyncGenerator<T, void, undefined>,
@@ -112,6 +113,6 @@ function narrowByTime<T extends HeaderJson>(
   const { since, until, to, timeoutMs } = range;
   const isUnbounded = since === undefined && until === undefined && typeof to !== 'number';
   if (isUnbounded) return open({ ...range, signal });
-  const deadline = Deadline.perStep(ports, { timeoutMs, signal }, 'stream');
-  return streamTimeRange(reader, { ...range, signal, deadline }, open);
+  const deadline = Deadline.perStep(streams.ports, { timeoutMs, signal }, 'stream');
+  return streamTimeRange(streams, { ...range, signal, deadline }, open);
 }

@@ -19,7 +19,8 @@ import { notConnected, type RequestPorts } from '../retry/retry.ts';
 import { interrupted, noReply } from './delivery.ts';
 import { Cursor, type LiveStream } from './live-stream.ts';
 
-export interface StreamRange extends Pick<FollowOptions, 'kind' | 'onConnectionChange'> {
+export interface StreamRange
+  extends Pick<FollowOptions, 'kind' | 'onConnectionChange' | 'waitForOrderers'> {
   /** Also aborted when the client is closed. */
   readonly signal: AbortSignal;
   readonly from: NonNullable<FollowOptions['from']>;

@@ -11,6 +11,7 @@ import type { Deadline } from '../call/deadline.ts';
 import type { SearchOptions, Time } from '../options.ts';
 import { findLast } from '../search.ts';
 import { hasCode } from '../verify/fork-error.ts';
+import type { ChannelStreams } from './channel-streams.ts';
 import type { StreamRange } from './stream.ts';
 
 interface SearchedChannel {
@@ -74,7 +75,7 @@ export interface TimeRange extends StreamRange {
 
 /** Yields the blocks that are in both the range of numbers and the range of times. */
 export async function* streamTimeRange<T extends Pick<HeaderJson, 'kind' | 'timestampMs'>>(
-  reader: SearchedChannel,
+  streams: ChannelStreams,
   { since, until, kind, deadline, onComplete, ...range }: TimeRange,
   open: (range: StreamRange) => AsyncIterable<T>,
 ): AsyncGenerator<T, void, undefined> {
@@ -82,7 +83,9 @@ export async function* streamTimeRange<T extends Pick<HeaderJson, 'kind' | 'time
   // The stream rejects invalid block numbers.
   const to = isCount(range.to) ? range.to : undefined;
   if (since !== undefined && isCount(from)) {
-    from = (await findFirstSince(reader, since, { from, to }, deadline)).first;
+    const bounds = { from, to };
+    const search = () => findFirstSince(streams.reader, since, bounds, deadline);
+    from = (await streams.readForStart(range, search)).first;
   }
   // Blocks are filtered by kind here, so that a block of either kind can end the range.
   for await (const block of open({ ...range, from })) {

@@ -74,7 +74,7 @@ export function followTransactions(
 
 async function* readGroups(
   streams: ChannelStreams,
-  { from, since, keyPrefix, onConnectionChange }: FollowTransactionsOptions,
+  { from, since, keyPrefix, onConnectionChange, waitForOrderers }: FollowTransactionsOptions,
   signal: AbortSignal,
 ): AsyncGenerator<TransactionGroup, void, undefined> {
   const { reader, ports } = streams;
@@ -83,7 +83,7 @@ async function* readGroups(
   const start = new Promise<Place>((resolve) => {
     onStart = resolve;
   });
-  const range = followRange({ from, since, onConnectionChange });
+  const range = followRange({ from, since, onConnectionChange, waitForOrderers });
   const blocks = openBlocks(streams, { ...range, onStart }, signal);
   let coming: Promise<IteratorResult<VerifiedBlock>> | null = blocks.next();
   let transactions: StreamedTransaction[] = [];

@@ -13,7 +13,7 @@ import {
   requiredIdsBytes,
   withItemPrefix,
 } from '@cairn/transport';
-import { type Checks, checkOptions, describeType, malformed, writeChecks } from '../checks.ts';
+import { type Checks, checkOptions, describeType, malformed, submitChecks } from '../checks.ts';
 import type { AtomicOptions } from '../options.ts';
 import { bodyBytesOf } from './pending.ts';
 import type { FrameLimits } from './request.ts';
@@ -60,7 +60,7 @@ export interface CheckedItem {
   readonly version: number | undefined;
 }
 
-const { authorship, ...callChecks } = writeChecks;
+const { id: _, authorship, ...callChecks } = submitChecks;
 export const atomicChecks: Checks<AtomicOptions> = callChecks;
 
 // The remaining fields are checked with the transaction, because they have specific error codes.

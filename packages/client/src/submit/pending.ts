@@ -139,7 +139,7 @@ export function pendingOf(
 
 export const idsOf = ({ id, batch }: Pending): readonly string[] => batch?.ids ?? [id];
 
-/** Whether the submission is from `untilCommitted`, which never ends with a retryable error. */
+/** Whether the submission is from `untilCommitted`, which no outage ends. */
 export const isUnlimited = ({ deadlineMs }: SubmissionState): boolean =>
   deadlineMs === Number.POSITIVE_INFINITY;
 

@@ -18,7 +18,7 @@ import { onAbort, throwIfAborted } from '../call/signals.ts';
 import { checkOptions, malformed, submitChecks, submitManyChecks, warnOnce } from '../checks.ts';
 import { OpenLimit } from '../flow-control/open-limit.ts';
 import { TIMEOUT_MS_DEFAULT } from '../limits.ts';
-import type { AtomicOptions, SubmitManyOptions, SubmitOptions } from '../options.ts';
+import type { AtomicOptions, ReadOptions, SubmitManyOptions, SubmitOptions } from '../options.ts';
 import type { ChannelReader, ReaderOptions } from '../read/reader.ts';
 import type { RequestPorts } from '../retry/retry.ts';
 import {
@@ -112,7 +112,7 @@ export class ChannelWriter {
     const submission = { id, payload, authorship };
     const plain = transactionOf(channel, submission, () => ids.next(), author !== null);
     if (!isTransaction(plain)) throw new CairnError(plain);
-    const deadline = Deadline.perCall(this.#ports, options);
+    const deadline = Deadline.perCall(this.#ports, limitsOf('submit', options));
     // `OpenCalls.track` would cost a promise for each submission.
     calls?.begin();
     try {
@@ -147,7 +147,7 @@ export class ChannelWriter {
     this.#audit.report();
     throwIfAborted(options.signal);
     const { bus } = this.#ports;
-    const deadline = Deadline.perCall(this.#ports, options);
+    const deadline = Deadline.perCall(this.#ports, limitsOf('submitAtomic', options));
     const author = this.#authorOf(options);
     let checked = checkItems(this.#options.channel, items, author !== null);
     checkFrameSize(checked, author !== null, frameLimits(bus.payloadBytesMax));
@@ -214,13 +214,8 @@ export class ChannelWriter {
     keepFreedMemory();
     const { clock, timeoutMs: defaultMs = TIMEOUT_MS_DEFAULT } = this.#ports;
     const { channel, pin, ids, author, crypto } = this.#options;
-    const { concurrency, untilCommitted = false } = options;
-    if (untilCommitted && options.timeoutMs !== undefined) {
-      warnOnce(
-        'submitMany ignores timeoutMs, because untilCommitted retries without a time limit.',
-      );
-    }
-    const timeoutMs = untilCommitted ? Number.POSITIVE_INFINITY : (options.timeoutMs ?? defaultMs);
+    const { concurrency } = options;
+    const { timeoutMs = defaultMs } = limitsOf('submitMany', options);
     const trace = parseTrace(options.trace);
     const limit = new OpenLimit(clock, isNewReceipt);
     const freshId = () => ids.next();
@@ -323,6 +318,15 @@ export class ChannelWriter {
       submitter.add(pending);
     });
   }
+}
+
+/** Returns the timeout and signal of a call. `untilCommitted` is an infinite timeout. */
+function limitsOf(call: string, options: SubmitOptions): ReadOptions {
+  if (options.untilCommitted !== true) return options;
+  if (options.timeoutMs !== undefined) {
+    warnOnce(`${call} ignores timeoutMs, because untilCommitted retries without a time limit.`);
+  }
+  return { timeoutMs: Number.POSITIVE_INFINITY, signal: options.signal };
 }
 
 const isList = (submissions: Submissions): submissions is readonly Submission[] =>

@@ -1,0 +1,179 @@
+/** Tests the calls that wait out an outage, so that an application needs no retry loop. */
+import { toHex } from '@cairn/ledger';
+import { nodeCrypto } from '@cairn/platform';
+import { describe, expect, test, vi } from 'vitest';
+import type { AtomicOptions, ChannelClient, FollowOptions } from '../src/index.ts';
+import { CHANNEL, sampleChannel } from './support/sample-channel.ts';
+import { serveDeliver } from './support/scripted-deliver.ts';
+import {
+  rejectionOf,
+  serveBatch,
+  serveFetch,
+  serveInfo,
+  serveOthers,
+  stage,
+} from './support/scripted-orderer.ts';
+import { accept } from './support/submitting.ts';
+
+const OUTAGE_MS = 35_000;
+const RECOVERY_MS = 15_000;
+
+function observe(call: Promise<unknown>) {
+  const outcome: { value?: unknown; error?: unknown } = {};
+  call.then(
+    (value) => Object.assign(outcome, { value }),
+    (error) => Object.assign(outcome, { error }),
+  );
+  return outcome;
+}
+
+const ledger = sampleChannel();
+for (const text of ['one', 'two']) ledger.addData([text]);
+const position = { number: 1, hash: toHex(ledger.blocks[1]!.hash), channelId: ledger.channelId };
+
+function startOutage() {
+  const world = stage();
+  const endOutage = () => {
+    serveInfo(world, ledger);
+    serveFetch(world, ledger);
+    serveDeliver(world, ledger);
+    return world.time.pass(RECOVERY_MS);
+  };
+  return { world, channel: world.client.channel(CHANNEL), endOutage };
+}
+
+describe.each(['submit', 'submitAtomic'])('%s with untilCommitted', (call) => {
+  function submit(channel: ChannelClient, more: AtomicOptions = {}) {
+    const options = { untilCommitted: true, ...more };
+    return observe(
+      call === 'submit'
+        ? channel.submit('x', { id: 'a', ...options })
+        : channel.submitAtomic([{ id: 'a', payload: 'x' }], options).then(([first]) => first),
+    );
+  }
+
+  const author = nodeCrypto.createSigner(new Uint8Array(32).fill(1));
+
+  test.each([
+    ['unsigned', {}],
+    ['signed', { author }],
+  ])('commits after an outage, if it is %s', async (_, options) => {
+    const { world, channel } = startOutage();
+    const outcome = submit(channel, options);
+    await world.time.pass(OUTAGE_MS);
+    expect(outcome).toEqual({});
+    serveInfo(world);
+    serveBatch(world, accept);
+    await world.time.pass(RECOVERY_MS);
+    expect(outcome).toMatchObject({ value: { status: 200, id: 'a' } });
+  });
+
+  test('ends on its signal, and sends nothing more', async () => {
+    const { world, channel } = startOutage();
+    const stop = new AbortController();
+    const outcome = submit(channel, { signal: stop.signal });
+    await world.time.pass(OUTAGE_MS);
+    stop.abort('stopped');
+    const heard = serveBatch(world, accept);
+    await world.time.pass(RECOVERY_MS);
+    expect([outcome, heard.length]).toEqual([{ error: 'stopped' }, 0]);
+  });
+
+  test('ends when the client is closed', async () => {
+    const { world, channel } = startOutage();
+    const outcome = submit(channel);
+    await world.time.pass(OUTAGE_MS);
+    await Promise.all([world.client.close(), world.time.pass(1)]);
+    expect(outcome.error).toMatchObject({ code: 'OUTCOME_UNKNOWN', retryable: false });
+  });
+
+  test.each([0, 1])('ends on a permanent error after %i lost replies', async (lost) => {
+    const { world, channel } = startOutage();
+    serveInfo(world);
+    const code = 'NOT_A_WRITER';
+    serveBatch(world, (_, at) =>
+      at < lost ? 'silence' : { all: { ...rejectionOf(code), id: 'a' } },
+    );
+    const outcome = submit(channel);
+    await world.time.pass(OUTAGE_MS);
+    const isUnknown = lost > 0 && call === 'submitAtomic';
+    expect(outcome.error).toMatchObject(
+      isUnknown ? { code: 'OUTCOME_UNKNOWN', cause: { code } } : { code },
+    );
+  });
+});
+
+describe('a stream with waitForOrderers', () => {
+  const follow = (channel: ChannelClient, options: FollowOptions) =>
+    observe(channel.follow({ waitForOrderers: true, ...options }).next());
+
+  test.each<[FollowOptions, number]>([
+    [{ from: 'oldest' }, 0],
+    [{ from: 'newest' }, 2],
+    [{ from: position }, 2],
+    [{ since: 1e12 }, 0],
+    // The leader does not report its time, so any block may be newer than the call.
+    [{ from: 'next' }, 1],
+  ])('and %j reports an outage, and then starts at block %i', async (options, number) => {
+    const { world, channel, endOutage } = startOutage();
+    const onConnectionChange = vi.fn();
+    const outcome = follow(channel, { ...options, onConnectionChange });
+    await world.time.pass(OUTAGE_MS);
+    await endOutage();
+    expect(outcome).toMatchObject({ value: { value: { number } } });
+    expect(onConnectionChange.mock.calls).toMatchObject([
+      [false, { code: 'NO_ANSWER' }],
+      [true, null],
+    ]);
+  });
+
+  test.each(['follow', 'followHeaders', 'followTransactions'] as const)(
+    'outlasts the default timeout of %s, and ends on either signal',
+    async (call) => {
+      const { world, channel } = startOutage();
+      const stop = new AbortController();
+      const outcomes = [
+        {},
+        { waitForOrderers: true, signal: stop.signal },
+        { waitForOrderers: true, until: stop.signal },
+      ].map((options) => observe(channel[call](options).next()));
+      await world.time.pass(OUTAGE_MS);
+      stop.abort('stopped');
+      await world.time.pass(RECOVERY_MS);
+      expect(outcomes).toMatchObject([
+        { error: { code: 'NO_ANSWER' } },
+        { error: 'stopped' },
+        { value: { done: true } },
+      ]);
+      expect(world.time.timerCount).toBe(0);
+    },
+  );
+
+  test('waits out an outage that begins after the first reply', async () => {
+    const { world, channel, endOutage } = startOutage();
+    const info = serveInfo(world, ledger);
+    const outcome = follow(channel, { from: position });
+    await world.time.pass(OUTAGE_MS);
+    info.close();
+    await endOutage();
+    expect(outcome).toMatchObject({ value: { value: { number: 2 } } });
+  });
+
+  test.each<[string, FollowOptions]>([
+    ['CHANNEL_MISMATCH', { from: { ...position, channelId: 'f'.repeat(64) } }],
+    ['BLOCK_NOT_FOUND', { from: 99 }],
+  ])('ends with %s', async (code, options) => {
+    const { channel, endOutage } = startOutage();
+    const outcome = follow(channel, options);
+    await endOutage();
+    expect(outcome.error).toMatchObject({ code });
+  });
+
+  test('ends if the name of the channel is wrong', async () => {
+    const { world, channel } = startOutage();
+    serveOthers(world);
+    const outcome = follow(channel, {});
+    await world.time.pass(RECOVERY_MS);
+    expect(outcome.error).toMatchObject({ code: 'CHANNEL_NOT_FOUND' });
+  });
+});
