@@ -10,6 +10,8 @@ import {
   genesisBlock,
   initialConfig,
   orThrow,
+  parseChannelName,
+  parseOrdererName,
   toHex,
 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
@@ -63,14 +65,14 @@ async function startOrderer(checkout: string, name: string, world: World, broker
     isOpen: true,
     close: async () => {},
   };
-  const bus = broker.connect({ name, noEcho: true });
+  const bus = broker.connect({ name });
   const signer = crypto.createSigner(random.bytes(32));
   const orderer = new Orderer(
     { name, prefix: 'cairn', version: '0.0.0', signer, crypto, limits },
     { clock, random, bus, memberBus: bus, disk },
   );
   orderer.open();
-  return { name, key: encodeKey(signer.publicKey), orderer, query };
+  return { name: parseOrdererName(name), key: encodeKey(signer.publicKey), orderer, query };
 }
 
 export interface VirtualCluster {
@@ -96,7 +98,7 @@ export async function startVirtualCluster(checkout: string): Promise<VirtualClus
   }
   const members = nodes.map(({ name, key }) => ({ name, key, role: 'voter' as const }));
   const config = initialConfig(
-    { channel: CHANNEL, createdMs: world.clockOf(() => true).wallMs(), members },
+    { channel: parseChannelName(CHANNEL), createdMs: world.clockOf(() => true).wallMs(), members },
     (member) => nodes.find(({ name }) => name === member)!.orderer.identity.directory,
   );
   const genesis = orThrow(decodeGenesis(nodeCrypto, genesisBlock(config, nodeCrypto).bytes));
