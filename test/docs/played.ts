@@ -147,6 +147,10 @@ export const elsewhere: readonly Elsewhere[] = [
     ],
   },
   {
+    where: 'test/docs/audit-trail.long.test.ts',
+    commands: [/^node app\.js |^cp .*administrators\.pub|^wait \$!$/],
+  },
+  {
     where: 'test/docs/personal-data.long.test.ts',
     commands: [/payment-1[78]\.part|mychannel-2\.yaml/],
   },

@@ -1,0 +1,121 @@
+/** Runs docs/guides/audit-trail.md as written, and adds an outage before the audit. The tests run in order. */
+import { existsSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { commandsIn } from '../cli/support.ts';
+import { environmentWithoutSettings } from '../support/command.ts';
+import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-directory.ts';
+import { type GuardedProcess, startGuarded } from '../support/guarded-process.ts';
+import { until } from '../support/until.ts';
+import { checkout } from './checkout.ts';
+
+vi.setConfig({ testTimeout: 240_000, hookTimeout: 240_000 });
+
+/** Longer than the default timeouts of reads, submissions and streams. */
+const OUTAGE_MS = 12_000;
+
+const page = readFileSync(join(checkout, 'docs/guides/audit-trail.md'), 'utf8');
+const fencesOf = (wanted: string): string[] =>
+  [...page.matchAll(/^```(\w+)\n(.*?)^```$/gms)].flatMap(([, language, text = '']) =>
+    language === wanted ? [text] : [],
+  );
+const steps = fencesOf('sh');
+const started: GuardedProcess[] = [];
+let directory: GuardedDirectory;
+let projection: GuardedProcess;
+
+const pathOf = (name: string): string => join(directory.path, name);
+const cairn = (...words: string[]) => commandsIn(pathOf('.cairn')).done(...words);
+
+function nextStep(words: string): string {
+  expect(steps[0]).toContain(words);
+  return steps.shift()!;
+}
+
+async function start(script: string): Promise<GuardedProcess> {
+  // The directory's guard finds a background process only by the path in its command line.
+  const guarded = script.replaceAll('app.js', `'${pathOf('app.js')}'`);
+  // A reader stays in one terminal, so the exported variable applies to every step.
+  const lines = [`cd '${directory.path}'`, /^export .*/m.exec(page)![0], guarded];
+  const shell = await startGuarded({
+    command: 'bash',
+    parameters: ['-ec', lines.join('\n')],
+    outputFile: pathOf(`step-${started.length}.log`),
+    environment: environmentWithoutSettings(),
+  });
+  started.push(shell);
+  return shell;
+}
+
+async function run(script: string): Promise<string> {
+  const shell = await start(script);
+  expect(await shell.ended, shell.output()).toBe(0);
+  return shell.output();
+}
+
+async function untilCounted(tenant: string, counts: string): Promise<void> {
+  const file = pathOf(`tenant-${tenant}.json`);
+  const isCounted = () => existsSync(file) && readFileSync(file, 'utf8').includes(counts);
+  await until(`${file} has ${counts}`, () => isCounted() || !projection.isRunning(), 90_000);
+  expect(projection.isRunning(), projection.output()).toBe(true);
+}
+
+beforeAll(async () => {
+  directory = makeGuardedDirectory('cairn-trail-', { hasDetached: true });
+  symlinkSync(join(checkout, 'node_modules'), pathOf('node_modules'));
+  writeFileSync(pathOf('package.json'), '{"type":"module"}');
+  for (const code of fencesOf('js')) writeFileSync(pathOf(/^\/\/ (\S+)/.exec(code)![1]!), code);
+  await run(nextStep('cairn up'));
+});
+afterAll(async () => {
+  await Promise.all(started.map((shell) => shell.kill()));
+  await directory?.remove();
+});
+
+test('the unit test passes', async () => {
+  expect(await run(nextStep('node --test'))).toMatch(/ pass 1\n/);
+});
+
+test("a tenant's channel has the spare key, and its events are projected", async () => {
+  await run(nextStep('signup acme'));
+  projection = await start(`exec ${nextStep('project')}`);
+  const spareKey = readFileSync(pathOf('.cairn/keys/admin.spare.pub'), 'utf8').trim();
+  expect(await cairn('admin', 'list', '-c', 'tenant-acme')).toContain(spareKey);
+  await untilCounted('acme', '[["user-7",1]]');
+});
+
+test('a signup waits for a stopped member, while recording continues', async () => {
+  expect(await run(nextStep('signup globex'))).toMatch(/event-2 is in block.*globex is ready/s);
+  await untilCounted('acme', '[["user-7",2]]');
+  await untilCounted('globex', '[]');
+});
+
+test('programs that start while all orderers are down wait, and count each event once', async () => {
+  await projection.kill();
+  const orderers = ['orderer1', 'orderer2', 'orderer3'];
+  for (const name of orderers) await cairn('orderer', 'stop', name, '--force');
+  projection = await start('exec node app.js project');
+  const signup = await start('exec node app.js signup acme');
+  const recording = await start('exec node app.js record acme event-3 user-9 login');
+  await sleep(OUTAGE_MS);
+  for (const name of orderers) await commandsIn(pathOf('.cairn')).startUnready(name);
+  await Promise.all([signup.ended, recording.ended]);
+  expect(signup.output() + recording.output()).toMatch(/^acme is ready\nevent-3 is in block/);
+  await untilCounted('acme', '[["user-7",2],["user-9",1]]');
+});
+
+test('the projection starts after a tenant was removed, and stops cleanly', async () => {
+  await cairn('channel', 'remove', '-c', 'tenant-globex', '--yes');
+  projection.signal('SIGTERM');
+  expect(await projection.ended, projection.output()).toBe(0);
+  projection = await start('exec node app.js project');
+  await run('node app.js record acme event-4 user-9 logout');
+  await untilCounted('acme', '[["user-7",2],["user-9",2]]');
+});
+
+test('an auditor verifies and reads the trail offline', async () => {
+  await run(nextStep('cairn down'));
+  expect(await run(nextStep('--complete'))).toMatch(/event-1 .*login.*\n.*event-2 .*export/);
+  expect(steps).toEqual([]);
+});
