@@ -41,7 +41,15 @@ is not known, \`cairn status -c NAME\` and \`GET /v1/channels/NAME/status\` fail
   channels, and the CLI also knows the orderers in its cluster directory.
 - \`CHANNEL_NOT_FOUND\` (exit code 3, HTTP 404) otherwise. The channel may still exist on an unknown orderer that is down.
 
-Reads and submissions do not check for silent orderers. Pass the channel id or genesis block to keep an outage retryable.
+Reads and submissions do not check for silent orderers. Supply the channel id in any of these ways to keep an outage retryable:
+
+| Caller | Sources of the channel id |
+|---|---|
+| Library | \`channelId\`, \`genesis\`, a trusted state, or the \`channelId\` of the position in \`from\` |
+| REST | The \`Cairn-Channel-Id\` header, or \`channelId\` in the query or path |
+| CLI | \`--genesis\`, \`--state\`, a receipt, or the genesis block in the cluster's own directory |
+
+A position of the form \`NUMBER:HASH\`, as in \`Last-Event-ID\` or \`--after\`, contains no channel id.
 
 ## Problems
 

@@ -46,6 +46,7 @@ import { type BlockName, ChannelReader } from './read/reader.ts';
 import type { VerifiedBlock } from './read/verified-block.ts';
 import { requireTransactionBytes } from './require-bytes.ts';
 import { portsForNewCall, type RequestPorts } from './retry/retry.ts';
+import { noteSuppliedState } from './routing/known-id.ts';
 import { ChannelStreams } from './stream/channel-streams.ts';
 import {
   type BlockRange,
@@ -96,7 +97,8 @@ interface Ledger {
  * **Missing channels.** A call fails with `CHANNEL_NOT_FOUND` only if orderers are running and none
  * of them has the channel, or if its last member stops while the client lists the channels. If the
  * client knows the channel's id, or cannot list the channels, it reports a retryable outage, unless
- * the channel was removed.
+ * the channel was removed. The id can come from a reply, `channelId`, `genesis`, a trusted state or
+ * a stream's position.
  *
  * **Unknown options.** A call fails with `MALFORMED_REQUEST`, before it sends anything, if ignoring
  * an option could submit or return the wrong thing. That applies to a clear typo, such as
@@ -117,6 +119,7 @@ export class ChannelClient {
     this.#options = options;
     this.#ports = ports;
     this.#ledger = this.#open(options.pin);
+    noteSuppliedState(options.pin, options.state);
   }
 
   #open(pin: ChannelPin): Ledger {
@@ -313,9 +316,9 @@ export class ChannelClient {
    * await writeFile('payment-17.tlog-proof', await payments.prove('payment-17'));
    */
   async prove(id: string, options: ProveOptions = {}): Promise<string> {
-    return this.#track(
-      this.#reader.prove(id, this.#begin('prove', options, proveChecks), options.state),
-    );
+    const deadline = this.#begin('prove', options, proveChecks);
+    noteSuppliedState(this.#current.pin, options.state);
+    return this.#track(this.#reader.prove(id, deadline, options.state));
   }
 
   /** Fetches one orderer's copy of a block, for audits. A divergent copy fails verification. */
@@ -339,6 +342,7 @@ export class ChannelClient {
 
   /** Creates a light client that uses this connection. Call its `update` method to synchronize. */
   light(options: LightOptions = {}): Promise<LightClient> {
+    noteSuppliedState(this.#current.pin, options?.state);
     return this.#track(this.#reader.certified.openLight(options));
   }
 
@@ -347,6 +351,7 @@ export class ChannelClient {
    * is given. All replies are verified.
    */
   findState(before: string | null = null): Promise<FoundState> {
+    noteSuppliedState(this.#current.pin, before);
     return this.#track(this.#reader.certified.findState(before));
   }
 

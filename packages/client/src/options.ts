@@ -155,7 +155,10 @@ export interface Place {
   readonly number: number;
   /** The block hash in hex. */
   readonly hash: string;
-  /** Used in the error message to identify the old ledger if the channel was re-created. */
+  /**
+   * Shows that the channel exists, so that an outage is not reported as `CHANNEL_NOT_FOUND`. It also
+   * identifies the old ledger if the channel was re-created.
+   */
   readonly channelId?: string | undefined;
 }
 

@@ -26,7 +26,7 @@ import {
 } from '@cairn/transport/errors';
 
 const CHANNEL_ID = /^[0-9a-f]{64}$/;
-const isChannelId = (value: unknown): value is string =>
+export const isChannelId = (value: unknown): value is string =>
   typeof value === 'string' && CHANNEL_ID.test(value);
 
 /** Binds a channel name to one ledger, which is identified by the hash of its genesis block. */

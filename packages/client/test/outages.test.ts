@@ -1,11 +1,13 @@
 /** Tests the calls that wait out an outage, so that an application needs no retry loop. */
 import { toHex } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
+import { subjectsOf } from '@cairn/transport';
 import { describe, expect, test, vi } from 'vitest';
-import type { AtomicOptions, ChannelClient, FollowOptions } from '../src/index.ts';
+import type { AtomicOptions, ChannelClient, Client, FollowOptions } from '../src/index.ts';
 import { CHANNEL, sampleChannel } from './support/sample-channel.ts';
 import { serveDeliver } from './support/scripted-deliver.ts';
 import {
+  publishRejection,
   rejectionOf,
   serveBatch,
   serveFetch,
@@ -175,5 +177,49 @@ describe('a stream with waitForOrderers', () => {
     const outcome = follow(channel, {});
     await world.time.pass(RECOVERY_MS);
     expect(outcome.error).toMatchObject({ code: 'CHANNEL_NOT_FOUND' });
+  });
+});
+
+describe('while only a non-member is up', () => {
+  const { channelId } = ledger;
+  const state = JSON.stringify({ version: 1, channelId, configBlock: null, checkpoint: null });
+  const from = position;
+
+  test.each<[string, (channel: ChannelClient, client: Client) => Promise<unknown>]>([
+    ['the position of blocks', (channel) => channel.blocks({ from }).next()],
+    ['the position of follow', (channel) => channel.follow({ from, since: 1e12 }).next()],
+    ['the position of followHeaders', (channel) => channel.followHeaders({ from }).next()],
+    [
+      'the position of followTransactions',
+      (channel) => channel.followTransactions({ from }).next(),
+    ],
+    ['the state of a channel', (_, client) => client.channel(CHANNEL, { state }).submit('x')],
+    ['the state of prove', (channel) => channel.prove('a', { state })],
+    ['the state of light', (channel) => channel.light({ state })],
+    ['the state of findState', (channel) => channel.findState(state)],
+  ])('%s keeps the outage retryable', async (_, call) => {
+    const { world, channel } = startOutage();
+    serveOthers(world);
+    const outcome = observe(call(channel, world.client));
+    await world.time.pass(RECOVERY_MS);
+    expect(outcome.error).toMatchObject({ code: 'NO_ANSWER', retryable: true });
+  });
+
+  test('a position ends the wait only if its own ledger was removed, and pins nothing', async () => {
+    const { world, channel, endOutage } = startOutage();
+    serveOthers(world);
+    const removal = rejectionOf('CHANNEL_REMOVED');
+    world.ordererBus.subscribe(subjectsOf().watch(CHANNEL), ({ reply }) => {
+      if (reply !== null) publishRejection(world.ordererBus, reply, removal);
+    });
+    const resume = (channelId: string | undefined) =>
+      observe(channel.follow({ from: { ...from, channelId }, waitForOrderers: true }).next());
+    const removed = resume(removal.channelId);
+    await world.time.pass(RECOVERY_MS);
+    expect(removed.error).toMatchObject({ code: 'CHANNEL_REMOVED' });
+    const current = resume(channelId);
+    await world.time.pass(OUTAGE_MS);
+    await endOutage();
+    expect(current).toMatchObject({ value: { value: { number: 2 } } });
   });
 });

@@ -150,6 +150,23 @@ describe('a channel name', () => {
     expect((await get(`/${channel}`)).json).toMatchObject({ channelId: otherId });
   });
 
+  test('that no orderer serves is an outage wherever the request has the channel id', async () => {
+    respondOn(served.orderers, '$SRV.PING.cairn', () => ({ metadata: { orderer: 'orderer1' } }));
+    const headers = { [headerNames.channelId]: channelId };
+    const requests: Record<string, RequestInit> = {
+      [`blocks/1?channelId=${channelId}`]: {},
+      [`log/${channelId}/checkpoint`]: {},
+      events: { headers: { 'Last-Event-ID': `4@${channelId}` } },
+      'transaction-events': { headers },
+      'transactions?id=a': { headers, method: 'POST', body: 'pay' },
+    };
+    const checks = Object.entries(requests).map(async ([path, init]) => {
+      const response = await fetch(`${served.url}/${channel}/${path}`, init);
+      expect(await response.json(), path).toMatchObject({ error: { retryable: true } });
+    });
+    await Promise.all(checks);
+  });
+
   test('that no orderer serves gets a 404 response', async () => {
     respondOn(served.orderers, '$SRV.PING.cairn', () => ({ metadata: { orderer: 'orderer1' } }));
     expect(await get('/nowhere')).toMatchObject({

@@ -104,15 +104,16 @@ export async function verifyMembers(
   const { client, cluster, timeoutMs, terminal, signal } = session;
   const orderers = cluster?.orderers.map(({ name }) => name) ?? [];
   const { answers } = await surveyChannel(session, channel, orderers);
+  const pinned = input.genesis === undefined ? null : readGenesis(input.genesis).channelId;
+  const state = readStateFile(input.state);
   if (answers.length === 0) {
-    // Throws if no orderer has the channel.
-    await client.channel(channel).info({ timeoutMs });
+    // Throws if no orderer has the channel. With a known id, the error is an outage.
+    await client.channel(channel, { channelId: pinned ?? undefined, state }).info({ timeoutMs });
     throw unavailable('NOT_RUNNING', `No member of ${channel} answers; see "cairn status".`);
   }
-  const pinned = input.genesis === undefined ? null : readGenesis(input.genesis).channelId;
   const { channelId, members, others } = membersOfLedger(answers, pinned);
   if (members.length === 0) genesisFor(input.genesis, channel, answers[0]?.info.channelId ?? '');
-  const certified = client.channel(channel, { channelId, state: readStateFile(input.state) });
+  const certified = client.channel(channel, { channelId, state });
   const light = await certified.light().catch((error: unknown) => {
     if (stateErrorIn(error)) throw error;
     return null;

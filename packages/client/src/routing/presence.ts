@@ -11,6 +11,7 @@ import type { Cancellable } from '@cairn/platform/clock';
 import { type Rejection, type RequestOutcome, rejection, type Subjects } from '@cairn/transport';
 import type { ChannelPin } from '../pin.ts';
 import { type DiscoveryPorts, joinDiscovery, probe, STALE_READ_HEADERS } from './discovery.ts';
+import { knownIdOf } from './known-id.ts';
 import { checkRemoval, type RemovalPorts } from './removal.ts';
 
 /** Only "no responders" is evidence, and NATS reports that within one round trip. */
@@ -56,11 +57,12 @@ function noLeader(channel: string, isGone: boolean): Rejection {
  */
 export function explainAbsence(
   ports: DiscoveryPorts,
-  { channel, channelId }: ChannelPin,
+  pin: ChannelPin,
   subject: string,
   done: AbsenceCallback,
 ): Cancellable {
-  if (channelId !== null) return ports.clock.after(0, () => done(noReply(channel)));
+  const { channel } = pin;
+  if (knownIdOf(pin) !== null) return ports.clock.after(0, () => done(noReply(channel)));
   let step = joinDiscovery(ports, [], ({ services, isComplete }) => {
     const isUnlisted =
       isComplete && services.length > 0 && services.every((each) => each.channel !== channel);

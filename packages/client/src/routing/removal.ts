@@ -10,6 +10,7 @@ import { onAbort } from '../call/signals.ts';
 import type { RetryBudget } from '../flow-control/budget.ts';
 import { type ChannelPin, pinHeaders } from '../pin.ts';
 import { type DiscoveryPorts, probe } from './discovery.ts';
+import { knownIdOf } from './known-id.ts';
 
 export interface RemovalPorts extends DiscoveryPorts {
   readonly budget: RetryBudget;
@@ -22,7 +23,7 @@ const QUERY_TIMEOUT_MS = 5_000;
 const queries = new WeakMap<ChannelPin, { nextAtMs: number; removal: Rejection | null }>();
 
 /**
- * Returns `CHANNEL_REMOVED` if an orderer has reported the removal of the pinned ledger, and otherwise
+ * Returns `CHANNEL_REMOVED` if an orderer has reported the removal of the known ledger, and otherwise
  * queries the orderers. Call it only after "no responders", so that a false report cannot stop a
  * running channel, and a new channel with the same name is still found.
  */
@@ -31,20 +32,23 @@ export function checkRemoval(
   subjects: Subjects,
   pin: ChannelPin,
 ): Rejection | null {
-  if (pin.channelId === null) return null;
+  const channelId = knownIdOf(pin);
+  if (channelId === null) return null;
   const nowMs = clock.monotonicMs();
   const query = getOrCreate(queries, pin, () => ({ nextAtMs: nowMs, removal: null }));
+  // A supplied id can be replaced, and the removal of its ledger says nothing about the next one.
+  if (query.removal?.channelId !== channelId) query.removal = null;
   if (query.removal !== null || nowMs < query.nextAtMs) return query.removal;
   query.nextAtMs = Number.POSITIVE_INFINITY;
   const received = (outcome: RequestOutcome): void => {
-    query.removal ??= parseRemoval(outcome, pin.channelId);
+    query.removal ??= parseRemoval(outcome, channelId);
   };
   // A queued query must not keep the process alive after the client is closed.
   const closing = onAbort(closed, () => turn.cancel());
   const turn = budget.after(pin.channel, 0, () => {
     closing.cancel();
     query.nextAtMs = clock.monotonicMs() + QUERY_INTERVAL_MS;
-    probe(bus, subjects.watch(pin.channel), QUERY_TIMEOUT_MS, received, pinHeaders(pin));
+    probe(bus, subjects.watch(pin.channel), QUERY_TIMEOUT_MS, received, pinHeaders({ channelId }));
   });
   return null;
 }

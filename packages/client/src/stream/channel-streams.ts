@@ -16,6 +16,7 @@ import { type ChannelReader, checkBlockName, type ReaderOptions } from '../read/
 import type { VerifiedBlock } from '../read/verified-block.ts';
 import { backoffMs } from '../retry/backoff.ts';
 import type { RequestPorts } from '../retry/retry.ts';
+import { noteSuppliedId } from '../routing/known-id.ts';
 import { findLast } from '../search.ts';
 import { hasCode, isAlarm } from '../verify/fork-error.ts';
 import { nullIfMissing } from '../verify/tree-source.ts';
@@ -73,6 +74,7 @@ export class ChannelStreams {
     const { from, to, signal, stallTimeoutMs } = range;
     if (typeof from === 'number') checkBlockName(from);
     if (typeof to === 'number') checkBlockName(to);
+    if (typeof from === 'object') noteSuppliedId(this.#pin, from.channelId);
     const stall = Deadline.perStep(this.ports, { signal, timeoutMs: stallTimeoutMs ?? undefined });
     const each = Deadline.perStep(this.ports, { signal }, 'stream');
     const began = { atMs: this.ports.clock.monotonicMs(), height: this.#pin.height };
