@@ -20,6 +20,7 @@ import urllib.request
 SCHEMA = """
 CREATE TABLE IF NOT EXISTS transactions (id TEXT PRIMARY KEY, key TEXT, version INTEGER, payload BLOB);
 CREATE TABLE IF NOT EXISTS positions (source TEXT PRIMARY KEY, event_id TEXT);
+CREATE TABLE IF NOT EXISTS channels (name TEXT PRIMARY KEY, id TEXT);
 """
 
 
@@ -33,8 +34,11 @@ def raise_if_permanent(reply):
         raise Rejected(f"{error['code']}: {error['message']}")
 
 
-def connect(url, last_event_id):
+def connect(url, last_event_id, channel_id):
     request = urllib.request.Request(url, headers={"Last-Event-ID": last_event_id})
+    # Without the id, a channel whose members are all down would look like a wrong name.
+    if channel_id:
+        request.add_header("Cairn-Channel-Id", channel_id)
     if "CAIRN_TOKEN" in os.environ:
         request.add_header("Authorization", f"Bearer {os.environ['CAIRN_TOKEN']}")
     try:
@@ -59,17 +63,18 @@ def read_events(response):
             fields[name] = value
 
 
-def follow(url, last_event_id):
-    """Yields the id and the transactions of each event, and reconnects after any outage."""
+def follow(url, last_event_id, channel_id):
+    """Yields the id, channel id and transactions of each event, and reconnects after any outage."""
     while True:
         try:
-            with connect(url, last_event_id) as response:
+            with connect(url, last_event_id, channel_id) as response:
                 for event in read_events(response):
                     if event.get("event") == "ended":
                         raise_if_permanent(json.loads(event["data"]))
                     if event.get("event") == "transactions":
-                        yield event["id"], json.loads(event["data"])["transactions"]
-                        last_event_id = event["id"]
+                        data = json.loads(event["data"])
+                        last_event_id, channel_id = event["id"], data["position"]["channelId"]
+                        yield last_event_id, channel_id, data["transactions"]
         except (OSError, http.client.HTTPException) as error:
             print(f"Reconnecting: {error}", file=sys.stderr)
         time.sleep(random.uniform(0.5, 1.5))
@@ -84,12 +89,15 @@ def main(gateway, channel, path, key_prefix=None):
     saved = database.execute("SELECT event_id, source FROM positions").fetchone()
     if saved and saved[1] != source:
         raise Rejected(f"{path} is a copy of {saved[1]}. Use a new database for another filter.")
-    for event_id, transactions in follow(gateway + source, saved[0] if saved else ""):
+    known = database.execute("SELECT id FROM channels").fetchone()
+    events = follow(gateway + source, saved[0] if saved else "", known[0] if known else None)
+    for event_id, channel_id, transactions in events:
         with database:
             for each in transactions:
                 row = [each["id"], each.get("key"), each.get("version"), base64.b64decode(each["payload"])]
                 database.execute("INSERT INTO transactions VALUES (?, ?, ?, ?)", row)
             database.execute("REPLACE INTO positions VALUES (?, ?)", [source, event_id])
+            database.execute("INSERT OR IGNORE INTO channels VALUES (?, ?)", [channel, channel_id])
         for each in transactions:
             print(f"saved {each['id']} of block {each['block']}", flush=True)
 

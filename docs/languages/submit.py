@@ -52,7 +52,10 @@ def submit(url, channel, transaction_id, payload, timeout_seconds=60):
         error = reply.get("error")
         if error is None:
             return reply
-        if not error["retryable"]:
+        # A channel whose members are all down looks like a wrong name, so keep trying.
+        if not error["retryable"] and error.get("cause") != "CHANNEL_NOT_FOUND":
+            if error["code"] == "OUTCOME_UNKNOWN":
+                raise OutcomeUnknown(error["message"])
             raise Rejected(f"{error['code']}: {error['message']}")
         if time.monotonic() > deadline:
             raise OutcomeUnknown(f"{error['message']} Submit {transaction_id} again later.")

@@ -205,6 +205,7 @@ To process every transaction exactly once, follow these rules, as [follow.py](..
 2. Save the event's \`id\` together with your results, in one database transaction. Do so even if the event has no transactions:
    the first event reports the starting position, and others report progress once a second while blocks are skipped.
 3. After a restart or a lost connection, send the saved id as \`Last-Event-ID\`, to any gateway. The header overrides \`from\`.
+   Also save \`position.channelId\` and send it as \`Cairn-Channel-Id\`, so that an outage is not reported as a missing channel.
 4. Stop after an error that is not \`retryable\`, whether it is the response or an \`ended\` event. \`CHANNEL_MISMATCH\` means that the
    channel was re-created, or that \`cairn recover\` discarded blocks that you have processed.
 
