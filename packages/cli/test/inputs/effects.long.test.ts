@@ -212,7 +212,7 @@ test('a typo in a key is reported even with --after', async () => {
 test.each(['', ' --json', ' --transactions', ' --transactions --json'])(
   'follow%s prints the same for an archive as for its channel',
   async (format) => {
-    await done('submit -c mychannel --author {cluster}/keys/app.nk signed');
+    await done('submit -c mychannel --author {cluster}/keys/app.signing.nk signed');
     await done('archive -c mychannel --to {archive} --once');
     const archive = 'follow --archive {archive} --genesis {genesis}';
     const count = (await done(`${archive}${format} --json`)).split('\n').length;
