@@ -108,10 +108,12 @@ interface TransactionPosition {
 export function transactionLine(
   label: string,
   { timestamp, block, payload }: Transaction & Pick<TransactionPosition, 'timestamp' | 'block'>,
+  color = paint,
 ): string {
-  const position = paint('dim', `${timestamp}  block ${block}`);
-  // Hexadecimal takes two characters per byte, so this width is enough for the entire payload.
-  return `${paint('bold', label.padStart(6))}  ${position}  ${payloadPreview(payload, 2 * payload.length)}`;
+  const position = color('dim', `${timestamp}  block ${block}`);
+  const text = readableText(payload);
+  const shown = text === null ? hexText(payload) : showSeparators(text.replace(/\r?\n$/, ''));
+  return `${color('bold', label.padStart(6))}  ${position}  ${shown}`;
 }
 
 /** The time shown is the block timestamp, taken from the leader's clock when it cut the block. */

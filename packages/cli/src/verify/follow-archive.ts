@@ -4,7 +4,6 @@
  */
 
 import { auditArchive } from '@cairn/archiver';
-import { jsonOfGroup } from '@cairn/client/internal';
 import {
   authorsOf,
   type Block,
@@ -19,6 +18,7 @@ import { exitCodes, nodeCrypto } from '@cairn/platform';
 import type { Result, Session } from '../framework/command.ts';
 import { type TrustInput, withStateFileName } from '../given-file.ts';
 import { blockLine, transactionLine } from '../terminal/present.ts';
+import { paint } from '../terminal/terminal.ts';
 import { describeOmissions, failureOf, openArchive } from './archive.ts';
 
 interface Format {
@@ -31,10 +31,12 @@ export async function followArchive(
   input: TrustInput & Format,
   { terminal, signal }: Session,
 ): Promise<Result> {
+  // The terminal strips colors from redirected output, which takes longer than verifying it.
+  const color: typeof paint = terminal.liveOutput ? paint : (_style, text) => text;
   const read = async (block: Block, state: ChainState): Promise<void> => {
     signal.throwIfAborted();
     if (input.transactions && block.header.kind !== 'data') return;
-    terminal.print(formatBlock(block, state, input));
+    terminal.print(formatBlock(block, state, input, color));
     await terminal.drain(signal);
   };
   try {
@@ -51,33 +53,55 @@ export async function followArchive(
   }
 }
 
+/** An archive is read into buffers, and a payload is a view of its block. */
+const toBase64 = (payload: Uint8Array): string => (payload as Buffer).toString('base64');
+
 function formatBlock(
   block: Block,
   { channelId, config: { config } }: ChainState,
   format: Format,
+  color: typeof paint,
 ): string {
   const nameOf = (nodeId: number) => nodeNameOf(config, nodeId);
   const header = jsonOfHeader(block, { channel: config.channel, channelId, nameOf });
   const all = Array.from({ length: block.body.count }, (_, at) => transactionAt(block.body, at));
   if (!format.transactions) {
     return format.json
-      ? JSON.stringify({ ...header, transactions: all.map((each) => jsonOfTransaction(each)) })
+      ? JSON.stringify({
+          ...header,
+          transactions: all.map((each) => jsonOfTransaction(each, toBase64)),
+        })
       : blockLine({ ...header, transactions: all });
   }
   const { number, hash, timestamp, timestampMs } = header;
   if (!format.json) {
     return all
-      .map(({ id, payload }) => transactionLine(id, { id, payload, timestamp, block: number }))
+      .map(({ id, payload }) =>
+        transactionLine(id, { id, payload, timestamp, block: number }, color),
+      )
       .join('\n');
   }
-  const transactions = all.map((each, index) =>
-    Object.assign(
-      { block: number, index, blockHash: hash, timestamp, timestampMs, certified: true },
-      each,
-      parseVersionId(each.id),
-      each.author && { authorVerified: authorsOf(nodeCrypto).isSigned(each, channelId) },
-    ),
-  );
+  // These are the fields of the client's `jsonOfGroup`, which would copy each transaction twice more.
+  const transactions = all.map((each, index) => {
+    const keyed = parseVersionId(each.id);
+    const { id, payload, author, signature } = jsonOfTransaction(each, toBase64);
+    const authorVerified = each.author && authorsOf(nodeCrypto).isSigned(each, channelId);
+    return {
+      key: keyed?.key,
+      version: keyed?.version,
+      id,
+      payload,
+      author,
+      signature,
+      authorVerified,
+      block: number,
+      index,
+      blockHash: hash,
+      timestamp,
+      timestampMs,
+      certified: true,
+    };
+  });
   const position = { number, hash, channelId: header.channelId };
-  return JSON.stringify(jsonOfGroup({ position, transactions }));
+  return JSON.stringify({ position, transactions });
 }
