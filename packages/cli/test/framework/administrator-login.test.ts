@@ -82,7 +82,18 @@ describe('an administrative command', () => {
 describe('the table of commands', () => {
   /** These modes use only files, HTTP, or the processes of a local cluster. */
   const withoutConnection = [
-    ...['init', 'up', 'down', 'tour', 'logs', 'logs -', 'explain', 'cheat', 'version'],
+    ...[
+      'init',
+      'up',
+      'down',
+      'tour',
+      'logs',
+      'logs -',
+      'explain',
+      'follow --archive',
+      'cheat',
+      'version',
+    ],
     ...['data', 'proof', 'evidence', 'archive', 'postgres', 'genesis'].map(
       (it) => `verify --${it}`,
     ),

@@ -239,7 +239,7 @@ describe('the command line', () => {
     [['submit', '-c', 'raft', 'x'], /--channel is a reserved word/],
     [['verify'], /Choose what to verify/],
     [['verify', '-c', 'a', '--data', 'b'], /verify --channel does not support --data\./],
-    [['verify', '--genesis', 'a', '--state', 'b'], /--state, which is for --channel, --proof/],
+    [['verify', '--genesis', 'a', '--state', 'b'], /--state, which is for --channel, --archive/],
     [['verify', '-c', 'a', '--signatures', '2'], /--signatures, which is for --proof/],
     [['orderer'], /--config is missing/],
     [
