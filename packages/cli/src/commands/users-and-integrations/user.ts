@@ -231,7 +231,8 @@ async function run(input: z.output<typeof schema>, session: CommandSession): Pro
   const channels = [...(input.channels ?? []), ...(input.readChannels ?? [])];
   const unknown = channels.filter((each) => cluster?.channels.includes(each) === false);
   for (const channel of unknown) {
-    terminal.note(warningLine(`There is no channel ${channel} yet.`));
+    const warning = `The cluster directory does not list ${channel}. Unless an application creates that channel, check its name.`;
+    terminal.note(warningLine(warning));
   }
   if (!input.http) return await addNatsUser(session, cluster, spec);
   await confirmFirstToken(input.yes, session);
