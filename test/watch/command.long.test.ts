@@ -159,7 +159,7 @@ describe.skipIf(!hasProgram('Prometheus')).sequential('next to a cluster', () =>
     return { ...watching, output };
   }
 
-  test('starts Prometheus, reports a second start, and replays the blog', async () => {
+  test('starts Prometheus, reports a second start, and replays a failover', async () => {
     const watching = await startWatch('watch.log');
     const url = `http://127.0.0.1:${port}`;
     expect(watching.output()).toContain(`: ${url}  (scrapes and rules every 2 s)`);

@@ -1,6 +1,6 @@
 /**
  * Runs a real Prometheus against a real cluster of five. Every dashboard expression must return
- * data, the variables must list the right values, and the panels must follow the blog's
+ * data, the variables must list the right values, and the panels must follow a failover
  * demonstration.
  *
  * Prometheus scrapes every second here, to keep the test short.
@@ -18,7 +18,7 @@ import { startCluster, type TestCluster } from '../support/cluster.ts';
 import { findFreePorts } from '../support/ports.ts';
 import { until } from '../support/until.ts';
 import { dashboards, fillVariables, panelsOf, rules } from './dashboard-files.ts';
-import { replayBlog } from './replay/blog.ts';
+import { replayFailover } from './replay/failover.ts';
 
 const program = findPrometheus(process.env);
 
@@ -195,7 +195,7 @@ describe.skipIf(program === null).sequential('Prometheus next to a cluster', () 
     expect(missing).toEqual([]);
   });
 
-  test("follows the blog's demonstration of stopping and restarting the leader", {
+  test('follows a stop and a restart of the leader', {
     timeout: 120_000,
   }, async () => {
     const steps: string[] = [];
@@ -203,7 +203,7 @@ describe.skipIf(program === null).sequential('Prometheus next to a cluster', () 
     const channel = (await cluster.sdk()).channel('mychannel', { genesis: cluster.genesis() });
     let troubles: string[] = [];
     await work.stop();
-    await replayBlog({
+    await replayFailover({
       channel: 'mychannel',
       orderers: cluster.names.map((name) => cluster.place(name)),
       queryInstant: (expression) => queryInstant(prometheus.url, expression),

@@ -2,7 +2,7 @@
 
 export const exitCodes = {
   done: 0,
-  /** A log line or query result differed from the blog, or Prometheus exited unexpectedly. */
+  /** A log line or query result was not the expected one, or Prometheus exited unexpectedly. */
   failed: 1,
   usage: 2,
   notFound: 3,

@@ -1,5 +1,5 @@
 /**
- * Patterns for the log lines that the blog shows, which are those of etcd's Raft and Fabric for
+ * Patterns for the log lines of a failover, which are those of etcd's Raft and Fabric for
  * elections and blocks.
  *
  * Each pattern matches a whole line. Terms and indexes that vary between runs are wildcards.

@@ -1,5 +1,5 @@
 /**
- * `npm run watch -- --replay` runs the blog's demonstration on the local cluster through the CLI.
+ * `npm run watch -- --replay` runs a failover on the local cluster through the CLI.
  *
  * Invariant: Any orderer that the replay stops is restarted, even if the replay fails.
  */
@@ -13,7 +13,7 @@ import {
   silentOrderers,
   WatchError,
 } from '@cairn/grafana';
-import { type BlogStage, replayBlog } from './blog.ts';
+import { type FailoverStage, replayFailover } from './failover.ts';
 
 /** A smaller cluster cannot elect a leader while one orderer is stopped. */
 const ORDERERS_MIN = 3;
@@ -35,7 +35,7 @@ export async function replay(options: ReplayOptions): Promise<void> {
   };
   const startMs = performance.now();
   let seen = 0;
-  const stage: BlogStage = {
+  const stage: FailoverStage = {
     channel: options.channel,
     orderers: cluster.orderers,
     queryInstant: (expression) => {
@@ -53,7 +53,7 @@ export async function replay(options: ReplayOptions): Promise<void> {
     },
   };
   try {
-    await replayBlog(stage);
+    await replayFailover(stage);
   } catch (error) {
     // Ctrl-C also kills the running CLI command, so report the interruption instead of that
     // failure.

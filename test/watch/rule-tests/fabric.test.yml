@@ -1,5 +1,5 @@
 # Checks that each Fabric metric has the value of its Cairn equivalent. The last group runs the
-# blog's queries verbatim.
+# usual queries for Fabric's orderers.
 rule_files: [../../../deploy/prometheus/fabric.rules.yml]
 evaluation_interval: 15s
 tests:
@@ -230,7 +230,7 @@ tests:
           - labels: '{job="other"}'
             value: 79
 
-  - name: "five orderers, one of which leads and one of which stops: the blog's queries"
+  - name: "five orderers, one of which leads and one of which stops: Fabric's queries"
     interval: 15s
     input_series:
       - series: 'cairn_raft_is_leader{job="cairn",instance="orderer1",channel="mychannel"}'

@@ -1,14 +1,14 @@
 /**
- * Checks that the replay fails, with a clear message, whenever the cluster differs from the blog.
+ * Checks that the replay fails, with a clear message, whenever the cluster behaves unexpectedly.
  */
 import { appendFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Sample } from '@cairn/grafana';
 import { afterAll, beforeEach, describe, expect, test } from 'vitest';
 import { makeGuardedDirectory } from '../support/guarded-directory.ts';
-import { replayBlog } from './replay/blog.ts';
+import { replayFailover } from './replay/failover.ts';
 
-const place = makeGuardedDirectory('cairn-blog-');
+const place = makeGuardedDirectory('cairn-failover-');
 afterAll(() => place.remove());
 
 const names = ['orderer1', 'orderer2', 'orderer3'];
@@ -61,7 +61,7 @@ function replayed(differently: Differently): Promise<void> {
       labels: { channel: 'mychannel', instance: names[at] ?? '' },
       value,
     }));
-  return replayBlog({
+  return replayFailover({
     channel: 'mychannel',
     looksMax: 2,
     orderers,

@@ -1,7 +1,7 @@
 /**
- * Replays and checks the blog's demonstration: stop the leader of five orderers, watch another take
+ * Replays and checks a failover: stop the leader of five orderers, watch another take
  * over, and restart the first as a follower. Each step asserts the log lines of etcd's Raft and
- * Fabric, and the blog's queries verbatim.
+ * Fabric, and queries with Fabric's metric names.
  *
  * The first leader is stopped, so it transfers leadership without a pre-vote. The second is killed,
  * so the others time out and run a pre-vote. Every running orderer must write each block, and
@@ -25,7 +25,7 @@ import {
   writingLine,
 } from './log-lines.ts';
 
-export interface BlogStage {
+export interface FailoverStage {
   readonly channel: string;
   readonly orderers: readonly LoggingOrderer[];
   queryInstant(expression: string): Promise<Sample[]>;
@@ -50,9 +50,9 @@ const LOOKS_MAX = 400;
 const LOOK_AGAIN_MS = 100;
 
 /**
- * Throws a `WatchError` with the expected and actual values at the first difference from the blog.
+ * Throws a `WatchError` with the expected and actual values at the first difference.
  */
-export async function replayBlog(stage: BlogStage): Promise<void> {
+export async function replayFailover(stage: FailoverStage): Promise<void> {
   const first = await leaderOf(stage);
   stage.step(`${first.name} leads ${stage.channel}, term ${first.term}`);
   await expectQueries(stage, { leader: first.name, reporting: stage.orderers.length });
@@ -69,7 +69,7 @@ interface Leader {
 }
 
 /** Waits until the metrics show exactly one leader, and returns it. */
-async function leaderOf(stage: BlogStage, except = ''): Promise<Leader> {
+async function leaderOf(stage: FailoverStage, except = ''): Promise<Leader> {
   const ofChannel = `channel="${stage.channel}"`;
   const name = await until(stage, 'one orderer leads', async () => {
     const leading = await stage.queryInstant(`cairn_raft_is_leader{${ofChannel}} == 1`);
@@ -84,7 +84,7 @@ async function leaderOf(stage: BlogStage, except = ''): Promise<Leader> {
 }
 
 /** Stops or kills the leader, waits for its successor, and restarts it as a follower. */
-async function replace(stage: BlogStage, old: Leader, how: 'stop' | 'kill'): Promise<Leader> {
+async function replace(stage: FailoverStage, old: Leader, how: 'stop' | 'kill'): Promise<Leader> {
   const ends = endsOf(stage);
   stage.step(`cairn ${how} ${old.name}`);
   await stage[how](old.name);
@@ -112,7 +112,10 @@ interface Return {
   readonly missed: number;
 }
 
-async function expectReturn(stage: BlogStage, { old, next, how, missed }: Return): Promise<void> {
+async function expectReturn(
+  stage: FailoverStage,
+  { old, next, how, missed }: Return,
+): Promise<void> {
   const ends = endsOf(stage);
   stage.step(`cairn start ${old.name}`);
   await stage.start(old.name);
@@ -128,7 +131,11 @@ async function expectReturn(stage: BlogStage, { old, next, how, missed }: Return
 }
 
 /** Checks the log lines of the leader's election, and returns how the election started. */
-async function expectElection(stage: BlogStage, leader: Leader, fromByte: number): Promise<Way> {
+async function expectElection(
+  stage: FailoverStage,
+  leader: Leader,
+  fromByte: number,
+): Promise<Way> {
   const { name, id, term } = leader;
   const lines = () => linesAfter(orderer(stage, name), stage.channel, fromByte);
   const { way } = await until(
@@ -147,7 +154,7 @@ async function expectElection(stage: BlogStage, leader: Leader, fromByte: number
  * writes it, and returns the block number.
  */
 async function expectBlock(
-  stage: BlogStage,
+  stage: FailoverStage,
   leader: Leader,
   away: readonly string[],
 ): Promise<number> {
@@ -163,10 +170,10 @@ async function expectBlock(
 }
 
 /**
- * Checks the blog's three Prometheus queries, and the two queries that Cairn recommends instead.
+ * Checks three queries with Fabric's metric names, and the two that Cairn recommends instead.
  */
 async function expectQueries(
-  stage: BlogStage,
+  stage: FailoverStage,
   expected: { readonly leader: string; readonly reporting: number },
 ): Promise<void> {
   const { channel, orderers } = stage;
@@ -185,7 +192,7 @@ async function expectQueries(
 }
 
 async function expectQuery(
-  stage: BlogStage,
+  stage: FailoverStage,
   query: string,
   expected: string,
   read: (samples: readonly Sample[]) => string,
@@ -202,10 +209,10 @@ async function expectQuery(
   stage.saw('query', `${query}  →  ${expected}`);
 }
 
-const endsOf = (stage: BlogStage): ReadonlyMap<string, number> =>
+const endsOf = (stage: FailoverStage): ReadonlyMap<string, number> =>
   new Map(stage.orderers.map((one) => [one.name, endOf(one)]));
 
-function orderer({ orderers }: BlogStage, name: string): LoggingOrderer {
+function orderer({ orderers }: FailoverStage, name: string): LoggingOrderer {
   const found = orderers.find((one) => one.name === name);
   if (found === undefined) throw differs(`${name} leads, and is not in this cluster.`);
   return found;
@@ -213,7 +220,7 @@ function orderer({ orderers }: BlogStage, name: string): LoggingOrderer {
 
 /** Waits until the log matches the patterns after the byte offset. */
 function expectLog(
-  stage: BlogStage,
+  stage: FailoverStage,
   name: string,
   fromByte: number,
   patterns: readonly RegExp[],
@@ -224,7 +231,7 @@ function expectLog(
 
 /** Waits until the patterns match in order. Other lines may occur between them. */
 async function expectLines(
-  stage: BlogStage,
+  stage: FailoverStage,
   name: string,
   read: () => readonly string[],
   patterns: readonly RegExp[],
@@ -245,7 +252,7 @@ async function expectLines(
 const differs = (sentence: string): WatchError => new WatchError(exitCodes.failed, sentence);
 
 async function until<T>(
-  { looksMax = LOOKS_MAX }: BlogStage,
+  { looksMax = LOOKS_MAX }: FailoverStage,
   what: string | (() => string),
   look: () => Promise<T | null | undefined> | T | null | undefined,
 ): Promise<T> {
