@@ -25,7 +25,7 @@ import { canReadDirectly, failReads, lastRecordIn } from '@cairn/test/support/re
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { commitDurably, remove } from '../src/disk.ts';
 import { requireStoreRecord } from '../src/format/catalog.ts';
-import { numberedKey, storeKey, TABLES } from '../src/format/keys.ts';
+import { numberedKey, scrubKey, storeKey, TABLES } from '../src/format/keys.ts';
 import { readIntact, u32 } from '../src/format/records.ts';
 import {
   type Disk,
@@ -413,11 +413,14 @@ describe('a running log', () => {
 
   test.each(['WRITE_FAILED', 'WRITE_STALLED'])('acknowledges nothing after %s', async (code) => {
     const [fatal, done] = [vi.fn(), vi.fn()];
-    const { channel } = await running({ fatal, stallMs: 30_000 });
-    const finishWrite = holdWrite();
+    // The write shares the timer of the earlier writes, which adds up to a tenth to its timeout.
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    const { channel, disk } = await running({ fatal, stallMs: 30_000 });
+    // A direct commit leaves no transfer pending, whose stall would hide that of the log.
+    await commitDurably(disk, [{ type: 'remove', key: scrubKey() }]);
+    const finishWrite = holdWrite();
     channel.store.commit([nextWrite(channel, BLOCKS)], done);
-    if (code === 'WRITE_STALLED') vi.advanceTimersByTime(30_000);
+    if (code === 'WRITE_STALLED') vi.advanceTimersByTime(33_000);
     finishWrite(code === 'WRITE_FAILED' ? new Error('EIO') : null);
     expect([fatal.mock.calls, done.mock.calls]).toMatchObject([[[{ code }]], []]);
   });
