@@ -172,7 +172,7 @@ test('produces a transaction proof that anyone with block 0 can verify offline',
   const policy = await cluster.run(['channel', 'info', '-c', 'mychannel', '--policy']);
   expect(policy.stdout).toMatch(/^group voters 2( cairn\/orderer[123]){3}\nquorum voters$/m);
   const evidence = await cairnHere(['verify', '--evidence', proof]);
-  expect([evidence.exitCode, evidence.stderr]).toEqual([5, expect.stringMatching(/evidence/)]);
+  expect([evidence.exitCode, evidence.stderr]).toEqual([2, expect.stringMatching(/evidence/)]);
 });
 
 describe('a user that is added while the cluster runs', () => {
