@@ -51,7 +51,7 @@ describe('configuration changes', () => {
     );
   });
 
-  test('after any change there is a voter, and no member is both a voter and a learner [B-56]', () => {
+  test('after any change there is a voter, and no member is both a voter and a learner', () => {
     fc.assert(
       fc.property(fc.array(operations, { maxLength: 5 }), (rounds) => {
         let now: ConfState = start;
@@ -87,7 +87,7 @@ describe('configuration changes', () => {
     expect(must(result)).toEqual(start);
   });
 
-  test('a member that was removed and added again starts with fresh state [B-53]', () => {
+  test('a member that was removed and added again starts with fresh state', () => {
     const again = enterJoint(conf([1, 2]), [
       { kind: 'addLearner', id: id(3) },
       { kind: 'remove', id: id(3) },

@@ -1,7 +1,7 @@
 /**
  * Tests that nothing is sent before it is on disk. The cases come from known persistence bugs in
- * other Raft implementations (numbered B-nn), and from etcd's scenarios about late acknowledgements
- * from the local disk.
+ * other Raft implementations, and from etcd's scenarios about late acknowledgements from the local
+ * disk.
  */
 
 import { describe, expect, test } from 'vitest';
@@ -18,7 +18,7 @@ const slow = (setting: ConstructorParameters<typeof Solo>[0] = {}): Solo => {
 const say = (solo: Solo): string[] => brief(solo.node.turn());
 
 describe('votes', () => {
-  test('a grant waits for the write of term and vote [B-01, B-05]', () => {
+  test('a grant waits for the write of term and vote', () => {
     const solo = slow();
     solo.core.step(vote(2, 3, [0, 0]));
     expect(say(solo)).toEqual([]);
@@ -26,7 +26,7 @@ describe('votes', () => {
     expect(solo.node.disk.hard).toMatchObject({ term: 3, vote: 2 });
   });
 
-  test('a vote that is not yet on disk is not sent, and is lost in a crash [B-01]', () => {
+  test('a vote that is not yet on disk is not sent, and is lost in a crash', () => {
     const solo = slow();
     solo.core.step(vote(2, 3, [0, 0]));
     say(solo);
@@ -36,7 +36,7 @@ describe('votes', () => {
     expect(brief(solo.node.flush())).toEqual(['3<grant@3']);
   });
 
-  test("a vote request waits for the candidate's own vote to be written [B-02, B-03]", () => {
+  test("a vote request waits for the candidate's own vote to be written", () => {
     const solo = slow();
     solo.core.campaign();
     expect(say(solo)).toEqual([]);
@@ -162,7 +162,7 @@ describe('an election with a slow disk', () => {
 });
 
 describe('entries', () => {
-  test('an acknowledgement waits until the entries are on disk [B-04, B-06]', () => {
+  test('an acknowledgement waits until the entries are on disk', () => {
     const solo = slow();
     solo.core.step(append(2, 1, { entries: entriesOf([1, 1]) }));
     expect(say(solo)).toEqual([]);
@@ -171,7 +171,7 @@ describe('entries', () => {
     expect([solo.node.log, solo.node.disk.hard.term]).toEqual(['1/1 1/2', 1]);
   });
 
-  test('the term, vote, commit index, truncation and entries are one write [B-05, B-06, B-10, B-14]', () => {
+  test('the term, vote, commit index, truncation and entries are one write', () => {
     const solo = slow({ terms: [1, 1, 1] });
     solo.core.step(append(2, 4, { prev: [1, 1], commit: 2, entries: entriesOf([4, 4], 2) }));
     const { write } = solo.core.take();
@@ -183,7 +183,7 @@ describe('entries', () => {
     });
   });
 
-  test('a leader counts only its own durable entries [ProgressLeader, B-07]', () => {
+  test('a leader counts only its own durable entries [ProgressLeader]', () => {
     const solo = slow();
     solo.core.campaign();
     say(solo);
@@ -212,7 +212,7 @@ describe('entries', () => {
     expect([solo.core.role, solo.core.commit, solo.core.term]).toEqual(['follower', 0, 2]);
   });
 
-  test('a late acknowledgement of overwritten entries does not cover their replacements [B-12]', () => {
+  test('a late acknowledgement of overwritten entries does not cover their replacements', () => {
     const solo = slow();
     const write = (at: number, terms: number[]): void => {
       solo.core.step(append(at, at, { entries: entriesOf(terms), commit: at === 4 ? 1 : 0 }));
@@ -233,7 +233,7 @@ describe('entries', () => {
     expect(solo.node.applied.map((entry) => entry.term)).toEqual([2]);
   });
 
-  test('acknowledgements are cumulative and never run ahead of the disk [B-13]', () => {
+  test('acknowledgements are cumulative and never run ahead of the disk', () => {
     const solo = slow({ voters: [1] });
     solo.core.campaign();
     expect(() => solo.core.persisted(7)).toThrow(/only 0 were issued/);
@@ -244,7 +244,7 @@ describe('entries', () => {
     expect(solo.core.role).toBe('leader');
   });
 
-  test('a pending acknowledgement is withdrawn when its entries are truncated [B-30]', () => {
+  test('a pending acknowledgement is withdrawn when its entries are truncated', () => {
     const solo = slow();
     solo.core.step(append(2, 1, { entries: entriesOf([1, 1, 1]) }));
     solo.core.step(append(3, 2, { prev: [1, 1], entries: entriesOf([2], 2) }));
@@ -265,7 +265,7 @@ describe('entries', () => {
 });
 
 describe('the commit index', () => {
-  test('forces no write by itself, but is stored with the next write or on request [B-14]', () => {
+  test('forces no write by itself, but is stored with the next write or on request', () => {
     const solo = new Solo();
     solo.step(append(2, 1, { entries: entriesOf([1, 1]) }));
     solo.core.step(heartbeat(2, 1, 2));
@@ -279,7 +279,7 @@ describe('the commit index', () => {
     expect(solo.core.take().write).toBeNull();
   });
 
-  test('never decreases after a heartbeat or a restart [HandleHeartbeat, B-39]', () => {
+  test('never decreases after a heartbeat or a restart [HandleHeartbeat]', () => {
     const solo = new Solo();
     solo.step(append(2, 1, { entries: entriesOf([1, 1]), commit: 2 }));
     solo.step(heartbeat(2, 1, 1));
@@ -298,7 +298,7 @@ describe('the commit index', () => {
   });
 });
 
-test('a restart recovers exactly the last writes [B-21, I-15]', () => {
+test('a restart recovers exactly the last writes [I-15]', () => {
   const net = new Network(3);
   net.campaign(1);
   net.propose(1, 'a');

@@ -1,6 +1,4 @@
-/**
- * Tests elections, votes and leases. Brackets give etcd's test name, or a known bug's number (B-).
- */
+/** Tests elections, votes and leases. Brackets give etcd's test name. */
 
 import type { RaftOptions } from '@cairn/raft';
 import { describe, expect, test } from 'vitest';
@@ -54,7 +52,7 @@ describe.each(modes)('elections with preVote %s', (preVote) => {
     expect(logs.size).toBe(1);
   });
 
-  test('a single voter elects itself immediately [SingleNodeCandidate, B-28]', () => {
+  test('a single voter elects itself immediately [SingleNodeCandidate]', () => {
     const net = new Network(1, { preVote });
     net.campaign(1);
     expect(net.roles).toBe('1:leader@1');
@@ -122,7 +120,7 @@ describe('votes', () => {
     },
   );
 
-  test('a candidate keeps its vote when it steps down within its own term [B-20]', () => {
+  test('a candidate keeps its vote when it steps down within its own term', () => {
     const solo = new Solo();
     solo.campaign();
     solo.step(append(2, 1));
@@ -130,7 +128,7 @@ describe('votes', () => {
     expect(brief(solo.step(vote(3, 1, [5, 1])))).toEqual(['3<refuse@1']);
   });
 
-  test("a rejected vote does not postpone the voter's own election [B-25]", () => {
+  test("a rejected vote does not postpone the voter's own election", () => {
     const solo = new Solo({ terms: [1, 1], options: { electionTicks: 10 } });
     for (let ticks = 0; ticks < 30 && solo.core.role === 'follower'; ticks++) {
       solo.step(vote(2, solo.core.term + 1, [1, 1], { pre: true }));
@@ -140,7 +138,7 @@ describe('votes', () => {
     expect(solo.core.role).toBe('candidate');
   });
 
-  test('responses from other rounds do not count [B-24, B-29]', () => {
+  test('responses from other rounds do not count', () => {
     const solo = new Solo({ options: { preVote: true } });
     solo.campaign();
     solo.step(ballot(2, 7, true, true));
@@ -154,7 +152,7 @@ describe('votes', () => {
     expect([solo.core.role, solo.core.term]).toEqual(['leader', 1]);
   });
 
-  test('non-members and learners are not counted [B-33]', () => {
+  test('non-members and learners are not counted', () => {
     const solo = new Solo({ learners: [4] });
     solo.campaign();
     solo.step(granted(4, 1));
@@ -209,7 +207,7 @@ describe('votes', () => {
   });
 
   test.each(['heartbeat', 'append'] as const)(
-    'a candidate isolated at a higher term rejoins after a leader’s %s [CandidateResetTerm, B-23]',
+    'a candidate isolated at a higher term rejoins after a leader’s %s [CandidateResetTerm]',
     (kind) => {
       const net = new Network(3, { checkQuorum: true });
       net.campaign(1);
@@ -272,7 +270,7 @@ describe('votes', () => {
     }
   });
 
-  test('learners respond to vote requests [LearnerCanVote, B-32]', () => {
+  test('learners respond to vote requests [LearnerCanVote]', () => {
     const solo = new Solo({ voters: [2, 3], learners: [1] });
     expect(brief(solo.step(vote(2, 1, [0, 0])))).toEqual(['2<grant@1']);
   });
@@ -330,7 +328,7 @@ describe('CheckQuorum', () => {
     expect([solo.core.term, solo.core.leader]).toEqual([3, 2]);
   });
 
-  test('a follower with a slow link is disruptive only without PreVote [DisruptiveFollower, B-26]', () => {
+  test('a follower with a slow link is disruptive only without PreVote [DisruptiveFollower]', () => {
     for (const preVote of modes) {
       const net = new Network(3, { checkQuorum: true, preVote });
       net.campaign(1);
@@ -344,7 +342,7 @@ describe('CheckQuorum', () => {
 });
 
 describe('PreVote', () => {
-  test('a node with a lower term but a longer log can win [NodeWithSmallerTermCanCompleteElection, B-22]', () => {
+  test('a node with a lower term but a longer log can win [NodeWithSmallerTermCanCompleteElection]', () => {
     const net = new Network(3, { preVote: true });
     net.campaign(1);
     net.isolate(3);
@@ -358,7 +356,7 @@ describe('PreVote', () => {
     expect(net.core(2).role).toBe('leader');
   });
 
-  test('a stale pre-vote is rejected with the newer term, which the sender adopts [B-22]', () => {
+  test('a stale pre-vote is rejected with the newer term, which the sender adopts', () => {
     const solo = new Solo({ term: 5 });
     expect(brief(solo.step(vote(2, 3, [9, 2], { pre: true })))).toEqual(['2<refuse@5']);
     const requester = new Solo({ term: 2, options: { preVote: true } });
@@ -444,7 +442,7 @@ describe('PreVote', () => {
   });
 });
 
-test('messages addressed to another member, or sent by member 0, are ignored [B-67]', () => {
+test('messages addressed to another member, or sent by member 0, are ignored', () => {
   const solo = new Solo();
   const before = solo.core.status;
   solo.step({ ...vote(2, 5, [0, 0]), to: id(2) });

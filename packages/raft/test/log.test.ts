@@ -47,7 +47,7 @@ function receive(
 }
 
 describe('the log', () => {
-  test('matches the model after any appends and crashes [B-10, B-35]', () => {
+  test('matches the model after any appends and crashes', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 25 }), (steps) => {
         const solo = new Solo();

@@ -1,7 +1,4 @@
-/**
- * Tests membership changes and leadership transfers. Brackets give etcd's test name, or a known
- * bug's number (B-).
- */
+/** Tests membership changes and leadership transfers. Brackets give etcd's test name. */
 
 import { describe, expect, test } from 'vitest';
 import { bytes, change, conf, emptyDisk, entriesOf, id, index, Network, term } from './network.ts';
@@ -48,7 +45,7 @@ describe('membership changes', () => {
     expect(net.core(1).proposeConfig(change('r1'))).toMatchObject({ ok: false, reason: 'invalid' });
   });
 
-  test('removing the last voter and other invalid changes are rejected [B-56]', () => {
+  test('removing the last voter and other invalid changes are rejected', () => {
     const net = network(1, 1);
     net.campaign(1);
     for (const unfit of ['r1', 'l1', '']) {
@@ -77,7 +74,7 @@ describe('membership changes', () => {
     expect(solo.core.proposeConfig(change('v5')).ok).toBe(true);
   });
 
-  test('a new leader proposes no change until its own entry is applied [NewLeaderPendingConfig, B-46, G2]', () => {
+  test('a new leader proposes no change until its own entry is applied [NewLeaderPendingConfig, G2]', () => {
     const solo = new Solo();
     solo.lead();
     expect(solo.core.proposeConfig(change('v4'))).toMatchObject({ reason: 'configPending' });
@@ -85,7 +82,7 @@ describe('membership changes', () => {
     expect(solo.core.proposeConfig(change('v4')).ok).toBe(true);
   });
 
-  test('no election starts while a committed configuration is unapplied [ConfChangeCheckBeforeCampaign, B-31, G3]', () => {
+  test('no election starts while a committed configuration is unapplied [ConfChangeCheckBeforeCampaign, G3]', () => {
     const net = network(3, 3);
     net.campaign(1);
     net.node(2).slowApply = true;
@@ -97,7 +94,7 @@ describe('membership changes', () => {
     expect(net.core(2).role).toBe('leader');
   });
 
-  test('a restart does not forget that a configuration is committed [B-14, G4]', () => {
+  test('a restart does not forget that a configuration is committed [G4]', () => {
     const net = network(3, 3);
     net.campaign(1);
     net.node(2).slowApply = true;
@@ -108,14 +105,14 @@ describe('membership changes', () => {
     expect(net.core(2).role).toBe('follower');
   });
 
-  test('replaying a log never produces a quorum of one [B-48]', () => {
+  test('replaying a log never produces a quorum of one', () => {
     const solo = new Solo({ voters: [] });
     const added = { ...entriesOf([1])[0], kind: 'config', data: change('v1') } as never;
     solo.core.step(append(2, 1, { entries: [added], commit: 1 }));
     expect(() => solo.drain()).toThrow(/not known/);
   });
 
-  test('an uncommitted change that is overwritten leaves no trace [B-49]', () => {
+  test('an uncommitted change that is overwritten leaves no trace', () => {
     const net = network(3, 4);
     net.campaign(1);
     net.isolate(1);
@@ -129,7 +126,7 @@ describe('membership changes', () => {
     expect(votersOf(net, 1)).toEqual([1, 2, 3, 4]);
   });
 
-  test('adding a dead member does not immediately depose the leader [AddNodeCheckQuorum, B-55]', () => {
+  test('adding a dead member does not immediately depose the leader [AddNodeCheckQuorum]', () => {
     const net = network(1, 1, { checkQuorum: true });
     net.campaign(1);
     net.tick(1, 8);
@@ -140,7 +137,7 @@ describe('membership changes', () => {
     expect(net.core(1).role).toBe('follower');
   });
 
-  test('a removed leader steps down when the change is applied [B-52]', () => {
+  test('a removed leader steps down when the change is applied', () => {
     const net = network(3, 3);
     net.campaign(1);
     net.change(1, change('r1'));
@@ -154,7 +151,7 @@ describe('membership changes', () => {
     expect(net.core(2).role).toBe('leader');
   });
 
-  test('responses from a removed member no longer count [B-33]', () => {
+  test('responses from a removed member no longer count', () => {
     const net = network(3, 3);
     net.campaign(1);
     net.change(1, change('r3'));
@@ -183,7 +180,7 @@ describe('joint configurations', () => {
     expect(kinds.length).toBe(2);
   });
 
-  test('both majorities are needed during the change [B-28, B-50]', () => {
+  test('both majorities are needed during the change', () => {
     const net = network(3, 5);
     net.campaign(1);
     net.change(1, change('v4 v5 r2 r3', 'explicit'));
@@ -210,7 +207,7 @@ describe('joint configurations', () => {
     expect(net.core(1).proposeConfig(change(''))).toMatchObject({ reason: 'invalid' });
   });
 
-  test('a new leader leaves a joint configuration that the old leader entered [B-51]', () => {
+  test('a new leader leaves a joint configuration that the old leader entered', () => {
     const net = network(3, 4);
     net.campaign(1);
     for (const member of [1, 2, 3]) net.node(member).slowApply = true;
@@ -288,7 +285,7 @@ describe('leadership transfer', () => {
     expect([net.core(1).role, net.core(1).status.transferee]).toEqual(['leader', 0]);
   });
 
-  test('a transfer to a learner is ignored, and so is a request to a follower [B-57]', () => {
+  test('a transfer to a learner is ignored, and so is a request to a follower', () => {
     const net = network(2, 3);
     net.campaign(1);
     net.change(1, change('l3'));
@@ -349,7 +346,7 @@ describe('leadership transfer', () => {
     expect(net.core(2).role).toBe('leader');
   });
 
-  test('TimeoutNow is ignored if its term, log or sender does not match [B-57, B-63]', () => {
+  test('TimeoutNow is ignored if its term, log or sender does not match', () => {
     const solo = new Solo({ terms: [1, 1] });
     solo.step(heartbeat(2, 1));
     for (const order of [timeoutNow(2, 1, 1), timeoutNow(3, 1, 2)]) solo.step(order);
@@ -366,7 +363,7 @@ describe('leadership transfer', () => {
     expect(solo.core.role).toBe('follower');
   });
 
-  test('a joint configuration is left once a transfer is aborted [B-51]', () => {
+  test('a joint configuration is left once a transfer is aborted', () => {
     const net = network(3, 4);
     net.campaign(1);
     net.node(1).slowApply = true;

@@ -282,7 +282,7 @@ describe('safety (5.4)', () => {
     [[2], [2, 1], false],
     [[1, 1, 2], [9, 1], false],
   ] as const)(
-    'a voter with the terms %j grants a request with [index, term] %j: %s [Voter, B-41]',
+    'a voter with the terms %j grants a request with [index, term] %j: %s [Voter]',
     (terms, log, grants) => {
       const solo = new Solo({ terms });
       const output = solo.step(vote(2, 3, log));
@@ -290,7 +290,7 @@ describe('safety (5.4)', () => {
     },
   );
 
-  test('a leader counts replicas only for its own term [LeaderOnlyCommitsLogFromCurrentTerm, B-34]', () => {
+  test('a leader counts replicas only for its own term [LeaderOnlyCommitsLogFromCurrentTerm]', () => {
     const solo = new Solo({ terms: [1, 2] });
     solo.campaign();
     solo.step(granted(2, 3));

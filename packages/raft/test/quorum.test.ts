@@ -15,7 +15,7 @@ function naive(members: readonly { readonly match: number }[]): number {
 }
 
 describe('the committed index', () => {
-  test('matches the definition for any order of members [B-40]', () => {
+  test('matches the definition for any order of members', () => {
     fc.assert(fc.property(matches, (members) => majorityIndex(members) === naive(members)));
   });
 

@@ -1,7 +1,4 @@
-/**
- * Tests replication, commitment and flow control. Brackets give etcd's test name, or a known bug's
- * number (B-).
- */
+/** Tests replication, commitment and flow control. Brackets give etcd's test name. */
 
 import type { Message, ProgressStatus } from '@cairn/raft';
 import { describe, expect, test } from 'vitest';
@@ -87,7 +84,7 @@ describe('commit', () => {
     expect(net.core(2).commit).toBe(4);
   });
 
-  test('figure 8: an entry of an older term on a majority is not committed by counting [B-34]', () => {
+  test('figure 8: an entry of an older term on a majority is not committed by counting', () => {
     const solo = new Solo({ voters: [1, 2, 3, 4, 5], terms: [1, 2], term: 3 });
     solo.campaign();
     for (const from of [2, 3]) solo.step(granted(from, 4));
@@ -102,7 +99,7 @@ describe('commit', () => {
     [[2, 1, 2, 1], [2, 2], 1],
     [[2, 2, 2, 1, 1], [2, 2], 2],
   ])(
-    'match indexes %j over a log of terms %j commit at most what a majority holds [Commit, B-40]',
+    'match indexes %j over a log of terms %j commit at most what a majority holds [Commit]',
     (matches) => {
       const voters = matches.map((_, at) => at + 1);
       const solo = new Solo({ voters });
@@ -127,7 +124,7 @@ describe('commit', () => {
     ]);
   });
 
-  test('a proposal returns its term and index, and a follower rejects it [ProposalByProxy, B-45]', () => {
+  test('a proposal returns its term and index, and a follower rejects it [ProposalByProxy]', () => {
     const net = new Network(3);
     net.campaign(1);
     expect(net.propose(1, 'x')).toEqual({ ok: true, term: 1, index: 2 });
@@ -158,7 +155,7 @@ describe('the receiver', () => {
     [[1, 1], [], 3, '2<ack 1', 1],
     [[2, 2], [], 4, '2<ack 2', 2],
   ] as const)(
-    'an append after %j with entries %j and commit %i gets %s, commit %i [HandleMsgApp, B-35]',
+    'an append after %j with entries %j and commit %i gets %s, commit %i [HandleMsgApp]',
     (prev, terms, commit, reply, committed) => {
       const solo = new Solo({ terms: [1, 2] });
       const message = append(2, 3, { prev, commit, entries: entriesOf(terms, prev[0] + 1) });
@@ -193,14 +190,14 @@ describe('the receiver', () => {
     expect(matchOf3()).toBe(2);
   });
 
-  test('a matching prefix never causes a truncation [B-10]', () => {
+  test('a matching prefix never causes a truncation', () => {
     const solo = new Solo();
     solo.step(append(2, 1, { entries: entriesOf([1, 1, 1]) }));
     solo.step(append(2, 1, { entries: entriesOf([1]), commit: 1 }));
     expect(solo.node.log).toBe('1/1 1/2 1/3');
   });
 
-  test('no message truncates committed entries [B-38]', () => {
+  test('no message truncates committed entries', () => {
     const solo = new Solo();
     solo.step(append(2, 1, { entries: entriesOf([1, 1]), commit: 2 }));
     const output = solo.step(append(3, 9, { entries: entriesOf([9]) }));
@@ -348,7 +345,7 @@ describe('progress', () => {
     expect(brief(solo.step(heartbeatResponse(2, 1)))).toHaveLength(1);
   });
 
-  test('heartbeats recover a full window whose appends were all lost [RecvHeartbeat, B-43]', () => {
+  test('heartbeats recover a full window whose appends were all lost [RecvHeartbeat]', () => {
     const net = new Network(3, { inflightAppendsMax: 2 });
     net.campaign(1);
     net.drop = (message) => message.to === 3;
@@ -378,7 +375,7 @@ describe('progress', () => {
     expect(progressOf(solo, 2)).toMatchObject({ state: 'probe', match: 1, next: 2 });
   });
 
-  test('a late rejection keeps nextIndex above matchIndex [LogReplicationWithReorderedMessage, B-36]', () => {
+  test('a late rejection keeps nextIndex above matchIndex [LogReplicationWithReorderedMessage]', () => {
     const solo = leader();
     solo.propose('a');
     solo.step(acknowledged(2, 1, 2));
@@ -441,7 +438,7 @@ describe('progress', () => {
     expect(solo.tick(10)).toEqual([]);
   });
 
-  test('a diverged log of 1,000 entries in two terms is repaired in few round trips [FastLogRejection, B-44]', () => {
+  test('a diverged log of 1,000 entries in two terms is repaired in few round trips [FastLogRejection]', () => {
     const mine = [...Array(500).fill(1), ...Array(500).fill(3)] as number[];
     const theirs = [...Array(500).fill(1), ...Array(500).fill(2)] as number[];
     const net = new Network(2, {}, (member) => {
