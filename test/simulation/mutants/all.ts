@@ -1,4 +1,4 @@
-/** The catalog of mutants that the simulator must detect. */
+/** The mutants that the simulator must detect. */
 
 import { applicationMutants } from './application-mutants.ts';
 import { archiveMutants } from './archive-mutants.ts';

@@ -1,9 +1,9 @@
 /** Mutants that an application would notice: lost progress, stale reads and gaps in streams. */
 import type { Mutant } from './mutant.ts';
 
-const slow = { bug: 'slow is not dead', expects: ['progress'], profile: 'liveness' };
-const stale = { bug: 'linearizable reads', expects: ['model'], profile: 'liveness' };
-const gap = { bug: 'complete streams', expects: ['model'], profile: 'client' };
+const slow = { expects: ['progress'], profile: 'liveness' };
+const stale = { expects: ['model'], profile: 'liveness' };
+const gap = { expects: ['model'], profile: 'client' };
 
 export const applicationMutants: readonly Mutant[] = [
   {
@@ -98,7 +98,6 @@ export const applicationMutants: readonly Mutant[] = [
   },
   {
     name: 'retries without a budget',
-    bug: slow.bug,
     does: 'every waiting call polls by itself, so a restart of many channels causes a storm',
     file: 'packages/client/src/flow-control/budget.ts',
     find: 'this.#tokens--;',
@@ -108,7 +107,6 @@ export const applicationMutants: readonly Mutant[] = [
   },
   {
     name: 'reply of the leader shared with a later read',
-    bug: stale.bug,
     does: 'a follower answers a read with the reply to a request that it sent before the read',
     file: 'packages/orderer/src/read/linearizable-reads.ts',
     find: 'this.#queued.push(...callbacks);',

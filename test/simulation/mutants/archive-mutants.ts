@@ -6,7 +6,6 @@ const PRUNER = 'packages/orderer/src/maintenance/pruning/channel-pruner.ts';
 export const archiveMutants: readonly Mutant[] = [
   {
     name: 'pruned without reading back',
-    bug: 'promise 11',
     does: 'blocks are pruned without being read back from any archive',
     file: PRUNER,
     find: 'let bytes = 0;\n    for (const copy of this.#copies) {',
@@ -16,7 +15,6 @@ export const archiveMutants: readonly Mutant[] = [
   },
   {
     name: 'one archive is enough',
-    bug: 'promise 11',
     does: 'blocks are pruned although only the first archive was read back',
     file: PRUNER,
     find: 'bytes = read;',
@@ -26,7 +24,6 @@ export const archiveMutants: readonly Mutant[] = [
   },
   {
     name: 'archived bytes not verified',
-    bug: 'promise 3',
     does: 'a pruned block is served from an archive without verification',
     file: 'packages/orderer/src/blocks/channel-blocks.ts',
     find: 'return hash !== null && !(block instanceof LedgerError) && this.isIntact(block, hash);',

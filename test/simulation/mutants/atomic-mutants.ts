@@ -3,7 +3,7 @@ import type { Mutant } from './mutant.ts';
 
 const submissions = 'packages/orderer/src/order/submissions';
 
-const bugs: readonly Omit<Mutant, 'bug' | 'profile'>[] = [
+const bugs: readonly Omit<Mutant, 'profile'>[] = [
   {
     name: 'atomic frame read as a plain one',
     does: 'each transaction of an atomic batch gets its own outcome',
@@ -80,6 +80,5 @@ const bugs: readonly Omit<Mutant, 'bug' | 'profile'>[] = [
 
 export const atomicMutants: readonly Mutant[] = bugs.map((each) => ({
   ...each,
-  bug: 'I-29',
   profile: 'atomic',
 }));

@@ -4,7 +4,6 @@ import type { Mutant } from './mutant.ts';
 export const certificateMutants: readonly Mutant[] = [
   {
     name: 'signs its log',
-    bug: 'certificates',
     does: 'a voter signs uncommitted entries in its log',
     file: 'packages/orderer/src/certify/certification.ts',
     find: '{ tree: this.tree, cosignatures: this.#cosignatures',
@@ -36,7 +35,6 @@ export const certificateMutants: readonly Mutant[] = [
   },
   {
     name: 'one key counts twice',
-    bug: 'certificates',
     does: 'each signature is counted twice, so one voter of three certifies alone',
     file: 'packages/ledger/src/certified/quorum.ts',
     find: 'countSigners(group, cosignatures) >= majorityOf(group.length)',
@@ -46,7 +44,6 @@ export const certificateMutants: readonly Mutant[] = [
   },
   {
     name: 'outgoing voters ignored',
-    bug: 'certificates',
     does: 'during a membership change, a majority of the incoming voters certifies alone',
     file: 'packages/ledger/src/certified/quorum.ts',
     find: 'return outgoing.length === 0 ? [votersOf(config)] : [votersOf(config), outgoing];',
@@ -56,7 +53,6 @@ export const certificateMutants: readonly Mutant[] = [
   },
   {
     name: 'handover on one disk',
-    bug: 'certificates',
     does: 'a membership change ends as soon as the leader has its handover',
     file: 'packages/orderer/src/certify/handovers.ts',
     find: 'return this.#stored.has(number) && kept >= majorityOf(after.length);',
@@ -66,7 +62,6 @@ export const certificateMutants: readonly Mutant[] = [
   },
   {
     name: 'signs a smaller tree',
-    bug: 'certificates',
     does: 'after a restart, a voter signs before it has applied its stored log',
     file: 'packages/orderer/src/certify/signing-schedule.ts',
     find: 'const isFoundApplied = log.entryAt(this.#logEndAtStart.index) !== this.#logEndAtStart;',
@@ -76,7 +71,6 @@ export const certificateMutants: readonly Mutant[] = [
   },
   {
     name: 'membership change without signatures',
-    bug: 'certificates',
     does: 'a membership change begins although no majority signs',
     file: 'packages/orderer/src/certify/certification.ts',
     find: 'if (!needsHandover || this.handovers.isForced || this.#isSigned) return true;',
@@ -86,7 +80,6 @@ export const certificateMutants: readonly Mutant[] = [
   },
   {
     name: 'membership change times out',
-    bug: 'certificates',
     does: 'a membership change ends after two seconds without its handover',
     file: 'packages/orderer/src/certify/handovers.ts',
     find: 'if (this.isForced && this.#channel',

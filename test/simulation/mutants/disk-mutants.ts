@@ -4,7 +4,6 @@ import type { Mutant } from './mutant.ts';
 export const diskMutants: readonly Mutant[] = [
   {
     name: 'written until the disk is full',
-    bug: 'disk reserve',
     does: 'a follower keeps appending when half of its disk reserve is used up',
     file: 'packages/orderer/src/channel/channel.ts',
     find: 'if (host.diskReserve.isSpent)\n            return;',
@@ -14,7 +13,6 @@ export const diskMutants: readonly Mutant[] = [
   },
   {
     name: 'commit index one behind on disk',
-    bug: 'B-14',
     does: 'the stored commit index is one too low',
     file: 'packages/store/src/format/records.ts',
     find: 'commit: u64()',
@@ -25,29 +23,26 @@ export const diskMutants: readonly Mutant[] = [
   },
   {
     name: 'records not checked',
-    bug: 'B-16',
     does: 'a record is used despite a wrong checksum',
     file: 'packages/store/src/format/records.ts',
     find: 'crc32(record, crc32(key)) === CRC32_RESIDUE;',
     replace: 'record.length >= 0;',
     expects: ['scenario', 'I-15', 'I-21'],
     profile: 'disks',
-    scenario: 'B-16',
+    scenario: 'damaged record',
   },
   {
     name: 'blocks not checked',
-    bug: 'B-17',
     does: 'a stored block is served despite a wrong checksum',
     file: 'packages/store/src/format/reading.ts',
     find: 'bytes.length !== record.length || blockChecksum(key, bytes) !== record.checksum',
     replace: 'bytes.length !== record.length',
     expects: ['scenario', 'promise 3', 'I-16'],
     profile: 'disks',
-    scenario: 'B-17',
+    scenario: 'damaged block',
   },
   {
     name: 'damage read as the end of the log',
-    bug: 'B-17',
     does: 'a damaged last entry is treated as the end of the log',
     file: 'packages/store/src/format/reading.ts',
     find: 'const newest = requireLogRecord(disk, catalogEntry, core.last);',
@@ -60,11 +55,10 @@ export const diskMutants: readonly Mutant[] = [
       while (terms.at(-1)!.first > core.last) (terms as unknown[]).pop();`,
     expects: ['scenario', 'I-15', 'I-12'],
     profile: 'disks',
-    scenario: 'B-17 newest',
+    scenario: 'damaged last entry',
   },
   {
     name: 'invited without a complete quorum',
-    bug: 'last copy',
     does: 'a leader lets a damaged member discard its data before a quorum of the others has it',
     file: 'packages/orderer/src/joining/invitations.ts',
     find: '|| !channel.quorum.isSafeWithoutSilentMembers',
@@ -74,7 +68,6 @@ export const diskMutants: readonly Mutant[] = [
   },
   {
     name: 'damaged copy deleted when invited',
-    bug: 'I-30',
     does: "a damaged copy is deleted on the leader's word, before it is replaced",
     file: 'packages/orderer/src/joining/bootstrap.ts',
     find: 'store.replaceChannel(channelId,',
@@ -84,7 +77,6 @@ export const diskMutants: readonly Mutant[] = [
   },
   {
     name: 'damaged copy deleted after a restart',
-    bug: 'I-30',
     does: 'the store forgets that a damaged copy has not been replaced yet',
     file: 'packages/store/src/format/records.ts',
     find: 'if (isReplaced) record.u8(1);',
@@ -94,7 +86,6 @@ export const diskMutants: readonly Mutant[] = [
   },
   {
     name: 'blocks deleted ahead of the new copy',
-    bug: 'I-30',
     does: 'a block of a damaged copy counts as replaced before the new copy has it',
     file: 'packages/store/src/recovery/replaced-copy.ts',
     find: 'this.#awaited = number;',
@@ -104,13 +95,12 @@ export const diskMutants: readonly Mutant[] = [
   },
   {
     name: 'rebuilt state keeps its identity',
-    bug: 'B-16',
     does: 'a member that has forgotten its vote continues as the same node',
     file: 'packages/store/src/store.ts',
     find: 'this.#directoryFor(channelId, [catalogEntry])',
     replace:
       'more.length > 0 ? catalogEntry.directory : this.#directoryFor(channelId, [catalogEntry])',
     expects: ['scenario'],
-    scenario: 'B-16',
+    scenario: 'damaged record',
   },
 ];

@@ -4,7 +4,6 @@ import type { Mutant } from './mutant.ts';
 export const idMutants: readonly Mutant[] = [
   {
     name: 'ids in the queue ignored',
-    bug: 'promise 2',
     does: 'an id that is already queued is queued again',
     file: 'packages/orderer/src/order/submissions/submissions.ts',
     find: 'if (queued !== null) return queued.request.isAtomic ? BATCHED : QUEUED;',
@@ -13,7 +12,6 @@ export const idMutants: readonly Mutant[] = [
   },
   {
     name: 'ids in the tail ignored',
-    bug: 'promise 2',
     does: 'an id in a proposed block is ordered again',
     file: 'packages/orderer/src/blocks/transaction-lookup.ts',
     find: ': this.#findRecent(position.block, position.index);',
@@ -24,7 +22,6 @@ export const idMutants: readonly Mutant[] = [
   },
   {
     name: 'recent ids ignored',
-    bug: 'promise 2',
     does: 'an id that is committed and not yet in the index is ordered again',
     file: 'packages/orderer/src/blocks/transaction-lookup.ts',
     find: ': this.#findRecent(position.block, position.index);',
@@ -35,7 +32,6 @@ export const idMutants: readonly Mutant[] = [
   },
   {
     name: 'indexed ids ignored',
-    bug: 'promise 2',
     does: 'an id in the index is ordered again',
     file: 'packages/orderer/src/blocks/transaction-lookup.ts',
     find: 'const record = this.#chain.store.index.find(bytes, start, length);',
@@ -44,7 +40,6 @@ export const idMutants: readonly Mutant[] = [
   },
   {
     name: 'ids forgotten before the index has them',
-    bug: 'promise 2',
     does: 'the ids of a block are forgotten when it is applied, and not when they are in the index',
     file: 'packages/orderer/src/channel/channel.ts',
     find: 'backlog.add(block, nowMs);',
@@ -53,7 +48,6 @@ export const idMutants: readonly Mutant[] = [
   },
   {
     name: 'ids not rebuilt at the start',
-    bug: 'promise 2',
     does: 'after a restart the ids between the index and the commit index are unknown',
     file: 'packages/orderer/src/channel/open.ts',
     find: 'ids.add(block); backlog.add(block, nowMs);',
@@ -64,7 +58,6 @@ export const idMutants: readonly Mutant[] = [
   },
   {
     name: 'ids of truncated blocks kept',
-    bug: 'promise 4',
     does: 'the ids of a truncated block are still considered pending',
     file: 'packages/orderer/src/order/replica.ts',
     find: 'if (block !== null) ids.remove(block);',
@@ -74,7 +67,6 @@ export const idMutants: readonly Mutant[] = [
   },
   {
     name: 'greatest id not updated',
-    bug: 'promise 2',
     does: 'ids above the first index batch are assumed to be new',
     file: 'packages/store/src/id-index/update.ts',
     find: 'greatestId: greatestIdOf(sources, before.greatestId),',
@@ -83,7 +75,6 @@ export const idMutants: readonly Mutant[] = [
   },
   {
     name: 'merged run dropped',
-    bug: 'promise 2',
     does: 'a merge of the id index unlinks its inputs without linking its output',
     file: 'packages/store/src/id-index/update.ts',
     find: 'runs: [...this.manifest.runs.filter(isKept), output],',
@@ -92,7 +83,6 @@ export const idMutants: readonly Mutant[] = [
   },
   {
     name: 'merge skips an input',
-    bug: 'promise 2',
     does: 'a merge of the id index does not read its oldest input',
     file: 'packages/store/src/id-index/update.ts',
     find: 'for (const input of merge.inputs) {',
@@ -101,7 +91,6 @@ export const idMutants: readonly Mutant[] = [
   },
   {
     name: 'filter lacks a bit',
-    bug: 'promise 2',
     does: 'an id is added to its Bloom filter under another hash than lookups use',
     file: 'packages/store/src/id-index/runs.ts',
     find: 'CHECKSUM_BYTES, lowAt(input, at));',
@@ -110,7 +99,6 @@ export const idMutants: readonly Mutant[] = [
   },
   {
     name: 'hash key not kept',
-    bug: 'promise 2',
     does: 'after a restart, the id index is searched with a new hash key',
     file: 'packages/store/src/compat/legacy-ids.ts',
     find: 'stored.mark > legacy.mark) return stored;',
@@ -121,7 +109,6 @@ export const idMutants: readonly Mutant[] = [
   },
   {
     name: 'rebuild trusts a half-built index',
-    bug: 'promise 2',
     does: 'without the old manifest, an id that the new index lacks is taken for a new id',
     file: 'packages/store/src/id-index/id-index.ts',
     find: "if (rebuild.previous === null) throw damagedIndex(this.#channel, 'incomplete');",
@@ -131,7 +118,6 @@ export const idMutants: readonly Mutant[] = [
   },
   {
     name: 'rebuild ignores the old index',
-    bug: 'promise 2',
     does: 'during a rebuild, the old index is not searched',
     file: 'packages/store/src/id-index/id-index.ts',
     find: 'return this.#previous.find(bytes, start, length) ?? found;',
@@ -141,7 +127,6 @@ export const idMutants: readonly Mutant[] = [
   },
   {
     name: 'rebuild forgotten at a restart',
-    bug: 'promise 2',
     does: 'a half-built index is stored as if it were complete',
     file: 'packages/store/src/id-index/manifest.ts',
     find: 'if (manifest.rebuild === null) return put(key, completeCodec, manifest);',

@@ -1,34 +1,31 @@
 /**
- * Extra mutants for those invariants that the main catalog of mutants leaves untested. The catalog
- * is modeled on bugs in other systems, and a production assertion often stops such a bug before it
- * violates an invariant.
+ * The mutants in `all.ts` are modeled on bugs in other systems, and a production assertion often
+ * stops such a bug before it violates an invariant. Each mutant in this file therefore targets one
+ * invariant that would otherwise be untested.
  */
 import type { Mutant } from './mutant.ts';
 
 export const invariantMutants: readonly Mutant[] = [
   {
     name: 'elected by one vote',
-    bug: 'I-1',
     does: 'a candidate wins with only its own vote',
     file: 'packages/raft/src/quorum.ts',
     find: "if (granted >= quorum) return 'won';",
     replace: "if (granted >= 1) return 'won';",
     expects: ['I-1'],
-    scenario: 'B-20',
+    scenario: 'binding vote',
   },
   {
     name: 'rejected vote sent as granted',
-    bug: 'I-2',
     does: 'a member that has already voted replies to another candidate with a grant',
     file: 'packages/raft/src/election.ts',
     find: "{ type: 'voteResponse', from: state.id, to, term, granted, pre }",
     replace: "{ type: 'voteResponse', from: state.id, to, term, granted: granted || !pre, pre }",
     expects: ['I-2'],
-    scenario: 'B-20',
+    scenario: 'binding vote',
   },
   {
     name: 'vote erased by the next write',
-    bug: 'I-3',
     does: 'the stored vote is cleared by the next write in the same term',
     file: 'packages/store/src/channel/operations.ts',
     find: 'operations.push(putState(slot, after));',
@@ -36,11 +33,10 @@ export const invariantMutants: readonly Mutant[] = [
       const hard = isSameTerm ? { ...after.hard, vote: 0 as typeof after.hard.vote } : after.hard;
       operations.push(putState(slot, { ...after, hard }));`,
     expects: ['I-3'],
-    scenario: 'B-41',
+    scenario: 'shorter but newer log',
   },
   {
     name: 'uncommitted entries dropped',
-    bug: 'I-6',
     does: 'the stored log ends at the commit index, so a leader loses its uncommitted entries',
     file: 'packages/store/src/channel/operations.ts',
     find: 'first, last, newestNumber, legacyIndex, termCount',
@@ -50,28 +46,25 @@ export const invariantMutants: readonly Mutant[] = [
   },
   {
     name: 'log start advanced',
-    bug: 'I-18',
     does: 'the stored log claims to start one entry late, as if it had been compacted',
     file: 'packages/store/src/format/records.ts',
     find: 'first: u64<Index>(),',
     replace:
       'first: { read: u64<Index>().read, write: (record, first) => void record.u64(first + 1) } as ReturnType<typeof u64<Index>>,',
     expects: ['I-18'],
-    scenario: 'B-28',
+    scenario: 'single voter',
   },
   {
     name: 'append size unlimited',
-    bug: 'I-19',
     does: 'a leader sends all missing entries in one append',
     file: 'packages/raft/src/replication.ts',
     find: 'return state.log.from(member.next, appendEntriesMax, bytesMax);',
     replace: 'return state.log.from(member.next, appendEntriesMax, bytesMax * 1024);',
     expects: ['I-19'],
-    scenario: 'B-34',
+    scenario: 'entry of an older term',
   },
   {
     name: 'unseeded election timeout',
-    bug: 'I-22',
     does: 'election timeouts use Math.random instead of the random port',
     file: 'packages/raft/src/ticks.ts',
     find: 'state.ports.random.below(electionTicks)',
@@ -81,7 +74,6 @@ export const invariantMutants: readonly Mutant[] = [
   },
   {
     name: 'signature quorum unreachable',
-    bug: 'I-26',
     does: 'a checkpoint needs more signatures than there are voters',
     file: 'packages/ledger/src/certified/quorum.ts',
     find: 'countSigners(group, cosignatures) >= majorityOf(group.length)',
@@ -91,7 +83,6 @@ export const invariantMutants: readonly Mutant[] = [
   },
   {
     name: 'handover never confirmed',
-    bug: 'I-27',
     does: 'a membership change waits forever for members to store its handover',
     file: 'packages/orderer/src/certify/handovers.ts',
     find: 'return this.#stored.has(number) && kept >= majorityOf(after.length);',

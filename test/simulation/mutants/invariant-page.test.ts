@@ -30,7 +30,7 @@ test('every mutant on the page exists', () => {
 });
 
 test('every mutant that was written for an invariant is on the page', () => {
-  for (const { name, bug } of invariantMutants) {
-    expect(rows.find(({ invariant }) => invariant === bug)?.mutant).toBe(name);
+  for (const { name, expects } of invariantMutants) {
+    expect(rows.find(({ invariant }) => invariant === expects[0])?.mutant).toBe(name);
   }
 });

@@ -1,5 +1,5 @@
 /**
- * A mutant is a known bug that is injected into one source file at load time, so production code
+ * A mutant is a bug that is injected into one source file at load time, so production code
  * needs no test switches.
  *
  * `find` matches source text regardless of white space, so it survives reformatting. It must match
@@ -13,8 +13,6 @@ import { checkout } from '../../docs/checkout.ts';
 
 export interface Mutant {
   readonly name: string;
-  /** The bug's number in the catalog of known bugs, or the guarantee that it breaks. */
-  readonly bug: string;
   /** The faulty behavior. */
   readonly does: string;
   /** The source file, relative to the repository root. */

@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest';
-import { mutants as catalog } from './all.ts';
+import { mutants as mainMutants } from './all.ts';
 import { invariantMutants } from './invariant-mutants.ts';
 import { compiled, mutated, StaleMutantError } from './mutant.ts';
 import { soundReleases } from './release-mutants.ts';
 import { walMutants } from './wal-mutants.ts';
 import { witnessMutants } from './witness-mutants.ts';
 
-const mutants = [...catalog, ...soundReleases, ...invariantMutants, ...witnessMutants];
+const mutants = [...mainMutants, ...soundReleases, ...invariantMutants, ...witnessMutants];
 
 test('there are at least 45 mutants, and their names are unique', () => {
   expect(new Set(mutants.map(({ name }) => name)).size).toBe(mutants.length);

@@ -1,7 +1,7 @@
 /** Each of these mutants removes one check that protects an orderer from another party. */
 import type { Mutant } from './mutant.ts';
 
-const common = { bug: 'operators', expects: ['scenario', 'I-30'] };
+const common = { expects: ['scenario', 'I-30'] };
 const ofRequests = {
   ...common,
   file: 'packages/orderer/src/endpoints/operators.ts',

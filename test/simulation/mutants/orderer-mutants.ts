@@ -4,7 +4,6 @@ import type { Mutant } from './mutant.ts';
 export const ordererMutants: readonly Mutant[] = [
   {
     name: 'receipt before commit',
-    bug: 'promise 1',
     does: 'a client gets its receipt when its block is proposed',
     file: 'packages/orderer/src/order/proposer.ts',
     find: 'submissions.proposed({ index, term, block, runs });',
@@ -14,7 +13,6 @@ export const ordererMutants: readonly Mutant[] = [
   },
   {
     name: 'wrong position in the receipt',
-    bug: 'promise 1',
     does: 'in a block with several requests, all receipts but the first have a wrong position',
     file: 'packages/orderer/src/order/submissions/submissions.ts',
     find: 'request.endCommitted(from, to, locationIn(block, index));',
@@ -23,7 +21,6 @@ export const ordererMutants: readonly Mutant[] = [
   },
   {
     name: 'proposed transaction rejected',
-    bug: 'promise 4',
     does: 'on losing leadership, proposed transactions are rejected as never ordered',
     file: 'packages/orderer/src/order/submissions/submissions.ts',
     find: 'for (const proposal of this.#proposals.takeAll()) this.#waiters.takeOver(proposal);',
@@ -34,7 +31,6 @@ export const ordererMutants: readonly Mutant[] = [
   },
   {
     name: 'rejected at the deadline',
-    bug: 'promise 4',
     does: 'an expired transaction is reported as never ordered, even if it was proposed',
     file: 'packages/orderer/src/order/submissions/deadlines.ts',
     find: 'return queued !== null && !this.isAwaited(queued.request, queued.position, nowMs);',
@@ -44,7 +40,6 @@ export const ordererMutants: readonly Mutant[] = [
   },
   {
     name: 'never ordered although others wait',
-    bug: 'promise 4',
     does: 'a duplicate that gives up is told "never ordered" while the first one still waits',
     file: 'packages/orderer/src/order/submissions/deadlines.ts',
     find: 'return queued !== null && !this.isAwaited(queued.request, queued.position, nowMs);',
@@ -54,7 +49,6 @@ export const ordererMutants: readonly Mutant[] = [
   },
   {
     name: 'refused without a majority',
-    bug: 'promise 4',
     does: 'a deposed leader reports an id as never ordered',
     file: 'packages/orderer/src/state/quorum-checks.ts',
     find: 'if (!this.#raft.isConfirmed(this.#rounds[0]!.number)) return;',
@@ -65,7 +59,6 @@ export const ordererMutants: readonly Mutant[] = [
   },
   {
     name: 'confirmed before its first commit',
-    bug: 'promise 4',
     does: 'a new leader reports an id as never ordered that an older log may still commit',
     file: 'packages/raft/src/raft.ts',
     find: "if (role !== 'leader' || log.termAt(log.commit) !== term) return false;",
@@ -77,7 +70,6 @@ export const ordererMutants: readonly Mutant[] = [
   },
   {
     name: 'refused by a follower',
-    bug: 'promise 4',
     does: 'a follower reports an id as never ordered',
     file: 'packages/orderer/src/order/submissions/outcomes.ts',
     find: "return id === undefined || request.hasNewId ? 'always' : trueOfId(code);",
@@ -88,7 +80,6 @@ export const ordererMutants: readonly Mutant[] = [
   },
   {
     name: 'unconfirmed rejection sent',
-    bug: 'promise 4',
     does: 'on losing leadership, rejections that await a quorum check are sent',
     file: 'packages/orderer/src/state/quorum-checks.ts',
     find: 'done(false);',
@@ -99,7 +90,6 @@ export const ordererMutants: readonly Mutant[] = [
   },
   {
     name: 'denied by a leader that was replaced',
-    bug: 'promise 4',
     does: 'a partitioned or paused leader answers reads from its stale state',
     file: 'packages/orderer/src/read/linearizable-reads.ts',
     find: 'channel.checkQuorum((isConfirmed) => (isConfirmed ? this.#respondLocally(tell) : tell(null)));',
@@ -109,7 +99,6 @@ export const ordererMutants: readonly Mutant[] = [
   },
   {
     name: 'denied by a leader whose disk is behind',
-    bug: 'promise 4',
     does: 'a new leader leaves out blocks that the others have committed and its own disk lacks',
     file: 'packages/orderer/src/read/linearizable-reads.ts',
     find: 'if (channel.height >= committedHeight) return tell(leaderStateOf(channel));',
@@ -119,7 +108,6 @@ export const ordererMutants: readonly Mutant[] = [
   },
   {
     name: 'denied by a follower that lacks blocks',
-    bug: 'promise 4',
     does: 'a follower answers without the leader, as if it had every block',
     file: 'packages/orderer/src/read/linearizable-reads.ts',
     find: 'else if (leaderName === null) tell(null);',
@@ -128,7 +116,6 @@ export const ordererMutants: readonly Mutant[] = [
   },
   {
     name: 'stale key: history ends early',
-    bug: 'promise 4',
     does: 'an orderer ends a history at the first version that it lacks, without a quorum check',
     file: 'packages/orderer/src/blocks/key-versions.ts',
     find: 'return { positions, isTruncated: false, needsQuorumCheck: true };',
@@ -138,7 +125,6 @@ export const ordererMutants: readonly Mutant[] = [
   },
   {
     name: 'stale key: old version shown as the newest',
-    bug: 'promise 4',
     does: 'an orderer searches for the newest version without a quorum check',
     file: 'packages/orderer/src/blocks/key-versions.ts',
     find: 'return reverse && this.#transactions.positionOf(versionId(key, before - 1)) === null;',
@@ -149,7 +135,6 @@ export const ordererMutants: readonly Mutant[] = [
   },
   {
     name: 'stale key: follower does not catch up',
-    bug: 'promise 4',
     does: 'a follower searches a key after the quorum check, although it lacks committed blocks',
     file: 'packages/orderer/src/read/key-reads.ts',
     find: "if (channel.height < leaderState.height) giveUp('NO_ANSWER', LAGGING_MESSAGE);",
@@ -159,7 +144,6 @@ export const ordererMutants: readonly Mutant[] = [
   },
   {
     name: 'old block shown as the newest',
-    bug: 'promise 4',
     does: 'a follower serves its own latest block without asking the leader',
     file: 'packages/orderer/src/read/fetch.ts',
     find: "respondBlock(pending, kind === 'newest' ? leader.height - 1 : leader.configNumber, options);",
@@ -169,7 +153,6 @@ export const ordererMutants: readonly Mutant[] = [
   },
   {
     name: 'block denied by a follower',
-    bug: 'promise 4',
     does: 'a follower reports that a block it has not received does not exist',
     file: 'packages/orderer/src/read/block-reads.ts',
     find: 'else if (number >= leaderState.height) missingAt(leaderState.height);',
@@ -178,7 +161,6 @@ export const ordererMutants: readonly Mutant[] = [
   },
   {
     name: 'height of a follower',
-    bug: 'promise 4',
     does: "info returns a follower's height as the channel's height",
     file: 'packages/orderer/src/endpoints/info.ts',
     find: 'else if (leaderState.info === null) respondInfo(context, request, withHealth);',
@@ -189,7 +171,6 @@ export const ordererMutants: readonly Mutant[] = [
   },
   {
     name: 'conflict not seen',
-    bug: 'promise 2',
     does: 'a different payload under a known id gets the original receipt',
     file: 'packages/orderer/src/order/submissions/outcomes.ts',
     find: 'if (equalBytes(waiter.leafMark, leafMark)) {',
@@ -198,7 +179,6 @@ export const ordererMutants: readonly Mutant[] = [
   },
   {
     name: 'reserved id accepted',
-    bug: 'promise 4',
     does: 'a client may use an id that is reserved for config blocks',
     file: 'packages/orderer/src/order/submissions/admission.ts',
     find: 'if (isReserved(request, position)) {',
@@ -207,7 +187,6 @@ export const ordererMutants: readonly Mutant[] = [
   },
   {
     name: 'served before the commit is durable',
-    bug: 'promise 6',
     does: 'a committed block is served before the commit index is on disk',
     file: 'packages/orderer/src/channel/channel.ts',
     find: 'this.visible.advance(blocks.heightAt(this.#replica.commitOnDisk, log.base));',
@@ -217,7 +196,6 @@ export const ordererMutants: readonly Mutant[] = [
   },
   {
     name: 'index mark beyond commit',
-    bug: 'B-15',
     does: 'an index batch is written without the commit index that covers it',
     file: 'packages/orderer/src/channel/channel.ts',
     find: 'raft.persistCommit(); if (raft.hasEffects())',
@@ -226,7 +204,6 @@ export const ordererMutants: readonly Mutant[] = [
   },
   {
     name: 'chained on the newest committed block',
-    bug: 'P1',
     does: 'a leader chains its next block on the committed one, not on the newest of its log',
     file: 'packages/orderer/src/order/proposer.ts',
     find: 'const { state } = log.newest;',
@@ -235,17 +212,15 @@ export const ordererMutants: readonly Mutant[] = [
   },
   {
     name: 'time runs backwards',
-    bug: 'B-64',
     does: 'a leader whose clock is behind stamps a block earlier than the one before',
     file: 'packages/orderer/src/blocks/next-block.ts',
     find: 'timestampMs: Math.max(wallMs, state.timestampMs),',
     replace: 'timestampMs: wallMs - 1_000 * (number % 2),',
     expects: ['I-21', 'promise 3', 'scenario'],
-    scenario: 'B-64',
+    scenario: 'clock jumps',
   },
   {
     name: 'leads without a disk',
-    bug: 'liveness',
     does: 'a leader with a stalled disk keeps leading',
     file: 'packages/orderer/src/resources/disk-watch.ts',
     find: 'return this.#pendingMs >= HUNG_WRITE_MS;',
@@ -255,7 +230,6 @@ export const ordererMutants: readonly Mutant[] = [
   },
   {
     name: 'timestamp from the leader alone',
-    bug: 'I-25',
     does: 'a leader timestamps blocks with its own clock',
     file: 'packages/orderer/src/order/proposer.ts',
     find: 'proposer, wallMs }',
@@ -265,7 +239,6 @@ export const ordererMutants: readonly Mutant[] = [
   },
   {
     name: 'mean of the clocks',
-    bug: 'I-25',
     does: 'blocks are dated with the mean of the clocks instead of their median',
     file: 'packages/transport/src/protocol/median-clock.ts',
     find: 'const median = sorted[Math.floor((sorted.length - 1) / 2)];',
@@ -275,7 +248,6 @@ export const ordererMutants: readonly Mutant[] = [
   },
   {
     name: 'peer clocks follow the wall clock',
-    bug: 'I-25',
     does: 'peer clocks are stored as offsets from the local wall clock, which can jump',
     file: 'packages/orderer/src/peers/peer.ts',
     find: 'new PeerClock(deps.ports.clock)',
@@ -286,7 +258,6 @@ export const ordererMutants: readonly Mutant[] = [
   },
   {
     name: 'block too full',
-    bug: 'batching',
     does: 'a block takes one transaction more than the configuration allows',
     file: 'packages/orderer/src/order/submissions/batcher.ts',
     find: 'if (count === batch.maxTransactions || bytes > batch.preferredBytes)',
@@ -296,29 +267,26 @@ export const ordererMutants: readonly Mutant[] = [
   },
   {
     name: 'an older directory passes',
-    bug: 'B-18',
     does: 'a member that lost acknowledged entries is not rejected',
     file: 'packages/orderer/src/joining/lost-data.ts',
     find: '!appearsToHaveLostData(newest, message)',
     replace: 'appearsToHaveLostData(newest, message) !== undefined',
     expects: ['I-8', 'I-10', 'scenario'],
     profile: 'disks',
-    scenario: 'B-18 younger',
+    scenario: 'restore detected by acknowledgements',
   },
   {
     name: 'an older start passes',
-    bug: 'B-18',
     does: 'an orderer on an older copy of its directory is not detected by its start count',
     file: 'packages/orderer/src/joining/starts.ts',
     find: '} else if (starts >= this.#own.starts) {',
     replace: '} else if (starts >= this.#own.starts && starts < 0) {',
     expects: ['I-8', 'I-10', 'scenario'],
     profile: 'disks',
-    scenario: 'B-18 forgotten',
+    scenario: 'restore detected by start count',
   },
   {
     name: 'removed from one, runs none',
-    bug: 'light 986',
     does: 'an orderer that was removed from one of its channels exits at startup',
     file: 'packages/orderer/src/membership/own-membership.ts',
     find: 'const named = committed.findLastIndex(',
@@ -329,7 +297,6 @@ export const ordererMutants: readonly Mutant[] = [
   },
   {
     name: 'removed voter is silent',
-    bug: 'light 986',
     does: 'after a restart, a removed member ignores all messages in that channel',
     file: 'packages/orderer/src/peers/inbound.ts',
     find: 'const from = membership.senderOf({ name: address.from, node, directory });',
@@ -341,17 +308,15 @@ export const ordererMutants: readonly Mutant[] = [
   },
   {
     name: 'any directory speaks for a node',
-    bug: 'B-18',
     does: 'an orderer on another data directory votes under the id that it had',
     file: 'packages/orderer/src/blocks/chain-log.ts',
     find: 'each.directory === directory && each.name === name',
     replace: 'each.name === name && directory >= 0',
     expects: ['I-8', 'I-10', 'I-14', 'scenario'],
-    scenario: 'B-18 wiped',
+    scenario: 'replaced directory',
   },
   {
     name: 'small transaction overtakes a rejected one',
-    bug: 'batch order',
     does: 'a full queue admits a later transaction of a batch because it is small enough',
     file: 'packages/orderer/src/order/submissions/submissions.ts',
     find: 'request.hasOverflowed ||=',

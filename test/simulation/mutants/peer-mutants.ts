@@ -4,7 +4,6 @@ import type { Mutant } from './mutant.ts';
 export const peerMutants: readonly Mutant[] = [
   {
     name: 'any term is entered',
-    bug: 'one word forever',
     does: "one member's absurd term spreads to all the others",
     file: 'packages/raft/src/wellformed.ts',
     find: 'if (message.term > termMax)',
@@ -14,7 +13,6 @@ export const peerMutants: readonly Mutant[] = [
   },
   {
     name: 'one member is a majority',
-    bug: 'one word forever',
     does: 'an implausibly high term is accepted from a single member',
     file: 'packages/orderer/src/channel/term-limit.ts',
     find: 'length >= majorityOf(voters.size)',
@@ -24,7 +22,6 @@ export const peerMutants: readonly Mutant[] = [
   },
   {
     name: 'any seal proves',
-    bug: 'one word forever',
     does: 'an orderer accepts a forged record of its own acknowledgement',
     file: 'packages/orderer/src/joining/lost-data.ts',
     find: 'if (!this.#seal.isOwn(channel.channelId, notice))',
@@ -34,7 +31,6 @@ export const peerMutants: readonly Mutant[] = [
   },
   {
     name: 'any commit index believed',
-    bug: 'one word forever',
     does: 'an orderer trusts every commit index that it has ever received',
     file: 'packages/orderer/src/channel/catch-up.ts',
     find: 'if (leader !== message.from || term !== message.term)',
@@ -45,7 +41,6 @@ export const peerMutants: readonly Mutant[] = [
   },
   {
     name: 'replayed frames accepted',
-    bug: 'stolen login',
     does: 'a replayed frame is accepted, regardless of its age',
     file: 'packages/orderer/src/peers/arrivals.ts',
     find: 'if (!this.#isFirst(count))',
@@ -54,7 +49,6 @@ export const peerMutants: readonly Mutant[] = [
   },
   {
     name: 'frames of exited processes accepted',
-    bug: 'stolen login',
     does: 'frames are accepted from a process that has not completed the handshake',
     file: 'packages/orderer/src/peers/arrivals.ts',
     find: 'if (response !== this.#challenge) {',
@@ -63,7 +57,6 @@ export const peerMutants: readonly Mutant[] = [
   },
   {
     name: 'MAC for another receiver accepted',
-    bug: 'stolen login',
     does: 'a frame is accepted even if its MAC is for another receiver',
     file: 'packages/orderer/src/peers/inbound.ts',
     find: 'const peer = authenticated.keyAmong(crypto, peers);',
@@ -72,7 +65,6 @@ export const peerMutants: readonly Mutant[] = [
   },
   {
     name: 'vote request before the handshake',
-    bug: 'lost votes',
     does: 'a vote request is sent although its receiver will drop it, and is not retried',
     file: 'packages/orderer/src/peers/outbound.ts',
     find: "return isVote(message) && to.state === 'silent';",
@@ -82,17 +74,15 @@ export const peerMutants: readonly Mutant[] = [
   },
   {
     name: 'vote before the start is recorded',
-    bug: 'B-18',
     does: 'a vote is sent to a member that could not recognize an older copy of the sender',
     file: 'packages/orderer/src/peers/outbound.ts',
     find: 'if (isPromise(message) && !this.#deps.starts.mayPromise(to)) return true;',
     replace: '',
     expects: ['scenario'],
-    scenario: 'B-18 unknown',
+    scenario: 'undetectable restore',
   },
   {
     name: 'bodies unchecked',
-    bug: 'stolen login',
     does: 'a follower stores a block whose body, which no MAC covers, was modified by the broker',
     file: 'packages/ledger/src/validation/verify.ts',
     find: 'if (!equalBytes(block.header.transactionsRoot, rootOf(expected.crypto, block)))',

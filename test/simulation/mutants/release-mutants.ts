@@ -5,7 +5,7 @@
  */
 import type { Mutant } from './mutant.ts';
 
-const shared = { bug: 'releases', profile: 'releases', isOfNextRelease: true } as const;
+const shared = { profile: 'releases', isOfNextRelease: true } as const;
 
 export const releaseMutants: readonly Mutant[] = [
   {

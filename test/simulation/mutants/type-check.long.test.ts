@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest';
-import { mutants as catalog } from './all.ts';
+import { mutants as mainMutants } from './all.ts';
 import { invariantMutants } from './invariant-mutants.ts';
 import { soundReleases } from './release-mutants.ts';
 import { typeErrors } from './type-check.ts';
 import { witnessMutants } from './witness-mutants.ts';
 
-const mutants = [...catalog, ...soundReleases, ...invariantMutants, ...witnessMutants];
+const mutants = [...mainMutants, ...soundReleases, ...invariantMutants, ...witnessMutants];
 
 describe('the compiler', () => {
   test('accepts the sources with all mutants applied', { timeout: 120_000 }, async () => {

@@ -242,11 +242,11 @@ const rowsByTopic: Readonly<Record<string, readonly Row[]>> = {
   ],
 };
 
-export const walMutants: readonly (Mutant & { readonly killedBy: KillingTest })[] = Object.entries(
+export const walMutants: readonly (Mutant & { readonly killedBy: KillingTest })[] = Object.values(
   rowsByTopic,
-).flatMap(([bug, rows]) =>
+).flatMap((rows) =>
   rows.map(([does, module, find, replace, killedBy]) => {
     const file = `packages/store/src/${module}.ts`;
-    return { name: does, bug, does, file, find, replace, expects: ['test'], killedBy };
+    return { name: does, does, file, find, replace, expects: ['test'], killedBy };
   }),
 );

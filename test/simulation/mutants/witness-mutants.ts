@@ -4,7 +4,6 @@ import type { Mutant } from './mutant.ts';
 export const witnessMutants: readonly Mutant[] = [
   {
     name: 'answers before its file is synced',
-    bug: 'certificates',
     does: 'a witness serves a signature that it would lose in a power failure',
     file: 'packages/integrations/witness/src/witnessed-channel.ts',
     find: `writeFile(this.#stateFile, text);

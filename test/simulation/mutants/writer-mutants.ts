@@ -4,7 +4,6 @@ import type { Mutant } from './mutant.ts';
 export const writerMutants: readonly Mutant[] = [
   {
     name: 'unauthorized write queued',
-    bug: 'writers',
     does: 'the leader queues unauthorized transactions, and rejects them only when it cuts a block',
     file: 'packages/orderer/src/order/submissions/submissions.ts',
     find: 'const broken = brokenRuleIn(request, position, rules, this.#channel.authors);',
@@ -15,7 +14,6 @@ export const writerMutants: readonly Mutant[] = [
   },
   {
     name: 'unauthorized write in a block',
-    bug: 'writers',
     does: 'transactions queued before a writer policy took effect are put into a block',
     file: 'packages/orderer/src/order/submissions/submissions.ts',
     find: 'brokenRuleIn(request, position, rules, authors)?.code ??',
@@ -25,7 +23,6 @@ export const writerMutants: readonly Mutant[] = [
   },
   {
     name: 'any author for followers',
-    bug: 'writers',
     does: 'followers acknowledge a block with an unauthorized transaction',
     file: 'packages/ledger/src/validation/verify.ts',
     find: 'return checkIds(block) ?? checkWriteRules(block, expected);',

@@ -1,4 +1,4 @@
-/** All scenarios. `not-applicable.ts` lists the known bugs that have no scenario. */
+/** All scenarios. `docs/internals/testing.md` explains why some Raft bugs need no scenario. */
 import { catchUpScenarios } from './catch-up-scenarios.ts';
 import { certificateScenarios } from './certificate-scenarios.ts';
 import { durabilityScenarios } from './durability-scenarios.ts';

@@ -23,7 +23,6 @@ export const catchUpScenarios: readonly Scenario[] = [
   {
     key: 'nameless',
     name: 'an orderer that does not know its node id yet catches up, even after a disconnection',
-    bugs: [],
     options: { orderers: 4 },
     play(harness) {
       harness.begin();

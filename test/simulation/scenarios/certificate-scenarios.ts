@@ -87,7 +87,6 @@ export const certificateScenarios: readonly Scenario[] = [
   {
     key: 'exchange with signatures',
     name: 'a membership change starts only while a majority signs, and ends only with its handover',
-    bugs: ['certificates'],
     options: { orderers: 5 },
     play(harness) {
       harness.begin();
@@ -110,7 +109,6 @@ export const certificateScenarios: readonly Scenario[] = [
   {
     key: 'config blocks are signed',
     name: 'each voter signs the tree that ends with a config block, however many blocks follow',
-    bugs: ['certificates'],
     play(harness) {
       harness.begin();
       const signed = new Map<number, Set<string>>();
@@ -139,7 +137,6 @@ export const certificateScenarios: readonly Scenario[] = [
   {
     key: 'never a smaller tree',
     name: 'a voter that has restarted signs no smaller tree than before',
-    bugs: ['certificates'],
     play(harness) {
       harness.begin();
       const sizes = new Map<string, number>();
@@ -170,7 +167,6 @@ export const certificateScenarios: readonly Scenario[] = [
   {
     key: 'signed when applied',
     name: 'a voter signs no block that is not committed',
-    bugs: ['certificates'],
     play(harness) {
       harness.begin();
       let early = 0;
@@ -192,7 +188,6 @@ export const certificateScenarios: readonly Scenario[] = [
   {
     key: 'certified by a majority',
     name: 'a checkpoint needs a majority of the voters, and of the outgoing voters during a change',
-    bugs: ['certificates'],
     options: { orderers: 5 },
     play(harness) {
       harness.begin();
@@ -208,7 +203,6 @@ export const certificateScenarios: readonly Scenario[] = [
   {
     key: 'handover on a majority',
     name: 'a membership change ends when a majority of the incoming voters has stored its handover',
-    bugs: ['certificates'],
     options: { orderers: 5 },
     play(harness) {
       harness.begin();
@@ -232,7 +226,6 @@ export const certificateScenarios: readonly Scenario[] = [
   {
     key: 'another root',
     name: 'a leader that signs a wrong root affects no checkpoint and stops no orderer',
-    bugs: ['certificates'],
     play(harness) {
       harness.begin();
       const heard = new Set<string>();

@@ -20,7 +20,6 @@ export const durabilityScenarios: readonly Scenario[] = [
   {
     key: 'stalled disk',
     name: "another node leads for as long as the leader's disk is stalled",
-    bugs: ['liveness'],
     play(harness) {
       harness.begin();
       harness.stall('orderer1', 12_000);
@@ -53,9 +52,8 @@ export const durabilityScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-01',
+    key: 'durable vote',
     name: 'a vote is on disk before it is sent',
-    bugs: ['B-01'],
     play(harness) {
       harness.begin();
       harness.crash('orderer1');
@@ -79,9 +77,8 @@ export const durabilityScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-02',
+    key: 'durable vote request',
     name: 'a candidate asks for votes only once its term and own vote are on disk',
-    bugs: ['B-02'],
     play(harness) {
       harness.begin();
       const before = harness.interceptor.sent.length;
@@ -101,9 +98,8 @@ export const durabilityScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-03',
+    key: 'vote from before a crash',
     name: 'a vote granted before the candidate crashed does not count after it',
-    bugs: ['B-03', 'B-24'],
     play(harness) {
       harness.begin();
       harness.crash('orderer1');
@@ -124,9 +120,8 @@ export const durabilityScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-04',
+    key: 'durable append',
     name: 'an append is acknowledged only once it is on disk',
-    bugs: ['B-04'],
     play(harness) {
       harness.begin();
       const before = harness.commit('orderer1');
@@ -142,9 +137,8 @@ export const durabilityScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-05',
+    key: 'atomic write',
     name: 'the term, vote, truncation and entries reach the disk atomically',
-    bugs: ['B-05', 'B-06', 'B-10', 'B-15', 'B-21'],
     play(harness) {
       harness.begin();
       for (const moment of ['beforeWrite', 'afterWrite', 'beforeSync', 'afterSync'] as const) {
@@ -160,9 +154,8 @@ export const durabilityScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-07',
+    key: 'durable leader copy',
     name: 'a leader counts its own copy only once it is on its disk',
-    bugs: ['B-07'],
     play(harness) {
       harness.begin();
       const before = harness.commit('orderer1');
@@ -176,22 +169,19 @@ export const durabilityScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-08',
+    key: 'disk error',
     name: 'a disk error stops the process, and a restart recovers',
-    bugs: ['B-08'],
     play: (harness) => failingDisk(harness, 'error'),
   },
   {
-    key: 'B-09',
+    key: 'full disk',
     name: 'a full disk stops the process without a partial write',
-    bugs: ['B-09'],
     options: { channels: [CHANNEL, 'another'] },
     play: (harness) => failingDisk(harness, 'full'),
   },
   {
     key: 'no room',
     name: 'an orderer stops writing below half of its disk reserve, and resumes automatically',
-    bugs: [],
     play(harness) {
       harness.begin();
       // Fill orderer3's disk. The other two still form a majority, so the leader keeps sending
@@ -209,9 +199,8 @@ export const durabilityScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-12',
+    key: 'overwritten pending write',
     name: 'a pending write does not make entries durable that have replaced its content',
-    bugs: ['B-12'],
     options: five,
     play(harness) {
       harness.begin();
@@ -244,9 +233,8 @@ export const durabilityScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-14',
+    key: 'reads after restart',
     name: 'served blocks are still available after a restart, without a leader',
-    bugs: ['B-14'],
     play(harness) {
       harness.begin();
       harness.committed('shown', 'orderer1');
@@ -264,9 +252,8 @@ export const durabilityScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-16',
+    key: 'damaged record',
     name: 'a record that does not match its checksum is not used',
-    bugs: ['B-16'],
     play(harness) {
       harness.begin();
       damagedStart(harness, 'S', (state) => {
@@ -275,9 +262,8 @@ export const durabilityScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-16 torn',
+    key: 'torn record',
     name: 'a torn record is not used',
-    bugs: ['B-16'],
     play(harness) {
       harness.begin();
       damagedStart(harness, 'L', (entry) => {
@@ -286,9 +272,8 @@ export const durabilityScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-17',
+    key: 'damaged block',
     name: 'a damaged block is never served',
-    bugs: ['B-17'],
     play(harness) {
       harness.begin();
       for (let each = 0; each < 5; each++) harness.committed(`block-${each}`, 'orderer1');
@@ -309,18 +294,16 @@ export const durabilityScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-17 newest',
+    key: 'damaged last entry',
     name: 'a damaged last entry is not mistaken for the end of the log',
-    bugs: ['B-17'],
     play(harness) {
       harness.begin();
       damagedStart(harness, 'L', (entry) => flip(entry, 3));
     },
   },
   {
-    key: 'B-18',
+    key: 'lost directory',
     name: 'a member whose directory is gone does not vote',
-    bugs: ['B-18', 'B-53'],
     options: five,
     play(harness) {
       harness.begin();
@@ -343,7 +326,6 @@ export const durabilityScenarios: readonly Scenario[] = [
   {
     key: 'last copy',
     name: 'a damaged member keeps its data until a quorum without it has every committed block',
-    bugs: [],
     options: five,
     play(harness) {
       commitOnBareQuorum(harness);
@@ -365,7 +347,6 @@ export const durabilityScenarios: readonly Scenario[] = [
   {
     key: 'replaced copy',
     name: 'a damaged copy keeps a block that the others have lost, also across a restart',
-    bugs: [],
     play(harness) {
       harness.begin();
       for (let each = 0; each < 40; each++) harness.committed(`block-${each}`, 'orderer1');
@@ -403,9 +384,8 @@ export const durabilityScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-18 wiped',
+    key: 'replaced directory',
     name: 'a new directory does not vote as the one that it replaces',
-    bugs: ['B-18'],
     options: five,
     play(harness) {
       commitOnBareQuorum(harness);
@@ -429,7 +409,6 @@ export const durabilityScenarios: readonly Scenario[] = [
   {
     key: 'founded anew',
     name: 'two of three members with empty directories do not start a second history',
-    bugs: [],
     play(harness) {
       const lost = ['orderer1', 'orderer2'];
       harness.begin();
@@ -458,9 +437,8 @@ export const durabilityScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-18 older',
+    key: 'restored directory',
     name: 'a member whose directory lacks acknowledged data does not vote',
-    bugs: ['B-18'],
     play(harness) {
       harness.begin();
       harness.crash('orderer3');
@@ -470,9 +448,8 @@ export const durabilityScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-18 younger',
+    key: 'restore detected by acknowledgements',
     name: "a restored copy that looks like a crash is detected by the orderer's acknowledgements",
-    bugs: ['B-18'],
     play(harness) {
       harness.begin();
       harness.node('orderer3').disk.backUp();
@@ -480,9 +457,8 @@ export const durabilityScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-18 unknown',
+    key: 'undetectable restore',
     name: 'votes are not requested from a member that could not detect an older copy of the candidate',
-    bugs: ['B-18'],
     play(harness) {
       harness.begin();
       harness.crash('orderer1', 'orderer3');
@@ -507,9 +483,8 @@ export const durabilityScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-18 forgotten',
+    key: 'restore detected by start count',
     name: 'a restored copy is detected by its start count after the others forget its acknowledgements',
-    bugs: ['B-18'],
     play(harness) {
       harness.begin();
       harness.crash('orderer3');

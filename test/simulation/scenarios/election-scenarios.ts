@@ -8,9 +8,8 @@ const others = ['orderer2', 'orderer3'];
 
 export const electionScenarios: readonly Scenario[] = [
   {
-    key: 'B-20',
+    key: 'binding vote',
     name: "a member's vote remains binding after it hears from a leader of that term",
-    bugs: ['B-20'],
     play(harness) {
       const third = 'orderer3';
       harness.interceptor.rule = (sent) =>
@@ -56,7 +55,6 @@ export const electionScenarios: readonly Scenario[] = [
   {
     key: 'asked early',
     name: 'a starting member requests votes right after the handshake, not a full timeout later',
-    bugs: [],
     play(harness) {
       harness.begin();
       harness.crash(...harness.names);
@@ -68,9 +66,8 @@ export const electionScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-22',
+    key: 'pre-vote deadlock',
     name: 'a longer log in a lower term and a shorter log in a higher term still elect a leader',
-    bugs: ['B-22'],
     play(harness) {
       const [leader, follower] = inflateTerm(harness);
       harness.crash(leader);
@@ -80,9 +77,8 @@ export const electionScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-23',
+    key: 'stuck in a higher term',
     name: 'a member stuck in a higher term rejoins without any log being truncated',
-    bugs: ['B-23', 'B-38'],
     play(harness) {
       const [leader] = inflateTerm(harness);
       const { last } = harness.channel(leader).status;
@@ -93,9 +89,8 @@ export const electionScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-24',
+    key: 'stale acknowledgement',
     name: 'an acknowledgement of an older term proves nothing in a newer one',
-    bugs: ['B-24', 'B-36'],
     options: five,
     play(harness) {
       harness.begin();
@@ -134,9 +129,8 @@ export const electionScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-25',
+    key: 'lagging candidate',
     name: 'a member that is behind does not starve one that is not',
-    bugs: ['B-25', 'B-41'],
     play(harness) {
       harness.begin();
       harness.interceptor.rule = dropping(({ to }) => to === 'orderer3');
@@ -152,9 +146,8 @@ export const electionScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-26',
+    key: 'disruptive member',
     name: 'a member that cannot reach the leader neither raises the term nor deposes the leader',
-    bugs: ['B-26', 'B-27'],
     play(harness) {
       harness.begin();
       const term = harness.term('orderer1');
@@ -173,9 +166,8 @@ export const electionScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-27',
+    key: 'star partition',
     name: 'in a star partition, terms grow slowly and nothing is lost',
-    bugs: ['B-27'],
     options: five,
     play(harness) {
       harness.begin();
@@ -191,9 +183,8 @@ export const electionScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-28',
+    key: 'single voter',
     name: 'a single voter elects itself',
-    bugs: ['B-28'],
     options: { orderers: 1 },
     play(harness) {
       harness.begin();
@@ -203,9 +194,8 @@ export const electionScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-29',
+    key: 'late pre-vote',
     name: 'a pre-vote that arrives after its candidate has won starts no election',
-    bugs: ['B-29'],
     options: five,
     play(harness) {
       harness.begin();
@@ -231,9 +221,8 @@ export const electionScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-30',
+    key: 'former candidate',
     name: "a former candidate's delayed messages have no effect after it becomes a follower",
-    bugs: ['B-30'],
     play(harness) {
       harness.begin();
       harness.crash('orderer1');
@@ -266,9 +255,8 @@ export const electionScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-34',
+    key: 'entry of an older term',
     name: 'an entry of an older term is not committed by counting (Figure 8)',
-    bugs: ['B-34', 'B-35', 'B-39'],
     options: five,
     play(harness) {
       harness.begin();
@@ -330,9 +318,8 @@ export const electionScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-41',
+    key: 'shorter but newer log',
     name: 'a shorter log with a newer entry wins over a longer one',
-    bugs: ['B-41', 'B-49'],
     play(harness) {
       harness.begin();
       harness.interceptor.rule = partition(['orderer1'], others);
@@ -350,9 +337,8 @@ export const electionScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-57',
+    key: 'delayed transfer',
     name: 'a delayed leadership transfer has no effect',
-    bugs: ['B-57'],
     play(harness) {
       harness.begin();
       const term = harness.term('orderer1');
@@ -373,9 +359,8 @@ export const electionScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-57 behind',
+    key: 'transfer to a lagging member',
     name: 'leadership is handed to a member that is behind once it has caught up',
-    bugs: ['B-57'],
     play(harness) {
       harness.begin();
       harness.interceptor.rule = dropping(({ to }) => to === 'orderer3');
@@ -388,9 +373,8 @@ export const electionScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-57 dead',
+    key: 'transfer to a crashed member',
     name: 'a leadership transfer to a crashed member is aborted',
-    bugs: ['B-57'],
     play(harness) {
       harness.begin();
       const channel = harness.channel('orderer1');
@@ -403,9 +387,8 @@ export const electionScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-65',
+    key: 'paused leader',
     name: 'a leader that was paused for long does no harm when it resumes',
-    bugs: ['B-65', 'B-30'],
     play(harness) {
       harness.begin();
       harness.submit('before', 'orderer1', 2_000);

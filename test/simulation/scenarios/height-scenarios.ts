@@ -43,7 +43,6 @@ export const heightScenarios: readonly Scenario[] = [
   {
     key: 'height on a lagging follower',
     name: 'a follower that lacks the latest block reports no older one as the latest',
-    bugs: ['promise 4'],
     play(harness) {
       harness.begin();
       harness.interceptor.rule = dropping(
@@ -56,7 +55,6 @@ export const heightScenarios: readonly Scenario[] = [
   {
     key: 'height on a deposed leader',
     name: 'a deposed leader does not report its own last block as the latest',
-    bugs: ['promise 4'],
     play(harness) {
       harness.begin();
       const others = ['orderer2', 'orderer3'];
@@ -72,7 +70,6 @@ export const heightScenarios: readonly Scenario[] = [
   {
     key: 'height on a slow disk',
     name: 'a leader whose disk is behind does not omit a block that a follower has shown',
-    bugs: ['promise 4'],
     play(harness) {
       harness.begin();
       const { height } = harness.channel('orderer1');
@@ -87,7 +84,6 @@ export const heightScenarios: readonly Scenario[] = [
   {
     key: 'height in transit',
     name: "a follower does not answer a new read with the leader's reply to an earlier one",
-    bugs: ['promise 4'],
     play(harness) {
       harness.begin();
       const { cluster } = harness;

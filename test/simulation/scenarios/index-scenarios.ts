@@ -65,7 +65,6 @@ const tables = { page: 'p', run: 'e', manifest: 'm' };
 export const indexScenarios: readonly Scenario[] = Object.entries(tables).map(([part, table]) => ({
   key: `damaged index ${part}`,
   name: `the only voter rebuilds an index with a damaged ${part}, and never forgets an id`,
-  bugs: ['promise 2', 'promise 13'],
   options: { orderers: 1 },
   play(harness) {
     restartWithDamage(harness, table);

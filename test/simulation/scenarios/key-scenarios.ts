@@ -30,7 +30,6 @@ export const keyScenarios: readonly Scenario[] = [
   {
     key: 'key on a lagging follower',
     name: 'a follower that lacks the newest version of a key reports no older one as the newest',
-    bugs: ['promise 4'],
     play(harness) {
       harness.begin();
       harness.committed('account@1', 'orderer1');
@@ -46,7 +45,6 @@ export const keyScenarios: readonly Scenario[] = [
   {
     key: 'key on a deposed leader',
     name: 'a deposed leader reports no stale version of a key as the newest',
-    bugs: ['promise 4'],
     play(harness) {
       harness.begin();
       harness.committed('account@1', 'orderer1');

@@ -10,9 +10,8 @@ const five = { orderers: 5 };
 
 export const membershipScenarios: readonly Scenario[] = [
   {
-    key: 'B-31',
+    key: 'unapplied configuration',
     name: 'no member campaigns while a committed configuration is unapplied',
-    bugs: ['B-31'],
     play(harness) {
       harness.begin();
       const channel = harness.channel('orderer1');
@@ -32,9 +31,8 @@ export const membershipScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-32',
+    key: 'unnoticed promotion',
     name: 'a voter votes even before it learns of its promotion',
-    bugs: ['B-32'],
     options: four,
     play(harness) {
       harness.begin();
@@ -55,9 +53,8 @@ export const membershipScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-33',
+    key: 'learners in a quorum',
     name: 'learners do not count',
-    bugs: ['B-33', 'B-47'],
     options: five,
     play(harness) {
       harness.begin();
@@ -80,9 +77,8 @@ export const membershipScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-33 learner',
+    key: 'learner as candidate',
     name: 'a learner never stands for election',
-    bugs: ['B-33'],
     options: four,
     play(harness) {
       harness.begin();
@@ -98,9 +94,8 @@ export const membershipScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-46',
+    key: 'configuration from a new leader',
     name: 'a new leader proposes a configuration only after an entry of its own term is committed',
-    bugs: ['B-46', 'B-51'],
     options: five,
     play(harness) {
       harness.begin();
@@ -125,9 +120,8 @@ export const membershipScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-46 fence',
+    key: 'configuration fence',
     name: 'nothing is proposed after a configuration until it is applied',
-    bugs: ['B-46'],
     play(harness) {
       harness.begin();
       const channel = harness.channel('orderer1');
@@ -141,9 +135,8 @@ export const membershipScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-46 two',
+    key: 'concurrent changes',
     name: 'only one of two concurrent changes by different leaders takes effect',
-    bugs: ['B-46', 'B-49'],
     options: five,
     play(harness) {
       harness.begin();
@@ -168,9 +161,8 @@ export const membershipScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-48',
+    key: 'uncommitted configuration',
     name: 'an uncommitted configuration elects no leader after a restart',
-    bugs: ['B-48', 'B-49'],
     play(harness) {
       harness.begin();
       harness.interceptor.rule = partition(['orderer1'], ['orderer2', 'orderer3']);
@@ -187,9 +179,8 @@ export const membershipScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-49',
+    key: 'overwritten configuration',
     name: 'a configuration that another leader has overwritten takes no effect',
-    bugs: ['B-49'],
     options: four,
     play(harness) {
       harness.begin();
@@ -221,9 +212,8 @@ export const membershipScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-50',
+    key: 'joint commit',
     name: 'in a joint configuration the new voters alone commit nothing',
-    bugs: ['B-50'],
     options: five,
     play(harness) {
       harness.begin();
@@ -245,9 +235,8 @@ export const membershipScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-50 election',
+    key: 'joint election',
     name: 'in a joint configuration, the new voters alone cannot elect a leader',
-    bugs: ['B-50', 'B-54'],
     options: five,
     play(harness) {
       harness.begin();
@@ -265,9 +254,8 @@ export const membershipScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-54',
+    key: 'change during faults',
     name: 'a change of members, a partition and crashes together lose nothing',
-    bugs: ['B-54'],
     options: five,
     play(harness) {
       harness.begin();
@@ -289,9 +277,8 @@ export const membershipScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-55',
+    key: 'promotion of a crashed member',
     name: 'promoting a member that is down does not affect availability',
-    bugs: ['B-55'],
     options: four,
     play(harness) {
       harness.begin();
@@ -309,9 +296,8 @@ export const membershipScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-56',
+    key: 'no voters',
     name: 'a configuration without voters is rejected',
-    bugs: ['B-56'],
     play(harness) {
       harness.begin();
       const nobody = { orderer1: null, orderer2: null, orderer3: null };
@@ -328,9 +314,8 @@ export const membershipScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-57 learner',
+    key: 'transfer to a learner',
     name: 'leadership is never handed to a learner',
-    bugs: ['B-57'],
     options: four,
     play(harness) {
       harness.begin();

@@ -12,7 +12,6 @@ import { keyedHashCrypto, signerOf } from '../world/crypto.ts';
 import { CHANNEL, type Harness } from './harness.ts';
 import type { Scenario } from './scenario.ts';
 
-const bugs = ['operators'];
 const [owner, otherParty] = [signerOf(keyedHashCrypto, 201), signerOf(keyedHashCrypto, 202)];
 const operators = [encodeKey(owner.publicKey)];
 const payload = utf8(JSON.stringify({ channel: CHANNEL }));
@@ -41,7 +40,6 @@ export const operatorScenarios: readonly Scenario[] = [
   {
     key: 'operator deletes',
     name: 'a former member keeps its blocks unless its operator has just signed a request',
-    bugs,
     options: { operators },
     play(harness) {
       const rest = ['orderer1', 'orderer2'];
@@ -74,7 +72,6 @@ export const operatorScenarios: readonly Scenario[] = [
   {
     key: 'operator consents',
     name: 'an orderer with operators ignores an invitation that they have not announced',
-    bugs,
     options: { operators, spares: 1 },
     play(harness) {
       const members = ['orderer1', 'orderer2', 'orderer3'];
@@ -92,7 +89,6 @@ export const operatorScenarios: readonly Scenario[] = [
   {
     key: 'former member reports a removal',
     name: "a former member cannot make a member's blocks deletable",
-    bugs,
     options: { orderers: 4 },
     play(harness) {
       const rest = ['orderer1', 'orderer2', 'orderer3'];

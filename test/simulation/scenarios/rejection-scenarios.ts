@@ -43,7 +43,6 @@ export const rejectionScenarios: readonly Scenario[] = [
   {
     key: 'stale refusal',
     name: 'a deposed leader issues no final rejection',
-    bugs: ['promise 4'],
     play(harness) {
       harness.begin();
       freeze(harness, 'orderer1', true);
@@ -69,7 +68,6 @@ export const rejectionScenarios: readonly Scenario[] = [
   {
     key: 'young refusal',
     name: 'a leader that has not committed an entry yet issues no final rejection',
-    bugs: ['promise 4'],
     options: { limits: { ...standardLimits, pipeline: oneBlock } },
     play(harness) {
       harness.begin();
@@ -93,7 +91,6 @@ export const rejectionScenarios: readonly Scenario[] = [
   {
     key: 'refusal of a follower',
     name: 'a follower issues no final rejection',
-    bugs: ['promise 4'],
     play(harness) {
       harness.begin();
       harness.interceptor.rule = dropping(({ message }) => message.type === 'append');
@@ -104,7 +101,6 @@ export const rejectionScenarios: readonly Scenario[] = [
   {
     key: 'prefix of a batch',
     name: 'a full queue admits no transaction of a batch after one that it rejected',
-    bugs: [],
     options: { limits: { ...standardLimits, queue: { transactionsMax: 100, bytesMax: 1_024 } } },
     play(harness) {
       harness.begin();

@@ -10,7 +10,6 @@ export const releaseScenarios: readonly Scenario[] = [
   {
     key: 'two releases',
     name: 'blocks ordered by a leader of one release are valid for the other release',
-    bugs: ['releases'],
     options: { releaseOf: (name) => (name === older ? thisRelease : nextRelease) },
     play(harness) {
       harness.begin(older);

@@ -11,9 +11,8 @@ const fourWithAnother = { ...four, channels: [CHANNEL, OTHER] };
 
 export const removalScenarios: readonly Scenario[] = [
   {
-    key: 'B-52',
+    key: 'removed leader',
     name: 'a removed leader steps down and does not disrupt the cluster',
-    bugs: ['B-52', 'B-33'],
     options: four,
     play(harness) {
       harness.begin();
@@ -32,9 +31,8 @@ export const removalScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-52 elected',
+    key: 'leader completes its removal',
     name: 'a leader that completes its own removal steps down',
-    bugs: ['B-52'],
     options: four,
     play(harness) {
       harness.begin();
@@ -61,9 +59,8 @@ export const removalScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-53',
+    key: 'member added again',
     name: 'a member that is removed and added again gets a new node id',
-    bugs: ['B-53'],
     options: four,
     play(harness) {
       harness.begin();
@@ -87,7 +84,6 @@ export const removalScenarios: readonly Scenario[] = [
   {
     key: 'removed from one',
     name: 'an orderer that is removed from one channel still votes in its others after a restart',
-    bugs: [],
     options: fourWithAnother,
     play(harness) {
       harness.begin();
@@ -112,7 +108,6 @@ export const removalScenarios: readonly Scenario[] = [
   {
     key: 'removed voter',
     name: 'a removed member keeps voting for members that have not learned of its removal',
-    bugs: [],
     options: fourWithAnother,
     play(harness) {
       harness.begin();

@@ -7,9 +7,8 @@ const five = { orderers: 5 };
 
 export const replicationScenarios: readonly Scenario[] = [
   {
-    key: 'B-36',
+    key: 'unreliable network',
     name: 'duplicated, delayed and reordered messages have no effect',
-    bugs: ['B-36', 'B-39'],
     play(harness) {
       harness.begin();
       const { behaviour } = harness.cluster.network;
@@ -24,9 +23,8 @@ export const replicationScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-38',
+    key: 'duplicate append',
     name: 'a duplicate append does not truncate later entries',
-    bugs: ['B-38', 'B-36'],
     play(harness) {
       harness.begin();
       // Replay protection drops duplicate frames, so deliver the duplicates directly to Raft.
@@ -45,9 +43,8 @@ export const replicationScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-35',
+    key: 'heartbeat to a diverged follower',
     name: 'a heartbeat commits nothing that the follower does not share',
-    bugs: ['B-35', 'B-39'],
     play(harness) {
       harness.begin();
       harness.interceptor.rule = partition(['orderer1'], ['orderer2', 'orderer3']);
@@ -72,7 +69,6 @@ export const replicationScenarios: readonly Scenario[] = [
   {
     key: 'late answers',
     name: 'a late reply to an append from an older term is not mistaken for an empty log',
-    bugs: ['B-36'],
     play(harness) {
       harness.begin();
       const late = ({ from, to, message }: SentMessage) =>
@@ -91,9 +87,8 @@ export const replicationScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-37',
+    key: 'acknowledgements during catch-up',
     name: 'a follower that catches up acknowledges only what it has',
-    bugs: ['B-37'],
     play(harness) {
       harness.begin();
       harness.interceptor.rule = dropping(({ to }) => to === 'orderer3');
@@ -108,9 +103,8 @@ export const replicationScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-40',
+    key: 'minority of disks',
     name: 'two disks of five commit nothing',
-    bugs: ['B-40'],
     options: five,
     play(harness) {
       harness.begin();
@@ -127,9 +121,8 @@ export const replicationScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-42',
+    key: 'leader without a majority',
     name: 'a leader without a majority steps down and replies to all clients',
-    bugs: ['B-42'],
     play(harness) {
       harness.begin();
       harness.interceptor.rule = partition(['orderer1'], ['orderer2', 'orderer3']);
@@ -153,9 +146,8 @@ export const replicationScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-43',
+    key: 'lost appends',
     name: 'a follower that missed all appends catches up immediately',
-    bugs: ['B-43'],
     play(harness) {
       harness.begin();
       harness.interceptor.rule = dropping(
@@ -172,9 +164,8 @@ export const replicationScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-44',
+    key: 'diverged logs',
     name: 'diverged logs converge in a few messages, however long the difference',
-    bugs: ['B-44', 'B-35'],
     play(harness) {
       harness.begin();
       harness.interceptor.rule = partition(['orderer1'], ['orderer2', 'orderer3']);
@@ -198,9 +189,8 @@ export const replicationScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-45',
+    key: 'overwritten transaction',
     name: 'no receipt is issued for a transaction whose entry was overwritten',
-    bugs: ['B-45'],
     play(harness) {
       harness.begin();
       harness.interceptor.rule = partition(['orderer1'], ['orderer2', 'orderer3']);
@@ -224,9 +214,8 @@ export const replicationScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-64',
+    key: 'clock jumps',
     name: 'wall clock jumps of an hour cause no election, and timestamps never decrease',
-    bugs: ['B-64'],
     play(harness) {
       harness.begin();
       const term = harness.term('orderer1');
@@ -246,9 +235,8 @@ export const replicationScenarios: readonly Scenario[] = [
     },
   },
   {
-    key: 'B-67',
+    key: 'broken frames',
     name: 'broken frames are dropped, and change nothing',
-    bugs: ['B-67'],
     play(harness) {
       harness.begin();
       harness.cluster.network.behaviour.corruptRate = 0.5;
@@ -263,7 +251,6 @@ export const replicationScenarios: readonly Scenario[] = [
   {
     key: 'duplicate',
     name: 'an id is ordered once, whether the original is pending, recent or indexed',
-    bugs: ['promise 2'],
     play(harness) {
       harness.begin();
       harness.interceptor.rule = dropping(({ from }) => from !== 'orderer1');
@@ -287,7 +274,6 @@ export const replicationScenarios: readonly Scenario[] = [
   {
     key: 'duplicate after restart',
     name: 'an id is known to a leader that has just restarted, before the index has it',
-    bugs: ['promise 2', 'B-15'],
     play(harness) {
       harness.begin();
       const first = harness.committed('same', 'orderer1');
@@ -305,7 +291,6 @@ export const replicationScenarios: readonly Scenario[] = [
   {
     key: 'late',
     name: 'a submission that times out while in flight is not reported as never ordered',
-    bugs: ['promise 4'],
     play(harness) {
       harness.begin();
       harness.interceptor.rule = dropping(({ from }) => from !== 'orderer1');
@@ -318,7 +303,6 @@ export const replicationScenarios: readonly Scenario[] = [
   {
     key: 'cut ids',
     name: 'an id whose block was truncated is ordered when it is resubmitted',
-    bugs: ['promise 2', 'promise 4'],
     play(harness) {
       harness.begin();
       harness.interceptor.rule = partition(['orderer1'], ['orderer2', 'orderer3']);
@@ -335,7 +319,6 @@ export const replicationScenarios: readonly Scenario[] = [
   {
     key: 'late duplicate',
     name: 'a timed-out duplicate is not reported as never ordered while the original still waits',
-    bugs: ['promise 4'],
     options: { limits: pipelineOfOne() },
     play(harness) {
       harness.begin();

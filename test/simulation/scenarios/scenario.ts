@@ -1,13 +1,12 @@
-/** A script that sets up the conditions for a known bug, and checks the outcome. */
+/** A script that stages a rare situation, and checks the outcome. */
 import type { ClusterOptions } from '../world/cluster.ts';
 import type { Harness } from './harness.ts';
 
 export interface Scenario {
-  /** The bug's number, with a suffix if the bug has several scenarios. */
+  /** A short, unique label. Mutants and `kills.json` refer to the scenario by this key. */
   readonly key: string;
   /** The expected behavior, as a sentence. */
   readonly name: string;
-  readonly bugs: readonly string[];
   readonly options?: Partial<ClusterOptions>;
   readonly play: (harness: Harness) => void;
 }

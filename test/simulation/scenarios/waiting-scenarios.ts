@@ -16,7 +16,6 @@ export const waitingScenarios: readonly Scenario[] = [
   {
     key: 'restart storm',
     name: 'a client that waits for many channels to restart retries at a bounded rate',
-    bugs: ['promise 15'],
     options: { channels: CHANNELS, isWatched: false },
     play(harness) {
       const { cluster } = harness;

@@ -6,7 +6,6 @@ import type { Harness, Submitted } from './harness.ts';
 import { dropping } from './harness.ts';
 import type { Scenario } from './scenario.ts';
 
-const bugs = ['writers'];
 const oneBlock = { ...standardLimits.pipeline, blocksInFlightMax: 1 };
 
 function rejected(harness: Harness, submission: Submitted, code: string): void {
@@ -28,7 +27,6 @@ export const writerScenarios: readonly Scenario[] = [
   {
     key: 'writers at admission',
     name: 'an unauthorized transaction never enters the queue',
-    bugs,
     options: { hasWriters: true, limits: { ...standardLimits, pipeline: oneBlock } },
     play(harness) {
       harness.begin();
@@ -55,7 +53,6 @@ export const writerScenarios: readonly Scenario[] = [
   {
     key: 'writers at the cut',
     name: 'queued transactions are checked again when a writer policy takes effect',
-    bugs,
     options: { orderers: 1 },
     play(harness) {
       harness.begin();
@@ -78,7 +75,6 @@ export const writerScenarios: readonly Scenario[] = [
   {
     key: 'writers and a lying leader',
     name: 'no follower acknowledges a forbidden write, from any leader',
-    bugs,
     options: { hasWriters: true },
     play(harness) {
       harness.begin();
