@@ -36,8 +36,9 @@ export interface Frame {
 const all = { text: 'All', value: '$__all', selected: true } as const;
 
 /**
- * Offers the values of the day before the end of the time range. Grafana replaces a selected value that
- * is no longer offered with the first option, so a dead channel would give way to a healthy one.
+ * Grafana replaces a selected value that is no longer offered with the first option, so a dead
+ * channel would give way to a healthy one. The variable therefore offers every value from the 24
+ * hours before the end of the time range.
  */
 function chosenFrom(name: string, label: string, selector: string): QueryVariableBuilder {
   const query = `query_result(group by (${name}) (last_over_time(${selector}[1d])))`;

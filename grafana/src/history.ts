@@ -66,7 +66,10 @@ function steadyIn({ length, over }: Window, extreme: Extreme, selector: string):
 const natsOutageIn = ({ over }: Window): string =>
   natsOutageOf(over('max', unchecked(disconnected)));
 
-/** One member that worked throughout a window shows that the others were only cut off. */
+/**
+ * If one member saw a working channel throughout a window, the members with a worse verdict were
+ * only cut off. A window therefore gets the best of the members' worst verdicts.
+ */
 export const worstVerdict = worstOf((window) =>
   firstOf(
     [],
@@ -83,14 +86,21 @@ export const worstVerdict = worstOf((window) =>
 const leaderlessIn = (window: Window): string =>
   `max(${steadyIn(window, 'min', ofChannel('cairn_raft_leader_id'))}) == 0`;
 
-/** 0 in each step without a leader. Members that have lost NATS cannot tell, unless many have. */
+/**
+ * 0 in each step without a leader. A member that has lost NATS cannot tell whether there is a
+ * leader, so a step counts only if a member reports `NO_LEADER`, or at least half of the voters
+ * have lost NATS.
+ */
 export const leaderlessInStep = `${worstOf(leaderlessIn)} and on () ${firstOf(
   [],
   overStep('max', unchecked(problem('code="NO_LEADER"'))),
   natsOutageIn(step),
 )}`;
 
-/** The excluded codes name the leader, but describe the view of the member that reports them. */
+/**
+ * `NOT_REPORTED` and `LEADER_UNREACHABLE` carry the leader's name, but describe only the view of
+ * the reporting member, so they do not count against the leader.
+ */
 const blamed = overStep('max', problem('member!="",code!~"NOT_REPORTED|LEADER_UNREACHABLE"'));
 const withoutLeader = overStep('max', problem('code=~"NO_LEADER|NATS_DISCONNECTED"'));
 

@@ -108,7 +108,8 @@ export const submitManyChecks: Checks<SubmitManyOptions> = {
   ),
   untilCommitted: boolean,
   ordered: boolean,
-  // Before 0.8, this name was free for an application's own option.
+  // Before 0.8, an application could pass its own option with this name, so an invalid value causes
+  // only a warning.
   trace: (value) => {
     const wanted = writeChecks.trace(value);
     if (wanted !== null) warnOnce(`submitMany ignores the option trace, unless it is ${wanted}.`);
@@ -237,7 +238,10 @@ export function checkRange(
   if (boundOf(before) < boundOf(after)) throw malformed('before must not be less than after.');
 }
 
-/** Names, positions and signals are not compared. `Number` throws if an object has no prototype. */
+/**
+ * Returns NaN for a name, position or signal, so that every comparison with it is false. `Number`
+ * throws for an object without a prototype, so the type is checked first.
+ */
 const boundOf = (value: unknown): number =>
   typeof value === 'number' || isDate(value) ? Number(value) : Number.NaN;
 

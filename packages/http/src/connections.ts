@@ -165,7 +165,9 @@ export class Connections {
     }
     connection?.closed.abort('The client sent a malformed request.');
     if (code !== 'HPE_HEADER_OVERFLOW') socket.destroySoon();
-    // A body may follow oversized headers. The parser repeats its error for each part of that body.
+    // A body may follow oversized headers, and closing the socket while it arrives would lose the
+    // response. The parser repeats its error for each part of that body, so only the first error,
+    // which finds the socket writable, starts the discarding.
     else if (socket.writable) limitDiscarding(socket.end(), this.#options.bodyTimeoutMs);
   }
 

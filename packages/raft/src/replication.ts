@@ -158,7 +158,8 @@ function isProbeMatch({ log }: RaftState, { state, match }: Progress, index: Ind
  */
 function sendTimeoutNow(state: RaftState, to: MemberId): void {
   const { id: from, term, log } = state;
-  // A slow or distant successor needs this time again. A proposal meanwhile would make it lose the election.
+  // A slow or distant successor needs time to campaign, and would lose the election if the leader
+  // resumed proposing meanwhile. The transfer's timeout therefore starts again.
   state.electionElapsed = 0;
   state.transferTimeouts.elapsed = 0;
   queueMessage(state, { type: 'timeoutNow', from, to, term, lastIndex: log.last });

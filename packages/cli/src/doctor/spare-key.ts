@@ -35,7 +35,8 @@ export async function checkSpareKey(
       nullOnCairnError(),
     );
     const admins = state?.kind === 'confirmed' ? state.config.policies.admins : undefined;
-    // Without a policy, a change needs no key. If it needs several, a spare would count as a second party.
+    // Without a policy, a change needs no key. If a change needs several keys, the spare would give
+    // one owner two approvals. The warning therefore applies only if exactly one key is required.
     if (admins?.required !== 1 || admins.keys.includes(spareKey)) return [];
     return [finding('keys', channel, 'warning', message, remedy)];
   });

@@ -31,7 +31,8 @@ export async function followArchive(
   input: TrustInput & Format,
   { terminal, signal }: Session,
 ): Promise<Result> {
-  // The terminal strips colors from redirected output, which takes longer than verifying it.
+  // The terminal strips colors from redirected output. That takes longer than verifying the blocks,
+  // so redirected transactions are formatted without colors.
   const color: typeof paint = terminal.liveOutput ? paint : (_style, text) => text;
   const read = async (block: Block, state: ChainState): Promise<void> => {
     signal.throwIfAborted();
@@ -81,7 +82,8 @@ function formatBlock(
       )
       .join('\n');
   }
-  // These are the fields of the client's `jsonOfGroup`, which would copy each transaction twice more.
+  // The client's `jsonOfGroup` would copy each transaction twice more, so the same fields are built
+  // here.
   const transactions = all.map((each, index) => {
     const keyed = parseVersionId(each.id);
     const { id, payload, author, signature } = jsonOfTransaction(each, toBase64);

@@ -176,7 +176,8 @@ async function createOnce(
 ): Promise<Genesis> {
   const { channel } = requested;
   const replies = await queryPossibleHolders(requested, ports);
-  // This check follows the first request, so that an ordinary user learns the real cause.
+  // An ordinary user lacks both the permission and a signing seed. The permission is the real
+  // cause, so this check comes after the first request, which reports it.
   if (requested.policies?.admins === undefined) {
     throw malformed(
       `${channel} would have no administrator keys, because the login has no signing seed next to it. Pass signers or policies.admins.`,
@@ -243,8 +244,8 @@ const hasMember = ({ members }: ChannelWish, orderer: string): boolean =>
   members.some(({ name }) => name === orderer);
 
 /**
- * No member can decide between two creations that share none. Each checks for the other after it has
- * prepared, so at least one of them stops.
+ * If two concurrent creations of a channel have no member in common, no orderer sees both. Each
+ * creation therefore looks for the other after it has prepared, so that at least one of them stops.
  */
 function rejectDisjointRival(
   spec: ChannelWish,
@@ -303,7 +304,8 @@ function findExisting(
   );
   const former = replies.find(({ left }) => left.length > 0);
   if (existing !== null || reuseName || former === undefined) return existing;
-  // A former member of a channel whose current members are all down has left it too.
+  // An orderer also leaves a channel that continues on other members, which may all be down now.
+  // Only `wasRemoved` therefore proves that the channel has ended.
   if (replies.some(({ wasRemoved }) => wasRemoved)) {
     const message = `Channel ${channel} was removed. To start a new, empty ledger with that name, pass reuseName: true.`;
     throw cairnError('CHANNEL_REMOVED', { channel, message });

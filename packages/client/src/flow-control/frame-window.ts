@@ -99,7 +99,10 @@ export class FrameWindow {
     return Math.min(GROWTH.max, Math.max(GROWTH.fast, targetMs / tookMs));
   }
 
-  /** If queuing counted as distance, the target would grow with the backlog. */
+  /**
+   * If queuing counted as distance, the target would grow with the backlog. A frame therefore
+   * counts as unloaded only if a smaller window could hardly have made it faster.
+   */
   #wasUnloaded({ bytes, bytesAhead, isIndivisible }: SentFrame): boolean {
     if (this.#bytesMax === BYTES_IN_FLIGHT_MIN) return bytesAhead < BYTES_IN_FLIGHT_MIN;
     return bytesAhead === 0 && (isIndivisible || bytes < 2 * BYTES_IN_FLIGHT_MIN);

@@ -1,11 +1,18 @@
 /**
  * Estimates how long a call takes once it has left its queue. The queues of reads, submissions and
- * updates use it to shed calls that cannot finish, and to limit the work in flight.
+ * updates use the estimate to shed calls that cannot finish, and to limit the work in flight.
+ *
+ * Latency has three causes. *Distance* is the time that a request takes without any load. *Queuing*
+ * grows with the work in flight. A *stall* is a pause in which no replies arrive. Sending less
+ * reduces only queuing.
  */
 
-/** A call may need several requests, and a window overshoots its target for one round trip. */
+/**
+ * A call may need several requests, and a window overshoots its target for one round trip. The
+ * target latency of a request is therefore only this share of the call's timeout.
+ */
 const TARGET_SHARE_OF_TIMEOUT = 1 / 4;
-/** A shorter delay may only be a garbage collection. */
+/** A garbage collection alone can cause a shorter delay, so the target is never lower. */
 const TARGET_MS_MIN = 100;
 /** A latency up to this many times the unloaded latency is distance, and not queuing. */
 const QUEUING_RATIO = 1.5;
@@ -13,7 +20,10 @@ const QUEUING_RATIO = 1.5;
 const STALL_RATIO = 2;
 const SMOOTHING = 1 / 8;
 
-/** A younger call is sent whatever the estimate says, so that a stale estimate recovers. */
+/**
+ * Returns the time from which a queued call may be shed. Only new samples can correct a stale
+ * estimate, so until that time, the call is sent regardless of the estimate.
+ */
 export const sheddableFromMs = (startMs: number, deadlineMs: number): number =>
   startMs + (deadlineMs - startMs) * TARGET_SHARE_OF_TIMEOUT;
 
@@ -29,8 +39,8 @@ export class ServiceTime {
   #unloadedMs = Number.POSITIVE_INFINITY;
 
   /**
-   * Falls immediately, but rises only if two round trips in a row were slow. The replies that a
-   * stall has held back say nothing about the next request.
+   * The expected latency of the next request. One slow round trip may be a stall that is already
+   * over, so the estimate rises only after two in a row. It falls immediately.
    */
   get expectedMs(): number {
     return Math.min(this.#latestMs, this.#previousMs);
@@ -39,7 +49,9 @@ export class ServiceTime {
   /** `wasUnloaded` means that almost none of the client's own work was ahead of the request. */
   record(sentAtMs: number, nowMs: number, wasUnloaded = false): void {
     const tookMs = nowMs - sentAtMs;
-    // A stall holds back requests of two round trips, which must count as one.
+    // One stall can delay the requests of two consecutive round trips, and two slow round trips
+    // would raise `expectedMs`. The first reply after a silence therefore starts a new round trip,
+    // which includes all the delayed replies.
     const endsSilence = nowMs - this.#recordedAtMs > tookMs / 2;
     if (endsSilence) {
       this.#silence = { fromMs: Math.max(sentAtMs, this.#recordedAtMs), untilMs: nowMs };
@@ -52,11 +64,15 @@ export class ServiceTime {
     this.#latestMs = tookMs;
     if (wasUnloaded || this.#averageMs === null) this.#averageMs = tookMs;
     this.#averageMs += SMOOTHING * (tookMs - this.#averageMs);
-    // The average keeps one fast kind of request from making all other kinds look queued.
+    // Some kinds of request are faster than others, and beside the fastest sample, the other kinds
+    // would look queued. Under load, only the average can therefore lower the baseline.
     this.#unloadedMs = wasUnloaded ? tookMs : Math.min(this.#unloadedMs, this.#averageMs);
   }
 
-  /** Whether a recorded request spent most of its time in one silence. A queue keeps delivering. */
+  /**
+   * Replies keep arriving from a queue, but not during a stall. A recorded request therefore counts
+   * as stalled if it spent most of its time in the latest silence.
+   */
   wasStalled(sentAtMs: number, tookMs: number): boolean {
     const { fromMs, untilMs } = this.#silence;
     return untilMs - Math.max(fromMs, sentAtMs) > tookMs / 2;

@@ -20,7 +20,10 @@ export const RUNNING_CALLS_MIN = 8;
  * must carry all of them within one timeout.
  */
 const CALLS_BESIDE_FULL_BATCH = 40;
-/** Bounds the error if a read was slow for another reason than distance. */
+/**
+ * The link's idle time is estimated from one read, which may have been slow for a reason other than
+ * distance. The estimate is therefore capped at this share of the batch's latency or timeout.
+ */
 const IDLE_SHARE_MAX = 2 / 3;
 
 interface TimedCall {
@@ -33,7 +36,10 @@ interface FinishedBatch {
   /** The number of calls in progress when the batch started, including its own. */
   readonly load: number;
   readonly attemptedAtMs: number;
-  /** If all the calls had read their keys before they joined the batch, when the last one began. */
+  /**
+   * Set only if all the calls were detached from earlier batches, and have read their keys since:
+   * the latest time at which one of them began to read.
+   */
   readonly earlierReadAtMs: number | null;
   readonly readLatencyMs: number;
   readonly hasCommitted: boolean;
@@ -89,7 +95,8 @@ export class UpdateLimit {
     const time = this.#serviceTime;
     if (!this.hasCommittedSince(startMs)) return false;
     if (nowMs < sheddableFromMs(startMs, deadline.atMs)) return false;
-    // Until a caller gives up, slow batches are more likely to be the backlog of a stall.
+    // Until a caller gives up, slow batches are more likely the backlog of a stall than overload,
+    // so the time that a call needs is capped at the lowest target latency.
     const neededMsMax = this.#queue.isOverloaded ? Number.POSITIVE_INFINITY : time.targetMs(0);
     // A call that has read its keys needs only the second of its two round trips.
     const share = hasRead ? 1 / 2 : 1;
@@ -104,7 +111,8 @@ export class UpdateLimit {
     const { calls, attemptedAtMs, earlierReadAtMs, hasCommitted } = batch;
     const nowMs = this.#clock.monotonicMs();
     this.#runningCalls -= calls.length;
-    // Reads that a stall held back must not count again after a newer batch has overtaken them.
+    // If a batch that read later has already committed, this batch's reads were held back by a
+    // stall that is over. Its latency does not reflect the current load, so it is not measured.
     const wasOvertaken = earlierReadAtMs !== null && earlierReadAtMs < this.#newestReadAtMs;
     if (!wasOvertaken) this.#measure(batch, nowMs);
     if (!hasCommitted) return;
@@ -134,8 +142,9 @@ export class UpdateLimit {
   }
 
   /**
-   * After a stall, a lower limit would only delay the calls that have queued up. However, a sudden
-   * rise in latency looks the same, so only a measured limit that the batch stayed below is kept.
+   * After a stall, a lower limit would only delay the calls that have queued up. However, a lasting
+   * rise in latency looks like a stall at first. A stall is therefore ignored only if the limit
+   * comes from a measurement, and the batch was smaller than that limit.
    */
   #isIgnorableStall({ calls, attemptedAtMs }: FinishedBatch, tookMs: number): boolean {
     const isBelowMeasuredLimit = calls.length < this.#capacity && this.#capacity < this.ceiling;
@@ -161,7 +170,7 @@ export class UpdateLimit {
     return batch.load > RUNNING_CALLS_MIN && nextLoad > capacity;
   }
 
-  /** This is typical of a busy key, whose batches run one at a time. */
+  /** Whether no other batch was running when this one started or ended, as with one busy key. */
   #ranAlone({ calls, load }: FinishedBatch): boolean {
     return load === calls.length && this.#runningCalls === 0;
   }

@@ -28,7 +28,10 @@ export class KeyHistory {
   readonly #deadline: Deadline;
   readonly #fallback: KeyLookups;
   #mode = PAGE_LIMITS;
-  /** Shrinks to what the orderers return, because the rest of a short page is read serially. */
+  /**
+   * If an orderer returns fewer entries than requested, the rest costs another round trip. The page
+   * size therefore shrinks to the number that the orderers return.
+   */
   #pageEntries = PAGE_LIMITS.entriesMax;
   /** The requests for the pages that follow the last page received, in order. */
   #ahead: { readonly limit: number; readonly page: Promise<Page> }[] = [];
@@ -50,7 +53,7 @@ export class KeyHistory {
       // The read-ahead grows gradually, because a page beyond the end costs a quorum check.
       if (truncated) this.#readAhead(rest, Math.min(2 * pages, this.#mode.aheadMax));
       for (const entry of entries) {
-        // An entry that was read ahead has not seen the signal.
+        // The signal may have been aborted since this page arrived.
         throwIfAborted(this.#deadline.signal);
         if (reverse ? entry.timestampMs < since : entry.timestampMs >= until) return;
         if (entry.timestampMs >= since && entry.timestampMs < until) yield entry;
@@ -64,7 +67,8 @@ export class KeyHistory {
     const { limit, page } = early ?? this.#request(rest);
     const { entries, truncated } = await page;
     if (entries.length === 0) this.#ahead = [];
-    // An empty page may be older than its predecessor, and would then split an atomic batch.
+    // A page that was read ahead may have been served before its predecessor. If it is empty,
+    // ending here could split an atomic batch, so the page is requested again.
     if (early !== undefined && entries.length === 0) return this.#nextPage(rest, isContinued);
     // Like a forward read, a read in reverse ends at a missing version.
     if (isContinued && rest.reverse && entries[0]?.version !== rest.before - 1)

@@ -67,7 +67,8 @@ export function explainAbsence(
     const isUnlisted =
       isComplete && services.length > 0 && services.every((each) => each.channel !== channel);
     if (!isUnlisted) return done(noReply(channel));
-    // An orderer may have started meanwhile, and a discovery cannot tell that a reply is late.
+    // An orderer may have started meanwhile, or its reply to the discovery may be late, so the
+    // subject is probed once more.
     step = probe(ports.bus, subject, PROBE_TIMEOUT_MS, ({ kind }) =>
       done((kind === 'noResponders' ? noSuchChannel : noReply)(channel)),
     );

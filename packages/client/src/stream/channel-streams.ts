@@ -28,7 +28,10 @@ interface Extent extends Awaited<ReturnType<ChannelReader['extent']>> {
   readonly isLate: boolean;
 }
 
-/** Starting early can replay the whole ledger, which one more leader change should not cause. */
+/**
+ * Without the leader's time, a stream starts early, and may replay the whole ledger. A leader
+ * change can prevent one reading of that time, so there are several attempts.
+ */
 const LEADER_TIME_ATTEMPTS_MAX = 3;
 
 /** The monotonic time and the known height when an iteration began. */
@@ -90,7 +93,8 @@ export class ChannelStreams {
       const read = (first: number, last: number | null) =>
         streamBlocks(live, { ...range, from: first, to: last }, checkInTime);
       if (to !== 'newest') return yield* read(start, to);
-      // Without a leader, the blocks that are known to exist come first.
+      // Only a leader can confirm the newest block, and there may be no leader. The blocks that are
+      // known to exist are therefore delivered before that confirmation is awaited.
       yield* read(start, known.height - 1);
       yield* read(Math.max(start, known.height), (await this.#confirmHeight(range, known)) - 1);
     } catch (error) {
@@ -145,9 +149,11 @@ export class ChannelStreams {
   }
 
   /**
-   * Blocks that were committed while the iteration waited for a leader must not be skipped. They
-   * have a newer term, or a later time on the leader's clock. The client's clock measures only the
-   * wait. If that is unclear, the stream starts early.
+   * Returns the first block of a stream from `next`, which must include the blocks that were
+   * committed while it waited for a leader. Those blocks have a newer term, or a timestamp after
+   * the iteration began. Clocks differ, so that moment is computed as the leader's time minus the
+   * length of the wait. Without the leader's time, the stream starts at the earliest block that may
+   * be new.
    */
   async #resolveNext(range: StreamRange, known: Extent, began: IterationStart): Promise<number> {
     if (known.isConfirmed && !known.wasRetried && !known.isLate) return known.height;

@@ -189,7 +189,7 @@ export function errorOf(rejected: Rejection, { lastRejection }: Pending): CairnE
   return new CairnError(rejected, { cause: why });
 }
 
-/** Whether an error leaves it open that an earlier call with the same id has been committed. */
+/** Whether, despite this error, an earlier call with the same id may have been committed. */
 export const isOutage = (error: unknown): error is CairnError =>
   error instanceof CairnError &&
   (error.retryable ||
@@ -209,7 +209,8 @@ export function outcomeOfFailure(
   if (isAmbiguous && !isUnlimited(state)) return outcomeUnknown(channel, state);
   const last = isUnlimited(state) ? failure : (state.lastRejection ?? failure);
   if (isAmbiguous || !(hasNewId || isRejectionOfId)) return unknownBecauseOf(last, channel, id);
-  // An orderer cannot know that the client generated the id.
+  // An orderer reports `OUTCOME_UNKNOWN` if an earlier submission might have the same id. It cannot
+  // know that the client generated the id, so the client reports the underlying cause instead.
   const { code, cause, message } = last.error;
   return code === 'OUTCOME_UNKNOWN' && cause ? rejection(cause, { channel, id, message }) : last;
 }

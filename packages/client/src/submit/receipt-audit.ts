@@ -73,7 +73,8 @@ export class ReceiptAudit {
     const nowMs = this.#clock.monotonicMs();
     if (this.#sample !== null || nowMs < this.#dueMs || !isReceipt(outcome)) return;
     const { recoveries } = this.#blocks;
-    // The application owns the receipt, and may modify it. Its timestamp is not enumerable.
+    // The application may modify its receipt, so the audit keeps a copy. The timestamp is not
+    // enumerable, so it is copied explicitly.
     const { timestampMs } = outcome;
     const receipt = { ...outcome, ...(timestampMs !== undefined && { timestampMs }) };
     this.#sample = { receipt, recoveries, missedAtMs: null };

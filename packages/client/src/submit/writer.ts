@@ -113,7 +113,7 @@ export class ChannelWriter {
     const plain = transactionOf(channel, submission, () => ids.next(), author !== null);
     if (!isTransaction(plain)) throw new CairnError(plain);
     const deadline = Deadline.perCall(this.#ports, limitsOf('submit', options));
-    // `OpenCalls.track` would cost a promise for each submission.
+    // `OpenCalls.track` would cost a promise for each submission, so the call is counted directly.
     calls?.begin();
     try {
       const hasNewId = id === undefined && authorship === undefined;
@@ -168,7 +168,7 @@ export class ChannelWriter {
     const { unresolvedIds, pin } = this.#options;
     this.#audit.report();
     throwIfAborted(options.signal);
-    // The submitter checks only the first id of a batch.
+    // The submitter checks only the first id of a batch, so each call's id is checked here.
     const mismatch = unresolvedIds.mismatchOf(options.id, pin);
     if (mismatch === null) return this.#authorOf(options);
     const rejected = { ...mismatch, id: options.id };
@@ -227,7 +227,8 @@ export class ChannelWriter {
         ? new Sequence(this.#submitter, clock, {
             trace,
             deadline,
-            // The callers of a REST API do not slow down with the system, as a bulk load does.
+            // Unlike a bulk load, the callers of a REST API do not slow down with the system. Their
+            // submissions therefore get a queue time, which allows shedding them.
             queuedAtMs: options[ONE_DEADLINE] ? clock.monotonicMs() : null,
             // An array is finite, so each of its items gets an outcome.
             stopped: () => isList(submissions) || submitted.endInput(),

@@ -170,7 +170,10 @@ export class BlockVerifier {
     });
   }
 
-  /** Keys that change together have their newest versions in the same few blocks. */
+  /**
+   * Keys that change together have their newest versions in the same few blocks, so the result of
+   * each signature check is cached.
+   */
   #checkSignatureOnce(state: ChainState, head: BlockHead): void {
     const name = toHex(head.hash) + toHex(head.signature);
     if (this.#signedHeads.get(name) === state) return;

@@ -258,8 +258,9 @@ function ensureKeys(clusterDir: ClusterDirectory, orderers: readonly string[]) {
 }
 
 /**
- * An organization replaces an orderer that has lost both its seed and its data. That takes its own
- * servers, which cannot start without a seed. Returns the paths of the new seeds.
+ * To replace an orderer that has lost both its seed and its data, an organization needs its own
+ * servers to be running. An orderer cannot start without a seed, so it gets a new one. Returns the
+ * paths of the new seeds.
  */
 function replaceLostSeeds(clusterDir: ClusterDirectory, orderers: readonly string[]): string[] {
   const withoutData = orderers.filter((name) => !hasDataFile(clusterDir.data(name)));

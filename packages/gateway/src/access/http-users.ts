@@ -132,7 +132,8 @@ export class HttpUsers {
       const reason = `${access.path} exists, but "tokensRequired" is false in ${users.path}. Set it to true, or delete the access file to open the API to everyone.`;
       return close(reason, access.path);
     }
-    // The cached keys outlast a replacement of the file, because the provider may be down.
+    // The file may be missing only while it is replaced, and the provider may be down by then, so
+    // the cached keys are kept.
     if (!access.isMissing) this.#issuers.configure(added.issuers, dirname(access.path));
     this.#hasIssuers = added.issuers.length > 0;
     if (!users.content.tokensRequired) return 'open';

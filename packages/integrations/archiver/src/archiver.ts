@@ -186,7 +186,8 @@ export class Archiver {
     const look = async (): Promise<true | null> => {
       await light.update({ maxAgeMs: Number.POSITIVE_INFINITY });
       if (light.checkpoint!.size >= height) return true;
-      // Voters sign promptly only for a reader of a proof. The next update reports any failure.
+      // Voters sign promptly only while a reader waits, so this requests a proof. The next update
+      // reports any failure, so errors are ignored here.
       const briefly = { timeoutMs: RETRY_DELAY_MS, signal };
       await channel.readTree(`proof ${height - 1}`, briefly).catch(() => {});
       return null;
@@ -266,7 +267,8 @@ export class Archiver {
       if (!(error instanceof CairnError) || !UNAVAILABLE_CODES.includes(error.code)) throw error;
       const isLost = [error.code, error.refusal.error.cause].includes('ARCHIVE_DAMAGED');
       (isLost ? this.#lost : this.#unrepaired).push(this.#files.nameOf(blockFilePath(file)));
-      // Every member has block 0.
+      // The verifier needs a configuration to continue after the skipped file. Every member has
+      // block 0, so the verifier can start after that block even if the first file is lost.
       this.#verifier = verifier ?? (await this.#verifierBefore(Math.max(from, 1)));
       this.#verifier.skipTo(from + TILE_WIDTH - 1, hashes.at(-1)!);
     }

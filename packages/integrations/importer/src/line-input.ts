@@ -185,7 +185,7 @@ export async function openLines(path: string, options: LineOptions): Promise<Lin
 
 const CHUNK_BYTES = 64 * 1024;
 
-/** Avoids a stream, which would close the file when its consumer stops early. */
+/** A stream would close the file when its consumer stops early, so this reads by position. */
 async function* chunksOf(fd: number, start: number, end: number): AsyncGenerator<Buffer> {
   for (let position = start; position < end; ) {
     const buffer = Buffer.alloc(Math.min(CHUNK_BYTES, end - position));

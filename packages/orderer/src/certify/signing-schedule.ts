@@ -72,7 +72,10 @@ export class SigningSchedule {
   #timer: Cancellable | null = null;
   /** When the latest block was applied without being signed. */
   #unsignedAtMs = 0;
-  /** The latest checkpoint that only the expedited pace signs, unless a later one was signed. */
+  /**
+   * The latest checkpoint that the routine pace skipped, but that the expedited pace would have
+   * signed. Null once that checkpoint or a later one is signed.
+   */
   #skipped: Candidate | null = null;
   #expeditedUntilMs = 0;
   #expediteOthersAtMs = 0;

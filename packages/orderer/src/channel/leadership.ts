@@ -136,8 +136,8 @@ export class Leadership {
   }
 
   /**
-   * Whether this orderer could transfer the channel if it were drained. A new leader does not know yet
-   * how far its followers are, which is no reason to rule them out.
+   * Whether this orderer could transfer the channel if it were drained. A new leader does not know
+   * its followers' progress yet, so a voter with unknown progress counts as a possible successor.
    */
   get mayHaveSuccessor(): boolean {
     const { raft, peers } = this.#channel;
@@ -166,7 +166,8 @@ export class Leadership {
    */
   #transferFromHungDisk(): void {
     const { raft, peers, host } = this.#channel;
-    // A drained voter would hand the channel back to a slow disk again and again.
+    // A drained voter hands the channel back even to a slow disk. If this disk is also slow, the
+    // transfers would repeat, so drained voters are then excluded.
     const burdenMax = successorPenalties[host.diskWatch.isSlow ? 'none' : 'drained'];
     const isBetter = (id: MemberId) =>
       this.#hasFastDisk(id) && this.#successor(id).burden <= burdenMax;

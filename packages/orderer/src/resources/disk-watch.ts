@@ -15,9 +15,15 @@ const TICKS_PER_SECOND = 1_000 / TICK_MS;
 export const SLOW_WRITE_MS = 500;
 /** Short compared with client timeouts. */
 export const HUNG_WRITE_MS = 1_000;
-/** The disk is slow when this many more seconds had a slow write than only fast ones. */
+/**
+ * The disk is slow once seconds with a slow write outnumber those with only fast writes by this
+ * many.
+ */
 export const SUSTAINED_SECONDS = 5;
-/** A second without a write says little, but a disk that has recovered must not stay slow forever. */
+/**
+ * A second without a write is weak evidence, but an idle disk that has recovered must not stay slow
+ * forever. Such a second therefore counts as this fraction of a fast second.
+ */
 const IDLE_SECOND_WEIGHT = 1 / 8;
 
 interface Writes {

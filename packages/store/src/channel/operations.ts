@@ -13,8 +13,8 @@ import { blockChecksum, CODECS, put } from '../format/records.ts';
 import type { ChannelState, ChannelUpdate, EntryToWrite, StoredBlock } from '../types.ts';
 
 /**
- * `stayingNumber` is the number of the last block that survives the update's truncation, before new
- * entries are appended.
+ * Returns the disk operations that apply an update. `stayingNumber` is the number of the last block
+ * that survives the update's truncation, before new entries are appended.
  */
 export function operationsFor(
   slot: number,

@@ -103,8 +103,8 @@ export class IndexUpdate {
 
   /**
    * Removes some records of the index that a rebuild has replaced, and ends the rebuild when none
-   * are left. The manifest must be durable (I2). The records are listed, because the manifest that
-   * described them may be lost.
+   * are left. The current manifest must be durable (I2). The manifest of the replaced index may be
+   * lost, so its records are found by scanning their tables.
    */
   removeReplaced(): void {
     const { rebuild, firstPage } = this.manifest;
@@ -282,8 +282,8 @@ export class IndexUpdate {
 }
 
 /**
- * A merge needs space for a second copy of its runs. Small merges still proceed, so that the number
- * of runs stays bounded.
+ * A merge needs space for a second copy of its runs, so large merges pause while space is low.
+ * Small merges still proceed, so that the number of runs stays bounded.
  */
 export const isPaused = ({ output }: Merge, isSpaceLow: () => boolean): boolean =>
   segmentsIn(output) > STEP_SEGMENTS && isSpaceLow();

@@ -134,8 +134,9 @@ export async function openDataFile(options: LmdbDiskOptions): Promise<DataFile> 
     const open = await lmdbOpener(directory, limit.mapBytes, readOnly);
     const disk = new LmdbDisk({ ...options, limit, marker }, open, lock);
     if (readOnly) return disk;
-    // A killed process may have left its last header in the page cache. The next commit reuses the
-    // pages of the header before it, which a power cut would bring back.
+    // A killed process may have left its last header only in the page cache. A power cut would then
+    // restore the previous header, whose pages the next commit reuses. The file is therefore synced
+    // before that commit.
     syncPath(join(directory, DATA_FILE));
     syncPath(directory);
     return disk;
@@ -290,7 +291,7 @@ class LmdbDisk implements DataFile {
   #copySnapshot(to: string, signal: AbortSignal | undefined): Promise<void> {
     const { directory: from, limit } = this.#options;
     if (!this.isOpen) throw new Error(STOPPING_REASON);
-    // The child opens the data file by name.
+    // The child opens the data file by name, so that name must still refer to the open file.
     this.#checkSameFile();
     signal?.throwIfAborted();
     const cancel = new AbortController();
@@ -397,7 +398,10 @@ class LmdbDisk implements DataFile {
     if (!isLinux()) await promisify(fsync)(this.#file);
   }
 
-  /** From a fresh turn of the event loop, closing an idle database lets no other code run. */
+  /**
+   * No other code may run while the database is closed (I6). That holds if an idle database is
+   * closed in a fresh turn of the event loop, so this method first waits for such a turn.
+   */
   async #reopen(): Promise<void> {
     await setImmediate();
     if (this.#copies.size > 0 || this.#hasFailed()) return;

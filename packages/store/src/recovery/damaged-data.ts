@@ -87,7 +87,7 @@ export async function openDataDirectory(
   }
 }
 
-/** The code must not count as damage, which would start a salvage. */
+/** An error code that reports damage would start a salvage, so this error has another code. */
 function logNeededError(loss: StoreError, reason: string, directory: string): StoreError {
   const remedies = `Make the original log available, and start the orderer again. If the log is permanently lost, run "cairn orderer accept-log-loss ${directory}" to continue without those blocks.`;
   const message = `${loss.message} ${reason}, so it did not start, and changed nothing. ${remedies} See "Lost write-ahead log" in docs/operations/recover.md.`;
@@ -112,7 +112,8 @@ export async function acceptLogLoss(
     await withLmdbDisk(options, () => {});
   } catch (error) {
     if (!isDamage(error)) throw error;
-    // The log is replayed into the salvaged copy, so its loss can be accepted only in a salvage.
+    // A loss is detected and accepted while the log is replayed, and a damaged data file must be
+    // salvaged before that replay. The salvaged copy replaces the file only if there was a loss.
     const path = damagedFilePath(directory, Date.now());
     const newIdentity = () => deriveDirectoryId(randomBytes(8));
     await replaceDataFile(options, path, newIdentity, (salvage) => {
@@ -127,7 +128,10 @@ export async function acceptLogLoss(
 const damagedFilePath = (directory: string, wallMs: number): string =>
   join(directory, `damaged-${wallMs}.mdb`);
 
-/** Changes nothing unless the salvage `isWanted`. After an interruption, it can be repeated. */
+/**
+ * Salvages the data file, and keeps the original as `keptPath`. Changes nothing if `isWanted`
+ * rejects the result. An interrupted call can be repeated.
+ */
 async function replaceDataFile(
   options: DiskOptions,
   keptPath: string,
@@ -143,8 +147,8 @@ async function replaceDataFile(
     if (!isWanted(salvage)) return salvage;
     if (salvage === 'possiblyStale') await renumberData(unfinished, newIdentity());
     const isSalvaged = salvage !== 'failed';
-    // Prefer a hard link to a rename, so that a crash here cannot leave the directory without a
-    // data file. The orderer would then start with no data.
+    // A crash between two renames would leave no data file, and the orderer would then start with
+    // no data. A hard link keeps the damaged file in place until the salvaged copy replaces it.
     if (!isSalvaged || !tryLink(path, keptPath)) movePath(path, keptPath);
     if (isSalvaged) movePath(join(unfinished, DATA_FILE), path);
     setLogAside(directory, basename(keptPath, '.mdb'));
@@ -154,7 +158,7 @@ async function replaceDataFile(
   }
 }
 
-/** Some file systems have no hard links. */
+/** Returns false if the link cannot be created, as on a file system without hard links. */
 function tryLink(target: string, path: string): boolean {
   try {
     linkFile(target, path, 'hard');

@@ -99,8 +99,9 @@ function derive(disk: Disk, catalogEntry: CatalogEntry, crypto: Crypto): DiskOpe
   for (let index = commit; index <= last; index++) {
     operations.push(put(numberedKey(slot, TABLES.log, index), CODECS.log, entryFrom(log, index)));
   }
-  // Only the state records the extent of the legacy id table. Without it, lookups would miss ids,
-  // so an invalid manifest forces a rebuild of the index.
+  // Only the lost state record held the extent of the legacy id table, and lookups would miss ids
+  // without that extent. An invalid manifest is therefore written, which forces a rebuild of the
+  // index.
   if (old === null && hasRecords(disk, tableRange(slot, TABLES.legacyIndex))) {
     operations.push({ type: 'put', key: manifestKey(slot), value: Uint8Array.of(0) });
   }
