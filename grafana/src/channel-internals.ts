@@ -5,16 +5,16 @@ import { failedInStep, overStep } from './history.ts';
 import type { Section } from './layout.ts';
 import { graph, stat, timeline } from './panels.ts';
 import {
+  countEvents,
   maxBy,
-  neededOf,
   ofAny,
   ofChannel,
   perChannel,
   quantileOf,
+  quorumSize,
   rateOf,
   STATE_RESOLUTION,
   sumBy,
-  timesOf,
   withoutNaN,
 } from './selectors.ts';
 
@@ -24,7 +24,7 @@ const each = '{{instance}}';
 /** Each member's state, or -1 if a scrape of the member failed during the step. */
 const orDown = (states: string): string =>
   `${maxBy(['instance'], failedInStep)} - 1 and on (instance) last_over_time(${height}[1d]) or ${maxBy(['instance'], states)}`;
-const timesEver = (counter: Parameters<typeof ofChannel>[0]): string =>
+const countEventsInRange = (counter: Parameters<typeof ofChannel>[0]): string =>
   `sum(increase(${ofChannel(counter)}[$__range]))`;
 
 const members: Section = {
@@ -49,7 +49,7 @@ const members: Section = {
       decimals: 0,
       queries: [
         [`min_over_time(${votersUp}[$__interval:${STATE_RESOLUTION}])`, 'up'],
-        [neededOf(clusterSize), 'needed'],
+        [quorumSize(clusterSize), 'needed'],
         [clusterSize, 'all voters'],
       ],
       steps: true,
@@ -61,9 +61,9 @@ const members: Section = {
       width: 8,
       unit: 'short',
       queries: [
-        [sumBy(['channel'], timesOf(ofChannel('cairn_raft_elections_total'))), 'campaigns'],
-        [perChannel(timesOf(ofChannel('cairn_raft_leader_changes_total'))), 'leader changes'],
-        [sumBy(['channel'], timesOf(ofChannel('cairn_raft_handovers_total'))), 'transfers'],
+        [sumBy(['channel'], countEvents(ofChannel('cairn_raft_elections_total'))), 'campaigns'],
+        [perChannel(countEvents(ofChannel('cairn_raft_leader_changes_total'))), 'leader changes'],
+        [sumBy(['channel'], countEvents(ofChannel('cairn_raft_handovers_total'))), 'transfers'],
       ],
     }),
   ],
@@ -199,11 +199,11 @@ const faults: Section = {
       unit: 'none',
       decimals: 0,
       queries: [
-        [timesEver('cairn_ledger_verify_failures_total'), 'blocks rejected'],
-        [timesEver('cairn_ledger_clock_skewed_total'), 'clock skew'],
+        [countEventsInRange('cairn_ledger_verify_failures_total'), 'blocks rejected'],
+        [countEventsInRange('cairn_ledger_clock_skewed_total'), 'clock skew'],
         [`sum(${ofChannel('cairn_store_damaged_records')})`, 'damaged records'],
         [`sum(${ofChannel('cairn_channel_forked')})`, 'forked orderers'],
-        [timesEver('cairn_ledger_evidence_total'), 'contradictions'],
+        [countEventsInRange('cairn_ledger_evidence_total'), 'contradictions'],
       ],
       thresholds: badFromOne,
       shows: 'both',

@@ -40,7 +40,7 @@ const all = { text: 'All', value: '$__all', selected: true } as const;
  * channel would give way to a healthy one. The variable therefore offers every value from the 24
  * hours before the end of the time range.
  */
-function chosenFrom(name: string, label: string, selector: string): QueryVariableBuilder {
+function createLabelVariable(name: string, label: string, selector: string): QueryVariableBuilder {
   const query = `query_result(group by (${name}) (last_over_time(${selector}[1d])))`;
   return new QueryVariableBuilder(name)
     .label(label)
@@ -54,13 +54,13 @@ function chosenFrom(name: string, label: string, selector: string): QueryVariabl
 
 /** Chained variables: each selection limits the options of the next. */
 const clusterChoices = (): readonly QueryVariableBuilder[] => [
-  chosenFrom('job', 'Cluster', 'cairn_build_info').description(
+  createLabelVariable('job', 'Cluster', 'cairn_build_info').description(
     'The scrape job. Use one job per cluster.',
   ),
-  chosenFrom('cluster', 'Cluster label', 'cairn_build_info{job="$job"}').description(
+  createLabelVariable('cluster', 'Cluster label', 'cairn_build_info{job="$job"}').description(
     'Empty unless Prometheus adds a cluster label.',
   ),
-  chosenFrom(
+  createLabelVariable(
     'namespace',
     'Namespace',
     'cairn_build_info{job="$job",cluster="$cluster"}',
@@ -69,12 +69,12 @@ const clusterChoices = (): readonly QueryVariableBuilder[] => [
 
 const choices = {
   channel: () =>
-    chosenFrom('channel', 'Channel', ofAny('cairn_raft_term'))
+    createLabelVariable('channel', 'Channel', ofAny('cairn_raft_term'))
       // A day of 1,000 channels is too much to read at every refresh.
       .refresh(VariableRefresh.OnDashboardLoad)
       // Otherwise, "All" would repeat every channel's name in every selector.
       .allValue('.*'),
-  instance: () => chosenFrom('instance', 'Orderer', ofAny('cairn_build_info')),
+  instance: () => createLabelVariable('instance', 'Orderer', ofAny('cairn_build_info')),
 } as const;
 
 /** Marks the time at which the current leader was elected, as the leader reports it. */

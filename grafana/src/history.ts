@@ -50,7 +50,11 @@ const worstOf = (inWindow: (window: Window) => string): string => {
  * that the channel worked, because the last report of a killed member is usually good. Scrapes are
  * staggered, so their counts can differ by one.
  */
-function steadyIn({ length, over }: Window, extreme: Extreme, selector: string): string {
+function extremePerSteadyMember(
+  { length, over }: Window,
+  extreme: Extreme,
+  selector: string,
+): string {
   const scrapes = `count_over_time(${selector}[${length}])`;
   const missing = firstOf(
     ['instance'],
@@ -73,7 +77,7 @@ const natsOutageIn = ({ over }: Window): string =>
 export const worstVerdict = worstOf((window) =>
   firstOf(
     [],
-    `min(${steadyIn(window, 'max', health)} != ${rankOf('unknown')})`,
+    `min(${extremePerSteadyMember(window, 'max', health)} != ${rankOf('unknown')})`,
     noted(
       'At least half of the voters have lost NATS.',
       `${rankOf('unavailable')} * group(${natsOutageIn(window)})`,
@@ -84,7 +88,7 @@ export const worstVerdict = worstOf((window) =>
 
 /** 0 if no member had a leader throughout the window. */
 const leaderlessIn = (window: Window): string =>
-  `max(${steadyIn(window, 'min', ofChannel('cairn_raft_leader_id'))}) == 0`;
+  `max(${extremePerSteadyMember(window, 'min', ofChannel('cairn_raft_leader_id'))}) == 0`;
 
 /**
  * 0 in each step without a leader. A member that has lost NATS cannot tell whether there is a

@@ -6,11 +6,11 @@ import { leaderlessInStep, overStep } from './history.ts';
 import { type PlacedPanel, timeline } from './panels.ts';
 import { copied, firstOf, labeled, maxBy, noted, ofChannel } from './selectors.ts';
 
-const namedIn = (infos: string): string =>
+const leaderAsInstance = (infos: string): string =>
   maxBy(['channel', 'instance'], copied(maxBy(['channel', 'leader'], infos), 'leader', 'instance'));
 
 /** The leader of the latest term, as `instance`. The value is the term. */
-export const namedLeader = namedIn(
+export const namedLeader = leaderAsInstance(
   `topk by (channel) (1, ${leaderInfo} * ignoring (leader) group_left () ${unchecked(ofChannel('cairn_raft_term'))})`,
 );
 
@@ -29,7 +29,7 @@ export const leadersOverTime = (width: number): PlacedPanel =>
     width,
     unit: 'short',
     queries: [
-      [namedIn(overStep('max', leaderInfo)), '{{instance}}'],
+      [leaderAsInstance(overStep('max', leaderInfo)), '{{instance}}'],
       [leaderlessInStep, 'no leader'],
     ],
     mappings: [leaderWords],

@@ -33,14 +33,14 @@ async function fetchData<T>(
 }
 
 /** Parses a number in Prometheus's format. */
-export const numberOf = (text: string): number => Number(text.replace('Inf', 'Infinity'));
+export const parseSampleValue = (text: string): number => Number(text.replace('Inf', 'Infinity'));
 
 /** Evaluates an expression at the current time. */
 export async function queryInstant(prometheus: string, expression: string): Promise<Sample[]> {
   const url = new URL('/api/v1/query', prometheus);
   url.searchParams.set('query', expression);
   const { result } = await fetchData<{ readonly result: readonly Vector[] }>(url);
-  return result.map(({ metric, value }) => ({ labels: metric, value: numberOf(value[1]) }));
+  return result.map(({ metric, value }) => ({ labels: metric, value: parseSampleValue(value[1]) }));
 }
 
 export interface Series {
@@ -62,7 +62,7 @@ export async function queryRange(
   }>(new URL('/api/v1/query_range', prometheus), search, timeoutMs);
   return result.map(({ metric, values }) => ({
     labels: metric,
-    points: new Map(values.map(([time, text]) => [time, numberOf(text)])),
+    points: new Map(values.map(([time, text]) => [time, parseSampleValue(text)])),
   }));
 }
 

@@ -180,7 +180,7 @@ export function genesisSourceOf(directory: string, channel: string) {
 }
 
 /** Reads the --genesis file, if given. Throws if it belongs to a different channel. */
-export function genesisFor(path: string | undefined, channel: string, channelId: string) {
+export function readMatchingGenesis(path: string | undefined, channel: string, channelId: string) {
   if (path === undefined) return undefined;
   const genesis = readGenesis(path);
   if (genesis.channelId === channelId) return genesis;

@@ -23,7 +23,7 @@ import { Announcements } from './announcements.ts';
 import { type ChannelStore, StoredChannel } from './channel/channel-store.ts';
 import { removalsIn } from './channel/clearing.ts';
 import { IndexMaintenance } from './channel/index-maintenance.ts';
-import { operationsFor } from './channel/operations.ts';
+import { buildDiskOperations } from './channel/operations.ts';
 import { NO_LEGACY_INDEX } from './compat/id-table.ts';
 import { type Disk, type DiskOperation, operationsOf, remove } from './disk.ts';
 import { assert, isDamage, StoreError, storeMissing } from './errors.ts';
@@ -482,7 +482,7 @@ export class Store {
     const operations = [
       putStore(record),
       putChannel(catalogEntry, false),
-      ...operationsFor(catalogEntry.slot, null, state, genesisUpdate(genesis), -1),
+      ...buildDiskOperations(catalogEntry.slot, null, state, genesisUpdate(genesis), -1),
       ...(this.#prepared.has(name) ? [remove(preparedKey(name))] : []),
       ...this.announcements.removalsFor(channelId),
     ];

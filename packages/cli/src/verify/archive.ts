@@ -46,7 +46,7 @@ export async function verifyArchiveAt(
   const audit = await withProgress(terminal, `verifying ${genesis.channel}`, 0, (progress) =>
     auditArchive({ ...archive, complete, proved: proof?.checkpoint, progress }),
   );
-  const failure = failureOf(audit, archive);
+  const failure = toAuditError(audit, archive);
   if (failure !== null) return { json: audit, failure };
   const { channel, verified, completeTo } = audit;
   const text = [
@@ -67,7 +67,7 @@ export async function verifyArchiveAt(
 }
 
 /** Returns null if the archive passed the audit. */
-export function failureOf(
+export function toAuditError(
   { channel, certified, verified, faults }: ArchiveAudit,
   { source }: AuditOptions,
 ): Error | null {

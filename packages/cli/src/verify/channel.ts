@@ -6,8 +6,8 @@ import { formatCount, formatNumber, unavailable } from '@cairn/toolkit';
 import { CairnError } from '@cairn/transport';
 import type { Result, Session } from '../framework/command.ts';
 import {
-  genesisFor,
   readGenesis,
+  readMatchingGenesis,
   readStateFile,
   stateErrorIn,
   type TrustInput,
@@ -112,7 +112,8 @@ export async function verifyMembers(
     throw unavailable('NOT_RUNNING', `No member of ${channel} answers; see "cairn status".`);
   }
   const { channelId, members, others } = membersOfLedger(answers, pinned);
-  if (members.length === 0) genesisFor(input.genesis, channel, answers[0]?.info.channelId ?? '');
+  if (members.length === 0)
+    readMatchingGenesis(input.genesis, channel, answers[0]?.info.channelId ?? '');
   const certified = client.channel(channel, { channelId, state });
   const light = await certified.light().catch((error: unknown) => {
     if (stateErrorIn(error)) throw error;

@@ -19,7 +19,7 @@ import type { Result, Session } from '../framework/command.ts';
 import { type TrustInput, withStateFileName } from '../given-file.ts';
 import { blockLine, transactionLine } from '../terminal/present.ts';
 import { paint } from '../terminal/terminal.ts';
-import { describeOmissions, failureOf, openArchive } from './archive.ts';
+import { describeOmissions, openArchive, toAuditError } from './archive.ts';
 
 interface Format {
   readonly json: boolean;
@@ -44,7 +44,7 @@ export async function followArchive(
     const archive = openArchive(address, input, signal);
     terminal.endWithReader(exitCodes.done);
     const audit = await auditArchive({ ...archive, read });
-    const failure = failureOf(audit, archive);
+    const failure = toAuditError(audit, archive);
     if (failure !== null) return { failure };
     for (const line of describeOmissions(audit)) terminal.note(line);
     return {};

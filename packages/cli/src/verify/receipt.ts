@@ -7,7 +7,7 @@ import { verificationFailed } from '@cairn/toolkit';
 import { CairnError, type Receipt } from '@cairn/transport';
 import type { Result, Session } from '../framework/command.ts';
 import { type ConnectionInput, withConnection } from '../framework/connection.ts';
-import { genesisFor, readReceipt, type TrustInput } from '../given-file.ts';
+import { readMatchingGenesis, readReceipt, type TrustInput } from '../given-file.ts';
 import { tick } from '../terminal/present.ts';
 import { warningLine } from '../terminal/terminal.ts';
 import { checkEmbeddedProof, OTHER_HISTORY } from './proof.ts';
@@ -70,7 +70,7 @@ export async function verifyReceipt(
 ): Promise<Result> {
   const receipt = await readReceipt(path);
   const { id, channel, channelId, block: number, index } = receipt;
-  const genesis = genesisFor(input.genesis, channel, channelId)?.bytes;
+  const genesis = readMatchingGenesis(input.genesis, channel, channelId)?.bytes;
   const caveats: string[] = [];
   return await withConnection(input, session, async ({ client }) => {
     const reader = client.channel(channel, { channelId, ...(genesis && { genesis }) });

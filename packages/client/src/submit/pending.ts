@@ -164,7 +164,11 @@ export const isNewReceipt = (outcome: Outcome): boolean => isReceipt(outcome) &&
  * Returns the outcome to report to the application. `channelId` identifies the ledger that the
  * transaction was submitted to.
  */
-export function outcomeFor(pending: Pending, outcome: Outcome, channelId: string | null): Outcome {
+export function toReportedOutcome(
+  pending: Pending,
+  outcome: Outcome,
+  channelId: string | null,
+): Outcome {
   if (!isReceipt(outcome)) return { ...outcome, id: pending.id };
   // After a lost reply, the leader cannot tell whether the id was ordered by this submission's
   // first attempt or by an earlier submission. The client can: if the block existed before the

@@ -123,7 +123,11 @@ export class ChannelWriter {
       throwIfAborted(options.signal);
       const headers = options[LINGER] ? lingerHeaders : null;
       const trace = parseTrace(options.trace);
-      const receipt = await this.#receiptOf(transaction, deadline, { headers, trace, hasNewId });
+      const receipt = await this.#submitForReceipt(transaction, deadline, {
+        headers,
+        trace,
+        hasNewId,
+      });
       const { certified } = this.#reader;
       const { recoveries } = certified;
       if (options.certified === true) await withProof(certified, receipt, transaction, deadline);
@@ -201,7 +205,7 @@ export class ChannelWriter {
     const requiredIds = items.map(({ requiredId }) => requiredId);
     const ids = items.map(({ transaction }) => transaction.id);
     const batch = { ids, frame: encodeBatch(members, requiredIds) };
-    const first = await this.#receiptOf(items[0]!.transaction, deadline, { headers, batch });
+    const first = await this.#submitForReceipt(items[0]!.transaction, deadline, { headers, batch });
     this.#audit.received(first);
     return receiptsOf(first, items);
   }
@@ -288,7 +292,7 @@ export class ChannelWriter {
     throw malformed('A transaction has one signature. Pass either author or authorship, not both.');
   }
 
-  #receiptOf(
+  #submitForReceipt(
     transaction: Transaction,
     { atMs, signal, call }: Deadline,
     { headers = null, trace = null, hasNewId = false, batch = null }: PendingDetails,

@@ -187,7 +187,7 @@ export function verifyEvidence(
   return verifyOrThrow('The evidence is not valid', () => {
     const later = state == null ? null : parseState(crypto, first!, state).trust;
     const known = [first, later].filter((trust) => trust !== null);
-    const found = judgeEvidence(crypto, evidence, first && namesIn(known));
+    const found = judgeEvidence(crypto, evidence, first && mapKeysToNames(known));
     if (found instanceof LedgerError) return found;
     const isHere = ({ channelId, origin }: Trust) => [toHex(channelId), origin].includes(found.of);
     if (first !== null && !known.some(isHere)) {
@@ -200,7 +200,7 @@ export function verifyEvidence(
 }
 
 /** Maps the keys in these configurations to their names. Later configurations take precedence. */
-function namesIn(trusts: readonly Trust[]): ReadonlyMap<string, string> {
+function mapKeysToNames(trusts: readonly Trust[]): ReadonlyMap<string, string> {
   const owners = trusts.flatMap(({ config: { members, nodes } }) => [...members, ...nodes]);
   return new Map(owners.map(({ key, name }) => [key, cosignerName(name)]));
 }
@@ -271,7 +271,7 @@ export function parseState(crypto: Crypto, genesis: Trust, text: string): Root {
 }
 
 function decodeState(crypto: Crypto, genesis: Trust, text: string): Root {
-  const { version, channelId, configBlock, checkpoint } = fieldsOf(text);
+  const { version, channelId, configBlock, checkpoint } = parseStateFields(text);
   if (Number(version) !== 1) throw damaged('its version is not 1');
   if (channelId !== toHex(genesis.channelId)) {
     throw badState('it belongs to a different channel than the given block 0');
@@ -289,7 +289,7 @@ function decodeState(crypto: Crypto, genesis: Trust, text: string): Root {
   return { trust, checkpoint: read };
 }
 
-function fieldsOf(text: string): StateText {
+function parseStateFields(text: string): StateText {
   let value: unknown;
   try {
     value = parseEditedJson(text);

@@ -97,17 +97,17 @@ export function isRemovedHere(clusterDir: ClusterDirectory, channel: string): bo
   return existsSync(clusterDir.removedGenesis(channel)) && !existsSync(clusterDir.genesis(channel));
 }
 
-function idIn(path: string): string | null {
+function readChannelId(path: string): string | null {
   if (!existsSync(path)) return null;
   const genesis = decodeGenesis(nobleCrypto, genesisIn(readFileOrFail(path)));
   return genesis instanceof LedgerError ? null : toHex(genesis.block.hash);
 }
 
 export const removedId = (clusterDir: ClusterDirectory, channel: string): string | null =>
-  idIn(clusterDir.removedGenesis(channel));
+  readChannelId(clusterDir.removedGenesis(channel));
 
 export const withdrawnId = (clusterDir: ClusterDirectory, channel: string): string | null =>
-  idIn(clusterDir.withdrawnGenesis(channel));
+  readChannelId(clusterDir.withdrawnGenesis(channel));
 
 /**
  * Returns a lookup for the id in a channel's saved genesis block. It notices when a channel is
@@ -121,7 +121,7 @@ export function savedChannelIds(clusterDir: ClusterDirectory): (channel: string)
     if (stats === undefined) return null;
     const version = `${stats.ino} ${stats.ctimeMs}`;
     if (cache.get(channel)?.version !== version) {
-      cache.set(channel, { version, id: idIn(path) });
+      cache.set(channel, { version, id: readChannelId(path) });
     }
     return cache.get(channel)!.id;
   };

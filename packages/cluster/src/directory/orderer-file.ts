@@ -77,7 +77,7 @@ export function dataDirectoryOf(clusterDir: ClusterDirectory, name: string): str
   return typeof directory === 'string' ? resolve(dirname(path), directory) : clusterDir.data(name);
 }
 
-export const entryOf = (
+export const buildOrdererEntry = (
   clusterDir: ClusterDirectory,
   name: string,
   ports: OrdererPorts,

@@ -79,7 +79,7 @@ function readList<Schema extends z.ZodType>(
  */
 export type Save = (path: string, text: string, write: Writer) => void;
 
-const jsonOf = (value: unknown): string => `${JSON.stringify(value, null, 2)}\n`;
+const formatJson = (value: unknown): string => `${JSON.stringify(value, null, 2)}\n`;
 
 export function readUsers(clusterDir: ClusterDirectory): readonly ClientUser[] {
   return readList(clusterDir.users, z.array(userSchema), []);
@@ -90,7 +90,7 @@ export function writeUsers(
   users: readonly ClientUser[],
   save: Save = writeIfDifferent,
 ): void {
-  save(clusterDir.users, jsonOf(sortedByName(users)), writeFile);
+  save(clusterDir.users, formatJson(sortedByName(users)), writeFile);
 }
 
 /** Callers need no token until the first user is added. */
@@ -105,7 +105,11 @@ export function writeHttpUsers(
   { tokensRequired, users }: HttpUsersFile,
   save: Save = writeIfDifferent,
 ): void {
-  save(clusterDir.httpUsers, jsonOf({ tokensRequired, users: sortedByName(users) }), writeInPlace);
+  save(
+    clusterDir.httpUsers,
+    formatJson({ tokensRequired, users: sortedByName(users) }),
+    writeInPlace,
+  );
 }
 
 export function readHttpAccess({ httpAccess }: ClusterDirectory): HttpAccessFile {
@@ -118,7 +122,7 @@ export function writeHttpAccess(
   file: HttpAccessFile,
   save: Save = writeIfDifferent,
 ): void {
-  save(clusterDir.httpAccess, jsonOf(file), writeInPlace);
+  save(clusterDir.httpAccess, formatJson(file), writeInPlace);
 }
 
 /** Returns the tokens of both files. A user's current token comes after its rotated tokens. */

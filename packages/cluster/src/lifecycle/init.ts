@@ -40,7 +40,7 @@ import {
   replacedKeyWarning,
 } from '../directory/keys.ts';
 import { withFileLock } from '../directory/lock.ts';
-import { entryOf, writeOrdererFile } from '../directory/orderer-file.ts';
+import { buildOrdererEntry, writeOrdererFile } from '../directory/orderer-file.ts';
 import { builtInLogin, organizationOf } from '../directory/own-organization.ts';
 import {
   administratorName,
@@ -205,7 +205,7 @@ export function initialise(clusterDir: ClusterDirectory, options: InitOptions): 
     nats: `nats://127.0.0.1:${ports.nats}`,
     console: `http://127.0.0.1:${ports.console}`,
     creds: clusterDir.loginSeed(builtInLogin(clusterDir, clientName)),
-    orderers: names.map((name, i) => entryOf(clusterDir, name, ports.orderers[i]!)),
+    orderers: names.map((name, i) => buildOrdererEntry(clusterDir, name, ports.orderers[i]!)),
     channels: [...channels].sort(),
     // A cluster created without definitions looks for later ones in `./channels`, relative to the
     // working directory at the time of creation.

@@ -24,7 +24,7 @@ import type { Connection } from '../connection.ts';
 import { requireClusterFile, writeClusterFile } from '../directory/cluster-file.ts';
 import { generateMissingKeys, publicKeyOf, signingKeyOf } from '../directory/keys.ts';
 import { withFileLock } from '../directory/lock.ts';
-import { dataDirectoryOf, entryOf, writeOrdererFile } from '../directory/orderer-file.ts';
+import { buildOrdererEntry, dataDirectoryOf, writeOrdererFile } from '../directory/orderer-file.ts';
 import { isBuiltInLogin, requireOwnPrefix } from '../directory/own-organization.ts';
 import { type ClusterDirectory, consoleName, natsServerName } from '../directory/paths.ts';
 import { chooseNextPorts } from '../directory/ports.ts';
@@ -57,9 +57,11 @@ export async function addOrderer(
       writeFile(clusterDir.signingKey(name), `${signingKeyOf(clusterDir, name)}\n`);
     } else if (signingKeyOf(clusterDir, name) === null) publicKeyOf(clusterDir.signingSeed(name));
     const ports = await chooseNextPorts(before);
-    writeOrdererFile(clusterDir, before, present ?? entryOf(clusterDir, name, ports), { prefix });
+    writeOrdererFile(clusterDir, before, present ?? buildOrdererEntry(clusterDir, name, ports), {
+      prefix,
+    });
     // The entry's URL depends on whether the file has inherited HTTPS.
-    const added = present === undefined ? [entryOf(clusterDir, name, ports)] : [];
+    const added = present === undefined ? [buildOrdererEntry(clusterDir, name, ports)] : [];
     const cluster = { ...before, orderers: [...before.orderers, ...added] };
     writeNatsConfiguration(clusterDir, cluster, prefix);
     writeClusterFile(clusterDir, cluster);

@@ -399,18 +399,18 @@ export class Archiver {
     for (;;) {
       const from = this.#handoverFrom;
       const archived = await readSmallFile(this.#files, `handover/${from}`);
-      const number = archived && (await this.#numberOf(archived));
+      const number = archived && (await this.#provenConfigNumber(archived));
       if (number !== null && !this.#options.isChecking) {
         this.#handoverFrom = number + 1;
         continue;
       }
       const text = number === null ? await this.#tree.handover(from) : archived;
       if (text === null) return;
-      const change = number ?? (await this.#numberOf(text));
+      const change = number ?? (await this.#provenConfigNumber(text));
       if (change === null || change < from) throw treeMismatchError(this.#options.channel.name);
       let config = change;
       do {
-        config = await this.#configAt(config - 1);
+        config = await this.#fetchConfigNumber(config - 1);
         await this.#writeHandover(config + 1, text);
       } while (config >= from);
       this.#handoverFrom = change + 1;
@@ -418,7 +418,7 @@ export class Archiver {
   }
 
   /** Returns the number of the config block that is in effect after this block. */
-  async #configAt(number: number): Promise<number> {
+  async #fetchConfigNumber(number: number): Promise<number> {
     const { header } = await this.#block(number);
     return header.kind === 'config' ? number : header.configNumber;
   }
@@ -426,7 +426,7 @@ export class Archiver {
   /** Keeps an existing valid handover, because each orderer may return different signatures. */
   async #writeHandover(from: number, text: Uint8Array): Promise<void> {
     const archived = await readSmallFile(this.#files, `handover/${from}`);
-    if (archived === null || (await this.#numberOf(archived)) === null) {
+    if (archived === null || (await this.#provenConfigNumber(archived)) === null) {
       await this.#write(`handover/${from}`, text);
     }
   }
@@ -435,7 +435,7 @@ export class Archiver {
    * Returns the number of the config block that a handover (the proof of a voter change) proves, or
    * null if the handover is invalid.
    */
-  async #numberOf(text: Uint8Array): Promise<number | null> {
+  async #provenConfigNumber(text: Uint8Array): Promise<number | null> {
     const proof = parseHandover(text);
     if (proof instanceof LedgerError) return null;
     const block = await this.#block(proof.number);

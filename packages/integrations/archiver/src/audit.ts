@@ -100,11 +100,11 @@ export async function auditArchive(options: AuditOptions): Promise<ArchiveAudit>
   const trusted = root?.checkpoint?.size ?? 0;
   const certified = checkpoint.size;
   const behind = trusted > certified && { trusted };
-  const end = complete && faults.length === 0 && last && { completeTo: summaryOf(last) };
+  const end = complete && faults.length === 0 && last && { completeTo: summarizeBlock(last) };
   return { channel, channelId, certified, verified, ...behind, ...end, faults };
 }
 
-const summaryOf = ({ header, hash }: Block) => ({
+const summarizeBlock = ({ header, hash }: Block) => ({
   number: header.number,
   hash: toHex(hash),
   timestamp: new Date(header.timestampMs).toISOString(),

@@ -10,7 +10,7 @@ import {
 } from '@cairn/toolkit';
 import { normalizeRecord } from './cells.ts';
 import { ColumnIds } from './column-ids.ts';
-import { continuedIds, earlierLinesOf } from './compat/earlier-imports.ts';
+import { continuedIds, findEarlierLines } from './compat/earlier-imports.ts';
 import { recordsOf } from './csv-records.ts';
 import { rejectDifferentFile } from './different-file.ts';
 import { bothSpellings } from './excerpts.ts';
@@ -89,7 +89,7 @@ async function chooseIds(
     return { createIds: () => prefixIds(idPrefix), notes };
   }
   if (texts === null) throw new Error('a pipe without a prefix');
-  const earlier = await earlierLinesOf(channel, { texts, records }, { signal });
+  const earlier = await findEarlierLines(channel, { texts, records }, { signal });
   await rejectOtherFormat(channel, input, options, (line) => earlier.idOf(line));
   const note = `${formatCount(earlier.count, 'record')} of this file ${earlier.count === 1 ? 'was' : 'were'} ordered by an earlier release of Cairn. They are recognized only as long as the lines up to ${formatNumber(earlier.lastLine)} stay unchanged.`;
   return { createIds: () => continuedIds(earlier), notes: earlier.count === 0 ? [] : [note] };

@@ -22,7 +22,7 @@ export const JSON_OF_VERSION_1_SHA256 =
  * Names are schema-qualified, because a restore runs without a search path. Strings with backslashes
  * are dollar-quoted, because `standard_conforming_strings` may be off.
  */
-export const jsonOf = String.raw`
+export const JSON_OF_BODY_SQL = String.raw`
 DECLARE doc text;
 BEGIN
   doc := pg_catalog.ltrim(pg_catalog.convert_from(payload, 'UTF8'), pg_catalog.chr(65279));

@@ -9,7 +9,7 @@
 import { type Database, type Queries, queryOne } from './database.ts';
 import { PostgresError } from './errors.ts';
 import { requireNoInterference } from './interference.ts';
-import { jsonOf } from './json-of.ts';
+import { JSON_OF_BODY_SQL } from './json-of.ts';
 
 const SCHEMA_VERSION = 2;
 const SERVER_VERSION_MIN = 130_000;
@@ -84,7 +84,7 @@ const TRIGGER_FUNCTION = `RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER
 
 const functions = `
 CREATE OR REPLACE FUNCTION "SCHEMA".json_of(payload bytea) RETURNS jsonb
-  LANGUAGE plpgsql IMMUTABLE STRICT AS $function$${jsonOf}$function$;
+  LANGUAGE plpgsql IMMUTABLE STRICT AS $function$${JSON_OF_BODY_SQL}$function$;
 CREATE OR REPLACE FUNCTION "SCHEMA".text_of(payload bytea) RETURNS text LANGUAGE plpgsql IMMUTABLE STRICT AS $function$
 BEGIN RETURN pg_catalog.convert_from(payload, 'UTF8'); EXCEPTION WHEN data_exception THEN RETURN NULL; END$function$;
 CREATE OR REPLACE FUNCTION "SCHEMA".refuse_insert() ${TRIGGER_FUNCTION} AS $function$${rejectInsert}$function$;

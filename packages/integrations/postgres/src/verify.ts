@@ -15,7 +15,7 @@ import {
 import { formatList } from '@cairn/toolkit';
 import { type Database, type Queries, queryOne, type Row } from './database.ts';
 import { requireNoInterference } from './interference.ts';
-import { isTooDeep, JSON_OF_VERSION_1_SHA256, jsonOf } from './json-of.ts';
+import { isTooDeep, JSON_OF_BODY_SQL, JSON_OF_VERSION_1_SHA256 } from './json-of.ts';
 
 export interface TablesAudit {
   readonly channel: string;
@@ -116,7 +116,10 @@ class Audit {
       this.#report(null, fault);
     }
     const certified = await this.#certify(String(ledger.checkpoint ?? ''));
-    const [found] = await this.#queries.query(readFunction, [jsonOf, JSON_OF_VERSION_1_SHA256]);
+    const [found] = await this.#queries.query(readFunction, [
+      JSON_OF_BODY_SQL,
+      JSON_OF_VERSION_1_SHA256,
+    ]);
     this.#hasOldFunction = found?.is_old === true;
     this.#hasFunction = found?.is_current === true || this.#hasOldFunction;
     if (!this.#hasFunction) {

@@ -9,7 +9,7 @@
 import { type Block, idsOf, type TxId, toHex, transactionAt } from '@cairn/ledger';
 import type { Index, Term } from '@cairn/raft';
 import { expect } from 'vitest';
-import { transactionsIn } from '../../src/order/submissions/queue.ts';
+import { countTransactions } from '../../src/order/submissions/queue.ts';
 import {
   blockOf,
   encoded,
@@ -166,7 +166,7 @@ export class SubmissionModel {
     const taken = submissions.queue.take(count);
     const runs = submissions.dropInvalid(taken, this.#nowMs);
     if (!accepted) return submissions.queue.putBack(runs);
-    if (transactionsIn(runs) === 0) return;
+    if (countTransactions(runs) === 0) return;
     const block = this.fixture.block(runs, this.#numberAfter(this.#log));
     const ids = idsOf(block.body);
     expect(new Set(ids).size, 'an id is once in a block').toBe(ids.length);

@@ -18,17 +18,19 @@ import type { ChannelState, ChannelUpdate, EntryToWrite } from '../types.ts';
  * Returns the latest block number at or below a log index, including updates that are not durable
  * yet.
  */
-export type NumberAt = (index: Index) => number;
+export type BlockNumberLookup = (index: Index) => number;
 
 export function advance(
   before: ChannelState,
   update: ChannelUpdate,
-  numberAt: NumberAt,
+  lookUpBlockNumber: BlockNumberLookup,
 ): ChannelState {
   const hard = update.hard ?? before.hard;
   checkHardState(before.hard, hard);
   let state =
-    update.truncateFrom === 0 ? before : applyTruncation(before, update.truncateFrom, numberAt);
+    update.truncateFrom === 0
+      ? before
+      : applyTruncation(before, update.truncateFrom, lookUpBlockNumber);
   for (const { term, kind, block } of update.entries) {
     assert(term <= hard.term, "an entry's term is not beyond the current term");
     const isWhole = (kind === 'noop') === (block === null);
@@ -37,7 +39,7 @@ export function advance(
   state = applyAppend(state, hard, update);
   assert(hard.commit <= state.last, 'the commit index is within the log');
   if (update.index !== null) {
-    const committed = newestCommitted(state, update.entries, numberAt);
+    const committed = newestCommitted(state, update.entries, lookUpBlockNumber);
     const { mark } = update.index;
     assert(mark <= committed, 'the index mark never passes the newest committed block');
   }
@@ -51,13 +53,17 @@ function checkHardState(before: HardState, after: HardState): void {
   assert(after.commit >= before.commit, 'the commit index never decreases');
 }
 
-function applyTruncation(state: ChannelState, from: Index, numberAt: NumberAt): ChannelState {
+function applyTruncation(
+  state: ChannelState,
+  from: Index,
+  lookUpBlockNumber: BlockNumberLookup,
+): ChannelState {
   assert(from > state.hard.commit, 'nothing at or below the commit index is truncated');
   assert(from >= state.first && from <= state.last + 1, 'a truncation begins within the log');
   return {
     ...state,
     last: (from - 1) as Index,
-    newestNumber: numberAt((from - 1) as Index),
+    newestNumber: lookUpBlockNumber((from - 1) as Index),
     terms: state.terms.filter(({ first }) => first < from),
     configBlocks: state.configBlocks.filter(({ index }) => index < from),
   };
@@ -88,11 +94,11 @@ function applyAppend(
 function newestCommitted(
   { hard: { commit }, last, newestNumber }: ChannelState,
   entries: readonly EntryToWrite[],
-  numberAt: NumberAt,
+  lookUpBlockNumber: BlockNumberLookup,
 ): number {
   if (commit === last) return newestNumber;
   const own = entries.findLast(({ index, block }) => index <= commit && block !== null);
   if (own !== undefined) return own.block!.number;
   const before = (entries[0]?.index ?? commit + 1) - 1;
-  return numberAt(Math.min(commit, before) as Index);
+  return lookUpBlockNumber(Math.min(commit, before) as Index);
 }

@@ -34,20 +34,20 @@ export function indexOfNumber(terms: readonly TermRun[], number: number): Index 
 }
 
 /** Returns the number of the first config block from `number` on, or infinity if there is none. */
-export const configBlockFrom = (
+export const configNumberAtOrAfter = (
   configBlocks: ChannelView['configBlocks'],
   number: number,
 ): number =>
   configBlocks[countLeading(configBlocks, (config) => config.number < number)]?.number ??
   Number.POSITIVE_INFINITY;
 
-export function entryFrom(
+export function deriveLogRecord(
   { terms, configBlocks }: Pick<ChannelView, 'terms' | 'configBlocks'>,
   index: Index,
 ): LogRecord {
   const { first, term } = terms[termsUpTo(terms, index) - 1]!;
   const newestNumber = numberOfIndex(terms, index);
   if (first === index && index !== GENESIS_INDEX) return { term, kind: 'noop', newestNumber };
-  const isConfig = configBlockFrom(configBlocks, newestNumber) === newestNumber;
+  const isConfig = configNumberAtOrAfter(configBlocks, newestNumber) === newestNumber;
   return { term, kind: isConfig ? 'config' : 'data', newestNumber };
 }

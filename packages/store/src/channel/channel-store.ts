@@ -65,8 +65,13 @@ import type {
   StoredEntry,
 } from '../types.ts';
 import { advance } from './advance.ts';
-import { configBlockFrom, entryFrom, indexOfNumber, numberOfIndex } from './block-log-index.ts';
-import { operationsFor, putState, putsForBlock, removedFrom } from './operations.ts';
+import {
+  configNumberAtOrAfter,
+  deriveLogRecord,
+  indexOfNumber,
+  numberOfIndex,
+} from './block-log-index.ts';
+import { buildDiskOperations, firstRemovedIndex, putState, putsForBlock } from './operations.ts';
 import {
   nextPruneBoundary,
   operationsForRoots,
@@ -142,7 +147,7 @@ export class StoredChannel implements CatalogEntry {
   #issuedKept: KeptRecord;
   #isRemoving = false;
   readonly #pending: Prepared[] = [];
-  readonly #numberAt = (index: Index): number => this.#issuedNumberAt(index);
+  readonly #lookUpBlockNumber = (index: Index): number => this.#issuedNumberAt(index);
   #durable: ChannelState;
 
   constructor(disk: Disk, catalogEntry: CatalogEntry, durable: ChannelState, ports: ChannelPorts) {
@@ -224,7 +229,9 @@ export class StoredChannel implements CatalogEntry {
    * block before a config block.
    */
   isPruned(number: number): boolean {
-    return number < this.kept && configBlockFrom(this.#durable.configBlocks, number) > number + 1;
+    return (
+      number < this.kept && configNumberAtOrAfter(this.#durable.configBlocks, number) > number + 1
+    );
   }
 
   /**
@@ -313,7 +320,7 @@ export class StoredChannel implements CatalogEntry {
   }
 
   #entryAt(index: Index): LogRecord {
-    if (index < this.firstEntry) return entryFrom(this.#durable, index);
+    if (index < this.firstEntry) return deriveLogRecord(this.#durable, index);
     return requireLogRecord(this.#disk, this, index);
   }
 
@@ -410,7 +417,7 @@ export class StoredChannel implements CatalogEntry {
       assert(index <= this.#durable.hard.commit, 'only a committed entry is repaired');
       if (index < this.firstEntry) return [];
       const key = numberedKey(this.slot, TABLES.log, index);
-      return put(key, CODECS.log, entryFrom(this.#durable, index));
+      return put(key, CODECS.log, deriveLogRecord(this.#durable, index));
     });
     if (puts.length === 0) done();
     else this.#disk.commit(puts, done);
@@ -475,11 +482,11 @@ export class StoredChannel implements CatalogEntry {
   /** Validates an update and returns its effects without applying them. */
   prepare(update: ChannelUpdate): Prepared {
     const before = this.#issued;
-    const after = advance(before, update, this.#numberAt);
-    const removed = removedFrom(before, update);
+    const after = advance(before, update, this.#lookUpBlockNumber);
+    const removed = firstRemovedIndex(before, update);
     const stayingNumber =
       removed > before.last ? before.newestNumber : this.#issuedNumberAt((removed - 1) as Index);
-    let operations = operationsFor(this.slot, before, after, update, stayingNumber);
+    let operations = buildDiskOperations(this.slot, before, after, update, stayingNumber);
     let index: IndexUpdate | null = null;
     if (update.index !== null) {
       const { roots = [], mark } = update.index;
@@ -519,7 +526,7 @@ export class StoredChannel implements CatalogEntry {
 
   #issuedNumberAt(index: Index): number {
     for (let at = this.#pending.length - 1; at >= 0; at -= 1) {
-      const number = numberIn(this.#pending[at]!, index);
+      const number = findBlockNumber(this.#pending[at]!, index);
       if (number !== null) return number;
     }
     return this.#entryAt(index).newestNumber;
@@ -555,7 +562,7 @@ function stepOf(position: ScrubPosition, read: () => number): ScrubStep {
  * Returns the latest block number at a log index, or null if the update does not contain that
  * entry.
  */
-function numberIn({ update, readableNumber }: Prepared, wanted: Index): number | null {
+function findBlockNumber({ update, readableNumber }: Prepared, wanted: Index): number | null {
   let newest = readableNumber;
   for (const { index, block } of update.entries) {
     newest = block?.number ?? newest;

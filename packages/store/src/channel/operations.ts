@@ -16,7 +16,7 @@ import type { ChannelState, ChannelUpdate, EntryToWrite, StoredBlock } from '../
  * Returns the disk operations that apply an update. `stayingNumber` is the number of the last block
  * that survives the update's truncation, before new entries are appended.
  */
-export function operationsFor(
+export function buildDiskOperations(
   slot: number,
   before: ChannelState | null,
   after: ChannelState,
@@ -44,7 +44,7 @@ export function putState(slot: number, state: ChannelState): DiskOperation {
 }
 
 /** Returns the first log index that the update removes, or `last + 1` if it removes none. */
-export function removedFrom(before: ChannelState, update: ChannelUpdate): Index {
+export function firstRemovedIndex(before: ChannelState, update: ChannelUpdate): Index {
   return update.truncateFrom === 0 ? ((before.last + 1) as Index) : update.truncateFrom;
 }
 
@@ -55,7 +55,7 @@ function removalsFor(
   update: ChannelUpdate,
   stayingNumber: number,
 ): DiskOperation[] {
-  const from = removedFrom(before, update);
+  const from = firstRemovedIndex(before, update);
   if (from > before.last) return [];
   const operations: DiskOperation[] = [];
   for (let index = from + update.entries.length; index <= before.last; index += 1) {

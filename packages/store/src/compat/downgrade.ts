@@ -28,7 +28,7 @@ import { removeUnfinished } from '../lmdb/partial-copies.ts';
 import { openLmdbDisk } from '../open-disk.ts';
 import type { CatalogEntry, LegacyIndex } from '../types.ts';
 import { isFirstFormat } from './first-release-format.ts';
-import { type LegacyPage, legacyPageOf } from './id-table.ts';
+import { type LegacyPage, readLegacyPage } from './id-table.ts';
 import { memorySpill, type Spill, sampleBounds, sortedRecords } from './sorted-records.ts';
 
 const IDS_PER_STEP = 20_000;
@@ -127,7 +127,7 @@ export function* downgradeSteps(
     const { mark } = channel.index.manifest;
     let { legacyIndex } = state;
     if (mark <= legacyIndex.mark) continue;
-    const sorted = sortedRecords(pagesOf(disk, channel), legacyIndex.mark, bounds, spill);
+    const sorted = sortedRecords(readIndexPages(disk, channel), legacyIndex.mark, bounds, spill);
     for (const records of inSteps(sorted)) {
       const { operations, count, greatestId } = insert(disk, channel, legacyIndex, records);
       converted += count - legacyIndex.count;
@@ -155,7 +155,7 @@ function openChannels(disk: Disk) {
 export const hasPrunedBlocks = (disk: Disk): boolean =>
   openChannels(disk).some(({ channel }) => channel.kept > 0);
 
-function* pagesOf(disk: Disk, channel: StoredChannel): Generator<Uint8Array, void> {
+function* readIndexPages(disk: Disk, channel: StoredChannel): Generator<Uint8Array, void> {
   const { firstPage, nextPage } = channel.index.manifest;
   for (let number = firstPage; number < nextPage; number += 1) {
     yield readChecked(disk, channel, TABLES.indexPage, number);
@@ -166,10 +166,10 @@ function* pagesOf(disk: Disk, channel: StoredChannel): Generator<Uint8Array, voi
 function survey(disk: Disk, channel: StoredChannel, legacy: LegacyIndex, sortedPages: number) {
   if (channel.index.needsRebuild) throw damagedIndex(channel, 'incomplete');
   for (let id = ''; id < (legacy.greatestId ?? ''); )
-    id = legacyPageOf(disk, channel, `${id}\0`).greatest;
+    id = readLegacyPage(disk, channel, `${id}\0`).greatest;
   const { firstPage, nextPage, count, migration, pageBytes } = channel.index.manifest;
   const groups = Math.ceil((nextPage - firstPage) / sortedPages);
-  const bounds = sampleBounds(pagesOf(disk, channel), count - migration.count, groups);
+  const bounds = sampleBounds(readIndexPages(disk, channel), count - migration.count, groups);
   const newIds = count - legacy.count;
   const recordBytes = pageBytes / Math.max(1, count - migration.count + migration.migrated);
   return { bounds, newIds, newBytes: newIds * recordBytes };
@@ -207,7 +207,7 @@ function insert(disk: Disk, channel: CatalogEntry, legacy: LegacyIndex, added: R
     const page: LegacyPage =
       last === ''
         ? { lower: '', greatest: '', records: new Uint8Array(0) }
-        : legacyPageOf(disk, channel, isAboveAll ? last : first);
+        : readLegacyPage(disk, channel, isAboveAll ? last : first);
     const records: RecordsById = new Map();
     for (let at = 0; at < page.records.length; at = recordEnd(page.records, at)) {
       const record = page.records.subarray(at, recordEnd(page.records, at));
@@ -219,14 +219,15 @@ function insert(disk: Disk, channel: CatalogEntry, legacy: LegacyIndex, added: R
     }
     count += records.size;
     if (page.greatest !== '') operations.push(remove(legacyIndexKey(channel.slot, page.greatest)));
-    for (const each of legacyPagesOf(channel.slot, page.lower, records)) operations.push(each);
+    for (const each of buildLegacyPagePuts(channel.slot, page.lower, records))
+      operations.push(each);
   }
   const greatest = ids.at(-1) ?? '';
   return { operations, count, greatestId: greatest > last ? greatest : legacy.greatestId };
 }
 
 /** Splits records evenly into pages. */
-function* legacyPagesOf(slot: number, lower: string, records: RecordsById) {
+function* buildLegacyPagePuts(slot: number, lower: string, records: RecordsById) {
   const ids = [...records.keys()].sort();
   const bytes = [...records.values()].reduce((sum, { length }) => sum + length, 0);
   const perPage = Math.ceil(ids.length / Math.ceil(bytes / LEGACY_PAGE_BYTES));

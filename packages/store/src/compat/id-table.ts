@@ -72,7 +72,7 @@ function pagesFrom(disk: Disk, channel: CatalogEntry, id: string, limit: number)
 }
 
 /** Returns the page that covers an id, which must not be greater than all ids in the table. */
-export function legacyPageOf(disk: Disk, channel: CatalogEntry, id: string): LegacyPage {
+export function readLegacyPage(disk: Disk, channel: CatalogEntry, id: string): LegacyPage {
   const [page] = pagesFrom(disk, channel, id, 1);
   if (page === undefined || page.lower >= id) throw damagedIndex(channel, 'missing');
   return page;

@@ -21,7 +21,7 @@ import {
 import { damagedIndex, findRecord, idOfRecord, recordEnd } from '../id-index/pages.ts';
 import { entriesOf } from '../id-index/runs.ts';
 import type { CatalogEntry, IndexedTransaction, LegacyIndex } from '../types.ts';
-import { LEGACY_PAGE, legacyPageOf, legacyPagesAfter, NO_MIGRATION } from './id-table.ts';
+import { LEGACY_PAGE, legacyPagesAfter, NO_MIGRATION, readLegacyPage } from './id-table.ts';
 
 /** The size of a migration step. With a cold cache, each page costs a disk read. */
 const STEP_PAGES = 128;
@@ -91,7 +91,7 @@ export class LegacyIds {
       const readPage = (): number => {
         // Damage leads to a rebuild of the whole table, so a read that throws ends the loop.
         id = greatestId;
-        const page = legacyPageOf(this.#disk, this.#channel, `${after}\0`);
+        const page = readLegacyPage(this.#disk, this.#channel, `${after}\0`);
         id = page.greatest;
         return page.records.length;
       };
@@ -155,7 +155,7 @@ export function findLegacyId(
 ): IndexedTransaction | null {
   const id = readAscii(bytes, start, length);
   if (length === 0 || id > (greatestLegacyId ?? '')) return null;
-  return findRecord(legacyPageOf(disk, channel, id).records, bytes, start, length);
+  return findRecord(readLegacyPage(disk, channel, id).records, bytes, start, length);
 }
 
 /** Returns the manifest of an index that consists only of the legacy table, which may be empty. */
@@ -172,10 +172,10 @@ export function manifestFromLegacy(legacy: LegacyIndex, start: ManifestStart): M
 export function reconcileManifest(stored: Manifest, legacy: LegacyIndex): Manifest {
   if (stored.mark > legacy.mark) return stored;
   if (stored.mark === legacy.mark) return { ...stored, rollbackBytes: 0 };
-  return { ...manifestFromLegacy(legacy, stored), garbage: allRecordsOf(stored) };
+  return { ...manifestFromLegacy(legacy, stored), garbage: listAllAsGarbage(stored) };
 }
 
-function allRecordsOf({ garbage, runs, merges, firstPage, nextPage }: Manifest): Garbage[] {
+function listAllAsGarbage({ garbage, runs, merges, firstPage, nextPage }: Manifest): Garbage[] {
   const pages = { table: TABLES.indexPage, from: firstPage, to: nextPage };
   return [...garbage, ...garbageOf([...runs, ...merges.map(({ output }) => output)]), pages];
 }

@@ -11,13 +11,13 @@ import type { CatalogEntry } from '../types.ts';
 import { readChecked } from './pages.ts';
 import {
   blockOfHash,
-  blocksIn,
+  countFilterBlocks,
+  countSegments,
   filterBytesIn,
   mayContain,
   type Run,
   SEGMENT_FILTER_BYTES,
   segmentOfBlock,
-  segmentsIn,
 } from './runs.ts';
 
 /** Filters take two bytes per id, so this is enough for 134 million ids. */
@@ -83,8 +83,8 @@ export class RunFilter {
     this.run = run;
     this.#disk = disk;
     this.#channel = channel;
-    this.#blocks = blocksIn(run);
-    this.#isLoaded = new Uint8Array(segmentsIn(run));
+    this.#blocks = countFilterBlocks(run);
+    this.#isLoaded = new Uint8Array(countSegments(run));
   }
 
   /** Sets the memory that this run may use, and evicts the filters that no longer fit. */

@@ -24,7 +24,14 @@ import { IndexLookup } from './lookup.ts';
 import { blocksToRebuild, type Manifest, type Searchable, startRebuild } from './manifest.ts';
 import { damagedIndex, type IndexTable, isIndexDamage, readChecked } from './pages.ts';
 import { type IndexedChannel, readManifest } from './read-manifest.ts';
-import { buildSegments, ENTRY_BYTES, filterBytesIn, type Run, segmentsIn, viewOf } from './runs.ts';
+import {
+  buildSegments,
+  countSegments,
+  ENTRY_BYTES,
+  filterBytesIn,
+  type Run,
+  viewOf,
+} from './runs.ts';
 import { countIds, IndexUpdate, isPaused, type Quarantine, STEP_SEGMENTS } from './update.ts';
 
 /** The number of Bloom filters loaded in one step. Each page of the data file holds two filters. */
@@ -232,7 +239,7 @@ export class IdIndex {
     }
     for (const run of this.#durable.runs.toSorted((one, other) => one.first - other.first)) {
       let at = Math.max(0, resumeIn(segments, from) - run.first);
-      for (; at < segmentsIn(run) && this.#durable.runs.includes(run); at += 1) {
+      for (; at < countSegments(run) && this.#durable.runs.includes(run); at += 1) {
         yield [{ part: segments, number: run.first + at }, () => this.#scrubSegment(run, at)];
       }
     }

@@ -24,7 +24,7 @@ import {
   u64,
 } from '../format/records.ts';
 import { HASH_KEY_BYTES } from './hash.ts';
-import { type Run, segmentsIn } from './runs.ts';
+import { countSegments, type Run } from './runs.ts';
 
 /** A merge in progress. Lookups use its inputs until its output is complete. */
 export interface Merge {
@@ -140,7 +140,7 @@ export const blocksToRebuild = ({ rebuild }: Manifest): number =>
 
 export function garbageOf(runs: readonly Run[]): Garbage[] {
   return [TABLES.indexEntries, TABLES.indexFilter].flatMap((table) =>
-    runs.map((each) => ({ table, from: each.first, to: each.first + segmentsIn(each) })),
+    runs.map((each) => ({ table, from: each.first, to: each.first + countSegments(each) })),
   );
 }
 

@@ -36,8 +36,8 @@ export function readManifest(
       ? open(rebuildChecksumKey(slot), record, rebuildingCodec)
       : reconcileManifest({ ...stored, rebuild: null }, legacy);
   if (found !== null && found.mark + 1 >= kept) return found;
-  const nextPage = endOf(disk, slot, TABLES.indexPage);
-  const nextSegment = endOf(disk, slot, TABLES.indexEntries);
+  const nextPage = nextRecordNumber(disk, slot, TABLES.indexPage);
+  const nextSegment = nextRecordNumber(disk, slot, TABLES.indexEntries);
   const start = {
     hashKey: newHashKey(),
     nextPage: nextPage ?? LEGACY_PAGE + 1,
@@ -69,7 +69,7 @@ function isBacklogShort(disk: Disk, { slot, committed }: IndexedChannel, mark: n
 }
 
 /** Returns the number after the table's last intact record, or null if the table is empty. */
-function endOf(disk: Disk, slot: number, table: number): number | null {
+function nextRecordNumber(disk: Disk, slot: number, table: number): number | null {
   const records = disk.range({ ...tableRange(slot, table), reverse: true, limit: 16 });
   if (records.length === 0) return null;
   const last = records.find(({ key, value }) => hasValidChecksum(key, value));

@@ -38,9 +38,9 @@ const SALTS = Int32Array.from([
   0x47b6137b, 0x44974d91, 0x8824ad5b, 0xa2b7289d, 0x705495c7, 0x2df1424b, 0x9efc4947, 0x5c6bfb31,
 ]);
 
-export const blocksIn = ({ count }: Run): number => Math.ceil(count / ENTRIES_PER_BLOCK);
-export const segmentsIn = ({ count }: Run): number => Math.ceil(count / SEGMENT_ENTRIES);
-export const filterBytesIn = (run: Run): number => blocksIn(run) * FILTER_BLOCK_BYTES;
+export const countFilterBlocks = ({ count }: Run): number => Math.ceil(count / ENTRIES_PER_BLOCK);
+export const countSegments = ({ count }: Run): number => Math.ceil(count / SEGMENT_ENTRIES);
+export const filterBytesIn = (run: Run): number => countFilterBlocks(run) * FILTER_BLOCK_BYTES;
 
 /**
  * The result increases with the hash, so a range of segments covers the same range of hashes in
@@ -123,10 +123,10 @@ export interface SegmentRange {
 
 /** Returns the segments of `input` that can hold entries for a range of segments of `output`. */
 export function overlappingSegments(input: Run, output: Run, range: SegmentRange): SegmentRange {
-  const scale = (BLOCKS_PER_SEGMENT * blocksIn(input)) / blocksIn(output);
+  const scale = (BLOCKS_PER_SEGMENT * countFilterBlocks(input)) / countFilterBlocks(output);
   // Widen the range by one filter block on each side, to allow for rounding errors.
   const from = segmentOfBlock(Math.max(0, range.from * scale - 1));
-  return { from, to: Math.min(segmentsIn(input), segmentOfBlock(range.to * scale + 1) + 1) };
+  return { from, to: Math.min(countSegments(input), segmentOfBlock(range.to * scale + 1) + 1) };
 }
 
 /** Writes a range of a run's segments, using only the given entries that belong in that range. */
@@ -136,7 +136,7 @@ export function buildSegments(
   { from, to }: SegmentRange,
   inputs: readonly DataView[],
 ): { readonly operations: DiskOperation[]; readonly count: number } {
-  const blocks = blocksIn(run);
+  const blocks = countFilterBlocks(run);
   const segments = to - from;
   const counts = new Int32Array(segments);
   for (const input of inputs) countEntries(input, blocks, from, counts);

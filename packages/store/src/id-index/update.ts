@@ -31,13 +31,13 @@ import {
 import { buildPages, type IndexTable, isIndexDamage, putChecked, readChecked } from './pages.ts';
 import {
   buildSegments,
+  countSegments,
   ENTRY_BYTES,
   entriesOf,
   overlappingSegments,
   type Run,
   SEGMENT_ENTRIES,
   type SegmentRange,
-  segmentsIn,
   viewOf,
 } from './runs.ts';
 
@@ -170,7 +170,7 @@ export class IndexUpdate {
     // Small merges go first, because they reduce the number of runs soonest.
     for (const merge of this.manifest.merges.toSorted((a, b) => a.output.count - b.output.count)) {
       if (segmentsLeft === 0 || isPaused(merge, isSpaceLow)) break;
-      const to = Math.min(segmentsIn(merge.output), merge.segments + segmentsLeft);
+      const to = Math.min(countSegments(merge.output), merge.segments + segmentsLeft);
       this.#advanceMerge(merge, to, quarantine);
       segmentsLeft -= to - merge.segments;
     }
@@ -183,7 +183,7 @@ export class IndexUpdate {
 
   #allocateRun(count: number): Run {
     const run = { first: this.manifest.nextSegment, count };
-    this.#change({ nextSegment: run.first + segmentsIn(run) });
+    this.#change({ nextSegment: run.first + countSegments(run) });
     return run;
   }
 
@@ -191,7 +191,7 @@ export class IndexUpdate {
     if (entries.byteLength === 0) return 0;
     const run = this.#allocateRun(entries.byteLength / ENTRY_BYTES);
     this.#change({ runs: [...this.manifest.runs, run] });
-    return this.#writeSegments(run, { from: 0, to: segmentsIn(run) }, [entries]);
+    return this.#writeSegments(run, { from: 0, to: countSegments(run) }, [entries]);
   }
 
   #writeSegments(run: Run, range: SegmentRange, inputs: readonly DataView[]): number {
@@ -240,7 +240,7 @@ export class IndexUpdate {
       return;
     }
     const entries = merge.entries + this.#writeSegments(output, { from, to }, read);
-    if (to < segmentsIn(output)) {
+    if (to < countSegments(output)) {
       this.#change({ merges: [...merges, { inputs, output, segments: to, entries }] });
       return;
     }
@@ -286,7 +286,7 @@ export class IndexUpdate {
  * Small merges still proceed, so that the number of runs stays bounded.
  */
 export const isPaused = ({ output }: Merge, isSpaceLow: () => boolean): boolean =>
-  segmentsIn(output) > STEP_SEGMENTS && isSpaceLow();
+  countSegments(output) > STEP_SEGMENTS && isSpaceLow();
 
 export const countIds = (sources: readonly IndexSource[]): number =>
   sources.reduce((sum, { ids }) => sum + ids.count, 0);

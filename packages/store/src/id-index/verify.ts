@@ -14,7 +14,8 @@ import type { IdIndex } from './id-index.ts';
 import { damagedIndex, readChecked } from './pages.ts';
 import {
   blockOfHash,
-  blocksIn,
+  countFilterBlocks,
+  countSegments,
   ENTRY_BYTES,
   entriesOf,
   highAt,
@@ -23,7 +24,6 @@ import {
   type Run,
   readEntryPageNumber,
   segmentOfBlock,
-  segmentsIn,
   viewOf,
 } from './runs.ts';
 
@@ -65,11 +65,11 @@ export function verifyIndex(
 }
 
 function verifyRun(disk: Disk, channel: CatalogEntry, run: Run, digest: EntryDigest): void {
-  for (let segment = 0; segment < segmentsIn(run); segment += 1) {
+  for (let segment = 0; segment < countSegments(run); segment += 1) {
     const entries = viewOf(readChecked(disk, channel, TABLES.indexEntries, run.first + segment));
     const filter = readChecked(disk, channel, TABLES.indexFilter, run.first + segment);
     for (let at = 0; at < entries.byteLength; at += ENTRY_BYTES) {
-      const block = blockOfHash(highAt(entries, at), blocksIn(run));
+      const block = blockOfHash(highAt(entries, at), countFilterBlocks(run));
       const isReachable =
         segmentOfBlock(block) === segment && mayContain(filter, segment, block, lowAt(entries, at));
       if (!isReachable) throw damagedIndex(channel, 'contradiction');

@@ -23,7 +23,7 @@ import {
   verifyNext,
 } from '@cairn/ledger';
 import type { Index, MemberId, Term, TermRun } from '@cairn/raft';
-import { entryFrom, indexOfNumber, numberOfIndex } from '../channel/block-log-index.ts';
+import { deriveLogRecord, indexOfNumber, numberOfIndex } from '../channel/block-log-index.ts';
 import { NO_WRITES, StoredChannel } from '../channel/channel-store.ts';
 import { putConfigBlock, putState, putsForBlock } from '../channel/operations.ts';
 import { NO_LEGACY_INDEX } from '../compat/id-table.ts';
@@ -86,7 +86,8 @@ function derive(disk: Disk, catalogEntry: CatalogEntry, crypto: Crypto): DiskOpe
     Math.max(commit, logged, old?.last ?? 0) <= last &&
     numberOfIndex(terms, last) === newestNumber &&
     (newestNumber === 0 ||
-      entryFrom(log, positionOf(newestNumber).index).term === blocks.at(newestNumber).header.term);
+      deriveLogRecord(log, positionOf(newestNumber).index).term ===
+        blocks.at(newestNumber).header.term);
   if (!isConsistent) throw damagedRecord(catalogEntry, 'state', null, 'contradiction');
   const operations: DiskOperation[] = [
     ...blocks.lostChecksums(configNumbers, newestNumber, terms),
@@ -97,7 +98,9 @@ function derive(disk: Disk, catalogEntry: CatalogEntry, crypto: Crypto): DiskOpe
     unverifiedMarkOperation(slot, SCRUB_START),
   ];
   for (let index = commit; index <= last; index++) {
-    operations.push(put(numberedKey(slot, TABLES.log, index), CODECS.log, entryFrom(log, index)));
+    operations.push(
+      put(numberedKey(slot, TABLES.log, index), CODECS.log, deriveLogRecord(log, index)),
+    );
   }
   // Only the lost state record held the extent of the legacy id table, and lookups would miss ids
   // without that extent. An invalid manifest is therefore written, which forces a rebuild of the

@@ -5,7 +5,7 @@
 
 import { readU64 } from '@cairn/ledger';
 import type { Index } from '@cairn/raft';
-import { entryFrom } from '../channel/block-log-index.ts';
+import { deriveLogRecord } from '../channel/block-log-index.ts';
 import { NO_WRITES, StoredChannel } from '../channel/channel-store.ts';
 import { PRUNE_BATCH_BLOCKS } from '../channel/stored-tree.ts';
 import { FIRST_FORMAT } from '../compat/first-release-format.ts';
@@ -140,7 +140,7 @@ function verifyLog(
   firstEntry: Index,
 ): void {
   const from = Math.max(firstEntry, state.first) as Index;
-  let before = entryFrom(state, (from - 1) as Index);
+  let before = deriveLogRecord(state, (from - 1) as Index);
   for (let index = from; index <= state.last; index = (index + 1) as Index) {
     const entry = requireLogRecord(disk, channel, index);
     if (!follows(before, entry)) throw damagedRecord(channel, 'entry', index, 'contradiction');

@@ -1,7 +1,11 @@
 /** Converts between block numbers and log indexes, without a scan of the terms. */
 import type { Index, TermRun } from '@cairn/raft';
 import { expect, test } from 'vitest';
-import { entryFrom, indexOfNumber, numberOfIndex } from '../../src/channel/block-log-index.ts';
+import {
+  deriveLogRecord,
+  indexOfNumber,
+  numberOfIndex,
+} from '../../src/channel/block-log-index.ts';
 
 const termsAt = (firsts: readonly number[]): TermRun[] =>
   firsts.map((first, at) => ({ first, term: at + 1 }) as TermRun);
@@ -19,7 +23,7 @@ test('every log of ten entries converts like a walk through its entries', () => 
       return `${term} ${number === 0 || number === 3 ? 'config' : 'data'} ${number} ${index}`;
     });
     const actual = indexes.map((index) => {
-      const { term, kind, newestNumber } = entryFrom({ terms, configBlocks }, index);
+      const { term, kind, newestNumber } = deriveLogRecord({ terms, configBlocks }, index);
       const inverse =
         kind === 'noop' ? numberOfIndex(terms, index) : indexOfNumber(terms, newestNumber);
       return `${term} ${kind} ${newestNumber} ${inverse}`;
@@ -36,6 +40,6 @@ test('a lookup reads a logarithmic number of terms', () => {
       return Reflect.get(target, key);
     },
   });
-  entryFrom({ terms, configBlocks: [] }, indexOfNumber(terms, 45_000));
+  deriveLogRecord({ terms, configBlocks: [] }, indexOfNumber(terms, 45_000));
   expect(reads).toBeLessThan(60);
 });

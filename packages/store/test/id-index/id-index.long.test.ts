@@ -6,7 +6,7 @@ import { describe, expect, test } from 'vitest';
 import { TABLES, tableRange } from '../../src/format/keys.ts';
 import { IdHash } from '../../src/id-index/hash.ts';
 import { manifestKey } from '../../src/id-index/manifest.ts';
-import { segmentsIn } from '../../src/id-index/runs.ts';
+import { countSegments } from '../../src/id-index/runs.ts';
 import type { ScrubPosition } from '../../src/index.ts';
 import { sourceOf } from '../support/index-batch.ts';
 import { flipBit, INDEX_TABLES, Ledger, randomId } from '../support/index-ledger.ts';
@@ -81,7 +81,10 @@ describe('a large merge', () => {
     expect(steps).toBeGreaterThan(3);
     ledger.finishBackgroundWork();
     ledger.add(1, 1).expectIntact(101);
-    const segments = ledger.channel.index.manifest.runs.reduce((n, run) => n + segmentsIn(run), 0);
+    const segments = ledger.channel.index.manifest.runs.reduce(
+      (n, run) => n + countSegments(run),
+      0,
+    );
     expect(ledger.keysOf(TABLES.indexEntries)).toHaveLength(segments);
     expect(ledger.keysOf(TABLES.indexFilter)).toHaveLength(segments);
   });
@@ -106,7 +109,7 @@ describe('a large merge', () => {
       for (const { key } of operations.filter(({ type }) => type === 'remove')) {
         const number = Buffer.from(key).readUInt32BE(key.length - 4);
         const isUsed = inUse.some(
-          (run) => number >= run.first && number < run.first + segmentsIn(run),
+          (run) => number >= run.first && number < run.first + countSegments(run),
         );
         expect(isUsed).toBe(false);
         removals += 1;

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { TABLES } from '../../src/format/keys.ts';
 import { hasValidChecksum } from '../../src/format/records.ts';
 import { manifestKey } from '../../src/id-index/manifest.ts';
-import { segmentsIn } from '../../src/id-index/runs.ts';
+import { countSegments } from '../../src/id-index/runs.ts';
 import { flipBit, Ledger } from '../support/index-ledger.ts';
 
 const keyIn = (table: number) => (ledger: Ledger) => ledger.keysOf(table).at(-1)!;
@@ -37,7 +37,7 @@ describe.each([
     ledger.finishBackgroundWork();
     ledger.add(1, 1).add(1, 1).expectIntact();
     const { firstPage, nextPage, runs, garbage } = ledger.channel.index.manifest;
-    const segments = runs.reduce((sum, run) => sum + segmentsIn(run), 0);
+    const segments = runs.reduce((sum, run) => sum + countSegments(run), 0);
     const unused = garbage.reduce((sum, { from, to }) => sum + to - from, 0) / 2;
     expect(ledger.keysOf(TABLES.indexPage)).toHaveLength(nextPage - firstPage);
     expect(ledger.keysOf(TABLES.indexFilter)).toHaveLength(segments + unused);

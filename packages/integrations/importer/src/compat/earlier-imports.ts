@@ -218,7 +218,7 @@ async function areAllKnown(
 }
 
 /** Finds the earlier imports of an input. `records` yields the records to be submitted. */
-export async function earlierLinesOf(
+export async function findEarlierLines(
   channel: Transactions,
   { texts, records }: { readonly texts: () => Texts; readonly records: () => Rows },
   options: LookupOptions,

@@ -3,7 +3,7 @@ import { Readable } from 'node:stream';
 import { textParts } from '@cairn/platform';
 import type { TransactionReply } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
-import { continuedIds, earlierLinesOf } from '../../src/compat/earlier-imports.ts';
+import { continuedIds, findEarlierLines } from '../../src/compat/earlier-imports.ts';
 import { contentIds, lineId } from '../../src/import-ids.ts';
 import { RecordReader } from '../../src/records.ts';
 
@@ -45,7 +45,7 @@ async function newLinesOf(ledger: Ledger, file: string): Promise<number[]> {
   const records = () =>
     new RecordReader({ name: 'x', isTable: false }, { headerRows: 0 }).records(texts());
   const { signal } = new AbortController();
-  const earlier = await earlierLinesOf(ledger, { texts, records }, { signal });
+  const earlier = await findEarlierLines(ledger, { texts, records }, { signal });
   const idOf = continuedIds(earlier);
   const found: number[] = [];
   for await (const record of records()) {

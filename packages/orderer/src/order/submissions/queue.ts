@@ -157,8 +157,8 @@ export class SubmissionQueue {
       if (taken.length > 0 && (count > maxTransactions || bytes > preferredBytes)) break;
       const turn = this.#takeTurn(lane, { maxTransactions, preferredBytes });
       this.#lanes.served(user);
-      maxTransactions -= transactionsIn(turn);
-      preferredBytes -= bytesIn(turn);
+      maxTransactions -= countTransactions(turn);
+      preferredBytes -= countBodyBytes(turn);
       taken.push(...turn);
     }
     for (const run of taken) this.#leave(run);
@@ -290,27 +290,27 @@ class UserLane {
       this.#runs = this.#runs.slice(this.#head);
       this.#head = 0;
     }
-    this.count -= transactionsIn(taken);
-    this.bytes -= bytesIn(taken);
+    this.count -= countTransactions(taken);
+    this.bytes -= countBodyBytes(taken);
     return taken;
   }
 
   putBack(runs: readonly Run[]): void {
     this.#runs = [...runs.map((run) => ({ ...run })), ...this.#runs.slice(this.#head)];
     this.#head = 0;
-    this.count += transactionsIn(runs);
-    this.bytes += bytesIn(runs);
+    this.count += countTransactions(runs);
+    this.bytes += countBodyBytes(runs);
   }
 }
 
-export function transactionsIn(runs: readonly Run[]): number {
+export function countTransactions(runs: readonly Run[]): number {
   return runs.reduce((sum, { from, to }) => sum + to - from, 0);
 }
 
 /**
  * Returns the size in block body encoding. A run is contiguous, so only its two ends are needed.
  */
-function bytesIn(runs: readonly Run[]): number {
+function countBodyBytes(runs: readonly Run[]): number {
   return runs.reduce(
     (sum, { request, from, to }) => sum + request.endOf(to - 1) - request.startOf(from),
     0,
