@@ -19,8 +19,8 @@ vi.setConfig({ testTimeout: STEP_TIMEOUT_MS, hookTimeout: STEP_TIMEOUT_MS });
 const obstacle = whyNoMachines();
 const channels = ['audit', 'mychannel', 'tenant'];
 
-const [storeSeed] = commandsIn('recover.md#store-a-seed-offline');
-const [backUp] = commandsIn('recover.md#back-up-a-remote-orderer');
+const [storeSeed] = commandsIn('backup.md#store-a-seed-offline');
+const [backUp] = commandsIn('backup.md#back-up-a-remote-orderer');
 /** Rotates the key whose seed is kept offline. */
 const rotateKey = commandsIn('maintain.md#rotate-a-signing-key')[1]!.replaceAll(
   'orderer3',

@@ -30,7 +30,7 @@ const [leaveCheckout] = commandsIn('upgrade.md#switch-from-a-checkout-to-the-pac
 const [, rotateKey] = commandsIn('maintain.md#rotate-a-signing-key');
 const [replaceDisk] = commandsIn('recover.md#replace-a-failed-disk');
 const [moveData] = commandsIn('maintain.md#move-an-orderer');
-const [fetchCopy, putBack] = commandsIn('recover.md#back-up-a-remote-orderer');
+const [fetchCopy, putBack] = commandsIn('backup.md#back-up-a-remote-orderer');
 
 /** Submits until /tmp/over exists, and stops at the first error. */
 const trickle = `
