@@ -301,6 +301,9 @@ describe.skipIf(!hasOpenSsl3)('in the guide', { timeout: 280_000 }, () => {
   test('a route certificate is renewed', async () => {
     const certificate = () => readFileSync(join(dirOf('initech'), 'tls', 'nats.pem'), 'utf8');
     const before = certificate();
+    const [setup] = scriptsIn('Set up each organization');
+    const [, issueCertificate] = setup!.script.match(/^openssl (.*\\\n)*.*\n/gm)!;
+    await shell('initech', issueCertificate!);
     await play(scriptsIn('Renew a certificate'));
     expect(certificate()).not.toBe(before);
     await untilConnected('initech');
