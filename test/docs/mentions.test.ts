@@ -108,6 +108,11 @@ describe('the documentation', () => {
   const headingsOf = (page: string): string[] =>
     [...textOf(page).matchAll(/^#+ (.+)$/gm)].map(([, heading = '']) => slugOf(heading));
 
+  /** Outside the library reference, an explicit anchor marks a moved section, so it is no valid target. */
+  const hasAnchor = (page: string, anchor: string): boolean =>
+    headingsOf(page).includes(anchor) ||
+    (page.startsWith('docs/reference/library') && textOf(page).includes(`<a id="${anchor}">`));
+
   test.each(pages)('has no broken links in %s', (page) => {
     const links = [...textOf(page).matchAll(/\]\(([^)\s]+)\)/g)].map(([, target = '']) => target);
     const dead = links.filter((link) => {
@@ -115,7 +120,7 @@ describe('the documentation', () => {
       const [file = '', anchor] = link.split('#');
       const target = file === '' ? page : posix.join(posix.dirname(page), file);
       if (!existsSync(join(checkout, target))) return true;
-      return anchor !== undefined && !headingsOf(target).includes(anchor);
+      return anchor !== undefined && !hasAnchor(target, anchor);
     });
     expect(dead).toEqual([]);
   });

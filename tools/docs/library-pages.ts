@@ -23,11 +23,13 @@ has complete programs. Start with [\`connect\`](#connect), which returns a [\`Cl
 
 The other entry points are for [verification](library-verification.md), [testing](library-testing.md) and
 [administration](library-administration.md). Each entry point exports all the types that its signatures use.
+Most [supporting types](#supporting-types) are only summarized, with links to their declarations.
 Deprecated exports keep working, but are not listed.`,
   'client/administration': `Use this page to look up the fields of a channel's status, and the functions on which the CLI is built.
 \`@cairn/client\` exports the same names. Most of these functions need a message bus, which the library does not provide, so
 applications should use [\`createChannel\`](library.md#clientcreatechannel), [\`listChannels\`](library.md#clientlistchannels)
-and [\`channelStatus\`](library.md#clientchannelstatus) on a client.`,
+and [\`channelStatus\`](library.md#clientchannelstatus) on a client. The functions that need a bus are only summarized, with links
+to their declarations.`,
   'client/verification': `Use this entry point to verify proofs and blocks without a connection to NATS. It also runs in browsers.
 Start with [\`verifyProof\`](#verifyproof) or [\`LightClient\`](#lightclient). [Prove a transaction](../guides/audit.md)
 explains what a proof shows.`,
@@ -43,7 +45,39 @@ const sectionTitles = {
 };
 const SUPPORTING = 'Supporting types';
 
+/**
+ * Applications rarely import a supporting type, and cannot call most of the administration entry
+ * point, so those entries get one line each. These exceptions get a full section.
+ */
+const DETAILED = new Set([
+  // Applications call these functions, or pass or receive these types.
+  'channelStatus',
+  'clusterStatus',
+  'ChannelSettings',
+  'ChannelStatus',
+  'ChannelWish',
+  'ClusterStatus',
+  'FetchHistory',
+  'MemberState',
+  'MemberStatus',
+  'NatsTls',
+  'OrdererStatus',
+  'Policies',
+  'Problem',
+  'ProblemCode',
+  'RejectionError',
+  'TransactionState',
+  // The NATS reference relies on these types for the format of its replies.
+  'InfoDelay',
+  'InfoMember',
+  'InfoMembershipChange',
+  'InfoProblem',
+  'InfoUnread',
+  'JoinReply',
+]);
+
 interface Entry {
+  readonly symbol: Declared;
   readonly file: string;
   readonly section: string;
   readonly declaration: Declaration;
@@ -53,6 +87,19 @@ const toFileName = (entryPoint: string): string =>
   entryPoint === 'client' ? 'library.md' : `library-${entryPoint.replace('client/', '')}.md`;
 
 const isMethod = ({ kind }: Declaration): boolean => kind === 'function';
+
+const isDetailed = ({ file, section, declaration }: Entry): boolean =>
+  DETAILED.has(declaration.name) ||
+  (section !== SUPPORTING && file !== toFileName('client/administration'));
+
+const linkSource = (name: string, symbol: Declared): string =>
+  `[${code(name)}](${relative(join(checkout, DIRECTORY), findSourcePath(symbol))})`;
+
+/** Returns a function's first sentence, an interface's field names, or an alias's definition. */
+function summarize({ kind, description, signatures, members }: Declaration): string {
+  if (kind === 'function') return description.replaceAll('\n', ' ').replace(/(?<=\.) .*/, '');
+  return (members?.map(({ name }) => name) ?? signatures).map(code).join(', ');
+}
 
 /** Assigns each export to one page, followed by the data types that the exports mention. */
 function collectEntries(checker: Checker, modules: ReadonlyMap<string, Declared>) {
@@ -67,7 +114,7 @@ function collectEntries(checker: Checker, modules: ReadonlyMap<string, Declared>
       const section = sectionTitles[declaration.kind];
       // Keeping the entries in page order puts a shared supporting type on the main page.
       entries.delete(symbol);
-      entries.set(symbol, { file: toFileName(entryPoint), section, declaration });
+      entries.set(symbol, { symbol, file: toFileName(entryPoint), section, declaration });
     }
   }
   // The loop also visits the entries that it adds. Outside the main page, those lead into internals.
@@ -79,7 +126,7 @@ function collectEntries(checker: Checker, modules: ReadonlyMap<string, Declared>
       if (entries.has(symbol)) continue;
       const declaration = readDeclaration(checker, symbol.name, symbol);
       if (declaration.members?.some(isMethod)) continue;
-      entries.set(symbol, { file, section: SUPPORTING, declaration });
+      entries.set(symbol, { symbol, file, section: SUPPORTING, declaration });
     }
   }
   return entries;
@@ -130,9 +177,22 @@ class Page {
       );
     const bodies = sections.flatMap(({ title, entries }) => [
       `## ${title}`,
-      ...entries.map((each) => this.#section(`### ${this.#heading(each)}`, each.declaration)),
+      this.#summaries(entries.filter((each) => !isDetailed(each))),
+      ...entries
+        .filter(isDetailed)
+        .map((each) => this.#section(`### ${this.#heading(each)}`, each.declaration)),
     ]);
     return paragraphs([contents.join('\n'), ...bodies]);
+  }
+
+  /** Each line has the anchor that a full section would have, so a link works with either form. */
+  #summaries(entries: readonly Entry[]): string {
+    const lines = entries.map((entry) => {
+      const { symbol, declaration } = entry;
+      const anchor = `<a id="${toAnchor(this.#heading(entry)).slice(1)}"></a>`;
+      return `- ${anchor}${linkSource(declaration.name, symbol)}: ${summarize(declaration)}`;
+    });
+    return lines.join('\n');
   }
 
   /** Anchors ignore case and dots, so `Client.stats` needs a suffix to differ from `ClientStats`. */
@@ -155,8 +215,7 @@ class Page {
   /** An internal interface, such as the message bus, is linked to its source. */
   #linkType(symbol: Declared): string {
     const entry = this.#entries.get(symbol);
-    if (entry !== undefined) return this.#link(entry);
-    return `[${code(symbol.name)}](${relative(join(checkout, DIRECTORY), findSourcePath(symbol))})`;
+    return entry === undefined ? linkSource(symbol.name, symbol) : this.#link(entry);
   }
 
   /** Formats a type as inline code, in which the names of Cairn's types are links. */
