@@ -15,11 +15,11 @@ Use this page to interpret the verdict that \`cairn status\`, \`cairn doctor\`, 
 | \`unknown\` | The observer cannot tell. Ask another member. |
 
 In JSON, a channel has a \`verdict\`, its main \`cause\`, its \`problems\` with the \`members\` at fault, and
-\`failuresTolerated\`. A voter that is full, [slow, behind](../internals/design-decisions.md#a-working-member-has-one-definition)
-or without a vote does not count as a spare.
+\`failuresTolerated\`. A voter does not count as a spare if its disk is full, if it has no vote yet, or if it is
+[slow or behind](../internals/design-decisions.md#a-working-member-has-one-definition).
 
 The leader assesses the channel every second, or up to every 4 seconds with hundreds of channels, and followers relay its
-report. A report expires with its term, or after 10 seconds. No vote, deletion or membership change depends on a verdict.
+report. A report expires when the Raft term changes, or after 10 seconds. No vote, deletion or membership change depends on a verdict.
 
 \`cairn status\` starts from the leader's report, and never shows a better verdict or more tolerated failures. It adds problems
 that no member can see, such as \`RUNS_TWICE\`, and \`cairn doctor\` adds \`WRONG_KEY\`. If no leader responds, or the leader runs
@@ -28,20 +28,21 @@ release 0.9 or earlier, the verdict is derived from the members' replies.
 A member cannot tell why another member is silent. The metrics therefore report \`MEMBER_DOWN\` or \`NO_QUORUM\` where
 \`cairn status\`, which queries each orderer, reports \`NO_CONSENT\` or \`MAJORITY_LOST\`.
 
-If an orderer has no copy of a channel in its \`channels\` setting, its metrics report \`unknown\` with \`DATA_LOST\`. After two
+If an orderer's \`channels\` setting lists a channel of which the orderer has no copy, its metrics report \`unknown\` with \`DATA_LOST\`. After two
 minutes, they raise the warning [\`CairnChannelMissing\`](../operations/alerts.md#cairnchannelmissing). An empty orderer
 without that setting knows no channel, and reports none.
 
 ## Channels that no orderer serves
 
-Only its members store a channel, so a channel whose members are all down can look like a wrong name. If the channel's id
-is not known, \`cairn status -c NAME\` and \`GET /v1/channels/NAME/status\` fail with one of these errors:
+A channel is stored only by its members. If all of them are down, the outage can therefore look like a mistyped channel name.
+Without the channel's id, \`cairn status -c NAME\` and \`GET /v1/channels/NAME/status\` check whether any orderer is down.
+They query the members of all running channels, and the CLI also queries the orderers in its cluster directory:
 
-- \`NO_ANSWER\` (exit code 4, HTTP 503, retryable) if a known orderer does not respond. Both know the members of the running
-  channels, and the CLI also knows the orderers in its cluster directory.
-- \`CHANNEL_NOT_FOUND\` (exit code 3, HTTP 404) otherwise. The channel may still exist on an unknown orderer that is down.
+- If one of those orderers does not respond, the error is \`NO_ANSWER\` (exit code 4, HTTP 503), which is retryable.
+- If all of them respond, the error is \`CHANNEL_NOT_FOUND\` (exit code 3, HTTP 404). The channel may still exist on a stopped
+  orderer that was not queried.
 
-Reads and submissions do not check for silent orderers. Supply the channel id in any of these ways to keep an outage retryable:
+Reads and submissions skip this check. To get a retryable error during such an outage, supply the channel id in any of these ways:
 
 | Caller | Sources of the channel id |
 |---|---|
