@@ -6,7 +6,7 @@
  * Relative paths are resolved against the configuration file's directory, so that the directory can
  * be moved. Each error names the file and the key, and has exit code 2.
  */
-import { constants, existsSync } from 'node:fs';
+import { constants, existsSync, realpathSync } from 'node:fs';
 import { basename, dirname, resolve } from 'node:path';
 import { type Environment, readTextFile, TextError, variableIn } from '@cairn/platform';
 import { accessErrorOf, FileError } from '@cairn/platform/files';
@@ -121,7 +121,8 @@ function withAbsolutePaths(file: OrdererConfig, folder: string): OrdererConfig {
  * orderers however they are started.
  */
 function withDirectoryTokens(config: OrdererConfig, folder: string): OrdererConfig {
-  if (config.http.usersFile !== undefined || basename(folder) !== 'orderers') return config;
+  const names = [folder, realpathSync(folder)].map((path) => basename(path));
+  if (config.http.usersFile !== undefined || !names.includes('orderers')) return config;
   const usersFile = resolve(folder, '../http-users.json');
   const hasTokenFile = existsSync(usersFile) || existsSync(resolve(folder, '../http-access.json'));
   return hasTokenFile ? { ...config, http: { ...config.http, usersFile } } : config;

@@ -1,4 +1,4 @@
-import { chmodSync, chownSync, mkdirSync, writeFileSync } from 'node:fs';
+import { chmodSync, chownSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { encodeKey, encodeSeed, nobleCrypto } from '@cairn/ledger';
 import { temporaryFolder } from '@cairn/test/support/folder';
@@ -60,6 +60,8 @@ describe('a valid orderer configuration', () => {
       expect(usersFileIn('orderers')).toBeUndefined();
       writeFileSync(join(folder, name), '');
       expect(usersFileIn('orderers')).toBe(join(folder, 'http-users.json'));
+      symlinkSync('orderers', join(folder, 'linked'));
+      expect(usersFileIn('linked')).toBe(join(folder, 'http-users.json'));
       expect(usersFileIn('unrelated')).toBeUndefined();
       const chosen = write('');
       expect(usersFileIn('orderers', { CAIRN_HTTP_USERS_FILE: chosen })).toBe(chosen);
