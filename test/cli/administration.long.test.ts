@@ -157,6 +157,11 @@ test('changes can be restricted to listed administrators, and an administrator c
   expect(await done('admin', 'remove', publicKeyOf(spareSeed), ...channel)).toMatch(
     /needs 1 of these 1 signatures/,
   );
+  const seeds = `${join(dir, 'keys', 'admin.signing.nk')},${spareSeed}`;
+  expect(
+    await done('admin', 'add', publicKeyOf(spareSeed), ...channel, '--sign-with', seeds),
+  ).toMatch(/needs 1 of these 2 signatures/);
+  await done('admin', 'remove', publicKeyOf(spareSeed), ...channel);
   expect(await here('admin', 'add', 'U123', ...channel)).toMatchObject({ exitCode: 2 });
   expect(await done('admin', 'remove', own, ...channel)).toMatch(/Every administrator/);
   expect(await done('admin', 'add', own, ...channel)).toContain(`${own}  (yours)`);
