@@ -348,11 +348,12 @@ export class ChannelClient {
 
   /**
    * Finds the latest trusted state for a new reader, starting from the older state `before` if one
-   * is given. All replies are verified.
+   * is given. Waits up to 2 s for a checkpoint that covers the newest block, and otherwise uses an
+   * earlier one. All replies are verified.
    */
   findState(before: string | null = null): Promise<FoundState> {
     noteSuppliedState(this.#current.pin, before);
-    return this.#track(this.#reader.certified.findState(before));
+    return this.#track(this.#reader.findState(before));
   }
 
   /**

@@ -112,6 +112,19 @@ test("a reader of a channel's last block does not wait for the routine idle dela
   expect(timeCertifiedReceipt(cluster, 'tenant0')).toBeLessThan(120);
 });
 
+test('a new trusted state covers the acknowledged blocks, although the voters sign rarely', async () => {
+  const { cluster } = startBusyChannels();
+  const client = simulatedClient(cluster, cluster.clientBus);
+  for (const name of cluster.names.slice(0, 8)) {
+    const { block } = cluster.call(subjects.submit(name), 'x').json;
+    cluster.world.runFor(cluster.world.random.below(2 * BLOCK_INTERVAL_MS));
+    const channel = client.channel(name);
+    const { state } = await settle(cluster, channel.findState());
+    const { checkpoint } = await settle(cluster, channel.light({ state }));
+    expect(checkpoint?.size).toBeGreaterThan(block);
+  }
+});
+
 test('a client sends its submissions to 32 channels in one socket write', async () => {
   const cluster = new MeteredCluster(32);
   const client = simulatedClient(cluster, cluster.clientBus);

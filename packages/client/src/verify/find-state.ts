@@ -31,6 +31,9 @@ import { LightClient } from './light-client.ts';
 import { type LightFetch, readConfigHistory, TreeSource } from './tree-source.ts';
 import { formatState, trustFromGenesis } from './verify-proof.ts';
 
+/** Resolves with true once a later checkpoint exists, or with false to settle for this size. */
+export type AwaitNewer = (size: number) => Promise<boolean>;
+
 export interface StateSource {
   readonly genesis: Uint8Array;
   readonly crypto: Crypto;
@@ -62,24 +65,37 @@ const HISTORY_RETRIES: FromSeveralOptions = {
 };
 
 /** Rejects with the same errors as `LightClient.update`. */
-export async function findState(source: StateSource, before: string | null): Promise<FoundState> {
+export async function findState(
+  source: StateSource,
+  before: string | null,
+  awaitNewer: AwaitNewer = async () => false,
+): Promise<FoundState> {
   const light = new LightClient({ ...source, state: before });
   const tree = new TreeSource(source.crypto, source.fetch);
   const { checkpoint, trust } = light;
   const older = checkpoint && { checkpoint, trust };
   try {
-    await light.update();
+    await catchUp(light, awaitNewer);
     return { ...stateOf(light), isProved: true, lost: null };
   } catch (error) {
     if (!(await isOtherHistory(tree, error, older))) throw error;
   }
   try {
-    return await fromSeveral(() => stateFromHistory(source, tree, older), HISTORY_RETRIES);
+    return await fromSeveral(
+      () => stateFromHistory(source, tree, older, awaitNewer),
+      HISTORY_RETRIES,
+    );
   } catch (error) {
     const { channel } = trust.config;
     const what = `${channel}: cannot build a trusted state from the orderers' replies`;
     throw unverified(what, error, channel);
   }
+}
+
+/** Any orderer can answer an update, including one that lags, so it can take several. */
+async function catchUp(light: LightClient, awaitNewer: AwaitNewer): Promise<void> {
+  let head = await light.update();
+  while (await awaitNewer(head.height)) head = await light.update();
 }
 
 const stateOf = (light: LightClient) => ({
@@ -108,7 +124,12 @@ interface OlderState {
   readonly trust: Trust;
 }
 
-async function stateFromHistory(source: StateSource, tree: TreeSource, older: OlderState | null) {
+async function stateFromHistory(
+  source: StateSource,
+  tree: TreeSource,
+  older: OlderState | null,
+  awaitNewer: AwaitNewer,
+) {
   const { crypto, genesis } = source;
   const checkpoint = await fetchLatestCheckpoint(tree);
   const { trust, blocks } = await readConfigHistory(
@@ -119,7 +140,7 @@ async function stateFromHistory(source: StateSource, tree: TreeSource, older: Ol
   orThrow(certifiersOf(crypto, trust, checkpoint));
   const lost = older && (await findLostBlocks(tree, older, blocks, checkpoint));
   const light = new LightClient({ ...source, state: formatState({ trust, checkpoint }) });
-  await light.update();
+  await catchUp(light, awaitNewer);
   // The changes that led to the older state's configuration are already trusted.
   const known = blocks.findIndex(({ hash }) => older && equalBytes(hash, older.trust.block.hash));
   const isProved = blocks.slice(Math.max(0, known), -1).every(hasAdministrators);
