@@ -16,7 +16,7 @@ import type { CertifiedBlocks } from '../verify/certified-blocks.ts';
 import { hasCode } from '../verify/fork-error.ts';
 import { isReceipt, type Outcome } from './pending.ts';
 
-/** Unless many channels are busy, a block is certified within this time after its receipt. */
+/** On a quiet cluster, a block is certified within this time after its receipt. */
 const PROVE_AFTER_MS = 1_000;
 /** The interval between two samples, and between two checks of an uncertified block. */
 const AUDIT_INTERVAL_MS = 5_000;
