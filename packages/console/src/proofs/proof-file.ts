@@ -14,14 +14,15 @@ import {
   toHex,
   type VerifiedProof,
 } from '@cairn/ledger';
+import { CairnError } from '@cairn/transport/errors';
 
 export type ProofResult =
   | { readonly kind: 'valid'; readonly proof: VerifiedProof }
   /** The file refers to a different channel, where it may be valid. */
   | { readonly kind: 'elsewhere'; readonly why: string; readonly channelId: string }
   /**
-   * `unchecked` means that block 0, the trusted state or the policy is unusable. `unwitnessed` means
-   * that the voters signed the proof, but the policy is not met.
+   * `unchecked` means that block 0, the trusted state, a witness key or the policy is unusable.
+   * `unwitnessed` means that the voters signed the proof, but the policy is not met.
    */
   | {
       readonly kind: 'false' | 'damaged' | 'no proof' | 'unchecked' | 'unwitnessed';
@@ -106,6 +107,9 @@ export function checkProofFile(text: string, anchors: TrustAnchors): ProofResult
     return { kind: 'valid', proof: verifyProof(text, { genesis, witnesses, ...optional }) };
   } catch (error) {
     const { cause, message } = error as Error;
+    if (error instanceof CairnError && error.code === 'MALFORMED_REQUEST') {
+      return { kind: 'unchecked', why: message };
+    }
     const code = cause instanceof LedgerError ? cause.code : null;
     if (channelId === null || code === 'BAD_STATE' || code === 'BAD_POLICY') {
       const why = cause instanceof Error && channelId ? sentence(cause.message) : message;

@@ -112,10 +112,11 @@ test.each(['hex', 'base64'] as const)('block 0 is recognized in %s', (encoding) 
   expect(checkProofFile(proof, { genesis: genesisIn(file) }).kind).toBe('valid');
 });
 
-test('a damaged block 0 or an empty state is not blamed on the proof', () => {
+test('a damaged block 0, an empty state or a mistyped key is not blamed on the proof', () => {
   const { genesis } = channel;
   expect(checkProofFile(proof, { genesis: genesis.subarray(0, 300) }).kind).toBe('unchecked');
   expect(checkProofFile(proof, { genesis, state: '' }).kind).toBe('unchecked');
+  expect(checkProofFile(proof, { genesis, witnesses: ['not-a-key'] }).kind).toBe('unchecked');
 });
 
 test("a witness's signature is reported if present, and required if its key is given", () => {
