@@ -245,6 +245,7 @@ for (const [at, client] of clients.entries()) {
         'grafana/dashboards/overview.json',
         'grafana/provisioning/dashboards/cairn.yaml',
         'grafana/provisioning/datasources/prometheus.yaml',
+        'docs/operations/backup.md',
         'docs/operations/recover.md',
       ]),
     );
