@@ -86,7 +86,7 @@ async function queryPartners(connection: Connection): Promise<Finding[]> {
     if ((await Promise.all(requests)).some((reply) => reply !== null)) {
       return [finding('routes', name, 'ok', 'Its orderers are reachable.')];
     }
-    const remedy = `Ask ${name} whether its servers are running, and whether it has added your current file. "cairn logs nats-server" shows failed routes.`;
+    const remedy = `Ask ${name} whether its servers are running, and whether it has added your current file. The log of your NATS server shows failed routes ("cairn logs nats-server" after "cairn up").`;
     return [finding('routes', name, 'warning', `No orderer of ${name} is reachable.`, remedy)];
   });
   const channels = knownChannels(connection.clusterDir).map(async (channel) => {

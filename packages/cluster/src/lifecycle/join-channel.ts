@@ -80,7 +80,7 @@ export async function proposeChannel(spec: ChannelWish, connection: Connection):
     }
     const reply = replies.get(name);
     if (reply == null) {
-      const message = `${name} did not respond. All members must be running, and every organization must have added the files of the others. Run "cairn logs nats-server" to check the routes.`;
+      const message = `${name} did not respond. All members must be running, and every organization must have added the files of the others. The log of your NATS server shows failed routes ("cairn logs nats-server" after "cairn up").`;
       throw cairnError('NO_ANSWER', { channel, message });
     }
     if (reply.key === key) return { name: parseOrdererName(name), role, key };
