@@ -171,9 +171,14 @@ export const metricTable = {
     'Number of blocks certified by the signatures of a majority of voters, as far as this orderer knows.',
     ({ channel }) => channel.certification.height,
   ),
-  cairn_ledger_uncertified_seconds: perChannel(
-    'How long blocks or a membership change have been waiting for signatures from a majority, or 0 if certification is keeping up.',
-    ({ channel }) => (channel.certification.delay()?.forMs ?? 0) / 1000,
+  cairn_ledger_uncertified_seconds: perChannelSeries(
+    [],
+    'How long blocks or a membership change have been waiting for signatures from a majority, or 0 if certification is keeping up. Absent if this orderer is not a member, or the channel was removed.',
+    // A removed member receives no more signatures. The alert takes the members' minimum, so a zero
+    // would hide a real delay.
+    ({ channel }, emit) => {
+      if (channel.membership.isCurrent) emit((channel.certification.delay()?.forMs ?? 0) / 1000);
+    },
   ),
   cairn_ledger_evidence_total: perChannel(
     'Number of saved evidence files that prove that voters signed conflicting blocks.',

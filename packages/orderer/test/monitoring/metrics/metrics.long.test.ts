@@ -286,6 +286,21 @@ describe('a scrape', () => {
     }
   });
 
+  test('of a removed member shows no certification delay', async () => {
+    const { cluster, scrape } = watchedCluster();
+    cluster.start();
+    cluster.awaitLeader();
+    const removed = followerIn(cluster);
+    remove(cluster, removed);
+    cluster.kill(removed);
+    cluster.start(removed);
+    cluster.world.runFor(20_000);
+    const delayOn = async (name: string) =>
+      (await scrape(name)).find((each) => each.name === 'cairn_ledger_uncertified_seconds')?.value;
+    expect(await delayOn(removed)).toBeUndefined();
+    expect(await delayOn(cluster.awaitLeader())).toBe(0);
+  });
+
   test('counts no dropped frames on a non-member of a busy channel', async () => {
     const cluster = started(77);
     const outside = followerIn(cluster);
