@@ -3,6 +3,7 @@ import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { cairnHere, cairnProgram } from '../support/command.ts';
+import { readCompleteText } from '../support/complete-lines.ts';
 import { temporaryFolder } from '../support/folder.ts';
 import { startGuarded } from '../support/guarded-process.ts';
 import { startNatsServer } from '../support/nats-server.ts';
@@ -22,7 +23,7 @@ async function requestWithoutToken(directory: string, host: string) {
   const readLog = () => readFileSync(outputFile, 'utf8');
   const readPort = () => {
     if (!gateway.isRunning()) throw new Error(readLog());
-    return /"port":(\d+)/.exec(readLog())?.[1] ?? null;
+    return /"port":(\d+)/.exec(readCompleteText(outputFile))?.[1] ?? null;
   };
   const port = await until('the gateway serves', readPort, 60_000);
   const { status } = await fetch(`http://127.0.0.1:${port}/v1/whoami`);

@@ -9,6 +9,7 @@ import { type Client, connect } from '@cairn/client';
 import { openLmdbDisk, Store } from '@cairn/store';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { cairnProgram, environmentWithoutSettings } from '../support/command.ts';
+import { readCompleteText } from '../support/complete-lines.ts';
 import { fatal } from '../support/fatal.ts';
 import { type GuardedProcess, startGuarded } from '../support/guarded-process.ts';
 import { findPostgres, startPostgres } from '../support/postgres-server.ts';
@@ -47,7 +48,7 @@ async function serve(): Promise<void> {
     environment: environmentWithoutSettings(),
   });
   port = await until('the archive is served', () => {
-    return Number(/Serving .* on port (\d+)/.exec(readFileSync(outputFile, 'utf8'))?.[1]) || null;
+    return Number(/Serving .* on port (\d+)/.exec(readCompleteText(outputFile))?.[1]) || null;
   });
 }
 

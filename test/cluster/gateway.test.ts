@@ -6,6 +6,7 @@ import { nodeCrypto } from '@cairn/platform';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { startCluster, type TestCluster } from '../support/cluster.ts';
 import { cairn, cairnHere, cairnProgram } from '../support/command.ts';
+import { readCompleteText } from '../support/complete-lines.ts';
 import { type GuardedProcess, startGuarded } from '../support/guarded-process.ts';
 import { until } from '../support/until.ts';
 
@@ -26,7 +27,7 @@ beforeAll(async () => {
   });
   const port = await until('the gateway serves', async () => {
     if (!gateway.isRunning()) throw new Error(readFileSync(logFile(), 'utf8'));
-    return /"port":(\d+)/.exec(readFileSync(logFile(), 'utf8'))?.[1] ?? null;
+    return /"port":(\d+)/.exec(readCompleteText(logFile()))?.[1] ?? null;
   });
   url = `http://127.0.0.1:${port}/v1`;
 });

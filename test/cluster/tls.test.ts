@@ -2,13 +2,14 @@
  * Tests orderers, the CLI, the gateway and the library against NATS servers that require mutual
  * TLS.
  */
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { CairnError, type ConnectOptions, connect } from '@cairn/client';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type Authority, type CertificateFiles, makeAuthority } from '../support/authority.ts';
 import { makeCluster, type TestCluster } from '../support/cluster.ts';
 import { cairnHere, cairnProgram } from '../support/command.ts';
+import { readCompleteText } from '../support/complete-lines.ts';
 import { startGuarded } from '../support/guarded-process.ts';
 import { until } from '../support/until.ts';
 
@@ -86,7 +87,7 @@ describe('with certificates from a private CA', () => {
       environment: { ...process.env, ...environment },
     });
     const served = await until('the gateway serves', async () => {
-      const port = /"port":(\d+)/.exec(readFileSync(outputFile, 'utf8'))?.[1];
+      const port = /"port":(\d+)/.exec(readCompleteText(outputFile))?.[1];
       const path = 'v1/channels/mychannel/blocks/newest';
       return port === undefined ? null : fetch(`http://127.0.0.1:${port}/${path}`);
     });

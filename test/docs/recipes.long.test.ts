@@ -9,6 +9,7 @@ import { promisify } from 'node:util';
 import { transformSync } from 'rolldown/utils';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { type LocalCluster, startLocalCluster } from '../cli/support.ts';
+import { readCompleteLines } from '../support/complete-lines.ts';
 import { startGuarded } from '../support/guarded-process.ts';
 import { until } from '../support/until.ts';
 import { checkout } from './checkout.ts';
@@ -97,9 +98,10 @@ test.each([
   const { vkey, url } = await until(
     'the witness serves',
     () => {
-      const written = readFileSync(outputFile, 'utf8');
-      if (!witness.isRunning()) throw new Error(written);
-      const line = written.split('\n').find((each) => each.startsWith('{"event":"started"'));
+      if (!witness.isRunning()) throw new Error(witness.output());
+      const line = readCompleteLines(outputFile).find((each) =>
+        each.startsWith('{"event":"started"'),
+      );
       return line !== undefined && JSON.parse(line);
     },
     60_000,

@@ -11,6 +11,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
+import { readCompleteLines } from '@cairn/test/support/complete-lines';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { isCollected } from '@cairn/test/support/garbage';
 import { until } from '@cairn/test/support/until';
@@ -26,11 +27,15 @@ beforeEach(() => {
 describe('a log', () => {
   const file = () => join(folder, 'deep', 'orderer1.log');
   const create = () => createLog({ name: 'orderer1', log: { level: 'info', file: file() } });
-  const linesIn = (path: string) =>
-    (existsSync(path) ? readFileSync(path, 'utf8') : '')
-      .split('\n')
-      .filter((line) => line !== '')
-      .map((line) => JSON.parse(line));
+  /** Another thread writes the file, so a poll can find part of a line. */
+  const linesSoFar = (path = file()) =>
+    existsSync(path) ? readCompleteLines(path).map((line) => JSON.parse(line)) : [];
+  /** Reads a file after its last write. */
+  const linesIn = (path: string) => {
+    const texts = readFileSync(path, 'utf8').split('\n');
+    expect(texts.pop(), 'the text after the last line feed').toBe('');
+    return texts.map((line) => JSON.parse(line));
+  };
   const lines = () => linesIn(file());
 
   test('includes the node and channel, and has written every line after a flush', async () => {
@@ -39,7 +44,7 @@ describe('a log', () => {
     for (let line = 0; line < 1000; line++)
       log.channelLog('mychannel').info({ term: 7 }, `${line}`);
     log.flush();
-    await until('the lines are written', () => lines().length === 1001);
+    await until('the lines are written', () => linesSoFar().length === 1001);
     // A write in progress may finish after the flush, so its lines may come last.
     expect(lines()).toContainEqual(
       expect.objectContaining({ node: 'orderer1', msg: 'of the process' }),
@@ -60,7 +65,8 @@ describe('a log', () => {
     for (const count of [1, 2, 3]) {
       log.write('{}\n');
       log.flush();
-      await until('the lines are written', () => linesIn(redirected).length === count);
+      await until('the lines are written', () => linesSoFar(redirected).length === count);
+      expect(linesIn(redirected)).toHaveLength(count);
     }
     closeSync(descriptor);
     expect(readdirSync(folder).sort()).toEqual(['job.log', 'stdout']);
@@ -77,7 +83,8 @@ describe('a log', () => {
       const log = create();
       log.channelLog(null).info({}, 'before');
       log.channelLog(null).warn({}, 'a warning');
-      for (let turns = 0; turns < 1_000 && lines().length < 2; turns++) {
+      const deadlineMs = performance.now() + 15_000;
+      while (linesSoFar().length < 2 && performance.now() < deadlineMs) {
         await new Promise((resolve) => setImmediate(resolve));
       }
       expect(lines().map(({ msg }) => msg)).toEqual(['before', 'a warning']);
@@ -101,7 +108,7 @@ describe('a log', () => {
     log.level = 'error';
     channel.info({}, 'too quiet again');
     log.flush();
-    await until('the lines are written', () => lines().length === 1);
+    await until('the lines are written', () => linesSoFar().length === 1);
     expect(lines()[0]).toMatchObject({ msg: 'heard' });
   });
 
@@ -114,9 +121,14 @@ describe('a log', () => {
     renameSync(file(), `${file()}.old`);
     log.reopen();
     write(1000);
-    const old = () => linesIn(`${file()}.old`);
-    await until('the lines are written', () => old().length + lines().length === 2001);
-    expect(old().map(({ msg }) => Number(msg))).toEqual(Array.from({ length: 1000 }, (_, i) => i));
+    const old = `${file()}.old`;
+    await until(
+      'the lines are written',
+      () => linesSoFar(old).length + linesSoFar().length === 2001,
+    );
+    expect(linesIn(old).map(({ msg }) => Number(msg))).toEqual(
+      Array.from({ length: 1000 }, (_, i) => i),
+    );
     expect(lines()[0]).toMatchObject({ msg: 'Log file reopened' });
   });
 
@@ -134,13 +146,15 @@ describe('a log', () => {
   test('is rotated at its size limit, so that two files hold the latest lines', async () => {
     const limits = { level: 'info', file: file(), fileBytesMax: 65_536 } as const;
     const log = createLog({ name: 'orderer1', log: limits });
-    const kept = () => [...linesIn(`${file()}.1`), ...lines()].map(({ msg }) => Number(msg));
+    const kept = (read: typeof linesIn) =>
+      [...read(`${file()}.1`), ...read(file())].map(({ msg }) => Number(msg));
     for (let line = 0; line < 3000; line++) {
       log.channelLog(null).warn({}, `${line}`);
       // Lines that are still pending at a rotation go to the old file, so keep their number small.
-      if (line % 200 === 199) await until('the lines are written', () => kept().at(-1) === line);
+      if (line % 200 === 199)
+        await until('the lines are written', () => kept(linesSoFar).at(-1) === line);
     }
-    const numbers = kept();
+    const numbers = kept(linesIn);
     expect(numbers).toEqual(numbers.map((_, i) => numbers[0]! + i));
     expect(numbers.length).toBeGreaterThan(500);
     expect(readdirSync(join(folder, 'deep'))).toEqual(['orderer1.log', 'orderer1.log.1']);

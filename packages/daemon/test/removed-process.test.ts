@@ -19,6 +19,7 @@ import {
 import { nodeCrypto } from '@cairn/platform';
 import type { Index, MemberId, Term } from '@cairn/raft';
 import { openLmdbDisk, Store } from '@cairn/store';
+import { readCompleteLines, readCompleteText } from '@cairn/test/support/complete-lines';
 import { fatal } from '@cairn/test/support/fatal';
 import { parsePrometheus } from '@cairn/test/support/prometheus-text';
 import { until } from '@cairn/test/support/until';
@@ -143,7 +144,7 @@ describe('an orderer that was removed from one of its two channels', () => {
   });
 
   test('logs the removal', () => {
-    const lines = readFileSync(cluster.logFile(REMOVED), 'utf8').trimEnd().split('\n');
+    const lines = readCompleteLines(cluster.logFile(REMOVED));
     const [warning, ...others] = lines.map((line) => JSON.parse(line)).filter(isOfRemoval);
     expect(others).toEqual([]);
     expect(warning).toMatchObject({ channel: 'mychannel', node: REMOVED });
@@ -157,8 +158,8 @@ describe('an orderer that was removed from one of its two channels', () => {
     await cluster.ready();
     const { json: readiness } = await fetchJson(`${cluster.operations(REMOVED)}/readyz`);
     expect(readiness.channels).toHaveLength(2);
-    const log = readFileSync(cluster.logFile(REMOVED), 'utf8');
-    expect(log).toContain('holds channel audit, which the configuration does not name');
+    const log = () => readCompleteText(cluster.logFile(REMOVED));
+    await expect.poll(log).toContain('holds channel audit, which the configuration does not name');
   });
 });
 

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { natsServerEnvironment } from '@cairn/cli';
 import { encodeSeed } from '@cairn/ledger';
+import { dropPartialLine } from '../../support/complete-lines.ts';
 import { type GuardedProcess, startGuarded } from '../../support/guarded-process.ts';
 import { startNatsServer } from '../../support/nats-server.ts';
 import { freePorts } from '../../support/ports.ts';
@@ -115,7 +116,7 @@ export class OldCluster {
   /** Returns the longest hold of an orderer's event loop since the previous call, in CPU time. */
   takeHoldMs(): number {
     const holds = this.#running.flatMap(({ current }) => {
-      const log = current!.output();
+      const log = dropPartialLine(current!.output());
       const unread = log.slice(this.#readLogLength.get(current!));
       this.#readLogLength.set(current!, log.length);
       return [...unread.matchAll(/^hold-ms (\d+)$/gm)].map(([, ms]) => Number(ms));

@@ -4,7 +4,7 @@
  *
  * Each pattern matches a whole line. Terms and indexes that vary between runs are wildcards.
  */
-import { readFileSync, statSync } from 'node:fs';
+import { readCompleteLines, readCompleteText } from '../../support/complete-lines.ts';
 
 export interface LoggingOrderer {
   readonly name: string;
@@ -14,16 +14,15 @@ export interface LoggingOrderer {
 
 /** The log lines of one channel, from a byte offset on. */
 export function linesAfter({ log }: LoggingOrderer, channel: string, fromByte: number): string[] {
-  const text = readFileSync(log).subarray(fromByte).toString('utf8');
-  return text.split('\n').flatMap((line) => {
+  return readCompleteLines(log, fromByte).flatMap((line) => {
     if (!line.startsWith('{') || !line.endsWith('}')) return [];
     const entry = JSON.parse(line) as { readonly channel?: string; readonly msg: string };
     return entry.channel === channel ? [entry.msg] : [];
   });
 }
 
-/** The current end of a log; later lines are new. */
-export const endOf = ({ log }: LoggingOrderer): number => statSync(log).size;
+/** The byte offset after the last complete line of a log; later lines are new. */
+export const endOf = ({ log }: LoggingOrderer): number => Buffer.byteLength(readCompleteText(log));
 
 /**
  * Returns the first lines that match the patterns in order, stopping at the first pattern without a

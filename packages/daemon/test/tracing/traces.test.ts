@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { utf8 } from '@cairn/ledger';
+import { readCompleteLines } from '@cairn/test/support/complete-lines';
 import { batchFrame, transactionBytes } from '@cairn/test/support/plain-nats';
 import { until } from '@cairn/test/support/until';
 import { type Bus, connectNatsBus } from '@cairn/transport';
@@ -38,8 +39,7 @@ interface Line {
 }
 
 const linesAt = (name: string, traceId: string): Line[] =>
-  readFileSync(cluster.logFile(name), 'utf8')
-    .split('\n')
+  readCompleteLines(cluster.logFile(name))
     .filter((line) => line.includes(traceId))
     .map((line) => JSON.parse(line) as Line);
 

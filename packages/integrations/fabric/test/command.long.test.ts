@@ -8,6 +8,7 @@ import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { startCluster, type TestCluster } from '@cairn/test/support/cluster';
 import { cairn, cairnProgram } from '@cairn/test/support/command';
+import { dropPartialLine } from '@cairn/test/support/complete-lines';
 import { type GuardedProcess, startGuarded } from '@cairn/test/support/guarded-process';
 import { canTrace, checkSyncs, traceOptions } from '@cairn/test/support/sync-trace';
 import { until } from '@cairn/test/support/until';
@@ -64,7 +65,7 @@ async function serve(parameters: readonly string[], tracer: readonly string[] = 
   const itsPort = await until('the adapter serves', async () => {
     const log = readFileSync(logFile, 'utf8');
     if (!serving.isRunning()) throw new Error(log);
-    return /"port":(\d+)/.exec(log)?.[1] ?? null;
+    return /"port":(\d+)/.exec(dropPartialLine(log))?.[1] ?? null;
   });
   return { serving, itsPort };
 }
