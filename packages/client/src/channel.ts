@@ -349,7 +349,7 @@ export class ChannelClient {
   /**
    * Finds the latest trusted state for a new reader, starting from the older state `before` if one
    * is given. Waits up to 2 s for a checkpoint that covers the newest block, and otherwise uses an
-   * earlier one. All replies are verified.
+   * earlier one and sets `isCurrent` to false. All replies are verified.
    */
   findState(before: string | null = null): Promise<FoundState> {
     noteSuppliedState(this.#current.pin, before);

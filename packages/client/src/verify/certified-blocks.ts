@@ -41,7 +41,7 @@ import {
   SHARED_TREE,
 } from '../retry/retry-policy.ts';
 import { CertifiedHeight } from './certified-height.ts';
-import { type AwaitNewer, type FoundState, findState, type StateSource } from './find-state.ts';
+import { type CatchUp, type FoundState, findState, type StateSource } from './find-state.ts';
 import { hasCode, isHarmless, unverified } from './fork-error.ts';
 import { type FromSeveralOptions, fromSeveral } from './from-several.ts';
 import { LightClient, type LightClientOptions } from './light-client.ts';
@@ -235,8 +235,8 @@ export class CertifiedBlocks {
    * Returns the state that `cairn channel info --state` prints. The new state must extend `before`,
    * if given.
    */
-  async findState(before: string | null, awaitNewer: AwaitNewer): Promise<FoundState> {
-    return findState(await this.#source(), before, awaitNewer);
+  async findState(before: string | null, catchUp: CatchUp): Promise<FoundState> {
+    return findState(await this.#source(), before, catchUp);
   }
 
   async #source(): Promise<StateSource> {

@@ -31,8 +31,8 @@ import { LightClient } from './light-client.ts';
 import { type LightFetch, readConfigHistory, TreeSource } from './tree-source.ts';
 import { formatState, trustFromGenesis } from './verify-proof.ts';
 
-/** Resolves with true once a later checkpoint exists, or with false to settle for this size. */
-export type AwaitNewer = (size: number) => Promise<boolean>;
+/** Advances a light client that has a checkpoint. Returns whether it reached the newest block. */
+export type CatchUp = (light: LightClient) => Promise<boolean>;
 
 export interface StateSource {
   readonly genesis: Uint8Array;
@@ -53,6 +53,11 @@ export interface FoundState {
    */
   readonly isProved: boolean;
   /**
+   * True if the state covers every block that the leader reported during the call. If false, the
+   * state is valid, but it may omit the newest blocks and voter changes.
+   */
+  readonly isCurrent: boolean;
+  /**
    * The first and last of the blocks that the older state covered and `cairn recover` discarded, or
    * null if no such block was discarded.
    */
@@ -68,23 +73,19 @@ const HISTORY_RETRIES: FromSeveralOptions = {
 export async function findState(
   source: StateSource,
   before: string | null,
-  awaitNewer: AwaitNewer = async () => false,
+  catchUp: CatchUp = async () => false,
 ): Promise<FoundState> {
   const light = new LightClient({ ...source, state: before });
   const tree = new TreeSource(source.crypto, source.fetch);
   const { checkpoint, trust } = light;
   const older = checkpoint && { checkpoint, trust };
   try {
-    await catchUp(light, awaitNewer);
-    return { ...stateOf(light), isProved: true, lost: null };
+    return { ...(await latestStateOf(light, catchUp)), isProved: true, lost: null };
   } catch (error) {
     if (!(await isOtherHistory(tree, error, older))) throw error;
   }
   try {
-    return await fromSeveral(
-      () => stateFromHistory(source, tree, older, awaitNewer),
-      HISTORY_RETRIES,
-    );
+    return await fromSeveral(() => stateFromHistory(source, tree, older, catchUp), HISTORY_RETRIES);
   } catch (error) {
     const { channel } = trust.config;
     const what = `${channel}: cannot build a trusted state from the orderers' replies`;
@@ -92,16 +93,11 @@ export async function findState(
   }
 }
 
-/** Any orderer can answer an update, including one that lags, so it can take several. */
-async function catchUp(light: LightClient, awaitNewer: AwaitNewer): Promise<void> {
-  let head = await light.update();
-  while (await awaitNewer(head.height)) head = await light.update();
+async function latestStateOf(light: LightClient, catchUp: CatchUp) {
+  await light.update();
+  const isCurrent = await catchUp(light);
+  return { state: light.state, voters: votersOf(light.trust.config), isCurrent };
 }
-
-const stateOf = (light: LightClient) => ({
-  state: light.state,
-  voters: votersOf(light.trust.config),
-});
 
 /**
  * Returns true if the error may mean that a recovery started a new history. If the new history is
@@ -128,7 +124,7 @@ async function stateFromHistory(
   source: StateSource,
   tree: TreeSource,
   older: OlderState | null,
-  awaitNewer: AwaitNewer,
+  catchUp: CatchUp,
 ) {
   const { crypto, genesis } = source;
   const checkpoint = await fetchLatestCheckpoint(tree);
@@ -140,11 +136,10 @@ async function stateFromHistory(
   orThrow(certifiersOf(crypto, trust, checkpoint));
   const lost = older && (await findLostBlocks(tree, older, blocks, checkpoint));
   const light = new LightClient({ ...source, state: formatState({ trust, checkpoint }) });
-  await catchUp(light, awaitNewer);
   // The changes that led to the older state's configuration are already trusted.
   const known = blocks.findIndex(({ hash }) => older && equalBytes(hash, older.trust.block.hash));
   const isProved = blocks.slice(Math.max(0, known), -1).every(hasAdministrators);
-  return { ...stateOf(light), isProved, lost };
+  return { ...(await latestStateOf(light, catchUp)), isProved, lost };
 }
 
 const hasAdministrators = (block: Block): boolean =>

@@ -16,12 +16,16 @@ import { readGenesis } from '../../../given-file.ts';
 import { columns } from '../../../terminal/present.ts';
 import { type ChannelInput, channelIn } from './config.ts';
 
+const NOT_CURRENT_WARNING =
+  'This state may omit the newest blocks, because the orderers did not confirm them in time. Run the command again, or see `cairn status`.';
+
 export async function showState(input: ChannelInput, session: Session): Promise<Result> {
   const name = channelIn(input);
   return await withConnection(input, session, async (connection) => {
     const { found, file } = await findCurrentState(connection, name);
     if (file !== null && found.isProved) writeFile(file, `${found.state}\n`);
     const notes = found.lost === null ? [] : [lossText(found.lost)];
+    if (!found.isCurrent) notes.push(NOT_CURRENT_WARNING);
     if (!found.isProved) notes.push(...keyComparisonAdvice(found, 'state', file));
     // The state is already JSON, so the output is the same with --json.
     for (const note of notes) session.terminal.note(note);
