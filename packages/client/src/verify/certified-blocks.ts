@@ -41,7 +41,7 @@ import {
   SHARED_TREE,
 } from '../retry/retry-policy.ts';
 import { CertifiedHeight } from './certified-height.ts';
-import { type CatchUp, type FoundState, findState, type StateSource } from './find-state.ts';
+import { type FoundState, findState, type StateSource } from './find-state.ts';
 import { hasCode, isHarmless, unverified } from './fork-error.ts';
 import { type FromSeveralOptions, fromSeveral } from './from-several.ts';
 import { LightClient, type LightClientOptions } from './light-client.ts';
@@ -107,6 +107,11 @@ const BRIEF_RETRY: TreeReadOptions = { waitMs: 0, policy: SHARED_TREE };
 /** The longest that a search for a recovery delays a verification error. */
 export const RECOVERY_WAIT_MS = 4_000;
 const RECOVERY_POLL_MS = 500;
+
+/** How long `findState` waits for a checkpoint that covers the newest block. */
+const CATCH_UP_WAIT_MS = 2_000;
+
+type ReadHeight = (deadline: Deadline) => Promise<number>;
 
 const TREE_RETRIES: FromSeveralOptions = {
   answersMax: 3,
@@ -235,8 +240,27 @@ export class CertifiedBlocks {
    * Returns the state that `cairn channel info --state` prints. The new state must extend `before`,
    * if given.
    */
-  async findState(before: string | null, catchUp: CatchUp): Promise<FoundState> {
-    return findState(await this.#source(), before, catchUp);
+  async findState(before: string | null, readHeight: ReadHeight): Promise<FoundState> {
+    return findState(await this.#source(), before, (light) => this.#catchUp(light, readHeight));
+  }
+
+  async #catchUp(light: LightClient, readHeight: ReadHeight): Promise<boolean> {
+    const deadline = this.#shared.step(CATCH_UP_WAIT_MS);
+    try {
+      const height = await readHeight(deadline);
+      // Any orderer can answer an update, including one that lags, so it can take several.
+      while (light.checkpoint!.size < height) {
+        if (deadline.hasExpired()) return false;
+        // Voters sign promptly only while a reader waits for a proof.
+        await this.#proofOf(`${height - 1}`, deadline, 'proof');
+        await light.update();
+      }
+      return true;
+    } catch (error) {
+      // A channel without a quorum still has a trusted state.
+      if (isHarmless(error) && !hasCode(error, 'PIN_NEEDED', 'VERIFICATION_FAILED')) return false;
+      throw error;
+    }
   }
 
   async #source(): Promise<StateSource> {

@@ -32,7 +32,7 @@ import { type LightFetch, readConfigHistory, TreeSource } from './tree-source.ts
 import { formatState, trustFromGenesis } from './verify-proof.ts';
 
 /** Advances a light client that has a checkpoint. Returns whether it reached the newest block. */
-export type CatchUp = (light: LightClient) => Promise<boolean>;
+type CatchUp = (light: LightClient) => Promise<boolean>;
 
 export interface StateSource {
   readonly genesis: Uint8Array;

@@ -64,6 +64,12 @@ test('an orderer that lacks the newest block does not end the wait', async () =>
   expect(await find()).toMatchObject({ isCurrent: true, size: HEIGHT });
 });
 
+test('a paused orderer does not use up the wait', async () => {
+  const { changes, find } = start();
+  changes.push({ certified: HEIGHT, hangs: true }, { hangs: false });
+  expect(await find()).toMatchObject({ isCurrent: true, size: HEIGHT });
+});
+
 test('an outage during the wait does not discard the earlier state', async () => {
   const { changes, find } = start();
   changes.push({ certified: HEIGHT }, { hangs: true });
