@@ -6,10 +6,10 @@
  * Relative paths are resolved against the configuration file's directory, so that the directory can
  * be moved. Each error names the file and the key, and has exit code 2.
  */
-import { constants, existsSync, realpathSync } from 'node:fs';
+import { constants, existsSync } from 'node:fs';
 import { basename, dirname, resolve } from 'node:path';
 import { type Environment, readTextFile, TextError, variableIn } from '@cairn/platform';
-import { accessErrorOf, FileError } from '@cairn/platform/files';
+import { accessErrorOf, FileError, resolveLinks } from '@cairn/platform/files';
 import {
   parseYaml,
   parseYamlFile,
@@ -120,13 +120,21 @@ function withAbsolutePaths(file: OrdererConfig, folder: string): OrdererConfig {
  * A cluster directory keeps its configuration files in `orderers`. Its tokens apply to those
  * orderers however they are started.
  */
-function withDirectoryTokens(config: OrdererConfig, folder: string): OrdererConfig {
-  const names = [folder, realpathSync(folder)].map((path) => basename(path));
-  if (config.http.usersFile !== undefined || !names.includes('orderers')) return config;
-  const usersFile = resolve(folder, '../http-users.json');
-  const hasTokenFile = existsSync(usersFile) || existsSync(resolve(folder, '../http-access.json'));
-  return hasTokenFile ? { ...config, http: { ...config.http, usersFile } } : config;
+function withDirectoryTokens(config: OrdererConfig, path: string): OrdererConfig {
+  if (config.http.usersFile !== undefined) return config;
+  // The file or its directory can be a symbolic link, into or out of the cluster directory.
+  const folder = dirname(resolve(path));
+  const targetOf = (link: string) => resolveLinks(link, { isInput: true });
+  const clusterDir = [folder, targetOf(folder), dirname(targetOf(path))]
+    .filter((each) => basename(each) === 'orderers')
+    .map((each) => dirname(each))
+    .find(hasTokenFile);
+  if (clusterDir === undefined) return config;
+  return { ...config, http: { ...config.http, usersFile: resolve(clusterDir, 'http-users.json') } };
 }
+
+const hasTokenFile = (clusterDir: string): boolean =>
+  ['http-users.json', 'http-access.json'].some((name) => existsSync(resolve(clusterDir, name)));
 
 function checkFiles(source: string, { nats, keys, http, channels }: OrdererConfig): void {
   readSeedFile(keys.signingSeedFile);
@@ -186,9 +194,8 @@ const environmentOverrides = (file: string, environment: Environment): SettingOv
 export function loadOrdererConfig(path: string, environment: Environment): OrdererConfig {
   const overrides = environmentOverrides(path, environment);
   const parsed = parseYamlFile(path, readText(path), ordererFileSchema, invalid, overrides);
-  const folder = dirname(resolve(path));
-  const config = withAbsolutePaths(parsed, folder);
+  const config = withAbsolutePaths(parsed, dirname(resolve(path)));
   checkFiles(path, config);
   // An unreadable default file closes the REST API, so it does not have to prevent ordering.
-  return withDirectoryTokens(config, folder);
+  return withDirectoryTokens(config, path);
 }

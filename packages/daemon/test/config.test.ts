@@ -1,4 +1,4 @@
-import { chmodSync, chownSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { chmodSync, chownSync, mkdirSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { encodeKey, encodeSeed, nobleCrypto } from '@cairn/ledger';
 import { temporaryFolder } from '@cairn/test/support/folder';
@@ -18,7 +18,7 @@ keys: { signingSeedFile: signing.nk }
 let folder = '';
 
 beforeEach(() => {
-  folder = temporaryFolder();
+  folder = realpathSync(temporaryFolder());
   writeFileSync(join(folder, 'signing.nk'), `${SEED}\n`, { mode: 0o600 });
 });
 
@@ -67,6 +67,20 @@ describe('a valid orderer configuration', () => {
       expect(usersFileIn('orderers', { CAIRN_HTTP_USERS_FILE: chosen })).toBe(chosen);
     },
   );
+
+  test.each([
+    ['the file', 'orderers/orderer1.yaml', ''],
+    ['its directory', 'orderers', 'orderer1.yaml'],
+  ])('uses those tokens through a link to %s from elsewhere', (_, target, rest) => {
+    mkdirSync(join(folder, 'orderers'));
+    const text = MINIMAL.replace('signing.nk', join(folder, 'signing.nk'));
+    writeFileSync(join(folder, 'orderers', 'orderer1.yaml'), text);
+    const usersFile = join(folder, 'http-users.json');
+    writeFileSync(usersFile, '');
+    const link = join(temporaryFolder(), 'link');
+    symlinkSync(join(folder, target), link);
+    expect(loadOrdererConfig(join(link, rest), {}).http.usersFile).toBe(usersFile);
+  });
 
   test('is completed with defaults and absolute paths', () => {
     const config = loadOrdererConfig(write(MINIMAL), {});
