@@ -9,7 +9,11 @@ import { startGuarded } from '../support/guarded-process.ts';
 import { startNatsServer } from '../support/nats-server.ts';
 import { until } from '../support/until.ts';
 
-async function requestWithoutToken(directory: string, host: string) {
+async function requestWithoutToken(
+  directory: string,
+  host: string,
+  warning = 'no token is required',
+) {
   const nats = await startNatsServer();
   onTestFinished(() => nats.stop());
   const outputFile = join(temporaryFolder(), 'gateway.log');
@@ -27,7 +31,7 @@ async function requestWithoutToken(directory: string, host: string) {
   };
   const port = await until('the gateway serves', readPort, 60_000);
   const { status } = await fetch(`http://127.0.0.1:${port}/v1/whoami`);
-  return { status, warns: readLog().includes('no token is required') };
+  return { status, warns: readLog().includes(warning) };
 }
 
 test('a gateway requires the tokens of its directory, and is closed if they are lost', async () => {
@@ -43,9 +47,15 @@ test('a gateway requires the tokens of its directory, and is closed if they are 
 test.each([
   ['0.0.0.0', true],
   ['127.0.0.1', false],
-])(
-  'a gateway without tokens warns only if other machines can reach it: %s',
-  async (host, warns) => {
-    expect(await requestWithoutToken(temporaryFolder(), host)).toEqual({ status: 200, warns });
-  },
-);
+])('a gateway without tokens warns if other machines can reach it: %s', async (host, warns) => {
+  expect(await requestWithoutToken(temporaryFolder(), host)).toEqual({ status: 200, warns });
+});
+
+test('a gateway warns if the specified directory has no cluster', async () => {
+  const mistyped = join(temporaryFolder(), 'clutser');
+  const warning = `${mistyped} is not a cluster directory`;
+  expect(await requestWithoutToken(mistyped, '127.0.0.1', warning)).toEqual({
+    status: 200,
+    warns: true,
+  });
+});

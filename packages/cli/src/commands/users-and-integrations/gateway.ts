@@ -5,6 +5,7 @@
  * streams and stop it. SIGHUP reopens the access log and reloads the certificate.
  */
 import { existsSync } from 'node:fs';
+import { localClusterDirectory } from '@cairn/client/internal';
 import type { ClusterDirectory, Connection } from '@cairn/cluster';
 import { logLevels } from '@cairn/daemon/config';
 import type { LocalControls, RunningGateway } from '@cairn/gateway';
@@ -114,6 +115,13 @@ async function serve(input: Input, session: Session): Promise<Result> {
       log,
       usersFile: input.usersFile ?? usersFileOf(clusterDir),
     };
+    // The path may be mistyped, but released deployments can specify a directory that has no cluster.
+    if (options.usersFile === null && input.dir !== localClusterDirectory({})) {
+      log.warn(
+        {},
+        `REST API: ${input.dir} is not a cluster directory, so anonymous requests are accepted. To require tokens, correct --dir or pass --users-file.`,
+      );
+    }
     const listen = { host, port, idleTimeoutMs, setting: '--', hosts: new AllowedHosts(hosts) };
     const gateway = await serveGateway(options, { ...listen, ...files });
     // With nothing to reload, SIGHUP keeps its default effect and stops the process.
