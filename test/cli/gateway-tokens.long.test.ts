@@ -1,5 +1,5 @@
 /** Tests which tokens `cairn gateway` requires when it is given the address of a NATS server. */
-import { readFileSync, rmSync } from 'node:fs';
+import { readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { cairnHere, cairnProgram } from '../support/command.ts';
@@ -52,10 +52,21 @@ test.each([
 });
 
 test('a gateway warns if the specified directory has no cluster', async () => {
-  const mistyped = join(temporaryFolder(), 'clutser');
-  const warning = `${mistyped} is not a cluster directory`;
-  expect(await requestWithoutToken(mistyped, '127.0.0.1', warning)).toEqual({
+  const empty = temporaryFolder();
+  const warning = `${empty} is not a cluster directory`;
+  expect(await requestWithoutToken(empty, '127.0.0.1', warning)).toEqual({
     status: 200,
     warns: true,
   });
+});
+
+test('a gateway does not start if the specified directory does not exist', async () => {
+  const mistyped = join(temporaryFolder(), 'clutser');
+  await expect(requestWithoutToken(mistyped, '127.0.0.1')).rejects.toThrow('There is no directory');
+});
+
+test('a gateway is closed if its users file is a dangling link', async () => {
+  const directory = temporaryFolder();
+  symlinkSync('unmounted/http-users.json', join(directory, 'http-users.json'));
+  expect(await requestWithoutToken(directory, '127.0.0.1')).toMatchObject({ status: 503 });
 });

@@ -180,7 +180,7 @@ const ordererFields = z.strictObject({
   http: listenerSchema(8080)
     .extend({
       usersFile: optionalPath(
-        'Path of the REST API users file written by `cairn user add --http`. Changes to the file take effect immediately. Default: `DIR/http-users.json`, if it exists at startup and the configuration file is in `DIR/orderers`. Otherwise, no token is required.',
+        'Path of the REST API users file written by `cairn user add --http`. Changes to the file take effect immediately. Default: `DIR/http-users.json`, if the configuration file is in `DIR/orderers`, and `DIR` has a token file or `cluster.json` at startup. Otherwise, no token is required.',
       ),
       tls: z
         .strictObject({

@@ -6,8 +6,9 @@
  * Relative paths are resolved against the configuration file's directory, so that the directory can
  * be moved. Each error names the file and the key, and has exit code 2.
  */
-import { constants, existsSync } from 'node:fs';
+import { constants } from 'node:fs';
 import { basename, dirname, resolve } from 'node:path';
+import { defaultUsersFileIn } from '@cairn/gateway/settings';
 import { type Environment, readTextFile, TextError, variableIn } from '@cairn/platform';
 import { accessErrorOf, FileError, resolveLinks } from '@cairn/platform/files';
 import {
@@ -125,22 +126,20 @@ function withDirectoryTokens(config: OrdererConfig, path: string): OrdererConfig
   // The file or its directory can be a symbolic link, into or out of the cluster directory.
   const folder = dirname(resolve(path));
   const targetOf = (link: string) => resolveLinks(link, { isInput: true });
-  const clusterDir = [folder, targetOf(folder), dirname(targetOf(path))]
+  const usersFile = [folder, targetOf(folder), dirname(targetOf(path))]
     .filter((each) => basename(each) === 'orderers')
-    .map((each) => dirname(each))
-    .find(hasTokenFile);
-  if (clusterDir === undefined) return config;
-  return { ...config, http: { ...config.http, usersFile: resolve(clusterDir, 'http-users.json') } };
+    .map((each) => defaultUsersFileIn(dirname(each)))
+    .find((each) => each !== null);
+  return usersFile === undefined ? config : { ...config, http: { ...config.http, usersFile } };
 }
 
-const hasTokenFile = (clusterDir: string): boolean =>
-  ['http-users.json', 'http-access.json'].some((name) => existsSync(resolve(clusterDir, name)));
+/** The value of `http.usersFile` in the generated files of a cluster that requires tokens. */
+const GENERATED_USERS_FILE = '../http-users.json';
 
-function checkFiles(source: string, { nats, keys, http, channels }: OrdererConfig): void {
+function checkFiles(source: string, { nats, keys, channels }: OrdererConfig): void {
   readSeedFile(keys.signingSeedFile);
   requireFile(source, 'nats.credentialsFile', nats.credentialsFile);
   if (keys.loginSeedFile !== undefined) readSeedFile(keys.loginSeedFile);
-  requireFile(source, 'http.usersFile', http.usersFile);
   for (const { name, genesis } of channels) {
     requireFile(source, `channels: ${name}: genesis`, genesis);
   }
@@ -196,6 +195,10 @@ export function loadOrdererConfig(path: string, environment: Environment): Order
   const parsed = parseYamlFile(path, readText(path), ordererFileSchema, invalid, overrides);
   const config = withAbsolutePaths(parsed, dirname(resolve(path)));
   checkFiles(path, config);
-  // An unreadable default file closes the REST API, so it does not have to prevent ordering.
+  // Only a path that the operator chose can be mistyped. The loss of the cluster's own file closes
+  // the REST API, and must not prevent ordering.
+  if (parsed.http.usersFile !== GENERATED_USERS_FILE) {
+    requireFile(path, 'http.usersFile', config.http.usersFile);
+  }
   return withDirectoryTokens(config, path);
 }

@@ -48,7 +48,7 @@ describe('a valid orderer configuration', () => {
     expect(loadOrdererConfig(write(MINIMAL), environment).keys).not.toHaveProperty('loginSeedFile');
   });
 
-  test.each(['http-users.json', 'http-access.json'])(
+  test.each(['http-users.json', 'http-access.json', 'cluster.json'])(
     'uses the tokens of a cluster directory with %s',
     (name) => {
       const usersFileIn = (subfolder: string, environment = {}) => {
@@ -80,6 +80,13 @@ describe('a valid orderer configuration', () => {
     const link = join(temporaryFolder(), 'link');
     symlinkSync(join(folder, target), link);
     expect(loadOrdererConfig(join(link, rest), {}).http.usersFile).toBe(usersFile);
+  });
+
+  test('keeps a generated users file that is missing, and rejects any other missing path', () => {
+    const load = (usersFile: string) =>
+      loadOrdererConfig(write(`${MINIMAL}\nhttp: { usersFile: ${usersFile} }\n`), {});
+    expect(load('../http-users.json').http.usersFile).toBe(join(folder, '../http-users.json'));
+    expect(() => load('mistyped.json')).toThrow(/"http.usersFile" refers to/);
   });
 
   test('is completed with defaults and absolute paths', () => {

@@ -11,7 +11,7 @@ import {
   writeIfDifferent,
   yamlDocumentIn,
 } from '@cairn/toolkit';
-import { type Document, isNode } from 'yaml';
+import { type Document, isMap, isNode } from 'yaml';
 import { removeGeneratedChannels } from '../compat/old-directories.ts';
 import type { ClusterFile, OrdererEntry } from './cluster-file.ts';
 import { ownAdministrator } from './organizations.ts';
@@ -124,6 +124,21 @@ export function setPin(
     else setValue(document, ['channels', at === -1 ? pins.length : at], pin);
   } else if (at === -1) return;
   else document.deleteIn(pins.length === 1 ? ['channels'] : ['channels', at]);
+  writeIfDifferent(path, document.toString());
+}
+
+/**
+ * Sets `http.usersFile` unless the operator has, so that a copy of the configuration stays protected
+ * on a machine without the token files. A cluster without tokens does not get the setting, because
+ * its deployments do not copy those files. Orderers added later inherit it.
+ */
+export function recordUsersFile(clusterDir: ClusterDirectory, name: string): void {
+  const path = clusterDir.ordererFile(name);
+  const document = documentOf(clusterDir, name);
+  if (document === undefined || document.hasIn(['http', 'usersFile'])) return;
+  const usersFile = relative(dirname(path), clusterDir.httpUsers);
+  if (isMap(document.get('http'))) setValue(document, ['http', 'usersFile'], usersFile);
+  else setValue(document, ['http'], { usersFile });
   writeIfDifferent(path, document.toString());
 }
 

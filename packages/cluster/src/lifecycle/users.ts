@@ -33,6 +33,7 @@ import {
   replacedKeyWarning,
 } from '../directory/keys.ts';
 import { withFileLock } from '../directory/lock.ts';
+import { recordUsersFile } from '../directory/orderer-file.ts';
 import { isBuiltInLogin, requireOwnPrefix } from '../directory/own-organization.ts';
 import { type ClusterDirectory, clientName, natsServerName } from '../directory/paths.ts';
 import { prefixInEffect, resolveSubjectPrefix } from '../directory/prefix.ts';
@@ -98,9 +99,12 @@ export function addHttpUser(clusterDir: ClusterDirectory, spec: Omit<UserSpec, '
   const { name, access, lifetimeMs } = spec;
   requireValidName('user', name);
   return withFileLock(clusterDir, () => {
-    requireUser(clusterDir, readClusterFile(clusterDir), { name, kind: 'http', access });
+    const cluster = readClusterFile(clusterDir);
+    requireUser(clusterDir, cluster, { name, kind: 'http', access });
     // Before the first user was added, callers needed no token.
     const isFirst = !readHttpUsers(clusterDir).tokensRequired;
+    // Later users leave the files alone, because some orderers may be anonymous on purpose.
+    if (isFirst) for (const each of cluster?.orderers ?? []) recordUsersFile(clusterDir, each.name);
     const tokens = readHttpTokens(clusterDir).filter((token) => token.name === name);
     const present = tokens.at(-1);
     const tokenFile = clusterDir.token(name);

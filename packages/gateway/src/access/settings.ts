@@ -1,4 +1,5 @@
-/** The schemas of the users file and the access file. This entry point loads no HTTP server. */
+/** The schemas and locations of the token files. This entry point loads no HTTP server. */
+import { lstatSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { nameSchema } from '@cairn/toolkit';
 import { z } from 'zod';
@@ -93,6 +94,26 @@ export type HttpToken = HttpAccessFile['users'][number];
 
 export const accessFileBeside = (usersFile: string): string =>
   join(dirname(usersFile), 'http-access.json');
+
+/**
+ * Returns the users file for an orderer or gateway that runs from `directory`, or null if the
+ * directory has neither a cluster nor tokens. A lost or inaccessible file may have required tokens,
+ * so its path is returned too, which keeps the API closed.
+ */
+export function defaultUsersFileIn(directory: string): string | null {
+  const usersFile = join(directory, 'http-users.json');
+  const paths = [usersFile, accessFileBeside(usersFile), join(directory, 'cluster.json')];
+  return paths.every(isAbsent) ? null : usersFile;
+}
+
+function isAbsent(path: string): boolean {
+  try {
+    // A dangling link, as to a volume that is not mounted, counts as a lost file.
+    return lstatSync(path, { throwIfNoEntry: false }) === undefined;
+  } catch {
+    return false;
+  }
+}
 
 /** Returns the standard stream that an access log setting selects, or null for any other path. */
 export function standardStreamOf(path: string): 'stdout' | 'stderr' | null {

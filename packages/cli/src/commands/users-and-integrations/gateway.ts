@@ -4,11 +4,13 @@
  * The gateway is stateless, so any number can run side by side. SIGTERM and SIGINT close its event
  * streams and stop it. SIGHUP reopens the access log and reloads the certificate.
  */
-import { existsSync } from 'node:fs';
-import { localClusterDirectory } from '@cairn/client/internal';
-import type { ClusterDirectory, Connection } from '@cairn/cluster';
+import { statSync } from 'node:fs';
+import { resolve } from 'node:path';
+import type { Connection } from '@cairn/cluster';
 import { logLevels } from '@cairn/daemon/config';
 import type { LocalControls, RunningGateway } from '@cairn/gateway';
+import { defaultUsersFileIn } from '@cairn/gateway/settings';
+import { variableIn } from '@cairn/platform';
 import { version } from '@cairn/platform/version';
 import { untilInterrupted, usageError } from '@cairn/toolkit';
 import { z } from 'zod';
@@ -100,8 +102,9 @@ async function serve(input: Input, session: Session): Promise<Result> {
   const files = { tls: certificateFilesOf(input), accessLog: accessLogOf(input) };
   const processLog = createLog({ name: 'gateway', log: { level: logLevel } });
   const log = processLog.channelLog(null);
+  const usersFile = chooseUsersFile(input, session, (message) => log.warn({}, message));
   return withConnection(input, session, async (connection) => {
-    const { bus, servers, subjects, clusterDir } = connection;
+    const { bus, servers, subjects } = connection;
     const options = {
       bus,
       subjects,
@@ -113,15 +116,8 @@ async function serve(input: Input, session: Session): Promise<Result> {
       version,
       streamsMax: STREAMS_MAX,
       log,
-      usersFile: input.usersFile ?? usersFileOf(clusterDir),
+      usersFile,
     };
-    // The path may be mistyped, but released deployments can specify a directory that has no cluster.
-    if (options.usersFile === null && input.dir !== localClusterDirectory({})) {
-      log.warn(
-        {},
-        `REST API: ${input.dir} is not a cluster directory, so anonymous requests are accepted. To require tokens, correct --dir or pass --users-file.`,
-      );
-    }
     const listen = { host, port, idleTimeoutMs, setting: '--', hosts: new AllowedHosts(hosts) };
     const gateway = await serveGateway(options, { ...listen, ...files });
     // With nothing to reload, SIGHUP keeps its default effect and stops the process.
@@ -145,12 +141,24 @@ async function serve(input: Input, session: Session): Promise<Result> {
   });
 }
 
-/**
- * A lost users file may have required tokens. Its path is therefore returned for every cluster
- * directory, and the API stays closed while the file is missing.
- */
-function usersFileOf({ clusterFile, httpUsers, httpAccess }: ClusterDirectory): string | null {
-  return [clusterFile, httpUsers, httpAccess].some((path) => existsSync(path)) ? httpUsers : null;
+/** Returns null if the API accepts anonymous requests. */
+function chooseUsersFile(input: Input, session: Session, warn: (message: string) => void) {
+  const { dir } = input;
+  const usersFile = input.usersFile ?? defaultUsersFileIn(resolve(dir));
+  const isSpecified =
+    session.typed?.includes('dir') ||
+    variableIn(session.terminal.environment, 'CAIRN_DIR') !== undefined;
+  if (usersFile !== null || !isSpecified) return usersFile;
+  if (!statSync(dir, { throwIfNoEntry: false })?.isDirectory()) {
+    throw usageError(
+      `There is no directory ${dir}, so the gateway cannot determine which tokens to require. Correct --dir or CAIRN_DIR, or pass --users-file.`,
+    );
+  }
+  // Released deployments can specify a directory that has no cluster.
+  warn(
+    `REST API: ${dir} is not a cluster directory, so anonymous requests are accepted. To require tokens, correct --dir or pass --users-file.`,
+  );
+  return null;
 }
 
 function certificateFilesOf({ httpsCertFile: certFile, httpsKeyFile: keyFile }: Input) {
