@@ -12,9 +12,10 @@
  * I4  The depth, page counts and entry count of each tree match the meta page.
  * I5  The records of a page fill the end of the page, without gaps or overlaps.
  *
- * The check is optimized for a cold page cache. Pages are read in batches, in file order, with
- * several reads in flight, and nearby pages share one read. The event loop only parses the result
- * of one read at a time, so the process stays responsive.
+ * The check is optimized for a cold page cache. It reads the branches, and then all leaves in one
+ * pass from the start of the file to its end. Several reads are in flight, and nearby pages share
+ * one read. The event loop only parses the result of one read at a time, so the process stays
+ * responsive.
  */
 
 import { type FileHandle, open } from 'node:fs/promises';
@@ -53,6 +54,13 @@ const CONCURRENT_READS = 4;
 const READ_BYTES_MAX = 1024 * 1024;
 /** Pages that are at most this far apart share one read. */
 const GAP_BYTES_MAX = 32 * 1024;
+/** The key bounds of leaves are in memory for only this much of the file at a time. */
+const WINDOW_BYTES = 256 * 1024 * 1024;
+/**
+ * A branch needs a read of its own, so it counts as this many leaves in the progress. Otherwise, the
+ * first estimates of the remaining time would be far too high.
+ */
+const BRANCH_COST = 10;
 
 export type ByteProgress = (doneBytes: number, totalBytes: number) => void;
 
@@ -62,6 +70,13 @@ export interface PageCheckOptions {
    * LMDB uses that header only when it deletes or overwrites the value.
    */
   readonly includeValues: boolean;
+  /**
+   * Limits the check of the data tree to about this many pages, those below the branches that were
+   * written last. I3 then covers only these pages and the free list, and I4 only the free list.
+   */
+  readonly newestPages?: number;
+  /** Overrides `WINDOW_BYTES`. */
+  readonly windowBytes?: number;
   readonly onProgress?: ByteProgress | undefined;
   readonly signal?: AbortSignal | undefined;
 }
@@ -138,6 +153,13 @@ interface PageReference {
   readonly to: Key | null;
 }
 
+/** A checked branch. `page` is a copy, because key bounds outlive the read buffer. */
+interface Branch {
+  readonly reference: PageReference;
+  readonly page: Buffer;
+  readonly depth: number;
+}
+
 /** A value that occupies `pages` overflow pages, starting at page `number`. */
 interface ValueReference {
   readonly number: number;
@@ -169,7 +191,8 @@ class PageChecker {
     Buffer.allocUnsafeSlow(READ_BYTES_MAX),
   );
   readonly #totalPages: number;
-  #checkedPages = 0;
+  readonly #totalCost: number;
+  #doneCost = 0;
   #isCurrent = true;
   /** Whether a salvage has found a page whose records cannot be counted. */
   #hasMalformedPage = false;
@@ -182,18 +205,24 @@ class PageChecker {
     this.#options = options;
     this.#referenced = new Uint8Array(Math.floor(meta.lastPage / 8) + 1);
     this.#recordEnds = new Uint32Array(meta.pageBytes);
-    this.#totalPages = meta.trees.reduce((sum, tree) => {
+    let [pages, branches] = [0, 0];
+    for (const tree of meta.trees) {
       const valuePages = this.#readsValuesOf(tree) ? tree.overflowPages : 0;
-      return sum + tree.branchPages + tree.leafPages + valuePages;
-    }, 0);
+      const limit = this.#pageLimitOf(tree);
+      pages += limit ?? tree.branchPages + tree.leafPages + valuePages;
+      if (limit === undefined) branches += tree.branchPages;
+    }
+    this.#totalPages = pages;
+    this.#totalCost = pages + branches * (BRANCH_COST - 1);
   }
 
-  /** Checks a tree, including I4. */
   async checkTree(meta: TreeMeta): Promise<void> {
     const tree = emptyTree(meta);
     const hasValidDepth = meta.depth <= DEPTH_MAX && meta.depth > 0 === (meta.root !== null);
     check(hasValidDepth, meta.root ?? 0, 'is the root of a tree with an invalid depth');
-    await this.#checkLevel(tree, rootsOf(meta), meta.depth);
+    const limit = this.#pageLimitOf(meta);
+    if (limit !== undefined) return this.#checkNewest(tree, limit);
+    await this.#checkWhole(tree);
     const countsMatch = TREE_COUNTS.every((name) => tree[name] === meta[name]);
     const problem = 'is the root of a tree whose page or record count differs from the header';
     check(countsMatch, meta.root ?? 0, problem);
@@ -228,7 +257,7 @@ class PageChecker {
         const type = flags === BRANCH || (flags !== LEAF && depth > 1) ? BRANCH : LEAF;
         const isValid = passesChecks(() => this.#checkPage(tree, page, reference, type, []));
         if (!isValid) this.#classifyInvalid(tree, page, reference.number, type);
-        this.#checkedPages += 1;
+        this.#doneCost += type === BRANCH ? BRANCH_COST : 1;
         // Either this reference or the other one is wrong, so the page must fit this position.
         if (disputed.has(reference) && !isValid) return;
         if (type === BRANCH) children.push(...childrenOf(page, reference));
@@ -253,23 +282,91 @@ class PageChecker {
     return isFreeList || this.#options.includeValues;
   }
 
-  /** Checks pages of one level, and everything below them. Leaves have depth 1. */
-  async #checkLevel(tree: Tree, pages: PageReference[], depth: number): Promise<void> {
+  #pageLimitOf({ isFreeList }: TreeMeta): number | undefined {
+    return isFreeList ? undefined : this.#options.newestPages;
+  }
+
+  /** Pages are copied on write, so no page is newer than the branch that refers to it. */
+  async #checkNewest(tree: Tree, limit: number): Promise<void> {
+    const branches = await this.#checkPages(tree, rootsOf(tree.meta), tree.meta.depth);
+    while (branches.length > 0 && tree.branchPages + tree.leafPages < limit) {
+      branches.sort((a, b) => u64(a.page, 8) - u64(b.page, 8) || b.depth - a.depth);
+      const { page, reference, depth } = branches.pop()!;
+      branches.push(...(await this.#checkPages(tree, childrenOf(page, reference), depth - 1)));
+    }
+  }
+
+  async #checkWhole(tree: Tree): Promise<void> {
+    let pages = rootsOf(tree.meta);
+    for (let depth = tree.meta.depth; depth > 0; depth -= 1) {
+      const branches = await this.#checkPages(tree, pages, depth);
+      if (depth === 3) return this.#sweep(tree, branches);
+      pages = branches.flatMap(({ page, reference }) => childrenOf(page, reference));
+    }
+  }
+
+  /**
+   * Checks the two lowest levels. The leaves of different tables are interleaved, so a walk in key
+   * order would cross the file once per table. Instead, the file is divided into windows. Each parent
+   * of leaves is queued for the next window that has one of its leaves, and is read again there.
+   */
+  async #sweep(tree: Tree, grandparents: readonly Branch[]): Promise<void> {
+    const { pageBytes, lastPage } = this.#meta;
+    const windowPages = (this.#options.windowBytes ?? WINDOW_BYTES) / pageBytes;
+    const windowOf = (number: number): number => Math.floor(number / windowPages);
+    // A large file has millions of parents, so a queue stores only their positions in `grandparents`.
+    const queues = Array.from({ length: windowOf(lastPage) + 1 }, (): number[] => []);
+    const parentAt = (position: number) => {
+      const { page, reference } = grandparents[Math.floor(position / pageBytes)]!;
+      return { ...childAt(page, reference, position % pageBytes), position };
+    };
+    const enqueue = (position: number, leaves: readonly number[]): void => {
+      if (leaves.length > 0) queues[windowOf(Math.min(...leaves))]?.push(position);
+    };
+
+    for (const [index, grandparent] of grandparents.entries()) {
+      const parents = nodesOf(grandparent.page).map((_, at) => parentAt(index * pageBytes + at));
+      for (const { number } of parents) this.#markReferenced(number, 1);
+      await this.#readEach(parents.sort(byNumber), (parent, page) => {
+        this.#checkPage(tree, page, parent, BRANCH, []);
+        this.#doneCost += BRANCH_COST;
+        const numbers = childNumbersOf(page);
+        for (const number of numbers) this.#checkWithinFile(number, 1);
+        enqueue(parent.position, numbers);
+      });
+    }
+
+    for (const [window, queue] of queues.entries()) {
+      const leaves: PageReference[] = [];
+      await this.#readEach(queue.splice(0).map(parentAt).sort(byNumber), (parent, read) => {
+        const page = Buffer.from(read);
+        const later: number[] = [];
+        for (const [at, number] of childNumbersOf(page).entries()) {
+          if (windowOf(number) === window) leaves.push(childAt(page, parent, at));
+          else if (windowOf(number) > window) later.push(number);
+        }
+        enqueue(parent.position, later);
+      });
+      await this.#checkPages(tree, leaves, 1);
+    }
+  }
+
+  /** Checks pages of one level in file order, and returns them if they are branches (depth > 1). */
+  async #checkPages(tree: Tree, pages: PageReference[], depth: number): Promise<Branch[]> {
     for (const { number } of pages) this.#markReferenced(number, 1);
     pages.sort(byNumber);
-    const batchSize = depth > 1 ? BRANCHES_PER_BATCH : LEAVES_PER_BATCH;
-    for (let at = 0; at < pages.length; at += batchSize) {
-      const children: PageReference[] = [];
+    const cost = depth > 1 && this.#pageLimitOf(tree.meta) === undefined ? BRANCH_COST : 1;
+    const branches: Branch[] = [];
+    for (let at = 0; at < pages.length; at += LEAVES_PER_BATCH) {
       const values: ValueReference[] = [];
-      await this.#readEach(pages.slice(at, at + batchSize), (reference, page) => {
+      await this.#readEach(pages.slice(at, at + LEAVES_PER_BATCH), (reference, page) => {
         this.#checkPage(tree, page, reference, depth > 1 ? BRANCH : LEAF, values);
-        this.#checkedPages += 1;
-        // Key bounds outlive the read buffer, so the page is copied.
-        if (depth > 1) children.push(...childrenOf(Buffer.from(page), reference));
+        this.#doneCost += cost;
+        if (depth > 1) branches.push({ reference, page: Buffer.from(page), depth });
       });
-      if (depth > 1) await this.#checkLevel(tree, children, depth - 1);
-      else await this.#checkLargeValues(tree, values);
+      await this.#checkLargeValues(tree, values);
     }
+    return branches;
   }
 
   /** Checks I1, I2 and I5 for a tree page, and counts it for I4. */
@@ -357,7 +454,7 @@ class PageChecker {
     await this.#readEach(values.sort(byNumber), ({ number, pages }, page) => {
       const isExpected = this.#checkHeader(page, number) === OVERFLOW && u32(page, 20) === pages;
       check(isExpected, number, 'is not the overflow page that its record refers to');
-      this.#checkedPages += pages;
+      this.#doneCost += pages;
     });
     if (!tree.meta.isFreeList) return;
     for (const { number, valueBytes } of values) {
@@ -373,8 +470,7 @@ class PageChecker {
    */
   #markReferenced(number: number, pages: number): void {
     const end = number + pages;
-    const isWithin = number >= FIRST_PAGE && pages >= 1 && end - 1 <= this.#meta.lastPage;
-    check(isWithin, number, 'is outside the file');
+    this.#checkWithinFile(number, pages);
     for (let at = number; at < end; ) {
       const byte = Math.floor(at / 8);
       const bit = at - byte * 8;
@@ -384,6 +480,12 @@ class PageChecker {
       this.#referenced[byte]! |= mask;
       at += bits;
     }
+  }
+
+  #checkWithinFile(number: number, pages: number): void {
+    const isWithin =
+      number >= FIRST_PAGE && pages >= 1 && number + pages - 1 <= this.#meta.lastPage;
+    check(isWithin, number, 'is outside the file');
   }
 
   /** Checks the page's number and age, and returns its flags. */
@@ -427,7 +529,8 @@ class PageChecker {
           const start = (reference.number - first) * pageBytes;
           visit(reference, buffer.subarray(start, start + pageBytes));
         }
-        onProgress?.(this.#checkedPages * pageBytes, this.#totalPages * pageBytes);
+        const share = Math.min(1, this.#doneCost / this.#totalCost);
+        onProgress?.(Math.ceil(share * this.#totalPages) * pageBytes, this.#totalPages * pageBytes);
       }
     });
     await Promise.allSettled(readers);
@@ -463,13 +566,37 @@ function* groupNearby<Reference extends { readonly number: number }>(
   if (group.length > 0) yield group;
 }
 
-function childrenOf(branch: Buffer, { from, to }: PageReference): PageReference[] {
-  return nodesOf(branch).map((node, at, nodes) => ({
-    number: u32(branch, node) + u16(branch, node + 4) * 2 ** 32,
-    from: at === 0 ? from : keyOf(branch, node),
-    to: at + 1 === nodes.length ? to : keyOf(branch, nodes[at + 1]!),
-  }));
+function childrenOf(branch: Buffer, reference: PageReference): PageReference[] {
+  return nodesOf(branch).map((node, at, nodes) =>
+    childOf(branch, reference, at, node, nodes[at + 1]),
+  );
 }
+
+/** Unlike `childrenOf`, this function requires an intact branch. */
+function childAt(branch: Buffer, reference: PageReference, at: number): PageReference {
+  const next = at + 1 < u16(branch, 20) / 2 ? nodeAt(branch, at + 1) : undefined;
+  return childOf(branch, reference, at, nodeAt(branch, at), next);
+}
+
+function childOf(
+  branch: Buffer,
+  { from, to }: PageReference,
+  at: number,
+  node: number,
+  nextNode: number | undefined,
+): PageReference {
+  return {
+    number: childNumberOf(branch, node),
+    from: at === 0 ? from : keyOf(branch, node),
+    to: nextNode === undefined ? to : keyOf(branch, nextNode),
+  };
+}
+
+const childNumberOf = (branch: Buffer, node: number): number =>
+  u32(branch, node) + u16(branch, node + 4) * 2 ** 32;
+
+const childNumbersOf = (branch: Buffer): number[] =>
+  nodesOf(branch).map((node) => childNumberOf(branch, node));
 
 /** Returns the offsets of a page's records, leaving out any that lie outside the page. */
 function nodesOf(page: Buffer): number[] {

@@ -59,14 +59,10 @@ import {
   type OpenLmdb,
   unloadFreeList,
 } from './lmdb-file.ts';
+import { OpenMarker } from './open-marker.ts';
 import { removeUnfinished } from './partial-copies.ts';
 import { type SizeLimit, sizeLimitOn } from './size-limit.ts';
-import {
-  checkBeforeOpening,
-  createOpenMarker,
-  type OpenMarker,
-  type StartupCheckOptions,
-} from './startup-check.ts';
+import { checkBeforeOpening, type StartupCheckOptions } from './startup-check.ts';
 import { causeOf, WriteTimeout, writeFailedError, writeStalledError } from './write-errors.ts';
 
 const STALL_MS = 30_000;
@@ -130,7 +126,7 @@ export async function openDataFile(options: LmdbDiskOptions): Promise<DataFile> 
     if (!readOnly) await removeUnfinished(directory);
     await checkBeforeOpening({ fullCheck: readOnly, ...options });
     const limit = sizeLimitOn(statfsSync(directory), fileBytesIn(directory), options.mapBytes);
-    if (!readOnly) marker = createOpenMarker(directory);
+    if (!readOnly) marker = new OpenMarker(directory);
     const open = await lmdbOpener(directory, limit.mapBytes, readOnly);
     const disk = new LmdbDisk({ ...options, limit, marker }, open, lock);
     if (readOnly) return disk;
@@ -139,9 +135,10 @@ export async function openDataFile(options: LmdbDiskOptions): Promise<DataFile> 
     // before that commit.
     syncPath(join(directory, DATA_FILE));
     syncPath(directory);
+    marker?.opened();
     return disk;
   } catch (error) {
-    marker?.close(false);
+    marker?.markSuspect();
     await lock.release();
     throw error;
   }
@@ -176,8 +173,6 @@ class LmdbDisk implements DataFile {
   #running = false;
   #state: 'open' | 'closing' | 'closed' | 'failed' = 'open';
   #idle: (() => void) | null = null;
-  /** Set when LMDB reports a damaged page, so that the next start checks the file. */
-  #isSuspect = false;
 
   constructor(options: OpenedOptions, open: OpenLmdb, lock: FolderLock) {
     const { stallMs = STALL_MS } = options;
@@ -341,7 +336,7 @@ class LmdbDisk implements DataFile {
     this.#state = 'closed';
     await this.#database.close();
     closeSync(this.#file);
-    this.#options.marker?.close(!this.#isSuspect);
+    this.#options.marker?.close();
     await this.#lock.release();
   }
 
@@ -350,7 +345,7 @@ class LmdbDisk implements DataFile {
     try {
       return read();
     } catch (error) {
-      this.#isSuspect = true;
+      this.#options.marker?.markSuspect();
       const message = `The data file cannot be read: ${(error as Error).message}.`;
       throw new StoreError('DATA_FILE_DAMAGED', message, {}, error);
     }
@@ -445,6 +440,7 @@ class LmdbDisk implements DataFile {
     this.#waiting = [];
     this.#idle?.();
     this.#failure.abort(error);
+    this.#options.marker?.markSuspect({ isStalled: error.code === 'WRITE_STALLED' });
     this.#options.fatal(error);
   }
 

@@ -5,41 +5,35 @@
  * behind, and each consecutive crash makes the next check more thorough, so a crash loop always
  * ends with the damage being found:
  *
- *   previous run                        | checked
+ *   previous run (see open-marker.ts)   | checked
  *   ----------------------------------- | -----------------------------------------------
  *   closed cleanly                      | the meta pages
- *   crashed                             | also every tree page and the free list
+ *   killed, so that no write was lost   | also the free list and the newest tree pages
+ *   ended in any other way              | also every tree page
  *   crashed soon after an earlier crash | also the page header of every large value
  *
  * Checks that are cheap because the file is small run on every start.
  */
 
-import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { removeFile, writeFile } from '@cairn/platform/files';
 import { checkDataFile, damagedFile } from './data-file.ts';
 import { type ByteProgress, findDamagedPage } from './data-pages.ts';
 import { DATA_FILE } from './lmdb-file.ts';
+import { readPreviousRun } from './open-marker.ts';
 
 /** Trees up to this size are checked on every start. */
 export const ALWAYS_CHECKED_TREE_BYTES = 64 * 1024 * 1024;
-/** Large values up to this total size are checked whenever the trees are. */
+/** Large values up to this total size are checked whenever the whole trees are. */
 export const ALWAYS_CHECKED_VALUE_BYTES = 256 * 1024 * 1024;
-/** A crash within this time after recovering from a crash counts as a repeated crash. */
-export const REPEATED_CRASH_WINDOW_MS = 600_000;
-
-/** This file exists while an orderer has the directory open, and remains after a crash. */
-const MARKER_FILE = 'open';
-/**
- * The marker file contains this text for `REPEATED_CRASH_WINDOW_MS` after a restart that follows a
- * crash. At other times, the file is empty.
- */
-const RECOVERING_MARKER = 'recovering\n';
+/** The bounded check reads about this many pages of the data tree, however large the tree is. */
+export const BOUNDED_CHECK_PAGES = 4_096;
 
 export interface StartupCheckOptions {
   readonly directory: string;
   /** Whether to check everything, regardless of the file's size and of how it was closed. */
   readonly fullCheck?: boolean;
+  /** Whether the disk never loses a synced write, so that a power cut is no worse than a kill. */
+  readonly trustDiskSync?: boolean | undefined;
   readonly onCheckProgress?: ByteProgress | undefined;
   /** Cancels the check. The promise then rejects with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
@@ -50,41 +44,18 @@ export async function checkBeforeOpening(options: StartupCheckOptions): Promise<
   const { directory, fullCheck = false, onCheckProgress: onProgress, signal } = options;
   const path = join(directory, DATA_FILE);
   const { treeBytes, valueBytes } = checkDataFile(path);
-  const marker = join(directory, MARKER_FILE);
-  const hasCrashed = existsSync(marker);
-  const needsCheck = fullCheck || hasCrashed || treeBytes <= ALWAYS_CHECKED_TREE_BYTES;
-  if (treeBytes === 0 || !needsCheck) return;
+  if (treeBytes === 0) return;
+  const previous = readPreviousRun(directory);
+  const isAlwaysChecked = fullCheck || treeBytes <= ALWAYS_CHECKED_TREE_BYTES;
+  if (previous === 'closed' && !isAlwaysChecked) return;
+  const hasAllWrites =
+    previous === 'killed' || (previous === 'interrupted' && options.trustDiskSync);
   const includeValues =
-    fullCheck ||
-    valueBytes <= ALWAYS_CHECKED_VALUE_BYTES ||
-    (hasCrashed && statSync(marker).size > 0);
-  const damage = await findDamagedPage(path, { includeValues, onProgress, signal });
+    fullCheck || valueBytes <= ALWAYS_CHECKED_VALUE_BYTES || previous === 'crashedAgain';
+  const scope =
+    hasAllWrites && !isAlwaysChecked
+      ? { includeValues: false, newestPages: BOUNDED_CHECK_PAGES }
+      : { includeValues };
+  const damage = await findDamagedPage(path, { ...scope, onProgress, signal });
   if (damage !== null) throw damagedFile(path, damage);
-}
-
-export interface OpenMarker {
-  /** Removes the marker if `isClean`. Otherwise the next start treats this run as a crash. */
-  close(isClean: boolean): void;
-}
-
-export function createOpenMarker(directory: string): OpenMarker {
-  const path = join(directory, MARKER_FILE);
-  const isRecovering = existsSync(path);
-  writeFile(path, isRecovering ? RECOVERING_MARKER : '', { mode: 0o600 });
-  const endRecovery = (): void => {
-    try {
-      writeFile(path, '', { mode: 0o600 });
-    } catch {
-      // If the marker cannot be reset, the check after the next crash is merely more thorough.
-    }
-  };
-  const timer = isRecovering
-    ? setTimeout(endRecovery, REPEATED_CRASH_WINDOW_MS).unref()
-    : undefined;
-  return {
-    close: (isClean) => {
-      clearTimeout(timer);
-      if (isClean) removeFile(path, { unsyncedBecause: 'a leftover marker only causes a check' });
-    },
-  };
 }
