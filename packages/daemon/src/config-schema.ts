@@ -101,6 +101,12 @@ const ordererFields = z.strictObject({
   directory: path().describe(
     'Path of the data directory. Only one process may use it. Never share it or copy it by hand.',
   ),
+  trustDiskSync: z
+    .boolean()
+    .optional()
+    .describe(
+      'Check only the newest pages of the data file after a power cut too, so that a large ledger starts in seconds. Set it only if the disk never loses a synced write, because that check can miss such a loss. Default: false.',
+    ),
   site: z
     .string()
     .regex(SITE_PATTERN, 'must be up to 63 letters, digits, ".", "_" or "-", such as eu-west-1a')

@@ -162,7 +162,7 @@ export async function runOrderer(
 }
 
 async function openDisk(
-  { config: { directory }, state, logger: log }: ProcessContext,
+  { config: { directory, trustDiskSync }, state, logger: log }: ProcessContext,
   signer: KeyPair,
   options: Pick<Parameters<typeof openDataDirectory>[0], 'fatal' | 'onLocked' | 'signal'>,
 ): Promise<FileDisk> {
@@ -173,7 +173,7 @@ async function openDisk(
   };
   try {
     const disk = await openDataDirectory(
-      { ...options, directory, onCheckProgress },
+      { ...options, directory, trustDiskSync, onCheckProgress },
       {
         setAside: ({ error, path, isSalvaged, isRenumbered }) =>
           log.error(
