@@ -4,6 +4,7 @@ import { type Bench, say } from './bench.ts';
 import { blockBench } from './block/block.ts';
 import { callsBench } from './calls/calls.ts';
 import { churnBench } from './churn/churn.ts';
+import { cloudBench } from './cloud/cloud.ts';
 import { consumersBench } from './consumers/consumers.ts';
 import { fabricPeerBench } from './fabric/commits.ts';
 import { fabricBench } from './fabric/fabric.ts';
@@ -32,6 +33,7 @@ const benches: readonly Bench[] = [
   scaleBench,
   churnBench,
   ageBench,
+  cloudBench,
   mixedBench,
   fabricBench,
   fabricPeerBench,

@@ -30,8 +30,8 @@ export function checkoutsOf(against: string): Checkout[] {
 export const cliOf = (checkout: string): string => join(checkout, 'packages/cli/bin/cairn.js');
 
 /** Connects with the client library of a checkout. */
-export async function connectWith(checkout: string, url: string): Promise<Client> {
+export async function connectWith(checkout: string, url: string, user?: string): Promise<Client> {
   const entry = pathToFileURL(join(checkout, LIBRARY));
   const library: typeof import('@cairn/client') = await import(entry.href);
-  return library.connect({ servers: url });
+  return library.connect({ servers: url, ...(user && { user }) });
 }

@@ -12,6 +12,7 @@ import {
   merkleRoot,
   TILE_WIDTH,
 } from '@cairn/ledger';
+import { InnerNodes } from '@cairn/orderer/inner-nodes';
 import { toIndex, toMemberId, toTerm } from '@cairn/raft';
 import {
   type ChannelStore,
@@ -19,6 +20,7 @@ import {
   type EntryToWrite,
   type IndexBatch,
   type IndexSource,
+  type InnerNodesRecord,
   Store,
   type SubtreeRoot,
 } from '@cairn/store';
@@ -38,6 +40,12 @@ const INVENTED_HASH = asHash(new Uint8Array(HASH_BYTES).fill(1));
 const tileRootOf = (hashes: readonly Hash[]) =>
   merkleRoot(crypto, blockLeaves(crypto, hashes), TILE_WIDTH);
 const INVENTED_ROOT = tileRootOf(Array(TILE_WIDTH).fill(INVENTED_HASH));
+
+function innerNodesOf(level: number, hashes: readonly Hash[]): Uint8Array {
+  const nodes = new InnerNodes();
+  nodes.extend(crypto, level === 1 ? blockLeaves(crypto, hashes) : concatBytes(...hashes));
+  return nodes.bytes;
+}
 
 const sourcesOf = (block: Block): IndexSource[] =>
   block.header.kind === 'data'
@@ -59,6 +67,8 @@ export class LedgerWriter {
   /** The block hashes, and then the roots of each level, that do not complete a subtree yet. */
   readonly #edge: Hash[][];
   #unwrittenRoots: SubtreeRoot[] = [];
+  /** It is null if the inner nodes are left for the orderers to derive. */
+  #unwrittenNodes: InnerNodesRecord[] | null = null;
   /** The next batch is built while the previous one is being written. */
   #writing = Promise.resolve();
 
@@ -106,6 +116,20 @@ export class LedgerWriter {
       await sleep(1);
     }
     await new Promise<void>((done) => this.#disk.commit([], done));
+  }
+
+  /**
+   * Fills a new ledger with the layout of a running orderer's file. Small commits interleave the
+   * pages of the tables, which determines the cost of cold reads.
+   */
+  async appendInterleaved(height: number, blocksPerCommit: number): Promise<void> {
+    this.#unwrittenNodes = [];
+    while (this.#height < height) {
+      await this.append(Math.min(height, this.#height + blocksPerCommit));
+      const records = this.#unwrittenNodes.splice(0);
+      if (records.length === 0) continue;
+      await new Promise<void>((done) => this.#channel.tree.keepInnerNodes(records, done));
+    }
   }
 
   /**
@@ -172,7 +196,9 @@ export class LedgerWriter {
           ? tileRootOf(below)
           : merkleRoot(crypto, concatBytes(...below), TILE_WIDTH);
       this.#edge[level] = [...(this.#edge[level] ?? []), root];
-      this.#unwrittenRoots.push({ level, index: this.#height / TILE_WIDTH ** level - 1, root });
+      const index = this.#height / TILE_WIDTH ** level - 1;
+      this.#unwrittenRoots.push({ level, index, root });
+      this.#unwrittenNodes?.push({ level, index, nodes: innerNodesOf(level, below) });
     }
   }
 
