@@ -91,18 +91,21 @@ export async function* examine(
   const running: string[] = [];
   const settings = await findSettings(input, session, configs, hasNats);
   for (const config of configs) {
-    yield await examineData(config, expectedChannels(config, settings));
+    const data = await examineData(config, expectedChannels(config, settings));
+    yield data.findings;
     yield await examineTokens(config.name, config.http.usersFile);
-    const listeners = await examineListeners(config, (channel) =>
-      isWithdrawnHere(clusterDir, channel),
+    const listeners = await examineListeners(
+      config,
+      (channel) => isWithdrawnHere(clusterDir, channel),
+      data.isInUse,
     );
     const isRunning = listeners.some(({ check }) => check === 'readiness');
     yield examineMembership(config, settings, isRunning);
     if (isRunning) running.push(config.name);
     if (isLocal) yield localFindings(clusterDir, config.name, { isRunning, hasNats });
     const isSilent = isLocal && !isRunning && runningProcess(clusterDir, config.name) !== null;
-    // If the orderer is running but not responding, its ports would be misreported as taken by
-    // another process, so these findings are omitted. While NATS is down, no orderer can be ready,
+    // A local orderer that is running but not responding has just been reported, so the findings
+    // about its ports are omitted. While NATS is down, no orderer can be ready,
     // so readiness is reported once below instead of for each orderer.
     if (!isSilent) yield listeners.filter(({ check }) => hasNats || check !== 'readiness');
   }

@@ -112,14 +112,18 @@ function examineKeys({ name, keys, nats }: OrdererConfig): Finding {
   return finding('keys', name, 'ok', `It signs as ${signing}; the login has its own key.`);
 }
 
+/** `isInUse` is true if a running orderer has locked the directory. */
 export async function examineData(
   { name: orderer, directory }: Pick<OrdererConfig, 'name' | 'directory'>,
   expected: readonly string[],
-): Promise<Finding[]> {
+): Promise<{ findings: Finding[]; isInUse: boolean }> {
   const present = nearestExistingPath(directory);
   const denial = accessErrorOf(present, constants.R_OK | constants.W_OK | constants.X_OK);
   const space = checkFreeSpace(orderer, present, freeBytesAt(present));
-  const report = (...diagnosis: Diagnosis) => [finding('data', orderer, ...diagnosis), space];
+  const report = (...diagnosis: Diagnosis) => ({
+    findings: [finding('data', orderer, ...diagnosis), space],
+    isInUse: false,
+  });
   if (denial !== null) {
     const reason = systemReason(denial);
     const isThere = present === directory;
@@ -148,7 +152,7 @@ export async function examineData(
   } catch (error) {
     const { code, message } = describeFailure(error);
     if (code === 'DATA_DIRECTORY_IN_USE') {
-      return report('ok', `${directory} is in use by a running orderer.`);
+      return { ...report('ok', `${directory} is in use by a running orderer.`), isInUse: true };
     }
     const remedy =
       code === 'STORE_TOO_NEW'
@@ -184,6 +188,7 @@ const versionSchema = z.object({ name: z.string() });
 export async function examineListeners(
   config: OrdererConfig,
   isWithdrawn: (channel: string) => boolean,
+  isDataInUse: boolean,
 ): Promise<Finding[]> {
   const { name, http, operations } = config;
   const base = urlOf(connectableHost(operations.host), operations.port);
@@ -198,7 +203,11 @@ export async function examineListeners(
     return [...checkReadiness(name, readiness, isWithdrawn), ...(await examineAccess(config))];
   }
   const ports = Object.entries({ http, operations });
-  return await Promise.all(ports.map(([setting, address]) => examinePort(name, setting, address)));
+  return await Promise.all(
+    ports.map(([setting, address]) =>
+      examinePort(name, setting, address, isRunning || isDataInUse),
+    ),
+  );
 }
 
 /** Accepts any certificate, because the request goes to a local address and carries no secret. */
@@ -297,6 +306,7 @@ async function examinePort(
   name: string,
   setting: string,
   { host, port }: OrdererConfig['operations'],
+  isRunning: boolean,
 ): Promise<Finding> {
   const bound = await tryBind(port, host);
   const subject = `${name}, ${setting}`;
@@ -304,6 +314,11 @@ async function examinePort(
   if (typeof bound === 'number') {
     const text = `Port ${port} is free; the orderer is not running here.`;
     return finding('ports', subject, 'ok', text);
+  }
+  if (bound.code === 'EADDRINUSE' && isRunning) {
+    const text = `Port ${port} on ${host} is in use, probably by ${name}, which is running but did not respond within ${REQUEST_TIMEOUT_MS / 1000} s.`;
+    const remedy = "Check the orderer's log and the machine's load, and run this command again.";
+    return finding('ports', subject, 'problem', text, remedy);
   }
   if (bound.code === 'EADDRINUSE') {
     const text = `Port ${port} on ${host} is in use by another process.`;

@@ -13,7 +13,7 @@ import { join } from 'node:path';
 import { type ClusterDirectory, clusterDirectoryAt, publicKeyOf } from '@cairn/cluster';
 import { genesisBlock, initialConfig, parseChannelName, parseOrdererName } from '@cairn/ledger';
 import { writeFile } from '@cairn/platform/files';
-import { openLmdbDisk, Store } from '@cairn/store';
+import { openLmdbDisk, Store, withLmdbDisk } from '@cairn/store';
 import { fatal } from '@cairn/test/support/fatal';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { startNatsServer, type TestNatsServer } from '@cairn/test/support/nats-server';
@@ -288,6 +288,18 @@ test('a port that is in use is reported as a problem', async () => {
   expect(http).toMatchObject({ state: 'problem', subject: 'orderer1, http' });
   expect(http?.message).toContain(`Port ${port}`);
   expect(operations).toMatchObject({ state: 'ok' });
+});
+
+test('the port of an orderer that responds too slowly is not blamed on another process', async () => {
+  const directory = clusterDir.data('orderer1');
+  const silent = createServer();
+  await new Promise<void>((resolve) => silent.listen(portOf('operations'), '127.0.0.1', resolve));
+  const diagnosis = await withLmdbDisk({ directory, fatal }, () => one());
+  silent.close();
+  rmSync(directory, { recursive: true });
+  const [, operations] = found(diagnosis, 'ports');
+  expect(operations?.message).toContain('orderer1, which is running but did not respond');
+  expect(operations?.remedy).not.toContain('Stop');
 });
 
 test('a subject prefix that differs from that of the other orderers only in letter case causes a warning', async () => {
