@@ -5,8 +5,7 @@
 #
 # Run orderers with --init. As process 1, an orderer cannot end itself when its disk stalls.
 #
-# A test executes these steps without a container engine (test/deploy/dockerfile.long.test.ts), so
-# the commands must stay inside their working directory.
+# test/deploy/image.long.test.ts builds this file, and runs a cluster from the image.
 
 ARG NODE_IMAGE=node:24.22.2-bookworm-slim
 
@@ -45,7 +44,7 @@ FROM manifests AS build
 RUN npm ci --ignore-scripts --no-audit --no-fund --workspace @cairn/cli --workspace @cairn/console --include-workspace-root
 COPY tools/build/compile.js tools/build/
 COPY packages packages
-RUN node_modules/.bin/turbo run build --filter=@cairn/cli \
+RUN TURBO_TELEMETRY_DISABLED=1 node_modules/.bin/turbo run build --filter=@cairn/cli \
     && rm -r packages/*/src packages/integrations/*/src \
     && find packages -name '*.map' -exec rm {} + \
     && mkdir empty bin && ln -s ../packages/cli/bin/cairn.js bin/cairn

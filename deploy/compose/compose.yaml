@@ -91,8 +91,8 @@ x-nats: &nats
   user: "1000:1000"
   depends_on:
     init: { condition: service_completed_successfully }
-  # The routes require the password that init generates. Only init and the NATS servers mount the
-  # volume that contains it.
+  # The routes require the password that init generates. Only init, admin and the NATS servers mount
+  # the volume that contains it.
   command:
     - sh
     - -ec
@@ -243,6 +243,23 @@ services:
       CAIRN_NKEY: /etc/cairn/keys/client.nk
       CAIRN_USER: client
     volumes: ["cluster:/etc/cairn:ro"]
+    restart: "no"
+    healthcheck: { disable: true }
+    networks: [cairn]
+
+  # The CLI with write access to the cluster directory (docs/operations/containers.md).
+  admin:
+    <<: *cairn
+    profiles: [tools]
+    environment:
+      CAIRN_DIR: /etc/cairn
+      CAIRN_NATS_URL: nats://nats1:4222,nats://nats2:4222,nats://nats3:4222
+      # Administrative commands use the administrator's login instead.
+      CAIRN_USER: client
+    volumes:
+      - cluster:/etc/cairn
+      - nats-users:/etc/cairn/nats
+      - ../../channels:/channels:ro
     restart: "no"
     healthcheck: { disable: true }
     networks: [cairn]

@@ -17,7 +17,7 @@ describe('the compose file', () => {
     expect(Object.keys(services).sort()).toEqual(
       [
         ...[...ordererNames, 'nats1', 'nats2', 'nats3'],
-        ...['cairn', 'founding', 'grafana', 'init', 'prometheus'],
+        ...['admin', 'cairn', 'founding', 'grafana', 'init', 'prometheus'],
       ].sort(),
     );
   });
@@ -54,11 +54,11 @@ describe('the compose file', () => {
     expect(ending.filter(([name]) => !awaited.includes(name))).toEqual([]);
   });
 
-  test('gives the route password only to init and the NATS servers', () => {
+  test('gives the route password only to init, admin and the NATS servers', () => {
     const holders = Object.entries(services).filter(([, { volumes = [] }]) =>
       volumes.some((mount) => mount.startsWith('nats-users:')),
     );
-    expect(holders.map(([name]) => name)).toEqual(['init', 'nats1', 'nats2', 'nats3']);
+    expect(holders.map(([name]) => name)).toEqual(['init', 'nats1', 'nats2', 'nats3', 'admin']);
     // This mount keeps the password out of the volume that the orderers share.
     expect(services.init?.volumes).toContain('nats-users:/etc/cairn/nats');
   });

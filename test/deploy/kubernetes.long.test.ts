@@ -40,7 +40,7 @@ describe.runIf(hasProgram('kubectl')).each(overlays)('the overlay %s', (overlay,
     const volumes = manifests.flatMap((manifest) => podOf(manifest)?.volumes ?? []);
     const sources = volumes.flatMap((volume) => volume.projected?.sources ?? [volume]);
     const named = sources.flatMap(({ configMap, secret }) => [
-      ...(configMap === undefined ? [] : [`ConfigMap/${configMap.name}`]),
+      ...(configMap === undefined || configMap.optional ? [] : [`ConfigMap/${configMap.name}`]),
       ...(secret === undefined ? [] : [`Secret/${secret.secretName}`]),
     ]);
     expect(named).toHaveLength(6);
@@ -157,6 +157,12 @@ describe.runIf(hasProgram('kubectl')).each(overlays)('the overlay %s', (overlay,
     expect(volumeMounts).toContainEqual(
       expect.objectContaining({ name: 'key', mountPath: '/var/lib/cairn/keys' }),
     );
+  });
+
+  test("gives the maintenance container the orderer's image, settings and mounts", () => {
+    const { containers, initContainers } = podOf(find('StatefulSet', 'orderer'));
+    const [{ image, env, volumeMounts }] = containers;
+    expect(initContainers).toMatchObject([{ image, env, volumeMounts }]);
   });
 
   test('keeps a majority while nodes are drained one at a time', () => {

@@ -7,6 +7,7 @@ import { checkout } from '../docs/checkout.ts';
 import { cairnHere } from '../support/command.ts';
 import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-directory.ts';
 import { findNatsServer } from '../support/nats-server.ts';
+import { commandsIn } from './support/manual.ts';
 
 const folder = join(checkout, 'deploy', 'systemd');
 const unitFile = join(folder, 'cairn@.service');
@@ -87,4 +88,19 @@ test('the unit starts an orderer with the files that init creates', async () => 
   });
   expect(config.log.file).toBeUndefined();
   expect(config.keys.signingSeedFile).toBe(join(credentials, 'signing.nk'));
+});
+
+test('the NATS unit reloads its server on a system without the kill program', () => {
+  const [, reload] = /^ExecReload=(.*)$/m.exec(readFileSync(units[1]!, 'utf8'))!;
+  const script = `trap 'echo reloaded' HUP; export MAINPID=$$; ${reload}; :`;
+  const options = { encoding: 'utf8', env: { PATH: directory.path } } as const;
+  expect(spawnSync('/bin/sh', ['-c', script], options).stdout).toBe('reloaded\n');
+});
+
+test("the manual's update of the NATS users continues after a failed reload, and then fails", () => {
+  const script = `mkdir -p cluster/nats; : >cluster/nats/users.conf
+    ssh() { [ $1 = root@orderer3 ]; }
+    ${commandsIn('deploy.md#update-the-nats-users').join('')}`;
+  const result = spawnSync('/bin/sh', ['-c', script], { cwd: directory.path, encoding: 'utf8' });
+  expect(result).toMatchObject({ status: 1, stderr: 'Not updated: orderer1 orderer2\n' });
 });

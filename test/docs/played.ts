@@ -221,6 +221,13 @@ export const elsewhere: readonly Elsewhere[] = [
     commands: [/^npm install (--global )?(@cairn|\.\/cairn-(cli|client)-)/],
   },
   { where: 'test/scripts.long.test.ts', commands: [/^npm (ci|run|start|test)\b/] },
+  {
+    where: 'test/deploy/image.long.test.ts',
+    commands: [
+      /^cairn\(\)|reload_nats|(start|stop)_orderer|run_on_volume|^\(umask 077; |^volume=/,
+      /channels\/payments\.yaml|^cairn orderer backup orderer3 --download backups$/,
+    ],
+  },
   { where: 'a container engine', commands: [/^docker compose|^cd deploy\/compose/] },
   { where: 'a Kubernetes cluster', commands: [/^kubectl|deploy\/kubernetes/m] },
   { where: 'the npm registry', commands: [/npm publish/] },

@@ -45,6 +45,8 @@ export const programs = {
   faketime: usual('faketime', '0.9.8', 'orderers with wrong clocks'),
   gcc: usual('gcc', '8', 'the tests that intercept disk calls', 'gcc libc6-dev'),
   'docker-compose': usual('docker-compose', '1.29', 'the validation of the Compose file'),
+  buildah: usual('buildah', '1.28', 'the build of the image without Docker'),
+  debootstrap: usual('debootstrap', '1.0', 'the build of the image without Docker'),
   systemd: usual('systemd-analyze', '251', 'the validation of the systemd units', 'systemd'),
   chromium: usual('/usr/bin/chromium', '120', 'the tests in a browser', 'chromium'),
   rclone: usual('rclone', '1.53', 'archives in a mounted bucket'),

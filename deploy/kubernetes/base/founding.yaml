@@ -3,6 +3,8 @@
 #
 #   kubectl --namespace cairn create job found-channels --from cronjob/found-channels
 #
+# The job cannot keep the genesis blocks, so save them afterward (docs/operations/containers.md).
+#
 # It is a suspended CronJob because a Job's image is immutable, which would make the next upgrade
 # fail.
 apiVersion: batch/v1

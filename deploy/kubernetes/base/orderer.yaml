@@ -69,7 +69,7 @@ spec:
         - name: orderer
           image: cairn:local
           args: [orderer, --config, /etc/cairn/orderers/$(CAIRN_NAME).yaml]
-          env:
+          env: &env
             - name: POD_NUMBER
               valueFrom:
                 fieldRef: { fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']" }
@@ -121,11 +121,11 @@ spec:
           resources:
             requests: { cpu: 250m, memory: 256Mi }
             limits: { memory: 2Gi }
-          securityContext:
+          securityContext: &restricted
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: { drop: [ALL] }
-          volumeMounts:
+          volumeMounts: &mounts
             - { name: data, mountPath: /var/lib/cairn }
             - { name: configuration, mountPath: /etc/cairn/orderers, readOnly: true }
             # The Secret holds the seeds of all orderers, but each container mounts only its own
@@ -139,11 +139,25 @@ spec:
               subPathExpr: $(CAIRN_NAME).signing.nk
               readOnly: true
             - { name: tmp, mountPath: /tmp }
+            - { name: maintenance, mountPath: /etc/cairn/maintenance, readOnly: true }
+      # A StatefulSet cannot stop one pod. While the ConfigMap `maintenance` lists the orderer, its pod
+      # waits here, so that commands can open its data (docs/operations/containers.md).
+      initContainers:
+        - name: maintenance
+          image: cairn:local
+          command: [sh, -c, 'while [ -e "/etc/cairn/maintenance/$CAIRN_NAME" ]; do sleep 1; done']
+          env: *env
+          resources:
+            requests: { cpu: 50m, memory: 128Mi }
+            limits: { memory: 2Gi }
+          securityContext: *restricted
+          volumeMounts: *mounts
       volumes:
         - { name: configuration, configMap: { name: orderer-configuration } }
         # 256 is octal 0400, which is readable only by the owner.
         - { name: keys, secret: { secretName: orderer-keys, defaultMode: 256 } }
         - { name: tmp, emptyDir: { medium: Memory, sizeLimit: 16Mi } }
+        - { name: maintenance, configMap: { name: maintenance, optional: true } }
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim

@@ -12,6 +12,8 @@ const serviceSchema = z.object({
   environment: z.record(z.string(), z.string()).optional(),
   volumes: z.array(z.string()).optional(),
   ports: z.array(z.string()).optional(),
+  read_only: z.boolean().optional(),
+  tmpfs: z.array(z.string()).optional(),
   init: z.boolean().optional(),
   healthcheck: z.object({ test: z.array(z.string()).optional() }).optional(),
   restart: z.string().optional(),
@@ -26,7 +28,7 @@ export type ComposeService = z.output<typeof serviceSchema>;
 export const composeFile = join(checkout, 'deploy', 'compose', 'compose.yaml');
 
 /** Returns the services with their YAML anchors resolved. */
-export function composeServices(): Readonly<Record<string, ComposeService>> {
-  const text = readFileSync(composeFile, 'utf8');
+export function composeServices(file = composeFile): Readonly<Record<string, ComposeService>> {
+  const text = readFileSync(file, 'utf8');
   return composeSchema.parse(parse(text, { merge: true })).services;
 }

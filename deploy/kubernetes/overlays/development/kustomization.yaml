@@ -42,8 +42,14 @@ configMapGenerator:
       - cluster/nats/users.conf
 images:
   - { name: cairn, newName: cairn, newTag: local }
+replicas:
+  - { name: orderer, count: 3 }
 patches:
   - target: { kind: StatefulSet, name: orderer }
     patch: |-
       - { op: replace, path: /spec/volumeClaimTemplates/0/spec/resources/requests/storage, value: 1Gi }
       - { op: replace, path: /spec/template/spec/containers/0/resources/requests, value: { cpu: 50m, memory: 128Mi } }
+  # CAIRN_MEMBERS lists the voters of new channels. Update it whenever you change `replicas`.
+  - target: { kind: CronJob, name: found-channels }
+    patch: |-
+      - { op: replace, path: /spec/jobTemplate/spec/template/spec/containers/0/env/0/value, value: "orderer1,orderer2,orderer3" }

@@ -76,7 +76,7 @@ patches:
       - { op: replace, path: /spec/template/spec/containers/0/resources/requests, value: { cpu: "2", memory: 2Gi } }
       - { op: replace, path: /spec/template/spec/containers/0/resources/limits, value: { memory: 4Gi } }
       # Only one pod can mount the volume, which prevents a second orderer from opening the same
-      # data.
+      # data. Before Kubernetes 1.32, fsGroup may not apply in this mode (docs/operations/deploy.md).
       - { op: replace, path: /spec/volumeClaimTemplates/0/spec/accessModes, value: [ReadWriteOncePod] }
       - { op: replace, path: /spec/volumeClaimTemplates/0/spec/resources/requests/storage, value: 100Gi }
   - target: { kind: StatefulSet, name: nats }
@@ -94,6 +94,7 @@ patches:
                 podAffinityTerm:
                   topologyKey: topology.kubernetes.io/zone
                   labelSelector: { matchLabels: { app.kubernetes.io/name: nats } }
+  # CAIRN_MEMBERS lists the voters of new channels. Update it whenever you change `replicas`.
   - target: { kind: CronJob, name: found-channels }
     patch: |-
       - { op: replace, path: /spec/jobTemplate/spec/template/spec/containers/0/env/0/value, value: "orderer1,orderer2,orderer3,orderer4,orderer5" }

@@ -156,7 +156,8 @@ async function rotate(input: Input, session: CommandSession): Promise<Result> {
       const { key, channels } = rotated;
       const where = channels.join(', ') || 'no channel';
       const remoteSteps = `  Stop it on its machine, run ${quotedCommand(terminal, 'cairn orderer rotate-key --config FILE')} there, and start it.
-  Then repeat this command to add the orderer back to its channels.`;
+  Then repeat this command to add the orderer back to its channels.
+  In a container, the keys are read-only, so follow "Rotate a signing key" in docs/operations/containers.md.`;
       const text =
         key === null
           ? `${tick} ${orderer} has left ${where}.\n${remoteSteps}`
