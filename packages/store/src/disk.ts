@@ -3,6 +3,7 @@
  * implemented by LMDB, and by a model of LMDB in the simulator. Reads may see a transaction before
  * it is durable, so callers that must not see such data have to track `done`.
  */
+import { Buffer } from 'node:buffer';
 import { assert } from './errors.ts';
 
 export type DiskOperation =
@@ -29,7 +30,30 @@ export interface CommitOptions {
   readonly changesVote: boolean;
 }
 
+/** Returns a key as a Latin-1 string. Such strings sort in the same order as their bytes. */
+export const keyName = (key: Uint8Array): string =>
+  (Buffer.isBuffer(key) ? key : Buffer.from(key)).toString('latin1');
+
+/** The records from `first` through `last`, which are results of `keyName`. */
+export interface CachedRange {
+  readonly first: string;
+  readonly last: string;
+}
+
+/** The operating system's cache of a disk. `Disk.get` blocks if a record is not in this cache. */
+export interface PageCache {
+  /** The total time for which `Disk.get` has blocked. */
+  readonly blockedMs: number;
+  /**
+   * Loads up to `recordsMax` records from `key` on, without blocking. Calls `done` asynchronously,
+   * with a range that includes `key` even if the record is missing or could not be loaded.
+   */
+  prefetch(key: string, recordsMax: number, done: (range: CachedRange) => void): void;
+}
+
 export interface Disk {
+  /** Undefined if reads never block. */
+  readonly pageCache?: PageCache | undefined;
   /** Returns a copy of the value, which the caller may keep. */
   get(key: Uint8Array): Uint8Array | undefined;
   range(range: DiskRange): DiskRecord[];

@@ -20,6 +20,7 @@
 
 import { closeSync, fstatSync, fsync, ftruncateSync, statfsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { performance } from 'node:perf_hooks';
 import { setImmediate } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import {
@@ -49,6 +50,7 @@ import { copyInChildProcess } from './copy-process.ts';
 import { prepareDirectory } from './data-directory.ts';
 import type { ByteProgress } from './data-pages.ts';
 import { lockDirectory } from './directory-lock.ts';
+import { FileCache } from './file-cache.ts';
 import { FreeListPolicy, SMALL_LIMITS } from './free-list-policy.ts';
 import {
   DATA_FILE,
@@ -154,6 +156,7 @@ interface OpenedOptions extends LmdbDiskOptions {
 
 class LmdbDisk implements DataFile {
   readonly stallMs: number;
+  readonly pageCache: FileCache;
   readonly #timeout: WriteTimeout;
   readonly #failure = new AbortController();
   readonly #options: OpenedOptions;
@@ -185,12 +188,15 @@ class LmdbDisk implements DataFile {
     this.#file = openFile(join(options.directory, DATA_FILE), this.#options.readOnly ? 'r' : 'r+');
     this.#fileBytes = fstatSync(this.#file).size;
     this.#pageBytes = this.#database.env.stat().pageSize;
+    this.pageCache = new FileCache(this.#file, this.#pageBytes);
     this.#freeList = new FreeListPolicy(this.#pageBytes, () => freeListPagesOf(this.#database));
   }
 
   get(key: Uint8Array): Uint8Array | undefined {
     this.#checkOpen();
+    const startMs = performance.now();
     const value = this.#readable(() => this.#database.getBinary(key));
+    this.pageCache.noteRead(performance.now() - startMs);
     return value && plainBytes(value);
   }
 
@@ -334,7 +340,7 @@ class LmdbDisk implements DataFile {
     if (this.#running && !this.#hasFailed()) await new Promise<void>((idle) => (this.#idle = idle));
     if (this.#hasFailed()) return;
     this.#state = 'closed';
-    await this.#database.close();
+    await Promise.all([this.pageCache.close(), this.#database.close()]);
     closeSync(this.#file);
     this.#options.marker?.close();
     await this.#lock.release();

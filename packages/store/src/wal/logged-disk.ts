@@ -18,6 +18,7 @@ export interface LogOptions {
 }
 
 const methodsOf = (dataFile: DataFile): Omit<FileDisk, 'isOpen' | 'get' | 'range'> => ({
+  pageCache: dataFile.pageCache,
   limitBytes: dataFile.limitBytes,
   commit: (operations, done) => dataFile.commit(operations, done),
   diskBytes: () => dataFile.diskBytes(),

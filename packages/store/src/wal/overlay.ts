@@ -1,15 +1,16 @@
 /** Presents a database together with the logged commits that it has not received yet. */
-import { Buffer } from 'node:buffer';
-import type { Disk, DiskOperation, DiskRange, DiskRecord } from '../disk.ts';
+import {
+  type Disk,
+  type DiskOperation,
+  type DiskRange,
+  type DiskRecord,
+  keyName,
+} from '../disk.ts';
 
 interface Change {
   readonly operation: DiskOperation;
   readonly sequence: number;
 }
-
-/** Latin-1 strings sort in the same order as their bytes. */
-const nameOf = (key: Uint8Array): string =>
-  (Buffer.isBuffer(key) ? key : Buffer.from(key)).toString('latin1');
 
 export class Overlay {
   readonly #database: Pick<Disk, 'get' | 'range'>;
@@ -23,7 +24,7 @@ export class Overlay {
   /** Keeps the operations by reference. */
   add(operations: readonly DiskOperation[], sequence: number): void {
     for (const operation of operations)
-      this.#changes.set(nameOf(operation.key), { operation, sequence });
+      this.#changes.set(keyName(operation.key), { operation, sequence });
   }
 
   operationsAfter(sequence: number): DiskOperation[] {
@@ -43,13 +44,13 @@ export class Overlay {
   }
 
   get(key: Uint8Array): Uint8Array | undefined {
-    const change = this.#changes.size === 0 ? undefined : this.#changes.get(nameOf(key));
+    const change = this.#changes.size === 0 ? undefined : this.#changes.get(keyName(key));
     if (change === undefined) return this.#database.get(key);
     return change.operation.type === 'put' ? new Uint8Array(change.operation.value) : undefined;
   }
 
   range(range: DiskRange): DiskRecord[] {
-    const [from, to] = [nameOf(range.from), nameOf(range.to)];
+    const [from, to] = [keyName(range.from), keyName(range.to)];
     const changed = new Map<string, DiskOperation>();
     let removals = 0;
     this.#changes.forEach(({ operation }, name) => {
@@ -60,7 +61,7 @@ export class Overlay {
     // Each removal can hide one of the stored records.
     const stored = this.#database.range({ ...range, limit: range.limit + removals });
     if (changed.size === 0) return stored;
-    const records = new Map(stored.map((record) => [nameOf(record.key), record]));
+    const records = new Map(stored.map((record) => [keyName(record.key), record]));
     for (const [name, operation] of changed) {
       if (operation.type === 'put') records.set(name, operation);
       else records.delete(name);
