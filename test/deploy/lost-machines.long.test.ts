@@ -159,7 +159,7 @@ END`);
   });
 
   test('all machines are rebuilt from a backup that predates a key rotation', async () => {
-    await deployment.administer(`${backUp}cp -a backup /mnt/offline`);
+    await deployment.administer(`${backUp}cp -a backups/*Z /mnt/offline/backup`);
     const [lost] = await submit('unsaved');
     await deployment.administer(`${rotateKey}cp -a cluster /mnt/offline`);
     const before = await seedsOf(orderers);

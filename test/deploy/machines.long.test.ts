@@ -180,7 +180,7 @@ describe.skipIf(obstacle !== null)(
     });
 
     test('a backup is fetched, verified and restored', async () => {
-      expect(await administer(fetchCopy)).toMatch(/mychannel: [\d,]+ blocks verified/);
+      expect(await administer(fetchCopy)).toMatch(/and verified.*mychannel: [\d,]+ blocks/s);
       await administer(putBack);
       await untilWell();
     });

@@ -85,6 +85,7 @@ cairn orderer kill orderer3
 cairn orderer drain orderer3
 cairn orderer drain orderer3 --json
 cairn orderer undrain orderer3
+cairn orderer backup orderer5 --download backups
 cairn orderer backup orderer5 --to /mnt/backups
 cairn orderer backup orderer5
 + cp -r .cairn/data/orderer5/backups/* copy

@@ -48,6 +48,7 @@ export * from './lifecycle/administrator-key.ts';
 export * from './lifecycle/backup.ts';
 export * from './lifecycle/backup-gaps.ts';
 export * from './lifecycle/create-channels.ts';
+export * from './lifecycle/download-backup.ts';
 export * from './lifecycle/init.ts';
 export * from './lifecycle/join-channel.ts';
 export { explainRemovedChannels } from './lifecycle/leftover-copies.ts';

@@ -6,20 +6,30 @@
  * both and still keep the reserve, below which the orderer stops accepting transactions.
  */
 import { statSync } from 'node:fs';
+import type { FileHandle } from 'node:fs/promises';
 import { dirname, isAbsolute, join } from 'node:path';
 import { type BackupOutcome, type Backups, type Logger, silentLogger } from '@cairn/orderer';
-import { makeDirectory, namesIn, PARTIAL_SUFFIX } from '@cairn/platform/files';
+import {
+  makeDirectory,
+  namesIn,
+  openUnlinked,
+  PARTIAL_SUFFIX,
+  removeTree,
+} from '@cairn/platform/files';
 import { freeBytesAt } from '@cairn/platform/free-space';
 import {
   asBackupWriter,
   BACKUPS_DIRECTORY,
   DATA_FILE,
+  DOWNLOAD_DIRECTORY,
   type FileDisk,
   isUnfinishedBackup,
+  lastBackupMs,
   newBackupName,
   recordBackup,
   removeAbandonedBackups,
 } from '@cairn/store';
+import { DownloadServer } from './downloads.ts';
 import { Progress } from './progress.ts';
 
 type CopiedDisk = Pick<FileDisk, 'copyTo' | 'freeBytes' | 'diskBytes' | 'reusableBytes'>;
@@ -39,6 +49,7 @@ function sizeOf(path: string): number {
 }
 
 export class OnlineBackups implements Backups {
+  readonly downloads: DownloadServer;
   readonly #directory: string;
   readonly #reserveBytes: number;
   readonly #disk: CopiedDisk;
@@ -50,6 +61,17 @@ export class OnlineBackups implements Backups {
     this.#reserveBytes = reserveBytes;
     this.#disk = disk;
     this.#log = log;
+    const source = {
+      openCopy: (signal: AbortSignal) => this.#openCopy(signal),
+      progress: () => this.#progress,
+      isOutOfSpace: () => disk.freeBytes() < reserveBytes,
+      // A slow download can finish after a newer backup.
+      recordBackup: (atMs: number) => {
+        const lastMs = lastBackupMs(directory) ?? 0;
+        if (lastMs < atMs || lastMs > Date.now()) recordBackup(directory, atMs);
+      },
+    };
+    this.downloads = new DownloadServer(source, log);
   }
 
   get progress(): Backups['progress'] {
@@ -76,38 +98,62 @@ export class OnlineBackups implements Backups {
     const path =
       offered?.slice(0, -PARTIAL_SUFFIX.length) ??
       join(this.#directory, BACKUPS_DIRECTORY, newBackupName());
-    let timer: NodeJS.Timeout | undefined;
     try {
       if (offered !== null && !isPrepared(offered)) {
         return { fault: `${offered} is not an empty backup directory on the orderer's machine.` };
       }
       if (offered === null) await removeAbandonedBackups(dirname(path), { isOwn: true });
-      const findShortage = this.#watchSpace(path, progress);
-      const shortage = findShortage();
+      const shortage = await this.#copy(path, progress);
       if (shortage !== null) {
         const remedy = 'Move or delete older backups, or pass --to with another volume.';
         return { fault: `There is no room for a backup: ${shortage}. ${remedy}` };
       }
-      const cancel = new AbortController();
-      timer = setInterval(() => {
-        const shortage = findShortage();
-        if (shortage === null) return;
-        const remedy = 'Free some space, or back up when fewer blocks are written';
-        cancel.abort(new Error(`it was cancelled, because ${shortage}. ${remedy}`));
-      }, SPACE_CHECK_INTERVAL_MS);
-      await asBackupWriter(`${path}${PARTIAL_SUFFIX}`, () =>
-        this.#disk.copyTo(path, progress.update, cancel.signal),
-      );
       if (hasChannels) recordBackup(this.#directory);
-      progress.finish();
       return { path };
     } catch (error) {
       const fault = `The backup to ${path} failed: ${(error as Error).message}.`;
       this.#log.warn({ code: 'BACKUP_FAILED' }, fault);
       return { fault };
-    } finally {
-      clearInterval(timer);
     }
+  }
+
+  /** If the process dies during the copy, its next start deletes the directory. */
+  async #openCopy(signal: AbortSignal): Promise<FileHandle> {
+    const folder = join(this.#directory, DOWNLOAD_DIRECTORY);
+    const path = join(folder, newBackupName());
+    this.#progress = new Progress('Writing the backup', this.#log);
+    try {
+      const shortage = await this.#copy(path, this.#progress, signal);
+      if (shortage === null) return await openUnlinked(join(path, DATA_FILE));
+      throw new Error(`${shortage}. Free some space there, or back up another member`);
+    } catch (cause) {
+      const message = `The orderer could not copy its data: ${(cause as Error).message}.`;
+      throw new Error(message, { cause });
+    } finally {
+      this.#progress = null;
+      // NFS keeps a hidden name for an open file. The next download or start deletes the directory.
+      await removeTree(folder).catch(() => {});
+    }
+  }
+
+  /** Returns null after the copy, or describes the lack of space that prevented it from starting. */
+  async #copy(path: string, progress: Progress, signal?: AbortSignal): Promise<string | null> {
+    const findShortage = this.#watchSpace(path, progress);
+    const shortage = findShortage();
+    if (shortage !== null) return shortage;
+    const cancel = new AbortController();
+    signal?.addEventListener('abort', () => cancel.abort(signal.reason));
+    const timer = setInterval(() => {
+      const shortage = findShortage();
+      if (shortage === null) return;
+      const remedy = 'Free some space, or back up when fewer blocks are written';
+      cancel.abort(new Error(`it was cancelled, because ${shortage}. ${remedy}`));
+    }, SPACE_CHECK_INTERVAL_MS);
+    await asBackupWriter(`${path}${PARTIAL_SUFFIX}`, () =>
+      this.#disk.copyTo(path, progress.update, cancel.signal),
+    ).finally(() => clearInterval(timer));
+    progress.finish();
+    return null;
   }
 
   /** Returns a function that describes why the rest of the backup does not fit, if it does not. */

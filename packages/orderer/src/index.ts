@@ -5,9 +5,16 @@
 
 export { damageIn } from './blocks/damage.ts';
 export { channelToCreateOf } from './joining/bootstrap.ts';
-export type { BackupOutcome, Backups } from './maintenance/backup.ts';
+export type {
+  BackupOutcome,
+  Backups,
+  Download,
+  DownloadRequest,
+  Downloads,
+} from './maintenance/backup.ts';
 export * from './monitoring/readiness.ts';
 export { Orderer, type OrdererOptions } from './orderer.ts';
 export type * from './ports.ts';
 export { type FrameVersion, type Release, thisRelease } from './release.ts';
+export { respondRejection } from './requests/replies.ts';
 export { countReason, type Logger, silentLogger } from './telemetry.ts';

@@ -24,7 +24,12 @@ export { lastBackupMs, recordBackup } from './last-backup.ts';
 export { asBackupWriter, removeAbandonedBackups } from './lmdb/backup-writers.ts';
 export type { FileDisk } from './lmdb/lmdb-disk.ts';
 export { DATA_FILE } from './lmdb/lmdb-file.ts';
-export { BACKUPS_DIRECTORY, isUnfinishedBackup, newBackupName } from './lmdb/partial-copies.ts';
+export {
+  BACKUPS_DIRECTORY,
+  DOWNLOAD_DIRECTORY,
+  isUnfinishedBackup,
+  newBackupName,
+} from './lmdb/partial-copies.ts';
 export { type DiskOptions, openLmdbDisk, withLmdbDisk } from './open-disk.ts';
 export { acceptLogLoss, dataSetAsideMs, openDataDirectory } from './recovery/damaged-data.ts';
 export { LOST_RECORDS, renumberData, restoreData } from './recovery/restore.ts';

@@ -296,6 +296,8 @@ const evidence: Readonly<Record<string, Evidence>> = {
   'orderer restart --force': testedIn('packages/cli/test/commands/orderers-and-channels/stop.long'),
   'orderer backup <orderer>': ['orderer1', /orderer1 has written/],
   'orderer backup --to': '{scratch}/moved',
+  'orderer backup --download': testedIn('test/cli/backup-download.long'),
+  'orderer backup --sign-with': testedIn('test/cli/backup-download.long'),
   'orderer restore <backup>': '{missing}',
   'orderer restore <orderer>': ['orderer1', /either an orderer name or a data directory/],
   'orderer restore --to': '{scratch}/restored-again',

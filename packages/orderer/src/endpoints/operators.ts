@@ -49,13 +49,18 @@ export class Operators {
     return value;
   }
 
+  /** Returns null for an operator's key, and otherwise the reason to reject it. */
+  readonly checkKey = (key: string): string | null =>
+    this.#keys.includes(key) ? null : `The key ${key} is not one of them.`;
+
   /** Uses up the request's signature and returns null, or returns why the request is rejected. */
-  authorize(request: BusMessage): string | null {
+  authorize(request: BusMessage, checkKey = this.checkKey): string | null {
     const signed = authorshipOf(request);
     if (signed === null) return 'The request is not signed.';
     if ('code' in signed) return signed.message;
     const key = encodeKey(signed.author);
-    if (!this.#keys.includes(key)) return `The key ${key} is not one of them.`;
+    const problem = checkKey(key);
+    if (problem !== null) return problem;
     const challenge = request.header(headerNames.challenge) ?? '';
     const nonce = request.header(headerNames.nonce) ?? '';
     const issued = this.#challenges.find(({ value }) => value === challenge);

@@ -5,9 +5,11 @@
  *   join, leave                create or delete a channel on this orderer
  *   transfer, drain, undrain   move leadership
  *   backup, recover            copy the data, or continue alone after a loss of quorum
+ *   download, download-step    send a backup to the caller
  *
  * With the `operators` setting, every verb needs an operator's signature (`operators.ts`), except
- * for the two queries in `isQuery`.
+ * for the queries in `isQuery`. `download` needs a signature even without that setting, and
+ * establishes the key that authenticates each `download-step`.
  *
  * The orderer also serves `info` for channels that it does not hold. When several subscriptions in
  * a queue group match a request, NATS picks any one of them, so an `info` request for an open
@@ -17,6 +19,9 @@
 import {
   attempt,
   CONFIG_BYTES_MAX,
+  checkPublicKey,
+  decodeKey,
+  encodeKey,
   fromBase64,
   isName,
   LedgerError,
@@ -25,6 +30,7 @@ import {
   utf8,
 } from '@cairn/ledger';
 import {
+  authorshipOf,
   type DrainReply,
   type ErrorCode,
   headerNames,
@@ -44,12 +50,16 @@ import type { OrdererRecord } from '../peers/orderer-record.ts';
 import type { Peers } from '../peers/peers.ts';
 import { forAllSenders } from '../requests/context.ts';
 import { respondRejection } from '../requests/replies.ts';
-import type { Operators } from './operators.ts';
+import { checkDownloadKey } from './download-access.ts';
+import { Operators } from './operators.ts';
 import { findRemoval, serveRemovals } from './removed-channels.ts';
 
 interface AdminContext {
   readonly orderer: JoiningOrderer &
-    Pick<OrdererRecord, 'site' | 'version' | 'ports' | 'subjects' | 'store'>;
+    Pick<
+      OrdererRecord,
+      'site' | 'version' | 'ports' | 'subjects' | 'store' | 'signer' | 'crypto' | 'logOf'
+    >;
   readonly operators: Operators | undefined;
   readonly peers: Peers;
   readonly consent: Consent;
@@ -110,7 +120,15 @@ const recoverSchema = z.strictObject({
 
 const transferSchema = z.strictObject({ channel: nameSchema, to: nameSchema.nullable() });
 
+const readPublicKey = (text: string) => {
+  const key = orThrow(decodeKey(text));
+  return checkPublicKey(key) ?? key;
+};
+
+const downloadSchema = z.strictObject({ key: z.string().transform(readWith(readPublicKey)) });
+
 const usage = {
+  download: 'download takes JSON {"key"} with the ephemeral public key of the caller.',
   join: 'join takes JSON {"step": "ask", "channel"}, {"step": "prepare", "genesis", "instead"}, or {"step", "channel", "channelId"} with the step "begin", "expect" or "withdraw".',
   leave:
     'leave takes JSON {"channel"}, and {"ended": {"channelId", "approvals"}} for a ledger that its members have removed.',
@@ -154,6 +172,7 @@ function serveEndpoints(admin: AdminContext): Subscription {
   const drain = (isDrained: boolean) => (request: ServiceRequest) =>
     respond(request, admin.transfers.drain(isDrained));
   const backup = new BackupEndpoint(admin.orderer, admin.backups, admin.peers, admin.consent);
+  const download = createDownloadHandler(admin, backup);
   return ports.bus.serve({
     version,
     description: 'Cairn: an orderer, independent of its channels',
@@ -176,6 +195,12 @@ function serveEndpoints(admin: AdminContext): Subscription {
       ),
       endpoint('backup', (request) => backup.handle(request)),
       endpoint('backup-progress', (request) => backup.handleProgress(request)),
+      jsonEndpoint('download', downloadSchema, ({ key }, request) => download(key, request)),
+      {
+        name: 'download-step',
+        subject: subjects.admin(orderer, 'download-step'),
+        handle: (request) => backup.handleDownloadStep(request),
+      },
       jsonEndpoint('transfer', transferSchema, (body, request) => {
         const code = admin.transfers.transfer(body.channel, body.to);
         // The reply confirms only that the transfer has started. `info` shows the result.
@@ -191,6 +216,24 @@ function serveEndpoints(admin: AdminContext): Subscription {
       ]),
     ],
   });
+}
+
+/** If the orderer has operators, `admit` has already checked the request's signature. */
+function createDownloadHandler({ orderer, operators }: AdminContext, backup: BackupEndpoint) {
+  const signatures = new Operators([], orderer.crypto, orderer.ports);
+  const checkKey = operators?.checkKey ?? ((key: string) => checkDownloadKey(orderer, key));
+  return (callerKey: Uint8Array, request: ServiceRequest): void => {
+    const problem = operators === undefined ? signatures.authorize(request, checkKey) : null;
+    const signed = authorshipOf(request);
+    if (problem !== null || signed === null || 'code' in signed) {
+      const message = `${orderer.ordererName} has no "operators" setting, so a download must be signed by an administrator of all its channels, or with its own signing key. ${problem} Pass such a seed with --sign-with, or list your key in "operators".`;
+      const headers = { [headerNames.challenge]: signatures.issueChallenge() };
+      return respondRejection(request, {}, 'NOT_AN_OPERATOR', { message }, headers);
+    }
+    const key = encodeKey(signed.author);
+    orderer.logOf(null).info({}, `The key ${key} has requested the download of a backup.`);
+    backup.handleDownload(request, { signer: orderer.signer, callerKey }, () => checkKey(key));
+  };
 }
 
 function handleInfo({ orderer, registry, consent }: AdminContext, request: ServiceRequest): void {

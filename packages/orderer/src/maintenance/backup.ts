@@ -1,10 +1,10 @@
 /**
- * The `backup` and `backup-progress` endpoints.
+ * The endpoints that create and download backups.
  *
  * Invariant: every request gets its own copy, which starts after the request has arrived. Requests
  * therefore wait in a queue, and never join a running backup.
  */
-import { utf8 } from '@cairn/ledger';
+import { type KeyPair, utf8 } from '@cairn/ledger';
 import {
   type BackupProgressReply,
   type BackupReply,
@@ -31,6 +31,31 @@ export interface Backups {
   ): void;
   /** Null unless a backup is running. */
   readonly progress: { readonly doneBytes: number; readonly totalBytes: number } | null;
+  /** Omitted if downloads are not supported. */
+  readonly downloads?: Downloads;
+}
+
+export interface DownloadRequest {
+  readonly signer: KeyPair;
+  /** The ephemeral public key in the signed request. Only its owner can read the backup. */
+  readonly callerKey: Uint8Array;
+  readonly payloadBytesMax: number;
+}
+
+export interface Download {
+  /** The values from which the caller derives the encryption keys. */
+  readonly handshake: Readonly<Record<'id' | 'signingKey' | 'ephemeralKey', string>>;
+  /** Copies the data, and calls `done` even if that fails. It never overlaps another backup. */
+  copy(done: () => void): void;
+  /** Lets the caller read the copy and its description, unless the download has failed. */
+  offer(contents: object): void;
+  fail(message: string): void;
+}
+
+export interface Downloads {
+  open(request: DownloadRequest): Download;
+  /** Authenticates and serves a request that belongs to an open download. */
+  handleStep(request: ServiceRequest): void;
 }
 
 /** A job that is scheduled more often than a backup completes must not build an endless backlog. */
@@ -65,12 +90,63 @@ export class BackupEndpoint {
       const message = 'backup takes no body, or JSON {"to"} with a path.';
       return respondRejection(request, {}, 'MALFORMED_REQUEST', { message });
     }
-    if (this.#queue.length >= PENDING_BACKUPS_MAX) {
-      const message = `${this.#orderer.ordererName} already has ${PENDING_BACKUPS_MAX} backups running or queued. Try again when they have finished.`;
-      return respondRejection(request, {}, 'BACKUP_FAILED', { message });
-    }
-    const run = () => this.#run(backups, to, request);
+    if (this.#admit(request)) this.#enqueue(() => this.#run(backups, to, request));
+  }
+
+  /**
+   * Starts a download for an authorized caller. `checkAccess` returns why that caller is no longer
+   * authorized, or null. The orderer may join a channel while the request is queued.
+   */
+  handleDownload(
+    request: ServiceRequest,
+    keys: Pick<DownloadRequest, 'signer' | 'callerKey'>,
+    checkAccess: () => string | null,
+  ): void {
+    const downloads = this.#backups?.downloads;
+    if (downloads === undefined) return respondRejection(request, {}, 'BACKUP_FAILED');
+    if (!this.#admit(request)) return;
+    const { ordererName: orderer, ports } = this.#orderer;
+    const { payloadBytesMax } = ports.bus;
+    const download = downloads.open({ ...keys, payloadBytesMax });
+    request.respond(utf8(JSON.stringify({ status: 200, orderer, ...download.handshake })));
+    this.#enqueue(() => this.#runDownload(download, checkAccess));
+  }
+
+  handleDownloadStep(request: ServiceRequest): void {
+    const downloads = this.#backups?.downloads;
+    if (downloads === undefined) respondRejection(request, {}, 'BACKUP_FAILED');
+    else downloads.handleStep(request);
+  }
+
+  /** Returns true if the queue has room, and otherwise rejects the request. */
+  #admit(request: ServiceRequest): boolean {
+    if (this.#queue.length < PENDING_BACKUPS_MAX) return true;
+    const message = `${this.#orderer.ordererName} already has ${PENDING_BACKUPS_MAX} backups running or queued. Try again when they have finished.`;
+    respondRejection(request, {}, 'BACKUP_FAILED', { message });
+    return false;
+  }
+
+  #enqueue(run: () => void): void {
     if (this.#queue.push(run) === 1) run();
+  }
+
+  #runDownload(download: Download, checkAccess: () => string | null): void {
+    const failIfDenied = (): void => {
+      const problem = checkAccess();
+      if (problem !== null) download.fail(`The download is no longer authorized. ${problem}`);
+    };
+    settleChannels(this.#orderer, (channels) => {
+      const contents = { channels, ...describeAbsent(this.#orderer, this.#consent) };
+      // The snapshot is taken between these two checks.
+      failIfDenied();
+      download.copy(() => {
+        failIfDenied();
+        this.#peers.outdateCopies(() => {
+          download.offer(contents);
+          this.#runNext();
+        });
+      });
+    });
   }
 
   #run(backups: Backups, to: string | null, request: ServiceRequest): void {

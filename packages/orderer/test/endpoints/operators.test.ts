@@ -9,6 +9,7 @@ import {
   type AdminRequest,
   challengeOf,
   otherParty,
+  owner,
   send,
   sendSigned,
   setOperators,
@@ -94,6 +95,11 @@ const situations: Record<string, () => Situation> = {
   backup() {
     const { cluster } = started();
     return { cluster, verb: 'backup', body: {}, isDone: () => cluster.backups.length > 0 };
+  },
+  download() {
+    const { cluster } = started();
+    const isDone = () => cluster.world.runUntil(() => cluster.backups.length > 0, 500);
+    return { cluster, verb: 'download', body: { key: encodeKey(otherParty.publicKey) }, isDone };
   },
   transfer() {
     const { cluster } = started();
@@ -198,6 +204,47 @@ test('an operator deletes a stale copy without approvals, but not while a majori
   expect(sendSigned(cluster, request).json.state).toBe('none');
 });
 
+describe('a download from an orderer without operators', () => {
+  const request = { orderer, verb: 'download', body: { key: encodeKey(owner.publicKey) } };
+  const admins = { keys: [encodeKey(owner.publicKey)], required: 1 };
+
+  function setUp(policies: { admins?: typeof admins }) {
+    const cluster = new MemoryCluster({ seed: 80, orderers: 1, policies });
+    cluster.start();
+    cluster.awaitLeader();
+    return { cluster, challenge: send(cluster, request).message!.header(headerNames.challenge) };
+  }
+
+  test("needs an administrator's signature, which is valid once and for one recipient", () => {
+    const { cluster, challenge } = setUp({ admins });
+    const headers = sign(cluster, request, owner, challenge);
+    const foreign = sign(cluster, request, otherParty, challenge);
+    const redirected = { ...request, body: { key: encodeKey(otherParty.publicKey) } };
+    expectRejected(cluster, request, {}, 'not signed');
+    expectRejected(cluster, request, foreign, 'not an administrator of mychannel');
+    expectRejected(cluster, redirected, headers, 'not match');
+    expect(send(cluster, request, headers).status).toBe(200);
+    expectRejected(cluster, request, headers, 'already been used');
+    cluster.world.runFor(500);
+    expect(cluster.backups).toEqual([orderer]);
+  });
+
+  test('is rejected if no channel has administrators', () => {
+    const { cluster, challenge } = setUp({});
+    expectRejected(cluster, request, sign(cluster, request, owner, challenge), 'no channel with');
+  });
+
+  test('accepts neither a path nor an invalid key', () => {
+    const { cluster, challenge } = setUp({ admins });
+    for (const body of [{ ...request.body, to: 'copy' }, { key: 'U' }, {}]) {
+      const headers = sign(cluster, { ...request, body }, owner, challenge);
+      expect(send(cluster, { ...request, body }, headers).json.error.code).toBe(
+        'MALFORMED_REQUEST',
+      );
+    }
+  });
+});
+
 describe('the table of who may send each request', () => {
   const page = readFileSync(new URL('../../../../docs/reference/nats.md', import.meta.url), 'utf8');
   const [, section = ''] = page.split('\n## Who may send each request\n');
@@ -233,7 +280,7 @@ describe('the table of who may send each request', () => {
     expect(new Set(reserved)).toEqual(tested);
     const served = subscribedSubjects().filter((subject) => subject.includes('.admin.'));
     const verbs = new Set(served.map((subject) => subject.split('.')[3]));
-    expect(verbs).toEqual(new Set([...tested, 'backup-progress']));
+    expect(verbs).toEqual(new Set([...tested, 'backup-progress', 'download-step']));
   });
 });
 

@@ -252,6 +252,15 @@ export class MemoryCluster {
         backups: {
           create: (_, done) => done({ path: `backup-${this.backups.push(node.name)}` }),
           progress: null,
+          downloads: {
+            open: () => ({
+              handshake: { id: '', signingKey: '', ephemeralKey: '' },
+              copy: (done) => done(),
+              offer: () => void this.backups.push(node.name),
+              fail: () => {},
+            }),
+            handleStep: () => {},
+          },
         },
         limits: this.#limits,
         archive: {

@@ -1,7 +1,17 @@
 /** Writes, copies and deletes large files without blocking the event loop. */
 import { randomUUID } from 'node:crypto';
 import * as fs from 'node:fs';
-import { copyFile, lstat, open, readdir, rename, rmdir, stat, unlink } from 'node:fs/promises';
+import {
+  copyFile,
+  type FileHandle,
+  lstat,
+  open,
+  readdir,
+  rename,
+  rmdir,
+  stat,
+  unlink,
+} from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
@@ -157,6 +167,30 @@ export async function cloneFile(from: string, to: string, onSynced: (bytes: numb
   } finally {
     for (const descriptor of descriptors) fs.closeSync(descriptor);
   }
+}
+
+/** Writes a new, private file in place. The caller must delete the file after a failure. */
+export async function streamToFile(path: string, chunks: Chunks): Promise<void> {
+  try {
+    const writing = writeChunks(openFile(path, 'wx', 0o600), async () => chunks);
+    await syncWhileCopying(path, writing, () => {});
+    syncPath(dirname(path));
+  } catch (error) {
+    throw toFileError('write', path, error);
+  }
+}
+
+/** Opens a file for reading and deletes its name, so that closing the file frees its space. */
+export async function openUnlinked(path: string): Promise<FileHandle> {
+  let file: FileHandle | undefined;
+  await withEntry('read', path, async (pinned) => {
+    file = await open(pinned, fs.constants.O_RDONLY | fs.constants.O_NOFOLLOW);
+    await unlink(pinned);
+  }).catch(async (error: unknown) => {
+    await file?.close();
+    throw error;
+  });
+  return file!;
 }
 
 /** A copy may be read-only, but Windows syncs only files that are open for writing. */

@@ -11,8 +11,12 @@ import { errnoOf, namesIn, removeTree } from '@cairn/platform/files';
 /** The subdirectory in which a running orderer writes its backups. */
 export const BACKUPS_DIRECTORY = 'backups';
 
-/** Matches the working copies of a restore, a salvage and a downgrade. */
+/** The subdirectory in which a running orderer prepares a backup for download. */
+export const DOWNLOAD_DIRECTORY = 'backup-download.part';
+
+/** Matches the working copies of a download, a restore, a salvage and a downgrade. */
 const isWorkingCopy = (path: string): boolean =>
+  basename(path) === DOWNLOAD_DIRECTORY ||
   /^(restored|salvaged|sorted-\d+)\.part$/.test(basename(path));
 
 export const newBackupName = (): string => new Date().toISOString().replaceAll(':', '-');
@@ -21,7 +25,8 @@ export const newBackupName = (): string => new Date().toISOString().replaceAll('
 export const isUnfinishedBackup = (path: string): boolean =>
   /^\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}Z\.part$/.test(basename(path)) &&
   lstatSync(path, { throwIfNoEntry: false })?.isDirectory() === true &&
-  namesIn(path).every((name) => /^(data|lock)\.mdb\b/.test(name));
+  // The verification of a download creates the `lock` directory.
+  namesIn(path).every((name) => name === 'lock' || /^(data|lock)\.mdb\b/.test(name));
 
 /** Matches a marker of `backup-writers.ts`, and captures the copy's name, the pid and the host. */
 export const WRITER_MARKER = /^([\dT.-]+Z\.part)\.(\d+)@(.*)\.writer$/;

@@ -38,7 +38,7 @@ export function parseJson(text: string): unknown {
   }
 }
 
-export function jsonIn({ payload }: BusMessage): unknown {
+export function jsonIn({ payload }: Pick<BusMessage, 'payload'>): unknown {
   return parseJson(utf8Decode(payload) ?? '');
 }
 

@@ -2,20 +2,28 @@
 
 import { existsSync } from 'node:fs';
 import {
+  type BackupDownload,
   backUp,
   type ClusterDirectory,
   dataDirectoryOf,
+  downloadBackup,
   findMissingChannels,
   readClusterFile,
   requireOrderer,
 } from '@cairn/cluster';
 import { realRandom } from '@cairn/platform';
 import { deriveDirectoryId, LOST_RECORDS, restoreData, StoreError } from '@cairn/store';
-import { formatCount, rejected, usageError } from '@cairn/toolkit';
+import {
+  formatCount,
+  rejected,
+  unlessInterrupted,
+  usageError,
+  verificationFailed,
+} from '@cairn/toolkit';
 import type { BackupChannel, BackupReply } from '@cairn/transport';
 import { z } from 'zod';
-import { defineCommand, quoteForShell } from '../../framework/command.ts';
-import { withAdministration } from '../../framework/connection.ts';
+import { defineCommand, quoteForShell, type Result } from '../../framework/command.ts';
+import { type ConnectedSession, withAdministration } from '../../framework/connection.ts';
 import {
   argument,
   commonOptions,
@@ -30,7 +38,8 @@ import {
 import { withTypedCommands } from '../../framework/typed-commands.ts';
 import { tick } from '../../terminal/present.ts';
 import { withProgress } from '../../terminal/progress.ts';
-import { warningLine } from '../../terminal/terminal.ts';
+import { type Terminal, warningLine } from '../../terminal/terminal.ts';
+import { verifyData } from '../../verify/directory.ts';
 
 const MEBIBYTE = 1024 ** 2;
 
@@ -84,11 +93,75 @@ function warningsFor(
   return warnings;
 }
 
+const stageRunnerFor =
+  (terminal: Terminal): BackupDownload['runStage'] =>
+  (label, work) =>
+    withProgress(terminal, `${label} (MiB)`, 1, (progress) =>
+      work((doneBytes, totalBytes) =>
+        progress(Math.floor(doneBytes / MEBIBYTE), Math.ceil(totalBytes / MEBIBYTE)),
+      ),
+    );
+
+async function describeBackup(
+  reply: BackupReply,
+  session: ConnectedSession,
+  otherWarnings: readonly string[] = [],
+) {
+  const { orderer, path, channels = null } = reply;
+  const missing = await unlessInterrupted(session.signal, findMissingChannels(reply, session));
+  const warnings = [...warningsFor(orderer, reply, missing), ...otherWarnings];
+  for (const warning of warnings) session.observer.onWarning(warning);
+  return {
+    json: { orderer, path, channels, warnings },
+    lines: (channels ?? []).map(describeChannel),
+  };
+}
+
+async function runBackup(
+  orderer: string,
+  to: string | undefined,
+  session: ConnectedSession,
+): Promise<Result> {
+  const { terminal } = session;
+  const reply = await stageRunnerFor(terminal)('backing up', (onProgress) =>
+    backUp({ orderer, to, onProgress }, session),
+  );
+  const { json, lines } = await describeBackup(reply, session);
+  const where = to === undefined ? 'Move it to another machine. ' : '';
+  const next = `  ${where}To verify it, run "cairn verify --data ${quoteForShell(reply.path)}".`;
+  const done = `${tick} ${orderer} has written ${reply.path}`;
+  return { json, text: [done, ...lines, withTypedCommands(terminal, next)] };
+}
+
+async function runDownload(
+  orderer: string,
+  folder: string,
+  session: ConnectedSession,
+): Promise<Result> {
+  const verify = async (directory: string): Promise<void> => {
+    const { failure } = await verifyData(directory, {}, session).catch((error: unknown) => {
+      if (error instanceof StoreError) return { failure: error };
+      throw error;
+    });
+    if (failure === undefined) return;
+    throw verificationFailed(
+      `The backup of ${orderer} failed verification, and was not kept. Back up another member, or omit --download to keep an unverified copy on the orderer's machine.\n${failure.message}`,
+    );
+  };
+  const runStage = stageRunnerFor(session.terminal);
+  const reply = await downloadBackup({ orderer, folder, runStage, verify }, session);
+  const { json, lines } = await describeBackup(reply, session, reply.warnings);
+  const done = `${tick} Downloaded and verified the backup of ${orderer}: ${reply.path}`;
+  return { json, text: [done, ...lines] };
+}
+
 export const backupCommand = defineCommand({
   name: 'orderer backup',
   formerly: 'backup',
   summary: 'Back up the data of a running orderer',
   examples: {
+    'cairn orderer backup orderer5 --download backups':
+      'download a backup to this machine and verify it',
     'cairn orderer backup orderer5':
       'write a backup on the machine of the orderer and print its path',
     'cairn orderer backup orderer5 --to /mnt/backups':
@@ -99,34 +172,29 @@ export const backupCommand = defineCommand({
   schema: z.object({
     orderer: ordererArgument,
     to: text('Move the backup to this directory, such as another disk or a network drive'),
+    download: text('Download the backup to a new subdirectory of this directory, and verify it', {
+      excludes: 'to',
+    }),
+    signWith: setting(
+      optionalText,
+      "Comma-separated signing seed files of the orderer's operators; default: the seed in --dir",
+    ),
     ...connectionOptions,
   }),
-  run: (input, session) =>
-    withAdministration(input, session, async (connection) => {
-      const { orderer, to } = input;
+  // An interrupted download deletes its partial copy before the command exits.
+  handlesInterrupt: true,
+  run: (input, session) => {
+    const { orderer, to, download } = input;
+    const work = withAdministration(input, { ...session, isLongRunning: false }, (connected) => {
       session.terminal.note(
         `Backing up ${orderer}. This can take hours, and ordering continues in the meantime.`,
       );
-      const reply = await withProgress(session.terminal, 'backing up (MiB)', 1, (progress) => {
-        const onProgress = (doneBytes: number, totalBytes: number): void =>
-          progress(Math.floor(doneBytes / MEBIBYTE), Math.ceil(totalBytes / MEBIBYTE));
-        return backUp({ orderer, to, onProgress }, connection);
-      });
-      const { path, channels = null } = reply;
-      const where = to === undefined ? 'Move it to another machine. ' : '';
-      const next = `  ${where}To verify it, run "cairn verify --data ${quoteForShell(path)}".`;
-      const done = `${tick} ${orderer} has written ${path}`;
-      const warnings = warningsFor(orderer, reply, await findMissingChannels(reply, connection));
-      for (const warning of warnings) connection.observer.onWarning(warning);
-      return {
-        json: { orderer, path, channels, warnings },
-        text: [
-          done,
-          ...(channels ?? []).map(describeChannel),
-          withTypedCommands(session.terminal, next),
-        ],
-      };
-    }),
+      return download === undefined
+        ? runBackup(orderer, to, connected)
+        : runDownload(orderer, download, connected);
+    });
+    return download === undefined ? unlessInterrupted(session.signal, work) : work;
+  },
 });
 
 const restoreSchema = z.object({
