@@ -12,6 +12,7 @@ const exitCodes: Readonly<Record<StoreErrorCode, number>> = {
   DATA_FILE_EXISTS: 1,
   STORE_MISSING: 3,
   DATA_FILE_DAMAGED: 5,
+  RESTART_NEEDED: 1,
   RECORD_DAMAGED: 5,
   BLOCK_ELSEWHERE: 1,
   STORE_TOO_NEW: 1,

@@ -171,9 +171,18 @@ async function openDisk(
     state.check = check;
     check.update(doneBytes, totalBytes);
   };
+  let [isOpen, hasSkippedPages] = [false, false];
+  const onBoundedCheck = (): void => {
+    hasSkippedPages = true;
+  };
+  // Only a start can salvage the file. The next one checks every page, so this exit cannot repeat.
+  const onUnreadablePage = (message: string): void => {
+    if (isOpen && hasSkippedPages)
+      options.fatal(new StoreError('RESTART_NEEDED', `${message} ${RESTART_MESSAGE}`));
+  };
   try {
     const disk = await openDataDirectory(
-      { ...options, directory, trustDiskSync, onCheckProgress },
+      { ...options, directory, trustDiskSync, onCheckProgress, onBoundedCheck, onUnreadablePage },
       {
         setAside: ({ error, path, isSalvaged, isRenumbered }) =>
           log.error(
@@ -193,6 +202,8 @@ async function openDisk(
     );
     state.check = null;
     check.finish();
+    isOpen = true;
+    if (hasSkippedPages) log.info({}, BOUNDED_CHECK_MESSAGE);
     return disk;
   } catch (error) {
     if (!(error instanceof StoreError)) throw error;
@@ -201,6 +212,9 @@ async function openDisk(
   }
 }
 
+const BOUNDED_CHECK_MESSAGE =
+  'The previous run did not stop cleanly. Only the newest pages of the data file needed a check.';
+const RESTART_MESSAGE = 'Start the orderer again. It then checks the whole file and repairs it.';
 const MIGRATED_MESSAGE =
   'The data directory was written by an earlier release of Cairn and was migrated. All blocks are kept.';
 const SALVAGED_MESSAGE = 'Its intact records were copied to a new data file.';

@@ -12,6 +12,8 @@ export type StoreErrorCode =
   | 'LMDB_MISSING'
   /** The data file is truncated, or its headers or pages are inconsistent. */
   | 'DATA_FILE_DAMAGED'
+  /** A page that the bounded check skipped is damaged. The next start repairs the file. */
+  | 'RESTART_NEEDED'
   /** A record is missing or fails its checksum. `details` has the channel and the number. */
   | 'RECORD_DAMAGED'
   /** The block was pruned from this disk and is available from an archive. This is not damage. */
@@ -35,6 +37,7 @@ const exitCodeOf: Readonly<Record<StoreErrorCode, number>> = {
   DATA_FILE_EXISTS: exitCodes.rejected,
   LMDB_MISSING: exitCodes.unavailable,
   DATA_FILE_DAMAGED: exitCodes.verificationFailed,
+  RESTART_NEEDED: exitCodes.rejected,
   RECORD_DAMAGED: exitCodes.verificationFailed,
   BLOCK_ELSEWHERE: exitCodes.rejected,
   STORE_TOO_NEW: exitCodes.rejected,

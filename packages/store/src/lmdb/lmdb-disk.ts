@@ -87,6 +87,8 @@ export interface LmdbDiskOptions extends StartupCheckOptions {
   readonly readOnly?: boolean;
   /** Runs once the directory is locked, before any work that can take long. */
   readonly onLocked?: () => Promise<void>;
+  /** Called when LMDB cannot read a page. The next start then checks the whole file. */
+  readonly onUnreadablePage?: (message: string) => void;
 }
 
 export interface FileDisk extends Disk {
@@ -353,6 +355,7 @@ class LmdbDisk implements DataFile {
     } catch (error) {
       this.#options.marker?.markSuspect();
       const message = `The data file cannot be read: ${(error as Error).message}.`;
+      this.#options.onUnreadablePage?.(message);
       throw new StoreError('DATA_FILE_DAMAGED', message, {}, error);
     }
   }

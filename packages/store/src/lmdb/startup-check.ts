@@ -37,6 +37,8 @@ export interface StartupCheckOptions {
   /** Whether the disk never loses a synced write, so that a power cut is no worse than a kill. */
   readonly trustDiskSync?: boolean | undefined;
   readonly onCheckProgress?: ByteProgress | undefined;
+  /** Called if the file passed the bounded check, which skips its older pages. */
+  readonly onBoundedCheck?: () => void;
   /** Cancels the check. The promise then rejects with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -54,10 +56,11 @@ export async function checkBeforeOpening(options: StartupCheckOptions): Promise<
     previous === 'killed' || (previous === 'interrupted' && options.trustDiskSync);
   const includeValues =
     fullCheck || valueBytes <= ALWAYS_CHECKED_VALUE_BYTES || previous === 'crashedAgain';
-  const scope =
-    hasAllWrites && !isAlwaysChecked
-      ? { includeValues: false, newestPages: BOUNDED_CHECK_PAGES }
-      : { includeValues };
+  const isBounded = hasAllWrites && !isAlwaysChecked;
+  const scope = isBounded
+    ? { includeValues: false, newestPages: BOUNDED_CHECK_PAGES }
+    : { includeValues };
   const damage = await findDamagedPage(path, { ...scope, onProgress, signal });
   if (damage !== null) throw damagedFile(path, damage);
+  if (isBounded) options.onBoundedCheck?.();
 }
