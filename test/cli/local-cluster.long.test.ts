@@ -65,7 +65,9 @@ describe('a running cluster', () => {
   });
 
   test('passes every check of doctor', async () => {
-    const { ok, findings } = await json(['doctor']);
+    const { ok, findings: all } = await json(['doctor']);
+    // The read-ahead depends on the machine that runs the test.
+    const findings = all.filter(({ check }: { check: string }) => check !== 'read-ahead');
     expect(findings.filter(({ state }: { state: string }) => state !== 'ok')).toEqual([]);
     expect(ok).toBe(true);
     const checks = new Set(findings.map(({ check }: { check: string }) => check));
@@ -74,7 +76,9 @@ describe('a running cluster', () => {
       ...['nats', 'nats-program', 'node', 'permissions', 'readiness'],
     ]);
     const { stdout } = await cluster.run(['doctor']);
-    expect(stdout).toMatch(/\nNo problems found\.\n$/);
+    const warnings = all.length - findings.length;
+    const summary = warnings === 0 ? 'No problems found.' : `0 problems, ${warnings} warnings.`;
+    expect(stdout.split('\n').slice(-2)).toEqual([summary, '']);
   });
 
   test('has a status of exactly the documented shape', async () => {

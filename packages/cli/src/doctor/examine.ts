@@ -50,6 +50,7 @@ import {
 import { examineData, examineListeners, examineOrdererFiles, examineTokens } from './orderer.ts';
 import { examineOrganizationFiles, examinePartners } from './organization.ts';
 import { examineNatsProgram, examineNode } from './programs.ts';
+import { examineReadAhead } from './read-ahead.ts';
 import { examineDefinitions, examineStartup } from './startup.ts';
 import type { KeySources } from './wrong-keys.ts';
 
@@ -93,6 +94,7 @@ export async function* examine(
   for (const config of configs) {
     const data = await examineData(config, expectedChannels(config, settings));
     yield data.findings;
+    yield examineReadAhead(config.name, config.directory);
     yield await examineTokens(config.name, config.http.usersFile);
     const listeners = await examineListeners(
       config,

@@ -23,6 +23,7 @@ export type CheckName =
   | 'genesis'
   | 'data'
   | 'disk'
+  | 'read-ahead'
   | 'archive'
   | 'ports'
   | 'readiness'

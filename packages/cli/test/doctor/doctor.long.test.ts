@@ -69,7 +69,10 @@ async function diagnose(...words: string[]): Promise<Diagnosis> {
     clusterDir.directory,
     ...words,
   ]);
-  return { exitCode, ...JSON.parse(out) };
+  const diagnosis: Diagnosis = { exitCode, ...JSON.parse(out) };
+  // The read-ahead depends on the machine that runs the test.
+  const findings = diagnosis.findings.filter(({ check }) => check !== 'read-ahead');
+  return { ...diagnosis, findings };
 }
 
 const firstDirectoryOf = (name: string): number => Number(name.at(-1));
