@@ -148,7 +148,7 @@ const ordererFields = z.strictObject({
     .min(1, 'must list at least one key, or be omitted')
     .optional()
     .describe(
-      'Public signing keys (not login keys) of the owners of this orderer. If set, only they can drain it, back it up, or make it join, leave or recover a channel. Default: any administrator login can.',
+      'Public signing keys (not login keys) of the owners of this orderer. If set, only they can drain it, back it up, or make it join, leave or recover a channel. Default: any administrator login can, but downloading a backup also needs the signature of an administrator of all channels.',
     ),
   channels: z
     .array(

@@ -126,7 +126,8 @@ const errorTable = {
   },
   NOT_AN_OPERATOR: {
     status: 403,
-    meaning: 'The orderer has the `operators` setting, and none of those keys signed the request.',
+    meaning:
+      'The orderer has the `operators` setting, and none of those keys signed the request. The download of a backup needs a signature even without that setting.',
     whatToDo: "Ask the orderer's owner to run the command from their cluster directory.",
   },
   NOT_APPROVED: {
