@@ -69,6 +69,7 @@ export class Invitations {
    * and otherwise tell it that it was removed.
    */
   #queryAll(channel: Channel): void {
+    if (channel.membership.isKeyUnlisted) return;
     const query = { kind: 'question', index: channel.statusSummary.applied } as const;
     // The nodes of a half-replayed configuration may all have been replaced.
     for (const { name, id } of [...channel.config.nodes, ...channel.nodes.unconfirmed]) {

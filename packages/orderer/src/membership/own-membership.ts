@@ -82,6 +82,24 @@ export class Membership {
     return raft.id === UNLISTED_NODE_ID && (!wasRemoved || raft.leader !== NO_MEMBER);
   }
 
+  /**
+   * Whether this orderer has left the channel and changed its key since, as during a rotation. The
+   * members take its frames for forgeries until a configuration lists the new key.
+   */
+  get isKeyUnlisted(): boolean {
+    const { ordererName, publicKey } = this.#channel.orderer;
+    return !this.isInMembers && (this.keyOf(ordererName) ?? publicKey) !== publicKey;
+  }
+
+  /**
+   * Whether the members expect frames from this orderer. Otherwise, it sends only to peers that it
+   * hears: either side may have changed its key since the removal, and the receiver would then count
+   * every frame as a forgery.
+   */
+  get isParticipating(): boolean {
+    return this.isMember || this.isInMembers || (this.isJoining && !this.isKeyUnlisted);
+  }
+
   /** Whether no leader is sending the rest of the history, possibly because of a removal. */
   get isJoinStalled(): boolean {
     const { leader, peers } = this.#channel;

@@ -15,6 +15,8 @@ import type { PeerTable } from './peer-table.ts';
 const EXCHANGE_INTERVAL_TICKS = 10;
 const VERSION_OFFER_INTERVAL_TICKS = 100;
 
+const isParticipating = ({ membership }: Channel): boolean => membership.isParticipating;
+
 export class ClockExchange {
   readonly #orderer;
   readonly #table: PeerTable;
@@ -34,13 +36,13 @@ export class ClockExchange {
   }
 
   joined(channel: Channel): void {
-    for (const peer of this.#peersIn([channel])) {
+    for (const peer of this.#receiversIn([channel])) {
       if (peer.clock.wallMs === null && !this.#requested.has(peer)) this.#send(peer, true);
     }
   }
 
   requestAll(): void {
-    for (const peer of this.#peersIn(this.#orderer.channels())) {
+    for (const peer of this.#receiversIn(this.#orderer.channels())) {
       this.#send(peer, true);
       this.#heartbeats.offerNewest(peer);
     }
@@ -57,9 +59,13 @@ export class ClockExchange {
     if (this.#ticks % EXCHANGE_INTERVAL_TICKS !== 0) return;
     const reached = this.#heartbeats.takeReached();
     this.#requested.clear();
-    for (const peer of this.#peersIn(this.#orderer.channels())) {
+    const channels = this.#orderer.channels();
+    const peers = this.#peersIn(channels);
+    for (const peer of peers) {
       // Without a connection, silence says nothing about the peer or the route to it.
       peer.silentSeconds = this.#orderer.ports.memberBus.connected ? peer.silentSeconds + 1 : 0;
+    }
+    for (const peer of this.#receiversIn(channels, peers)) {
       const isKnown = peer.clock.wallMs !== null;
       if (!isKnown || !reached.has(peer)) this.#send(peer, !isKnown);
       if (this.#ticks % VERSION_OFFER_INTERVAL_TICKS === 0) this.#heartbeats.offerNewest(peer);
@@ -70,6 +76,13 @@ export class ClockExchange {
     if (requestsClock) this.#requested.add(to);
     this.#heartbeats.sendClock(to, requestsClock);
     this.#orderer.turns.endSoon();
+  }
+
+  /** Omits the silent peers of channels that this orderer has left. */
+  #receiversIn(channels: readonly Channel[], peers = this.#peersIn(channels)): Iterable<Peer> {
+    if (channels.every(isParticipating)) return peers;
+    const current = this.#peersIn(channels.filter(isParticipating));
+    return [...peers].filter((peer) => peer.isHeard || current.has(peer));
   }
 
   /**

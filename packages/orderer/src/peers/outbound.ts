@@ -153,7 +153,10 @@ export class Outbound {
   /** Queues a tree head. The next `flush` sends it together with those of other channels. */
   addHead(channel: Channel, to: string, head: Head): void {
     const peer = this.#deps.table.of(channel, to);
-    if (peer !== null) getOrCreate(this.#heads, peer, () => []).push(head);
+    const { membership } = channel;
+    if (peer === null || membership.isKeyUnlisted) return;
+    if (peer.isHeard || membership.isParticipating)
+      getOrCreate(this.#heads, peer, () => []).push(head);
   }
 
   /** Sends a health summary, or returns false if the peer would not understand or receive it. */

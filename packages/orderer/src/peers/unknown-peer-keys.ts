@@ -19,6 +19,7 @@ import {
   walkConfigs,
 } from '@cairn/ledger';
 import type { CatalogEntry } from '@cairn/store';
+import { NORMAL_LAG_MAX } from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
 import { orNull } from '../errors.ts';
 import type { Fetch } from '../fetch-result.ts';
@@ -42,7 +43,7 @@ export class UnknownPeerKeys {
   #isRequestPending = false;
 
   constructor(
-    orderer: Pick<OrdererRecord, 'crypto' | 'store' | 'turns' | 'channels'>,
+    orderer: Pick<OrdererRecord, 'crypto' | 'store' | 'turns' | 'channels' | 'catchUp'>,
     table: PeerTable,
     fetch: Fetch,
   ) {
@@ -72,19 +73,25 @@ export class UnknownPeerKeys {
     if (this.#isRequestPending || orderer === undefined) return;
     this.#waiting.delete(orderer);
     this.#isRequestPending = true;
-    this.#query(orderer, this.#leaderlessChannels(), () => {
+    this.#query(orderer, this.#outdatedChannels(), () => {
       this.#isRequestPending = false;
       this.#queryNext();
     });
   }
 
   /**
-   * Returns the channels without a working leader. The other channels need no lookup, because their
-   * leader will send the newer config blocks.
+   * Returns the channels that have no working leader, or are replaying history. The other channels
+   * need no lookup, because their leader will soon send the newer config blocks.
    */
-  #leaderlessChannels(): readonly ChannelRef[] {
+  #outdatedChannels(): readonly ChannelRef[] {
     const channels = this.#orderer.channels();
-    const open = channels.filter(({ leaderName, problem }) => leaderName === null || problem);
+    const open = channels.filter(
+      (channel) =>
+        channel.leaderName === null ||
+        channel.problem ||
+        channel.membership.isJoining ||
+        this.#orderer.catchUp.behind(channel) > NORMAL_LAG_MAX,
+    );
     const names = new Set(channels.map(({ name }) => name));
     const { store } = this.#orderer;
     const unopened = store.channels().filter((it) => !names.has(it.name) && !store.isWithdrawn(it));

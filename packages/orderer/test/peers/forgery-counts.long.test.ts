@@ -1,0 +1,97 @@
+/** Routine changes of keys and members must not look like forgery to `CairnForgedMessages`. */
+import { encodeKey, type OrdererName } from '@cairn/ledger';
+import { nodeCrypto } from '@cairn/platform';
+import { expect, test } from 'vitest';
+import { kindOf } from '../../src/frames/envelope.ts';
+import type { MemoryCluster } from '../support/memory-cluster.ts';
+import {
+  awaitVoters,
+  changeMembers,
+  followerIn,
+  NAMES,
+  remove,
+  rotateKey,
+  started,
+} from '../support/removal.ts';
+
+const ALERT_THRESHOLD = 100;
+/** A few frames are in flight whenever a key changes. */
+const ROUTINE_MAX = 20;
+
+/** Returns the highest count among the orderers, because the alert applies to each of them. */
+function countForged(cluster: MemoryCluster): number {
+  const counts = cluster.alive.map(({ orderer }) => {
+    const { dropped } = orderer!.traffic;
+    return (dropped.get('badCode') ?? 0) + (dropped.get('repeated') ?? 0);
+  });
+  return Math.max(...counts);
+}
+
+/** Restarts an orderer with its blocks and a new key, as `cairn orderer rotate-key` does. */
+function replaceKey(cluster: MemoryCluster, name: string): void {
+  const node = cluster.node(name);
+  let pending = cluster.genesis.size;
+  for (const [channel, { hash }] of cluster.genesis)
+    node.orderer!.bootstrap.renumber(channel, hash, null, () => pending--);
+  expect(cluster.world.runUntil(() => pending === 0, 5_000)).toBe(true);
+  cluster.kill(name);
+  node.signer = nodeCrypto.createSigner(cluster.world.random.bytes(32));
+  cluster.start(name);
+}
+
+function add(cluster: MemoryCluster, name: string, channel: string): void {
+  const key = encodeKey(cluster.node(name).signer.publicKey);
+  const member = { name: name as OrdererName, key, role: 'voter' } as const;
+  changeMembers(cluster, (members) => [...members, member], channel);
+}
+
+test('a rotation is not counted, however long the operator pauses between its steps', () => {
+  const channels = ['mychannel', ...Array.from({ length: 5 }, (_, at) => `channel${at}`)];
+  const cluster = started(1, channels);
+  for (const channel of channels) remove(cluster, 'orderer4', channel);
+  replaceKey(cluster, 'orderer4');
+  for (const group of [channels.slice(0, 1), channels.slice(1)]) {
+    cluster.world.runFor(60_000);
+    for (const channel of group) add(cluster, 'orderer4', channel);
+  }
+  cluster.world.runFor(20_000);
+  for (const channel of channels) {
+    const { isMember, lacksVote } = cluster.channelOf('orderer4', channel).membership;
+    expect({ isMember, lacksVote }).toEqual({ isMember: true, lacksVote: false });
+  }
+  expect(countForged(cluster)).toBeLessThan(ROUTINE_MAX);
+});
+
+test.each(['empty', 'outdated'])(
+  'a long catch-up of an %s member after a rotation is not counted',
+  (data) => {
+    const cluster = started(2, ['mychannel']);
+    const leader = cluster.awaitLeader();
+    const [rotated, late] = NAMES.filter((name) => name !== leader) as [string, string];
+    cluster.kill(late);
+    rotateKey(cluster, rotated, NAMES);
+    if (data === 'empty') cluster.wipe(late);
+    cluster.between = (to, frame) => (to === late && kindOf(frame) === 'append' ? [] : [frame]);
+    cluster.start(late);
+    cluster.world.runFor(60_000);
+    cluster.between = (_, frame) => [frame];
+    cluster.awaitHeight(cluster.channelOf(leader).height);
+    awaitVoters(cluster, NAMES);
+    expect(countForged(cluster)).toBeLessThan(ROUTINE_MAX);
+  },
+);
+
+test('a former member that keeps its copy is not counted after a rotation', () => {
+  const cluster = started(3, ['mychannel']);
+  remove(cluster, 'orderer4');
+  rotateKey(cluster, 'orderer3', NAMES.slice(0, 3));
+  cluster.world.runFor(60_000);
+  expect(countForged(cluster)).toBeLessThan(ROUTINE_MAX);
+});
+
+test("a process that uses a member's name with another key reaches the alert's threshold", () => {
+  const cluster = started(4, ['mychannel']);
+  replaceKey(cluster, followerIn(cluster));
+  cluster.world.runFor(120_000);
+  expect(countForged(cluster)).toBeGreaterThan(ALERT_THRESHOLD);
+});
