@@ -162,7 +162,7 @@ test('recovery advises renaming only the directories that may hold old data', as
   it.startOrderer('orderer2');
   it.wait(5_000);
   expect(await it.must('recover --all --yes')).toMatch(
-    /Old data on orderer3 could.*other channels has a quorum without it. Only then/s,
+    /Old data on orderer3 could.*a quorum without it.\s+Only then/s,
   );
 });
 

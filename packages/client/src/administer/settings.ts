@@ -17,7 +17,7 @@ import {
   settingsOf,
   utf8,
 } from '@cairn/ledger';
-import { type BusMessage, isReceipt, type Receipt, rejection } from '@cairn/transport';
+import { type BusMessage, cairnError, isReceipt, type Receipt, rejection } from '@cairn/transport';
 import { Deadline } from '../call/deadline.ts';
 import { badReply, fieldsIn } from '../call/replies.ts';
 import type { Author, ConfigureOptions } from '../options.ts';
@@ -58,6 +58,11 @@ export async function readConfiguration(
   const certified = reader.certified.height.head?.configNumber ?? 0;
   if (certified > configNumber) found = await reader.configBlock(certified, deadline);
   const { block } = found;
+  // After a recovery, a member that kept the abandoned history has other blocks under these numbers.
+  if (block.kind !== 'config') {
+    const message = `The orderers disagree on whether block ${block.number} holds the settings. Try again, and see "cairn status".`;
+    throw cairnError('NO_ANSWER', { message });
+  }
   const { config } = orThrow(parseConfig(block.transactions[0]!.payload));
   // A forged reply could pair old settings with the current hash, so that a signed change would
   // silently revert the settings. The verified hash makes such a change stale instead.

@@ -50,7 +50,7 @@ export interface Recovery {
   readonly abandoned: readonly { readonly orderer: string; readonly blocks: number }[];
   /** The members other than `chosen`. */
   readonly others: readonly string[];
-  /** The other members that have a copy of the old history, or may have one. */
+  /** The other members that may be unable to rejoin, because they may have abandoned blocks. */
   readonly outdated: readonly string[];
   /** Whether no other orderer is known to the channel or to the cluster. */
   readonly isAlone: boolean;
@@ -153,10 +153,13 @@ async function planFromCopies(
   const holders = [...survivors.map((each) => each.orderer), ...silent];
   const members = state.kind === 'stale' ? participantsOf(state.config) : holders;
   const others = [...new Set(members)].filter((name) => name !== chosen.orderer);
-  // Only an orderer's own reply rules out a copy. A withdrawn or damaged copy counts.
+  // A survivor without later blocks rejoins within seconds, and the quorum then needs its data.
+  // Otherwise, only an orderer's own reply rules out a copy. A withdrawn or damaged copy counts.
   const replies = await queryOrderers(others, channel, connection);
   const outdated = others.filter((name) => {
-    const reply = replies.find((each) => each.orderer === name);
+    const isOwn = (each: { readonly orderer: string }) => each.orderer === name;
+    if (survivors.some(isOwn)) return abandoned.some(isOwn);
+    const reply = replies.find(isOwn);
     return reply === undefined || reply.channelId === chosen.channelId;
   });
   const recovery = { channel, survivors, chosen, silent, abandoned, others, outdated, isAlone };

@@ -103,12 +103,16 @@ export async function confirmRecovery(
   await confirm(session, {
     loss: recoveries.every(({ isAlone }) => isAlone)
       ? `${what} Compare the number of blocks with your latest receipt: any later blocks will be lost permanently.`
-      : `${what} Blocks that exist only on other orderers, including any that did not respond, will be lost permanently from the channel, and those orderers must never be restarted with their old data.`,
+      : `${what} Blocks that exist only on other orderers, including any that did not respond, will be lost permanently from the channel.`,
     word: all ? 'all' : recoveries[0]!.channel,
     yes,
   });
 }
 
+/**
+ * Any member can return and regain its vote before the operator acts, so the advice depends on the
+ * status at that time.
+ */
 export function describeNextStep(
   recoveries: readonly Recovery[],
   { clusterDir }: Connection,
@@ -117,13 +121,14 @@ export function describeNextStep(
     return '  Run "cairn verify -c CHANNEL" to find blocks that are missing or damaged.';
   const join =
     organizationOf(clusterDir) === null ? '' : 'Each owner must then run "cairn channel join". ';
-  const last = `  ${join}The other members will catch up, and voters will then regain their votes.`;
+  const last = `  ${join}Running members without abandoned blocks rejoin automatically, and voters regain their votes. Keep their data, because the quorum will need them.`;
   const outdated = [...new Set(recoveries.flatMap((each) => each.outdated))];
   if (outdated.length === 0) return last;
   return [
-    `  Old data on ${outdated.join(', ')} could fork a recovered channel, but a data directory also holds the orderer's other channels.`,
-    '  For one orderer at a time, check that each of its other channels has a quorum without it. Only then stop it, rename its data directory, and start it.',
-    '  If another channel needs the orderer, see "Recover from quorum loss" in docs/operations/recover.md.',
+    `  Old data on ${outdated.join(', ')} could fork a recovered channel. For one of these orderers at a time, run "cairn status" and check that:`,
+    '    - It is still "down", has "forked", or is "not participating" with "no vote yet".',
+    '    - Each of its channels, including the recovered ones, has a leader and a quorum without it.',
+    '  Only then stop it, rename its data directory, and start it. Otherwise, keep its data, and see "Bring back the other members" in docs/operations/recover.md.',
     last,
   ].join('\n');
 }
