@@ -219,9 +219,22 @@ groups:
           description: "{{ $value }} orderers report that they are the leader of {{ $labels.channel }}. This is normal only briefly, until a disconnected leader steps down."
           runbook_url: docs/operations/alerts.md#cairnseveralleaders
       # The number of members that are missing from a channel with a leader. The leader's own count
-      # takes precedence over the report that its followers relay.
+      # takes precedence over the report that its followers relay. That count omits members that have
+      # yet to regain their votes after a recovery, so the first branch finds them in the leader's
+      # verdict, which a missing learner does not affect.
       - record: cairn:channel_members_missing
         expr: |
+          max by (job, namespace, cluster, channel, ledger) (
+            (
+              sum without (code, member, severity) (cairn:problem{code=~"MEMBER_DOWN|MEMBER_APART"})
+                and
+              (cairn_raft_active_nodes == cairn_raft_cluster_size and cairn_raft_is_leader == 1)
+                and ignoring (code)
+              cairn_channel_health_cause{code=~"MEMBER_DOWN|MEMBER_APART"}
+            )
+              * ignoring (ledger) group_left (ledger) cairn:member
+          )
+            or
           max by (job, namespace, cluster, channel, ledger) (
             (cairn_raft_cluster_size - cairn_raft_active_nodes and cairn_raft_is_leader == 1)
               * ignoring (ledger) group_left (ledger) cairn:member

@@ -174,6 +174,17 @@ spec:
         - record: cairn:channel_members_missing
           expr: |
             max by (job, namespace, cluster, channel, ledger) (
+              (
+                sum without (code, member, severity) (cairn:problem{code=~"MEMBER_DOWN|MEMBER_APART"})
+                  and
+                (cairn_raft_active_nodes == cairn_raft_cluster_size and cairn_raft_is_leader == 1)
+                  and ignoring (code)
+                cairn_channel_health_cause{code=~"MEMBER_DOWN|MEMBER_APART"}
+              )
+                * ignoring (ledger) group_left (ledger) cairn:member
+            )
+              or
+            max by (job, namespace, cluster, channel, ledger) (
               (cairn_raft_cluster_size - cairn_raft_active_nodes and cairn_raft_is_leader == 1)
                 * ignoring (ledger) group_left (ledger) cairn:member
             )

@@ -1167,6 +1167,44 @@ tests:
               summary: "orderer1 is dropping messages: notMember"
               runbook_url: docs/operations/alerts.md#cairnmessagesdropped
               description: "orderer1 is dropping 4 messages per second: notMember."
+  - name: "members that are missing after a recovery raise both member alerts"
+    interval: 15s
+    input_series:
+      - series: 'cairn_raft_is_leader{job="cairn",channel="mychannel",instance="orderer1"}'
+        values: "1x12"
+      - series: 'cairn_raft_leader_id{job="cairn",channel="mychannel",instance="orderer1"}'
+        values: "1x12"
+      - series: 'cairn_raft_cluster_size{job="cairn",channel="mychannel",instance="orderer1"}'
+        values: "1x12"
+      - series: 'cairn_raft_active_nodes{job="cairn",channel="mychannel",instance="orderer1"}'
+        values: "1x12"
+      - series: 'cairn_channel_problem{job="cairn",channel="mychannel",instance="orderer1",code="MEMBER_DOWN",severity="warning",member="orderer2"}'
+        values: "1x12"
+      - series: 'cairn_channel_problem{job="cairn",channel="mychannel",instance="orderer1",code="MEMBER_APART",severity="warning",member="orderer3"}'
+        values: "1x12"
+      - series: 'cairn_channel_health_cause{job="cairn",channel="mychannel",instance="orderer1",code="MEMBER_DOWN"}'
+        values: "1x12"
+    promql_expr_test:
+      - eval_time: 2m
+        expr: count(ALERTS{alertstate="firing",alertname=~"CairnMembersDown|CairnOneFailureFromStopping"})
+        exp_samples: [{ labels: "{}", value: 2 }]
+  - name: "a missing learner raises no member alert"
+    interval: 15s
+    input_series:
+      - series: 'cairn_raft_is_leader{job="cairn",channel="mychannel",instance="orderer1"}'
+        values: "1x12"
+      - series: 'cairn_raft_leader_id{job="cairn",channel="mychannel",instance="orderer1"}'
+        values: "1x12"
+      - series: 'cairn_raft_cluster_size{job="cairn",channel="mychannel",instance="orderer1"}'
+        values: "1x12"
+      - series: 'cairn_raft_active_nodes{job="cairn",channel="mychannel",instance="orderer1"}'
+        values: "1x12"
+      - series: 'cairn_channel_problem{job="cairn",channel="mychannel",instance="orderer1",code="MEMBER_DOWN",severity="warning",member="orderer2"}'
+        values: "1x12"
+    promql_expr_test:
+      - eval_time: 2m
+        expr: count(ALERTS{alertstate="firing",alertname=~"CairnMembersDown|CairnOneFailureFromStopping"})
+        exp_samples: []
   - name: "a thousand forged messages within a minute"
     interval: 15s
     input_series:
