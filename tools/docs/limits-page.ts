@@ -220,8 +220,17 @@ const sections: readonly Section[] = [
           ],
           [
             'ALWAYS_CHECKED_VALUE_BYTES',
-            'Large records up to this total size have their page headers checked with the B-trees. Above it, the headers are checked only after a repeated crash.',
+            'Large records up to this total size have their page headers checked with the whole B-trees. Above it, the headers are checked only after a repeated crash.',
           ],
+          [
+            'BOUNDED_CHECK_PAGES',
+            'After a crash that lost no write, only the free list and about this many pages of a larger B-tree are checked.',
+          ],
+        ],
+      },
+      {
+        file: ['store', 'lmdb/open-marker'],
+        limits: [
           [
             'REPEATED_CRASH_WINDOW_MS',
             'A crash within this time after a crash recovery counts as repeated.',

@@ -21,8 +21,6 @@ import { type ByteProgress, findDamagedPage } from './data-pages.ts';
 import { DATA_FILE } from './lmdb-file.ts';
 import { readPreviousRun } from './open-marker.ts';
 
-export { REPEATED_CRASH_WINDOW_MS } from './open-marker.ts';
-
 /** Trees up to this size are checked on every start. */
 export const ALWAYS_CHECKED_TREE_BYTES = 64 * 1024 * 1024;
 /** Large values up to this total size are checked whenever the whole trees are. */

@@ -4,8 +4,11 @@ import { writeFile } from '@cairn/platform/files';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { afterAll, afterEach, beforeEach, expect, test, vi } from 'vitest';
 import type { MountState } from '../../src/lmdb/mount-state.ts';
-import { OpenMarker, readPreviousRun } from '../../src/lmdb/open-marker.ts';
-import { REPEATED_CRASH_WINDOW_MS } from '../../src/lmdb/startup-check.ts';
+import {
+  OpenMarker,
+  REPEATED_CRASH_WINDOW_MS,
+  readPreviousRun,
+} from '../../src/lmdb/open-marker.ts';
 
 let mount: MountState | null;
 const setMount = (state: MountState | null): void => {
