@@ -101,7 +101,8 @@ export const steps: readonly Step[] = [
   step('member remove orderer3 --all', /✓/),
   step(`member replace orderer4 orderer3 ${C}`, /orderer3/),
   step('member replace orderer3 orderer4 --all', /orderer4/),
-  step('doctor', /No problems found/),
+  // The only acceptable warning depends on the disk of the machine that runs the test.
+  step('doctor', /No problems found|^(?!.*! (?!read-ahead)).*\n0 problems/s),
 
   step('channel create -f @left.yaml --members orderer1,orderer3', /left/),
   step('channel create -f @right.yaml --members orderer1,orderer3', /right/, {
