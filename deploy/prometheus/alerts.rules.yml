@@ -693,6 +693,26 @@ groups:
           summary: "The disk of {{ $labels.instance }} is almost full"
           description: "{{ $value | humanize1024 }}B are free. Below limits.diskReserveBytes (64 MiB by default), the orderer gives up leadership. Below half of that, it stops participating until space is freed."
           runbook_url: docs/operations/alerts.md#cairndiskalmostfull
+      # The time of the newest backup of any member. The rule keeps its own value, because backups
+      # often stop when the orderer that made them is down or has lost its disk.
+      - record: cairn:channel_last_backup
+        expr: |
+          max by (job, namespace, cluster, channel, ledger) (
+            (cairn:member > 0) * ignoring (channel, ledger) group_left () (cairn_store_last_backup_timestamp_seconds > 0)
+              or
+            last_over_time(cairn:channel_last_backup[1h])
+          )
+            and on (job, namespace, cluster, channel, ledger)
+          cairn:member > 0
+      - alert: CairnBackupOld
+        expr: time() - cairn:channel_last_backup > 2 * 24 * 3600
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The newest backup of {{ $labels.channel }} is old"
+          description: "No member of {{ $labels.channel }} has been backed up for {{ $value | humanizeDuration }}. If all members are lost, so are the blocks since then."
+          runbook_url: docs/operations/alerts.md#cairnbackupold
       - alert: CairnDataFileNearLimit
         expr: cairn_store_disk_bytes / cairn_store_file_limit_bytes > 0.8
         for: 10m

@@ -210,6 +210,8 @@ tests:
       - eval_time: 50m
         alertname: CairnDiskAlmostFull
       - eval_time: 50m
+        alertname: CairnBackupOld
+      - eval_time: 50m
         alertname: CairnDataFileNearLimit
       - eval_time: 50m
         alertname: CairnArchiveFaulty
