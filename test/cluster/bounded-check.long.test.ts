@@ -14,13 +14,13 @@ const SETTINGS = { CAIRN_TRUST_DISK_SYNC: 'true' };
 const labelOf = (at: number): string => `<payment ${at}>`;
 
 /** Adds newer pages, until the file is too large to be checked on every start. */
-function enlarge(directory: string): Promise<void> {
+async function enlarge(directory: string): Promise<void> {
   const value = new Uint8Array(1_800);
   const operations = Array.from(
     { length: 40_000 },
     (_, at): DiskOperation => ({ type: 'put', key: Uint8Array.of(0x7f, at >> 8, at), value }),
   );
-  return withLmdbDisk({ directory, fatal }, async (disk) => {
+  await withLmdbDisk({ directory, fatal }, async (disk) => {
     while (operations.length > 0)
       await new Promise<void>((done) => disk.commit(operations.splice(0, 4_000), done));
   });
