@@ -2,7 +2,8 @@
  * Handles HTTP requests in time slices, so that a burst cannot delay heartbeats, disk I/O or NATS.
  * A slice starts after the event loop has read all ready sockets, so that its requests can share a
  * check of the users file. Requests that do not fit into the slice wait for a later turn of the
- * event loop. They are served round-robin by caller.
+ * event loop. They are served round-robin by caller, and each caller's writes alternate with its
+ * reads, so that a submission never waits for a backlog of reads.
  *
  * The orderer's `RequestSlices` measures time per user, which only works for synchronous handlers.
  * Most of an HTTP route runs later, in promise callbacks.
@@ -14,12 +15,23 @@ export const HTTP_SLICE_MS = 10;
 /** The longest time for which new connections can postpone a slice. */
 export const ACCEPT_PRIORITY_MS_MAX = 50;
 
-export class RequestTurns {
-  readonly #clock: Clock;
-  readonly #waiting = new Lanes<(() => void)[]>(
+type Handlers = (() => void)[];
+
+export interface TurnOptions {
+  /** Whether this is the first request of its connection. */
+  readonly isFirst: boolean;
+  readonly isWrite: boolean;
+}
+
+const createLanesByKind = () =>
+  new Lanes<Handlers>(
     () => [],
     (requests) => requests.length === 0,
   );
+
+export class RequestTurns {
+  readonly #clock: Clock;
+  readonly #waiting = new Lanes(createLanesByKind, (kinds) => kinds.size === 0);
   #isScheduled = false;
   #scheduledAtMs = 0;
   #hasAccepted = false;
@@ -32,11 +44,15 @@ export class RequestTurns {
    * The first request of a connection runs immediately if time remains. Simple clients close their
    * side of the connection after sending it, and Node.js then discards a pending request.
    */
-  run(caller: string, handle: () => void, isFirst = false): void {
+  run(caller: string, handle: () => void, { isFirst, isWrite }: TurnOptions): void {
     const nowMs = this.#clock.monotonicMs();
     if (!this.#isScheduled) this.#schedule();
     if (isFirst && nowMs < this.#scheduledAtMs + HTTP_SLICE_MS) handle();
-    else this.#waiting.of(caller).push(handle);
+    else
+      this.#waiting
+        .of(caller)
+        .of(isWrite ? 'write' : 'read')
+        .push(handle);
   }
 
   /**
@@ -70,8 +86,10 @@ export class RequestTurns {
   }
 
   #handleNext(): void {
-    const [caller, requests] = this.#waiting.next!;
+    const [caller, kinds] = this.#waiting.next!;
+    const [kind, requests] = kinds.next!;
     const handle = requests.shift()!;
+    kinds.served(kind);
     this.#waiting.served(caller);
     handle();
   }

@@ -162,8 +162,9 @@ function createGuardedListener(
     // These headers disable content sniffing and cross-origin embedding in browsers.
     response.setHeader('X-Content-Type-Options', 'nosniff');
     response.setHeader('Cross-Origin-Resource-Policy', 'same-origin');
-    if ('error' in caller) reject(request, response, caller);
-    else turns.run(caller.name, () => reply(caller, request, response), caller.isFirst);
+    if ('error' in caller) return reject(request, response, caller);
+    const options = { isFirst: caller.isFirst, isWrite: request.method === 'POST' };
+    turns.run(caller.name, () => reply(caller, request, response), options);
   };
 }
 

@@ -28,13 +28,13 @@ class Loop {
   }
 
   /** A request that spends 1 ms in promise callbacks, as a route does. */
-  async call(caller: string, isFirst = false): Promise<void> {
+  async call(caller: string, isFirst = false, isWrite = false): Promise<void> {
     const handle = async () => {
       for (let step = 0; step < 5; step++) await null;
       this.nowMs += 1;
-      this.handled.push(caller);
+      this.handled.push(isWrite ? `${caller} writes` : caller);
     };
-    this.#turns.run(caller, handle, isFirst);
+    this.#turns.run(caller, handle, { isFirst, isWrite });
     await eventLoopTurn();
   }
 
@@ -55,6 +55,15 @@ class Loop {
 const eventLoopTurn = () => new Promise((resolve) => setImmediate(resolve));
 
 describe('HTTP requests', () => {
+  test("that write pass their caller's reads, within that caller's share", async () => {
+    const loop = new Loop();
+    for (let at = 0; at < 50; at++) await loop.call('alice');
+    for (let at = 0; at < 50; at++) await loop.call('alice', false, true);
+    for (let at = 0; at < 50; at++) await loop.call('bob');
+    await loop.turn();
+    expect(loop.handled.slice(0, 5)).toEqual(['alice', 'bob', 'alice writes', 'bob', 'alice']);
+  });
+
   test('that arrive together are handled in one slice', async () => {
     const loop = new Loop();
     for (let at = 0; at < 5; at++) await loop.call('10.0.0.1');
