@@ -4,12 +4,15 @@ export { TreeStore } from './channel/stored-tree.ts';
 export { downgradeData, downgradeSteps } from './compat/downgrade.ts';
 export { downgradeTo, RELEASES } from './compat/releases.ts';
 export {
+  type CachedRange,
   type CommitOptions,
   checkedBytes,
   type Disk,
   type DiskOperation,
   type DiskRange,
   type DiskRecord,
+  keyName,
+  type PageCache,
 } from './disk.ts';
 export { assert, damagedRecord, ID_INDEX, StoreError, type StoreErrorCode } from './errors.ts';
 export {

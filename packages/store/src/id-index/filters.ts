@@ -4,9 +4,9 @@
  * within a fixed budget, smallest run first, because caching a run saves one read per lookup
  * regardless of the run's size. The rest are read through the page cache.
  */
-import type { Disk } from '../disk.ts';
+import { type Disk, keyName, type PageCache } from '../disk.ts';
 import { StoreError } from '../errors.ts';
-import { TABLES } from '../format/keys.ts';
+import { numberedKey, TABLES } from '../format/keys.ts';
 import type { CatalogEntry } from '../types.ts';
 import { readChecked } from './pages.ts';
 import {
@@ -78,6 +78,9 @@ export class RunFilter {
   readonly #chunks: (Uint8Array | undefined)[] = [];
   readonly #isLoaded: Uint8Array;
   #preloaded = 0;
+  /** The last key that was prefetched, or null while no read of this run has blocked. */
+  #prefetchedKey: string | null = null;
+  #isPrefetching = false;
 
   constructor(disk: Disk, channel: CatalogEntry, run: Run) {
     this.run = run;
@@ -116,14 +119,34 @@ export class RunFilter {
 
   /**
    * Loads up to `segmentsMax` filters before a lookup has to wait for them. Returns the number
-   * loaded.
+   * loaded, or `segmentsMax` while the next filter is being prefetched.
    */
   preload(segmentsMax: number): number {
+    const { pageCache } = this.#disk;
     const from = this.#preloaded;
     const to = Math.min(this.#cachedSegments, from + segmentsMax);
-    for (let segment = from; segment < to; segment += 1) this.#load(segment);
-    this.#preloaded = to;
+    for (; this.#preloaded < to; this.#preloaded += 1) {
+      if (pageCache !== undefined && this.#awaitsPrefetch(pageCache)) return segmentsMax;
+      const blockedMs = pageCache?.blockedMs;
+      this.#load(this.#preloaded);
+      if (pageCache?.blockedMs !== blockedMs) this.#prefetchedKey ??= '';
+    }
     return to - from;
+  }
+
+  /** After a start, reading all filters from a cold disk would block the event loop for seconds. */
+  #awaitsPrefetch(pageCache: PageCache): boolean {
+    if (this.#prefetchedKey === null) return false;
+    const number = this.run.first + this.#preloaded;
+    const key = keyName(numberedKey(this.#channel.slot, TABLES.indexFilter, number));
+    if (key <= this.#prefetchedKey) return false;
+    if (this.#isPrefetching) return true;
+    this.#isPrefetching = true;
+    pageCache.prefetch(key, this.#cachedSegments - this.#preloaded, ({ last }) => {
+      this.#isPrefetching = false;
+      this.#prefetchedKey = last;
+    });
+    return true;
   }
 
   /** Returns the chunk that holds the segment's filter. */
