@@ -126,6 +126,15 @@ const sections: readonly Section[] = [
         ],
       },
       {
+        file: ['orderer', 'resources/prefetcher'],
+        limits: [
+          [
+            'WAITING_PREFETCHES_MAX',
+            'Maximum number of reads per orderer that wait for the disk. Further reads are rejected with OVERLOADED or THROTTLED.',
+          ],
+        ],
+      },
+      {
         file: ['orderer', 'read/deliver'],
         limits: [
           ['UNACKNOWLEDGED_MESSAGES_MAX', 'Maximum number of unacknowledged messages per stream.'],
@@ -177,7 +186,7 @@ const sections: readonly Section[] = [
         ],
       },
       {
-        file: ['orderer', 'requests/request-slices'],
+        file: ['orderer', 'resources/request-slices'],
         limits: [
           [
             'WAITING_REQUESTS_MAX',

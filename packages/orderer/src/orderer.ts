@@ -57,7 +57,6 @@ import type { ArchiveSettings, Ports } from './ports.ts';
 import { OPEN_KEY_PAGES_MAX } from './read/key-reads.ts';
 import { type Release, thisRelease } from './release.ts';
 import type { EndpointServices } from './requests/context.ts';
-import { RequestSlices } from './requests/request-slices.ts';
 import { Traces } from './requests/traces.ts';
 import { BatchPause } from './resources/batch-pause.ts';
 import { DiskGrowth } from './resources/disk-growth.ts';
@@ -65,6 +64,8 @@ import { DiskReserve, logDiskState } from './resources/disk-reserve.ts';
 import { DiskWatch } from './resources/disk-watch.ts';
 import { LeaderSpread } from './resources/leader-spread.ts';
 import { Pacer } from './resources/pacer.ts';
+import { Prefetcher } from './resources/prefetcher.ts';
+import { RequestSlices } from './resources/request-slices.ts';
 import { createSigningPaces } from './resources/signing-pace.ts';
 import type { Identity } from './state/channel-record.ts';
 import type { ChannelLimits } from './state/orderer-services.ts';
@@ -140,7 +141,9 @@ export class Orderer {
   constructor(options: OrdererOptions, ports: Ports, telemetry: OrdererTelemetry = {}) {
     this.name = options.name;
     this.#options = options;
-    this.store = Store.open(ports.disk, {
+    const slices = new RequestSlices(ports.clock);
+    const prefetcher = new Prefetcher(ports.disk, ports.clock, slices);
+    this.store = Store.open(prefetcher.disk, {
       directory: options.newDirectory ?? (() => deriveDirectoryId(ports.random.bytes(8))),
       randomBytes: options.newIndexKey ?? ((length) => ports.random.bytes(length)),
       isSpaceLow: () => this.#record.diskReserve.isLow,
@@ -150,7 +153,7 @@ export class Orderer {
     this.consent = new Consent(this.store, ports.clock, options.operators !== undefined);
     this.bootstrap = this.#createBootstrap();
     this.#keepAlive = new KeepAlive(ports);
-    this.#record = this.#createRecord(ports, telemetry);
+    this.#record = { ...this.#createRecord(ports, telemetry), slices, prefetcher };
     this.#shared = this.#createSharedComponents();
     this.#registry = new ChannelRegistry(this.#record, this.#shared);
     this.#leaderTransfers = new LeaderTransfers(this.#record);
@@ -289,7 +292,8 @@ export class Orderer {
         traces,
         bus,
         clock,
-        slices: new RequestSlices(clock),
+        slices: record.slices,
+        prefetcher: record.prefetcher,
         streams: new SoftQuota(this.#options.limits.deliverStreamsMax),
         unacknowledged: new SoftQuota(Number.POSITIVE_INFINITY),
         keyPages: new SoftQuota(OPEN_KEY_PAGES_MAX),
@@ -513,12 +517,13 @@ export class Orderer {
   }
 
   #close(done: () => void): void {
-    const { ports, diskReserve, diskGrowth, turns } = this.#record;
-    const { ticker, endpointServices, raftStatusPublisher, peers } = this.#shared;
+    const { ports, diskReserve, diskGrowth, turns, slices, prefetcher } = this.#record;
+    const { ticker, raftStatusPublisher, peers } = this.#shared;
     ticker.stop();
     this.#registry.closeAll();
     this.#endpoints?.close();
-    endpointServices.slices.close();
+    slices.close();
+    prefetcher.close();
     raftStatusPublisher.close();
     peers.close();
     ports.bus.flush();

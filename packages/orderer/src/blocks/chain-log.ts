@@ -27,22 +27,9 @@ import {
   verifyBlockRules,
   verifyProposer,
 } from '@cairn/ledger';
-import {
-  type Entry,
-  type EntryKind,
-  type EntryReader,
-  type Index,
-  type MemberId,
-  type Message,
-  type RaftCore,
-  type Term,
-  toIndex,
-} from '@cairn/raft';
-import type { ChannelStore, StoredEntry } from '@cairn/store';
+import type { Entry, EntryKind, Index, MemberId, Message, RaftCore, Term } from '@cairn/raft';
 import { assert } from '../errors.ts';
 import type { VerifyReason } from '../telemetry.ts';
-import type { BlockFetcher } from './archive/block-fetcher.ts';
-import { prunedBlockIn } from './damage.ts';
 
 export interface LogPoint {
   readonly index: Index;
@@ -355,74 +342,3 @@ function conflictAt(index: Index, { entries }: AppendMessage): AppendCheck {
 
 const senderNodeIn = ({ name, directory }: FrameSender, { config }: ConfigAt) =>
   config.nodes.find((each) => each.directory === directory && each.name === name);
-
-const NO_BYTES = new Uint8Array(0);
-
-export interface LogSources {
-  readonly log: ChainLog;
-  readonly store: ChannelStore;
-  readonly fetcher: Pick<BlockFetcher, 'find'>;
-  /** Called for each damaged entry that a member needs. */
-  unreadable(error: unknown): void;
-  /** Called for each pruned block that must be fetched before it can be sent to a member. */
-  missing(number: number): void;
-}
-
-/** Returns the reader through which Raft accesses the log. */
-export function logReader({ log, store, fetcher, unreadable, missing }: LogSources): EntryReader {
-  const storedAt = (at: Index): Entry | null => {
-    try {
-      return entryOf(store.entries(at, toIndex(at + 1), 0)[0]!);
-    } catch (error) {
-      const number = prunedBlockIn(error);
-      const block = number === null ? null : fetcher.find(number);
-      if (block !== null) return entryOf({ ...store.entryAt(at)!, block });
-      if (number === null) unreadable(error);
-      else missing(number);
-      return null;
-    }
-  };
-  return {
-    entries(low, high, bytesMax) {
-      if (low > log.base.index) {
-        return entriesWithinLimit(low, high, bytesMax, (at) => {
-          const { index, term, kind, block } = log.entryAt(at)!;
-          return { index, term, kind, data: block?.bytes ?? NO_BYTES };
-        });
-      }
-      const upTo = Math.min(high, log.base.index + 1) as Index;
-      try {
-        return store.entries(low, upTo, bytesMax).map(entryOf);
-      } catch {
-        // Read the entries individually, stopping at the first that is unavailable.
-        const entries = entriesWithinLimit(low, upTo, bytesMax, storedAt);
-        return entries.length === 0 ? null : entries;
-      }
-    },
-  };
-}
-
-function entryOf({ index, term, kind, block }: StoredEntry): Entry {
-  return { index, term, kind, data: block ?? NO_BYTES };
-}
-
-/**
- * Returns the entries in [low, high), stopping at one that is missing or would exceed `bytesMax`.
- * The size limit does not apply to the first entry.
- */
-function entriesWithinLimit(
-  low: Index,
-  high: Index,
-  bytesMax: number,
-  entryAt: (index: Index) => Entry | null,
-): readonly Entry[] {
-  const entries: Entry[] = [];
-  let bytes = 0;
-  for (let at = low; at < high; at = toIndex(at + 1)) {
-    const entry = entryAt(at);
-    bytes += entry?.data.length ?? 0;
-    if (entry === null || (entries.length > 0 && bytes > bytesMax)) break;
-    entries.push(entry);
-  }
-  return entries;
-}

@@ -42,6 +42,7 @@ import {
 import type { ScrubPosition, ScrubStep } from '@cairn/store';
 import { encodeHeaderReply } from '../blocks/block-json.ts';
 import type { LogView } from '../blocks/chain-log.ts';
+import { MEMBERS_USER } from '../blocks/log-reader.ts';
 import { Certification } from '../certify/certification.ts';
 import { assert } from '../errors.ts';
 import type { CommitNotice, Heartbeat } from '../frames/index.ts';
@@ -78,12 +79,6 @@ import { ForkWatch, forkedAt } from './fork-watch.ts';
 import { Leadership } from './leadership.ts';
 import { QuorumHealth } from './quorum-health.ts';
 import { TermLimit } from './term-limit.ts';
-
-/**
- * The pseudo-user under which other members get their fair share of reads of pruned blocks. The
- * leading space keeps it distinct from every real user name.
- */
-const MEMBERS_USER = ' members';
 
 export class Channel {
   // The processing pass (turn).
@@ -404,6 +399,15 @@ export class Channel {
       if (isFound) this.#record.host.markDirty();
     };
     this.fetcher.fetch(number, done, { user: MEMBERS_USER });
+  }
+
+  /** Sends lagging members the entries whose read was postponed. */
+  resumeReplication(): void {
+    const { raft, clock } = this.#record;
+    if (this.#record.state === 'failed') return;
+    this.quiescence.wake(raft);
+    raft.readable();
+    this.#scheduleTurnIfNeeded(clock.monotonicMs());
   }
 
   /**

@@ -22,7 +22,7 @@ import { type Index, type MemberId, RaftCore, type RaftOptions, toIndex } from '
 import { type ChannelStore, damagedRecord, ID_INDEX } from '@cairn/store';
 import { BlockFetcher } from '../blocks/archive/block-fetcher.ts';
 import { AuthorSignatures } from '../blocks/author-signatures.ts';
-import { ChainLog, logReader } from '../blocks/chain-log.ts';
+import { ChainLog } from '../blocks/chain-log.ts';
 import { ChannelBlocks } from '../blocks/channel-blocks.ts';
 import { decodeStored } from '../blocks/damage.ts';
 import { SEED_LIMIT } from '../blocks/id-table.ts';
@@ -30,6 +30,7 @@ import { IndexBacklog } from '../blocks/index-backlog.ts';
 import { KeyVersions } from '../blocks/key-versions.ts';
 import { KnownDamage } from '../blocks/known-damage.ts';
 import { KnownNodes } from '../blocks/known-nodes.ts';
+import { LogReader } from '../blocks/log-reader.ts';
 import { ProvedBlocks } from '../blocks/proved-blocks.ts';
 import { TransactionIds } from '../blocks/transaction-ids.ts';
 import { TransactionLookup } from '../blocks/transaction-lookup.ts';
@@ -59,14 +60,14 @@ export type ChannelContext = Pick<
  */
 export function openChannel(context: ChannelContext): Channel {
   const { store, orderer, host, link, clock, random } = context;
-  const { crypto } = host;
+  const { crypto, slices, prefetcher } = host;
   const idSeed = random.below(SEED_LIMIT);
   const channelId = store.channelId as Hash;
   const authors = new AuthorSignatures(crypto, channelId, host.verifySignatures);
   const { log, ids, backlog, configs, raftInit } = recover(context, authors, idSeed);
   const damage = new KnownDamage(
     (message) => host.logger.error({ code: 'DATA_DAMAGED' }, message),
-    (record) => channel.repair.found(record),
+    (record) => prefetcher.uninterrupted(() => channel.repair.found(record)),
   );
   const fetcher = new BlockFetcher({
     store,
@@ -83,10 +84,18 @@ export function openChannel(context: ChannelContext): Channel {
   const chain = { channelId, crypto, store, log, nodes, ids, backlog, damage, fetcher, configs };
   const quiescence = new Quiescence();
   const { id } = ownNodeOf(orderer, configs);
-  const unreadable = (error: unknown) => channel.leadership.noteDamage(error);
-  const missing = (number: number) => channel.fetchForMember(number);
+  const reader = new LogReader({
+    log,
+    store,
+    fetcher,
+    slices,
+    prefetcher,
+    unreadable: (error) => channel.leadership.noteDamage(error),
+    missing: (number) => channel.fetchForMember(number),
+    readable: () => host.runOrFail(() => channel.resumeReplication()),
+  });
   const raft = new RaftCore(raftOptions(id, log.config, link), raftInit, {
-    reader: logReader({ log, store, fetcher, unreadable, missing }),
+    reader,
     random,
     confChangeOf: confChangeReader(crypto),
     idleHeartbeatIn: (ticksMax) => quiescence.ticksToBeat(ticksMax),

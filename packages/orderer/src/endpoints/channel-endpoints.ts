@@ -37,6 +37,7 @@ import {
 } from '../requests/context.ts';
 import { ReadRequest } from '../requests/read-request.ts';
 import { respondRejection } from '../requests/replies.ts';
+import type { RequestKind } from '../resources/request-slices.ts';
 import { countReason, type ReadKind } from '../telemetry.ts';
 import { handleConfigure } from './configure.ts';
 import { handleInfo, handleInfoHere } from './info.ts';
@@ -78,6 +79,7 @@ export class ChannelEndpoints {
    */
   #receive<Request extends ServiceRequest>(
     request: Request,
+    kind: RequestKind,
     handle: (request: Request) => void,
     countRejection: (code: SubmissionCode) => void = () => {},
   ): void {
@@ -89,18 +91,19 @@ export class ChannelEndpoints {
           respondRejection(request, channel.identity, ignored.code, { message: ignored.message });
         } else if (this.#isForThisLedger(request, countRejection)) handle(request);
       });
-    if (slices.run(senderOf(request), request.payload, work)) return;
+    if (slices.run(senderOf(request), kind, request.payload, work)) return;
     countRejection('THROTTLED');
     if (slices.maySendRejection()) respondRejection(request, channel.identity, 'THROTTLED');
     else if (request instanceof ReadRequest) request.countResult(429);
   }
 
   #handler(handle: Handle): Handle {
-    return (request) => this.#receive(request, handle);
+    return (request) => this.#receive(request, 'read', handle);
   }
 
   #readHandler(kind: ReadKind, handle: (request: ReadRequest) => void): Handle {
-    return (request) => this.#receive(new ReadRequest(request, kind, this.#context), handle);
+    return (request) =>
+      this.#receive(new ReadRequest(request, kind, this.#context), 'read', handle);
   }
 
   /** Rejects the request and returns false if it specifies a different channel id. */
@@ -137,7 +140,7 @@ export class ChannelEndpoints {
     return {
       // `read` rejects oversized requests itself, with a message that includes the limit.
       payloadBytesMax: Number.POSITIVE_INFINITY,
-      handle: (request) => this.#receive(request, handle, countRejection),
+      handle: (request) => this.#receive(request, 'submission', handle, countRejection),
     };
   }
 

@@ -47,6 +47,7 @@ export class HostedChannel {
       ...shared.endpointServices,
       channel: this.channel,
       observer: host.observer,
+      hasEnded: () => this.#hasEnded,
       runOrFail: host.runOrFail,
       readFailed: (error) => {
         const { code, message } = problemOf(error);

@@ -5,6 +5,7 @@
 import { concatBytes } from '@cairn/ledger';
 import { headerNames, type ServiceRequest } from '@cairn/transport';
 import type { EndpointContext } from '../requests/context.ts';
+import { CacheMiss } from '../resources/prefetcher.ts';
 
 const BATCH_BLOCKS_MAX = 256;
 /** No further block is added to a batch that has reached this size. */
@@ -20,13 +21,18 @@ export function readBlocksMax(request: ServiceRequest): number | null {
 
 export const BAD_BLOCKS_MAX_MESSAGE = `${headerNames.blocksMax} must be a positive integer.`;
 
+export interface BlockBatch {
+  readonly payload: Uint8Array;
+  readonly count: number;
+}
+
 /** Appends visible blocks to `firstBytes`, which is block `first`, up to `blocksMax` in total. */
 export function fillBatch(
   { channel: { visible }, bus }: EndpointContext,
   first: number,
   firstBytes: Uint8Array,
   blocksMax: number,
-): { readonly payload: Uint8Array; readonly count: number } {
+): BlockBatch {
   const blocks = [firstBytes];
   const end = Math.min(first + blocksMax, visible.height);
   let size = firstBytes.length;
@@ -37,7 +43,8 @@ export function fillBatch(
       if (size + HEADER_BYTES_MAX > bus.payloadBytesMax) break;
       blocks.push(bytes);
     }
-  } catch {
+  } catch (error) {
+    if (error instanceof CacheMiss) throw error;
     // A pruned or damaged block ends the batch. The reader's next request starts at that block, and
     // either fetches the block from elsewhere or reports the error.
   }

@@ -7,6 +7,7 @@
  *   not visible yet  | wait (`respondWhenVisible`)              | BLOCK_NOT_FOUND, if the leader
  *                    |                                          | confirms it
  *   stored locally   | read it                                  |
+ *   not in memory    | prefetch it, and repeat the read         | OVERLOADED or THROTTLED
  *   pruned           | fetch it from an archive or another      | ARCHIVE_UNREACHABLE or
  *                    | member, and repeat the read              | ARCHIVE_DAMAGED
  *   damaged          | as for a pruned block, and repair it     | DATA_DAMAGED
@@ -22,6 +23,7 @@ import type { FetchFailure } from '../blocks/archive/block-fetcher.ts';
 import { damageIn, prunedBlockIn } from '../blocks/damage.ts';
 import type { ChannelServices, PendingRead, Reader } from '../requests/context.ts';
 import { respondRejection, TOO_MANY_WAITING_MESSAGE } from '../requests/replies.ts';
+import { CacheMiss } from '../resources/prefetcher.ts';
 
 /**
  * How long a read waits for a remote block: slightly less than the request timeout of the client
@@ -33,6 +35,8 @@ const UNCONFIRMED_MESSAGE =
   'This orderer does not have the block, and no leader is reachable to confirm whether it exists. Retry the request.';
 const LAGGING_MESSAGE =
   'This orderer is still catching up with the leader. Retry to reach another orderer.';
+const ENDED_MESSAGE = 'This orderer no longer has the channel. Retry to reach another orderer.';
+const DISK_BUSY_MESSAGE = 'Too many reads are waiting for the disk of this orderer. Retry later.';
 
 /** Calls `respondOrFetch` once the block is visible on this orderer. */
 export function respondWhenVisible(
@@ -94,14 +98,11 @@ export function respondOrFetch(
   try {
     sendBlock();
   } catch (error) {
-    const { clock, slices } = context;
+    const { clock } = context;
     const sinceMs = clock.monotonicMs();
-    const again = (): void => {
-      const leftMs = waitMs - (clock.monotonicMs() - sinceMs);
-      respondOrFetch(context, request, reader, sendBlock, Math.max(0, leftMs));
-    };
     fetchMissing(context, error, reader, waitMs, (failure) => {
-      if (failure === null) slices.resume(reader!.user, again);
+      const leftMs = Math.max(0, waitMs - (clock.monotonicMs() - sinceMs));
+      if (failure === null) respondOrFetch(context, request, reader, sendBlock, leftMs);
       else rejectRead(context, request, reader, failure);
     });
   }
@@ -126,30 +127,45 @@ function rejectRead(
 
 /** The reason why a read failed. */
 export interface ReadFailure {
-  readonly code: 'ARCHIVE_UNREACHABLE' | 'ARCHIVE_DAMAGED' | 'DATA_DAMAGED' | 'INTERNAL';
+  readonly code:
+    | 'ARCHIVE_UNREACHABLE'
+    | 'ARCHIVE_DAMAGED'
+    | 'DATA_DAMAGED'
+    | 'INTERNAL'
+    | 'OVERLOADED'
+    | 'STOPPING'
+    | 'THROTTLED';
   readonly message?: string;
   /** A description of the damaged record. */
   readonly damaged?: string;
 }
 
 /**
- * Handles an error thrown by a read. Fetches the missing block, and calls `done` with null once the
- * read can be retried. Nothing is fetched if `reader` is null. Damage is recorded immediately, so
- * that it gets repaired.
+ * Handles an error thrown by a read. Fetches the missing data, and calls `done` with null in the
+ * user's time slice once the read can be retried. Nothing is fetched if `reader` is null. Damage is
+ * recorded immediately, so that it gets repaired.
  */
 export function fetchMissing(
-  { channel, ordererName, readFailed }: ChannelServices,
+  { channel, ordererName, readFailed, slices, prefetcher, hasEnded }: ChannelServices,
   error: unknown,
   reader: Reader | null,
   waitMs: number,
   done: (failure: ReadFailure | null) => void,
 ): void {
+  const retry = (): void => done(hasEnded() ? { code: 'STOPPING', message: ENDED_MESSAGE } : null);
+  if (error instanceof CacheMiss && reader !== null) {
+    const code = prefetcher.load(reader.user, error, retry);
+    if (code !== null) done({ code, message: DISK_BUSY_MESSAGE });
+    return;
+  }
   const fetchBlock = (number: number, failureOf: (why?: FetchFailure) => ReadFailure): void => {
     if (reader === null) return done(failureOf());
     // Do not query other members if the request was addressed to this orderer by name. Such a
     // request comes from a peer, which queries the other members itself.
     const options = { user: reader.user, waitMs, triesMembers: reader.isShared };
-    channel.fetcher.fetch(number, (isFound, why) => done(isFound ? null : failureOf(why)), options);
+    const fetched = (isFound: boolean, why?: FetchFailure): void =>
+      isFound ? slices.resume(reader.user, retry) : done(failureOf(why));
+    channel.fetcher.fetch(number, fetched, options);
   };
   const pruned = prunedBlockIn(error);
   if (pruned !== null)

@@ -36,6 +36,7 @@ import { respondRejection } from '../requests/replies.ts';
 import { readResultOf } from '../telemetry.ts';
 import {
   BAD_BLOCKS_MAX_MESSAGE,
+  type BlockBatch,
   fillBatch,
   HEADER_BYTES_MAX,
   readBlocksMax,
@@ -273,7 +274,7 @@ class DeliverStream {
   #lastSentAtMs: number;
   #open = true;
   #isDue = false;
-  /** True while the next block is being fetched from an archive or another member. */
+  /** True while the next block is being fetched from the disk, an archive or another member. */
   #isFetching = false;
 
   constructor(reader: StreamReader, range: DeliverRange, context: StreamContext) {
@@ -302,8 +303,12 @@ class DeliverStream {
     this.#isDue = true;
     this.#context.slices.resume(this.#reader.user, () => {
       this.#isDue = false;
-      if (this.#context.runOrFail(() => this.#sendNext())) this.send();
+      this.#sendInSlice();
     });
+  }
+
+  #sendInSlice(): void {
+    if (this.#context.runOrFail(() => this.#sendNext())) this.send();
   }
 
   get #hasNext(): boolean {
@@ -333,10 +338,10 @@ class DeliverStream {
 
   #sendBlock(number: number): void {
     const { content, stop } = this.#range;
-    const first = this.#payloadOrEnd(number);
-    if (first === null) return;
     const blocksMax = Math.min(this.#reader.blocksMax, (stop ?? Infinity) - number + 1);
-    const { payload, count } = fillBatch(this.#context, number, first, blocksMax);
+    const batch = this.#batchOrEnd(number, blocksMax);
+    if (batch === null) return;
+    const { payload, count } = batch;
     this.#next = number + count;
     if (payload.length + HEADER_BYTES_MAX > this.#context.bus.payloadBytesMax) {
       return this.end('REPLY_TOO_LARGE');
@@ -356,15 +361,17 @@ class DeliverStream {
    * Returns null if the block must be fetched first. An unreadable block is never skipped: the
    * stream ends, and the reader resumes at that number.
    */
-  #payloadOrEnd(number: number): Uint8Array | null {
+  #batchOrEnd(number: number, blocksMax: number): BlockBatch | null {
+    const context = this.#context;
+    const read = () => fillBatch(context, number, context.payloadOf(number), blocksMax);
     try {
-      return this.#context.payloadOf(number);
+      return context.prefetcher.attempt('sequential', read);
     } catch (error) {
       this.#isFetching = true;
       const reader = { user: this.#reader.user, isShared: true };
-      fetchMissing(this.#context, error, reader, PRUNED_BLOCK_WAIT_MS, (failure) => {
+      fetchMissing(context, error, reader, PRUNED_BLOCK_WAIT_MS, (failure) => {
         this.#isFetching = false;
-        if (failure === null) this.send();
+        if (failure === null) this.#sendInSlice();
         else if (this.#open) this.end(failure.code, failure.message);
       });
       return null;

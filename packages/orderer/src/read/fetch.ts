@@ -77,10 +77,10 @@ function beginRead(
 function respondBlock(pending: PendingRead, number: number, options: FetchOptions): void {
   respondWhenVisible(pending, number, () => {
     if (options.wantsBytes) return respondBytes(pending, number, options);
-    const { identity, visible, naming } = pending.context.channel;
-    const reply = blockReply(visible.with(number).blockOf(number), naming);
+    const { channel, prefetcher } = pending.context;
+    const block = prefetcher.attempt('random', () => channel.visible.with(number).blockOf(number));
     pending.request.blockCount = 1;
-    respondJson(pending.request, identity, reply);
+    respondJson(pending.request, channel.identity, blockReply(block, channel.naming));
   });
 }
 
@@ -111,11 +111,16 @@ function respondBytes(
   { blocksMax, historyFrom, treeSize }: FetchOptions,
 ): void {
   const { identity, visible, certification } = context.channel;
-  const { payload, count } = fillBatch(context, number, visible.bytesOf(number), blocksMax);
+  const access = blocksMax > 1 ? 'sequential' : 'random';
+  const { path, batch } = context.prefetcher.attempt(access, () => ({
+    // The path comes first, so that a large block is not read again after each cache miss.
+    path: treeSize === null ? null : certification.pathOf(number, treeSize),
+    batch: fillBatch(context, number, visible.bytesOf(number), blocksMax),
+  }));
+  const { payload, count } = batch;
   const history = historyFrom === null ? [] : historyOf(context, payload, historyFrom);
   const headers = { [headerNames.contentType]: contentTypes.bytes };
   request.blockCount = count;
-  const path = treeSize === null ? null : certification.pathOf(number, treeSize);
   if (path !== null && respondWithPath(request, payload, path)) return;
   if (count > 1) request.respond(payload, { ...headers, [headerNames.blockCount]: `${count}` });
   else if (history.length > 0) {

@@ -87,7 +87,7 @@ export class KeyRead {
     const newestBlock = Math.max(0, ...located.positions.map(({ block }) => block));
     // A failure to read the first block fails the request. Later failures truncate the page.
     respondWhenVisible(this.#reader, newestBlock, () => {
-      const isTruncated = this.#addBlock(located);
+      const isTruncated = context.prefetcher.attempt('random', () => this.#addBlock(located));
       if (isTruncated !== null || !keyPages.take(user)) this.#respond(isTruncated ?? true);
       else this.#continue(located, deadlineMs);
     });
@@ -105,7 +105,8 @@ export class KeyRead {
       const leftMs = deadlineMs - clock.monotonicMs();
       let isTruncated: boolean | null;
       try {
-        isTruncated = leftMs > 0 ? this.#addBlock(located) : true;
+        isTruncated =
+          leftMs > 0 ? context.prefetcher.attempt('random', () => this.#addBlock(located)) : true;
       } catch (error) {
         const fetched = (failure: unknown) => (failure === null ? next() : finish(true));
         return fetchMissing(context, error, this.#reader, leftMs, fetched);

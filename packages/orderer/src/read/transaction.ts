@@ -28,13 +28,22 @@ export function handleTransaction(
   request: ServiceRequest,
   text = utf8Decode(request.payload) ?? '',
 ): void {
-  const { channel, queryLeader } = context;
+  const id = checkTxId(text.trim());
+  if (id instanceof LedgerError) {
+    const message = sentenceOf(id.message);
+    return respondRejection(request, context.channel.identity, 'BAD_ID', { message });
+  }
+  const user = senderOf(request);
+  request.release();
+  const respond = () => respondWithStatus({ context, request, user }, id);
+  respondOrFetch(context, request, { user, isShared: false }, respond);
+}
+
+function respondWithStatus({ context, request, user }: WaitingRead, id: string): void {
+  const { channel, queryLeader, prefetcher } = context;
   const reject = (code: ErrorCode, message: string) =>
     respondRejection(request, channel.identity, code, { message });
-  const id = checkTxId(text.trim());
-  if (id instanceof LedgerError) return reject('BAD_ID', sentenceOf(id.message));
-  const user = senderOf(request);
-  const reply = transactionReply(channel, id);
+  const reply = prefetcher.attempt('random', () => transactionReply(channel, id));
   if (reply.state === 'committed') return respondJson(request, channel.identity, reply);
   queryLeader(request, user, (leaderState) => {
     if (leaderState === null) return reject('NO_LEADER', NO_LEADER_MESSAGE);

@@ -56,7 +56,8 @@ export const usageOfTreeRead = (text: string): string | undefined =>
 export function handleTreeRead(pending: PendingRead, read: TreeRead): void {
   const { context, request } = pending;
   const { channel } = context;
-  if (read.kind === 'tile') respondTile(channel, request, read.tile);
+  if (read.kind === 'tile')
+    respondOrFetch(context, request, pending, () => respondTile(pending, read.tile));
   else if (read.kind === 'handover') respondHandover(channel, request, read.block);
   else if (read.kind === 'proof') respondWhenCertified(pending, read);
   else respondCheckpoint(channel, request, read.kind === 'update' ? read.size : null);
@@ -86,7 +87,8 @@ function respondHandover(channel: Channel, request: ServiceRequest, block: numbe
   respondRejection(request, identity, 'BLOCK_NOT_FOUND', { message });
 }
 
-function respondTile(channel: Channel, request: ServiceRequest, tile: Tile): void {
+function respondTile({ context, request }: PendingRead, tile: Tile): void {
+  const { channel, prefetcher } = context;
   const { certification, visible, identity } = channel;
   const { tree } = certification;
   const { height } = visible;
@@ -95,7 +97,7 @@ function respondTile(channel: Channel, request: ServiceRequest, tile: Tile): voi
     const message = 'The channel has too few blocks for this tile.';
     return respondRejection(request, identity, 'BLOCK_NOT_FOUND', { message, height });
   }
-  const bytes = certification.tile(tile);
+  const bytes = prefetcher.attempt('sequential', () => certification.tile(tile));
   if (bytes === null) return rejectUncertified(channel, request);
   request.respond(bytes, { [headerNames.contentType]: contentTypes.bytes });
 }
@@ -109,7 +111,7 @@ type ProofRead = Extract<TreeRead, { readonly kind: 'proof' }>;
 function respondWhenCertified(pending: PendingRead, read: ProofRead): void {
   const { context, request, user, waitMs } = pending;
   const { channel, slices } = context;
-  const respond = (): void => respondProof(channel, request, read);
+  const respond = (): void => respondProof(pending, read);
   const done = (isCertified: boolean): void => {
     if (isCertified) slices.resume(user, () => respondOrFetch(context, request, pending, respond));
     else rejectUncertified(channel, request);
@@ -122,10 +124,12 @@ function respondWhenCertified(pending: PendingRead, read: ProofRead): void {
   });
 }
 
-function respondProof(channel: Channel, request: ServiceRequest, read: ProofRead): void {
+function respondProof({ context, request }: PendingRead, read: ProofRead): void {
+  const { channel, prefetcher } = context;
   const { certification, identity, visible } = channel;
-  const block = visible.with(read.block).blockToProve(read.block);
-  const proof = certification.prove(block, read.position);
+  const proof = prefetcher.attempt('random', () =>
+    certification.prove(visible.with(read.block).blockToProve(read.block), read.position),
+  );
   if (proof.code === undefined) return respondText(request, proof.text);
   if (proof.code === 'NOT_CERTIFIED') return rejectUncertified(channel, request, proof.message);
   const message = `Block ${read.block} has no transaction at position ${read.position}.`;

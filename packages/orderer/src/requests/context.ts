@@ -16,9 +16,10 @@ import {
 } from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
 import type { Clock } from '../ports.ts';
+import type { Prefetcher } from '../resources/prefetcher.ts';
+import type { RequestSlices } from '../resources/request-slices.ts';
 import type { ChannelObserver } from '../telemetry.ts';
 import type { ReadRequest } from './read-request.ts';
-import type { RequestSlices } from './request-slices.ts';
 import type { Traces } from './traces.ts';
 
 /** The services that the endpoints of all channels share. */
@@ -30,6 +31,7 @@ export interface EndpointServices {
   /** The subjects for requests without a user token. */
   readonly subjects: Subjects;
   readonly slices: RequestSlices;
+  readonly prefetcher: Prefetcher;
   readonly traces: Traces;
   /** The limit on open streams across all channels, shared fairly between users. */
   readonly streams: SoftQuota;
@@ -48,6 +50,8 @@ export interface EndpointServices {
 export interface ChannelServices extends EndpointServices {
   readonly channel: Channel;
   readonly observer: ChannelObserver;
+  /** Whether the channel is being deleted from this disk, so that its records must not be read. */
+  readonly hasEnded: () => boolean;
   /** Runs `work`. If it throws, the channel fails on this orderer and this returns false. */
   readonly runOrFail: (work: () => void) => boolean;
   /**

@@ -14,6 +14,8 @@ import type { DiskGrowth } from '../resources/disk-growth.ts';
 import type { DiskReserve } from '../resources/disk-reserve.ts';
 import type { DiskWatch } from '../resources/disk-watch.ts';
 import type { LeaderSpread } from '../resources/leader-spread.ts';
+import type { Prefetcher } from '../resources/prefetcher.ts';
+import type { RequestSlices } from '../resources/request-slices.ts';
 import type { SigningPaces } from '../resources/signing-pace.ts';
 import type { Task } from '../resources/task.ts';
 import type { ChannelObserver, Logger } from '../telemetry.ts';
@@ -49,6 +51,8 @@ export interface OrdererServices {
   readonly diskWatch: DiskWatch;
   readonly spread: LeaderSpread;
   readonly diskGrowth: DiskGrowth;
+  readonly slices: RequestSlices;
+  readonly prefetcher: Prefetcher;
   readonly cache: BlockCache;
   readonly archives: Archives;
   /** Durably saves a block that may have a receipt, before it is deleted. Throws on failure. */

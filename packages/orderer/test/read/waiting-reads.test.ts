@@ -4,7 +4,7 @@ import { WAITING_READS_MAX } from '../../src/blocks/visible.ts';
 import { handleFetch } from '../../src/read/fetch.ts';
 import type { EndpointContext } from '../../src/requests/context.ts';
 import { ReadRequest } from '../../src/requests/read-request.ts';
-import { RequestSlices } from '../../src/requests/request-slices.ts';
+import { RequestSlices } from '../../src/resources/request-slices.ts';
 import { silentChannelObserver } from '../../src/telemetry.ts';
 import { MemoryCluster, type Reply, subjects } from '../support/memory-cluster.ts';
 
@@ -26,7 +26,8 @@ test('a request that waits for a block does not retain its message, and is serve
   const bus = cluster.broker.connect({ name: 'reads' });
   const clock = cluster.world.clockOf(() => true);
   const slices = new RequestSlices(clock);
-  const context = { channel, bus, subjects, ordererName: 'orderer1', slices };
+  const prefetcher = { attempt: (_access: string, read: () => unknown) => read() };
+  const context = { channel, bus, subjects, ordererName: 'orderer1', slices, prefetcher };
   const taken: ServiceRequest[] = [];
   const handle = (request: ServiceRequest) => {
     const read = new ReadRequest(request, 'fetch', {

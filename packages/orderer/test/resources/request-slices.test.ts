@@ -4,7 +4,7 @@ import {
   RequestSlices,
   SLICE_MS,
   WAITING_REQUESTS_MAX,
-} from '../../src/requests/request-slices.ts';
+} from '../../src/resources/request-slices.ts';
 
 const NOTHING: Uint8Array = new Uint8Array(0);
 
@@ -26,10 +26,21 @@ class Loop {
   }
 
   call(user: string, takesMs = 1, payload = NOTHING): boolean {
-    return this.slices.run(user, payload, () => {
+    return this.slices.run(user, 'read', payload, () => {
       this.nowMs += takesMs;
       this.done.push(user);
     });
+  }
+
+  submit(user: string): boolean {
+    return this.slices.run(user, 'submission', NOTHING, () => {
+      this.nowMs += 1;
+      this.done.push(`${user} submits`);
+    });
+  }
+
+  count(name: string): number {
+    return this.done.filter((each) => each === name).length;
   }
 
   /** Runs one iteration of the event loop, and returns its duration. */
@@ -39,6 +50,31 @@ class Loop {
     return this.nowMs - startedAtMs;
   }
 }
+
+describe('submissions', () => {
+  test("run in the next iteration, even if their user's reads are paused and fill their quota", () => {
+    const loop = new Loop();
+    for (let at = 0; at < 100; at++) loop.call('alice');
+    loop.turn();
+    while (loop.call('alice'));
+    const before = loop.done.length;
+    expect(loop.submit('alice')).toBe(true);
+    loop.turn();
+    expect(loop.done.slice(before)).toEqual(['alice submits']);
+  });
+
+  test("share their user's time with its reads, and do not increase that user's share", () => {
+    const loop = new Loop();
+    for (let at = 0; at < 2_000; at++) {
+      loop.submit('alice');
+      loop.call('alice');
+      loop.call('bob');
+    }
+    while (loop.done.length < 1_000) loop.turn();
+    expect(loop.count('bob') / loop.done.length).toBeCloseTo(0.5, 1);
+    expect(loop.count('alice') / loop.done.length).toBeCloseTo(0.25, 1);
+  });
+});
 
 describe('time-sliced requests', () => {
   test('are handled on arrival while the slice has time left', () => {

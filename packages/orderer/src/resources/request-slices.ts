@@ -2,9 +2,10 @@
  * Runs client requests in time slices, so that ticks, heartbeats and disk writes never wait long.
  *
  * While the current slice lasts, requests are handled as they arrive. The rest wait for later
- * slices. Each user's requests run in arrival order, and the user who has consumed the least time
- * goes first. Waiting requests are limited by count and by memory, and users share both limits
- * fairly.
+ * slices, in which the user who has consumed the least time goes first. Each user has one queue for
+ * submissions and one for reads, which share that user's time, so a submission never waits for a
+ * backlog of reads. Each kind of request is limited by count and by memory, and users share those
+ * limits fairly.
  *
  * HTTP requests use `RequestTurns` in the gateway instead, because their routes run in promise
  * callbacks. The order of events in an orderer must never depend on promises.
@@ -27,29 +28,49 @@ const REJECTIONS_PER_TURN_MAX = 50;
 export const WAITING_REQUESTS_MAX = 20_000;
 export const WAITING_REQUEST_BYTES_MAX = 32 * 1024 * 1024;
 
+/** Every request other than a submission counts as a read. */
+export type RequestKind = 'submission' | 'read';
+
 interface QueuedRequest {
   /** Null for follow-up work on an accepted request, which is limited elsewhere. */
   readonly bytes: number | null;
   readonly work: () => void;
 }
 
-interface Lane {
+interface Queue {
   waiting: QueuedRequest[];
   head: number;
+  /** The event loop iteration in which the queue is served again. */
+  pausedUntil: number;
+}
+
+interface Lane extends Readonly<Record<RequestKind, Queue>> {
+  readonly user: string;
   /**
    * The time spent on this user. A new user starts with the `servedMs` of the most recently served
    * user, because starting at zero would give the new user priority over all others for a long
    * time.
    */
   servedMs: number;
-  /** The event loop iteration in which the user is served again. */
-  pausedUntil: number;
+  /**
+   * How much more time the user's submissions have recently taken than its reads, within one slice
+   * either way. Submissions go first until they are a whole slice ahead.
+   */
+  submissionLeadMs: number;
 }
+
+const createQueue = (): Queue => ({ waiting: [], head: 0, pausedUntil: 0 });
+
+const isEmpty = ({ waiting, head }: Queue): boolean => head === waiting.length;
+
+const createQuotas = () => ({
+  count: new SoftQuota(WAITING_REQUESTS_MAX),
+  bytes: new SoftQuota(WAITING_REQUEST_BYTES_MAX),
+});
 
 export class RequestSlices {
   readonly #clock: Clock;
-  readonly #count = new SoftQuota(WAITING_REQUESTS_MAX);
-  readonly #bytes = new SoftQuota(WAITING_REQUEST_BYTES_MAX);
+  readonly #quotas = { submission: createQuotas(), read: createQuotas() };
   /** Waiting work by user. A lane is deleted when it becomes empty. */
   readonly #lanes = new Map<string, Lane>();
   #endsAtMs = 0;
@@ -81,30 +102,37 @@ export class RequestSlices {
   /**
    * Runs the work now or queues it. Returns false and drops it if the user has too much waiting.
    */
-  run(user: string, payload: Uint8Array, work: () => void): boolean {
-    if (this.#beginSlice() && this.#lanes.size === 0) {
+  run(user: string, kind: RequestKind, payload: Uint8Array, work: () => void): boolean {
+    if (this.hasTime() && this.#lanes.size === 0) {
       work();
       return true;
     }
     const bytes = this.#memoryOf(payload);
-    if (!this.#count.take(user)) return false;
-    if (!this.#bytes.take(user, bytes)) {
-      this.#count.giveBack(user);
+    const quotas = this.#quotas[kind];
+    if (!quotas.count.take(user)) return false;
+    if (!quotas.bytes.take(user, bytes)) {
+      quotas.count.giveBack(user);
       return false;
     }
-    this.#enqueue(user, { bytes, work });
+    this.#enqueue(user, kind, { bytes, work });
     return true;
   }
 
-  /** Like `run`, but for follow-up work on an accepted request, which is never rejected. */
+  /** Like `run`, but for follow-up work on an accepted read, which is never rejected. */
   resume(user: string, work: () => void): void {
-    if (this.#beginSlice() && this.#lanes.size === 0) work();
-    else this.#enqueue(user, { bytes: null, work });
+    if (this.hasTime() && this.#lanes.size === 0) work();
+    else this.#enqueue(user, 'read', { bytes: null, work });
   }
 
-  #enqueue(user: string, waiting: QueuedRequest): void {
-    const lane = (): Lane => ({ waiting: [], head: 0, servedMs: this.#servedMs, pausedUntil: 0 });
-    getOrCreate(this.#lanes, user, lane).waiting.push(waiting);
+  #enqueue(user: string, kind: RequestKind, waiting: QueuedRequest): void {
+    const lane = (): Lane => ({
+      user,
+      submission: createQueue(),
+      read: createQueue(),
+      servedMs: this.#servedMs,
+      submissionLeadMs: 0,
+    });
+    getOrCreate(this.#lanes, user, lane)[kind].waiting.push(waiting);
   }
 
   /** Drops all waiting requests. Their senders will retry with another orderer. */
@@ -114,10 +142,10 @@ export class RequestSlices {
   }
 
   /**
-   * Starts a slice on the first request of an event loop iteration. Returns false once the slice is
-   * over.
+   * Returns false once the current slice is over. The first call in an event loop iteration starts
+   * the slice.
    */
-  #beginSlice(): boolean {
+  hasTime(): boolean {
     const nowMs = this.#clock.monotonicMs();
     if (!this.#isScheduled) {
       this.#endsAtMs = nowMs + SLICE_MS;
@@ -146,50 +174,69 @@ export class RequestSlices {
     this.#turn += 1;
     let nowMs = this.#clock.monotonicMs();
     this.#endsAtMs = nowMs + SLICE_MS;
-    for (let next = this.#next(); next !== null; next = this.#next()) {
-      const [user, lane] = next;
+    for (let lane = this.#nextLane(); lane !== null; lane = this.#nextLane()) {
+      const kind = this.#nextKind(lane)!;
       const startedAtMs = nowMs;
       this.#servedMs = lane.servedMs;
-      this.#serve(user, lane);
+      this.#serve(lane, kind);
       nowMs = this.#clock.monotonicMs();
-      lane.servedMs += nowMs - startedAtMs;
+      charge(lane, kind, nowMs - startedAtMs);
       if (nowMs >= this.#endsAtMs) return this.#pauseHeaviestUser();
     }
   };
 
   /**
    * Pauses the heaviest user rather than the most recent one, whose request might have been slow
-   * only because the CPU was busy.
+   * only because the CPU was busy. Submissions are not paused for time that reads have used.
    */
   #pauseHeaviestUser(): void {
     let heaviest: Lane | null = null;
     for (const lane of this.#lanes.values()) {
       if (heaviest === null || lane.servedMs > heaviest.servedMs) heaviest = lane;
     }
-    if (heaviest !== null) heaviest.pausedUntil = this.#turn + PAUSE_TURNS;
+    if (heaviest === null) return;
+    const pausedUntil = this.#turn + PAUSE_TURNS;
+    heaviest.read.pausedUntil = pausedUntil;
+    if (heaviest.submissionLeadMs > 0) heaviest.submission.pausedUntil = pausedUntil;
   }
 
-  /** Returns the unpaused user who has consumed the least time. */
-  #next(): readonly [string, Lane] | null {
-    let next: readonly [string, Lane] | null = null;
-    for (const each of this.#lanes) {
-      const [, { pausedUntil, servedMs }] = each;
-      if (pausedUntil <= this.#turn && (next === null || servedMs < next[1].servedMs)) next = each;
+  /** Returns the user who has consumed the least time, among those who can be served. */
+  #nextLane(): Lane | null {
+    let next: Lane | null = null;
+    for (const lane of this.#lanes.values()) {
+      const isLighter = next === null || lane.servedMs < next.servedMs;
+      if (isLighter && this.#nextKind(lane) !== null) next = lane;
     }
     return next;
   }
 
-  #serve(user: string, lane: Lane): void {
-    const { bytes, work } = lane.waiting[lane.head++]!;
-    if (lane.head === lane.waiting.length) this.#lanes.delete(user);
-    else if (lane.head * 2 > lane.waiting.length) {
-      lane.waiting = lane.waiting.slice(lane.head);
-      lane.head = 0;
+  #nextKind({ submission, read, submissionLeadMs }: Lane): RequestKind | null {
+    if (!this.#isReady(submission)) return this.#isReady(read) ? 'read' : null;
+    return this.#isReady(read) && submissionLeadMs >= SLICE_MS ? 'read' : 'submission';
+  }
+
+  #isReady(queue: Queue): boolean {
+    return !isEmpty(queue) && queue.pausedUntil <= this.#turn;
+  }
+
+  #serve(lane: Lane, kind: RequestKind): void {
+    const { user, [kind]: queue } = lane;
+    const { bytes, work } = queue.waiting[queue.head++]!;
+    if (isEmpty(lane.submission) && isEmpty(lane.read)) this.#lanes.delete(user);
+    else if (queue.head * 2 > queue.waiting.length) {
+      queue.waiting = queue.waiting.slice(queue.head);
+      queue.head = 0;
     }
     if (bytes !== null) {
-      this.#count.giveBack(user);
-      this.#bytes.giveBack(user, bytes);
+      this.#quotas[kind].count.giveBack(user);
+      this.#quotas[kind].bytes.giveBack(user, bytes);
     }
     work();
   }
+}
+
+function charge(lane: Lane, kind: RequestKind, elapsedMs: number): void {
+  lane.servedMs += elapsedMs;
+  const leadMs = lane.submissionLeadMs + (kind === 'submission' ? elapsedMs : -elapsedMs);
+  lane.submissionLeadMs = Math.max(-SLICE_MS, Math.min(SLICE_MS, leadMs));
 }

@@ -1,0 +1,111 @@
+import { type Disk, keyName, type PageCache } from '@cairn/store';
+import { expect, test } from 'vitest';
+import { fetchMissing, type ReadFailure } from '../../src/read/block-reads.ts';
+import type { ChannelServices } from '../../src/requests/context.ts';
+import {
+  CacheMiss,
+  Prefetcher,
+  RUNNING_PREFETCHES_MAX,
+  WAITING_PREFETCHES_MAX,
+} from '../../src/resources/prefetcher.ts';
+
+/** A prefetcher on a disk whose first read of each key blocks. */
+function setUp(readMs: number) {
+  const cached = new Set<string>();
+  const pending: (() => void)[] = [];
+  const pageCache = {
+    blockedMs: 0 as number,
+    prefetch: (key, _recordsMax, done) => {
+      pending.push(() => {
+        cached.add(key);
+        done({ first: key, last: key });
+      });
+    },
+  } satisfies PageCache;
+  const get = (key: Uint8Array) => {
+    if (!cached.has(keyName(key))) pageCache.blockedMs += readMs;
+    cached.add(keyName(key));
+    return key;
+  };
+  const disk = { get, pageCache } as unknown as Disk;
+  const clock = { nowMs: 0, monotonicMs: (): number => clock.nowMs };
+  const prefetcher = new Prefetcher(disk, clock, { resume: (_, work) => work() });
+  const served: string[] = [];
+  const read = (user: string, ...keys: string[]): string | null => {
+    try {
+      prefetcher.attempt('random', () => keys.map((key) => prefetcher.disk.get(Buffer.from(key))));
+      served.push(keys[0]!);
+      return null;
+    } catch (miss) {
+      return prefetcher.load(user, miss as CacheMiss, () => read(user, ...keys));
+    }
+  };
+  const finish = (): void => {
+    while (pending.length > 0) pending.shift()!();
+  };
+  read('alice', 'first');
+  served.length = 0;
+  return { clock, prefetcher, pageCache, pending, served, read, finish };
+}
+
+test('an occasional cold read is not prefetched', () => {
+  const { read, served } = setUp(1);
+  read('alice', 'a');
+  expect(served).toEqual(['a']);
+});
+
+test('a read finishes without blocking, however many records it needs', () => {
+  const { read, served, finish, pageCache } = setUp(10);
+  read('alice', ...Array.from({ length: 520 }, (_, at) => `${at}`));
+  expect(served).toEqual([]);
+  finish();
+  expect([served, pageCache.blockedMs]).toEqual([['0'], 10]);
+});
+
+test('reads are direct again once they have made up for the time that they blocked', () => {
+  const { read, served, clock } = setUp(10);
+  read('alice', 'a');
+  clock.nowMs = 500;
+  read('alice', 'b');
+  expect(served).toEqual(['b']);
+});
+
+test('reads are interrupted only within an attempt', () => {
+  const { prefetcher } = setUp(10);
+  const get = () => prefetcher.disk.get(Buffer.from('a'));
+  expect(() => prefetcher.attempt('random', get)).toThrow();
+  expect(get).not.toThrow();
+  expect(() => prefetcher.attempt('random', () => prefetcher.uninterrupted(get))).not.toThrow();
+});
+
+test('a flood is bounded, and neither rejects nor delays another user', () => {
+  const { read, served, pending, finish } = setUp(10);
+  let accepted = 0;
+  while (read('alice', `a${accepted}`, `b${accepted}`) === null) accepted += 1;
+  expect(accepted).toBe(RUNNING_PREFETCHES_MAX + WAITING_PREFETCHES_MAX);
+  expect(pending).toHaveLength(RUNNING_PREFETCHES_MAX);
+  expect(read('bob', 'c', 'd')).toBeNull();
+  finish();
+  expect(served.indexOf('c')).toBe(RUNNING_PREFETCHES_MAX);
+  expect(served).toHaveLength(accepted + 1);
+});
+
+test('nothing is read after the orderer has stopped', () => {
+  const { prefetcher, read, served, finish } = setUp(10);
+  read('alice', 'a');
+  prefetcher.close();
+  finish();
+  expect(served).toEqual([]);
+});
+
+test('a read is not retried if its channel was deleted during the prefetch', () => {
+  const { prefetcher, finish } = setUp(10);
+  let hasEnded = false;
+  const services = { prefetcher, hasEnded: () => hasEnded } as ChannelServices;
+  const outcomes: (ReadFailure | null)[] = [];
+  const reader = { user: 'alice', isShared: true };
+  fetchMissing(services, new CacheMiss('a', 'random'), reader, 0, (each) => outcomes.push(each));
+  hasEnded = true;
+  finish();
+  expect(outcomes).toMatchObject([{ code: 'STOPPING' }]);
+});
