@@ -96,6 +96,8 @@ export interface Profile {
   readonly hasAtomicBatches?: boolean;
   /** The number of archives. Setting it enables pruning. */
   readonly archives?: number;
+  /** The time that a disk takes to read a page that is not cached. */
+  readonly readMs?: number;
   /**
    * Whether each restart switches an orderer between the current release and a fictional next one.
    */
@@ -155,6 +157,8 @@ const familiesOfProfile: Readonly<Record<string, readonly Family[]>> = {
     ...(['archives', 'crashes', 'crashPoints', 'stops', 'transfers', 'isolation'] as const),
     ...(['pauses', 'slowDisks', 'wipes', 'rollBacks', 'bitFlips', 'members'] as const),
   ],
+  // Prunes, repairs and removes while reads wait for the disk.
+  cold: ['crashes', 'stops', 'transfers', 'isolation', 'wipes', 'bitFlips', 'members'],
   clocks: ['wallClocks', 'transfers', 'crashes', 'pauses', 'isolation', 'loss', 'members'],
 };
 
@@ -228,6 +232,7 @@ export function profileOf(name: string, seed: number): Profile {
     ...(name === 'atomic' && withAtomicBatches(createRng(seed, 'atomic'))),
     ...(name === 'releases' && { hasNeighbours: true }),
     ...(name === 'archives' && archived(createRng(seed, 'archives'))),
+    ...(name === 'cold' && { ...archived(createRng(seed, 'archives')), readMs: 2 }),
   };
 }
 
@@ -289,6 +294,7 @@ const steadyLoad: Load = { rates: [80], burstRates: [0], patienceMax: 8, readEve
 const loadOfProfile: Readonly<Record<string, Load>> = {
   steady: steadyLoad,
   archives: archivedLoad,
+  cold: { ...archivedLoad, readEveryMs: 20 },
 };
 
 function workloadOf(rng: Rng, load: Load): WorkloadBehaviour {

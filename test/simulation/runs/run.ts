@@ -201,6 +201,7 @@ class Run {
     const rng = createRng(this.#plan.seed, 'clocks');
     for (const node of this.#cluster.nodes) {
       node.clock.rate = 1 + drift * (2 * rng.real() - 1);
+      node.disk.behaviour.readMs = this.#profile.readMs ?? 0;
       this.#cluster.world.in(rng.below(200), () => node.start());
     }
     const { network } = this.#cluster;

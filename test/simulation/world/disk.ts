@@ -5,14 +5,16 @@
  * `done` is called once a transaction is durable. A crash preserves a prefix of the pending
  * transactions.
  *
- * The faults are latency, stalls, write errors and a full disk (both fatal, as in production), fake
- * syncs that lose data at the next crash, flipped bits, torn records, rollbacks and wipes.
+ * The faults are slow reads and writes, stalls, write errors and a full disk (both fatal, as in
+ * production), fake syncs that lose data at the next crash, flipped bits, torn records, rollbacks
+ * and wipes.
  */
 import type { CommitOptions, Disk, DiskOperation, DiskRange, DiskRecord } from '@cairn/store';
 import { StoreError } from '@cairn/store';
 import type { DiskTransaction, NodeName, Observer } from '../oracle/observer.ts';
 import { DiskContent } from './disk-content.ts';
 import { LoggedContent } from './logged-content.ts';
+import { SimulatedPageCache } from './page-cache.ts';
 import type { Rng } from './random.ts';
 import { RecordReader } from './record-reader.ts';
 import type { World } from './world.ts';
@@ -38,6 +40,8 @@ export interface DiskBehaviour {
   meanMs: number;
   /** Is added to every sync. Unlike `meanMs`, it does not vary. */
   extraMs: number;
+  /** The time to read a page that is not cached. */
+  readMs: number;
   /** No transaction becomes durable before this time. */
   stalledUntilMs: number;
   /** Makes the next transaction fail, which stops the process. */
@@ -51,11 +55,14 @@ export class SimulatedDisk {
   readonly behaviour: DiskBehaviour = {
     meanMs: 1,
     extraMs: 0,
+    readMs: 0,
     stalledUntilMs: 0,
     failure: null,
     freeBytes: Number.POSITIVE_INFINITY,
   };
   content = new DiskContent();
+  /** The cache of the latest process, which starts empty. */
+  pageCache: SimulatedPageCache | null = null;
   /** The blocks that the orderer has saved outside its store. */
   readonly files: Uint8Array[] = [];
   readonly #world: World;
@@ -87,20 +94,28 @@ export class SimulatedDisk {
   /**
    * Opens the disk for a process. `enter` runs a callback as an event of that process, `moment`
    * reports each crash point and returns whether the process survived it, and `fatal` stops the
-   * process.
+   * process. `block` delays the process by the duration of a read.
    */
   open(process: {
     enter(run: () => void): void;
     moment(moment: DiskMoment): boolean;
     fatal(error: Error): void;
+    block?(durationMs: number): void;
   }): Disk {
     const life = ++this.#life;
     const isMine = () => life === this.#life;
+    const pageCache = new SimulatedPageCache(this.#world, process, () => this.behaviour.readMs);
+    this.pageCache = pageCache;
     return {
-      get: (key) => this.#withLog().log.get(key),
+      pageCache,
+      get: (key) => {
+        pageCache.read(key);
+        return this.#withLog().log.get(key);
+      },
       range: (range: DiskRange): DiskRecord[] => this.#withLog().log.range(range),
       commit: (operations, done, options) => {
         if (!isMine() || !process.moment('beforeWrite')) return;
+        for (const { key } of operations) pageCache.write(key);
         this.#issue({ operations, done, options }, process, isMine);
         process.moment('afterWrite');
       },

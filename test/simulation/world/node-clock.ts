@@ -12,17 +12,21 @@ export interface ClockBehaviour {
   wallAheadMs: number;
 }
 
-/** `timed` runs a timer's callback as an event of the process, if the process is still alive. */
+/**
+ * `timed` runs a timer's callback as an event of the process, if the process is still alive. `nowMs`
+ * is ahead of the world's time during an event that has blocked.
+ */
 export function clockOf(
   world: World,
   behaviour: ClockBehaviour,
   timed: (run: () => void) => void,
+  nowMs = (): number => world.nowMs,
 ): Clock {
   const startedAtMs = world.nowMs;
   const { rate } = behaviour;
   return {
     wallMs: () => EPOCH_MS + world.nowMs + behaviour.wallAheadMs,
-    monotonicMs: () => (world.nowMs - startedAtMs) * rate,
+    monotonicMs: () => (nowMs() - startedAtMs) * rate,
     after: (delayMs, callback) => world.after(delayMs / rate, timed, callback),
     soon: (callback) => world.in(0, timed, callback),
   };

@@ -66,6 +66,9 @@ interface Process {
   /** The work queued for a paused process. Timers run before the inbox. */
   readonly timers: (() => void)[];
   readonly inbox: (() => void)[];
+  /** When the disk reads of the latest event end, and the events that wait for that. */
+  blockedUntilMs: number;
+  readonly delayed: (() => void)[];
   readonly views: Map<string, ChannelView>;
   /** The channels that have failed in this process. */
   readonly failed: Set<string>;
@@ -89,6 +92,7 @@ export class SimulatedNode {
   readonly #directories = new Map<string, number>();
   #life = 0;
   #paused = false;
+  #isInEvent = false;
   #isDestroyed = false;
 
   constructor(
@@ -164,6 +168,8 @@ export class SimulatedNode {
       clientBus: broker.connect({ name: this.name }),
       timers: [],
       inbox: [],
+      blockedUntilMs: 0,
+      delayed: [],
       views: new Map(),
       failed: new Set(),
     };
@@ -175,13 +181,18 @@ export class SimulatedNode {
   #boot(process: Process): void {
     const { world, memberNetwork, crypto, limits, observer, archives } = this.#options;
     const fatal = (error: Error) => this.#exitWithError(process, error);
+    const nowMs = () => Math.max(world.nowMs, process.blockedUntilMs);
     try {
       const disk = this.disk.open({
         enter: (run) => this.#arrive(process, run, null),
         moment: (moment) => this.#isAliveAfter(process, moment),
         fatal,
+        block: (durationMs) => {
+          // The checkers read the disk too, between events.
+          if (this.#isInEvent) process.blockedUntilMs = nowMs() + durationMs;
+        },
       });
-      const clock = clockOf(world, this.clock, (run) => this.#time(process, run));
+      const clock = clockOf(world, this.clock, (run) => this.#time(process, run), nowMs);
       const ports = {
         clock,
         random: this.#random,
@@ -329,6 +340,8 @@ export class SimulatedNode {
   /** A message counts as read only when the process handles it. */
   #arrive(process: Process, run: () => void, passage: Passage | null): void {
     if (this.#process !== process) return;
+    if (this.#isBlocked(process))
+      return this.#delay(process, () => this.#arrive(process, run, passage));
     if (this.#paused) {
       process.inbox.push(() => this.#arrive(process, run, passage));
       return;
@@ -339,8 +352,20 @@ export class SimulatedNode {
 
   #time(process: Process, run: () => void): void {
     if (this.#process !== process) return;
-    if (this.#paused) process.timers.push(run);
+    if (this.#isBlocked(process)) this.#delay(process, () => this.#time(process, run));
+    else if (this.#paused) process.timers.push(run);
     else this.#run(process, run);
+  }
+
+  #isBlocked({ blockedUntilMs, delayed }: Process): boolean {
+    return delayed.length > 0 || this.#options.world.nowMs < blockedUntilMs;
+  }
+
+  #delay({ blockedUntilMs, delayed }: Process, event: () => void): void {
+    if (delayed.push(event) > 1) return;
+    this.#options.world.at(blockedUntilMs, () => {
+      for (const each of delayed.splice(0)) each();
+    });
   }
 
   drain(isDrained: boolean): void {
@@ -356,11 +381,13 @@ export class SimulatedNode {
   }
 
   #run(process: Process, work: () => void): void {
+    this.#isInEvent = true;
     try {
       work();
     } catch (error) {
       this.#exitWithError(process, error as Error);
     }
+    this.#isInEvent = false;
     if (this.#process === process && this.#options.isWatched) this.#inspect(process);
   }
 
