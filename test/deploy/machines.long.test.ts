@@ -30,7 +30,7 @@ const [leaveCheckout] = commandsIn('upgrade.md#switch-from-a-checkout-to-the-pac
 const [, rotateKey] = commandsIn('maintain.md#rotate-a-signing-key');
 const [replaceDisk] = commandsIn('recover.md#replace-a-failed-disk');
 const [moveData] = commandsIn('maintain.md#move-an-orderer');
-const [fetchCopy, putBack] = commandsIn('backup.md#back-up-a-remote-orderer');
+const [fetchCopy, uploadAndStop, putBack] = commandsIn('backup.md#back-up-a-remote-orderer');
 
 /** Submits until /tmp/over exists, and stops at the first error. */
 const trickle = `
@@ -181,6 +181,7 @@ describe.skipIf(obstacle !== null)(
 
     test('a backup is fetched, verified and restored', async () => {
       expect(await administer(fetchCopy)).toMatch(/and verified.*mychannel: [\d,]+ blocks/s);
+      await administer(uploadAndStop);
       await administer(putBack);
       await untilWell();
     });

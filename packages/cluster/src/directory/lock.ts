@@ -47,14 +47,12 @@ export const withProcessLock = <Result>(
 interface LockWaitOptions {
   readonly what: string;
   readonly patienceMs: number;
-  /** An alternative for the user, appended to the error message. */
-  readonly otherwise?: string;
 }
 
 async function withLock<Result>(
   { directory: top }: ClusterDirectory,
   directory: string,
-  { what, patienceMs, otherwise = '' }: LockWaitOptions,
+  { what, patienceMs }: LockWaitOptions,
   work: () => Result | Promise<Result>,
 ): Promise<Result> {
   makeDirectory(directory);
@@ -65,7 +63,7 @@ async function withLock<Result>(
   const lock = await lockFolder(folder, patienceMs);
   if ('pid' in lock) {
     const where = hostname().startsWith(lock.host) ? '' : ` on ${lock.host}`;
-    const message = `Process ${lock.pid}${where} ${what} in ${top}. Run this command again when it has finished${otherwise}.`;
+    const message = `Process ${lock.pid}${where} ${what} in ${top}. Run this command again when it has finished.`;
     throw unavailable('IN_USE', message);
   }
   try {

@@ -225,7 +225,9 @@ function targetOf(
 }
 
 function adviceFor({ code, details }: StoreError): string {
-  if (code === 'DATA_FILE_EXISTS') return ' Add --force to keep that data under another name.';
+  if (code === 'DATA_FILE_EXISTS') {
+    return ' A restored orderer cannot vote until a quorum readmits it. If "cairn status" shows a leader for each of its channels while it is stopped, add --force, which keeps that data under another name. Otherwise, start the orderer with its data, or see docs/operations/recover.md if the data is damaged.';
+  }
   if (details.record !== LOST_RECORDS) return '';
   return ' Use another backup, or add --force to restore the intact records.';
 }

@@ -89,8 +89,7 @@ async function stop(
   };
   if (force) return await stopIfSafe();
   // Hold the lock so that no other command stops a voter between the quorum check and the stop.
-  const waiting = { patienceMs: LOCK_TIMEOUT_MS, otherwise: ', or add --force' };
-  return await withProcessLock(clusterDir, stopIfSafe, waiting);
+  return await withProcessLock(clusterDir, stopIfSafe, { patienceMs: LOCK_TIMEOUT_MS });
 }
 
 async function start(

@@ -69,11 +69,10 @@ test.each(['remove orderer1', 'replace orderer1 orderer2'])(
   },
 );
 
-test('the message about a held lock names the command that holds it, and the alternatives', async () => {
+test('the message about a held lock does not advise --force, which skips the quorum check', async () => {
   const clusterDir = await homeWithOrderer();
-  const again = () =>
-    withProcessLock(clusterDir, async () => {}, { patienceMs: 0, otherwise: ', or add --force' });
-  await expect(withProcessLock(clusterDir, again)).rejects.toThrow(
-    new RegExp(`Process ${process.pid} is .*changing the orderers.* finished, or add --force\\.`),
-  );
-});
+  const stop = () => cairn(['stop', 'orderer1', '--dir', clusterDir.directory]);
+  const { notes } = await withProcessLock(clusterDir, stop);
+  expect(notes).toMatch(new RegExp(`Process ${process.pid} is .*changing the orderers`));
+  expect(notes).not.toContain('--force');
+}, 30_000);
