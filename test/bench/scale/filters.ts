@@ -2,9 +2,7 @@
  * Measures the cost of looking up new ids when the Bloom filters exceed their memory budget. It
  * uses the store alone, with one-byte blocks, so that nearly the whole file is the id index.
  */
-
 import { randomBytes, randomFillSync } from 'node:crypto';
-import { setImmediate } from 'node:timers/promises';
 import type { Index, MemberId, Term } from '@cairn/raft';
 import {
   type ChannelStore,
@@ -51,7 +49,6 @@ export async function measureFilters(directory: string, options: ScaleOptions): 
       const channel = store.channel(CHANNEL_ID);
       do await maintain(store, disk);
       while (channel.index.maintain());
-      await setImmediate();
       say(`  ${format(budgetMiB)} MiB for filters, after a cold start:`);
       for (const lookups of ROUNDS) measureLookups(channel, disk, lookups);
     });
