@@ -337,11 +337,14 @@ export class SimulatedNode {
     if (this.#process !== null) this.#arrive(this.#process, work, passage);
   }
 
-  /** A message counts as read only when the process handles it. */
   #arrive(process: Process, run: () => void, passage: Passage | null): void {
+    if (this.#isBlocked(process)) this.#delay(process, () => this.#handle(process, run, passage));
+    else this.#handle(process, run, passage);
+  }
+
+  /** A message counts as read only when the process handles it. */
+  #handle(process: Process, run: () => void, passage: Passage | null): void {
     if (this.#process !== process) return;
-    if (this.#isBlocked(process))
-      return this.#delay(process, () => this.#arrive(process, run, passage));
     if (this.#paused) {
       process.inbox.push(() => this.#arrive(process, run, passage));
       return;
@@ -352,20 +355,24 @@ export class SimulatedNode {
 
   #time(process: Process, run: () => void): void {
     if (this.#process !== process) return;
-    if (this.#isBlocked(process)) this.#delay(process, () => this.#time(process, run));
-    else if (this.#paused) process.timers.push(run);
-    else this.#run(process, run);
+    if (this.#paused) process.timers.push(run);
+    else this.#arrive(process, run, null);
   }
 
   #isBlocked({ blockedUntilMs, delayed }: Process): boolean {
     return delayed.length > 0 || this.#options.world.nowMs < blockedUntilMs;
   }
 
-  #delay({ blockedUntilMs, delayed }: Process, event: () => void): void {
-    if (delayed.push(event) > 1) return;
-    this.#options.world.at(blockedUntilMs, () => {
-      for (const each of delayed.splice(0)) each();
-    });
+  /** Each input remains its own event, because the checkers attribute effects to events. */
+  #delay(process: Process, input: () => void): void {
+    const { world } = this.#options;
+    const { delayed } = process;
+    const next = (): void => {
+      delayed[0]!();
+      delayed.shift();
+      if (delayed.length > 0) world.at(process.blockedUntilMs, next);
+    };
+    if (delayed.push(input) === 1) world.at(process.blockedUntilMs, next);
   }
 
   drain(isDrained: boolean): void {
