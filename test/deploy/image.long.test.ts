@@ -232,7 +232,7 @@ describe.runIf(builder !== null)('the image', { timeout: STEP_TIMEOUT_MS }, () =
     test('a downloaded backup can be restored', async () => {
       await follow('install -d -o 1000 backups', own('back-up-an-orderer'));
       if (variant === 0) {
-        const exported = await follow('tar -tf cluster.tar');
+        const exported = await follow(own('back-up-the-keys'), 'tar -tf cluster.tar');
         expect(exported).toContain('keys/admin.signing.nk');
         expect(exported).not.toMatch(/orderer\d\.signing\.nk/);
       }
