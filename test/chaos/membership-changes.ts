@@ -26,7 +26,6 @@ export interface MembershipChangeResult {
 }
 
 const ORDERERS = 5;
-const PROOF_TIMEOUT_MS = 1_000;
 const LOOK_EVERY_MS = 50;
 const SUBMIT_EVERY_MS = 10;
 const CHANNEL = 'mychannel';
@@ -105,19 +104,9 @@ export async function runMembershipChanges(
       }
     };
     const late = new CertificationLag();
-    let isProving = false;
-    // Voters sign promptly only while a reader waits for a proof.
-    const requestProof = async (number: number): Promise<void> => {
-      isProving = true;
-      await channel.readTree(`proof ${number}`, { timeoutMs: PROOF_TIMEOUT_MS }).catch(() => {});
-      isProving = false;
-    };
     const look = (): void => {
       channel.info().then(
-        ({ height, certifiedHeight = 0 }) => {
-          late.look(height, certifiedHeight);
-          if (!isProving) void requestProof(height - 1);
-        },
+        ({ height, certifiedHeight = 0 }) => late.look(height, certifiedHeight),
         () => {},
       );
     };

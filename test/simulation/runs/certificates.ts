@@ -4,8 +4,8 @@
  *
  * A certified checkpoint is a prefix of the final chain, signed by a majority of the voters. During
  * a membership change, a majority of the outgoing voters must also sign. Certification lags by only
- * a few seconds in a healthy cluster, and catches up after all faults are healed: within two seconds
- * if a reader waits, and otherwise once the routine pace has signed the last block.
+ * a few seconds in a healthy cluster, and catches up within two seconds after all faults are
+ * healed.
  *
  * Every membership change finishes and has a handover, so every block is provable from block 0.
  */
@@ -39,8 +39,6 @@ const POLL_MS = 250;
 /** The longest time to certify a block while all orderers are running and connected. */
 const LATE_MS = 3_000;
 const REACH_MS = 2_000;
-/** The longest time for which an idle channel's last block stays unsigned if no reader waits. */
-const ROUTINE_IDLE_MS_MAX = 6_400;
 /**
  * How long to wait for an orderer to fetch its missing handovers. It tries one member at a time,
  * which can be slow.
@@ -116,17 +114,9 @@ export class Certificates {
     const { world } = this.#cluster;
     const behind = () =>
       this.#membersOf(core).find(({ certification, height }) => certification.height < height);
-    // A run can check only one of the two limits. The height chooses without a random draw.
-    const hasReader = (behind()?.height ?? 0) % 2 === 0;
-    const limitMs = hasReader ? REACH_MS : REACH_MS + ROUTINE_IDLE_MS_MAX;
-    const isCertified = (): boolean => {
-      const member = behind();
-      if (hasReader) member?.certification.expedite(member.height - 1);
-      return member === undefined;
-    };
-    if (!world.runUntil(isCertified, limitMs) && !world.stopped) {
+    if (!world.runUntil(() => behind() === undefined, REACH_MS) && !world.stopped) {
       const { certification, height } = behind()!;
-      const text = `${limitMs} ms after all faults were healed, ${certification.height} of ${height} blocks are certified`;
+      const text = `${REACH_MS} ms after all faults were healed, ${certification.height} of ${height} blocks are certified`;
       this.#reporter.fail('I-26', text);
     }
     this.#awaitHandovers(core);

@@ -36,8 +36,7 @@ export interface VerifiedBlock extends HeaderJson {
   /**
    * True if a majority of the voters has certified the block. False for the newest blocks, which
    * are verified only by the signature of one voter. Always false with `verify: false`. Voters
-   * sign about 50 ms after the receipt if a reader waits for a proof or a certified block. Otherwise,
-   * busy orderers can take up to 10 s.
+   * normally sign about 50 ms after the receipt, and later if many channels are busy.
    */
   readonly certified: boolean;
   /** The canonical bytes: a 142-byte header, a 64-byte signature, and the body. Do not modify. */

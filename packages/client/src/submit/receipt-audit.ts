@@ -16,7 +16,7 @@ import type { CertifiedBlocks } from '../verify/certified-blocks.ts';
 import { hasCode } from '../verify/fork-error.ts';
 import { isReceipt, type Outcome } from './pending.ts';
 
-/** On a quiet cluster, a block is certified within this time after its receipt. */
+/** A block is typically certified about 50 ms after its receipt is issued. */
 const PROVE_AFTER_MS = 1_000;
 /** The interval between two samples, and between two checks of an uncertified block. */
 const AUDIT_INTERVAL_MS = 5_000;

@@ -251,7 +251,7 @@ export class CertifiedBlocks {
       // Any orderer can answer an update, including one that lags, so it can take several.
       while (light.checkpoint!.size < height) {
         if (deadline.hasExpired()) return false;
-        // Voters sign promptly only while a reader waits for a proof.
+        // Unlike an update, a request for a proof waits until the block is certified.
         await this.#proofOf(`${height - 1}`, deadline, 'proof');
         await light.update();
       }

@@ -182,15 +182,10 @@ export class Archiver {
    * Returns the latest checkpoint, after waiting up to the timeout for it to cover `height` blocks.
    */
   async #checkpointCovering(height: number): Promise<SignedCheckpoint> {
-    const { channel, light, timeoutMs, signal } = this.#options;
+    const { light, timeoutMs, signal } = this.#options;
     const look = async (): Promise<true | null> => {
       await light.update({ maxAgeMs: Number.POSITIVE_INFINITY });
-      if (light.checkpoint!.size >= height) return true;
-      // Voters sign promptly only while a reader waits, so this requests a proof. The next update
-      // reports any failure, so errors are ignored here.
-      const briefly = { timeoutMs: RETRY_DELAY_MS, signal };
-      await channel.readTree(`proof ${height - 1}`, briefly).catch(() => {});
-      return null;
+      return light.checkpoint!.size >= height || null;
     };
     await until(timeoutMs, look, { signal });
     return light.checkpoint!;

@@ -11,14 +11,14 @@ import { Archiver } from '../src/archiver.ts';
 const CERTIFIED = 6;
 const HEIGHT = 10;
 
-/** Archives a channel whose voters sign the last blocks only on request, or not at all. */
-function archive(signsOnRequest: boolean, timeoutMs: number) {
+/** Archives a channel whose voters sign the last blocks after the first request, or never. */
+function archive(signsLater: boolean, timeoutMs: number) {
   const model = new ModelChannel(firstVoters, 'mychannel');
   model.grow(HEIGHT - 1);
   let certified = CERTIFIED;
   const fetch = async (request: string) => {
-    if (signsOnRequest && request === `proof ${HEIGHT - 1}`) certified = HEIGHT;
     const reply = repliesOf(model, certified)(request);
+    if (signsLater) certified = HEIGHT;
     return typeof reply === 'string' ? utf8(reply) : reply;
   };
   const channel = {
@@ -39,7 +39,7 @@ function archive(signsOnRequest: boolean, timeoutMs: number) {
   }).copy(true);
 }
 
-test('the archiver requests a proof, so that the voters sign the newest block', async () => {
+test('the archiver waits until the voters have signed the newest block', async () => {
   expect(await archive(true, 10_000)).toMatchObject({ blocks: HEIGHT, height: HEIGHT });
 });
 

@@ -50,9 +50,8 @@ export type Proof =
   | { readonly code: 'NOT_CERTIFIED'; readonly message?: string };
 
 /**
- * Signatures normally take tens of milliseconds, so shorter delays are not reported. The other voters
- * may have skipped a routine checkpoint, and are asked for theirs only once the channel is idle. That
- * wait is therefore added to this limit.
+ * Shorter delays are not reported. Signatures take tens of milliseconds, or longer if many channels
+ * are busy.
  */
 const REPORTED_DELAY_MS_MIN = 5_000;
 const RECENT_SIGNATURE_AGE_S = 120;
@@ -248,9 +247,7 @@ export class Certification {
    * Describes a certification delay of at least `shownMs`, and lists the voters whose signatures
    * are missing. Returns null if certification is keeping up.
    */
-  delay(
-    shownMs = REPORTED_DELAY_MS_MIN + this.#channel.host.paces.routine.idleAfterMs,
-  ): InfoDelay | null {
+  delay(shownMs = REPORTED_DELAY_MS_MIN): InfoDelay | null {
     const { log, orderer, clock, peers, visible } = this.#channel;
     const { ordererName } = orderer;
     const { isComplete } = this.tree;

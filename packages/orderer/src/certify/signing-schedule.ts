@@ -8,7 +8,7 @@
  * The latest size is signed again every minute, so that readers can tell an idle channel from a
  * stale checkpoint.
  *
- * While channels are busy, the routine windows are long (`signing-pace.ts`). An orderer with a
+ * While many channels are busy, the routine windows are long (`signing-pace.ts`). An orderer with a
  * waiting reader therefore requests the heads of the others, which *expedites* the channel on all of
  * them: they sign the latest size that the routine pace skipped, and use short windows for a while.
  *
@@ -160,14 +160,19 @@ export class SigningSchedule {
   #signSoon(): void {
     const { clock } = this.#channel;
     this.#unsignedAtMs = clock.monotonicMs();
-    if (!this.#isEnded) this.#timer ??= clock.after(this.#pace.idleAfterMs, this.#signIfIdle);
+    if (!this.#isEnded) this.#timer ??= clock.after(this.#idleAfterMs, this.#signIfIdle);
+  }
+
+  /** The time without a block after which the channel is idle. */
+  get #idleAfterMs(): number {
+    return 2 * this.#pace.windowMs;
   }
 
   readonly #signIfIdle = (): void => {
     const { clock } = this.#channel;
     this.#timer = null;
     if (this.#isSigned || this.#isEnded) return;
-    const leftMs = this.#unsignedAtMs + this.#pace.idleAfterMs - clock.monotonicMs();
+    const leftMs = this.#unsignedAtMs + this.#idleAfterMs - clock.monotonicMs();
     if (leftMs > 0) this.#timer = clock.after(leftMs, this.#signIfIdle);
     else this.#sign();
   };

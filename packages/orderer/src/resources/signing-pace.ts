@@ -2,7 +2,7 @@
  * Limits how often an orderer signs checkpoints: in each channel, it signs only at the first block
  * of each time window.
  *
- * The window grows while channels are busy, so that signing stays within a budget. Longer
+ * The window grows while many channels are busy, so that signing stays within a budget. Longer
  * windows are aligned with shorter ones, so orderers with different windows still sign some of the
  * same tree sizes.
  */
@@ -18,7 +18,7 @@ export interface SigningPaces {
 }
 
 export function createSigningPaces(): SigningPaces {
-  return { routine: new SigningPace(5), expedited: new SigningPace(400) };
+  return { routine: new SigningPace(100), expedited: new SigningPace(400) };
 }
 
 export class SigningPace {
@@ -33,11 +33,6 @@ export class SigningPace {
 
   get windowMs(): number {
     return this.#windowMs;
-  }
-
-  /** The time without a block after which a channel is idle, and its last block is signed. */
-  get idleAfterMs(): number {
-    return 2 * this.#windowMs;
   }
 
   /** Returns whether a block is the first of its window, given the previous block's timestamp. */

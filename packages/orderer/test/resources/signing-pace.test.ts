@@ -15,23 +15,20 @@ function signUntil(pace: SigningPace, channels: number, fromMs: number, toMs: nu
 }
 
 test.each([
-  [8, 'routine', 5],
-  [32, 'expedited', 400],
-] as const)(
-  '%i busy channels keep the %s pace within %i signatures per second',
-  (channels, name, budget) => {
-    const perSecond = signUntil(createSigningPaces()[name], channels, 0, 20_000) / 10;
-    expect(perSecond).toBeLessThanOrEqual(budget);
-    expect(perSecond).toBeGreaterThan(budget / 4);
-  },
-);
+  ['routine', 100],
+  ['expedited', 400],
+] as const)('32 busy channels keep the %s pace within %i signatures per second', (name, budget) => {
+  const perSecond = signUntil(createSigningPaces()[name], 32, 0, 20_000) / 10;
+  expect(perSecond).toBeLessThanOrEqual(budget);
+  expect(perSecond).toBeGreaterThan(budget / 4);
+});
 
 test('the window shrinks again when only one channel stays busy', () => {
   const { routine } = createSigningPaces();
   signUntil(routine, 32, 0, 10_000);
-  expect(routine.windowMs).toBe(3_200);
+  expect(routine.windowMs).toBeGreaterThanOrEqual(400);
   signUntil(routine, 1, 10_000, 20_000);
-  expect(routine.windowMs).toBeLessThanOrEqual(800);
+  expect(routine.windowMs).toBe(50);
 });
 
 test('a burst of signatures is forgotten after a pause', () => {
