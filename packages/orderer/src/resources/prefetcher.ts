@@ -21,7 +21,12 @@ import type { RequestSlices } from './request-slices.ts';
 /** The share of time for which reads may block. It pays for noticing that the cache is warm again. */
 const BLOCKED_SHARE_MAX = 0.02;
 /** The share applies to periods of this length, so that an occasional cold read changes nothing. */
-const PERIOD_MS = 250;
+const PERIOD_MS = 1_000;
+/**
+ * Each direct read may also block for this long on average, because prefetching it would take the
+ * event loop longer. A ledger that is almost entirely cached is therefore read directly.
+ */
+const BLOCKED_MS_PER_READ = 0.1;
 /** A read seems to block for much longer if the process is suspended during it. */
 const PREFETCHING_MS_MAX = 30_000;
 /** Enough to keep the disk busy while the event loop does other work. */
@@ -91,6 +96,7 @@ export class Prefetcher {
   attempt<Result>(access: Access, read: () => Result): Result {
     this.#isPrefetching &&= this.#clock.monotonicMs() < this.#prefetchUntilMs;
     const result = this.#with(access, read);
+    if (!this.#isPrefetching) this.#prefetchUntilMs -= BLOCKED_MS_PER_READ / BLOCKED_SHARE_MAX;
     this.#finishRetried();
     return result;
   }

@@ -49,29 +49,29 @@ function setUp(readMs: number) {
 }
 
 test('an occasional cold read is not prefetched', () => {
-  const { read, served } = setUp(1);
-  read('alice', 'a');
-  expect(served).toEqual(['a']);
+  const { read, served } = setUp(2);
+  for (let at = 0; at < 2_000; at++) read('alice', at % 50 === 0 ? `${at}` : 'cached');
+  expect(served).toHaveLength(2_000);
 });
 
 test('a read finishes without blocking, however many records it needs', () => {
-  const { read, served, finish, pageCache } = setUp(10);
+  const { read, served, finish, pageCache } = setUp(30);
   read('alice', ...Array.from({ length: 520 }, (_, at) => `${at}`));
   expect(served).toEqual([]);
   finish();
-  expect([served, pageCache.blockedMs]).toEqual([['0'], 10]);
+  expect([served, pageCache.blockedMs]).toEqual([['0'], 30]);
 });
 
 test('reads are direct again once they have made up for the time that they blocked', () => {
-  const { read, served, clock } = setUp(10);
+  const { read, served, clock } = setUp(30);
   read('alice', 'a');
-  clock.nowMs = 500;
+  clock.nowMs = 1_500;
   read('alice', 'b');
   expect(served).toEqual(['b']);
 });
 
 test('reads are interrupted only within an attempt', () => {
-  const { prefetcher } = setUp(10);
+  const { prefetcher } = setUp(30);
   const get = () => prefetcher.disk.get(Buffer.from('a'));
   expect(() => prefetcher.attempt('random', get)).toThrow();
   expect(get).not.toThrow();
@@ -79,7 +79,7 @@ test('reads are interrupted only within an attempt', () => {
 });
 
 test('a flood is bounded, and neither rejects nor delays another user', () => {
-  const { read, served, pending, finish } = setUp(10);
+  const { read, served, pending, finish } = setUp(30);
   let accepted = 0;
   while (read('alice', `a${accepted}`, `b${accepted}`) === null) accepted += 1;
   expect(accepted).toBe(RUNNING_PREFETCHES_MAX + WAITING_PREFETCHES_MAX);
@@ -91,7 +91,7 @@ test('a flood is bounded, and neither rejects nor delays another user', () => {
 });
 
 test('nothing is read after the orderer has stopped', () => {
-  const { prefetcher, read, served, finish } = setUp(10);
+  const { prefetcher, read, served, finish } = setUp(30);
   read('alice', 'a');
   prefetcher.close();
   finish();
@@ -99,7 +99,7 @@ test('nothing is read after the orderer has stopped', () => {
 });
 
 test('a read is not retried if its channel was deleted during the prefetch', () => {
-  const { prefetcher, finish } = setUp(10);
+  const { prefetcher, finish } = setUp(30);
   let hasEnded = false;
   const services = { prefetcher, hasEnded: () => hasEnded } as ChannelServices;
   const outcomes: (ReadFailure | null)[] = [];

@@ -37,7 +37,8 @@ export function createWalk(
   /** The bytes [start, end) of the file. */
   type Extent = { start: number; end: number };
 
-  const u64 = (page: Buffer, at: number) => Number(page.readBigUInt64LE(at));
+  /** Page numbers and transaction ids fit in 48 bits. */
+  const u64 = (page: Buffer, at: number) => page.readUIntLE(at, 6);
   const countOf = (page: Buffer) => page.readUInt16LE(20) >> 1;
   const nodeAt = (page: Buffer, at: number) =>
     HEADER_BYTES + page.readUInt16LE(HEADER_BYTES + 2 * at);
@@ -116,26 +117,25 @@ export function createWalk(
     let [records, bytes] = [0, 0];
     const isEnough = () => records >= recordsMax || bytes >= BYTES_MAX;
     for (const leaf of leavesFrom(request)) {
-      for (let at = 0; at < countOf(leaf); at++) {
-        const [name, value] = [keyAt(leaf, at), overflowAt(leaf, at)];
-        // The range includes the neighbors whose values are in the leaf, since they cost nothing.
-        if (name < key) {
-          if (value !== null) first = key;
-          else if (first === key) first = name;
-          continue;
-        }
-        if (value !== null) {
-          if (isEnough()) break;
-          values.push(value);
-          bytes += value.end - value.start;
-        }
-        last = name;
-        records += 1;
+      const found = search(leaf, key);
+      const start = keyAt(leaf, found) < key ? found + 1 : found;
+      // The range includes the neighbors whose values are in the leaf, since they cost nothing.
+      let [low, high] = [start, start];
+      while (low > 0 && overflowAt(leaf, low - 1) === null) low -= 1;
+      for (; high < countOf(leaf); high += 1, records += 1) {
+        const value = overflowAt(leaf, high);
+        if (value === null) continue;
+        if (isEnough()) break;
+        values.push(value);
+        bytes += value.end - value.start;
       }
+      if (low < start) first = keyAt(leaf, low);
+      if (high > start) last = keyAt(leaf, high - 1);
       if (isEnough()) break;
     }
     load(values);
-    return { first, last };
+    // The keys of a damaged leaf can be out of order.
+    return { first: first < key ? first : key, last: last > key ? last : key };
   }
 
   return (request: WalkRequest) => {
