@@ -9,8 +9,6 @@ import { CHANNEL, payloadOf, timeMs } from '../support/load.ts';
 import { serve } from '../support/worker.ts';
 import type { Read } from './rows.ts';
 
-const WRITES_PER_SECOND = 50;
-
 export interface ClientPlan {
   readonly checkout: string;
   readonly natsUrl: string;
@@ -36,7 +34,8 @@ interface CallersRequest extends Route {
 /** Between `start-writing` and `stop-writing`, the worker writes at a fixed rate. */
 export type ClientRequest =
   | CallersRequest
-  | (Route & { readonly action: 'write-once' | 'start-writing' | 'stop-writing' });
+  | (Route & { readonly action: 'start-writing'; readonly perSecond: number })
+  | (Route & { readonly action: 'write-once' | 'stop-writing' });
 
 export interface ClientReport {
   /** Successful calls. Each block of a replay counts as one. */
@@ -122,7 +121,7 @@ await serve(async (plan: ClientPlan) => {
       case 'start-writing':
         timer = setInterval(
           () => writes.push(record(() => write(request))),
-          1_000 / WRITES_PER_SECOND,
+          1_000 / request.perSecond,
         );
         break;
       case 'stop-writing':

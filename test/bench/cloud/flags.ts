@@ -22,6 +22,7 @@ export const flags = {
     value: 1,
     meaning: `transactions in each block, up to ${TRANSACTIONS_MAX} (300 KB)`,
   },
+  rate: { value: 50, meaning: 'transactions per second of the writer' },
   rounds: { value: 5, meaning: 'measurements of each row on each checkout' },
   seconds: { value: 3, meaning: 'duration of one measurement of reads or of a catch-up' },
   'warm-up': { value: 2, meaning: 'unmeasured seconds of each kind of read; writes get more' },
@@ -33,7 +34,7 @@ export type CloudOptions = ReturnType<typeof parseOptions>;
 
 export function parseOptions(words: readonly string[]) {
   const values = readFlags(flags, words);
-  for (const flag of ['rounds', 'seconds', 'transactions'] as const) {
+  for (const flag of ['rate', 'rounds', 'seconds', 'transactions'] as const) {
     if (values[flag] === 0) throw new UsageError(`--${flag} must be at least 1.`);
   }
   if (values.blocks < BLOCKS_MIN) throw new UsageError(`--blocks must be at least ${BLOCKS_MIN}.`);

@@ -69,7 +69,11 @@ export async function observe(
   await leader.orderer.takeLongestStallMs();
   const waits: number[] = [];
   const sample = () => waits.push(readMainThread(leader).isWaitingForDisk ? 100 : 0);
-  await target.writer.request({ ...route, action: 'start-writing' });
+  await target.writer.request({
+    ...route,
+    action: 'start-writing',
+    perSecond: target.options.rate,
+  });
   const figures = await repeatDuring(load(), SAMPLE_INTERVAL_MS, sample);
   const written = await target.writer.request({ ...route, action: 'stop-writing' });
   const { p50, p99 } = latencyReportOf(Float64Array.from(written.latenciesMs));

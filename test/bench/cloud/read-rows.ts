@@ -46,8 +46,8 @@ export async function warmUp(target: Target): Promise<void> {
   }
 }
 
-export async function writeBriefly({ writer }: Target): Promise<void> {
-  await writer.request({ ...WRITER, action: 'start-writing' });
+export async function writeBriefly({ writer, options }: Target): Promise<void> {
+  await writer.request({ ...WRITER, action: 'start-writing', perSecond: options.rate });
   await sleep(BRIEF_WRITE_MS);
   reportFailures(await writer.request({ ...WRITER, action: 'stop-writing' }));
 }
