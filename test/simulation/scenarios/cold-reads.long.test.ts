@@ -138,6 +138,15 @@ test('a prefetched read has the same reply as a direct one', () => {
   expect(disk.pageCache!.prefetches).toBeGreaterThan(prefetches + 50);
 });
 
+test('consistency proofs from old checkpoints are prefetched', () => {
+  const { startReaders, write } = channel;
+  const reads = startReaders(1, (size) => [`update ${size}`]);
+  const { blockedShare, longestMs } = write();
+  expect([reads.served > 10, reads.failed]).toEqual([true, 0]);
+  expect(blockedShare).toBeLessThan(0.1);
+  expect(longestMs).toBeLessThan(60);
+});
+
 test('users get equal shares of the disk', () => {
   const { harness, startReaders } = channel;
   const heavy = startReaders(200, queries['a block'], 'alice');

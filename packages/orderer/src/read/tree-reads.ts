@@ -60,14 +60,18 @@ export function handleTreeRead(pending: PendingRead, read: TreeRead): void {
     respondOrFetch(context, request, pending, () => respondTile(pending, read.tile));
   else if (read.kind === 'handover') respondHandover(channel, request, read.block);
   else if (read.kind === 'proof') respondWhenCertified(pending, read);
-  else respondCheckpoint(channel, request, read.kind === 'update' ? read.size : null);
+  else {
+    const size = read.kind === 'update' ? read.size : null;
+    respondOrFetch(context, request, pending, () => respondCheckpoint(pending, size));
+  }
 }
 
 /**
  * Replies with the latest checkpoint. If `size` is not null, includes the consistency proof from
  * that size.
  */
-function respondCheckpoint(channel: Channel, request: ServiceRequest, size: number | null): void {
+function respondCheckpoint({ context, request }: PendingRead, size: number | null): void {
+  const { channel, prefetcher } = context;
   const { certification } = channel;
   const { newest } = certification;
   if (newest === null) return rejectUncertified(channel, request);
@@ -76,7 +80,10 @@ function respondCheckpoint(channel: Channel, request: ServiceRequest, size: numb
     const message = `The newest checkpoint of this orderer has ${newest.size} blocks, not ${size}. Try another orderer.`;
     return rejectUncertified(channel, request, message);
   }
-  respondText(request, formatUpdate(size, certification.consistency(size, newest.size), newest));
+  const proof = prefetcher.attempt('sequential', () =>
+    certification.consistency(size, newest.size),
+  );
+  respondText(request, formatUpdate(size, proof, newest));
 }
 
 function respondHandover(channel: Channel, request: ServiceRequest, block: number): void {
