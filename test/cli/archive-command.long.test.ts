@@ -7,6 +7,7 @@ import { spawnSync } from 'node:child_process';
 import { createHash, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import {
+  cpSync,
   existsSync,
   mkdirSync,
   readdirSync,
@@ -24,7 +25,8 @@ import { createServer } from 'node:http';
 import { type AddressInfo, createServer as createTcpServer } from 'node:net';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { utf8, utf8Decode } from '@cairn/ledger';
+import { auditArchive, locateArchive } from '@cairn/archiver';
+import { encodeBodyTransaction, parseTxId, utf8, utf8Decode } from '@cairn/ledger';
 import {
   type Bus,
   type BusMessage,
@@ -455,6 +457,194 @@ test('the trail of a recovered channel is complete, with a proof from before or 
     );
   }
   expect((await follow(...state)).stdout.trimEnd().split('\n')).toHaveLength(channel.size);
+});
+
+function onChannel(...words: string[]) {
+  return cairnHere([...words, '-c', 'mychannel', '--server', nats.url, '--dir', folder.path]);
+}
+
+const timeOf = (block: number) => new Date(channel.blocks[block]!.header.timestampMs).toISOString();
+const linesOf = (text: string) => text.trimEnd().split('\n');
+
+test('verify and follow report each recovery, whatever the format and the filter', async () => {
+  const blocks = [1, 2].map(() => {
+    const block = channel.size;
+    channel.recover(1);
+    channel.grow(3);
+    return block;
+  });
+  const warnings = new RegExp(
+    blocks.map((block) => `recovered at block ${block},.*may have been lost`).join('.*'),
+    's',
+  );
+  const recoveries = blocks.map((block) => ({ block, timestamp: timeOf(block) }));
+  const state = await stateOptions();
+  await archive(...state);
+  const { text } = await verify(undefined, '--complete', ...state);
+  expect(text).toMatch(warnings);
+  expect(text).not.toContain('The trail is complete');
+  expect(JSON.parse((await verify(undefined, '--json', ...state)).text)).toMatchObject({
+    recoveries,
+  });
+  for (const format of [[], ['--transactions']]) {
+    const { stdout, stderr } = await follow('--json', ...format, ...state);
+    expect(stderr).toMatch(warnings);
+    expect(linesOf(stdout).flatMap((line) => JSON.parse(line).recovery ?? [])).toMatchObject(
+      recoveries,
+    );
+  }
+  expect((await follow('--csv', '--until', timeOf(5), ...state)).stderr).toMatch(warnings);
+});
+
+test.each([3, 20])(
+  'the checkpoint of an abandoned history is kept after %i new blocks',
+  async (count) => {
+    channel.grow(10, ' lost');
+    const proof = proofOptions();
+    await archive();
+    const before = contents();
+    channel = history();
+    channel.recover(1);
+    channel.grow(count);
+    const state = await stateOptions();
+    expect(await archive('--check', ...state)).toEqual(outcome(1, 'abandoned'));
+    expect(contents()).toEqual(before);
+    // The rest follows the advice in the error message.
+    const copy = join(folder.path, 'abandoned');
+    cpSync(at(), copy, { recursive: true });
+    rmSync(at('checkpoint'));
+    expect(await archive(...state)).toMatchObject({ exitCode: 0 });
+    expect(await verify(copy, ...proof)).toEqual(outcome(0, 'complete up to block 289'));
+    expect(await verify(undefined, ...state, '--complete')).toEqual(outcome(0, 'recovered'));
+    expect(await verify(undefined, ...state, ...proof)).toEqual(outcome(5, 'recovery lost blocks'));
+  },
+);
+
+test('the archiver continues after a recovery that lost no archived block', async () => {
+  await archive();
+  channel.recover(1);
+  expect(await archive(...(await stateOptions()))).toMatchObject({ exitCode: 0 });
+});
+
+test.each([
+  ['a full file', [256]],
+  ['a wider partial file', [3, 3]],
+])('a reader gets every block if %s replaces the last file meanwhile', async (_, updates) => {
+  await archive();
+  const { signal } = new AbortController();
+  const genesis = { bytes: channel.genesis, channel: 'mychannel', channelId: channel.channelId };
+  let count = 0;
+  const read = async () => {
+    if (count++ > 0) return;
+    for (const blocks of updates) {
+      channel.grow(blocks);
+      await archive();
+    }
+  };
+  const located = await locateArchive(at(), genesis, signal);
+  const { faults } = await auditArchive({ ...located, genesis, state: undefined, signal, read });
+  expect(existsSync(at('blocks/001.p/24'))).toBe(false);
+  expect({ count, faults }).toEqual({ count: 280, faults: [] });
+});
+
+test('follow fails if the archive is shorter than its options require', async () => {
+  const earlier = await stateOptions();
+  await archive();
+  channel.grow(256);
+  const required = [await stateOptions(), proofOptions()];
+  for (const words of required) expect((await follow(...words)).exitCode).toBe(5);
+  await archive();
+  required.push(['--complete']);
+  for (const words of required) expect((await follow(...words)).exitCode).toBe(0);
+  rmSync(at('blocks/002.p'), { recursive: true });
+  for (const words of required) expect((await follow(...words)).exitCode).toBe(5);
+  for (const words of [[], earlier]) expect((await follow(...words)).exitCode).toBe(0);
+});
+
+test('follow prints one period of an archive or a channel, and reports a trail that ends early', async () => {
+  await archive();
+  for (const read of [follow, (...words: string[]) => onChannel('follow', ...words)]) {
+    const closed = await read('--transactions', '--since', timeOf(277), '--until', timeOf(279));
+    expect(closed).toMatchObject({ exitCode: 0, stderr: '' });
+    expect(closed.stdout.match(/^\S+/gm)).toEqual(['tx-277-a', 'tx-277-b', 'tx-278-a', 'tx-278-b']);
+    const open = await read('--csv', '--since', '2998-01-01', '--until', '2999-01-01');
+    expect(open).toEqual({
+      exitCode: 0,
+      stdout: '\xef\xbb\xbftime,block,index,id,key,author,payload\r\n',
+      stderr: expect.stringContaining('incomplete'),
+    });
+    expect((await read('--since', '1h', '--until', '2h')).exitCode).toBe(2);
+  }
+  expect((await follow('--complete', '--until', timeOf(279))).exitCode).toBe(0);
+  expect((await follow('--complete', '--until', '2999-01-01')).exitCode).toBe(5);
+});
+
+test.skipIf(!hasProgram('ssconvert'))(
+  'a spreadsheet shows one row per event, and no formula',
+  async () => {
+    const formulas = ['=1+1', '+1+1', '-1+1', '@SUM(1,1)', "'=1", '",=1+1,"', 'a;=1+1'];
+    const texts = [' =1+1', '\t=1+1', 'Zoë said "oui",\n=2+2', 'a\r\nb', '支付 שלום оплата 😀'];
+    const events = [
+      ...formulas.map((text) => [text, text]),
+      ...texts.map((text, at) => [`text-${at}`, text]),
+    ];
+    const part = (id: string, payload: Uint8Array) =>
+      encodeBodyTransaction({ id: parseTxId(id), payload });
+    channel.append(
+      ...events.map(([id, text]) => part(id!, utf8(text!))),
+      part('binary', Uint8Array.of(255, 0)),
+    );
+    await archive();
+    const [csv, shown] = [join(folder.path, 'period.csv'), join(folder.path, 'shown.txt')];
+    writeFileSync(csv, (await follow('--csv', '--since', timeOf(280))).stdout, 'latin1');
+    const options = ['-O', 'separator=| quoting-mode=never eol=unix charset=UTF-8'];
+    expect(spawnSync('ssconvert', ['--recalc', ...options, csv, shown]).status).toBe(0);
+    const rows = [...events, ['binary', '(hex) ff00']].map(
+      ([id, text], index) => `|280|${index}|${id}|||${text}\n`,
+    );
+    expect(readFileSync(shown, 'utf8').split(/^2026[^|]+/m)).toEqual([
+      'time|block|index|id|key|author|payload\n',
+      ...rows,
+    ]);
+  },
+);
+
+test('the printed directory verifies under any name, and with converted line endings', async () => {
+  channel.exchange([
+    [4, 0],
+    [5, 0],
+    [6, 0],
+  ]);
+  const printed = /blocks in (.+)/.exec((await archive()).text)![1]!;
+  expect(await verify(printed, '--complete')).toMatchObject({ exitCode: 0 });
+  const copy = join(folder.path, 'evidence');
+  renameSync(printed, copy);
+  const convert = (name: string) => {
+    const text = readFileSync(join(copy, name), 'latin1');
+    expect(text).toContain('\n');
+    writeFileSync(join(copy, name), text.replaceAll('\n', '\r\n'), 'latin1');
+  };
+  for (const name of ['checkpoint', 'handover/1', 'tile/0/000']) convert(name);
+  expect(await verify(copy, '--complete')).toMatchObject({ exitCode: 0 });
+  convert('blocks/000');
+  expect(await verify(copy)).toEqual(outcome(5, 'converted line endings'));
+});
+
+test('a wrong path is reported with its cause', async () => {
+  await archive();
+  const expectCause = async (path: string, cause: string) =>
+    expect(await verify(path)).toEqual(outcome(3, cause));
+  await expectCause(at('typo'), 'does not exist');
+  await expectCause(at('checkpoint'), 'is a file');
+  for (const path of [folder.path, at('blocks')])
+    await expectCause(path, `${at()} has a checkpoint`);
+  writeFileSync(join(folder.path, 'block0'), new ModelChannel(firstVoters, 'other').genesis);
+  await expectCause(at(), 'archive of another channel, mychannel');
+  await expectCause(dirname(at()), 'only archives of other channels');
+  rmSync(at('checkpoint'));
+  await expectCause(at(), 'the copy is incomplete');
+  rmSync(at(), { recursive: true });
+  await expectCause(dirname(at()), 'has not been archived');
 });
 
 test('deleting, truncating or rolling back any file fails the audit or loses no event', async () => {

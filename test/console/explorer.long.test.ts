@@ -29,7 +29,7 @@ const versions = (from: number, to: number): string[] =>
 
 const hostile = {
   html: ['<img src=x onerror=alert(1)><b>5</b>', '<img src=x onerror=alert(1)><b>5</b>'],
-  control: ['\u001b[2J', '1b 5b 32 4a '],
+  control: ['\u001b[2J', '⟨U+001B⟩[2J'],
   override: ['pay \u202e05 to bob', 'pay ⟨U+202E⟩05 to bob'],
   hebrew: ['שלום 5', 'שלום 5'],
 } as const;

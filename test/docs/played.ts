@@ -43,6 +43,7 @@ cairn history account-7 -c mychannel --newest --json
 ~ cairn follow -c mychannel --from 0 --json
 ~ cairn follow -c mychannel --since 1h
 cairn follow -c mychannel --since 2026-12-22 --until 2026-12-23 --json
+cairn follow -c mychannel --since 2026-12-22 --until 2026-12-23 --csv
 cairn follow -c mychannel --from newest --count 1
 + cairn fetch 1 -c mychannel --json | sed 's/.*"hash":"\\([^"]*\\)".*/NUMBER=1 HASH=\\1/' > variables
 ~ cairn follow -c mychannel --after "$NUMBER:$HASH" --kind data
@@ -108,6 +109,10 @@ cairn fetch 0 -c mychannel --out mychannel.genesis
 cairn verify --archive /archive --genesis mychannel.genesis
 cairn verify --archive /archive --genesis mychannel.genesis --complete
 cairn follow --archive /archive --genesis mychannel.genesis --transactions
+cairn archive -c mychannel --to mychannel-trail --once
+cairn verify --archive mychannel-trail --genesis mychannel.genesis --complete
+cairn follow --archive mychannel-trail --genesis mychannel.genesis --complete --transactions
+cairn follow --archive mychannel-trail --genesis mychannel.genesis --complete --since 2026-07-01 --until 2026-10-01 --csv > q3.csv
 cairn orderer backup orderer1
 cairn orderer stop orderer1
 + cp -r .cairn/data/orderer1/backups/* of-orderer1
@@ -149,7 +154,7 @@ export const elsewhere: readonly Elsewhere[] = [
   },
   {
     where: 'test/docs/audit-trail.long.test.ts',
-    commands: [/^node app\.js |^cp .*administrators\.pub|^wait \$!$/],
+    commands: [/^node (app|page)\.js |^cp .*administrators\.pub|^wait \$!$/],
   },
   {
     where: 'test/docs/personal-data.long.test.ts',

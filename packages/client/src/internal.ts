@@ -30,6 +30,7 @@ export {
   targetVariables,
 } from './connect/resolve-target.ts';
 export { jsonOfCommitted } from './read/lookup.ts';
+export { createVerifiedBlock } from './read/verified-block.ts';
 export { jsonOfGroup } from './stream/transaction-stream.ts';
 export { isOutage } from './submit/pending.ts';
 export {

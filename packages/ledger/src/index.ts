@@ -26,6 +26,7 @@ export * from './config/config.ts';
 export * from './config/genesis.ts';
 export * from './config/membership.ts';
 export * from './config/numeric-settings.ts';
+export * from './config/recovery.ts';
 export * from './config/settings-differences.ts';
 export * from './crypto.ts';
 export * from './encoding/byte-writer.ts';

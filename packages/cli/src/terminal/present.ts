@@ -4,12 +4,13 @@ import {
   abbreviate,
   encodeKey,
   type HeaderJson,
+  type Recovery,
+  readableText,
   showSeparators,
   type Transaction,
-  utf8Decode,
 } from '@cairn/ledger';
 import { stringify } from 'yaml';
-import { paint } from './terminal.ts';
+import { paint, warningLine } from './terminal.ts';
 
 export const tick = paint('green', '✓');
 
@@ -46,17 +47,8 @@ export function clip(text: string, width: number): string {
   return text.length <= width ? text : `${text.slice(0, Math.max(1, width - 1))}…`;
 }
 
-/**
- * Decodes bytes as text. Returns null for invalid UTF-8, or for control and format characters that
- * could hide or reorder text.
- */
-export function readableText(bytes: Uint8Array): string | null {
-  const text = utf8Decode(bytes);
-  return text === null || /[\p{Cc}\p{Cf}]/u.test(text.replace(/[\t\n\r]/g, '')) ? null : text;
-}
-
 /** The label tells the bytes 0x10 0x00 apart from the text "1000". */
-const hexText = (bytes: Uint8Array, width = Number.POSITIVE_INFINITY): string =>
+export const hexText = (bytes: Uint8Array, width = Number.POSITIVE_INFINITY): string =>
   `(hex) ${clip(Buffer.from(bytes.subarray(0, width)).toString('hex'), width)}`;
 
 /** Returns the payload as one line of text, or its first bytes in hex. */
@@ -153,6 +145,9 @@ export function blockLine(block: ShownBlock): string {
   const preview = transactions[0] ? payloadPreview(transactions[0].payload, 40) : '';
   return `${tick} ${number}  ${timestamp}  ${facts}  ${paint('dim', preview)}`;
 }
+
+export const recoveryLines = (recoveries: readonly Recovery[] = []): string[] =>
+  recoveries.map(({ message }) => warningLine(message));
 
 const ERRORS_SHOWN_MAX = 20;
 

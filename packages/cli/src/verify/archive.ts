@@ -3,32 +3,38 @@
  * opens an archive and reports its faults in the same way.
  */
 
-import {
-  type ArchiveAudit,
-  type AuditOptions,
-  auditArchive,
-  directorySource,
-  httpSource,
-} from '@cairn/archiver';
+import { type ArchiveAudit, type AuditOptions, auditArchive, locateArchive } from '@cairn/archiver';
 import { formatCount, verificationFailed } from '@cairn/toolkit';
 import type { Result, Session } from '../framework/command.ts';
-import { readTrust, type TrustInput } from '../given-file.ts';
-import { summarizeErrors, tick } from '../terminal/present.ts';
+import { readTrust } from '../given-file.ts';
+import { recoveryLines, summarizeErrors, tick } from '../terminal/present.ts';
 import { withProgress } from '../terminal/progress.ts';
 import { type ProofInput, readProofForArchive } from './proof.ts';
 
-interface ArchiveInput extends ProofInput {
+export interface ArchiveInput extends ProofInput {
   readonly complete: boolean;
   readonly proof?: string | undefined;
 }
 
-/** `address` is the directory given to `cairn archive --to`, or the URL at which it is served. */
-export function openArchive(address: string, input: TrustInput, signal: AbortSignal): AuditOptions {
+interface OpenArchive extends AuditOptions {
+  /** The transaction that `--proof` requires. */
+  readonly proof: { readonly id: string; readonly block: number } | null;
+}
+
+/** `address` is a directory or a URL. */
+export async function openArchive(
+  address: string,
+  input: ArchiveInput,
+  signal: AbortSignal,
+): Promise<OpenArchive> {
   const { genesis, state } = readTrust(input, 'An archive is verified against the genesis block.');
-  const isUrl = /^https?:\/\//.test(address);
-  const location = `${address.replace(/\/+$/, '')}/${genesis.channelId}`;
-  const source = isUrl ? httpSource(location, signal) : directorySource(location);
-  return { source, genesis, state, signal };
+  const proof =
+    input.proof === undefined
+      ? null
+      : readProofForArchive(input.proof, genesis.bytes, state, input);
+  const complete = input.complete || proof !== null;
+  const located = await locateArchive(address, genesis, signal);
+  return { ...located, genesis, state, complete, proof, proved: proof?.checkpoint, signal };
 }
 
 export async function verifyArchiveAt(
@@ -36,40 +42,46 @@ export async function verifyArchiveAt(
   input: ArchiveInput,
   { terminal, signal }: Session,
 ): Promise<Result> {
-  const archive = openArchive(address, input, signal);
-  const { genesis, state } = archive;
-  const proof =
-    input.proof === undefined
-      ? null
-      : readProofForArchive(input.proof, genesis.bytes, state, input);
-  const complete = input.complete || proof !== null;
-  const audit = await withProgress(terminal, `verifying ${genesis.channel}`, 0, (progress) =>
-    auditArchive({ ...archive, complete, proved: proof?.checkpoint, progress }),
+  const archive = await openArchive(address, input, signal);
+  const { channel } = archive.genesis;
+  const audit = await withProgress(terminal, `verifying ${channel}`, 0, (progress) =>
+    auditArchive({ ...archive, progress }),
   );
+  const recoveries = recoveryLines(audit.recoveries);
   const failure = toAuditError(audit, archive);
-  if (failure !== null) return { json: audit, failure };
-  const { channel, verified, completeTo } = audit;
+  if (failure !== null) return { json: audit, notes: recoveries, failure };
   const text = [
-    `${tick} ${channel}: ${formatCount(verified, 'block')} verified from the files of the archive.`,
-    ...describeOmissions(audit),
+    `${tick} ${channel}: ${formatCount(audit.verified, 'block')} verified from the files of the archive.`,
+    ...recoveries,
+    ...describeCoverage(audit, archive),
   ];
+  return { json: audit, text };
+}
+
+/** Describes what an audit without faults has shown, and what it has not. */
+export function describeCoverage(audit: ArchiveAudit, { proof }: OpenArchive): string[] {
+  const { completeTo, recoveries } = audit;
+  const text = describeOmissions(audit);
   if (proof !== null) {
     text.push(
       `${tick} The archive contains ${proof.id} in block ${proof.block}, and has the same history as the proof.`,
     );
   }
   if (completeTo !== undefined) {
+    const subject = recoveries
+      ? 'Except for any events that a recovery lost, the trail'
+      : 'The trail';
     text.push(
-      `${tick} The trail is complete up to block ${completeTo.number}, dated ${completeTo.timestamp}. Nothing later is covered.`,
+      `${tick} ${subject} is complete up to block ${completeTo.number}, dated ${completeTo.timestamp}. Nothing later is covered.`,
     );
   }
-  return { json: audit, text };
+  return text;
 }
 
 /** Returns null if the archive passed the audit. */
 export function toAuditError(
   { channel, certified, verified, faults }: ArchiveAudit,
-  { source }: AuditOptions,
+  { source, checkpointFile }: AuditOptions,
 ): Error | null {
   if (faults.length > 0) {
     const shown = summarizeErrors(faults.map(({ file, message }) => `${file}: ${message}.`));
@@ -77,7 +89,10 @@ export function toAuditError(
     const advice = faults.some(({ file }) => source.wasDenied?.(file))
       ? 'First check that the server and its user can read all of the files.'
       : `To repair the archive, run "${command}" on the machine that writes it.`;
-    return verificationFailed(`${shown} ${advice}`);
+    const conversion = Buffer.from(checkpointFile).includes('\r\n')
+      ? ' This copy has converted line endings, which can damage binary files, so try a copy in binary mode.'
+      : '';
+    return verificationFailed(`${shown}${conversion} ${advice}`);
   }
   if (verified > 0) return null;
   const sentence = `The archive has no blocks of ${channel}, although its checkpoint covers ${formatCount(certified, 'block')}.`;
@@ -86,7 +101,7 @@ export function toAuditError(
 }
 
 /** Lists the blocks that are known to exist, but that an archive without faults does not have. */
-export function describeOmissions({ certified, verified, trusted }: ArchiveAudit): string[] {
+function describeOmissions({ certified, verified, trusted }: ArchiveAudit): string[] {
   const lines: string[] = [];
   if (verified < certified) {
     lines.push(

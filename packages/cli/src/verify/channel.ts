@@ -12,7 +12,7 @@ import {
   stateErrorIn,
   type TrustInput,
 } from '../given-file.ts';
-import { tick } from '../terminal/present.ts';
+import { recoveryLines, tick } from '../terminal/present.ts';
 import { withProgress } from '../terminal/progress.ts';
 import { failureOf } from './faults.ts';
 import {
@@ -71,6 +71,7 @@ export function membersResult(
     ...lines,
     ...silent.map((name) => `- ${name} did not answer`),
     `${tick} ${channel}: ${formatCount(verified, 'block')} verified from the bytes, the same on ${where}.`,
+    ...recoveryLines(audit.recoveries),
   ];
   const archived = Math.min(...members.map(({ kept = 0 }) => kept));
   if (archived > 0) {

@@ -15,6 +15,8 @@ import {
   Frontier,
   type Hash,
   type Node,
+  type Recovery,
+  recoveryIn,
   TILE_WIDTH,
   toHex,
 } from '@cairn/ledger';
@@ -31,6 +33,8 @@ export interface ChannelAudit {
   readonly verified: number;
   /** How many of the verified blocks were pruned. Only their hashes were checked. */
   readonly elsewhere: number;
+  /** Omitted if the channel was never recovered. */
+  readonly recoveries?: readonly Recovery[];
 }
 
 export interface DataFinding extends Fault {
@@ -51,6 +55,7 @@ class StoredChannelAuditor {
   readonly chain = new ChainAuditor(null);
   readonly #channel: StoreFindingOf<'channel'>['channel'];
   readonly #frontier = new Frontier();
+  readonly #recoveries: Recovery[] = [];
   readonly #tree: TreeStore;
   /** Each root is compared when it completes, so that memory does not grow with the chain. */
   readonly #wrongRoots = new Set<string>();
@@ -67,7 +72,15 @@ class StoredChannelAuditor {
   get audit(): ChannelAudit {
     const { name: channel, channelId } = this.#channel;
     const { height, verified, pruned } = this;
-    return { channel, channelId: toHex(channelId), height, verified, elsewhere: pruned };
+    const recovered = this.#recoveries.length > 0 && { recoveries: this.#recoveries };
+    return {
+      channel,
+      channelId: toHex(channelId),
+      height,
+      verified,
+      elsewhere: pruned,
+      ...recovered,
+    };
   }
 
   /** Checks the next block. Returns null if it is valid or the chain is already broken. */
@@ -75,6 +88,9 @@ class StoredChannelAuditor {
     const fault = this.chain.append(verifying, bytes);
     if (!this.chain.isIntact) return fault;
     this.#recordNewest();
+    const { number, config } = this.chain.state!;
+    const recovery = config.number === number ? recoveryIn(bytes) : null;
+    if (recovery !== null) this.#recoveries.push(recovery);
     if (this.verified === 1 && !equalBytes(this.chain.state!.hash, this.#channel.channelId)) {
       return 'its hash is not the channel id';
     }

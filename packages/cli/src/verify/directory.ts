@@ -3,7 +3,7 @@
 import { formatCount, verificationFailed } from '@cairn/toolkit';
 import type { Result, Session } from '../framework/command.ts';
 import { readGenesis, type TrustInput } from '../given-file.ts';
-import { tick } from '../terminal/present.ts';
+import { recoveryLines, tick } from '../terminal/present.ts';
 import { withProgress } from '../terminal/progress.ts';
 import { failureOf } from './faults.ts';
 
@@ -37,14 +37,18 @@ export async function verifyData(
     const message = `${input.genesis} is block 0 of ${genesis.channel} with channel id ${genesis.channelId}, but ${directory} does not hold that ledger. It holds ${held}.`;
     return { json, failure: verificationFailed(message) };
   }
-  const text = channels.flatMap(({ channel, channelId, height, elsewhere: pruned }) => {
+  const text = channels.flatMap(({ channel, channelId, height, elsewhere: pruned, recoveries }) => {
     const verified = `${tick} ${channel}: ${formatCount(height - pruned, 'block')} verified from the bytes on disk`;
     const older = `, ${pruned} older ones by their hashes: their bytes are in an archive`;
     const basis =
       channelId === genesis?.channelId
         ? `matches ${input.genesis}`
         : 'was not compared with a genesis file';
-    return [pruned === 0 ? verified : verified + older, `  The channel id ${channelId} ${basis}.`];
+    return [
+      pruned === 0 ? verified : verified + older,
+      `  The channel id ${channelId} ${basis}.`,
+      ...recoveryLines(recoveries),
+    ];
   });
   return { json, text };
 }

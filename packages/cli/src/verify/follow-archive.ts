@@ -4,49 +4,42 @@
  */
 
 import { auditArchive } from '@cairn/archiver';
-import {
-  authorsOf,
-  type Block,
-  type ChainState,
-  jsonOfHeader,
-  jsonOfTransaction,
-  nodeNameOf,
-  parseVersionId,
-  transactionAt,
-} from '@cairn/ledger';
-import { exitCodes, nodeCrypto } from '@cairn/platform';
+import { createVerifiedBlock } from '@cairn/client/internal';
+import { type Block, type BlockHeader, type ChainState, nodeNameOf } from '@cairn/ledger';
+import { exitCodes } from '@cairn/platform';
+import { verificationFailed } from '@cairn/toolkit';
 import type { Result, Session } from '../framework/command.ts';
-import { type TrustInput, withStateFileName } from '../given-file.ts';
-import { blockLine, transactionLine } from '../terminal/present.ts';
-import { paint } from '../terminal/terminal.ts';
-import { describeOmissions, openArchive, toAuditError } from './archive.ts';
-
-interface Format {
-  readonly json: boolean;
-  readonly transactions: boolean;
-}
+import { withStateFileName } from '../given-file.ts';
+import { type TrailOptions, TrailPrinter } from '../terminal/trail-printer.ts';
+import { type ArchiveInput, describeCoverage, openArchive, toAuditError } from './archive.ts';
 
 export async function followArchive(
   address: string,
-  input: TrustInput & Format,
+  input: ArchiveInput & TrailOptions,
   { terminal, signal }: Session,
 ): Promise<Result> {
-  // The terminal strips colors from redirected output. That takes longer than verifying the blocks,
-  // so redirected transactions are formatted without colors.
-  const color: typeof paint = terminal.liveOutput ? paint : (_style, text) => text;
-  const read = async (block: Block, state: ChainState): Promise<void> => {
+  const printer = new TrailPrinter(terminal, input);
+  let last: BlockHeader | undefined;
+  const read = async (block: Block, { channelId, config: { config } }: ChainState) => {
     signal.throwIfAborted();
-    if (input.transactions && block.header.kind !== 'data') return;
-    terminal.print(formatBlock(block, state, input, color));
+    last = block.header;
+    const nameOf = (nodeId: number) => nodeNameOf(config, nodeId);
+    const naming = { channel: config.channel, channelId, nameOf };
+    printer.printBlock(createVerifiedBlock(block, naming, true));
     await terminal.drain(signal);
   };
   try {
-    const archive = openArchive(address, input, signal);
-    terminal.endWithReader(exitCodes.done);
+    const archive = await openArchive(address, input, signal);
+    // If the reader leaves early, completeness has not been checked.
+    terminal.endWithReader(archive.complete ? exitCodes.interrupted : exitCodes.done);
     const audit = await auditArchive({ ...archive, read });
     const failure = toAuditError(audit, archive);
     if (failure !== null) return { failure };
-    for (const line of describeOmissions(audit)) terminal.note(line);
+    printer.end();
+    const shortfall = describeShortfall(last!, input);
+    if (shortfall !== null && archive.complete) return { failure: verificationFailed(shortfall) };
+    for (const line of describeCoverage(audit, archive)) terminal.note(line);
+    if (shortfall !== null) terminal.note(shortfall);
     return {};
   } catch (error) {
     if (signal.aborted) return { exitCode: exitCodes.interrupted };
@@ -54,56 +47,10 @@ export async function followArchive(
   }
 }
 
-/** An archive is read into buffers, and a payload is a view of its block. */
-const toBase64 = (payload: Uint8Array): string => (payload as Buffer).toString('base64');
-
-function formatBlock(
-  block: Block,
-  { channelId, config: { config } }: ChainState,
-  format: Format,
-  color: typeof paint,
-): string {
-  const nameOf = (nodeId: number) => nodeNameOf(config, nodeId);
-  const header = jsonOfHeader(block, { channel: config.channel, channelId, nameOf });
-  const all = Array.from({ length: block.body.count }, (_, at) => transactionAt(block.body, at));
-  if (!format.transactions) {
-    return format.json
-      ? JSON.stringify({
-          ...header,
-          transactions: all.map((each) => jsonOfTransaction(each, toBase64)),
-        })
-      : blockLine({ ...header, transactions: all });
-  }
-  const { number, hash, timestamp, timestampMs } = header;
-  if (!format.json) {
-    return all
-      .map(({ id, payload }) =>
-        transactionLine(id, { id, payload, timestamp, block: number }, color),
-      )
-      .join('\n');
-  }
-  // The client's `jsonOfGroup` would copy each transaction twice more, so the same fields are built
-  // here.
-  const transactions = all.map((each, index) => {
-    const keyed = parseVersionId(each.id);
-    const { id, payload, author, signature } = jsonOfTransaction(each, toBase64);
-    const authorVerified = each.author && authorsOf(nodeCrypto).isSigned(each, channelId);
-    return {
-      key: keyed?.key,
-      version: keyed?.version,
-      id,
-      payload,
-      author,
-      signature,
-      authorVerified,
-      block: number,
-      index,
-      blockHash: hash,
-      timestamp,
-      timestampMs,
-      certified: true,
-    };
-  });
-  const position = { number, hash, channelId: header.channelId };
-  return JSON.stringify({ position, transactions });
+/** Returns null unless the archive ends before the period does. */
+function describeShortfall(last: BlockHeader, { since, until }: TrailOptions): string | null {
+  const bound = until ?? since;
+  if (bound === undefined || last.timestampMs >= bound.getTime()) return null;
+  const end = `block ${last.number}, dated ${new Date(last.timestampMs).toISOString()}`;
+  return `This period is incomplete: the trail ends before ${bound.toISOString()}, at ${end}. Get an archive with a later block. On an idle channel, record a closing event first.`;
 }

@@ -7,7 +7,7 @@
  * most members have.
  */
 import type { ChannelClient, InfoReply } from '@cairn/client';
-import { type ChainState, toHex, verifyNext } from '@cairn/ledger';
+import { type ChainState, type Recovery, recoveryIn, toHex, verifyNext } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import type { Fault } from './faults.ts';
 import { CopyReader, type MemberHeight, type RetryOptions, type Row } from './member-copies.ts';
@@ -24,6 +24,8 @@ export interface MembersAudit {
    */
   readonly verified: number;
   readonly channelId: string | null;
+  /** Omitted if the channel was never recovered. */
+  readonly recoveries?: readonly Recovery[];
   /** Sorted by block number. */
   readonly findings: readonly Finding[];
 }
@@ -79,6 +81,7 @@ interface Comparison {
   readonly holders: readonly string[];
   /** The members that have a valid block from a different history. */
   readonly forked: readonly string[];
+  readonly recovery: Recovery | null;
 }
 
 /** Verifies every copy of one block against the chain before it, and compares the copies. */
@@ -104,7 +107,8 @@ export function compareCopies(state: ChainState | null, row: Row, crypto = nodeC
   const forked = others.flatMap(({ members }) => members);
   const message = `it is a fork: it differs from that of ${holders.join(', ')}, and both are validly signed`;
   for (const member of forked) findings.push({ member, number, message });
-  return { state: chosen?.state ?? null, findings, holders, forked };
+  const recovery = chosen?.state.config.number === number ? recoveryIn(chosen.bytes) : null;
+  return { state: chosen?.state ?? null, findings, holders, forked, recovery };
 }
 
 const unreadableIn = ({ number, copies }: Row): Finding[] =>
@@ -133,6 +137,7 @@ export async function auditMembers(
 ): Promise<MembersAudit> {
   const reader = new CopyReader(channel, members, patience);
   const findings: Finding[] = [];
+  const recoveries: Recovery[] = [];
   const forked = new Set<string>();
   let state: ChainState | null = null;
   let verified = 0;
@@ -152,10 +157,17 @@ export async function auditMembers(
       state = compared.state;
       if (state === null) continue;
       verified = number + 1;
+      if (compared.recovery !== null) recoveries.push(compared.recovery);
       if (number !== certified?.number || toHex(state.hash) === certified.hash) continue;
       const message = 'it differs from the block that a majority of the voters certified';
       findings.push(...compared.holders.map((member) => ({ member, number, message })));
     }
   }
-  return { members: reader.members, verified, channelId: channel.channelId, findings };
+  return {
+    members: reader.members,
+    verified,
+    channelId: channel.channelId,
+    ...(recoveries.length > 0 && { recoveries }),
+    findings,
+  };
 }

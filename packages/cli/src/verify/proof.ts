@@ -6,6 +6,7 @@ import {
   LedgerError,
   orThrow,
   parseProof,
+  readableText,
 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import {
@@ -26,7 +27,7 @@ import {
   requireKind,
   type TrustInput,
 } from '../given-file.ts';
-import { clip, readableText, tick } from '../terminal/present.ts';
+import { clip, tick } from '../terminal/present.ts';
 
 export interface ProofInput extends TrustInput {
   /** The directory of the local cluster, if there is one. */

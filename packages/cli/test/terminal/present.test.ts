@@ -7,6 +7,7 @@ import {
   clip,
   columns,
   payloadPreview,
+  transactionLine,
   transactionView,
 } from '../../src/terminal/present.ts';
 
@@ -15,9 +16,20 @@ describe('a payload', () => {
     expect(payloadPreview(Buffer.from('rent\t\t9\nfuel\n'), 40)).toBe('rent⇥⇥9↵fuel');
   });
 
-  test('that is binary or contains control characters is labeled as hex', () => {
+  test.each([
+    ['res=failed\u001dUID="root"', 'res=failed⟨U+001D⟩UID="root"'],
+    ['\u001b[2Jgone\u009b\0', '⟨U+001B⟩[2Jgone⟨U+009B⟩⟨U+0000⟩'],
+    ['👩\u200d💻 \u202e05\u{e0041}', '👩⟨U+200D⟩💻 ⟨U+202E⟩05⟨U+E0041⟩'],
+  ])('with hidden characters stays text: %j', (text, shown) => {
+    const transaction = { id: 'a' as TxId, payload: Buffer.from(text) };
+    const position = { channel: 'mychannel', block: 1, index: 0, timestamp: '' };
+    expect(payloadPreview(transaction.payload, 80)).toBe(shown);
+    expect(transactionLine('a', { ...transaction, ...position })).toContain(shown);
+    expect(transactionView(transaction, position)).toContain(shown);
+  });
+
+  test('that is binary is labeled as hex', () => {
     expect(payloadPreview(Uint8Array.of(0xff, 0x00, 0x10), 40)).toBe('(hex) ff0010');
-    expect(payloadPreview(Buffer.from('\u001b[2Jgone'), 40)).toBe('(hex) 1b5b324a676f6e65');
     const position = { channel: 'mychannel', block: 1, index: 0, timestamp: '' };
     const view = transactionView({ id: 'a' as TxId, payload: Uint8Array.of(0x10, 0x00) }, position);
     expect(view).toMatch(/\n\(hex\) 1000$/);

@@ -5,7 +5,7 @@
  * skips and repeats nothing. The filter runs here, after verification, so an orderer cannot hide a
  * matching transaction.
  */
-import { KEY_PATTERN, parseVersionId } from '@cairn/ledger';
+import { KEY_PATTERN, parseVersionId, recoveryIn } from '@cairn/ledger';
 import type { Clock } from '@cairn/platform/clock';
 import { type Checks, checkOptions, createCheck, followChecks } from '../checks.ts';
 import type { FollowOptions, Place } from '../options.ts';
@@ -39,6 +39,11 @@ export interface TransactionGroup {
   readonly position: Place;
   /** The matching transactions of that block, in order. Empty if only the position is reported. */
   readonly transactions: readonly StreamedTransaction[];
+  /**
+   * The time of that block in ISO 8601 format, only if `cairn recover` created the block.
+   * Transactions that were acknowledged after the previous block may have been lost.
+   */
+  readonly recoveredAt?: string;
 }
 
 /** Returns the JSON form that the REST API and the CLI use, in which payloads are base64. */
@@ -87,19 +92,22 @@ async function* readGroups(
   const blocks = openBlocks(streams, { ...range, onStart }, signal);
   let coming: Promise<IteratorResult<VerifiedBlock>> | null = blocks.next();
   let transactions: StreamedTransaction[] = [];
+  let recoveredAt: string | undefined;
   try {
     // The first block can arrive only after the start, but an error can come first.
     let position = await Promise.race([start, coming.then(() => start)]);
     for (;;) {
-      yield { position, transactions };
+      yield { position, transactions, ...(recoveredAt !== undefined && { recoveredAt }) };
       const dueMs = clock.monotonicMs() + PROGRESS_INTERVAL_MS;
-      // Read until a block matches, or until a skipped block is due to be reported.
+      // Read until a block matches or is a recovery, or until a skipped block is due to be reported.
       do {
         const step: IteratorResult<VerifiedBlock> = await (coming ?? blocks.next());
         if (step.done === true) return;
         position = positionOf(step.value);
         transactions = selectTransactions(reader, step.value, keyPrefix);
-        coming = transactions.length === 0 ? blocks.next() : null;
+        const isConfig = step.value.kind === 'config';
+        recoveredAt = isConfig ? recoveryIn(step.value.bytes)?.timestamp : undefined;
+        coming = transactions.length === 0 && recoveredAt === undefined ? blocks.next() : null;
       } while (coming !== null && (await settlesBefore(clock, dueMs, coming)));
     }
   } finally {

@@ -1,6 +1,5 @@
 /** Reads pages of transactions from blocks that this browser has verified. */
-import { type Transaction, transactionAt } from '@cairn/ledger';
-import { textOf } from '../text/format.ts';
+import { readableText, type Transaction, transactionAt } from '@cairn/ledger';
 import { fieldsOf, type JsonField, previewOf } from '../text/preview.ts';
 import { type ChannelVerification, type CheckedBlock, faultIn } from './verification.ts';
 
@@ -44,12 +43,13 @@ export const rowCountOf = (checked: CheckedBlock): number =>
  * such a mention is the only relation that the ledger shows.
  */
 export function findMentions({ block }: CheckedBlock, shown: Transaction): number[] {
-  const shownText = textOf(shown.payload);
+  const shownText = readableText(shown.payload);
   return [...Array(block!.body.count).keys()].filter((index) => {
     const { id, payload } = transactionAt(block!.body, index);
     if (id === shown.id) return false;
     return (
-      shownText?.includes(JSON.stringify(id)) || textOf(payload)?.includes(JSON.stringify(shown.id))
+      shownText?.includes(JSON.stringify(id)) ||
+      readableText(payload)?.includes(JSON.stringify(shown.id))
     );
   });
 }

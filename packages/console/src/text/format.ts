@@ -1,5 +1,5 @@
 /** Formats numbers, times and bytes for display. */
-import { toHex, utf8Decode } from '@cairn/ledger';
+import { readableText, toHex } from '@cairn/ledger';
 
 const numberFormat = new Intl.NumberFormat('en');
 
@@ -53,29 +53,10 @@ export interface PayloadText {
   readonly text: string;
 }
 
-/** Text may have tabs and line breaks. Other control characters mean that the payload is binary. */
-const isBinary = (text: string): boolean => /\p{Cc}/u.test(text.replaceAll(/[\t\r\n]/g, ''));
-
-/**
- * Replaces invisible characters with their code points, because characters such as a right-to-left
- * override can change the order or meaning of the visible text.
- */
-const withHiddenShown = (text: string): string =>
-  text.replaceAll(/[\p{Cf}\p{Zl}\p{Zp}]/gu, (character) => {
-    const code = character.codePointAt(0)!.toString(16).toUpperCase().padStart(4, '0');
-    return `⟨U+${code}⟩`;
-  });
-
-/** Returns null if the payload is binary. */
-export function textOf(payload: Uint8Array): string | null {
-  const text = utf8Decode(payload);
-  return text === null || isBinary(text) ? null : withHiddenShown(text);
-}
-
 /** Returns the available renderings, most readable first. Hex is always included. */
 export function payloadTexts(payload: Uint8Array): readonly PayloadText[] {
   const hex: PayloadText = { form: 'hex', text: toHex(payload).replaceAll(/(.{2})/g, '$1 ') };
-  const text = textOf(payload);
+  const text = readableText(payload);
   if (text === null) return [hex];
   const plain: PayloadText = { form: 'text', text };
   return isJson(text) ? [{ form: 'JSON', text: indented(text) }, plain, hex] : [plain, hex];

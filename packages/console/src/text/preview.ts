@@ -1,6 +1,6 @@
 /** Abbreviates payloads for lists and printed reports. A preview marks every omission. */
-import { abbreviate, LOOKAHEAD_CHARACTERS, showSeparators } from '@cairn/ledger';
-import { isJson, jsonTokensOf, payloadTexts, textOf } from './format.ts';
+import { abbreviate, LOOKAHEAD_CHARACTERS, readableText, showSeparators } from '@cairn/ledger';
+import { isJson, jsonTokensOf, payloadTexts } from './format.ts';
 
 export interface Preview {
   readonly form: 'text' | 'hex';
@@ -19,7 +19,7 @@ export function previewOf(payload: Uint8Array, charactersMax: number): Preview {
   let end = 4 * (charactersMax + LOOKAHEAD_CHARACTERS);
   // Do not cut inside a UTF-8 sequence, which would make the text look binary.
   for (let steps = 0; steps < 3 && (payload[end] ?? 0) >> 6 === 0b10; steps++) end--;
-  const start = textOf(payload.subarray(0, end));
+  const start = readableText(payload.subarray(0, end));
   if (start !== null) {
     const text = abbreviate(start, charactersMax);
     return { form: 'text', text: showSeparators(text), isCut: text !== start };
@@ -34,7 +34,7 @@ export function previewOf(payload: Uint8Array, charactersMax: number): Preview {
  * from the text, because parsing would round large numbers and drop duplicate names.
  */
 export function fieldsOf(payload: Uint8Array): readonly JsonField[] {
-  const text = payload.length > JSON_BYTES_MAX ? null : textOf(payload);
+  const text = payload.length > JSON_BYTES_MAX ? null : readableText(payload);
   if (text === null || !/^\s*\{/.test(text) || !isJson(text)) return [];
   const members: string[][] = [[]];
   let depth = 0;

@@ -15,7 +15,8 @@ test.each([
   ['{"a":1}', ['JSON', 'text', 'hex']],
   ['{"a":', ['text', 'hex']],
   ['pay 5 to alice\n', ['text', 'hex']],
-  ['a\u0000b', ['hex']],
+  ['a\u0000b', ['text', 'hex']],
+  ['\u0001\u0000', ['hex']],
 ])('the payload %j is shown in suitable formats', (payload, forms) => {
   expect(payloadTexts(utf8(payload)).map(({ form }) => form)).toEqual(forms);
 });

@@ -44,7 +44,13 @@ import { nullOnCairnError, until } from '@cairn/toolkit';
 import { CairnError, cairnError } from '@cairn/transport';
 import { ChainVerifier } from './chain-verifier.ts';
 import { checkHandover, parseHandover, votersBefore } from './handover.ts';
-import { type ArchiveSource, directorySource, fetchFromArchive, readSmallFile } from './source.ts';
+import {
+  type ArchiveSource,
+  directorySource,
+  fetchFromArchive,
+  parseCheckpointFile,
+  readSmallFile,
+} from './source.ts';
 
 export interface ArchiverOptions {
   readonly channel: ChannelClient;
@@ -192,11 +198,11 @@ export class Archiver {
   }
 
   /**
-   * Returns the size of the archived checkpoint, or 0 if it is missing or belongs to another
-   * history.
+   * Returns the size of the archived checkpoint, or 0 if it is missing or damaged. Rejects if it
+   * covers blocks that a recovery abandoned, because no orderer can certify those blocks again.
    */
   async #archivedSize(newest: SignedCheckpoint): Promise<number> {
-    const archived = await this.#archivedCheckpoint();
+    const archived = parseCheckpointFile(await readSmallFile(this.#files, 'checkpoint'));
     if (archived instanceof LedgerError) return 0;
     const isAhead = archived.size > newest.size;
     const [smaller, larger] = isAhead ? [newest, archived] : [archived, newest];
@@ -207,9 +213,16 @@ export class Archiver {
       if (isAhead) return null;
       throw error;
     });
-    return beginning !== null && equalBytes(beginning.root, smaller.root) ? archived.size : 0;
+    if (beginning !== null && equalBytes(beginning.root, smaller.root)) return archived.size;
+    if (archived.origin === newest.origin) return 0;
+    const { channel, directory } = this.#options;
+    const message =
+      `${this.#files.nameOf('checkpoint')} covers blocks that a recovery of channel ${channel.name} abandoned, and may be the only evidence of them. ` +
+      `Copy ${directory} to another location, where those blocks stay readable. Then move the checkpoint file out of the archive, and repeat this command.`;
+    throw cairnError('ARCHIVE_CONTRADICTS', { channel: channel.name, message });
   }
 
+  /** Parses strictly, as other tools do, so that converted line endings are repaired. */
   async #archivedCheckpoint(): Promise<SignedCheckpoint | LedgerError> {
     const note = await readSmallFile(this.#files, 'checkpoint');
     return parseCheckpoint((note && utf8Decode(note)) ?? '');

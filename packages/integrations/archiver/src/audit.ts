@@ -17,8 +17,9 @@ import {
   LedgerError,
   leavingVoters,
   type Node,
-  parseCheckpoint,
+  type Recovery,
   type Root,
+  recoveryIn,
   type SignedCheckpoint,
   TILE_WIDTH,
   type TileFile,
@@ -26,14 +27,17 @@ import {
   tilePath,
   tileWidthAt,
   toHex,
-  utf8Decode,
 } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
-import { notFound, verificationFailed } from '@cairn/toolkit';
-import { cairnError } from '@cairn/transport';
-import { ChainVerifier } from './chain-verifier.ts';
+import { verificationFailed } from '@cairn/toolkit';
+import { ChainVerifier, type FileValidity } from './chain-verifier.ts';
 import { checkHandover, parseHandover } from './handover.ts';
-import { type ArchiveSource, fetchFromArchive, MISSING_REASON, readSmallFile } from './source.ts';
+import {
+  type ArchiveSource,
+  fetchFromArchive,
+  parseCheckpointFile,
+  readSmallFile,
+} from './source.ts';
 
 export interface GivenGenesis {
   readonly bytes: Uint8Array;
@@ -61,11 +65,15 @@ export interface ArchiveAudit {
     readonly hash: string;
     readonly timestamp: string;
   };
+  /** Omitted if the channel was never recovered. */
+  readonly recoveries?: readonly Recovery[];
   readonly faults: readonly ArchiveFault[];
 }
 
 export interface AuditOptions {
   readonly source: ArchiveSource;
+  /** The content of the checkpoint file. Blocks that are archived later are not audited. */
+  readonly checkpointFile: Uint8Array;
   readonly genesis: GivenGenesis;
   /** A trusted state, as printed by `cairn channel info --state`. */
   readonly state: string | undefined;
@@ -75,7 +83,8 @@ export interface AuditOptions {
   readonly proved?: Checkpoint | undefined;
   /**
    * Receives each block once it is known to be valid and certified, with the chain state after it.
-   * A reader must see no gaps, so with this option the audit ends at the first fault.
+   * A reader must see no gaps, so with this option the audit ends at the first fault, and requires
+   * every block of `state`.
    */
   readonly read?: (block: Block, state: ChainState) => Promise<void>;
   readonly signal: AbortSignal;
@@ -83,10 +92,10 @@ export interface AuditOptions {
 }
 
 export async function auditArchive(options: AuditOptions): Promise<ArchiveAudit> {
-  const { source, genesis, state, complete, proved, signal } = options;
+  const { genesis, state, complete, proved, signal } = options;
   const first = trustFromGenesis(crypto, genesis.bytes);
   const root = state === undefined ? null : parseState(crypto, first, state);
-  const checkpoint = await certifiedCheckpoint(source, root ?? { trust: first, checkpoint: null });
+  const checkpoint = await certifiedCheckpoint(options, root ?? { trust: first, checkpoint: null });
   const files = new FilesAudit(options, checkpoint);
   if (root?.checkpoint) await files.requireExtends(root.checkpoint, 'the trusted state');
   if (proved) await files.requireExtends(proved, 'the proof');
@@ -96,12 +105,13 @@ export async function auditArchive(options: AuditOptions): Promise<ArchiveAudit>
   }
   if (!files.isStopped) await files.end();
   const { channel, channelId } = genesis;
-  const { verified, faults, last } = files;
+  const { verified, faults, last, recoveries } = files;
   const trusted = root?.checkpoint?.size ?? 0;
   const certified = checkpoint.size;
   const behind = trusted > certified && { trusted };
   const end = complete && faults.length === 0 && last && { completeTo: summarizeBlock(last) };
-  return { channel, channelId, certified, verified, ...behind, ...end, faults };
+  const recovered = recoveries.length > 0 && { recoveries };
+  return { channel, channelId, certified, verified, ...behind, ...end, ...recovered, faults };
 }
 
 const summarizeBlock = ({ header, hash }: Block) => ({
@@ -114,18 +124,13 @@ const summarizeBlock = ({ header, hash }: Block) => ({
  * Returns the archived checkpoint, after using the archived proofs of voter changes (handovers) to
  * verify that its signers are the channel's voters.
  */
-async function certifiedCheckpoint(source: ArchiveSource, root: Root): Promise<SignedCheckpoint> {
+async function certifiedCheckpoint(
+  { source, checkpointFile }: AuditOptions,
+  root: Root,
+): Promise<SignedCheckpoint> {
   const { channel } = root.trust.config;
   const name = source.nameOf('checkpoint');
-  const note = await readSmallFile(source, 'checkpoint');
-  if (note === null) {
-    const why = source.whyMissing('checkpoint');
-    if (why !== MISSING_REASON) throw cairnError('BAD_REPLY', { message: `${name}: ${why}.` });
-    throw notFound(
-      `${name} is missing. Channel ${channel} has not been archived at this location.`,
-    );
-  }
-  const checkpoint = parseCheckpoint(utf8Decode(note) ?? '');
+  const checkpoint = parseCheckpointFile(checkpointFile);
   if (checkpoint instanceof LedgerError) {
     throw verificationFailed(`${name} is damaged: ${checkpoint.message}.`);
   }
@@ -164,6 +169,7 @@ interface MembershipChange {
 
 class FilesAudit {
   readonly faults: ArchiveFault[] = [];
+  readonly recoveries: Recovery[] = [];
   size = 0;
   verified = 0;
   /** The latest valid block. */
@@ -181,6 +187,8 @@ class FilesAudit {
    */
   readonly #requiredFiles: number[] = [1];
   readonly #changes: MembershipChange[] = [];
+  /** The number of blocks that must be present, even if they do not fill a file. */
+  #requiredSize: number;
 
   constructor(options: AuditOptions, checkpoint: Checkpoint) {
     const { source, genesis } = options;
@@ -188,6 +196,7 @@ class FilesAudit {
     this.#source = source;
     this.#tree = new TreeSource(crypto, fetchFromArchive(source));
     this.#checkpoint = checkpoint;
+    this.#requiredSize = options.complete ? checkpoint.size : 0;
     this.#chain = new ChainVerifier(fromHex(genesis.channelId), null);
   }
 
@@ -197,23 +206,30 @@ class FilesAudit {
 
   /**
    * Checks that the archive starts with the blocks of a checkpoint that the auditor has. An archive
-   * that is older cannot be compared, which is a fault only if it must be complete.
+   * that is older cannot be compared, which is a fault only if it must be complete or is read.
    */
   async requireExtends(known: Checkpoint, label: string): Promise<void> {
     const { complete, read } = this.#options;
-    const { size } = this.#checkpoint;
+    const { size, origin } = this.#checkpoint;
+    const name = this.#source.nameOf('checkpoint');
+    const isRequired = complete || read !== undefined;
+    if (isRequired) this.#requiredSize = Math.max(this.#requiredSize, known.size);
+    const isSameHistory = known.origin === origin;
+    const cause = isSameHistory
+      ? ''
+      : ` The channel was recovered between the two. Either the archive is from before the recovery, or the recovery lost blocks that ${label} covers. Keep both, and ask the operator.`;
     if (known.size > size) {
       const fault = `it ends at block ${size - 1}, but ${label} shows that the channel reached block ${known.size - 1}`;
-      if (complete) this.#report('checkpoint', fault);
-      return;
+      if (!isRequired) return;
+      if (isSameHistory) return this.#report('checkpoint', fault);
+      throw verificationFailed(`${name}: ${fault}.${cause}`);
     }
     const prefix = await this.#tree.beginning(known.size, this.#checkpoint).catch(nullIfDamaged);
     if (prefix === null) {
       const fault = `the tiles that link it to ${label} are missing or damaged`;
-      if (complete || read) this.#report('checkpoint', fault);
+      if (isRequired) this.#report('checkpoint', fault);
     } else if (!equalBytes(prefix.root, known.root)) {
-      const name = this.#source.nameOf('checkpoint');
-      throw verificationFailed(`${name} covers different blocks than ${label}.`);
+      throw verificationFailed(`${name} covers different blocks than ${label}.${cause}`);
     }
   }
 
@@ -242,27 +258,53 @@ class FilesAudit {
     file: BlockFile,
     certified: readonly Uint8Array[] | null,
   ): Promise<readonly Uint8Array[] | null> {
-    const { complete, read, progress } = this.#options;
+    const { read, progress } = this.#options;
     const before = this.verified;
-    const result = await this.#chain.verify(this.#source, file, certified, async (block, state) => {
+    const onBlock = async (block: Block, state: ChainState | null): Promise<void> => {
       this.verified++;
       this.last = block;
       progress?.(this.verified, this.#checkpoint.size);
+      const recovery = block.header.kind === 'config' ? recoveryIn(block.bytes) : null;
+      if (recovery !== null) this.recoveries.push(recovery);
       if (state === null) return;
       this.#recordConfig(state);
       await read?.(block, state);
-    });
+    };
+    let result: FileValidity = { kind: 'missing' };
+    let path = blockFilePath(file);
+    for await (const version of this.#versionsOf(file)) {
+      result = await this.#chain.verify(this.#source, version, certified, onBlock, file.width);
+      if (result.kind === 'missing') continue;
+      path = blockFilePath(version);
+      break;
+    }
     for (const change of this.#changes.splice(0)) await this.#verifyHandovers(change);
     if (result.kind === 'whole') return result.hashes;
     this.verified = before;
     // The newest blocks may be missing: they are archived once their file is complete.
-    if (result.kind === 'missing' && file.width < TILE_WIDTH && !complete) return null;
-    const path = blockFilePath(file);
+    const isOptional = file.width < TILE_WIDTH && this.size >= this.#requiredSize;
+    if (result.kind === 'missing' && isOptional) return null;
     const fault = result.kind === 'missing' ? this.#source.whyMissing(path) : result.message;
     this.#report(path, fault);
     const last = file.index * TILE_WIDTH + file.width - 1;
     this.#chain.skipTo(last, certified?.at(-1) ?? null);
     return null;
+  }
+
+  /**
+   * Yields a file, and then the wider files that may have replaced it during the audit. An archiver
+   * removes a partial file only after writing the next checkpoint. That checkpoint only supplies a
+   * file name here, so it need not be verified.
+   */
+  async *#versionsOf({ index, width: first }: BlockFile): AsyncGenerator<BlockFile> {
+    for (let width = first; width < TILE_WIDTH; ) {
+      yield { index, width };
+      const latest = parseCheckpointFile(await readSmallFile(this.#source, 'checkpoint'));
+      const latestWidth = latest instanceof LedgerError ? 0 : latest.size - index * TILE_WIDTH;
+      if (latestWidth <= width) break;
+      width = latestWidth;
+    }
+    yield { index, width: TILE_WIDTH };
   }
 
   #recordConfig({ number, hash, config }: ChainState): void {

@@ -37,19 +37,22 @@ export class ChainVerifier {
 
   /**
    * Verifies a block file. `certified` holds the expected block hashes, or is null if they are
-   * unavailable. The file may contain more blocks than `certified` lists.
+   * unavailable. The file may contain more blocks than `certified` lists. Only the first `count`
+   * blocks are read.
    */
   async verify(
     source: ArchiveSource,
     file: BlockFile,
     certified: readonly Uint8Array[] | null,
     onBlock?: (block: Block, state: ChainState | null) => Promise<void>,
+    count = file.width,
   ): Promise<FileValidity> {
     const pieces = await source.open(blockFilePath(file));
     if (pieces === null) return { kind: 'missing' };
     const hashes: Uint8Array[] = [];
     try {
       for await (const bytes of readBlockFile(pieces, file.width)) {
+        if (hashes.length === count) break;
         const number = file.index * TILE_WIDTH + hashes.length;
         const expected = certified?.[hashes.length];
         const block = orThrow(decodeBlock(crypto, bytes));

@@ -6,11 +6,17 @@ import type { LightFetch } from '@cairn/client/verification';
 import {
   BLOCK_LENGTHS_BYTES,
   blockRangesIn,
+  HASH_BYTES,
   LedgerError,
+  normalizeNoteText,
   orThrow,
+  parseCheckpoint,
   parseTilePath,
+  type SignedCheckpoint,
   TILE_WIDTH,
+  type Tile,
   tilePath,
+  utf8Decode,
 } from '@cairn/ledger';
 import {
   classifyBody,
@@ -125,6 +131,19 @@ export async function readSmallFile(
   return pieces && (await readAtMost(pieces, SMALL_FILE_BYTES_MAX));
 }
 
+/** Parses the checkpoint file, even if a copy has changed its line endings. */
+export const parseCheckpointFile = (note: Uint8Array | null): SignedCheckpoint | LedgerError =>
+  parseCheckpoint(normalizeNoteText((note && utf8Decode(note)) ?? ''));
+
+/**
+ * Git can mistake a tile of a few hashes for text, and convert its line endings. All other binary
+ * files contain a zero byte, which prevents that. The result is verified like any other tile.
+ */
+function restoreTile(bytes: Uint8Array, { level, width }: Tile): Uint8Array {
+  if (level === 'entries' || bytes.length <= width * HASH_BYTES) return bytes;
+  return Buffer.from(Buffer.from(bytes).toString('latin1').replaceAll('\r\n', '\n'), 'latin1');
+}
+
 /**
  * Serves tiles and handovers from the archive as an orderer would. A partial tile may have been
  * replaced by the complete tile, which starts with the same hashes.
@@ -134,7 +153,8 @@ export function fetchFromArchive(source: ArchiveSource): LightFetch {
     const path = request.replace(' ', '/');
     const found = await readSmallFile(source, path);
     const tile = parseTilePath(path);
-    if (found !== null || tile instanceof LedgerError) return found;
+    if (tile instanceof LedgerError) return found;
+    if (found !== null) return restoreTile(found, tile);
     const whole = await readSmallFile(source, tilePath({ ...tile, width: TILE_WIDTH }));
     return whole?.subarray(0, (whole.length / TILE_WIDTH) * tile.width) ?? null;
   };

@@ -12,6 +12,7 @@ import {
   type CopyAuditOptions,
   headerIn,
 } from '@cairn/client/internal';
+import { type Recovery, recoveryIn } from '@cairn/ledger';
 import { formatList } from '@cairn/toolkit';
 import { type Database, type Queries, queryOne, type Row } from './database.ts';
 import { requireNoInterference } from './interference.ts';
@@ -27,6 +28,8 @@ export interface TablesAudit {
    * the column either omit these transactions or cannot rely on their values.
    */
   readonly withoutData: number;
+  /** Omitted if the channel was never recovered. */
+  readonly recoveries?: readonly Recovery[];
   /** The faults, in block order. */
   readonly faults: readonly TablesFault[];
 }
@@ -92,6 +95,7 @@ class Audit {
   readonly #options: VerifyTablesOptions;
   readonly #copy: CopyAudit;
   readonly #faults: TablesFault[] = [];
+  readonly #recoveries: Recovery[] = [];
   #transactions = 0;
   /** The first block that has not been verified yet. */
   #next = 0;
@@ -138,7 +142,8 @@ class Audit {
     }
     await this.#end(certified);
     const counts = { transactions: this.#transactions, withoutData: this.#withoutData };
-    return { channel, certified, ...counts, faults: this.#faults };
+    const recovered = this.#recoveries.length > 0 && { recoveries: this.#recoveries };
+    return { channel, certified, ...counts, ...recovered, faults: this.#faults };
   }
 
   async #certify(checkpoint: string): Promise<CertifiedCopy | null> {
@@ -211,6 +216,8 @@ class Audit {
       const advice = `To find the change, compare with ${command}`;
       return this.#report(number, `the block was changed: ${fault}.${found} ${advice}`);
     }
+    const recovery = header?.kind === 'config' ? recoveryIn(head) : null;
+    if (recovery !== null) this.#recoveries.push(recovery);
     this.#transactions += rows.length;
     for (const { index, id, time, payload, lacks_data, has_other_data } of rows) {
       const what = `of transaction ${index} (${id}) was changed: it does not match the`;

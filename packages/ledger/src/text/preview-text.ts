@@ -1,4 +1,25 @@
-/** Helpers that shorten a payload for display without changing its apparent meaning. */
+/** Helpers that display and shorten a payload without changing its apparent meaning. */
+import { utf8Decode } from '../encoding/bytes.ts';
+
+/** Control and format characters, other than tabs and line breaks. */
+const HIDDEN_CHARACTER = /(?![\t\n\r])[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
+
+export const showCodePoint = (character: string): string =>
+  `⟨U+${character.codePointAt(0)!.toString(16).toUpperCase().padStart(4, '0')}⟩`;
+
+/**
+ * Decodes a payload for display. Invisible characters become code points, because they could control
+ * a terminal, or change the order or meaning of the visible text.
+ *
+ * Returns null for binary data: invalid UTF-8, or nothing but control characters. With a broader
+ * rule, control characters in one field could hide a whole event from a search.
+ */
+export function readableText(payload: Uint8Array): string | null {
+  const text = utf8Decode(payload);
+  if (text === null) return null;
+  const shown = text.replace(HIDDEN_CHARACTER, showCodePoint);
+  return shown === text || /\P{Cc}/u.test(text) ? shown : null;
+}
 
 const separatorSymbols: Readonly<Record<string, string>> = { '\t': '⇥', '\n': '↵', '\r': '⇤' };
 

@@ -1,7 +1,6 @@
 /** `cairn follow` prints verified blocks or their transactions, in order and exactly once. */
 
 import { KEY_PATTERN } from '@cairn/client';
-import { jsonOfGroup } from '@cairn/client/internal';
 import { type Cancellable, type Clock, exitCodes, realClock } from '@cairn/platform';
 import { usageError } from '@cairn/toolkit';
 import type { Bus } from '@cairn/transport';
@@ -20,8 +19,8 @@ import {
   wholeNumber,
 } from '../../framework/options.ts';
 import { timeSchema } from '../../since.ts';
-import { blockLine, transactionLine } from '../../terminal/present.ts';
 import type { Terminal } from '../../terminal/terminal.ts';
+import { TrailPrinter } from '../../terminal/trail-printer.ts';
 import { followArchive } from '../../verify/follow-archive.ts';
 
 const afterSchema = z
@@ -75,6 +74,7 @@ const LIVE_OPTIONS = [
   'from',
   'after',
   'since',
+  'until',
   'count',
   ...connectionOptionNames,
 ] as const;
@@ -95,6 +95,8 @@ export const followCommand = defineCommand({
       'the versions of some keys, with a position for --after on each line',
     'cairn follow --archive /archive --genesis mychannel.genesis --transactions':
       'verify and print all transactions of an archive, without the cluster',
+    'cairn follow -c mychannel --since 2026-12-22 --until 2026-12-23 --csv':
+      'the transactions of one day, for a spreadsheet',
   },
   handlesInterrupt: true,
   schema: z.object({
@@ -116,7 +118,8 @@ export const followCommand = defineCommand({
       'Exit at this age or time (exclusive), or at the latest block. Starts at the oldest block by default',
     ),
     kind: option(z.enum(['data', 'config']).optional(), 'Print only blocks of this kind'),
-    transactions: toggle('Print transactions instead of blocks; not with --until or --kind'),
+    transactions: toggle('Print transactions instead of blocks; not with --kind'),
+    csv: toggle('Print CSV for a spreadsheet; implies --transactions. Only --json is byte-exact'),
     keyPrefix: option(
       z.string().regex(KEY_PATTERN, 'must be the beginning of a key, such as account-').optional(),
       'Print only versions of the keys that start with this text; implies --transactions',
@@ -126,27 +129,35 @@ export const followCommand = defineCommand({
       'Print the archive at this directory or URL instead of a channel, then exit; requires --genesis',
     ),
     genesis: text('Verify --archive against the genesis block in this file'),
+    complete: toggle(
+      'Require --archive to have every block of its checkpoint, and to reach --since and --until',
+    ),
+    proof: text(
+      'Require --archive to have the transaction and history of the proof in this file; implies --complete',
+    ),
     state: stateOption,
     ...connectionOptions,
   }),
   modes: {
-    '--archive': ['genesis', 'state', 'transactions'],
-    '--key-prefix': ['transactions', ...LIVE_OPTIONS],
-    '--transactions': LIVE_OPTIONS,
-    '': ['until', 'kind', ...LIVE_OPTIONS],
+    '--archive': ['genesis', 'state', 'complete', 'proof', 'transactions', 'csv', 'since', 'until'],
+    '--key-prefix': ['transactions', 'csv', ...LIVE_OPTIONS],
+    '--transactions': ['csv', ...LIVE_OPTIONS],
+    '--csv': LIVE_OPTIONS,
+    '': ['kind', ...LIVE_OPTIONS],
   },
   run: async (input, session) => {
-    const { archive, channel: name } = input;
+    const { archive, channel: name, json, since, until } = input;
+    if (input.csv && json) throw usageError('Specify only one of --csv and --json.');
+    if (since !== undefined && until !== undefined && until < since) {
+      throw usageError('--until must not be earlier than --since.');
+    }
     if (archive !== undefined) return await followArchive(archive, input, session);
     if (name === undefined) throw usageError('--channel is missing. See "cairn follow --help".');
     return await withConnection(input, session, async ({ client, bus }) => {
       const { signal, terminal } = session;
-      const { json, kind, after, since, until, keyPrefix, count } = input;
+      const { after, keyPrefix, count } = input;
       if ([since, after, input.from].filter((start) => start !== undefined).length > 1) {
         throw usageError('Specify only one of --since, --after and --from.');
-      }
-      if (since !== undefined && until !== undefined && until < since) {
-        throw usageError('--until must not be earlier than --since.');
       }
       if (input.from === 'next' && until !== undefined) {
         throw usageError('--until reads existing blocks, so it cannot start at --from next.');
@@ -154,7 +165,7 @@ export const followCommand = defineCommand({
       terminal.endWithReader(exitCodes.done);
       const lostConnection = noteLostConnection(bus, terminal, realClock);
       const channel = client.channel(name);
-      let printed = 0;
+      const printer = new TrailPrinter(terminal, input);
       try {
         let from = after ?? (input.from === 'next' ? undefined : input.from);
         if (!json && until === undefined) {
@@ -163,28 +174,28 @@ export const followCommand = defineCommand({
           else if (since === undefined) from ??= await channel.height({ signal });
           terminal.note(`Following ${name}. Press Ctrl-C to stop.`);
         }
-        if (input.transactions || keyPrefix !== undefined) {
-          const groups = channel.followTransactions({ from, since, keyPrefix, signal });
-          for await (const group of groups) {
-            if (json) terminal.print(JSON.stringify(jsonOfGroup(group)));
-            else
-              for (const each of group.transactions) terminal.print(transactionLine(each.id, each));
-            if (group.transactions.length > 0 && ++printed === count) break;
+        const range = { from, since, signal };
+        if (printer.printsTransactions && until === undefined) {
+          for await (const group of channel.followTransactions({ ...range, keyPrefix })) {
+            printer.printGroup(group);
+            if (printer.printed === count) break;
             await terminal.drain(signal);
           }
           return {};
         }
-        const range = { from, since, kind, signal };
-        const bounded = until === undefined ? null : channel.blocks({ ...range, until });
-        for await (const block of bounded ?? channel.follow(range)) {
-          terminal.print(json ? JSON.stringify(block) : blockLine(block));
-          if (++printed === count) return {};
+        // The printer applies --kind and --until, because a block that they exclude can be a recovery.
+        const blocks = until === undefined ? channel.follow(range) : channel.blocks(range);
+        for await (const block of blocks) {
+          printer.printBlock(block);
+          if (printer.printed === count) return {};
+          if (printer.isPeriodClosed) break;
           await terminal.drain(signal);
         }
-        if (printed === 0 && input.from === 'newest') {
+        printer.end();
+        if (printer.printed === 0 && input.from === 'newest') {
           terminal.note('There are no blocks in this range, which starts at the newest block.');
         }
-        if (bounded?.complete === false) terminal.note(INCOMPLETE_NOTE);
+        if (until !== undefined && !printer.isPeriodClosed) terminal.note(INCOMPLETE_NOTE);
         return {};
       } catch (error) {
         if (signal.aborted) return { exitCode: exitCodes.interrupted };

@@ -100,7 +100,7 @@ export const verifyCommand = defineCommand({
     'cairn verify --archive /archive --genesis mychannel.genesis':
       'an archive written by "cairn archive", by path or URL',
     'cairn verify --archive /archive --genesis mychannel.genesis --complete':
-      'also fail if the newest blocks are missing',
+      'also require every block that its checkpoint covers',
     'cairn verify --postgres postgres://shop@127.0.0.1/shop --genesis mychannel.genesis':
       'the tables written by "cairn postgres"',
   },

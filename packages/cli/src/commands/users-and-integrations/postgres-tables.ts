@@ -8,7 +8,7 @@ import { z } from 'zod';
 import type { Result, Session } from '../../framework/command.ts';
 import { option } from '../../framework/options.ts';
 import { readTrust, type TrustInput } from '../../given-file.ts';
-import { summarizeErrors, tick } from '../../terminal/present.ts';
+import { recoveryLines, summarizeErrors, tick } from '../../terminal/present.ts';
 import { withProgress } from '../../terminal/progress.ts';
 import { paint } from '../../terminal/terminal.ts';
 
@@ -71,6 +71,7 @@ export async function verifyMirror(
   const signedAt = new Date(certified.signedAtMs).toISOString();
   const text = [
     `${tick} ${genesis.channel}: ${rows} verified from the rows.`,
+    ...recoveryLines(audit.recoveries),
     `- A majority of the voters signed them at ${signedAt}. This check cannot detect later rows that were deleted along with their checkpoint, so compare the block count with "cairn status".`,
   ];
   if (withoutData > 0) {
