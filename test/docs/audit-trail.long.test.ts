@@ -1,16 +1,19 @@
 /** Runs docs/guides/audit-trail.md as written, and adds an outage before the audit. The tests run in order. */
-import { existsSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { afterAll, test as anyTest, beforeAll, expect, vi } from 'vitest';
 import { commandsIn } from '../cli/support.ts';
 import { environmentWithoutSettings } from '../support/command.ts';
 import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-directory.ts';
 import { type GuardedProcess, startGuarded } from '../support/guarded-process.ts';
+import { findPostgres, type PostgresServer, startPostgres } from '../support/postgres-server.ts';
 import { until } from '../support/until.ts';
 import { checkout } from './checkout.ts';
 
 vi.setConfig({ testTimeout: 240_000, hookTimeout: 240_000 });
+
+const test = anyTest.skipIf(findPostgres() === null);
 
 /** Longer than the default timeouts of reads, submissions and streams. */
 const OUTAGE_MS = 12_000;
@@ -23,6 +26,7 @@ const fencesOf = (wanted: string): string[] =>
 const steps = fencesOf('sh');
 const started: GuardedProcess[] = [];
 let directory: GuardedDirectory;
+let postgres: PostgresServer;
 let projection: GuardedProcess;
 
 const pathOf = (name: string): string => join(directory.path, name);
@@ -42,7 +46,13 @@ async function start(script: string): Promise<GuardedProcess> {
     command: 'bash',
     parameters: ['-ec', lines.join('\n')],
     outputFile: pathOf(`step-${started.length}.log`),
-    environment: environmentWithoutSettings(),
+    environment: {
+      ...environmentWithoutSettings(),
+      PGHOST: '127.0.0.1',
+      PGPORT: `${postgres.port}`,
+      PGUSER: 'cairn',
+      PGDATABASE: 'postgres',
+    },
   });
   started.push(shell);
   return shell;
@@ -54,14 +64,20 @@ async function run(script: string): Promise<string> {
   return shell.output();
 }
 
-async function untilCounted(tenant: string, counts: string): Promise<void> {
-  const file = pathOf(`tenant-${tenant}.json`);
-  const isCounted = () => existsSync(file) && readFileSync(file, 'utf8').includes(counts);
-  await until(`${file} has ${counts}`, () => isCounted() || !projection.isRunning(), 90_000);
+async function untilProjected(tenant: string, count: number): Promise<void> {
+  const isProjected = () =>
+    postgres.sql("SELECT to_regclass('events')") !== '' &&
+    postgres.sql(`SELECT count(*) FROM events WHERE channel = 'tenant-${tenant}'`) === `${count}`;
+  await until(
+    `${tenant} has ${count} rows`,
+    () => isProjected() || !projection.isRunning(),
+    90_000,
+  );
   expect(projection.isRunning(), projection.output()).toBe(true);
 }
 
 beforeAll(async () => {
+  postgres = await startPostgres();
   directory = makeGuardedDirectory('cairn-trail-', { hasDetached: true });
   symlinkSync(join(checkout, 'node_modules'), pathOf('node_modules'));
   writeFileSync(pathOf('package.json'), '{"type":"module"}');
@@ -71,6 +87,7 @@ beforeAll(async () => {
 afterAll(async () => {
   await Promise.all(started.map((shell) => shell.kill()));
   await directory?.remove();
+  await postgres?.close();
 });
 
 test('the unit test passes', async () => {
@@ -82,27 +99,45 @@ test("a tenant's channel has the spare key, and its events are projected", async
   projection = await start(`exec ${nextStep('project')}`);
   const spareKey = readFileSync(pathOf('.cairn/keys/admin.spare.pub'), 'utf8').trim();
   expect(await cairn('admin', 'list', '-c', 'tenant-acme')).toContain(spareKey);
-  await untilCounted('acme', '[["user-7",1]]');
+  await untilProjected('acme', 1);
 });
 
 test('a signup waits for a stopped member, while recording continues', async () => {
   expect(await run(nextStep('signup globex'))).toMatch(/event-2 is in block.*globex is ready/s);
-  await untilCounted('acme', '[["user-7",2]]');
-  await untilCounted('globex', '[]');
+  await untilProjected('acme', 2);
 });
 
-test('programs that start while all orderers are down wait, and count each event once', async () => {
+test('malformed events are projected, and pages split events with the same time', async () => {
+  const malformed = ['7', '{"time":"soon","actor":{}}', '{"actor":"\\u0000\\ud800"}'];
+  const ordinary = Array.from({ length: 60 }, (_, at) =>
+    JSON.stringify({ time: '2026-11-01T09:00:00.123Z', actor: 'user-7', action: `view-${at}` }),
+  );
+  writeFileSync(pathOf('events.jsonl'), `${ordinary.join('\n')}\n`);
+  for (const payload of malformed) await cairn('submit', '-c', 'tenant-globex', payload);
+  await cairn('submit', '-c', 'tenant-globex', '--lines', pathOf('events.jsonl'));
+  await untilProjected('globex', 63);
+  const first = await run('node page.js globex user-7');
+  const [, time, id] = [...first.matchAll(/(\S+Z) +│ +('\S+')/g)].at(-1)!;
+  const second = await run(`node page.js globex user-7 ${time} ${id}`);
+  const pages = [first, second].map((text) => text.match(/view-\d+/g)!);
+  expect(pages.map(({ length }) => length)).toEqual([50, 10]);
+  expect(new Set(pages.flat()).size).toBe(60);
+});
+
+test('programs that start while all orderers are down wait, and project each event once', async () => {
   await projection.kill();
   const orderers = ['orderer1', 'orderer2', 'orderer3'];
   for (const name of orderers) await cairn('orderer', 'stop', name, '--force');
   projection = await start('exec node app.js project');
   const signup = await start('exec node app.js signup acme');
-  const recording = await start('exec node app.js record acme event-3 user-9 login');
+  const recording = await start(
+    'exec node app.js record acme event-3 2026-12-03T09:00Z user-9 login',
+  );
   await sleep(OUTAGE_MS);
   for (const name of orderers) await commandsIn(pathOf('.cairn')).startUnready(name);
   await Promise.all([signup.ended, recording.ended]);
   expect(signup.output() + recording.output()).toMatch(/^acme is ready\nevent-3 is in block/);
-  await untilCounted('acme', '[["user-7",2],["user-9",1]]');
+  await untilProjected('acme', 3);
 });
 
 test('the projection starts after a tenant was removed, and stops cleanly', async () => {
@@ -110,12 +145,20 @@ test('the projection starts after a tenant was removed, and stops cleanly', asyn
   projection.signal('SIGTERM');
   expect(await projection.ended, projection.output()).toBe(0);
   projection = await start('exec node app.js project');
-  await run('node app.js record acme event-4 user-9 logout');
-  await untilCounted('acme', '[["user-7",2],["user-9",2]]');
+  await run('node app.js record acme event-4 2026-12-04T09:00Z user-9 logout');
+  await untilProjected('acme', 4);
 });
 
 test('an auditor verifies and reads the trail offline', async () => {
   await run(nextStep('cairn down'));
-  expect(await run(nextStep('--complete'))).toMatch(/event-1 .*login.*\n.*event-2 .*export/);
+  expect(await run(nextStep('--csv'))).toContain('The trail is complete');
+  expect(readFileSync(pathOf('acme.csv'), 'utf8')).toMatch(
+    /event-1.*login.*event-2.*close-2026-q4/s,
+  );
+});
+
+test("a tenant sees one actor's events, newest first, and none of another tenant", async () => {
+  const shown = await run(nextStep('page.js'));
+  expect(shown.match(/(event|view)-\d+/g)).toEqual(['event-2', 'event-1']);
   expect(steps).toEqual([]);
 });
