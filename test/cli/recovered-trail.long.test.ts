@@ -1,6 +1,7 @@
 /** Loses an event in a real recovery, and checks that every reader of the channel reports the recovery. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import pg from 'pg';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { cairnHere } from '../support/command.ts';
 import { findPostgres, startPostgres } from '../support/postgres-server.ts';
@@ -45,7 +46,7 @@ test.each(['--kind data --count 2', '--csv --count 2', '--key-prefix seat --coun
 );
 
 test('follow --json reports the recovery, even if it is the first block after the period', async () => {
-  const { timestamp } = JSON.parse(await done('fetch', '2', ...CHANNEL, '--json'));
+  const { timestamp } = JSON.parse(await done('fetch', '2', ...CHANNEL, '--json')).block;
   for (const end of [
     ['--count', '2'],
     ['--until', timestamp],
@@ -69,12 +70,11 @@ test.skipIf(findPostgres() === null)('verify reports the recovery in a mirror', 
   const words = ['postgres', ...CHANNEL, postgres.address(), '--state', state];
   const mirror = cairnHere([...words, '--dir', cluster.dir], { signal: stop.signal });
   onTestFinished(() => stop.abort());
-  await until(
-    'both events are mirrored',
-    () =>
-      postgres.sql("SELECT to_regclass('cairn.transactions')") !== '' &&
-      postgres.sql('SELECT count(*) FROM cairn.transactions') === '2',
-  );
+  // `postgres.sql` would block this process, in which the mirror runs.
+  const pool = new pg.Pool({ connectionString: postgres.address() });
+  const isMirrored = async () =>
+    (await pool.query('SELECT FROM cairn.transactions').catch(() => null))?.rowCount === 2;
+  await until('both events are mirrored', isMirrored, 60_000).finally(() => pool.end());
   stop.abort();
   await mirror;
   const genesis = join(cluster.dir, 'channels', 'mychannel.genesis');

@@ -30,6 +30,5 @@ function describeAuthor({ author, authorVerified }: StreamedTransaction): string
 export function formatCsvRow(transaction: StreamedTransaction): string {
   const { timestamp, block, index, id, key = '', payload } = transaction;
   const texts = [id, key, describeAuthor(transaction), readableText(payload) ?? hexText(payload)];
-  // Gnumeric takes the character after the first quoted cell as the separator.
   return `"${timestamp}",${block},${index},${texts.map(formatCell).join(',')}`;
 }

@@ -105,7 +105,7 @@ async function* readGroups(
         if (step.done === true) return;
         position = positionOf(step.value);
         transactions = selectTransactions(reader, step.value, keyPrefix);
-        const isConfig = step.value.kind === 'config';
+        const isConfig: boolean = step.value.kind === 'config';
         recoveredAt = isConfig ? recoveryIn(step.value.bytes)?.timestamp : undefined;
         coming = transactions.length === 0 && recoveredAt === undefined ? blocks.next() : null;
       } while (coming !== null && (await settlesBefore(clock, dueMs, coming)));
