@@ -1,7 +1,7 @@
 /**
  * Decides who may download a backup from an orderer that has no `operators` setting.
  *
- * A backup bypasses the NATS permissions of every channel, so a login is never enough. The request
+ * A backup bypasses the NATS permissions of every channel, so the request needs more than a login. It
  * must be signed by the orderer's own key, or by a key that all admins policies list.
  */
 import { encodeKey } from '@cairn/ledger';
