@@ -38,6 +38,8 @@ export const keyName = (key: Uint8Array): string =>
 export interface CachedRange {
   readonly first: string;
   readonly last: string;
+  /** True if the prefetch did not have to wait for the disk. */
+  readonly wasCached?: boolean;
 }
 
 /** The operating system's cache of a disk. `Disk.get` blocks if a record is not in this cache. */

@@ -23,12 +23,12 @@ const BLOCKED_SHARE_MAX = 0.02;
 /** The share applies to periods of this length, so that an occasional cold read changes nothing. */
 const PERIOD_MS = 1_000;
 /**
- * Each direct read may also block for this long on average, because prefetching it would take the
- * event loop longer. A ledger that is almost entirely cached is therefore read directly.
+ * Each direct read and each needless prefetch allows this much more blocking, because a prefetch
+ * takes the event loop longer. A ledger that is mostly cached is therefore read directly.
  */
 const BLOCKED_MS_PER_READ = 0.1;
-/** A read seems to block for much longer if the process is suspended during it. */
-const PREFETCHING_MS_MAX = 30_000;
+/** A read seems to block for much longer if the process then has to wait for a CPU. */
+const PREFETCHING_MS_MAX = 2_000;
 /** Enough to keep the disk busy while the event loop does other work. */
 export const RUNNING_PREFETCHES_MAX = 16;
 export const WAITING_PREFETCHES_MAX = 4_000;
@@ -96,7 +96,7 @@ export class Prefetcher {
   attempt<Result>(access: Access, read: () => Result): Result {
     this.#isPrefetching &&= this.#clock.monotonicMs() < this.#prefetchUntilMs;
     const result = this.#with(access, read);
-    if (!this.#isPrefetching) this.#prefetchUntilMs -= BLOCKED_MS_PER_READ / BLOCKED_SHARE_MAX;
+    if (!this.#isPrefetching) this.#credit();
     this.#finishRetried();
     return result;
   }
@@ -165,6 +165,10 @@ export class Prefetcher {
     this.#recent.length = 0;
   }
 
+  #credit(): void {
+    this.#prefetchUntilMs -= BLOCKED_MS_PER_READ / BLOCKED_SHARE_MAX;
+  }
+
   #startWaiting(): void {
     for (const [user, reads] of this.#lanes) {
       if (!this.#running.take(user)) continue;
@@ -178,6 +182,7 @@ export class Prefetcher {
   #prefetch(read: RunningRead, { miss, retry }: WaitingRead): void {
     this.#source.pageCache!.prefetch(miss.key, RECORDS_BY_ACCESS[miss.access], (range) => {
       if (this.#isClosed) return;
+      if (range.wasCached) this.#credit();
       read.ranges.push(range);
       if (this.#recent.push(range) > RECENT_RANGES_MAX) this.#recent.shift();
       this.#slices.resume(read.user, () => {

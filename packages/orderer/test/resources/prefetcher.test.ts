@@ -17,8 +17,9 @@ function setUp(readMs: number) {
     blockedMs: 0 as number,
     prefetch: (key, _recordsMax, done) => {
       pending.push(() => {
+        const wasCached = cached.has(key);
         cached.add(key);
-        done({ first: key, last: key });
+        done({ first: key, last: key, wasCached });
       });
     },
   } satisfies PageCache;
@@ -45,7 +46,7 @@ function setUp(readMs: number) {
   };
   read('alice', 'first');
   served.length = 0;
-  return { clock, prefetcher, pageCache, pending, served, read, finish };
+  return { cached, clock, prefetcher, pageCache, pending, served, read, finish };
 }
 
 test('an occasional cold read is not prefetched', () => {
@@ -68,6 +69,17 @@ test('reads are direct again once they have made up for the time that they block
   clock.nowMs = 1_500;
   read('alice', 'b');
   expect(served).toEqual(['b']);
+});
+
+test('reads are direct again once prefetches find their records cached', () => {
+  const { read, finish, cached, pending } = setUp(30);
+  for (let at = 0; at < 200; at++) {
+    cached.add(`${at}`);
+    read('alice', `${at}`);
+  }
+  finish();
+  read('alice', 'first');
+  expect(pending).toEqual([]);
 });
 
 test('reads are interrupted only within an attempt', () => {

@@ -24,7 +24,11 @@ const { readSync } = require('node:fs');
 const { parentPort, workerData: { file, pageBytes } } = require('node:worker_threads');
 const readAt = (target, position) => readSync(file, target, 0, target.length, position);
 const walk = (${createWalk})(readAt, pageBytes);
-parentPort.on('message', (request) => parentPort.postMessage(walk(request)));
+parentPort.on('message', (request) => {
+  const startMs = performance.now();
+  const { first, last } = walk(request);
+  parentPort.postMessage({ first, last, wasCached: performance.now() - startMs < ${SLOW_READ_MS} });
+});
 `;
 
 interface Prefetch {
