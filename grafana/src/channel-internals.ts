@@ -86,12 +86,12 @@ const chain: Section = {
     graph({
       title: 'Blocks to certify',
       description:
-        'Committed blocks whose certification is overdue, and how many seconds they have waited. Both are 0 while a quorum is signing.',
+        'Committed blocks that are not yet certified, and how many seconds they have waited. Both stay near 0 while a quorum is running.',
       width: 6,
       unit: 'short',
       queries: [
         [
-          `(${perChannel(ofChannel('cairn_ledger_height'))} - ${perChannel(ofChannel('cairn_ledger_certified_height'))}) * sgn(min by (channel) (${ofChannel('cairn_ledger_uncertified_seconds')}))`,
+          `${perChannel(ofChannel('cairn_ledger_height'))} - ${perChannel(ofChannel('cairn_ledger_certified_height'))}`,
           '{{channel}}',
         ],
         [
