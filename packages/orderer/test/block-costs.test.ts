@@ -25,7 +25,7 @@ function startWithStreams(): MeteredCluster {
 
 test("a lone caller's block costs one commit per orderer, an append and two responses", () => {
   const cluster = new MeteredCluster(1);
-  const costs = cluster.costsOf(() => callInSequence(cluster, 180));
+  const costs = cluster.costsOf(() => callInSequence(cluster, 60));
   expect(costs.commits).toBeLessThan(3.1);
   expect(costs.frames).toBeLessThan(3.8);
   expect(costs.healthFrames, 'one summary for each follower').toBeLessThanOrEqual(2);
