@@ -13,8 +13,8 @@ export const operatorMutants: readonly Mutant[] = [
     ...ofRequests,
     name: 'operator with any key',
     does: "another party's signature deletes a former member's blocks",
-    find: 'if (!this.#keys.includes(key))',
-    replace: 'if (this.#keys.length === 0)',
+    find: 'this.#keys.includes(key) ?',
+    replace: 'this.#keys.length > 0 ?',
   },
   {
     ...ofRequests,
