@@ -28,6 +28,8 @@ export type Evidence =
 
 const inBaseline = { inBaseline: true } as const;
 const testedIn = (path: string) => ({ testedIn: `${path}.test.ts` });
+/** The test terminal records raw output, such as CSV, in hex. */
+const raw = (text: string) => new RegExp(Buffer.from(text).toString('hex'));
 const C = '-c mychannel';
 const ADAPTER = '--msp-dir {msp} --tls-dir {tls} --blocks-dir {scratch}/blocks --port 0';
 const WITNESS = '--genesis {genesis} --data {scratch}/witness --port 0';
@@ -58,7 +60,7 @@ export const baselines: Readonly<Record<string, readonly [words: string, output:
   'follow --archive': ['--archive {archive} --genesis {genesis}', /1 tx .*first$/m],
   'follow --key-prefix': [`${C} --key-prefix acc --from 0 --count 1`, /^account@1 .*"a"\}$/m],
   'follow --transactions': [`${C} --transactions --from 0 --count 1`, /^payment-1 .*first$/m],
-  'follow --csv': [`${C} --csv --until 2999-01-01`, /,"payment-1",/],
+  'follow --csv': [`${C} --csv --until 2999-01-01`, raw(',"payment-1",')],
   follow: [`${C} --until 2999-01-01`, /payment-1|#?1\b/],
   prove: [`${C} payment-1`, /^c2sp.org\/tlog-proof/],
   'verify --channel': [C, /verified from the bytes, the same/],
@@ -255,10 +257,10 @@ const evidence: Readonly<Record<string, Evidence>> = {
   'follow --archive --transactions': [true, /^payment-1 .*first$/m],
   'follow --archive --complete': [true, /complete up to block/],
   'follow --archive --proof': ['{proof}', /contains payment-1/],
-  'follow --csv': [true, /time,block,index/],
-  'follow --csv --from': ['2', /payment-1/],
-  'follow --csv --since': ['0s', /payment-1/],
-  'follow --csv --until': ['1d', /payment-1/],
+  'follow --csv': [true, raw('time,block,index')],
+  'follow --csv --from': ['2', raw('payment-1')],
+  'follow --csv --since': ['0s', raw('payment-1')],
+  'follow --csv --until': ['1d', raw('payment-1')],
   'follow --csv --json': [true, /only one of/],
   'follow --key-prefix --until': ['1d', /account@1/],
   'follow --transactions --until': ['1d', /payment-1/],

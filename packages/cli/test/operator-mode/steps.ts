@@ -40,6 +40,10 @@ export const steps: readonly Step[] = [
   step(`history ${C} seat --newest`, /"a"/),
   step(`follow ${C} --from 0 --count 3`, /config/),
   step(`follow ${C} --transactions --from 0 --count 1`, /payment-1/),
+  step(
+    `follow ${C} --csv --until 2999-01-01`,
+    new RegExp(Buffer.from('payment-1').toString('hex')),
+  ),
   step(`follow ${C} --key-prefix se --from 0 --count 1`, /seat@1/),
   step(`prove ${C} payment-1`, /tlog-proof/),
   step(`verify ${C}`, /verified/),
