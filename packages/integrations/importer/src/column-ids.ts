@@ -53,10 +53,17 @@ const cellReader =
   };
 
 function readerFor(column: string, { name, reader }: LineInput): Reader {
-  const { sample, headerRows } = reader();
+  const { sample, headerRows, hasUnnamedColumns } = reader();
   const separator = separatorIn(sample);
   if (COLUMN_NUMBER.test(column)) return cellReader(Number(column) - 1, separator);
   if (isJson(sample[0] ?? '')) return (record) => propertyOf(record, column);
+  // The unnamed column can be the first, as in the tables that R writes.
+  if (hasUnnamedColumns) {
+    throw new InputError(
+      `${name} has more columns than column names, so the position of "${column}" is ambiguous`,
+      'Pass a column number to --id-column, and skip the header with --header-rows.',
+    );
+  }
   // A row of units may follow the column names.
   const rows = sample.slice(0, headerRows).map((row) => cellsOf(row, separator));
   const names = rows.findLast((row) => row.some((cell) => matchesColumnName(cell, column)));

@@ -1,7 +1,7 @@
 /** Splits CSV text into records. A quoted cell can span several lines. */
 import { TRANSACTION_BYTES_MAX } from '@cairn/ledger';
 import type { Line } from '@cairn/toolkit';
-import { malformed } from './input-error.ts';
+import { malformed, tooLarge } from './input-error.ts';
 
 /**
  * Matches a quoted cell, in which quotes are doubled, or a cell that does not start with a quote.
@@ -53,6 +53,11 @@ export class MultilineDetector {
 }
 
 const LINE_END = Buffer.from('\n');
+const QUOTE = 0x22;
+
+/** Detects an open cell in a record whose last line is too long for `stateAtLineEnd`. */
+const hasUnpairedQuote = (record: Buffer): boolean =>
+  record.reduce((count, byte) => count + Number(byte === QUOTE), 0) % 2 === 1;
 
 /**
  * Yields the records of a CSV text. Line endings within a cell become line feeds. `source` names
@@ -70,7 +75,13 @@ export async function* recordsOf(lines: AsyncIterable<Line>, source: string): As
     if (end === 'broken') throw invalidCsv('has text after a closing quote');
     open.push(line.bytes);
     size += line.bytes.length;
-    if (end === 'open' && size > TRANSACTION_BYTES_MAX) break;
+    if (size > TRANSACTION_BYTES_MAX && (end === 'open' || hasUnpairedQuote(Buffer.concat(open)))) {
+      throw tooLarge(
+        source,
+        number,
+        'Check that its quotes are closed, or submit its hash instead.',
+      );
+    }
     if (end === 'open') {
       open.push(LINE_END);
       continue;

@@ -99,6 +99,8 @@ export function countHeaderRows(lines: readonly string[], isTable: boolean): num
   const width = Math.min(Math.max(...filled), candidates.length > 0 ? Infinity : median);
   const full = filled.findIndex((count) => count >= width);
   let last = Math.min(full, candidates.find((at) => at >= full) ?? candidates[0] ?? full);
+  // Without values, a wider row below a row of names is more likely a record than a second header.
+  if (candidates.length === 0 && filled[top]! > 1 && hasOnlyNames(rows[top]!)) last = top;
   // If a column has no name, the header row has an empty cell, and the first row that fills every
   // column is a record. In that case, move back up to the header.
   while (last > top && !candidates.includes(last) && rows[last]!.some(isValue)) last--;

@@ -1,7 +1,8 @@
 /** The errors for input that the importer rejects. */
 
+import { TRANSACTION_BYTES_MAX } from '@cairn/ledger';
 import { exitCodes } from '@cairn/platform';
-import { CommandError } from '@cairn/toolkit';
+import { CommandError, formatNumber } from '@cairn/toolkit';
 
 export class InputError extends CommandError {
   /** The message without the guarantee that nothing was submitted, which a pipe cannot give. */
@@ -15,6 +16,12 @@ export class InputError extends CommandError {
 
 export const unreadable = (message: string): CommandError =>
   new CommandError('FILE_UNREADABLE', exitCodes.rejected, message);
+
+/** A reader stops at the size limit, so it cannot tell whether the rest of the record is valid. */
+export const tooLarge = (source: string, line: number, advice: string): CommandError =>
+  unreadable(
+    `${source} has a record that is too large: the record that starts on line ${line} has more than ${formatNumber(TRANSACTION_BYTES_MAX)} bytes, which no channel accepts. ${advice}`,
+  );
 
 /** `fault` describes the record, and is worded to follow "is not valid CSV:". */
 export const malformed = (source: string, format: 'CSV' | 'JSON', fault: string): CommandError =>

@@ -9,11 +9,12 @@ import { TRANSACTION_BYTES_MAX } from '@cairn/ledger';
 import { trimmed } from '@cairn/platform';
 import type { Line } from '@cairn/toolkit';
 import { parseJson } from '@cairn/transport';
-import { malformed } from './input-error.ts';
+import { malformed, tooLarge } from './input-error.ts';
 
 const TOKEN =
-  /"(?:[^"\\]|\\.)*"|“[^“”"\\]*”|\/\/.*|#.*|\/\*.*?(?:\*\/|$)|[[\]{}:,]|[^\s"[\]{}:,]+|"/g;
-const SCALAR = /^(?:"(?:[^"\\]|\\.)*"|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?|true|false|null|[[\]{}:,])$/;
+  /"[^"\\]*(?:\\.[^"\\]*)*"|“[^“”"\\]*”|\/\/.*|#.*|\/\*.*?(?:\*\/|$)|[[\]{}:,]|[^\s"[\]{}:,]+|"/g;
+const SCALAR =
+  /^(?:"[^"\\]*(?:\\.[^"\\]*)*"|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?|true|false|null|[[\]{}:,])$/;
 
 /** Tokenizes a line, dropping comments and straightening curly quotes from word processors. */
 const tokensOf = (text: string): string[] =>
@@ -50,6 +51,8 @@ export function classifyJson(line: Uint8Array): 'value' | 'array' | 'part' | 'te
     /^(?:\[\s*)?\{\s*"/.test(text) || tokensOf(text).every((each) => SCALAR.test(each));
   return isPart ? 'part' : 'text';
 }
+
+const SIZE_ADVICE = `If it wraps an array of records, extract them first, for example with jq -c '.Records[]'. Otherwise, check that its brackets are closed, or submit its hash instead.`;
 
 class JsonReader {
   readonly #source: string;
@@ -114,6 +117,7 @@ class JsonReader {
     if (token === '{' || token === '[') this.#depth++;
     if (isEnd) this.#depth--;
     if (this.#depth > 0 && this.#bytes <= TRANSACTION_BYTES_MAX) return null;
+    if (this.#depth > 0) throw tooLarge(this.#source, this.#startLine, SIZE_ADVICE);
     const text = this.#tokens.join('');
     // Join with spaces, so that two adjacent numbers do not parse as one.
     const isValue = parseJson(this.#tokens.join(' ')) !== undefined;

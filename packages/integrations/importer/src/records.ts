@@ -22,7 +22,7 @@ export type Texts = AsyncIterable<Buffer> | Iterable<Buffer>;
 
 /**
  * How to split the input. If it looks like CSV or JSON, or seems to have a header row, the matching
- * option is required.
+ * option is required. With `lines`, header rows are never detected.
  */
 export interface Format {
   readonly records?: 'lines' | 'csv' | 'json' | undefined;
@@ -176,6 +176,8 @@ export class RecordReader {
   sample: readonly string[] = [];
   /** The number of rows that were treated as header rows. */
   headerRows = 0;
+  /** Whether the records have more columns than the header row. */
+  hasUnnamedColumns = false;
 
   constructor(source: Source, format: Format) {
     this.#source = source;
@@ -206,6 +208,7 @@ export class RecordReader {
         yield row;
       }
     }
+    this.hasUnnamedColumns = shape?.hasUnnamedColumns === true;
     left ??= this.headerRows;
     if (left === 0) return;
     throw usageError(
@@ -239,7 +242,7 @@ export class RecordReader {
     if (fault === null) return;
     throw new InputError(
       `${this.#source.name} is not a consistent table: line ${number} ${fault}: <${excerptOf(bytes)}>`,
-      `If the file is still being written, wait until it is complete. Otherwise, fix the line, skip leading rows with --header-rows, or use --records lines to submit each line as is.`,
+      `If the file is still being written, wait until it is complete. Otherwise, fix the line. If the input is not a table, use --records lines to submit each line as is.`,
     );
   }
 
@@ -292,11 +295,11 @@ export class RecordReader {
     const { isTable, columnName } = this.#source;
     this.sample = await this.#firstRows(text.subarray(0, SAMPLE_BYTES));
     if (records !== 'lines') this.#rejectMarkup(this.sample[0] ?? '');
-    if (records === 'json' || headerRows === 0) return;
+    if (records === 'json' || headerRows === 0 || isJson(this.sample[0] ?? '')) return;
     if (headerRows === undefined && columnName !== undefined) {
       this.headerRows = this.sample.findIndex((row) => hasCell(row, columnName)) + 1;
     }
-    if (isJson(this.sample[0] ?? '') || (records === 'lines' && this.headerRows > 0)) return;
+    if (records === 'lines') return;
     const isKnownTable = isTable || (records === 'csv' && this.headerRows > 0);
     const count = countHeaderRows(this.sample, isKnownTable);
     if (count <= this.headerRows) return;
@@ -310,6 +313,23 @@ const flagsOf = ({ records, headerRows }: Format): string =>
     ...(records === undefined ? [] : [`--records ${records}`]),
     ...(headerRows === undefined ? [] : [`--header-rows ${headerRows}`]),
   ].join(' ');
+
+/** A detected header row may be a record, so the choice that keeps every row comes first. */
+function describeChoices(
+  suggestion: Format,
+  result: string,
+  source: Source,
+  given: Format,
+): string {
+  const suggested = `Add ${flagsOf(suggestion)} to submit ${result}`;
+  const hasStatedHeader = given.headerRows !== undefined || source.columnName !== undefined;
+  if (suggestion.headerRows === undefined || hasStatedHeader) {
+    return `${suggested}, or --records lines to submit each line as is.`;
+  }
+  const isTable = source.isTable || (suggestion.records ?? given.records) === 'csv';
+  const keepAll = flagsOf(isTable ? { ...suggestion, headerRows: 0 } : { records: 'lines' });
+  return `If there is no header, add ${keepAll} to submit every row. ${suggested} without the header.`;
+}
 
 /**
  * Builds the error for an ambiguous input, including the options to add. The suggestion is tested
@@ -345,10 +365,8 @@ export async function explainAmbiguity(
   }
   if (next instanceof CommandError && isComplete) return next;
   if (next !== null && !(next instanceof CommandError)) throw next;
-  // The row that names the id column is always a header row.
-  const skipped = given.headerRows ?? (source.columnName === undefined ? 0 : undefined);
-  const others = { records: 'lines' as const, headerRows: suggestion.headerRows && skipped };
-  const advice = `Add ${flagsOf(suggestion)} to submit ${isComplete ? formatCount(count, 'transaction') : 'its records'}, or ${flagsOf(others)} to submit each line as is.`;
+  const result = isComplete ? formatCount(count, 'transaction') : 'its records';
+  const advice = describeChoices(suggestion, result, source, given);
   const example = first === '' ? '' : ` The first transaction would be: ${first}`;
   return new InputError(`${source.name} ${[...found].join(', and ')}`, `${advice}${example}`);
 }

@@ -1,6 +1,7 @@
 /**
  * Checks the structure of a table: every row has the header's columns, and no header appears as
- * data. This catches truncated rows, titles, footers and concatenated files.
+ * data. This catches truncated rows, titles, footers and concatenated files. Records may have more
+ * columns than the header if they all have the same number, as in exports of Windows Event Viewer.
  */
 import { formatCount, type Line } from '@cairn/toolkit';
 import { cellsOf, isJson, type Separator, separatorIn } from './cells.ts';
@@ -9,6 +10,12 @@ import { hasOnlyNames, isMissing, valueColumnsIn } from './header-rows.ts';
 
 const widthWithoutPadding = (cells: readonly string[]): number =>
   cells.findLastIndex((cell) => cell !== '') + 1;
+
+interface Columns {
+  readonly line: number;
+  readonly min: number;
+  readonly max: number;
+}
 
 export class TableShape {
   readonly #separator: Separator | null;
@@ -21,8 +28,12 @@ export class TableShape {
   readonly #areWordsHeader: { readonly first: boolean; readonly later: boolean };
   readonly #headers: { readonly line: number; readonly names: ReadonlySet<string> }[] = [];
   /** The row that defines the columns: the last header row, or else the first record. */
-  #columns: { readonly line: number; readonly min: number; readonly max: number } | null = null;
+  #columns: Columns | null = null;
   #isFirst = true;
+  /** The number of cells in every record so far, or null if the records differ. */
+  #sharedWidth: number | null | undefined;
+  /** Whether a record has a value beyond the last column of the header. */
+  hasUnnamedColumns = false;
 
   /**
    * `sample` holds the first rows, including the header rows. `isDeclared` is true if the input is
@@ -34,6 +45,13 @@ export class TableShape {
     const rows = sample.map((row) => cellsOf(row, this.#separator));
     const filled = rows.filter((cells) => widthWithoutPadding(cells) > 0);
     this.#isRectangular = 2 * filled.filter(({ length }) => length > 1).length >= filled.length;
+    // Look ahead, so that a damaged first record is rejected before it defines the width.
+    const [, second] = sample.filter(
+      (_, at) => at >= headerRows && widthWithoutPadding(rows[at]!) > 0,
+    );
+    if (second !== undefined && !endsInsideQuotes(Buffer.from(second))) {
+      this.#sharedWidth = cellsOf(second, this.#separator).length;
+    }
     this.#areWordsHeader = {
       first: headerRows > 0 && valueColumnsIn(rows.slice(headerRows + 1)) > 0,
       // Require two value columns: with only one, a word in place of a number is more likely to be
@@ -72,14 +90,30 @@ export class TableShape {
     });
     if (repeated !== undefined) return `repeats the header row on line ${repeated.line}`;
     this.#columns ??= { line: number, min: widthWithoutPadding(cells), max: cells.length };
-    const { line, min, max } = this.#columns;
+    const { max } = this.#columns;
     if (!this.#isDeclared && (max === 1 || !this.#isRectangular)) return null;
     if (endsInsideQuotes(bytes)) return 'has a quote that is never closed';
     if (!this.#isRectangular) return null;
-    if (cells.length < min || widthWithoutPadding(cells) > max) {
-      return `has ${formatCount(cells.length, 'column')}, but line ${line} has ${max}`;
-    }
+    const widthFault = this.#checkWidth(cells, number, this.#columns);
+    if (widthFault !== null) return widthFault;
     const isHeader = areWordsHeader && hasOnlyNames(cells) && !cells.some(isMissing);
     return isHeader ? 'appears to be a header row' : null;
+  }
+
+  #checkWidth(
+    cells: readonly string[],
+    number: number,
+    { line, min, max }: Columns,
+  ): string | null {
+    const { length } = cells;
+    const agrees = this.#sharedWidth === undefined || this.#sharedWidth === length;
+    this.#sharedWidth = agrees ? length : null;
+    if (length >= min && widthWithoutPadding(cells) <= max) return null;
+    if (length < min || !agrees) {
+      return `has ${formatCount(length, 'column')}, but line ${line} has ${max}`;
+    }
+    this.#columns = { line: number, min: length, max: length };
+    this.hasUnnamedColumns = true;
+    return null;
   }
 }
