@@ -164,6 +164,10 @@ export const elsewhere: readonly Elsewhere[] = [
     where: 'test/docs/organizations.long.test.ts',
     commands: [/^cairn organization |\$ORG\b|ORG=|\btrade\b|initech/],
   },
+  {
+    where: 'test/docs/import.long.test.ts',
+    commands: [/ (cloudtrail\.json|(kube-audit|auditd)\.log|(pgaudit|event-viewer)\.csv)/],
+  },
   { where: 'test/support/operator-mode.ts', commands: [/\bnsc add user /] },
   { where: 'test/docs/readme.test.ts', commands: [/^export PATH=/] },
   {
