@@ -76,7 +76,11 @@ const isEmptyTrace = (value: unknown): boolean =>
   isPlain(value as object) &&
   Object.keys(value as object).length === 0;
 
-export const writeChecks: Checks<Omit<SubmitOptions, 'id' | 'untilCommitted'>> = {
+const listener = createCheck((value) => typeof value === 'function', 'a function');
+
+export const writeChecks: Checks<
+  Omit<SubmitOptions, 'id' | 'untilCommitted' | 'onConnectionChange'>
+> = {
   timeoutMs: duration,
   signal,
   author,
@@ -98,6 +102,7 @@ export const submitChecks: Checks<SubmitOptions> = {
   id: () => null,
   ...writeChecks,
   untilCommitted: boolean,
+  onConnectionChange: listener,
 };
 
 export const submitManyChecks: Checks<SubmitManyOptions> = {
@@ -107,6 +112,7 @@ export const submitManyChecks: Checks<SubmitManyOptions> = {
     'a whole number, or Infinity',
   ),
   untilCommitted: boolean,
+  onConnectionChange: listener,
   ordered: boolean,
   // Before 0.8, an application could pass its own option with this name, so an invalid value causes
   // only a warning.
@@ -195,7 +201,7 @@ export const followChecks: Checks<FollowOptions> = {
   kind,
   until: signal,
   signal,
-  onConnectionChange: createCheck((value) => typeof value === 'function', 'a function'),
+  onConnectionChange: listener,
   waitForOrderers: boolean,
 };
 

@@ -156,7 +156,8 @@ export class Client {
   /**
    * Returns the client for a channel. Calls with the same arguments return the same
    * `ChannelClient`, so that their submissions are batched together. Pass `genesis` or `channelId`
-   * to pin the ledger; otherwise the first reply is trusted.
+   * to pin the ledger; otherwise the first reply is trusted. Throws `CHANNEL_MISMATCH` if `genesis`
+   * belongs to a channel with another name.
    *
    * If the channel is removed and created again, calls fail with `CHANNEL_MISMATCH`. Without a pin,
    * later calls then use the new ledger, where old ids are unused. The client keeps every channel
@@ -361,6 +362,11 @@ export class Client {
     if (decoded instanceof LedgerError) {
       const message = `The genesis block given for ${channel} is invalid: ${decoded.message}.`;
       throw cairnError('VERIFICATION_FAILED', { channel, message });
+    }
+    const { channel: actual } = decoded.config;
+    if (actual !== channel) {
+      const message = `The genesis block given for ${channel} belongs to the channel ${actual}. Correct the name, or use the genesis block of ${channel}.`;
+      throw cairnError('CHANNEL_MISMATCH', { channel, message });
     }
     const found = toHex(decoded.block.hash);
     if (channelId === undefined || channelId === found) return found;

@@ -100,6 +100,11 @@ export interface SubmitOptions {
    * full, so limit the number of open calls.
    */
   readonly untilCommitted?: boolean | undefined;
+  /**
+   * Called with false and each new reason why the call is waiting, such as `FROZEN` or `NO_LEADER`,
+   * and then with true when the receipt arrives. A reason that lasts under a second may be skipped.
+   */
+  readonly onConnectionChange?: ConnectionListener | undefined;
   /** Stops waiting and rejects with the signal's reason. The transaction may still be ordered. */
   readonly signal?: AbortSignal | undefined;
   /** The author that signs the transaction. Defaults to the channel's `author` option, if set. */
@@ -137,6 +142,8 @@ export interface SubmitManyOptions {
   readonly concurrency?: number | undefined;
   /** If true, retries until a commit or a permanent rejection, and ignores `timeoutMs`. */
   readonly untilCommitted?: boolean | undefined;
+  /** Like the listener of `submit`. Each reason is reported once for the call, not for each transaction. */
+  readonly onConnectionChange?: ConnectionListener | undefined;
   /**
    * If true, commits new transactions in input order, even across retries and leader changes.
    * `timeoutMs` then applies to each request. `submitMany` describes how such a call fails.
@@ -186,7 +193,7 @@ export interface BlocksOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Called while the application is waiting for a block. `reason` is null on reconnection. */
+/** Called while the application is waiting for a block or a receipt. `reason` is null on recovery. */
 export type ConnectionListener = (connected: boolean, reason: CairnError | null) => void;
 
 /** The options of `ChannelClient.follow` and `ChannelClient.followHeaders`. */

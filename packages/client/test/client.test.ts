@@ -157,6 +157,14 @@ describe('selecting a channel', () => {
     expect(client.channel(CHANNEL, { genesis }).channelId).toBe(channelId);
   });
 
+  test('with a name that contradicts its genesis block is rejected with both names', () => {
+    const genesis = sampleChannel().blocks[0]!.bytes;
+    const message = expect.stringContaining(`for misspelled belongs to the channel ${CHANNEL}.`);
+    expect(() => stage().client.channel('misspelled', { genesis })).toThrow(
+      expect.objectContaining({ code: 'CHANNEL_MISMATCH', retryable: false, message }),
+    );
+  });
+
   test('with a different prefix uses different subjects', async () => {
     const world = stage();
     const { clientBus, ordererBus, time } = world;

@@ -105,6 +105,88 @@ describe.each(['submit', 'submitAtomic'])('%s with untilCommitted', (call) => {
   });
 });
 
+describe.each(['submit', 'submitAtomic', 'submitMany', 'ordered'])('the listener of %s', (call) => {
+  function submit(channel: ChannelClient, more: AtomicOptions = {}) {
+    const reasons: (string | boolean)[] = [];
+    const options: AtomicOptions = {
+      untilCommitted: true,
+      onConnectionChange: (connected, reason) => reasons.push(reason?.code ?? connected),
+      ...more,
+    };
+    const items = [{ id: 'a', payload: 'x' }];
+    const start = () => {
+      if (call === 'submit') return channel.submit('x', { id: 'a', ...options });
+      if (call === 'submitAtomic') return channel.submitAtomic(items, options);
+      return channel.submitMany(items, { ...options, ordered: call === 'ordered' }).next();
+    };
+    return { reasons, outcome: observe(start()) };
+  }
+
+  test('receives each new reason once, and then the recovery', async () => {
+    const { world, channel } = startOutage();
+    serveInfo(world);
+    const { reasons, outcome } = submit(channel);
+    await world.time.pass(RECOVERY_MS);
+    let respond: Parameters<typeof serveBatch>[1] = () => ({
+      all: { ...rejectionOf('FROZEN'), id: 'a' },
+    });
+    serveBatch(world, (...request) => respond(...request));
+    await world.time.pass(OUTAGE_MS);
+    respond = () => 'silence';
+    await world.time.pass(OUTAGE_MS);
+    respond = accept;
+    await world.time.pass(RECOVERY_MS);
+    expect(reasons).toEqual(['NO_LEADER', 'FROZEN', 'NO_ANSWER', true]);
+    expect(outcome).toHaveProperty('value');
+  });
+
+  test('receives the reason while a signature needs the channel id, and stops on close', async () => {
+    const { world } = startOutage();
+    const author = nodeCrypto.createSigner(new Uint8Array(32).fill(1));
+    const { reasons } = submit(world.client.channel(CHANNEL, { author }));
+    await world.time.pass(RECOVERY_MS);
+    await Promise.all([world.client.close(), world.time.pass(RECOVERY_MS)]);
+    expect([reasons, world.time.timerCount]).toEqual([['NO_ANSWER'], 0]);
+  });
+
+  test('is not called without an outage', async () => {
+    const { world, channel } = startOutage();
+    serveInfo(world);
+    serveBatch(world, accept);
+    const { reasons, outcome } = submit(channel);
+    await world.time.pass(RECOVERY_MS);
+    expect([reasons, 'value' in outcome]).toEqual([[], true]);
+  });
+
+  test('cannot lose the receipt by throwing', async () => {
+    const { world, channel } = startOutage();
+    serveInfo(world);
+    const { outcome } = submit(channel, { onConnectionChange: () => JSON.parse('') });
+    await world.time.pass(RECOVERY_MS);
+    serveBatch(world, accept);
+    await world.time.pass(RECOVERY_MS);
+    expect(outcome).toHaveProperty('value');
+  });
+});
+
+test("a queued submission reports the outage, and an abort keeps the signal's reason", async () => {
+  const { world, channel } = startOutage();
+  serveInfo(world);
+  const stop = new AbortController();
+  const options = { untilCommitted: true, signal: stop.signal };
+  const payload = new Uint8Array(200_000);
+  for (let count = 0; count < 100; count++) observe(channel.submit(payload, options));
+  const heard: unknown[] = [];
+  const onConnectionChange: AtomicOptions['onConnectionChange'] = (_, reason) => {
+    heard.push(reason?.code, world.client.stats().queued > 0);
+    stop.abort('stopped');
+  };
+  const outcome = observe(channel.submit('x', { ...options, onConnectionChange }));
+  await world.time.pass(RECOVERY_MS);
+  expect([heard, outcome]).toEqual([['NO_LEADER', true], { error: 'stopped' }]);
+  expect(world.time.timerCount).toBe(0);
+});
+
 describe('a stream with waitForOrderers', () => {
   const follow = (channel: ChannelClient, options: FollowOptions) =>
     observe(channel.follow({ waitForOrderers: true, ...options }).next());

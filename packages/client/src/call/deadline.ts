@@ -1,6 +1,6 @@
 /** Applies the caller's `timeoutMs` and `signal` to calls that take more than one request. */
 import type { Clock } from '@cairn/platform/clock';
-import { cairnError } from '@cairn/transport';
+import { cairnError, type Rejection } from '@cairn/transport';
 import { TIMEOUT_MS_DEFAULT } from '../limits.ts';
 import type { BlockOptions, ReadOptions } from '../options.ts';
 import { onAbort, reasonOf } from './signals.ts';
@@ -29,12 +29,15 @@ interface CallState {
   /** Set once a request has succeeded, so that shedding the call would waste work. */
   hasProgressed: boolean;
   queuedRequests: number;
+  /** Why a request is being retried. A successful request resets it to null. */
+  failure: Rejection | null;
 }
 
 const createCall = (purpose: Purpose): CallState => ({
   purpose,
   hasProgressed: false,
   queuedRequests: 0,
+  failure: null,
 });
 
 /** When a call gives up. The public method creates it, and passes it to every step of the call. */

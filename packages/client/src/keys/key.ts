@@ -33,7 +33,8 @@ import { type KeyEntry, KeyHistory, readNewest } from './key-history.ts';
 export type { KeyEntry };
 
 /** The options of `ChannelKey.append`. */
-export interface AppendOptions extends Omit<SubmitOptions, 'id' | 'untilCommitted'> {
+export interface AppendOptions
+  extends Omit<SubmitOptions, 'id' | 'untilCommitted' | 'onConnectionChange'> {
   /** The newest version of the key that the application has read, or 0 for a new key. */
   readonly after: number;
 }

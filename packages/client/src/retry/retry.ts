@@ -276,6 +276,7 @@ class PendingRequest<T> {
     const { pin } = this.#request;
     this.#suspectMember();
     this.#ports.connection.noteFailure(pin, 'NO_ANSWER');
+    this.#deadline.call.failure = this.#failure ?? noReply(pin.channel);
     if (this.#mayRetryIn(0)) this.#retryIn(0);
     else this.#fail();
   }
@@ -309,6 +310,7 @@ class PendingRequest<T> {
     const first = this.#first!;
     const nowMs = this.#ports.clock.monotonicMs();
     this.#deadline.call.hasProgressed = true;
+    this.#deadline.call.failure = null;
     if (policy.isWindowed) window?.noteReply(this.#slot, attempt.atMs);
     const tookMs = nowMs - first.atMs;
     // Reads are sent and answered in batches, so either count alone can be far too low.
@@ -376,6 +378,7 @@ class PendingRequest<T> {
     }
     this.#failure = why;
     if (!isRetried(this.#request, why)) return this.#fail();
+    this.#deadline.call.failure = why;
     const pauseMs = backoffMs(random, this.#attempts, retryAfterMs);
     if (this.#mayRetryIn(pauseMs)) this.#retryIn(pauseMs);
     else if (this.#open.size === 0 || this.#request.policy.retryForMs !== undefined) this.#fail();

@@ -64,6 +64,7 @@ import {
   transactionOf,
 } from './transactions.ts';
 import type { UnresolvedIds } from './unresolved-ids.ts';
+import { WaitReporter } from './wait-reporter.ts';
 
 export interface WriterOptions extends ReaderOptions {
   /** Signs submissions that do not specify an author. If null, they are not signed. */
@@ -113,24 +114,27 @@ export class ChannelWriter {
     const plain = transactionOf(channel, submission, () => ids.next(), author !== null);
     if (!isTransaction(plain)) throw new CairnError(plain);
     const deadline = Deadline.perCall(this.#ports, limitsOf('submit', options));
+    const reporter = this.#reporterOf(options);
     // `OpenCalls.track` would cost a promise for each submission, so the call is counted directly.
     calls?.begin();
     try {
       const hasNewId = id === undefined && authorship === undefined;
       const transaction =
-        author === null ? plain : await this.#sign(plain, author, deadline, hasNewId);
+        author === null
+          ? plain
+          : await reportReads(reporter, deadline, this.#sign(plain, author, deadline, hasNewId));
       // The signal may have been aborted while the transaction was being signed.
       throwIfAborted(options.signal);
       const headers = options[LINGER] ? lingerHeaders : null;
       const trace = parseTrace(options.trace);
-      const receipt = await this.#submitForReceipt(transaction, deadline, {
-        headers,
-        trace,
-        hasNewId,
-      });
+      const details = { headers, trace, hasNewId };
+      const receipt = await this.#submitForReceipt(transaction, deadline, details, reporter);
       const { certified } = this.#reader;
       const { recoveries } = certified;
-      if (options.certified === true) await withProof(certified, receipt, transaction, deadline);
+      if (options.certified === true) {
+        const proving = withProof(certified, receipt, transaction, deadline);
+        await reportReads(reporter, deadline, proving, receipt);
+      }
       // A recovery during the wait for the proof may have discarded the block.
       const needsAudit = options.certified !== true || receipt.proof === undefined;
       if (needsAudit && recoveries === certified.recoveries) this.#audit.received(receipt);
@@ -152,16 +156,19 @@ export class ChannelWriter {
     throwIfAborted(options.signal);
     const { bus } = this.#ports;
     const deadline = Deadline.perCall(this.#ports, limitsOf('submitAtomic', options));
+    const reporter = this.#reporterOf(options);
     const author = this.#authorOf(options);
     let checked = checkItems(this.#options.channel, items, author !== null);
     checkFrameSize(checked, author !== null, frameLimits(bus.payloadBytesMax));
-    if (author !== null) checked = await this.signItems(checked, author, deadline);
+    if (author !== null)
+      checked = await reportReads(reporter, deadline, this.signItems(checked, author, deadline));
     const headers = parseTrace(options.trace)?.headers ?? null;
-    const receipts = await this.commitItems(checked, deadline, headers);
+    const receipts = await this.commitItems(checked, deadline, headers, reporter);
     if (options.certified !== true) return receipts;
     const source = { reader: this.#reader, crypto: this.#options.crypto };
     const transactions = checked.map(({ transaction }) => transaction);
-    await withProofs(source, receipts, transactions, deadline);
+    const proving = withProofs(source, receipts, transactions, deadline);
+    await reportReads(reporter, deadline, proving, receipts.at(-1));
     return receipts;
   }
 
@@ -196,6 +203,7 @@ export class ChannelWriter {
     items: readonly CheckedItem[],
     deadline: Deadline,
     headers: HeaderRecord | null,
+    reporter?: WaitReporter,
   ) {
     throwIfAborted(deadline.signal);
     const members = items.map(({ transaction }) => ({
@@ -205,7 +213,12 @@ export class ChannelWriter {
     const requiredIds = items.map(({ requiredId }) => requiredId);
     const ids = items.map(({ transaction }) => transaction.id);
     const batch = { ids, frame: encodeBatch(members, requiredIds) };
-    const first = await this.#submitForReceipt(items[0]!.transaction, deadline, { headers, batch });
+    const first = await this.#submitForReceipt(
+      items[0]!.transaction,
+      deadline,
+      { headers, batch },
+      reporter,
+    );
     this.#audit.received(first);
     return receiptsOf(first, items);
   }
@@ -238,6 +251,15 @@ export class ChannelWriter {
             stopped: () => isList(submissions) || submitted.endInput(),
           })
         : null;
+    const reporter = this.#reporterOf(options);
+    const observe = (done: (outcome: Outcome) => void) => {
+      if (reporter === undefined) return this.#audit.observe(done);
+      reporter.begin(() => this.#submitter.oldestFailure);
+      return this.#audit.observe((outcome) => {
+        done(outcome);
+        reporter.end(outcome);
+      });
+    };
     const begin = (submission: Submission, settled: () => void): StartedSubmission => {
       const plain = transactionOf(channel, submission, freshId, author !== null);
       if (!isTransaction(plain)) return { id: plain.id ?? '', bodyBytes: 0, outcome: plain };
@@ -245,9 +267,9 @@ export class ChannelWriter {
       const transaction = isReady ? plain : signSubmission(crypto, author, pin.channelId!, plain);
       const hasNewId = submission.id === undefined;
       if (sequence !== null) {
-        return sequence.add(transaction, hasNewId, this.#audit.observe(settled));
+        return sequence.add(transaction, hasNewId, observe(settled));
       }
-      const done = this.#audit.observe(limit.sampleLatency(settled));
+      const done = observe(limit.sampleLatency(settled));
       const deadlineMs = clock.monotonicMs() + timeoutMs;
       const pending = pendingOf(transaction, deadlineMs, done, { trace, hasNewId });
       this.#submitter.add(pending);
@@ -257,9 +279,15 @@ export class ChannelWriter {
       concurrency === undefined
         ? (open, openBytes) => limit.hasRoom(open, openBytes)
         : (open) => open < Math.max(1, concurrency);
+    const readChannelId = () =>
+      reportReads(
+        reporter,
+        deadline,
+        this.#readChannelId(stateOfUnread(submissions), deadline.step()),
+      );
     const input =
       author !== null && pin.channelId === null
-        ? readAfter(this.#readChannelId(stateOfUnread(submissions), deadline.step()), submissions)
+        ? readAfter(readChannelId(), submissions)
         : submissions;
     const submitted: OrderedSubmissions = isList(submissions)
       ? new AwaitableSubmissions(submissions, input, begin, hasRoom)
@@ -292,10 +320,15 @@ export class ChannelWriter {
     throw malformed('A transaction has one signature. Pass either author or authorship, not both.');
   }
 
+  #reporterOf({ onConnectionChange }: SubmitManyOptions | SubmitOptions): WaitReporter | undefined {
+    return onConnectionChange && new WaitReporter(this.#ports, onConnectionChange);
+  }
+
   #submitForReceipt(
     transaction: Transaction,
     { atMs, signal, call }: Deadline,
     { headers = null, trace = null, hasNewId = false, batch = null }: PendingDetails,
+    reporter: WaitReporter | undefined,
   ): Promise<Receipt> {
     const queuedAtMs = this.#ports.clock.monotonicMs();
     const details = {
@@ -312,17 +345,32 @@ export class ChannelWriter {
         listener?.cancel();
         if (isReceipt(outcome)) resolve(outcome);
         else reject(errorOf(outcome, pending));
+        reporter?.end(outcome);
       };
       const pending = pendingOf(transaction, atMs, done, details);
       const giveUp = () => {
         listener?.cancel();
         submitter.abandon(pending);
         reject(signal?.reason);
+        reporter?.end();
       };
+      reporter?.begin(() => (pending.isQueued ? submitter.oldestFailure : pending.lastRejection));
       const listener = signal && onAbort(signal, giveUp);
       submitter.add(pending);
     });
   }
+}
+
+/** Reports the failures of the reads before a submission, or of those that prove its `receipt`. */
+function reportReads<T>(
+  reporter: WaitReporter | undefined,
+  { call }: Deadline,
+  reads: Promise<T>,
+  receipt?: Receipt,
+): Promise<T> {
+  if (reporter === undefined) return reads;
+  reporter.begin(() => call.failure);
+  return reads.finally(() => reporter.end(receipt?.proof === undefined ? undefined : receipt));
 }
 
 /** Returns the timeout and signal of a call. `untilCommitted` is an infinite timeout. */
