@@ -223,9 +223,10 @@ const errorTable = {
   ID_CONFLICT: {
     status: 409,
     trueOfId: 'always',
-    meaning: 'The channel already has a transaction with this id and different content.',
+    meaning:
+      'The channel already has a transaction with this id and different content (payload or author).',
     whatToDo:
-      'Check the existing transaction first: submitting under a new id could create a duplicate. Reuse an id only with identical content.',
+      'Check the existing transaction first: submitting under a new id could create a duplicate. Reuse an id only with the same payload and author. An unsigned transaction has no author.',
   },
   BATCH_CONFLICT: {
     status: 409,
