@@ -11,6 +11,7 @@ import json
 import os
 import random
 import sqlite3
+import ssl
 import sys
 import time
 import urllib.error
@@ -28,10 +29,23 @@ class Rejected(Exception):
     """The stream cannot continue, for example because the channel was re-created."""
 
 
-def raise_if_permanent(reply):
+def report(reply):
+    """Raises a permanent error, and prints the reason for a temporary error."""
     error = reply["error"]
     if not error["retryable"]:
         raise Rejected(f"{error['code']}: {error['message']}")
+    if "message" in error:
+        print(error["message"], file=sys.stderr)
+
+
+def is_local_mistake(error):
+    """Detects a malformed URL, an untrusted certificate, or HTTPS on a port without TLS."""
+    cause = getattr(error, "reason", error)
+    if isinstance(cause, ssl.SSLError):
+        return cause.reason in ("CERTIFICATE_VERIFY_FAILED", "WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE")
+    # urllib gives a text instead of an exception as the reason if it cannot use the URL.
+    is_bad_url = type(error) is urllib.error.URLError and isinstance(cause, str)
+    return is_bad_url or isinstance(error, http.client.InvalidURL)
 
 
 def connect(url, last_event_id, channel_id):
@@ -39,15 +53,16 @@ def connect(url, last_event_id, channel_id):
     # Without the id, a channel whose members are all down would look like a wrong name.
     if channel_id:
         request.add_header("Cairn-Channel-Id", channel_id)
-    if "CAIRN_TOKEN" in os.environ:
-        request.add_header("Authorization", f"Bearer {os.environ['CAIRN_TOKEN']}")
+    token = os.environ.get("CAIRN_TOKEN", "").strip()
+    if token:
+        request.add_header("Authorization", f"Bearer {token}")
     try:
         # The gateway sends a comment every 5 seconds, so a long silence means a dead connection.
         return urllib.request.urlopen(request, timeout=30)
     except urllib.error.HTTPError as error:
         # A proxy may reply instead of the gateway.
         if error.headers.get_content_type() == "application/json":
-            raise_if_permanent({"error": {"retryable": True}, **json.load(error)})
+            report({"error": {"retryable": True}, **json.load(error)})
         raise
 
 
@@ -70,12 +85,14 @@ def follow(url, last_event_id, channel_id):
             with connect(url, last_event_id, channel_id) as response:
                 for event in read_events(response):
                     if event.get("event") == "ended":
-                        raise_if_permanent(json.loads(event["data"]))
+                        report(json.loads(event["data"]))
                     if event.get("event") == "transactions":
                         data = json.loads(event["data"])
                         last_event_id, channel_id = event["id"], data["position"]["channelId"]
                         yield last_event_id, channel_id, data["transactions"]
         except (OSError, http.client.HTTPException) as error:
+            if is_local_mistake(error):
+                raise Rejected(f"Cannot use {url}: {error}") from error
             print(f"Reconnecting: {error}", file=sys.stderr)
         time.sleep(random.uniform(0.5, 1.5))
 

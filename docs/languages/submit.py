@@ -5,10 +5,12 @@
 Store the id with your own record before you submit. A retry with the same id and payload never
 creates a second transaction, even after a crash. Set CAIRN_TOKEN if the gateway requires a token.
 """
+import contextlib
 import http.client
 import json
 import os
 import random
+import ssl
 import sys
 import time
 import urllib.error
@@ -24,31 +26,51 @@ class OutcomeUnknown(Exception):
     """The transaction may be committed. Submit it again later with the same id."""
 
 
+def is_local_mistake(error):
+    """Detects a malformed URL, an untrusted certificate, or HTTPS on a port without TLS."""
+    cause = getattr(error, "reason", error)
+    if isinstance(cause, ssl.SSLError):
+        return cause.reason in ("CERTIFICATE_VERIFY_FAILED", "WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE")
+    # urllib gives a text instead of an exception as the reason if it cannot use the URL.
+    is_bad_url = type(error) is urllib.error.URLError and isinstance(cause, str)
+    return is_bad_url or isinstance(error, http.client.InvalidURL)
+
+
 def post(request):
-    """Returns the JSON reply, or None if the connection failed or a proxy replied instead."""
+    """Returns the JSON reply. A network failure or a proxy's reply becomes a retryable error."""
     try:
         try:
             response = urllib.request.urlopen(request, timeout=15)
         except urllib.error.HTTPError as error:
             response = error
         with response:
-            reply = json.load(response)
-        return reply if reply["status"] == 200 or "retryable" in reply["error"] else None
-    except (OSError, http.client.HTTPException, ValueError, KeyError, TypeError):
-        return None
+            body = response.read()
+    except (OSError, http.client.HTTPException) as error:
+        if is_local_mistake(error):
+            raise ValueError(f"Cannot use {request.full_url}: {error}") from error
+        return {"error": {"retryable": True, "message": f"No reply from {request.host}: {error}."}}
+    with contextlib.suppress(ValueError, KeyError, TypeError):
+        reply = json.loads(body)
+        if reply["status"] == 200 or "retryable" in reply["error"]:
+            return reply
+    message = f"{request.host} returned HTTP {response.status} without a Cairn reply: {body[:200]!r}."
+    return {"error": {"retryable": True, "message": message}}
 
 
 def submit(url, channel, transaction_id, payload, timeout_seconds=60):
     """Returns the receipt. The payload is bytes."""
     if not transaction_id:
         raise ValueError("A safe retry needs an id.")
+    if not isinstance(payload, (bytes, bytearray, memoryview)):
+        raise TypeError(f"The payload must be bytes, not {type(payload).__name__}. Encode it first.")
     query = urllib.parse.urlencode({"id": transaction_id})
     request = urllib.request.Request(f"{url}/v1/channels/{channel}/transactions?{query}", payload)
-    if "CAIRN_TOKEN" in os.environ:
-        request.add_header("Authorization", f"Bearer {os.environ['CAIRN_TOKEN']}")
+    token = os.environ.get("CAIRN_TOKEN", "").strip()
+    if token:
+        request.add_header("Authorization", f"Bearer {token}")
     deadline = time.monotonic() + timeout_seconds
     while True:
-        reply = post(request) or {"error": {"retryable": True, "message": "No valid reply."}}
+        reply = post(request)
         error = reply.get("error")
         if error is None:
             return reply
@@ -66,6 +88,6 @@ if __name__ == "__main__":
     url, channel, transaction_id, text = sys.argv[1:]
     try:
         receipt = submit(url, channel, transaction_id, text.encode())
-    except (Rejected, OutcomeUnknown) as error:
+    except (Rejected, OutcomeUnknown, ValueError) as error:
         sys.exit(f"{type(error).__name__}: {error}")
     print(f"{receipt['id']} is transaction {receipt['index']} of block {receipt['block']}")

@@ -88,6 +88,38 @@ describe('an example program', () => {
     60_000,
   );
 
+  describe.skipIf(!existsSync(PYTHON))('in Python over REST', () => {
+    /** `payload` is a Python expression. */
+    function submitOnce(url: string, payload = 'b"x"', env = process.env) {
+      const code = `import runpy, sys; runpy.run_path(sys.argv[1])["submit"](sys.argv[2], "mychannel", "a", ${payload}, 0)`;
+      return run(PYTHON, ['-c', code, exampleAt('submit.py'), url], { env });
+    }
+
+    test('does not retry a local mistake', async () => {
+      const url = cluster.clusterJson().console!;
+      await expect(submitOnce(url, '"x"')).rejects.toThrow('must be bytes, not str');
+      await expect(submitOnce(url.replace('http', 'htp'))).rejects.toThrow('unknown url type');
+      for (const wrong of [`${url}x`, url.replace('http', 'https')]) {
+        await expect(submitOnce(wrong)).rejects.toThrow(`ValueError: Cannot use ${wrong}`);
+        const following = runPython('follow.py', [wrong, 'mychannel', ':memory:']);
+        await expect(following).rejects.toThrow(`Rejected: Cannot use ${wrong}`);
+      }
+    }, 60_000);
+
+    test('trims its token, and keeps the text of a proxy error or a network error', async () => {
+      const proxy = createServer(({ headers }, response) => {
+        if (headers.authorization === 'Bearer secret') response.writeHead(502).end('no upstream');
+        else response.destroy();
+      }).listen(0, '127.0.0.1');
+      onTestFinished(() => void proxy.close());
+      await once(proxy, 'listening');
+      const url = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+      const env = { ...process.env, CAIRN_TOKEN: 'secret\n' };
+      await expect(submitOnce(url, 'b"x"', env)).rejects.toThrow(/HTTP 502 .*no upstream/);
+      await expect(submitOnce(url)).rejects.toThrow(/OutcomeUnknown: .*(closed|reset|pipe)/);
+    }, 60_000);
+  });
+
   test.skipIf(!hasGo)('in Go submits, reads and verifies', async () => {
     const { stdout } = await runGo(['run', exampleAt('cairn.go'), ...words]);
     expect(stdout).toMatch(verified);
