@@ -13,6 +13,7 @@ import { type LocalCluster, startLocalCluster } from './support.ts';
 const generators = [
   'openapi-typescript@7.13.0',
   'openapi-fetch@0.17.0',
+  'orval@8.48.0',
   'swagger-typescript-api@13.14.0',
 ];
 
@@ -76,6 +77,11 @@ describe('a generated client submits JSON and exact bytes, appends, and reads bl
       await exec('node_modules/.bin/openapi-typescript', 'openapi.json', '-o', 'cairn.d.ts');
       return await runTypeScript('fetch');
     },
+    async orval() {
+      const files = ['--input', './openapi.json', '--output', 'orval-api.ts'];
+      await exec('node_modules/.bin/orval', ...files, '--client', 'fetch');
+      return await runTypeScript('orval');
+    },
     async swagger() {
       const words = ['generate', '-p', 'openapi.json', '-o', '.', '-n', 'Api.ts'];
       await exec('node_modules/.bin/swagger-typescript-api', ...words);
@@ -99,6 +105,7 @@ describe('a generated client submits JSON and exact bytes, appends, and reads bl
 
   test.for(Object.keys(clients))('%s', { timeout: 300_000 }, async (name, { skip }) => {
     skip(!isInstalled, 'the generators could not be installed from the npm registry');
+    skip(name === 'orval' && process.version.startsWith('v20.'), 'Orval needs Node.js 22');
     skip(name === 'nswag' && !hasDotnet, 'NSwag needs the .NET 10 SDK');
     expect(await clients[name]!()).toBe(`${name}-bytes true BAD_ID ${name}@1\n`);
     expect(await payloadOf(`${name}-json`)).toBe('{"pay":5}');

@@ -276,8 +276,7 @@ the types that \`openapi-typescript\` generates from that document:
 import createClient from 'openapi-fetch';
 import type { paths } from './cairn.js';
 
-// The second type argument selects JSON for routes that can also return bytes.
-const api = createClient<paths, 'application/json'>({ baseUrl: 'http://127.0.0.1:8080' });
+const api = createClient<paths>({ baseUrl: 'http://127.0.0.1:8080' });
 const channel = 'mychannel';
 const { data: receipt, error } = await api.POST('/v1/channels/{channel}/transactions', {
   params: { path: { channel }, query: { id: 'payment-21' } },
@@ -290,13 +289,13 @@ const { data } = await api.GET('/v1/channels/{channel}/blocks/{block}', {
 console.log(data?.block.transactions[receipt.index]?.id);
 \`\`\`
 
-The document is also tested with \`swagger-typescript-api\` and with NSwag for C#. Integers such as \`timestampMs\` are
+The document is also tested with Orval, \`swagger-typescript-api\`, and NSwag for C#. Integers such as \`timestampMs\` are
 marked as \`int64\`. In C#, pass a block number to \`GetBlockAsync\` as a string.
 
-Cairn stores the body exactly as it arrives, and generated clients encode the body of a single submission as JSON. That
-adds quotes to a string, and turns a JavaScript \`File\` into \`{}\`. **To submit text or binary data unchanged, send a
-batch** with \`text\` or a base64 \`payload\`, and check each outcome. With \`openapi-fetch\`, you can instead pass
-\`bodySerializer: (body) => body\`.
+Cairn stores the body exactly as it arrives, and generated clients encode the body of \`submitTransaction\` as JSON. That
+adds quotes to a string, and turns a JavaScript \`File\` into \`{}\`. **To submit text or binary data unchanged, use
+\`submitRawTransaction\`**, or a batch with \`text\` or a base64 \`payload\`. \`getRawBlock\` returns a block's canonical bytes.
+With \`openapi-fetch\`, these two operations need \`bodySerializer: (body) => body\` and \`parseAs: 'arrayBuffer'\`, respectively.
 
 `;
 

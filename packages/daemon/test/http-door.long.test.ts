@@ -380,6 +380,8 @@ describe('the remaining REST API', () => {
       '/v1/channels/{channel}/log/{channelId}/tile/{tile}',
       '/v1/channels/{channel}/log/{channelId}/update/{size}',
       '/v1/channels/{channel}/proof',
+      '/v1/channels/{channel}/raw-blocks/{block}',
+      '/v1/channels/{channel}/raw-transactions',
       '/v1/channels/{channel}/status',
       '/v1/channels/{channel}/transaction-events',
       '/v1/channels/{channel}/transactions',

@@ -221,7 +221,7 @@ test('/openapi.json names its schemas, and describes every body', async () => {
   expect(referenced).toEqual(expect.arrayContaining(['Receipt', 'Block', 'KeyEntry', 'Batch']));
   expect(Object.keys(json.components.schemas)).toEqual(expect.arrayContaining(referenced));
   expect(text).not.toMatch(/"(application|text)\/[\w-]+":\{\}/);
-  const { content } = json.paths['/v1/channels/{channel}/blocks/{block}'].get.responses[200];
+  const { content } = json.paths['/v1/channels/{channel}/raw-blocks/{block}'].get.responses[200];
   expect(content['application/octet-stream'].schema).toEqual({ type: 'string', format: 'binary' });
 });
 

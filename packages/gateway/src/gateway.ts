@@ -61,7 +61,7 @@ import { keyRoutes } from './routes/key-routes.ts';
 import { type LocalControls, localRoutes } from './routes/local-routes.ts';
 import { logRoutes, proofRoutes } from './routes/log-routes.ts';
 import { streamRoutes } from './routes/stream-routes.ts';
-import { submitRoute } from './routes/submit-route.ts';
+import { rawSubmitRoute, submitRoute } from './routes/submit-route.ts';
 import { transactionEventsRoute } from './routes/transaction-events-route.ts';
 import { whoamiRoute } from './routes/whoami-route.ts';
 import { RaftStatusRelay } from './streams/raft-status-relay.ts';
@@ -90,6 +90,7 @@ export interface GatewayOptions {
 
 export const routes: readonly Route[] = [
   submitRoute,
+  rawSubmitRoute,
   batchRoute,
   atomicRoute,
   ...keyRoutes,

@@ -41,10 +41,10 @@ test('an atomic batch documents its items and conflicts', () => {
   );
 });
 
-test('every request body lists JSON first, because generators encode the first type as JSON', () => {
-  const bodies = nodes.flatMap(({ requestBody }) => requestBody ?? []);
-  const firstTypes = bodies.map((body) => Object.keys(Object(body).content)[0]);
-  expect(new Set(firstTypes)).toEqual(new Set(['application/json']));
+test('every body has one media type, because generated clients confuse two types', () => {
+  const types = nodes.flatMap(({ content }) => (content ? [Object.keys(content)] : []));
+  expect(types).toContainEqual(['application/octet-stream']);
+  expect(types.filter(({ length }) => length !== 1)).toEqual([]);
 });
 
 test('every read of a removed channel returns 410, and declares that status', async () => {

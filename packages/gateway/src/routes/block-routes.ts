@@ -36,34 +36,45 @@ const RETRY_AFTER_MS = 1_000;
 
 const blockNumber = z.int().min(0);
 
+const blockRoute: Route = {
+  method: 'GET',
+  path: '/v1/channels/{channel}/blocks/{block}',
+  operationId: 'getBlock',
+  summary: 'Get one block as JSON, or as canonical bytes with `Accept: application/octet-stream`.',
+  parameters: [
+    channelParameter,
+    waitParameter,
+    parameter(
+      'path',
+      'block',
+      'A block number, `newest`, `oldest`, or `config` (the latest config block).',
+      // Code generators use the first alternative for languages that have no union types.
+      z.xor([z.string().regex(/^(newest|oldest|config|\d+)$/), blockNumber]),
+    ),
+    {
+      ...channelIdQuery,
+      description:
+        'The hash of the genesis block. If the name belongs to a different ledger, the response is 404.',
+    },
+    channelIdHeader,
+  ],
+  returns: 'The block. Its ETag begins with its hash.',
+  content: { [contentTypes.json]: blockReplySchema },
+  hasEtag: true,
+  errorStatuses: [400, 404, 409, 410, 503],
+  handle: (context, request) => getBlock(context, request, prefersBytes(request.header('Accept'))),
+};
+
 export const blockRoutes: readonly Route[] = [
+  blockRoute,
+  // Generated clients cannot choose between two media types of one route.
   {
-    method: 'GET',
-    path: '/v1/channels/{channel}/blocks/{block}',
-    operationId: 'getBlock',
-    summary: 'Get one block, as JSON or as canonical bytes.',
-    parameters: [
-      channelParameter,
-      waitParameter,
-      parameter(
-        'path',
-        'block',
-        'A block number, `newest`, `oldest`, or `config` (the latest config block).',
-        // Code generators use the first alternative for languages that have no union types.
-        z.xor([z.string().regex(/^(newest|oldest|config|\d+)$/), blockNumber]),
-      ),
-      {
-        ...channelIdQuery,
-        description:
-          'The hash of the genesis block. If the name belongs to a different ledger, the response is 404.',
-      },
-      channelIdHeader,
-    ],
-    returns: 'The block. Its ETag begins with its hash.',
-    content: { [contentTypes.json]: blockReplySchema, [contentTypes.bytes]: null },
-    hasEtag: true,
-    errorStatuses: [400, 404, 409, 410, 503],
-    handle: getBlock,
+    ...blockRoute,
+    path: '/v1/channels/{channel}/raw-blocks/{block}',
+    operationId: 'getRawBlock',
+    summary: 'Get one block as canonical bytes, without an Accept header.',
+    content: { [contentTypes.bytes]: null },
+    handle: (context, request) => getBlock(context, request, true),
   },
   {
     method: 'GET',
@@ -111,7 +122,11 @@ function parseWaiting(request: RouteRequest) {
   return { signal, waitMs, timeoutMs: timeoutMs + waitMs };
 }
 
-async function getBlock({ channels }: RouteContext, request: RouteRequest): Promise<Response> {
+async function getBlock(
+  { channels }: RouteContext,
+  request: RouteRequest,
+  isBytes: boolean,
+): Promise<Response> {
   const options = parseWaiting(request);
   const selector = parseChannel(request);
   const name = parseBlockName(request.path('block'));
@@ -121,7 +136,6 @@ async function getBlock({ channels }: RouteContext, request: RouteRequest): Prom
   );
   const isInAddress = request.query('channelId') !== undefined;
   const block = await (isInAddress ? found.catch(mismatchAsNotFound) : found);
-  const isBytes = prefersBytes(request.header('Accept'));
   const tag = isBytes ? `"${block.hash}"` : `"${block.hash}.json"`;
   const known = notModifiedResponse(request, tag);
   if (known !== null) return known;

@@ -1,4 +1,4 @@
-/** The route that submits one transaction. The client library handles retries. */
+/** The routes that submit one transaction. The client library handles retries. */
 import type { ChannelClient, SubmitOptions } from '@cairn/client';
 import { isOutage } from '@cairn/client/internal';
 import { json, rejectionResponse } from '@cairn/http';
@@ -75,14 +75,24 @@ export const submitRoute: Route = {
     ...submissionHeaders,
   ],
   body: 'The payload: arbitrary bytes, not empty. It is stored exactly as sent, whatever its Content-Type.',
-  // Some code generators take the body's type from the first entry, but always encode the body as
-  // JSON. If that type were a file, the generated clients would submit `{}`.
-  bodyContent: { [contentTypes.json]: jsonPayloadSchema, [contentTypes.bytes]: null },
+  bodyContent: { [contentTypes.json]: jsonPayloadSchema },
   returns: 'The receipt: a majority of voters has the transaction on disk.',
   content: { [contentTypes.json]: receiptSchema },
   errorStatuses: submissionStatuses,
   transactionIdOf: idempotencyKeyOf,
   handle: submit,
+};
+
+/**
+ * Both routes accept any bytes, but each declares one media type. Given two types, generated clients
+ * submit an object as `[object Object]`, or a file as `{}`.
+ */
+export const rawSubmitRoute: Route = {
+  ...submitRoute,
+  path: '/v1/channels/{channel}/raw-transactions',
+  operationId: 'submitRawTransaction',
+  summary: 'Submit one transaction from a generated client, without encoding it as JSON.',
+  bodyContent: { [contentTypes.bytes]: null },
 };
 
 /**

@@ -52,7 +52,14 @@ describe.each(routes.map((route) => [route.operationId, route] as const))('%s', 
     const headers = [...added, 'If-Modified-Since', 'If-None-Match', 'Expect', 'Cairn-Channel-Id']
       .concat(own.map(({ name }) => name))
       .map((name) => [name, '1']);
-    const strict = ['submitAtomicBatch', 'whoami', 'followTransactions', 'getChannelStatus'];
+    const strict = [
+      'submitAtomicBatch',
+      'whoami',
+      'followTransactions',
+      'getChannelStatus',
+      'submitRawTransaction',
+      'getRawBlock',
+    ];
     const ignored = strict.includes(route.operationId) ? [] : names;
     expect(check(route, ignored.join('&'), Object.fromEntries(headers))).toBe(ignored.join(', '));
   });
