@@ -226,7 +226,7 @@ const errorTable = {
     meaning:
       'The channel already has a transaction with this id and different content (payload or author).',
     whatToDo:
-      'Check the existing transaction first: submitting under a new id could create a duplicate. Reuse an id only with the same payload and author. An unsigned transaction has no author.',
+      'Check the existing transaction first: submitting under a new id could create a duplicate. Reuse an id only with identical content.',
   },
   BATCH_CONFLICT: {
     status: 409,
