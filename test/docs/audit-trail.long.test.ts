@@ -1,7 +1,6 @@
 /** Runs docs/guides/audit-trail.md as written, and adds an outage before the audit. The tests run in order. */
 import { readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, test as anyTest, beforeAll, expect, vi } from 'vitest';
 import { commandsIn } from '../cli/support.ts';
 import { environmentWithoutSettings } from '../support/command.ts';
@@ -14,9 +13,6 @@ import { checkout } from './checkout.ts';
 vi.setConfig({ testTimeout: 240_000, hookTimeout: 240_000 });
 
 const test = anyTest.skipIf(findPostgres() === null);
-
-/** Longer than the default timeouts of reads, submissions and streams. */
-const OUTAGE_MS = 12_000;
 
 const page = readFileSync(join(checkout, 'docs/guides/audit-trail.md'), 'utf8');
 const fencesOf = (wanted: string): string[] =>
@@ -76,6 +72,15 @@ async function untilProjected(tenant: string, count: number): Promise<void> {
   expect(projection.isRunning(), projection.output()).toBe(true);
 }
 
+const untilLogged = (program: GuardedProcess, text: string) =>
+  until(text, () => program.output().includes(text), 90_000);
+
+async function readHealth(): Promise<string> {
+  await untilLogged(projection, '/health');
+  const response = await fetch(/http:\S+health/.exec(projection.output())![0]);
+  return `${response.status} ${await response.text()}`;
+}
+
 beforeAll(async () => {
   postgres = await startPostgres();
   directory = makeGuardedDirectory('cairn-trail-', { hasDetached: true });
@@ -100,10 +105,13 @@ test("a tenant's channel has the spare key, and its events are projected", async
   const spareKey = readFileSync(pathOf('.cairn/keys/admin.spare.pub'), 'utf8').trim();
   expect(await cairn('admin', 'list', '-c', 'tenant-acme')).toContain(spareKey);
   await untilProjected('acme', 1);
+  expect(await readHealth()).toMatch(/^200 /);
 });
 
-test('a signup waits for a stopped member, while recording continues', async () => {
-  expect(await run(nextStep('signup globex'))).toMatch(/event-2 is in block.*globex is ready/s);
+test('a signup names a stopped member, while recording continues', async () => {
+  expect(await run(nextStep('signup globex'))).toMatch(
+    /orderer3.*globex is pending.*event-2 is in block.*globex is ready/s,
+  );
   await untilProjected('acme', 2);
 });
 
@@ -124,7 +132,7 @@ test('malformed events are projected, and pages split events with the same time'
   expect(new Set(pages.flat()).size).toBe(60);
 });
 
-test('programs that start while all orderers are down wait, and project each event once', async () => {
+test('programs that start while all orderers are down log the cause', async () => {
   await projection.kill();
   const orderers = ['orderer1', 'orderer2', 'orderer3'];
   for (const name of orderers) await cairn('orderer', 'stop', name, '--force');
@@ -133,10 +141,25 @@ test('programs that start while all orderers are down wait, and project each eve
   const recording = await start(
     'exec node app.js record acme event-3 2026-12-03T09:00Z user-9 login',
   );
-  await sleep(OUTAGE_MS);
+  expect(await Promise.all([signup.ended, recording.ended])).toEqual([1, 1]);
+  expect(signup.output()).toContain('orderer1');
+  expect(recording.output()).toContain('No orderer of channel mychannel answers');
+  await untilLogged(projection, 'Waiting: NO_ANSWER');
+  expect(await readHealth()).toMatch(/^503 .*NO_ANSWER/);
   for (const name of orderers) await commandsIn(pathOf('.cairn')).startUnready(name);
-  await Promise.all([signup.ended, recording.ended]);
-  expect(signup.output() + recording.output()).toMatch(/^acme is ready\nevent-3 is in block/);
+  await untilLogged(projection, 'Resumed');
+  await expect.poll(readHealth, { timeout: 90_000, interval: 500 }).toContain('"healthy"');
+});
+
+test('an event waits for a frozen channel, logs the reason, and is projected once', async () => {
+  await cairn('channel', 'freeze', '-c', 'tenant-acme');
+  const recording = await start(
+    'exec node app.js record acme event-3 2026-12-03T09:00Z user-9 login',
+  );
+  await untilLogged(recording, 'Waiting: FROZEN');
+  await cairn('channel', 'unfreeze', '-c', 'tenant-acme');
+  await recording.ended;
+  expect(recording.output()).toMatch(/Resumed\nevent-3 is in block/);
   await untilProjected('acme', 3);
 });
 
