@@ -7,7 +7,13 @@
  */
 import { type ChannelClient, isReceipt, type Outcome, type Submission } from '@cairn/client';
 import { exitCodes } from '@cairn/platform';
-import { CairnError, exitCodeOf, type Rejection, rejection } from '@cairn/transport';
+import {
+  CairnError,
+  exitCodeOf,
+  type Rejection,
+  rejection,
+  unknownBecauseOf,
+} from '@cairn/transport';
 import { isSimilar } from './compare.ts';
 import { bothSpellings } from './excerpts.ts';
 import type { ImportPlan, Step } from './import-plan.ts';
@@ -54,9 +60,18 @@ export class LineRun {
   lastRead = 0;
   /** Whether the whole input has been read. */
   isRead = false;
+  /** Why the open lines are waiting, if the client has reported a reason. */
+  #waitReason: Rejection | null = null;
+  /** The first unknown outcome. The lines after it may only have been held back. */
+  #failure: Rejection | null = null;
 
   constructor(plan: ImportPlan) {
     this.#plan = plan;
+  }
+
+  /** The reason why lines have no outcome, or null if it is unknown. */
+  get lastError(): Rejection['error'] | null {
+    return (this.#failure ?? this.#waitReason)?.error ?? null;
   }
 
   /**
@@ -69,7 +84,10 @@ export class LineRun {
     idleTimeoutMs: number,
     { unordered = false }: { readonly unordered?: boolean } = {},
   ): AsyncGenerator<{ readonly line: number; readonly outcome: Outcome | Skipped }> {
-    const options = { timeoutMs: LINE_TIMEOUT_MS, ordered: !unordered };
+    const onConnectionChange = (_: boolean, reason: CairnError | null): void => {
+      this.#waitReason = reason?.refusal ?? null;
+    };
+    const options = { timeoutMs: LINE_TIMEOUT_MS, ordered: !unordered, onConnectionChange };
     const outcomes = channel.submitMany(this.#submissions(), options);
     const ledger = new LedgerLookup(channel);
     let idleSinceMs = performance.now();
@@ -82,6 +100,7 @@ export class LineRun {
       for await (const { outcome: given } of outcomes) {
         isHandlingOutcome = true;
         throwIfFatal(given);
+        if (!isReceipt(given) && isUnresolved(given)) this.#failure ??= given;
         const line = this.open[0]!;
         const isConflict = !isReceipt(given) && given.error.code === 'ID_CONFLICT';
         const outcome = isConflict ? await this.#resolveConflict(line, given, ledger) : given;
@@ -98,7 +117,10 @@ export class LineRun {
       }
       while (this.open.length > 0) {
         const { number: line, id } = this.open.shift()!;
-        const outcome = rejection('OUTCOME_UNKNOWN', { channel: channel.name, id });
+        const outcome =
+          this.#waitReason === null
+            ? rejection('OUTCOME_UNKNOWN', { channel: channel.name, id })
+            : unknownBecauseOf(this.#waitReason, channel.name, id);
         this.#count(outcome);
         yield { line, outcome };
       }

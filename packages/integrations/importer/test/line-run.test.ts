@@ -31,5 +31,5 @@ test('an internal error leaves the outcome of a line unknown', async () => {
   } as unknown as ChannelClient;
   const run = new LineRun({ steps } as unknown as ImportPlan);
   for await (const _ of run.outcomes(channel, 1_000));
-  expect(run).toMatchObject({ rejected: 0, unknown: 1 });
+  expect(run).toMatchObject({ rejected: 0, unknown: 1, lastError: { code: 'INTERNAL' } });
 });

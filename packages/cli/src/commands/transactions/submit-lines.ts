@@ -1,5 +1,6 @@
 /** `cairn submit --lines`: runs or previews an import, and reports the result. */
 import type { ChannelClient } from '@cairn/client';
+import { authorFile, publicKeyOf } from '@cairn/cluster';
 import type { ImportPlan } from '@cairn/importer';
 import {
   bothSpellings,
@@ -9,18 +10,21 @@ import {
   type LineInput,
   LineRun,
   openLines,
+  predictRejection,
   prepareImport,
   rejectUndecided,
 } from '@cairn/importer';
+import { decodeKey, orThrow } from '@cairn/ledger';
 import { exitCodes } from '@cairn/platform';
 import { formatCount, formatNumber, formatRange, unavailable } from '@cairn/toolkit';
-import { CairnError } from '@cairn/transport';
-import type { Result, Session } from '../../framework/command.ts';
+import { CairnError, type Rejection } from '@cairn/transport';
+import type { CommandSession, Result } from '../../framework/command.ts';
 import { typedCommand } from '../../framework/typed-commands.ts';
 import { progressBar } from '../../terminal/progress.ts';
 
 interface Input extends Omit<ImportOptions, 'signal'> {
   readonly lines?: string | undefined;
+  readonly author?: string | undefined;
   readonly json: boolean;
   readonly timeoutMs: number;
   readonly unordered: boolean;
@@ -45,6 +49,9 @@ function describeRemainingLines({ unknown, open, lastRead, isRead }: LineRun): s
   return [...(without === 0 ? [] : [sent]), ...(isRead ? [] : [rest])].join('; ');
 }
 
+const describeLastError = ({ lastError }: LineRun): string =>
+  lastError === null ? '' : ` Last error: ${lastError.message}`;
+
 const EMPTY_INPUT_NOTE =
   'Nothing to submit: the input is empty or has only header rows and blank rows. Check that it is the right file.';
 const REPEATED_NOTE =
@@ -64,13 +71,22 @@ function nextStepsOf(run: LineRun, lines: LineInput, command: string): string[] 
 
 /** Lists each record with its action, and fails if the import would fail. */
 async function preview(
+  channel: ChannelClient,
   plan: ImportPlan,
   lines: LineInput,
-  json: boolean,
-  { terminal, signal }: Session,
+  { json, author }: Input,
+  { terminal, signal, clusterDir }: CommandSession,
 ): Promise<Result> {
-  const counts = { submit: 0, duplicate: 0, skip: 0, similar: 0, conflict: 0 };
-  for await (const { number: line, id, action, bytes, earlier } of plan.steps()) {
+  const counts = { submit: 0, duplicate: 0, skip: 0, similar: 0, conflict: 0, oversized: 0 };
+  const { config } = await channel.configuration({ signal });
+  const key =
+    author === undefined ? null : orThrow(decodeKey(publicKeyOf(authorFile(clusterDir, author))));
+  let fatal: Rejection | null = null;
+  for await (const step of plan.steps()) {
+    const { number: line, id, bytes, earlier } = step;
+    const predicted = predictRejection(step, config, key);
+    const action = predicted?.error.code === 'TRANSACTION_TOO_LARGE' ? 'oversized' : step.action;
+    if (action !== 'oversized') fatal ??= predicted;
     counts[action]++;
     const differs = earlier !== undefined && action !== 'duplicate';
     const text = differs ? bothSpellings(bytes, earlier) : `<${excerptOf(bytes)}>`;
@@ -85,10 +101,13 @@ async function preview(
     await terminal.drain(signal);
   }
   rejectUndecided(plan, lines);
-  const { submit, duplicate, skip, conflict } = counts;
+  if (fatal !== null) throw new CairnError({ ...fatal, channel: channel.name });
+  const { submit, duplicate, skip, conflict, oversized } = counts;
+  const sizeNote = `Too large: ${formatCount(oversized, 'record')}. The channel accepts ${formatNumber(config.batch.maxTransactionBytes)} bytes per transaction (batch.maxTransactionBytes), including the id and any signature.`;
   return {
-    text: `Dry run: ${formatCount(submit, 'record')} would be submitted, ${formatNumber(duplicate + skip)} skipped and ${formatNumber(conflict)} rejected.`,
-    exitCode: conflict === 0 ? exitCodes.done : exitCodes.rejected,
+    text: `Dry run: ${formatCount(submit, 'record')} would be submitted, ${formatNumber(duplicate + skip)} skipped and ${formatNumber(conflict + oversized)} rejected.`,
+    notes: oversized === 0 ? [] : [sizeNote],
+    exitCode: conflict + oversized === 0 ? exitCodes.done : exitCodes.rejected,
   };
 }
 
@@ -96,7 +115,7 @@ async function preview(
 export async function submitLines(
   channel: ChannelClient,
   input: Input,
-  session: Session,
+  session: CommandSession,
   resumeCommand: (idPrefix: string | undefined) => string,
 ): Promise<Result> {
   const { terminal, signal } = session;
@@ -106,13 +125,15 @@ export async function submitLines(
   const { plan, notes } = await prepareImport(channel, lines, options).catch(failLookup);
   if (json) terminal.endWithReader(exitCodes.unavailable);
   else for (const note of notes) terminal.note(note);
-  if (input.dryRun) return await preview(plan, lines, json, session);
+  if (input.dryRun) return await preview(channel, plan, lines, input, session);
   const command = typedCommand(terminal, resumeCommand(lines.idPrefix ?? undefined));
   const run = new LineRun(plan);
   const bar = progressBar(terminal, 'submitting', lines.lineCount ?? 0);
   const reportInterruption = (): void => {
     bar.stop();
-    terminal.note(`${summaryOf(run, lines)} Interrupted: ${describeRemainingLines(run)}.`);
+    terminal.note(
+      `${summaryOf(run, lines)} Interrupted: ${describeRemainingLines(run)}.${describeLastError(run)}`,
+    );
     terminal.note(`To resume, run this with the same input: ${command}`);
   };
   signal.addEventListener('abort', reportInterruption);
@@ -132,7 +153,7 @@ export async function submitLines(
   const { isRead, unknown, exitCode } = run;
   const text = summaryOf(run, lines);
   if (isRead && unknown === 0) return { text, notes: nextStepsOf(run, lines, command), exitCode };
-  const sentence = `The run is incomplete: ${describeRemainingLines(run)}. To resume without ordering any line twice, run this with the same input: ${command}`;
+  const sentence = `The run is incomplete: ${describeRemainingLines(run)}.${describeLastError(run)} To resume without ordering any line twice, run this with the same input: ${command}`;
   return { text, failure: unavailable('INCOMPLETE', sentence) };
 }
 
