@@ -5,14 +5,22 @@ import { MeteredCluster } from '../support/block-costs.ts';
 import { subjects } from '../support/memory-cluster.ts';
 
 const CHANNELS = 12;
-const LAST_BLOCK = 4;
+/** The signing windows need several seconds of traffic to reach their final length. */
+const LAST_BLOCK = 12;
 
 /** Gives each channel two blocks per second, and returns half a second after the last ones. */
 function runLightTraffic(): MeteredCluster {
   const cluster = new MeteredCluster(CHANNELS);
   for (let block = 1; block <= LAST_BLOCK; block++) {
-    for (const name of cluster.names) cluster.submit(name);
-    cluster.world.runFor(500);
+    const endMs = cluster.world.nowMs + 500;
+    for (const name of cluster.names) {
+      const submit = () => cluster.call(subjects.submit(name), 'x').status;
+      if (submit() === 200) continue;
+      // A channel has no leader for a moment while the leaders are balanced.
+      cluster.world.runFor(20);
+      expect(submit()).toBe(200);
+    }
+    cluster.world.runFor(endMs - cluster.world.nowMs);
   }
   return cluster;
 }
