@@ -103,11 +103,12 @@ describe.runIf(builder !== null)('the image', { timeout: STEP_TIMEOUT_MS }, () =
     const { variant, count, cluster } = deployment;
     const added = `orderer${count + 1}`;
     const own = (anchor: string): string => blocksIn(anchor)[variant]!;
+    const image = '/run/package/root';
     const prelude = `cd /mnt/${deployment.directory}
       export REAL_KUBECTL=${kubectl.replace(join(checkout, '/'), '/run/checkout/')}
       docker() { node ${standIns}/docker.js "$@"; }
       kubectl() { node ${standIns}/kubectl.js "$@"; }
-      cairn() { node /run/package/root/opt/cairn/bin/cairn "$@"; }
+      cairn() { node ${image}/opt/cairn/bin/cairn "$@"; }
       ${own('connect-as-the-administrator')}${own('stop-an-orderer-for-maintenance')}`;
     let machines: Machines;
     let firstBlock: number;
@@ -224,9 +225,9 @@ describe.runIf(builder !== null)('the image', { timeout: STEP_TIMEOUT_MS }, () =
         own('replace-a-lost-volume'),
       );
       await expectRecovered();
-      expect(await follow('ls /proc/$(cat /mnt/orderer3.pid)/root/var/lib/cairn')).not.toContain(
-        'old-volume',
-      );
+      expect(
+        await follow('chroot /proc/$(cat /mnt/orderer3.pid)/root ls /var/lib/cairn'),
+      ).not.toContain('old-volume');
     });
 
     test('a downloaded backup can be restored', async () => {

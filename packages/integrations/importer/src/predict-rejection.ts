@@ -1,4 +1,5 @@
 /** Applies the orderers' write rules to a planned record, so that a preview agrees with the import. */
+import type { ChannelClient } from '@cairn/client';
 import {
   brokenWriteRule,
   encodedTransactionBytes,
@@ -14,11 +15,21 @@ import type { Step } from './import-plan.ts';
 /** Only the size of the signature matters, because the import would create a valid one. */
 const signature = new Uint8Array(SIGNATURE_BYTES);
 
+/** Reads the channel's current rules, and returns a function that applies them to a step. */
+export async function createRejectionPredictor(
+  channel: ChannelClient,
+  author: Uint8Array | null,
+  signal: AbortSignal,
+): Promise<(step: Step) => Rejection | null> {
+  const { config } = await channel.configuration({ signal });
+  return (step) => predictRejection(step, config, author);
+}
+
 /**
  * Returns the rejection that a new record would get, or null. Orderers look up an id first, so the
  * rules do not apply to other records. `author` is the public key of the signer, if there is one.
  */
-export function predictRejection(
+function predictRejection(
   { id, bytes, action }: Step,
   rules: WriteRules,
   author: Uint8Array | null,

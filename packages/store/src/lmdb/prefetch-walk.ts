@@ -134,8 +134,8 @@ export function createWalk(
       if (isEnough()) break;
     }
     load(values);
-    // The keys of a damaged leaf can be out of order.
-    return { first: first < key ? first : key, last: last > key ? last : key };
+    if (first > key || last < key) throw new RangeError('a leaf has keys out of order');
+    return { first, last };
   }
 
   return (request: WalkRequest) => {

@@ -4,13 +4,13 @@ import { authorFile, publicKeyOf } from '@cairn/cluster';
 import type { ImportPlan } from '@cairn/importer';
 import {
   bothSpellings,
+  createRejectionPredictor,
   excerptOf,
   headerNameIn,
   type ImportOptions,
   type LineInput,
   LineRun,
   openLines,
-  predictRejection,
   prepareImport,
   rejectUndecided,
 } from '@cairn/importer';
@@ -78,13 +78,13 @@ async function preview(
   { terminal, signal, clusterDir }: CommandSession,
 ): Promise<Result> {
   const counts = { submit: 0, duplicate: 0, skip: 0, similar: 0, conflict: 0, oversized: 0 };
-  const { config } = await channel.configuration({ signal });
   const key =
     author === undefined ? null : orThrow(decodeKey(publicKeyOf(authorFile(clusterDir, author))));
+  const predictRejection = await createRejectionPredictor(channel, key, signal);
   let fatal: Rejection | null = null;
   for await (const step of plan.steps()) {
     const { number: line, id, bytes, earlier } = step;
-    const predicted = predictRejection(step, config, key);
+    const predicted = predictRejection(step);
     const action = predicted?.error.code === 'TRANSACTION_TOO_LARGE' ? 'oversized' : step.action;
     if (action !== 'oversized') fatal ??= predicted;
     counts[action]++;
