@@ -561,6 +561,32 @@ test('follow fails if the archive is shorter than its options require', async ()
   for (const words of [[], earlier]) expect((await follow(...words)).exitCode).toBe(0);
 });
 
+test('follow prints the archive of a recovered channel before it fails for a newer state', async () => {
+  channel.recover(1);
+  await archive(...(await stateOptions()));
+  const { size } = channel;
+  channel.grow(1);
+  const { exitCode, stdout, stderr } = await follow('--complete', ...(await stateOptions()));
+  expect([exitCode, linesOf(stdout).length]).toEqual([5, size]);
+  expect(stderr).toContain(`ends at block ${size - 1}`);
+  expect(stderr).not.toContain('is complete');
+});
+
+test("follow exports one tenant's keys, and reports the row count and the period in UTC", async () => {
+  for (const id of ['acme-a@1', 'globex-a@1', 'acme-b@1']) {
+    channel.append(encodeBodyTransaction({ id: parseTxId(id), payload: utf8('{}') }));
+  }
+  await archive();
+  const period = ['--since', '2020-01-01T00:00+01:00', '--until', timeOf(282)];
+  for (const read of [follow, (...words: string[]) => onChannel('follow', ...words)]) {
+    const { stdout, stderr } = await read('--csv', '--key-prefix', 'acme-', ...period);
+    expect(linesOf(stdout).map((row) => row.split(',')[3])).toEqual(['id', '"acme-a@1"']);
+    expect(stderr.trim()).toBe(
+      `Exported 1 transaction dated at or after 2019-12-31T23:00:00.000Z and before ${timeOf(282)}.`,
+    );
+  }
+});
+
 test('follow prints one period of an archive or a channel, and reports a trail that ends early', async () => {
   await archive();
   for (const read of [follow, (...words: string[]) => onChannel('follow', ...words)]) {

@@ -14,6 +14,7 @@ import {
   recoveryIn,
 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
+import { formatCount } from '@cairn/toolkit';
 import { CSV_HEADER, formatCsvRow } from './csv.ts';
 import { blockLine, transactionLine } from './present.ts';
 import { paint, type Terminal, warningLine } from './terminal.ts';
@@ -40,6 +41,7 @@ export class TrailPrinter {
   readonly #terminal: Terminal;
   readonly #options: TrailOptions;
   #hasHeader = false;
+  #rowCount = 0;
 
   constructor(terminal: Terminal, options: TrailOptions) {
     this.#terminal = terminal;
@@ -77,9 +79,19 @@ export class TrailPrinter {
     this.#printTransactions(group, recovery);
   }
 
-  /** Completes the output, so that the CSV of an empty period has a header row. */
+  /**
+   * Completes a CSV export, which has a header row even if it is empty. The rows usually go to a
+   * file, so only the summary reveals an empty period or an unintended time zone.
+   */
   end(): void {
-    if (this.#options.csv) this.#printRows([]);
+    const { csv, since, until } = this.#options;
+    if (!csv) return;
+    this.#printRows([]);
+    const bounds: string[] = [];
+    if (since !== undefined) bounds.push(`at or after ${since.toISOString()}`);
+    if (until !== undefined) bounds.push(`before ${until.toISOString()}`);
+    const period = bounds.length === 0 ? '' : ` dated ${bounds.join(' and ')}`;
+    this.#terminal.note(`Exported ${formatCount(this.#rowCount, 'transaction')}${period}.`);
   }
 
   #warn(recovery: Recovery | null): void {
@@ -106,6 +118,7 @@ export class TrailPrinter {
 
   #printRows(rows: string[]): void {
     const terminal = this.#terminal;
+    this.#rowCount += rows.length;
     if (!this.#hasHeader)
       rows.unshift(`${terminal.liveOutput ? '' : BYTE_ORDER_MARK}${CSV_HEADER}`);
     this.#hasHeader = true;

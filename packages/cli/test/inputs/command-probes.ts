@@ -255,6 +255,7 @@ const evidence: Readonly<Record<string, Evidence>> = {
   'history --reverse': [true, /"b".*\n.*"a"/],
   'history --newest --reverse': { unprobed: 'It states what --newest does anyway.' },
   'follow --archive --transactions': [true, /^payment-1 .*first$/m],
+  'follow --archive --key-prefix': ['acc', /first$/m],
   'follow --archive --complete': [true, /complete up to block/],
   'follow --archive --proof': ['{proof}', /contains payment-1/],
   'follow --csv': [true, raw('time,block,index')],

@@ -83,8 +83,8 @@ export interface AuditOptions {
   readonly proved?: Checkpoint | undefined;
   /**
    * Receives each block once it is known to be valid and certified, with the chain state after it.
-   * A reader must see no gaps, so with this option the audit ends at the first fault, and requires
-   * every block of `state`.
+   * A reader must see no gaps, so with this option the audit ends at the first missing or damaged
+   * file. An archive that is shorter than `state` is read to its end, but has a fault.
    */
   readonly read?: (block: Block, state: ChainState) => Promise<void>;
   readonly signal: AbortSignal;
@@ -189,6 +189,7 @@ class FilesAudit {
   readonly #changes: MembershipChange[] = [];
   /** The number of blocks that must be present, even if they do not fill a file. */
   #requiredSize: number;
+  #isDamaged = false;
 
   constructor(options: AuditOptions, checkpoint: Checkpoint) {
     const { source, genesis } = options;
@@ -201,7 +202,7 @@ class FilesAudit {
   }
 
   get isStopped(): boolean {
-    return this.#options.read !== undefined && this.faults.length > 0;
+    return this.#options.read !== undefined && this.#isDamaged;
   }
 
   /**
@@ -221,8 +222,10 @@ class FilesAudit {
     if (known.size > size) {
       const fault = `it ends at block ${size - 1}, but ${label} shows that the channel reached block ${known.size - 1}`;
       if (!isRequired) return;
-      if (isSameHistory) return this.#report('checkpoint', fault);
-      throw verificationFailed(`${name}: ${fault}.${cause}`);
+      if (!isSameHistory) throw verificationFailed(`${name}: ${fault}.${cause}`);
+      // The blocks are still certified, and a recovered channel cannot be read without a state.
+      this.faults.push({ file: name, message: fault });
+      return;
     }
     const prefix = await this.#tree.beginning(known.size, this.#checkpoint).catch(nullIfDamaged);
     if (prefix === null) {
@@ -346,6 +349,7 @@ class FilesAudit {
   }
 
   #report(path: string, message: string): void {
+    this.#isDamaged = true;
     this.faults.push({ file: this.#source.nameOf(path), message });
   }
 }

@@ -139,7 +139,17 @@ export const followCommand = defineCommand({
     ...connectionOptions,
   }),
   modes: {
-    '--archive': ['genesis', 'state', 'complete', 'proof', 'transactions', 'csv', 'since', 'until'],
+    '--archive': [
+      'genesis',
+      'state',
+      'complete',
+      'proof',
+      'transactions',
+      'csv',
+      'keyPrefix',
+      'since',
+      'until',
+    ],
     '--key-prefix': ['transactions', 'csv', ...LIVE_OPTIONS],
     '--transactions': ['csv', ...LIVE_OPTIONS],
     '--csv': LIVE_OPTIONS,
