@@ -5,5 +5,5 @@ export { bothSpellings, excerptOf } from './excerpts.ts';
 export type { ImportPlan } from './import-plan.ts';
 export { type LineInput, openLines } from './line-input.ts';
 export { LineRun } from './line-run.ts';
-export { createRejectionPredictor } from './predict-rejection.ts';
+export { predictRejection, readWriteRules } from './predict-rejection.ts';
 export { type ImportOptions, prepareImport, rejectUndecided } from './prepare-import.ts';

@@ -15,21 +15,19 @@ import type { Step } from './import-plan.ts';
 /** Only the size of the signature matters, because the import would create a valid one. */
 const signature = new Uint8Array(SIGNATURE_BYTES);
 
-/** Reads the channel's current rules, and returns a function that applies them to a step. */
-export async function createRejectionPredictor(
+/** A preview changes nothing, so it may use rules that no leader has confirmed. */
+export async function readWriteRules(
   channel: ChannelClient,
-  author: Uint8Array | null,
   signal: AbortSignal,
-): Promise<(step: Step) => Rejection | null> {
-  const { config } = await channel.configuration({ signal });
-  return (step) => predictRejection(step, config, author);
+): Promise<WriteRules> {
+  return (await channel.configuration({ signal })).config;
 }
 
 /**
  * Returns the rejection that a new record would get, or null. Orderers look up an id first, so the
  * rules do not apply to other records. `author` is the public key of the signer, if there is one.
  */
-function predictRejection(
+export function predictRejection(
   { id, bytes, action }: Step,
   rules: WriteRules,
   author: Uint8Array | null,

@@ -4,14 +4,15 @@ import { authorFile, publicKeyOf } from '@cairn/cluster';
 import type { ImportPlan } from '@cairn/importer';
 import {
   bothSpellings,
-  createRejectionPredictor,
   excerptOf,
   headerNameIn,
   type ImportOptions,
   type LineInput,
   LineRun,
   openLines,
+  predictRejection,
   prepareImport,
+  readWriteRules,
   rejectUndecided,
 } from '@cairn/importer';
 import { decodeKey, orThrow } from '@cairn/ledger';
@@ -80,11 +81,11 @@ async function preview(
   const counts = { submit: 0, duplicate: 0, skip: 0, similar: 0, conflict: 0, oversized: 0 };
   const key =
     author === undefined ? null : orThrow(decodeKey(publicKeyOf(authorFile(clusterDir, author))));
-  const predictRejection = await createRejectionPredictor(channel, key, signal);
+  const rules = await readWriteRules(channel, signal);
   let fatal: Rejection | null = null;
   for await (const step of plan.steps()) {
     const { number: line, id, bytes, earlier } = step;
-    const predicted = predictRejection(step);
+    const predicted = predictRejection(step, rules, key);
     const action = predicted?.error.code === 'TRANSACTION_TOO_LARGE' ? 'oversized' : step.action;
     if (action !== 'oversized') fatal ??= predicted;
     counts[action]++;
@@ -103,7 +104,7 @@ async function preview(
   rejectUndecided(plan, lines);
   if (fatal !== null) throw new CairnError({ ...fatal, channel: channel.name });
   const { submit, duplicate, skip, conflict, oversized } = counts;
-  const sizeNote = `Too large: ${formatCount(oversized, 'record')}. The channel accepts ${formatNumber(config.batch.maxTransactionBytes)} bytes per transaction (batch.maxTransactionBytes), including the id and any signature.`;
+  const sizeNote = `Too large: ${formatCount(oversized, 'record')}. The channel accepts ${formatNumber(rules.batch.maxTransactionBytes)} bytes per transaction (batch.maxTransactionBytes), including the id and any signature.`;
   return {
     text: `Dry run: ${formatCount(submit, 'record')} would be submitted, ${formatNumber(duplicate + skip)} skipped and ${formatNumber(conflict + oversized)} rejected.`,
     notes: oversized === 0 ? [] : [sizeNote],
