@@ -8,4 +8,4 @@ export { Archiver, type CopyResult } from './archiver.ts';
 export { type ArchiveAudit, type AuditOptions, auditArchive } from './audit.ts';
 export { checkHandover, parseHandover } from './handover.ts';
 export { locateArchive } from './locate.ts';
-export { directorySource, httpSource, readSmallFile } from './source.ts';
+export { httpSource, readSmallFile } from './source.ts';
