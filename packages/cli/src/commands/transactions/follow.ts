@@ -40,33 +40,44 @@ const INCOMPLETE_NOTE =
 /** Shorter outages, such as a NATS server restart, are not reported. */
 const DISCONNECT_NOTICE_MS = 2_000;
 
-/** Tells the user when the NATS connection is lost and when it is restored. */
-export function noteLostConnection(
-  bus: Pick<Bus, 'onConnectionChange'>,
+/** Returns a stream listener that reports a lasting outage with its reason, and the end of the outage. */
+export function reportOutages(
+  bus: Pick<Bus, 'onConnectionChange' | 'connected' | 'problem'>,
   terminal: Pick<Terminal, 'note'>,
   clock: Pick<Clock, 'after'>,
-): Cancellable {
+): Cancellable & { onConnectionChange(connected: boolean, reason: Error | null): void } {
   let waiting: Cancellable | null = null;
   let isReported = false;
   let isOver = false;
-  const tell = () => {
+  const report = (reason: Error | null) => {
     isReported = true;
-    terminal.note(
-      'No connection to NATS: its server is down, or no longer accepts these credentials. Retrying until you press Ctrl-C.',
-    );
+    const cause = bus.connected
+      ? `No orderer has resumed the stream; see "cairn status".${reason ? ` It ended with: "${reason.message}"` : ''}`
+      : `No connection to NATS. ${bus.problem ?? 'Check the server.'}`;
+    terminal.note(`${cause} Retrying until you press Ctrl-C.`);
   };
-  bus.onConnectionChange((connected) => {
+  const onConnectionChange = (connected: boolean, reason: Error | null) => {
     waiting?.cancel();
     if (isOver) return;
-    waiting = connected ? null : clock.after(DISCONNECT_NOTICE_MS, tell);
-    if (connected && isReported) terminal.note('Connected to NATS again.');
+    waiting = connected ? null : clock.after(DISCONNECT_NOTICE_MS, () => report(reason));
+    if (connected && isReported) terminal.note('Connected again.');
     if (connected) isReported = false;
-  });
-  const cancel = () => {
-    isOver = true;
-    waiting?.cancel();
   };
-  return { cancel };
+  // A stream that is already interrupted does not report the loss of NATS, and neither does a range.
+  let streamFailure: Error | null = null;
+  bus.onConnectionChange((connected) =>
+    onConnectionChange(connected && streamFailure === null, streamFailure),
+  );
+  return {
+    onConnectionChange: (connected, reason) => {
+      streamFailure = reason;
+      onConnectionChange(connected, reason);
+    },
+    cancel: () => {
+      isOver = true;
+      waiting?.cancel();
+    },
+  };
 }
 
 const LIVE_OPTIONS = [
@@ -173,7 +184,7 @@ export const followCommand = defineCommand({
         throw usageError('--until reads existing blocks, so it cannot start at --from next.');
       }
       terminal.endWithReader(exitCodes.done);
-      const lostConnection = noteLostConnection(bus, terminal, realClock);
+      const outages = reportOutages(bus, terminal, realClock);
       const channel = client.channel(name);
       const printer = new TrailPrinter(terminal, input);
       try {
@@ -185,8 +196,9 @@ export const followCommand = defineCommand({
           terminal.note(`Following ${name}. Press Ctrl-C to stop.`);
         }
         const range = { from, since, signal };
+        const live = { ...range, onConnectionChange: outages.onConnectionChange };
         if (printer.printsTransactions && until === undefined) {
-          for await (const group of channel.followTransactions({ ...range, keyPrefix })) {
+          for await (const group of channel.followTransactions({ ...live, keyPrefix })) {
             printer.printGroup(group);
             if (printer.printed === count) break;
             await terminal.drain(signal);
@@ -194,7 +206,7 @@ export const followCommand = defineCommand({
           return {};
         }
         // The printer applies --kind and --until, because a block that they exclude can be a recovery.
-        const blocks = until === undefined ? channel.follow(range) : channel.blocks(range);
+        const blocks = until === undefined ? channel.follow(live) : channel.blocks(range);
         for await (const block of blocks) {
           printer.printBlock(block);
           if (printer.printed === count) return {};
@@ -211,7 +223,7 @@ export const followCommand = defineCommand({
         if (signal.aborted) return { exitCode: exitCodes.interrupted };
         throw error;
       } finally {
-        lostConnection.cancel();
+        outages.cancel();
       }
     });
   },

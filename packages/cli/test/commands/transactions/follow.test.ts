@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { noteLostConnection } from '../../../src/commands/transactions/follow.ts';
+import { reportOutages } from '../../../src/commands/transactions/follow.ts';
 
 test('following a channel reports when the connection is lost and restored', () => {
   const notes: string[] = [];
@@ -9,12 +9,18 @@ test('following a channel reports when the connection is lost and restored', () 
     timers.clear();
   };
   let change: (connected: boolean) => void = () => {};
-  noteLostConnection(
-    {
-      onConnectionChange: (handle) => {
-        change = handle;
-      },
+  const bus = {
+    connected: true,
+    problem: 'The login was rejected.',
+    onConnectionChange: (handle: typeof change) => {
+      change = (connected) => {
+        bus.connected = connected;
+        handle(connected);
+      };
     },
+  };
+  const outages = reportOutages(
+    bus,
     { note: (line) => notes.push(line) },
     {
       after: (_, fire) => {
@@ -33,7 +39,12 @@ test('following a channel reports when the connection is lost and restored', () 
   timePasses();
   change(true);
   expect(notes).toEqual([
-    expect.stringMatching(/^No connection to NATS/),
-    'Connected to NATS again.',
+    expect.stringMatching(/^No connection to NATS. The login was rejected/),
+    'Connected again.',
   ]);
+
+  outages.onConnectionChange(false, new Error('The channel has no leader.'));
+  timePasses();
+  outages.onConnectionChange(true, null);
+  expect(notes.slice(2)).toEqual([expect.stringContaining('has no leader'), 'Connected again.']);
 });
