@@ -15,7 +15,7 @@ import { excerptOf } from './excerpts.ts';
 import { countHeaderRows } from './header-rows.ts';
 import { InputError } from './input-error.ts';
 import { classifyJson, jsonRecordsOf } from './json-records.ts';
-import { TableShape } from './table-shape.ts';
+import { SUSPECTED_HEADER, TableShape } from './table-shape.ts';
 
 export type Rows = AsyncGenerator<Line>;
 export type Texts = AsyncIterable<Buffer> | Iterable<Buffer>;
@@ -196,7 +196,8 @@ export class RecordReader {
     let shape: TableShape | null = null;
     for await (const row of rows) {
       left ??= this.headerRows;
-      if (this.hasCells) shape ??= new TableShape(this.sample, left, this.#isDeclaredTable);
+      if (this.hasCells)
+        shape ??= new TableShape(this.sample, left, this.#isDeclaredTable, this.#isExplicit);
       if (left > 0) {
         left--;
         shape?.addHeader(row);
@@ -229,6 +230,11 @@ export class RecordReader {
     return this.#source.isTable || this.#format.records === 'csv';
   }
 
+  /** Whether the user has specified both the CSV format and the number of header rows. */
+  get #isExplicit(): boolean {
+    return this.#format.records === 'csv' && this.#format.headerRows !== undefined;
+  }
+
   /** After a crash, a file system can leave zeros in place of the lines that were last appended. */
   #rejectZeroFilled({ number, bytes }: Line): void {
     if (bytes[0] !== 0 || this.#format.records === 'lines') return;
@@ -240,9 +246,13 @@ export class RecordReader {
 
   #rejectFault({ number, bytes }: Line, fault: string | null): void {
     if (fault === null) return;
+    const advice =
+      fault === SUSPECTED_HEADER
+        ? `If the line is a record, use ${flagsOf({ records: 'csv', headerRows: this.headerRows })}. Otherwise, delete the line, or skip leading rows with --header-rows.`
+        : 'If the file is still being written, wait until it is complete. Otherwise, fix the line.';
     throw new InputError(
       `${this.#source.name} is not a consistent table: line ${number} ${fault}: <${excerptOf(bytes)}>`,
-      `If the file is still being written, wait until it is complete. Otherwise, fix the line. If the input is not a table, use --records lines to submit each line as is.`,
+      `${advice} If the input is not a table, use --records lines to submit each line as is.`,
     );
   }
 
@@ -300,6 +310,9 @@ export class RecordReader {
       this.headerRows = this.sample.findIndex((row) => hasCell(row, columnName)) + 1;
     }
     if (records === 'lines') return;
+    // A row with a single value is a title, so it cannot be the end of a wider table's header.
+    const names = cellsOf(this.sample[this.headerRows - 1] ?? '', separatorIn(this.sample));
+    if (this.#isExplicit && names.filter((name) => name !== '').length > 1) return;
     const isKnownTable = isTable || (records === 'csv' && this.headerRows > 0);
     const count = countHeaderRows(this.sample, isKnownTable);
     if (count <= this.headerRows) return;

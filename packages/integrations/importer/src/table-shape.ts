@@ -11,6 +11,9 @@ import { hasOnlyNames, isMissing, valueColumnsIn } from './header-rows.ts';
 const widthWithoutPadding = (cells: readonly string[]): number =>
   cells.findLastIndex((cell) => cell !== '') + 1;
 
+/** The only fault that is a guess, so the user can overrule it. */
+export const SUSPECTED_HEADER = 'appears to be a header row';
+
 interface Columns {
   readonly line: number;
   readonly min: number;
@@ -38,8 +41,14 @@ export class TableShape {
   /**
    * `sample` holds the first rows, including the header rows. `isDeclared` is true if the input is
    * known to be a table. Otherwise, the input may be plain text or JSON below a title.
+   * If `isExplicit` is true, a row is never taken for a header just because it has only words.
    */
-  constructor(sample: readonly string[], headerRows: number, isDeclared: boolean) {
+  constructor(
+    sample: readonly string[],
+    headerRows: number,
+    isDeclared: boolean,
+    isExplicit: boolean,
+  ) {
     this.#separator = separatorIn(sample);
     this.#isDeclared = isDeclared;
     const rows = sample.map((row) => cellsOf(row, this.#separator));
@@ -53,10 +62,12 @@ export class TableShape {
       this.#sharedWidth = cellsOf(second, this.#separator).length;
     }
     this.#areWordsHeader = {
-      first: headerRows > 0 && valueColumnsIn(rows.slice(headerRows + 1)) > 0,
+      first: !isExplicit && headerRows > 0 && valueColumnsIn(rows.slice(headerRows + 1)) > 0,
       // Require two value columns: with only one, a word in place of a number is more likely to be
       // a value such as "unknown".
-      later: valueColumnsIn(rows.slice(headerRows).filter((cells) => !hasOnlyNames(cells))) > 1,
+      later:
+        !isExplicit &&
+        valueColumnsIn(rows.slice(headerRows).filter((cells) => !hasOnlyNames(cells))) > 1,
     };
   }
 
@@ -97,7 +108,7 @@ export class TableShape {
     const widthFault = this.#checkWidth(cells, number, this.#columns);
     if (widthFault !== null) return widthFault;
     const isHeader = areWordsHeader && hasOnlyNames(cells) && !cells.some(isMissing);
-    return isHeader ? 'appears to be a header row' : null;
+    return isHeader ? SUSPECTED_HEADER : null;
   }
 
   #checkWidth(

@@ -26,9 +26,6 @@ describe.each([
     [`${header}${rows}${header}${rows}`, /line 4 repeats the header row on line 1/],
     [`${header}${rows}"Pay","Number","To"\n`, /line 4 repeats the header row/],
     [`${header}${rows}number,to,amount\n`, /line 4 repeats the header row/],
-    [`${header}${rows}Nummer,An,Betrag\n`, /line 4 appears to be a header row/],
-    [`${header}Nummer,An,Betrag\n${rows}`, /line 2 appears to be a header row/],
-    [`${header}-,,EUR\n${rows}`, /Add --header-rows 2 to submit 2 transactions/],
     [`Payments of May\n${header}${rows}`, /Add --header-rows 2 to submit 2 transactions/],
     [`Payments,,\n${header}${rows}`, /Add --header-rows 2 to submit 2 transactions/],
     [`sep=,\n${header}${rows}`, /Add --header-rows 2 to submit 2 transactions/],
@@ -97,3 +94,19 @@ test('a last line that may be truncated within its last cell gets a warning', as
   const { notes } = await open('a.csv', `${header}13,carol,12`, { headerRows: 1 });
   expect(notes).toEqual([expect.stringMatching(/^Line 2 has no line ending/)]);
 });
+
+test.each([
+  [`${header}${rows}Nummer,An,Betrag\n`, /line 4 appears to be a header row/],
+  [`${header}Nummer,An,Betrag\n${rows}`, /line 2 appears to be a header row/],
+  [`${header}-,,EUR\n${rows}`, /Add --header-rows 2 to submit 2 transactions/],
+  [`${header}draft,carol,pending\n${rows}`, /is a record, use --records csv --header-rows 1\./],
+  ['from,to,fare\nJFK,LAX,\nSFO,ORD,7\nSFO,JFK,9\n', /2 header rows/],
+])(
+  '--records csv with --header-rows overrules the suspected header in %j',
+  async (text, message) => {
+    for (const name of ['a.csv', 'a.txt']) {
+      await expect(open(name, text, { headerRows: 1 })).rejects.toThrow(message);
+      expect((await open(name, text, { headerRows: 1, records: 'csv' })).recordCount).toBe(3);
+    }
+  },
+);
