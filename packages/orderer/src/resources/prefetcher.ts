@@ -26,7 +26,7 @@ const PERIOD_MS = 1_000;
  * Each direct read and each needless prefetch allows this much more blocking, because a prefetch
  * takes the event loop longer. A ledger that is mostly cached is therefore read directly.
  */
-const BLOCKED_MS_PER_READ = 0.1;
+const CREDIT_MS = { read: 0.1, prefetch: 0.04 } as const;
 /** A read seems to block for much longer if the process then has to wait for a CPU. */
 const PREFETCHING_MS_MAX = 2_000;
 /** Enough to keep the disk busy while the event loop does other work. */
@@ -96,7 +96,7 @@ export class Prefetcher {
   attempt<Result>(access: Access, read: () => Result): Result {
     this.#isPrefetching &&= this.#clock.monotonicMs() < this.#prefetchUntilMs;
     const result = this.#with(access, read);
-    if (!this.#isPrefetching) this.#credit();
+    if (!this.#isPrefetching) this.#credit(CREDIT_MS.read);
     this.#finishRetried();
     return result;
   }
@@ -156,17 +156,17 @@ export class Prefetcher {
   }
 
   #charge(blockedMs: number): void {
+    // If a prefetched record was evicted, the others may have been too.
+    if (this.#isPrefetching) this.#recent.length = 0;
     const nowMs = this.#clock.monotonicMs();
     const untilMs =
       Math.max(this.#prefetchUntilMs, nowMs - PERIOD_MS) + blockedMs / BLOCKED_SHARE_MAX;
     this.#prefetchUntilMs = Math.min(untilMs, nowMs + PREFETCHING_MS_MAX);
     this.#isPrefetching = untilMs > nowMs;
-    // The records of earlier prefetches may have been evicted too.
-    this.#recent.length = 0;
   }
 
-  #credit(): void {
-    this.#prefetchUntilMs -= BLOCKED_MS_PER_READ / BLOCKED_SHARE_MAX;
+  #credit(blockedMs: number): void {
+    this.#prefetchUntilMs -= blockedMs / BLOCKED_SHARE_MAX;
   }
 
   #startWaiting(): void {
@@ -182,7 +182,7 @@ export class Prefetcher {
   #prefetch(read: RunningRead, { miss, retry }: WaitingRead): void {
     this.#source.pageCache!.prefetch(miss.key, RECORDS_BY_ACCESS[miss.access], (range) => {
       if (this.#isClosed) return;
-      if (range.wasCached) this.#credit();
+      if (range.wasCached) this.#credit(CREDIT_MS.prefetch);
       read.ranges.push(range);
       if (this.#recent.push(range) > RECENT_RANGES_MAX) this.#recent.shift();
       this.#slices.resume(read.user, () => {

@@ -73,7 +73,7 @@ test('reads are direct again once they have made up for the time that they block
 
 test('reads are direct again once prefetches find their records cached', () => {
   const { read, finish, cached, pending } = setUp(30);
-  for (let at = 0; at < 200; at++) {
+  for (let at = 0; at < 300; at++) {
     cached.add(`${at}`);
     read('alice', `${at}`);
   }
