@@ -31,5 +31,6 @@ export const archiveMutants: readonly Mutant[] = [
       'return hash !== null || (!(block instanceof LedgerError) && this.isIntact(block, hash!));',
     expects: ['promise 3', 'I-17', 'I-28'],
     profile: 'archives',
+    scenario: 'modified archive',
   },
 ];

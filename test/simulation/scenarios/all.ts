@@ -1,4 +1,5 @@
 /** All scenarios. `docs/internals/testing.md` explains why some Raft bugs need no scenario. */
+import { archiveScenarios } from './archive-scenarios.ts';
 import { catchUpScenarios } from './catch-up-scenarios.ts';
 import { certificateScenarios } from './certificate-scenarios.ts';
 import { durabilityScenarios } from './durability-scenarios.ts';
@@ -32,6 +33,7 @@ export const scenarios: readonly Scenario[] = [
   ...operatorScenarios,
   ...certificateScenarios,
   ...releaseScenarios,
+  ...archiveScenarios,
 ];
 
 export function scenarioNamed(key: string): Scenario {

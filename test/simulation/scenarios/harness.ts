@@ -103,8 +103,8 @@ export class Harness {
     this.cluster.world.stop();
   }
 
-  fail(sentence: string): never {
-    this.#fail('scenario', sentence);
+  fail(sentence: string, invariant = 'scenario'): never {
+    this.#fail(invariant, sentence);
     throw new ScenarioAborted();
   }
 

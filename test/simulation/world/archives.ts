@@ -163,12 +163,12 @@ export class Archives {
     this.#serverAt(at).fault = fault;
   }
 
-  /** Damages a random block file, if there is one. */
-  damage(at: number, fault: FileFault): void {
+  /** Damages the block file with this index or a random one, if there is any. */
+  damage(at: number, fault: FileFault, index?: number): void {
     const { files } = this.#serverAt(at);
     const paths = [...files.keys()].filter((path) => !path.endsWith('checkpoint'));
     if (paths.length === 0) return;
-    const path = this.#rng.pick(paths);
+    const path = index === undefined ? this.#rng.pick(paths) : paths[index]!;
     const bytes = files.get(path)!;
     if (fault === 'lost') files.delete(path);
     else if (fault === 'shortened') files.set(path, bytes.slice(0, this.#rng.below(bytes.length)));
