@@ -103,12 +103,12 @@ describe.runIf(builder !== null)('the image', { timeout: STEP_TIMEOUT_MS }, () =
     const { variant, count, cluster } = deployment;
     const added = `orderer${count + 1}`;
     const own = (anchor: string): string => blocksIn(anchor)[variant]!;
-    const image = '/run/package/root';
+    const mountedImage = '/run/package/root';
     const prelude = `cd /mnt/${deployment.directory}
       export REAL_KUBECTL=${kubectl.replace(join(checkout, '/'), '/run/checkout/')}
       docker() { node ${standIns}/docker.js "$@"; }
       kubectl() { node ${standIns}/kubectl.js "$@"; }
-      cairn() { node ${image}/opt/cairn/bin/cairn "$@"; }
+      cairn() { node ${mountedImage}/opt/cairn/bin/cairn "$@"; }
       ${own('connect-as-the-administrator')}${own('stop-an-orderer-for-maintenance')}`;
     let machines: Machines;
     let firstBlock: number;
