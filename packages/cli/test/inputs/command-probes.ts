@@ -93,7 +93,7 @@ export const baselines: Readonly<Record<string, readonly [words: string, output:
   'orderer drain': ['orderer2', /orderer2 is drained/],
   'orderer undrain': ['orderer2', /orderer2 can lead again/],
   'orderer backup': ['orderer2', /orderer2 has written/],
-  'orderer restore': ['{data} --to {restored}', /Add --force/],
+  'orderer restore': ['{data} --to {restored}', /add --force/],
   'orderer accept-log-loss': ['{scratch}/empty', /empty/],
   'orderer downgrade': ['{scratch}/empty', /empty/],
   'channel create': ['-f {definition}', /mychannel.*exists/],
