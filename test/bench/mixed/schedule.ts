@@ -51,15 +51,16 @@ export async function runSchedule(run: Run, slowSpeed: LinkSpeed): Promise<void>
   await run.timeline.sleepUntil(1);
 }
 
+/** The second orderer is killed, so that each release starts on data that the other left in a crash. */
 async function restartInTurn(
-  { timeline }: Run,
+  { deployment, timeline }: Run,
   name: string,
   services: readonly Service[],
   checkout: string,
 ): Promise<void> {
   for (const service of services) {
     await timeline.during(`${name} of ${service.name}`, async () => {
-      await service.stop();
+      await (service === deployment.orderers[1] ? service.kill() : service.stop());
       await service.start(checkout);
     });
   }
