@@ -17,9 +17,11 @@ export type ClientPlan = {
 export type Operation = 'write' | 'certify' | 'deliver';
 
 /** Each function prepares the calls of one measurement, which ends when `until` is aborted. */
-export type Operations = Partial<Record<Operation, (until: AbortSignal) => Call | Promise<Call>>>;
+type Operations = Partial<Record<Operation, (until: AbortSignal) => Call | Promise<Call>>>;
 
-export function connectClient(plan: ClientPlan): Promise<Operations> {
+type BenchClient = Operations & { readonly close: () => unknown };
+
+export function connectClient(plan: ClientPlan): Promise<BenchClient> {
   const payload = Buffer.from(payloadOf(plan.sizeBytes));
   switch (plan.system) {
     case 'library':
@@ -35,7 +37,7 @@ async function connectCairn(
   { url }: ClientPlan,
   checkout: string,
   payload: Buffer,
-): Promise<Operations> {
+): Promise<BenchClient> {
   const client = await connectWith(checkout, url);
   const channels: ChannelClient[] = [];
   const channelAt = (at: number) => (channels[at] ??= client.channel(numbered(CHANNEL, at)));
@@ -46,6 +48,7 @@ async function connectCairn(
     },
     certify: () => (at) => channelAt(at).submit(payload, { id: randomUUID(), certified: true }),
     deliver: (until) => startConsumer(channelAt(0), payload, until),
+    close: () => client.close(),
   };
 }
 
@@ -73,7 +76,7 @@ async function startConsumer(
   return call;
 }
 
-async function connectEtcd({ url }: ClientPlan, payload: Buffer): Promise<Operations> {
+async function connectEtcd({ url }: ClientPlan, payload: Buffer): Promise<BenchClient> {
   const { Etcd3 } = await import('etcd3');
   const client = new Etcd3({ hosts: url });
   return {
@@ -83,10 +86,11 @@ async function connectEtcd({ url }: ClientPlan, payload: Buffer): Promise<Operat
       const { succeeded } = await client.if(key, 'Create', '==', 0).then(put).commit();
       if (!succeeded) throw new Error('etcd reported that a new key exists.');
     },
+    close: () => client.close(),
   };
 }
 
-async function connectJetStream({ url }: ClientPlan, payload: Buffer): Promise<Operations> {
+async function connectJetStream({ url }: ClientPlan, payload: Buffer): Promise<BenchClient> {
   const connection = await connect({ servers: url, noAsyncTraces: true });
   const stream = connection.jetstream();
   return {
@@ -95,5 +99,6 @@ async function connectJetStream({ url }: ClientPlan, payload: Buffer): Promise<O
       const { duplicate } = await stream.publish(numbered(SUBJECT, at), payload, options);
       if (duplicate) throw new Error('JetStream reported a new id as a duplicate.');
     },
+    close: () => connection.close(),
   };
 }

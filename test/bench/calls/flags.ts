@@ -9,10 +9,12 @@ import {
   type Values,
 } from '../options.ts';
 import { checkoutsOf, otherCheckout } from '../support/checkout.ts';
+import { PROFILE_NAMES } from '../support/volume/volume.ts';
 import { formatLoad, type Load, loadOf, parseLoad } from './loads.ts';
 
 const PARTS = ['write', 'idle', 'failover', 'channels', 'scrapes'] as const;
 const SYSTEMS = ['library', 'rest', 'etcd', 'jetstream'] as const;
+const DISKS = ['local', ...PROFILE_NAMES] as const;
 const REST_SERVERS = ['gateway', 'leader', 'follower'] as const;
 
 export type System = (typeof SYSTEMS)[number];
@@ -27,6 +29,10 @@ export const flags = {
   loads: {
     value: '',
     meaning: 'replaces the three options above, as in "callers=1 rate=400,channels=32"',
+  },
+  disk: {
+    value: 'local',
+    meaning: `write: local, or emulated volumes (needs root): ${PROFILE_NAMES.join(', ')}`,
   },
   'idle-channels': { value: '500,1000', meaning: 'channels, scrapes: counts, separated by commas' },
   rounds: { value: 5, meaning: 'measurements of each load on each system' },
@@ -54,12 +60,17 @@ export function parseOptions(words: readonly string[]) {
   for (const flag of ['rounds', 'seconds', 'size', 'blocks'] as const) {
     if (values[flag] === 0) throw new UsageError(`--${flag} must be at least 1.`);
   }
+  const disk = parseChoice('disk', values.disk, DISKS);
+  if (disk !== 'local' && parts.some((part) => part !== 'write')) {
+    throw new UsageError('--disk applies only to --parts write.');
+  }
   const loads =
     values.loads === '' ? combine(values) : values.loads.trim().split(/\s+/).map(parseLoad);
   const distinct = new Map(loads.map((load) => [formatLoad(load), load]));
   return {
     ...values,
     parts,
+    disk,
     checkouts: checkoutsOf(values.against),
     systems: values.systems.split(',').map((name) => parseChoice('systems', name, SYSTEMS)),
     loads: parts.includes('write') ? [...distinct.values()] : [],

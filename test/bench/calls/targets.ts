@@ -16,6 +16,7 @@ import { waitUntilQuiet } from '../support/resources.ts';
 import { sum } from '../support/statistics.ts';
 import type { Workspace } from '../support/workspace.ts';
 import { prepareWrk } from '../support/wrk.ts';
+import type { Disks } from './disks.ts';
 import type { CallsOptions, System } from './flags.ts';
 import { type LoadGenerator, startCallers } from './generator.ts';
 import type { Load } from './loads.ts';
@@ -69,13 +70,15 @@ const channelCountOf = (loads: readonly Load[]): number =>
 export async function startCairnSide(
   workspace: Workspace,
   checkout: Checkout,
+  disks: Disks,
   options: CallsOptions,
 ): Promise<CairnSide> {
   const { size: sizeBytes, blocks } = options;
   const usersFile = join(workspace.folder, `users-${checkout.isOther ? 'other' : 'this'}.json`);
   const token = options.token ? randomBytes(32).toString('base64url') : null;
   writeUsersFile(usersFile, token);
-  const cluster = await startCairn(workspace, checkout, { usersFile });
+  const directories = await disks.allocate();
+  const cluster = await startCairn(workspace, checkout, { usersFile, directories });
   say(`Cairn in ${checkout.path}: writing ${format(blocks)} blocks`);
   await createChannels(cluster, options);
   const servers = { orderers: cluster.orderers, NATS: [cluster.broker] };
@@ -130,9 +133,10 @@ async function readCairnCounters({ orderers }: CairnCluster): Promise<Counters> 
 
 export async function startEtcdTarget(
   workspace: Workspace,
+  disks: Disks,
   options: CallsOptions,
 ): Promise<Target> {
-  const { url, roles } = await startEtcd(workspace);
+  const { url, roles } = await startEtcd(workspace, await disks.allocate());
   const loads = options.loads.filter(SUPPORTS.etcd);
   const plan = { system: 'etcd', url, sizeBytes: options.size } as const;
   return {
@@ -149,12 +153,14 @@ export async function startEtcdTarget(
 
 export async function startJetStreamTarget(
   workspace: Workspace,
+  disks: Disks,
   { loads: requested, size }: CallsOptions,
 ): Promise<Target> {
   const loads = requested.filter(SUPPORTS.jetstream);
   const { url, roles } = await startJetStream(workspace, {
     streams: channelCountOf(loads),
     isSynced: true,
+    directories: await disks.allocate(),
   });
   const connection = await connect({ servers: url });
   workspace.defer(() => connection.close());

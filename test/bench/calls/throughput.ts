@@ -20,7 +20,6 @@ export async function measureLoads(
   targets: readonly Target[],
   options: CallsOptions,
 ): Promise<Series[]> {
-  await warmUp(targets, options);
   const results: Series[] = [];
   // The rounds of one load run together, so that its channels do not become idle in between.
   for (const load of options.loads) {
@@ -36,7 +35,7 @@ export async function measureLoads(
   return results;
 }
 
-async function warmUp(targets: readonly Target[], options: CallsOptions): Promise<void> {
+export async function warmUp(targets: readonly Target[], options: CallsOptions): Promise<void> {
   const { 'warm-up': seconds, 'lone-warm-up': loneCalls } = options;
   for (const { system, loads, generator } of seconds > 0 ? targets : []) {
     const processes = Math.max(...loads.map((load) => load.processes));

@@ -4,7 +4,7 @@
  */
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -111,6 +111,10 @@ export interface ClusterOptions {
   readonly folder: string;
   /** The built checkout that runs the orderers. Defaults to this one. */
   readonly checkout?: string;
+  /** A NATS server for each orderer. By default, the cluster starts one that they share. */
+  readonly brokers?: readonly TestNatsServer[];
+  /** An existing data directory for each orderer, which `folder` links to. */
+  readonly directories?: readonly string[] | undefined;
   /** The REST API users file of every orderer. */
   readonly usersFile?: string;
   /** The `limits` settings of every orderer. */
@@ -162,7 +166,8 @@ export class CairnCluster {
   /** Starts three orderers without channels. */
   static async start(options: ClusterOptions): Promise<CairnCluster> {
     mkdirSync(options.folder, { recursive: true });
-    const broker = await startNatsServer({ environment: natsServerEnvironment(process.env) });
+    const environment = natsServerEnvironment(process.env);
+    const broker = options.brokers?.[0] ?? (await startNatsServer({ environment }));
     const cluster = new CairnCluster(options, broker);
     try {
       const { apartMs = 0 } = options;
@@ -191,11 +196,14 @@ export class CairnCluster {
     const { url } = this.#distance ?? this.broker;
     const ports = await freePorts(2 * NAMES.length);
     const { orderers, checkout } = this;
-    orderers.push(
-      ...NAMES.map((name) => new Orderer(name, url, this.#options, ports.splice(0, 2))),
-    );
-    const { nodeOptions, prepare } = this.#options;
-    for (const orderer of orderers) await prepare?.(orderer);
+    const { brokers, directories, nodeOptions, prepare } = this.#options;
+    for (const [at, name] of NAMES.entries()) {
+      const server = brokers?.[at]?.url ?? url;
+      const orderer = new Orderer(name, server, this.#options, ports.splice(0, 2));
+      orderers.push(orderer);
+      if (directories !== undefined) symlinkSync(directories[at]!, orderer.directory);
+      await prepare?.(orderer);
+    }
     await Promise.all(orderers.map((each) => each.start(checkout, nodeOptions?.(each.name))));
     await Promise.all(orderers.map((orderer) => orderer.waitForProbe('/livez')));
   }

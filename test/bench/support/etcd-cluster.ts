@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { type GuardedProcess, startGuarded } from '../../support/guarded-process.ts';
 import { freePorts } from '../../support/ports.ts';
 import { until } from '../../support/until.ts';
-import { type PeerCluster, rolesOf } from './peer-cluster.ts';
+import { type PeerCluster, peerClusterOf } from './peer-cluster.ts';
 import type { Workspace } from './workspace.ts';
 
 const NAMES = ['member1', 'member2', 'member3'];
@@ -20,29 +20,35 @@ export function etcdVersion(): string | null {
   return status === 0 ? (stdout.split('\n')[0]?.replace(' Version:', '') ?? null) : null;
 }
 
-export async function startEtcd(workspace: Workspace): Promise<PeerCluster> {
+/** The members' data `directories` default to new ones in the workspace. */
+export async function startEtcd(
+  workspace: Workspace,
+  directories?: readonly string[],
+): Promise<PeerCluster> {
   const folder = join(workspace.folder, 'etcd');
   mkdirSync(folder, { recursive: true });
   const ports = await freePorts(2 * NAMES.length);
   const addresses = ports.map((port) => `http://127.0.0.1:${port}`);
   const clientUrls = addresses.slice(0, NAMES.length);
   const peerUrls = addresses.slice(NAMES.length);
-  const members: (GuardedProcess & { name: string })[] = [];
+  const members: (GuardedProcess & { name: string; url: string })[] = [];
   workspace.defer(() => Promise.all(members.map((member) => member.kill())));
   try {
     const cluster = NAMES.map((name, i) => `${name}=${peerUrls[i]}`).join(',');
     for (const [i, name] of NAMES.entries()) {
+      const directory = directories?.[i] ?? join(folder, name);
       const parameters = [
-        ...['--name', name, '--data-dir', join(folder, name), '--log-level', 'error'],
+        ...['--name', name, '--data-dir', directory, '--log-level', 'error'],
         ...['--listen-client-urls', clientUrls[i]!, '--advertise-client-urls', clientUrls[i]!],
         ...['--listen-peer-urls', peerUrls[i]!, '--initial-advertise-peer-urls', peerUrls[i]!],
         ...['--initial-cluster', cluster],
       ];
       const outputFile = join(folder, `${name}.output`);
-      members.push({ name, ...(await startGuarded({ command: 'etcd', parameters, outputFile })) });
+      const member = await startGuarded({ command: 'etcd', parameters, outputFile });
+      members.push({ name, url: clientUrls[i]!, ...member });
     }
     const leader = await until('etcd has a leader', () => leaderOf(clientUrls), START_TIMEOUT_MS);
-    return { url: clientUrls[leader]!, roles: rolesOf(members, leader) };
+    return peerClusterOf(members, leader);
   } catch (error) {
     const outputs = members.map(({ name, output }) => `${name}: ${output()}`).join('\n');
     throw new Error(`etcd did not start:\n${outputs}`, { cause: error });

@@ -12,7 +12,7 @@ import { findNatsServer, startNatsServer, type TestNatsServer } from '../../supp
 import { freePorts } from '../../support/ports.ts';
 import { until } from '../../support/until.ts';
 import { numbered, STREAM, SUBJECT } from './load.ts';
-import { type PeerCluster, rolesOf } from './peer-cluster.ts';
+import { type PeerCluster, peerClusterOf } from './peer-cluster.ts';
 import type { Workspace } from './workspace.ts';
 
 const NAMES = ['server1', 'server2', 'server3'];
@@ -27,6 +27,8 @@ export interface JetStreamOptions {
   readonly isSynced?: boolean;
   /** The servers' data, which may be left from an earlier run. Defaults to a new directory. */
   readonly folder?: string;
+  /** A data directory for each server, instead of `folder`. */
+  readonly directories?: readonly string[] | undefined;
 }
 
 /** Returns the version of nats-server, or null if it is too old for `isSynced`. */
@@ -46,7 +48,7 @@ export async function startJetStream(
   const environment = garbagePercent > 0 ? { GOGC: String(garbagePercent) } : {};
   workspace.defer(() => Promise.all(servers.map((server) => server.stop())));
   for (const [at, name] of NAMES.entries()) {
-    const directory = join(folder, name);
+    const directory = options.directories?.[at] ?? join(folder, name);
     const configuration = configurationOf(name, directory, clusterPorts, at, isSynced);
     servers.push(await startNatsServer({ configuration, environment }));
   }
@@ -55,7 +57,7 @@ export async function startJetStream(
   const name = await createStream(urls, 0);
   const leader = NAMES.indexOf(name);
   if (leader < 0) throw new Error(`The stream is led by the unknown server ${name}.`);
-  return { url: urls[leader]!, roles: rolesOf(servers, leader) };
+  return peerClusterOf(servers, leader);
 }
 
 function configurationOf(

@@ -4,9 +4,18 @@ import type { ProcessGroups } from './cpu-time.ts';
 export interface PeerCluster {
   /** The address of the leader, so that no request needs an extra hop. */
   readonly url: string;
+  readonly followerUrl: string;
   readonly roles: ProcessGroups;
 }
 
-export function rolesOf(members: readonly { pid: number }[], leader: number): ProcessGroups {
-  return { leader: [members[leader]!], followers: members.toSpliced(leader, 1) };
+export function peerClusterOf(
+  members: readonly { pid: number; url: string }[],
+  leaderAt: number,
+): PeerCluster {
+  const [leader, followers] = [members[leaderAt]!, members.toSpliced(leaderAt, 1)];
+  return {
+    url: leader.url,
+    followerUrl: followers[0]!.url,
+    roles: { leader: [leader], followers },
+  };
 }
