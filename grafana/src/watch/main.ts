@@ -183,7 +183,7 @@ function interruption(): AbortSignal {
 
 /** The replay is test code, so it is built and loaded only for --replay. */
 async function replay(options: ReplayOptions): Promise<void> {
-  const file = new URL('../../../test/dist/watch/replay/replay.js', import.meta.url);
+  const file = new URL('../../../test/dist/monitoring/replay/replay.js', import.meta.url);
   const loaded: { replay: typeof replay } = await import(file.href);
   await loaded.replay(options);
 }

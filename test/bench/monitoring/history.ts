@@ -1,7 +1,8 @@
 /** Builds a history for Prometheus from the metrics of real orderers. */
+
+import type { StoredSeries } from '../../monitoring/remote-write.ts';
 import { startCluster } from '../../support/cluster.ts';
 import { until } from '../../support/until.ts';
-import type { StoredSeries } from '../../watch/remote-write.ts';
 
 /** One sample of an orderer. */
 export interface Line {

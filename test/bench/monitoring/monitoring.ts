@@ -1,5 +1,5 @@
 /** `monitoring`: the CPU time that the dashboards cost Prometheus. */
-import { metricsIn } from '../../watch/dashboard-files.ts';
+import { metricsIn } from '../../monitoring/dashboard-files.ts';
 import type { Bench } from '../bench.ts';
 import { dataFolder, parseChoice, readFlags, type Values } from '../options.ts';
 import { checkoutsOf, otherCheckout } from '../support/checkout.ts';

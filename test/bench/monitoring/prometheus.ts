@@ -2,11 +2,11 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { queryRange, type Series } from '@cairn/grafana';
+import { type Dashboard, fillVariables, type Panel } from '../../monitoring/dashboard-files.ts';
+import { remoteWrite } from '../../monitoring/remote-write.ts';
 import { startGuarded } from '../../support/guarded-process.ts';
 import { freePorts } from '../../support/ports.ts';
 import { until } from '../../support/until.ts';
-import { type Dashboard, fillVariables, type Panel } from '../../watch/dashboard-files.ts';
-import { remoteWrite } from '../../watch/remote-write.ts';
 import { cpuSecondsOf } from '../support/cpu-time.ts';
 import type { Workspace } from '../support/workspace.ts';
 import { historyOf, type Past } from './history.ts';

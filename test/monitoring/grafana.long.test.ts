@@ -20,7 +20,7 @@ function write(path: string, content = ''): void {
 function install(homePath = '.') {
   const prefix = join(realpathSync(temporaryFolder()), 'with space');
   const [program, home] = [join(prefix, 'bin', 'grafana'), join(prefix, homePath)];
-  const standIn = join(checkout, 'test', 'dist', 'watch', 'grafana-stand-in.js');
+  const standIn = join(checkout, 'test', 'dist', 'monitoring', 'grafana-stand-in.js');
   write(program, `#!/bin/sh\nexec "${process.execPath}" "${standIn}" "$@"\n`);
   write(join(home, 'conf', 'defaults.ini'));
   return { program, home };

@@ -1,7 +1,7 @@
 # Checks that each alert fires with the expected text, and that none fires on a healthy cluster. The
 # test suite runs this file. To run it manually:
 #
-#   promtool test rules test/watch/rule-tests/alerts.test.yml
+#   promtool test rules test/monitoring/rule-tests/alerts.test.yml
 rule_files: [../../../deploy/prometheus/alerts.rules.yml]
 evaluation_interval: 15s
 tests:

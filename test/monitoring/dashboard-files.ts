@@ -70,7 +70,7 @@ export interface Dashboard {
 
 export const dashboardsFolder = join(checkout, 'grafana', 'dashboards');
 export const prometheusFolder = join(checkout, 'deploy', 'prometheus');
-export const ruleTestsFolder = join(checkout, 'test', 'watch', 'rule-tests');
+export const ruleTestsFolder = join(checkout, 'test', 'monitoring', 'rule-tests');
 
 /** The dashboards that have queries. */
 export const dashboards: readonly Dashboard[] = readdirSync(dashboardsFolder)
