@@ -8,12 +8,12 @@ import { Agent, request } from 'node:http';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { startTcpProxy } from '../support/tcp-proxy.ts';
 import type { Bench } from './bench.ts';
 import { dataFolder, parseChoice, parseCounts, readFlags, type Values } from './options.ts';
 import { type CairnCluster, startCairn } from './support/cairn-cluster.ts';
 import { checkoutsOf, connectWith, otherCheckout } from './support/checkout.ts';
 import { startGateway, writeUsersFile } from './support/gateway.ts';
-import { startLink } from './support/link.ts';
 import { CHANNEL, payloadOf, timeSeconds } from './support/load.ts';
 import { type Figures, report, systemOf } from './support/report.ts';
 import { ownMemoryMiB } from './support/resources.ts';
@@ -101,7 +101,8 @@ async function measure(
   { name, roundTripMs, load }: Scenario,
   { 'link-kbps': kilobitsPerSecond, 'timeout-ms': timeoutMs, timeouts: measuredTimeouts }: Options,
 ): Promise<Figures> {
-  const link = await startLink(workspace, cluster.broker.port);
+  const link = await startTcpProxy(cluster.broker.url);
+  workspace.defer(() => link.close());
   link.speed = { delayMs: roundTripMs / 2, kilobitsPerSecond };
   // The overload gets a new client, which has learned nothing from the measurement of the capacity.
   const reference = await startCaller(workspace, cluster, link.url, name);

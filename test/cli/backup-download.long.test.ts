@@ -1,6 +1,5 @@
 /** `cairn orderer backup --download` with real orderers: access, slow links, and each way to fail. */
 import { spawnSync } from 'node:child_process';
-import { once } from 'node:events';
 import {
   appendFileSync,
   copyFileSync,
@@ -10,10 +9,7 @@ import {
   statSync,
   writeFileSync,
 } from 'node:fs';
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { basename, join } from 'node:path';
-import { pipeline } from 'node:stream';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { publicKeyOf } from '@cairn/cluster';
 import { namesIn } from '@cairn/platform/files';
 import { DOWNLOAD_DIRECTORY, isUnfinishedBackup, lastBackupMs } from '@cairn/store';
@@ -29,12 +25,12 @@ import {
 import { withFullDisk } from '../support/file-faults.ts';
 import { temporaryFolder } from '../support/folder.ts';
 import { startGuarded } from '../support/guarded-process.ts';
+import { startTcpProxy } from '../support/tcp-proxy.ts';
 import { until } from '../support/until.ts';
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 });
 
 const SECRET = 'confidential-payment';
-const LINK_BYTES_PER_MS = 64;
 
 let cluster: TestCluster;
 let folder: string;
@@ -85,31 +81,17 @@ async function expectFailure({ exitCode, stdout, stderr }: CommandResult, reason
 
 const expectSuccess = ({ exitCode, stderr }: CommandResult) => expect(exitCode, stderr).toBe(0);
 
-/** A link of 512 kbit/s from NATS to the command, which records the bytes that it carries. */
+/** A slow link to NATS, which records the bytes that the command receives. */
 async function startSlowLink() {
-  const [sockets, carried]: [Socket[], Buffer[]] = [[], []];
-  async function* throttle(chunks: AsyncIterable<Buffer>) {
-    for await (const chunk of chunks) {
-      await sleep(chunk.length / LINK_BYTES_PER_MS);
-      carried.push(chunk);
-      yield chunk;
-    }
-  }
-  const server = createServer({ noDelay: true }, (near) => {
-    const far = connect({
-      port: Number(new URL(cluster.natsUrl).port),
-      host: '127.0.0.1',
-      noDelay: true,
-    });
-    sockets.push(near);
-    near.on('close', () => far.destroy()).pipe(far);
-    pipeline(far, throttle, near, () => {});
+  const carried: Buffer[] = [];
+  const proxy = await startTcpProxy(cluster.natsUrl, {
+    kilobitsPerSecond: 512,
+    onServerData: (chunk) => carried.push(chunk),
   });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  onTestFinished(() => void server.close());
+  onTestFinished(() => proxy.close());
   return {
-    words: ['--server', `nats://127.0.0.1:${(server.address() as AddressInfo).port}`],
-    sockets,
+    words: ['--server', proxy.url],
+    proxy,
     carried: () => Buffer.concat(carried),
     untilUnderway: () =>
       until('the transfer is underway', async () => Buffer.concat(carried).length > 30_000, 60_000),
@@ -144,7 +126,7 @@ test('a slow link carries no plaintext, and the transfer resumes after a disconn
   const link = await startSlowLink();
   const result = download(...link.words);
   await link.untilUnderway();
-  link.sockets.at(-1)!.destroy();
+  link.proxy.disconnect();
   expectSuccess(await result);
   expect(link.carried().length).toBeGreaterThan(400_000);
   expect(link.carried().length).toBeLessThan(1_000_000);

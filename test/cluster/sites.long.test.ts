@@ -8,8 +8,8 @@ import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from 'vi
 import { releasedCode } from '../releases/released-code.ts';
 import { makeCluster, type TestCluster } from '../support/cluster.ts';
 import { cairnHere } from '../support/command.ts';
-import { startRelay } from '../support/relay.ts';
 import { OUTSIDE, Sites } from '../support/sites.ts';
+import { startTcpProxy } from '../support/tcp-proxy.ts';
 import { until } from '../support/until.ts';
 
 const [A, B, C] = ['orderer1', 'orderer2', 'orderer3'] as const;
@@ -125,7 +125,7 @@ test('a cut between the leader and a follower moves only the stranded clients', 
   const limited = await connectTo(sites.url(C), 'limited', 'limited');
   const onlyReading = follow(await connectTo(sites.url(C), 'reader'));
   let behindBalancer: string = C;
-  const balancer = await startRelay(() => Number(new URL(sites.url(behindBalancer)).port));
+  const balancer = await startTcpProxy(() => Number(new URL(sites.url(behindBalancer)).port));
   onTestFinished(() => balancer.close());
   const balanced = await connectTo(`nats://127.0.0.1:${balancer.port}`, 'balanced');
   behindBalancer = B;

@@ -8,8 +8,8 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { type LocalCluster, startLocalCluster } from '../cli/support.ts';
 import { listenDuringTest } from '../support/listen.ts';
 import { hasProgram } from '../support/programs.ts';
+import { startTcpProxy } from '../support/tcp-proxy.ts';
 import { violationsIn } from './accessibility.ts';
-import { startRelay } from './relay.ts';
 
 const program = '/usr/bin/chromium';
 const hasChromium = hasProgram('chromium');
@@ -105,16 +105,16 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
 
   test('recovers soon after its connections are silently dropped', async () => {
     const { page } = await open('/');
-    const relay = await startRelay(url);
-    onTestFinished(() => relay.close());
-    await page.goto(`${relay.url}/channels/mychannel/cluster`);
+    const proxy = await startTcpProxy(url);
+    onTestFinished(() => proxy.close());
+    await page.goto(`${proxy.url}/channels/mychannel/cluster`);
     const well = page.getByText('3 of 3 up').first();
     await well.waitFor();
     // Wait for the other requests to finish. If they still occupied the open connections, the next
     // poll would open a new connection, which the proxy would not drop.
     await page.getByText('certified by a majority').waitFor();
     await page.locator('.block.verified a[href$="/blocks/0"]').waitFor({ state: 'attached' });
-    relay.hold();
+    proxy.dropSilently();
     // The page must not blame the orderers, which are healthy.
     await page.locator('.health.quiet', { hasText: 'Waiting for the gateway' }).waitFor();
     await well.waitFor({ timeout: 30_000 });

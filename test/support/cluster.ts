@@ -12,11 +12,11 @@ import { connect as connectNats, type NatsConnection, nkeyAuthenticator } from '
 import { cairn, cairnHere, cairnProgram, environmentWithoutSettings } from './command.ts';
 import { type GuardedDirectory, makeGuardedDirectory } from './guarded-directory.ts';
 import type { GuardedProcess } from './guarded-process.ts';
-import { type LatencyProxy, startLatencyProxy } from './latency-proxy.ts';
 import type { Samples } from './metrics.ts';
 import { startNatsServer, type TestNatsServer } from './nats-server.ts';
 import { type OrdererPlace, OrdererProcess } from './orderer-process.ts';
 import { findFreePorts } from './ports.ts';
+import { type ProxyProcess, startProxyProcess } from './tcp-proxy-process.ts';
 import { until } from './until.ts';
 
 export interface ClusterOptions {
@@ -118,7 +118,7 @@ export class TestCluster {
   readonly #paused = new Set<GuardedProcess | null>();
   #nats: TestNatsServer | null = null;
   /** The proxy between the broker and the orderers. */
-  #distance: LatencyProxy | null = null;
+  #distance: ProxyProcess | null = null;
 
   /** Use `startCluster` or `makeCluster`. */
   constructor(
@@ -154,7 +154,7 @@ export class TestCluster {
   /** Adds this round-trip time between all orderers that start from now on. */
   async separate(apartMs: number): Promise<void> {
     // A round trip between orderers passes through the proxy four times.
-    this.#distance = await startLatencyProxy(this.natsUrl, apartMs / 4);
+    this.#distance = await startProxyProcess(this.natsUrl, apartMs / 4);
   }
 
   /** Kills the NATS server with SIGKILL. */

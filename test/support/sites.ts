@@ -2,7 +2,7 @@
  * Runs a test cluster as several sites, and injects network faults between them without root.
  *
  * Each site has one NATS server and one orderer, and is named after the orderer. Routes, and client
- * connections from outside a site, pass through relays in this process. HTTP is never blocked, so
+ * connections from outside a site, pass through proxies in this process. HTTP is never blocked, so
  * that a test can observe a site that is cut off.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
@@ -11,7 +11,7 @@ import { type ClusterOptions, makeCluster, type TestCluster } from './cluster.ts
 import { type GuardedProcess, startGuarded } from './guarded-process.ts';
 import { findNatsServer } from './nats-server.ts';
 import { freePorts } from './ports.ts';
-import { type Relay, startRelay } from './relay.ts';
+import { startTcpProxy, type TcpProxy } from './tcp-proxy.ts';
 import { until } from './until.ts';
 
 interface SitePorts {
@@ -25,7 +25,7 @@ interface Link {
   readonly from: string;
   readonly to: string;
   readonly kind: 'client' | 'route';
-  readonly relay: Relay;
+  readonly proxy: TcpProxy;
 }
 
 /** The location of clients that belong to no site. Only `isolate` affects their connections. */
@@ -33,7 +33,7 @@ export const OUTSIDE = 'outside';
 
 /**
  * nats-server 2.9.16 and later close a silent route after about this long. Earlier versions postpone
- * their pings while they send, for an unbounded time, so the relays close the route for them.
+ * their pings while they send, for an unbounded time, so the proxies close the route for them.
  */
 const DEAD_ROUTE_MS = 3_000;
 
@@ -54,7 +54,7 @@ export async function startSites(options: ClusterOptions = {}): Promise<Sites> {
 }
 
 export class Sites {
-  /** Its `natsUrl` is the first site's server, without a relay. */
+  /** Its `natsUrl` is the first site's server, without a proxy. */
   readonly cluster: TestCluster;
   /** The `ping_max` of servers that start from now on. Pings are one second apart. */
   pingsMax = 2;
@@ -62,26 +62,26 @@ export class Sites {
   readonly #servers = new Map<string, GuardedProcess>();
   readonly #links: Link[] = [];
   readonly #routeTimers: NodeJS.Timeout[] = [];
-  /** Advertised as every route address. Otherwise gossip would rebuild routes around the relays. */
-  #deadEnd: Relay | null = null;
+  /** Advertised as every route address. Otherwise gossip would rebuild routes around the proxies. */
+  #deadEnd: TcpProxy | null = null;
 
   /** Takes the result of `makeCluster`. Call `startNetwork` next, or use `startSites`. */
   constructor(cluster: TestCluster) {
     this.cluster = cluster;
   }
 
-  /** Starts the relays and the NATS servers, and waits for the routes. */
+  /** Starts the proxies and the NATS servers, and waits for the routes. */
   async startNetwork(): Promise<void> {
     const { names, natsUrl } = this.cluster;
     const free = await freePorts(3 * names.length);
-    this.#deadEnd = await startRelay(() => null);
+    this.#deadEnd = await startTcpProxy(() => null);
     for (const [at, to] of names.entries()) {
       const client = at === 0 ? Number(new URL(natsUrl).port) : free[3 * at]!;
       const ports = { client, route: free[3 * at + 1]!, monitoring: free[3 * at + 2]! };
       this.#ports.set(to, ports);
       for (const from of [OUTSIDE, ...this.others(to)]) {
         for (const kind of ['client', 'route'] as const) {
-          this.#links.push({ from, to, kind, relay: await startRelay(() => ports[kind]) });
+          this.#links.push({ from, to, kind, proxy: await startTcpProxy(() => ports[kind]) });
         }
       }
     }
@@ -101,13 +101,13 @@ export class Sites {
 
   #port(from: string, to: string, kind: Link['kind']): number {
     return this.#links.find((link) => link.from === from && link.to === to && link.kind === kind)!
-      .relay.port;
+      .proxy.port;
   }
 
   /** The number of connections that clients outside the sites have opened so far. */
   get connectionAttempts(): number {
     const outside = this.#links.filter(({ from }) => from === OUTSIDE);
-    return outside.reduce((sum, { relay }) => sum + relay.accepted, 0);
+    return outside.reduce((sum, { proxy }) => sum + proxy.accepted, 0);
   }
 
   /** Lists the site's own server first, because an orderer prefers the first local address. */
@@ -169,10 +169,11 @@ export class Sites {
 
   /** Drops all traffic between two sites. */
   cut(one: string, other: string): void {
-    for (const { from, to, kind, relay } of this.#links) {
+    for (const { from, to, kind, proxy } of this.#links) {
       if (![from, to].includes(one) || ![from, to].includes(other)) continue;
-      relay.setBlocked(true);
-      if (kind === 'route') this.#routeTimers.push(setTimeout(relay.disconnect, DEAD_ROUTE_MS));
+      proxy.setBlocked(true);
+      if (kind === 'route')
+        this.#routeTimers.push(setTimeout(() => proxy.disconnect(), DEAD_ROUTE_MS));
     }
   }
 
@@ -183,7 +184,7 @@ export class Sites {
 
   heal(): void {
     this.#routeTimers.splice(0).forEach(clearTimeout);
-    for (const { relay } of this.#links) relay.setBlocked(false);
+    for (const { proxy } of this.#links) proxy.setBlocked(false);
   }
 
   /** Returns the number of servers to which a site's server has routes, or null without a reply. */
@@ -216,11 +217,11 @@ export class Sites {
     await until('every NATS server has routes to the others', isMeshed, 60_000);
   }
 
-  /** Stops the relays, the NATS servers and the cluster. */
+  /** Stops the proxies, the NATS servers and the cluster. */
   async close(): Promise<void> {
     this.#routeTimers.splice(0).forEach(clearTimeout);
     await Promise.all([...this.#servers.values()].map((server) => server.kill()));
-    for (const { relay } of this.#links) relay.close();
+    for (const { proxy } of this.#links) proxy.close();
     this.#deadEnd?.close();
     await this.cluster.close();
   }

@@ -10,9 +10,9 @@ import type { Cause } from '@cairn/platform';
 import { makeAuthority } from '@cairn/test/support/authority';
 import { makeGuardedDirectory } from '@cairn/test/support/guarded-directory';
 import { startGuarded } from '@cairn/test/support/guarded-process';
-import { startLatencyProxy } from '@cairn/test/support/latency-proxy';
 import { listenOnLoopback } from '@cairn/test/support/listen';
 import { hasProgram } from '@cairn/test/support/programs';
+import { startProxyProcess } from '@cairn/test/support/tcp-proxy-process';
 import { until } from '@cairn/test/support/until';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { HttpArchive } from '../src/http-archive.ts';
@@ -233,13 +233,13 @@ describe('a server', () => {
     const secure = createSecureServer(options, (request, response) => reply(request, response));
     const port = await listenOnLoopback(secure);
     // The handshake and the response together take longer than the idle timeout.
-    const distance = await startLatencyProxy(`https://127.0.0.1:${port}`, 300);
+    const distance = await startProxyProcess(`https://127.0.0.1:${port}`, 300);
     onTestFinished(async () => {
       await distance.close();
       secure.closeAllConnections();
       secure.close();
     });
-    const address = distance.url.replace('nats:', 'https:');
+    const address = distance.url;
     const range = { path: 'place', from: 0, to: 10, nonce: null };
     const readWith = (reader: HttpArchive): Promise<ArchiveResponse> =>
       new Promise((resolve) => reader.read({ address, ...range }, resolve));

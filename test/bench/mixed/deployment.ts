@@ -3,10 +3,10 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type GuardedProcess, startGuarded } from '../../support/guarded-process.ts';
 import { freePorts } from '../../support/ports.ts';
+import { startTcpProxy, type TcpProxy } from '../../support/tcp-proxy.ts';
 import type { CairnCluster, Orderer } from '../support/cairn-cluster.ts';
 import { cliOf, thisCheckout } from '../support/checkout.ts';
 import { writeUsersFile } from '../support/gateway.ts';
-import { type Link, startLink } from '../support/link.ts';
 import type { Workspace } from '../support/workspace.ts';
 import { Service, type ServiceDefinition } from './service.ts';
 
@@ -29,8 +29,8 @@ export interface Deployment extends Pick<DeploymentPlan, 'channels' | 'previousR
   readonly applications: readonly Service[];
   /** Stands in for a web server, so it is never upgraded. */
   readonly fileServer: Service;
-  readonly ordererLink: Link;
-  readonly clientLink: Link;
+  readonly ordererLink: TcpProxy;
+  readonly clientLink: TcpProxy;
 }
 
 export async function deploy(
@@ -40,8 +40,10 @@ export async function deploy(
 ): Promise<Deployment> {
   for (const channel of channels) await cluster.addChannel(channel);
   await cluster.stopAll();
-  const ordererLink = await startLink(workspace, cluster.broker.port);
-  const clientLink = await startLink(workspace, cluster.broker.port);
+  const ordererLink = await startTcpProxy(cluster.broker.url);
+  workspace.defer(() => ordererLink.close());
+  const clientLink = await startTcpProxy(cluster.broker.url);
+  workspace.defer(() => clientLink.close());
   setNatsUrl(cluster.orderers.at(-1)!, ordererLink.url);
   const [gatewayPort, archivePort] = (await freePorts(2)) as [number, number];
   const archive = join(cluster.folder, 'archive');

@@ -5,8 +5,8 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { FULL_SPEED, type LinkSpeed } from '../../support/tcp-proxy.ts';
 import { thisCheckout } from '../support/checkout.ts';
-import { FULL_SPEED, type LinkSpeed } from '../support/link.ts';
 import { type Deployment, runCommand } from './deployment.ts';
 import type { Service } from './service.ts';
 import type { Timeline } from './timeline.ts';

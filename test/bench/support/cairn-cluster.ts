@@ -14,11 +14,11 @@ import { encodeSeed } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { connectNatsBus, subjectsOf } from '@cairn/transport';
 import { type GuardedProcess, startGuarded } from '../../support/guarded-process.ts';
-import { type LatencyProxy, startLatencyProxy } from '../../support/latency-proxy.ts';
 import type { Samples } from '../../support/metrics.ts';
 import { startNatsServer, type TestNatsServer } from '../../support/nats-server.ts';
 import { OrdererProcess } from '../../support/orderer-process.ts';
 import { freePorts } from '../../support/ports.ts';
+import { type ProxyProcess, startProxyProcess } from '../../support/tcp-proxy-process.ts';
 import { until } from '../../support/until.ts';
 import { type Checkout, cliOf, connectWith, thisCheckout } from './checkout.ts';
 import type { Workspace } from './workspace.ts';
@@ -154,7 +154,7 @@ export class CairnCluster {
   readonly broker: TestNatsServer;
   readonly checkout: string;
   readonly #options: ClusterOptions;
-  #distance: LatencyProxy | null = null;
+  #distance: ProxyProcess | null = null;
 
   private constructor(options: ClusterOptions, broker: TestNatsServer) {
     this.folder = options.folder;
@@ -171,7 +171,7 @@ export class CairnCluster {
     const cluster = new CairnCluster(options, broker);
     try {
       const { apartMs = 0 } = options;
-      if (apartMs > 0) cluster.#distance = await startLatencyProxy(broker.url, apartMs / 4);
+      if (apartMs > 0) cluster.#distance = await startProxyProcess(broker.url, apartMs / 4);
       await cluster.#startOrderers();
       return cluster;
     } catch (error) {

@@ -8,9 +8,9 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Client, connect } from '@cairn/client';
 import { cairn, cairnProgram } from '../../support/command.ts';
-import { type LatencyProxy, startLatencyProxy } from '../../support/latency-proxy.ts';
 import { findNatsServer } from '../../support/nats-server.ts';
 import { freePorts } from '../../support/ports.ts';
+import { type ProxyProcess, startProxyProcess } from '../../support/tcp-proxy-process.ts';
 import { until } from '../../support/until.ts';
 import { makeFolder } from './folder.ts';
 
@@ -59,11 +59,11 @@ export async function withLocalCluster<Result>(
   const stop = () =>
     spawnSync(process.execPath, [cairnProgram, 'down', '--dir', cluster.directory]);
   process.on('exit', stop);
-  let proxy: LatencyProxy | undefined;
+  let proxy: ProxyProcess | undefined;
   // `cairn up` requires its NATS port to be free, so the proxy starts after the server.
   const startProxy = async (): Promise<void> => {
     await until('NATS is running', () => cluster.monitor('varz').catch(() => null), 60_000);
-    proxy = await startLatencyProxy(`nats://127.0.0.1:${hiddenPort}`, roundTripMs / 4, natsPort);
+    proxy = await startProxyProcess(`nats://127.0.0.1:${hiddenPort}`, roundTripMs / 4, natsPort);
   };
   try {
     const options = `--orderers ${orderers} --nats-port ${natsPort} --http-port 0 --operations-port 0`;

@@ -1,7 +1,7 @@
 /** Twelve incidents and two healthy channels, with what the dashboard and the alerts must show. */
 import { randomBytes } from 'node:crypto';
 import type { ProblemCode, Verdict } from '@cairn/transport';
-import { startSlowLink } from './slow-link.ts';
+import { startTcpProxy } from '../../support/tcp-proxy.ts';
 import { MIB, type Stage, type StageOptions } from './stage.ts';
 
 export interface Diagnosis {
@@ -61,8 +61,8 @@ export const incidents: readonly Incident[] = [
     warnings: ['CairnFollowerLags'],
     async inject({ cluster, channel, follower, start, defer }) {
       await cluster.stop(follower);
-      const link = await startSlowLink(cluster.natsUrl, MIB);
-      defer(link.close);
+      const link = await startTcpProxy(cluster.natsUrl, { kilobitsPerSecond: (8 * MIB) / 1000 });
+      defer(() => link.close());
       await start(follower, through(link));
       // This burst leaves a backlog that takes the link four minutes.
       const submit = () => channel.submit(randomBytes(100_000), { timeoutMs: 60_000 });
@@ -124,12 +124,12 @@ export const incidents: readonly Incident[] = [
     member: 'follower',
     fromFollower: { verdict: 'degraded', cause: 'MEMBER_DOWN', member: 'follower' },
     critical: ['CairnNatsDisconnected', 'CairnOneFailureFromStopping'],
-    async inject({ cluster, follower, relayTo, start, waitForCatchUp }) {
-      const relay = await relayTo(cluster.natsUrl);
+    async inject({ cluster, follower, proxyTo, start, waitForCatchUp }) {
+      const proxy = await proxyTo(cluster.natsUrl);
       await cluster.stop(follower);
-      await start(follower, through(relay));
+      await start(follower, through(proxy));
       await waitForCatchUp(follower);
-      relay.close();
+      proxy.close();
     },
   },
   {
@@ -153,8 +153,8 @@ export const incidents: readonly Incident[] = [
     cause: 'NO_METRICS',
     critical: ['CairnNoLeader'],
     warnings: ['CairnOrdererDown'],
-    inject({ scrapeRelays }) {
-      for (const relay of scrapeRelays) relay.close();
+    inject({ scrapeProxies }) {
+      for (const proxy of scrapeProxies) proxy.close();
     },
   },
   {

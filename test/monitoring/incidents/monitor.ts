@@ -32,9 +32,9 @@ export async function startMonitor(program: string, directory: string, intervalS
     query: (expression: string) => queryInstant(prometheus.url, expression),
     urlOf: (job: string): string => `${preview.url}/?${searchOf(job)}`,
     /** Scrapes the named orderers as one job, until the stage is closed. */
-    scrape(job: string, { cluster, scrapeRelays, defer }: Stage, names = cluster.names): void {
+    scrape(job: string, { cluster, scrapeProxies, defer }: Stage, names = cluster.names): void {
       const groups = names.map((instance) => ({
-        targets: [`127.0.0.1:${scrapeRelays[cluster.names.indexOf(instance)]!.port}`],
+        targets: [`127.0.0.1:${scrapeProxies[cluster.names.indexOf(instance)]!.port}`],
         labels: { job, instance },
       }));
       write('targets', job, groups);

@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { type ClusterOptions, makeCluster } from '../../support/cluster.ts';
 import { cairnHere } from '../../support/command.ts';
-import { startRelay } from '../../support/relay.ts';
+import { startTcpProxy } from '../../support/tcp-proxy.ts';
 import { until } from '../../support/until.ts';
 
 export const MIB = 2 ** 20;
@@ -63,10 +63,10 @@ export async function startStage(options: StageOptions, defer: (cleanup: () => u
     defer(() => clearInterval(timer));
   }
 
-  async function relayTo(url: string) {
-    const relay = await startRelay(() => Number(new URL(url).port));
-    defer(() => relay.close());
-    return relay;
+  async function proxyTo(url: string) {
+    const proxy = await startTcpProxy(url);
+    defer(() => proxy.close());
+    return proxy;
   }
 
   for (const name of cluster.names) setFreeBytes(name, 80_000 * MIB);
@@ -77,16 +77,16 @@ export async function startStage(options: StageOptions, defer: (cleanup: () => u
   const [observer, follower] = cluster.names.filter((name) => name !== leader) as [string, string];
   const channel = (await cluster.sdk()).channel('mychannel', { genesis: cluster.genesis() });
   const { block } = await channel.submit('first');
-  const scrapeRelays = await Promise.all(
-    cluster.names.map((name) => relayTo(cluster.place(name).operations)),
+  const scrapeProxies = await Promise.all(
+    cluster.names.map((name) => proxyTo(cluster.place(name).operations)),
   );
 
   return {
-    ...{ cluster, channel, leader, follower, start, repeat, relayTo, setFreeBytes, defer },
+    ...{ cluster, channel, leader, follower, start, repeat, proxyTo, setFreeBytes, defer },
     /** A follower that no incident singles out. */
     observer,
-    /** Prometheus reaches each orderer through its relay, in the order of `cluster.names`. */
-    scrapeRelays,
+    /** Prometheus reaches each orderer through its proxy, in the order of `cluster.names`. */
+    scrapeProxies,
     /** On a saturated machine, a restarted orderer can need longer than `waitForHeight` allows. */
     async waitForCatchUp(name: string): Promise<void> {
       const height = await channel.height();

@@ -9,7 +9,7 @@ import { temporaryFolder } from '@cairn/test/support/folder';
 import { listenDuringTest } from '@cairn/test/support/listen';
 import { startNatsServer } from '@cairn/test/support/nats-server';
 import { findFreePorts, freePorts } from '@cairn/test/support/ports';
-import { startRelay } from '@cairn/test/support/relay';
+import { startTcpProxy } from '@cairn/test/support/tcp-proxy';
 import { until } from '@cairn/test/support/until';
 import { connect as connectBare } from 'nats';
 import { expect, onTestFinished, test, vi } from 'vitest';
@@ -244,7 +244,7 @@ test('a discovered server can be probed and used over TLS after its route is los
   const authority = createAuthority();
   const { certFile, keyFile } = authority.certify('nats', 'DNS:localhost');
   const [routePort, otherRoutePort] = await freePorts(2);
-  const route = await startRelay(() => routePort!);
+  const route = await startTcpProxy(() => routePort!);
   onTestFinished(() => route.close());
   const settings = (name: string, port: number, routes: string) => `
     server_name: ${name}
@@ -274,7 +274,7 @@ test('the only address of a cluster is probed, because it may be a load balancer
   const routes = `"nats://127.0.0.1:${routePort}"`;
   const second = await startServer(settings('second', routes, otherRoutePort));
   let target = first;
-  const balancer = await startRelay(() => target.port);
+  const balancer = await startTcpProxy(() => target.port);
   onTestFinished(() => balancer.close());
   const address = `127.0.0.1:${balancer.port}`;
   const bus = await connect([`nats://${address}`], { mayRoam: true });
