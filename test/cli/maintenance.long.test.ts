@@ -17,7 +17,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import type { ChannelStatus } from '@cairn/client';
+import type { ChannelStatus } from '@cairn/client/administration';
 import { decodeSeed, encodeKey, encodeSeed, orThrow } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { probeNatsServer } from '@cairn/transport';

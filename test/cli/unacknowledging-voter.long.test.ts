@@ -1,7 +1,7 @@
 /** Runs `cairn status` and `cairn orderer stop` while a voter stores blocks but acknowledges none. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { ChannelStatus } from '@cairn/client';
+import type { ChannelStatus } from '@cairn/client/administration';
 import { afterAll, expect, test } from 'vitest';
 import { makeGuardedDirectory } from '../support/guarded-directory.ts';
 import { until } from '../support/until.ts';

@@ -1,7 +1,7 @@
 /** Administration never acts on silence, or on one member's old view. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { askOrderer, surveyCluster } from '@cairn/client';
+import { askOrderer, surveyCluster } from '@cairn/client/administration';
 import {
   applyFileChange,
   changeChannel,

@@ -6,7 +6,8 @@
  */
 import { renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type ChannelClient, foundChannel, realClock } from '@cairn/client';
+import { type ChannelClient, realClock } from '@cairn/client';
+import { foundChannel } from '@cairn/client/administration';
 import { nodeCrypto } from '@cairn/platform';
 import { type Bus, connectNatsBus, subjectsOf } from '@cairn/transport';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';

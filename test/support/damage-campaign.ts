@@ -10,7 +10,8 @@
 import { copyFileSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ChannelClient, ClusterStatus, Receipt } from '@cairn/client';
+import type { ChannelClient, Receipt } from '@cairn/client';
+import type { ClusterStatus } from '@cairn/client/administration';
 import type { InfoReply } from '@cairn/transport';
 import type { NatsConnection } from 'nats';
 import { expect } from 'vitest';

@@ -1,5 +1,5 @@
 /** Computes the rate and ETA of members that are catching up, from recent cluster statuses. */
-import type { ChannelStatus, ClusterStatus, MemberStatus } from '@cairn/client';
+import type { ChannelStatus, ClusterStatus, MemberStatus } from '@cairn/client/administration';
 import { isCatchingUp } from '@cairn/client/internal';
 import { formatNumber } from '@cairn/toolkit';
 import { columns } from './terminal/present.ts';

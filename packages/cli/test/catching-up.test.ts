@@ -1,5 +1,5 @@
 /** How `cairn status` reports catch-up progress and disk space. */
-import { type ClusterStatus, channelStatus } from '@cairn/client';
+import { type ClusterStatus, channelStatus } from '@cairn/client/administration';
 import type { InfoReply } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
 import { CatchUpTracker } from '../src/catching-up.ts';

@@ -1,13 +1,7 @@
 /** An open connection to the orderers of a cluster. */
 import { existsSync } from 'node:fs';
-import {
-  type AdministrationPorts,
-  type Client,
-  createClient,
-  realClock,
-  realRandom,
-  type SurveyPorts,
-} from '@cairn/client';
+import { type Client, createClient, realClock, realRandom } from '@cairn/client';
+import type { AdministrationPorts, SurveyPorts } from '@cairn/client/administration';
 import type { Target as ServerTarget } from '@cairn/client/internal';
 import { decodeSeed, orThrow } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';

@@ -6,15 +6,14 @@
  * Cross-origin reads and writes are rejected.
  */
 import type { IncomingMessage } from 'node:http';
+import { type ChannelClient, createClient } from '@cairn/client';
 import {
-  type ChannelClient,
   channelStatus,
-  createClient,
   discoverOrderers,
   listChannels,
   surveyChannel,
   surveyCluster,
-} from '@cairn/client';
+} from '@cairn/client/administration';
 import { rejectIfRemoved } from '@cairn/client/internal';
 import type { ServerEnvironment } from '@cairn/http';
 import {

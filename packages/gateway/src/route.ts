@@ -1,5 +1,6 @@
 /** Types for REST API routes: their OpenAPI description and the arguments that handlers receive. */
-import type { ChannelClient, ChannelStatus, Client, ClusterStatus } from '@cairn/client';
+import type { ChannelClient, Client } from '@cairn/client';
+import type { ChannelStatus, ClusterStatus } from '@cairn/client/administration';
 import type { Caller } from '@cairn/http';
 import type { HardQuota, InfoReply } from '@cairn/transport';
 import type { z } from 'zod';

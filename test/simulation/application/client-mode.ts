@@ -4,7 +4,8 @@
  * must end, and new calls must succeed. Some seeds then lose their majority, briefly or permanently.
  */
 import { ok } from 'node:assert';
-import { administer, type CairnError } from '@cairn/client';
+import type { CairnError } from '@cairn/client';
+import { administer } from '@cairn/client/administration';
 import { type Approval, approveRecovery, asHash, fromHex } from '@cairn/ledger';
 import { jsonIn, type RecoverReply } from '@cairn/transport';
 import { repeat } from '../clients/repeat.ts';

@@ -10,7 +10,7 @@
  * 5. A voter that is impaired or has no vote is named, and is not counted as a spare.
  * 6. `channelStatus` is no more optimistic than the report in the leader's `info` reply.
  */
-import { channelStatus, surveyChannel } from '@cairn/client';
+import { channelStatus, surveyChannel } from '@cairn/client/administration';
 import {
   type ChannelConfig,
   changeSettings,

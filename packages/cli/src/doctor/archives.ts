@@ -1,5 +1,5 @@
 /** Checks that archives are readable and redundant, and which orderers still have old blocks. */
-import type { ChannelStatus } from '@cairn/client';
+import type { ChannelStatus } from '@cairn/client/administration';
 import type { OrdererConfig } from '@cairn/daemon/config';
 import { HttpArchive } from '@cairn/daemon/http-archive';
 import { type Cause, type NetworkFailure, networkFailure } from '@cairn/platform';

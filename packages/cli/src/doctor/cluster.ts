@@ -1,5 +1,5 @@
 /** Checks the channels, disks and clocks that the orderers report. */
-import type { ChannelStatus, ClusterStatus, Known } from '@cairn/client';
+import type { ChannelStatus, ClusterStatus, Known } from '@cairn/client/administration';
 import { hasReported, siteRisk } from '@cairn/client/internal';
 import {
   type Connection,

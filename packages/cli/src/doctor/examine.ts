@@ -3,7 +3,7 @@
  * because it would only report the same cause again.
  */
 import { existsSync } from 'node:fs';
-import { discoverChannels } from '@cairn/client';
+import { discoverChannels } from '@cairn/client/administration';
 import { isSameServer, START_ADVICE } from '@cairn/client/internal';
 import {
   type AsAdministrator,

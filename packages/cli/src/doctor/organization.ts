@@ -1,6 +1,6 @@
 /** Checks what only an organization has: route certificates, partners, and shared channels. */
 import { existsSync } from 'node:fs';
-import { askOrderer } from '@cairn/client';
+import { askOrderer } from '@cairn/client/administration';
 import {
   type AsAdministrator,
   administratorName,

@@ -1,6 +1,6 @@
 /** Finds channels that lack the directory's spare administrator key, which `createChannel` omits by default. */
 import { existsSync } from 'node:fs';
-import type { ClusterStatus } from '@cairn/client';
+import type { ClusterStatus } from '@cairn/client/administration';
 import {
   CHANNELS_IN_FLIGHT,
   type Connection,

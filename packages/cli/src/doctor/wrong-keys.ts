@@ -5,7 +5,7 @@ import {
   type ClusterStatus,
   type Problem,
   type ProblemCode,
-} from '@cairn/client';
+} from '@cairn/client/administration';
 import { describeProblem, hasReported, withProblems } from '@cairn/client/internal';
 import {
   type AsAdministrator,

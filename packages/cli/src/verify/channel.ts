@@ -1,5 +1,6 @@
 /** `cairn verify -c`: audits all reachable members of a channel, and reports the result. */
-import { type ChannelClient, type InfoAnswer, surveyChannel } from '@cairn/client';
+import type { ChannelClient } from '@cairn/client';
+import { type InfoAnswer, surveyChannel } from '@cairn/client/administration';
 import type { LightClient } from '@cairn/client/verification';
 import type { Connection } from '@cairn/cluster';
 import { formatCount, formatNumber, unavailable } from '@cairn/toolkit';

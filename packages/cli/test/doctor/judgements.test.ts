@@ -1,4 +1,4 @@
-import type { ChannelStatus } from '@cairn/client';
+import type { ChannelStatus } from '@cairn/client/administration';
 import { describeProblem, withProblems } from '@cairn/client/internal';
 import { clusterDirectoryAt } from '@cairn/cluster';
 import { formatBytes } from '@cairn/toolkit';

@@ -1,6 +1,11 @@
 /** Administrative requests to orderers. */
 
-import { type AdministrationPorts, administer, askOrderer, discoverOrderers } from '@cairn/client';
+import {
+  type AdministrationPorts,
+  administer,
+  askOrderer,
+  discoverOrderers,
+} from '@cairn/client/administration';
 import { requireDiscovery } from '@cairn/client/internal';
 import { type CairnError, cairnError, type JoinReply, jsonIn } from '@cairn/transport';
 import type { Connection } from '../connection.ts';

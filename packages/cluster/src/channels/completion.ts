@@ -5,7 +5,7 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { askOrderer } from '@cairn/client';
+import { askOrderer } from '@cairn/client/administration';
 import { announceChannel } from '@cairn/client/internal';
 import { nodeOf } from '@cairn/ledger';
 import { writeFile } from '@cairn/platform/files';

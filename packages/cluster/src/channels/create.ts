@@ -1,6 +1,6 @@
 /** Plans the creation of channels: chooses their members, and checks that their names are free. */
 import { existsSync, statSync } from 'node:fs';
-import { type ChannelWish, channelStatus, surveyChannel } from '@cairn/client';
+import { type ChannelWish, channelStatus, surveyChannel } from '@cairn/client/administration';
 import { placeChannel, siteRisk } from '@cairn/client/internal';
 import {
   decodeGenesis,

@@ -2,7 +2,7 @@
  * Requests that an orderer can take arbitrarily long to complete. The caller waits only while the
  * orderer's process is alive, because a process that has exited will never reply.
  */
-import type { administer } from '@cairn/client';
+import type { administer } from '@cairn/client/administration';
 import { until } from '@cairn/toolkit';
 import { cairnError, jsonIn } from '@cairn/transport';
 import type { Connection } from '../connection.ts';

@@ -3,7 +3,7 @@
  * `Connection`, so it has no bus, client or operator key with which to change an orderer.
  */
 
-import { askOrderer } from '@cairn/client';
+import { askOrderer } from '@cairn/client/administration';
 import {
   type ChannelSettings,
   HASH_BYTES,

@@ -3,7 +3,7 @@
  * is no confirmed state to plan from, so the plan lists whose copies it compared and who was silent.
  */
 
-import { administer, askOrderer, channelStatus, surveyChannel } from '@cairn/client';
+import { administer, askOrderer, channelStatus, surveyChannel } from '@cairn/client/administration';
 import {
   type Approval,
   approveRecovery,

@@ -4,7 +4,12 @@
  * the file as their trust anchor.
  */
 import { existsSync } from 'node:fs';
-import { type ChannelStatus, type ClusterStatus, type Known, surveyCluster } from '@cairn/client';
+import {
+  type ChannelStatus,
+  type ClusterStatus,
+  type Known,
+  surveyCluster,
+} from '@cairn/client/administration';
 import { rejectIfRemoved } from '@cairn/client/internal';
 import { fromBase64 } from '@cairn/ledger';
 import { nullOnCairnError } from '@cairn/toolkit';

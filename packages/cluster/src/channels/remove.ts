@@ -5,7 +5,7 @@
  * removal is safe to repeat. An organization deletes only its own copies.
  */
 
-import { askOrderer, leaveChannel } from '@cairn/client';
+import { askOrderer, leaveChannel } from '@cairn/client/administration';
 import { removeFile, writeFile } from '@cairn/platform/files';
 import { formatCount, nullOnCairnError, rejected, until } from '@cairn/toolkit';
 import { cairnError, type JoinReply } from '@cairn/transport';

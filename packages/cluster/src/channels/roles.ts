@@ -1,7 +1,7 @@
 /** Determines which channels still need an orderer or an organization, or might. */
 
 import { existsSync } from 'node:fs';
-import { askOrderer } from '@cairn/client';
+import { askOrderer } from '@cairn/client/administration';
 import type { ChannelConfig } from '@cairn/ledger';
 import { cairnError } from '@cairn/transport';
 import type { Connection } from '../connection.ts';

@@ -6,7 +6,7 @@
  * prove nothing: they may have been replaced, and this copy may be the last one.
  */
 
-import { leaveChannel } from '@cairn/client';
+import { leaveChannel } from '@cairn/client/administration';
 import { type Approval, type ChannelConfig, orThrow, parseConfig, settingsOf } from '@cairn/ledger';
 import { notFound, nullOnCairnError, retryOnCode, until } from '@cairn/toolkit';
 import { CairnError, cairnError, type InfoReply, type JoinReply } from '@cairn/transport';

@@ -5,13 +5,8 @@
  * Code that decides therefore takes a `ConfirmedState`, which only this module creates. Diagnostics,
  * and the commands that must work without a leader, may use a `StaleState`, and say whose view it is.
  */
-import {
-  type ChannelAnswers,
-  type ChannelClient,
-  type Configuration,
-  type InfoAnswer,
-  surveyChannel,
-} from '@cairn/client';
+import type { ChannelClient, Configuration } from '@cairn/client';
+import { type ChannelAnswers, type InfoAnswer, surveyChannel } from '@cairn/client/administration';
 import {
   type Block,
   type ChannelConfig,

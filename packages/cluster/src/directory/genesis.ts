@@ -5,7 +5,7 @@
  */
 
 import { existsSync, statSync } from 'node:fs';
-import type { ChannelWish } from '@cairn/client';
+import type { ChannelWish } from '@cairn/client/administration';
 import {
   type ChannelConfig,
   type ChannelSettings,

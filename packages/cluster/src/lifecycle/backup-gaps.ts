@@ -6,7 +6,7 @@
  * query never fails the command.
  */
 import { existsSync } from 'node:fs';
-import { askOrderer, discoverChannels, surveyChannel } from '@cairn/client';
+import { askOrderer, discoverChannels, surveyChannel } from '@cairn/client/administration';
 import { newestReply } from '@cairn/client/internal';
 import { OperationalError } from '@cairn/platform';
 import { type BackupReply, CairnError } from '@cairn/transport';

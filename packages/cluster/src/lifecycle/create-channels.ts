@@ -10,7 +10,7 @@ import {
   type FoundingReport,
   foundChannel,
   surveyChannel,
-} from '@cairn/client';
+} from '@cairn/client/administration';
 import { canFormQuorum } from '@cairn/client/internal';
 import { equalBytes, LedgerError, toHex } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';

@@ -5,7 +5,7 @@
  * slow link, a fixed window would delay NATS pings until the server disconnects the caller, and could
  * delay the orderer's Raft messages too.
  */
-import { administer } from '@cairn/client';
+import { administer } from '@cairn/client/administration';
 import {
   CHUNK_BYTES_MAX,
   DOWNLOAD_ID_BYTES,

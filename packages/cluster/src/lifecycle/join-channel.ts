@@ -7,7 +7,7 @@
  * were prepared. They are never prepared again, because they may have voted since.
  */
 import { existsSync } from 'node:fs';
-import { askOrderer, type ChannelWish } from '@cairn/client';
+import { askOrderer, type ChannelWish } from '@cairn/client/administration';
 import {
   type ChannelConfig,
   equalBytes,

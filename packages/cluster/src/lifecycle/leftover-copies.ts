@@ -1,5 +1,5 @@
 /** Reports copies that a verified removal has made obsolete, such as those in a restored backup. */
-import type { ChannelStatus, ClusterStatus, ProblemCode } from '@cairn/client';
+import type { ChannelStatus, ClusterStatus, ProblemCode } from '@cairn/client/administration';
 import { describeProblem, hasReported, withProblems } from '@cairn/client/internal';
 import { nullOnCairnError } from '@cairn/toolkit';
 import { findChannelCopies } from '../channels/stale-copies.ts';

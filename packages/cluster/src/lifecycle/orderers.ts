@@ -2,7 +2,7 @@
 
 import { existsSync, lstatSync, readdirSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { discoverOrderers } from '@cairn/client';
+import { discoverOrderers } from '@cairn/client/administration';
 import {
   errnoOf,
   linkFile,

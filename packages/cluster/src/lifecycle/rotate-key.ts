@@ -20,7 +20,7 @@
 
 import { existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { askOrderer, surveyChannel } from '@cairn/client';
+import { askOrderer, surveyChannel } from '@cairn/client/administration';
 import { hasVote } from '@cairn/client/internal';
 import { type ChannelSettings, type Member, parseOrdererName, votersOf } from '@cairn/ledger';
 import { movePath, removeFile, writeFile } from '@cairn/platform/files';

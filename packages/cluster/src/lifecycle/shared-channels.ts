@@ -1,5 +1,6 @@
 /** Finds the channels of other organizations that depend on this directory's orderers. */
-import { type ChannelAnswers, channelStatus, realClock } from '@cairn/client';
+import { realClock } from '@cairn/client';
+import { type ChannelAnswers, channelStatus } from '@cairn/client/administration';
 import { hasVote } from '@cairn/client/internal';
 import { describeFailure } from '@cairn/toolkit';
 import { withClusterUser } from '../connection.ts';

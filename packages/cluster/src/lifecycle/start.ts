@@ -1,7 +1,7 @@
 /** Starts the processes of a local cluster and waits until they are ready. */
 import { existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type ChannelAnswers, channelStatus } from '@cairn/client';
+import { type ChannelAnswers, channelStatus } from '@cairn/client/administration';
 import { canFormQuorum } from '@cairn/client/internal';
 import { type Environment, readInput } from '@cairn/platform';
 import { CommandError, unavailable } from '@cairn/toolkit';

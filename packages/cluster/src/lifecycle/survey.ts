@@ -6,7 +6,7 @@ import {
   channelStatus,
   discoverChannels,
   surveyChannel,
-} from '@cairn/client';
+} from '@cairn/client/administration';
 import {
   awaitsConsent,
   hasProblem,

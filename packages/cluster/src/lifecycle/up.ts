@@ -3,7 +3,7 @@
  * stops the cluster when the command exits.
  */
 
-import { type ChannelAnswers, channelStatus, surveyChannel } from '@cairn/client';
+import { type ChannelAnswers, channelStatus, surveyChannel } from '@cairn/client/administration';
 import { canFormQuorum } from '@cairn/client/internal';
 import { version } from '@cairn/platform/version';
 import { unlessInterrupted, until } from '@cairn/toolkit';

@@ -4,7 +4,7 @@
  * organizations, and relies only on what the organization's own orderers report.
  */
 import { existsSync } from 'node:fs';
-import { askOrderer, channelStatus, surveyChannel } from '@cairn/client';
+import { askOrderer, channelStatus, surveyChannel } from '@cairn/client/administration';
 import { hasVote } from '@cairn/client/internal';
 import { fromBase64 } from '@cairn/ledger';
 import { movePath, writeFile } from '@cairn/platform/files';

@@ -1,4 +1,4 @@
-import type { ChannelAnswers, InfoAnswer } from '@cairn/client';
+import type { ChannelAnswers, InfoAnswer } from '@cairn/client/administration';
 import { assessHealth, type HealthProblem } from '@cairn/transport';
 import { expect, test } from 'vitest';
 import { catchUpProgress } from '../../src/lifecycle/survey.ts';

@@ -1,5 +1,6 @@
 /** The console's requests to the gateway. */
-import { type ClusterStatus, KEY_PATTERN } from '@cairn/client';
+import { KEY_PATTERN } from '@cairn/client';
+import type { ClusterStatus } from '@cairn/client/administration';
 import { type BlockJson, isReservedId } from '@cairn/ledger';
 import type { InfoReply, TransactionReply } from '@cairn/transport';
 import { root } from '../browser/routes.ts';

@@ -1,5 +1,6 @@
 /** Several clients create one channel concurrently, under random delays and restarts. */
-import { type CreateChannelOptions, foundChannel } from '@cairn/client';
+import type { CreateChannelOptions } from '@cairn/client';
+import { foundChannel } from '@cairn/client/administration';
 import { toHex } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { expect, test } from 'vitest';

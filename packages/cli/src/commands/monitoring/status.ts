@@ -6,7 +6,7 @@ import {
   type ClusterStatus,
   discoverOrderers,
   type MemberStatus,
-} from '@cairn/client';
+} from '@cairn/client/administration';
 import { hasReported, isFork, START_ADVICE } from '@cairn/client/internal';
 import {
   type AsAdministrator,

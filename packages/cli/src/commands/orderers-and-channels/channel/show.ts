@@ -1,6 +1,6 @@
 /** `cairn channel list` and `cairn channel info`. */
 
-import type { ChannelStatus } from '@cairn/client';
+import type { ChannelStatus } from '@cairn/client/administration';
 import { type ChannelConfig, formatPolicy, type Node, nodeOf } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { formatCount } from '@cairn/toolkit';
