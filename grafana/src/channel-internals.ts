@@ -28,10 +28,11 @@ const countEventsInRange = (counter: Parameters<typeof ofChannel>[0]): string =>
   `sum(increase(${ofChannel(counter)}[$__range]))`;
 
 const members: Section = {
-  title: 'Members and elections',
+  row: { id: 17, title: 'Members and elections' },
   height: 7,
   panels: [
     timeline({
+      id: 18,
       title: 'Knows a leader',
       description:
         'Red while the orderer is down or knows no leader. A single red orderer is disconnected. If most are red, the channel has no leader.',
@@ -41,6 +42,7 @@ const members: Section = {
       mappings: [yesOrNo],
     }),
     graph({
+      id: 19,
       title: 'Members up and needed',
       description:
         'The channel orders transactions while "up" is at least "needed". While there is a leader, only the leader reports "up".',
@@ -55,6 +57,7 @@ const members: Section = {
       steps: true,
     }),
     graph({
+      id: 20,
       title: 'Elections',
       description:
         'Elections started (including pre-votes), leader changes, and leadership transfers in each interval.',
@@ -70,10 +73,11 @@ const members: Section = {
 };
 
 const chain: Section = {
-  title: 'Ledger',
+  row: { id: 21, title: 'Ledger' },
   height: 8,
   panels: [
     graph({
+      id: 22,
       title: 'Lag behind the leader',
       description:
         'Committed blocks that a member has not acknowledged to the current leader. A member that has been down since before the election is omitted.',
@@ -84,6 +88,7 @@ const chain: Section = {
       ],
     }),
     graph({
+      id: 23,
       title: 'Blocks to certify',
       description:
         'Committed blocks that are not yet certified, and how many seconds they have waited. Both stay near 0 while a quorum is running.',
@@ -101,6 +106,7 @@ const chain: Section = {
       ],
     }),
     graph({
+      id: 24,
       title: 'Disk, p99',
       description:
         'Duration of a disk transaction on each orderer, including the sync. Every commit waits for it.',
@@ -115,6 +121,7 @@ const chain: Section = {
       noData: 'No disk writes reported.',
     }),
     graph({
+      id: 25,
       title: 'Queue',
       description: 'Transactions admitted but not yet in a block.',
       width: 6,
@@ -125,10 +132,11 @@ const chain: Section = {
 };
 
 const reads: Section = {
-  title: 'Blocks served',
+  row: { id: 26, title: 'Blocks served' },
   height: 7,
   panels: [
     graph({
+      id: 27,
       title: 'Blocks served',
       description:
         'Blocks per second that the scraped members send to clients, by kind of request.',
@@ -137,6 +145,7 @@ const reads: Section = {
       queries: [[sumBy(['kind'], rateOf(ofChannel('cairn_read_blocks_total'))), '{{kind}}']],
     }),
     graph({
+      id: 28,
       title: 'Bytes served',
       description: 'Bytes per second that each member sends to readers.',
       width: 8,
@@ -144,6 +153,7 @@ const reads: Section = {
       queries: [[perOrderer(rateOf(ofChannel('cairn_read_bytes_total'))), each]],
     }),
     graph({
+      id: 29,
       title: 'Open streams',
       description: 'Block streams that clients have open on each member.',
       width: 8,
@@ -156,10 +166,11 @@ const reads: Section = {
 };
 
 const idIndex: Section = {
-  title: 'Id index',
+  row: { id: 33, title: 'Id index' },
   height: 6,
   panels: [
     graph({
+      id: 34,
       title: 'Id index size',
       description: 'Disk space of the index that detects duplicate ids. It is never pruned.',
       width: 12,
@@ -167,6 +178,7 @@ const idIndex: Section = {
       queries: [[perOrderer(ofChannel('cairn_index_bytes')), each]],
     }),
     graph({
+      id: 35,
       title: 'Id index backlog',
       description:
         'Ids that background merges, or the migration after an upgrade, have yet to process. It rises when a large merge starts, and then returns to 0.',
@@ -176,6 +188,7 @@ const idIndex: Section = {
       queries: [[perOrderer(ofChannel('cairn_index_merge_backlog_ids')), each]],
     }),
     graph({
+      id: 36,
       title: 'Id index rebuild',
       description:
         'Blocks that the rebuild of a damaged id index has yet to read. If it stops falling, `cairn status` shows what the rebuild is waiting for.',
@@ -188,10 +201,11 @@ const idIndex: Section = {
 };
 
 const faults: Section = {
-  title: 'Faults',
+  row: { id: 30, title: 'Faults' },
   height: 6,
   panels: [
     stat({
+      id: 31,
       title: 'Faults',
       description:
         'Faults in the selected time range. All are 0 on a healthy cluster. See the corresponding alert for the remedy.',
@@ -209,6 +223,7 @@ const faults: Section = {
       shows: 'both',
     }),
     timeline({
+      id: 32,
       title: 'State of the channel on each orderer',
       description: 'A failed channel still serves reads, but does not vote or order transactions.',
       width: 8,
@@ -220,10 +235,11 @@ const faults: Section = {
 };
 
 const archive: Section = {
-  title: 'Archive and pruning',
+  row: { id: 37, title: 'Archive and pruning' },
   height: 6,
   panels: [
     graph({
+      id: 38,
       title: 'Old blocks',
       description:
         'The height that all archives have reached, and the first unpruned block on each orderer.',
@@ -243,10 +259,11 @@ const tables = (metric: string): string =>
   perChannel(ofAny(`cairn_postgres_${metric}`, 'channel=~"$channel"'));
 
 const postgres: Section = {
-  title: 'Tables in PostgreSQL',
+  row: { id: 39, title: 'Tables in PostgreSQL' },
   height: 6,
   panels: [
     graph({
+      id: 40,
       title: 'PostgreSQL',
       description:
         'Committed blocks that "cairn postgres" has not copied yet, and pending or rejected outbox rows.',
@@ -260,6 +277,7 @@ const postgres: Section = {
       noData: noConnector,
     }),
     graph({
+      id: 41,
       title: 'Oldest waiting row',
       description: 'Age of the oldest pending outbox row. It is normally less than one second.',
       width: 8,

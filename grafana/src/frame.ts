@@ -15,6 +15,7 @@ import {
   VariableSort,
 } from '@grafana/grafana-foundation-sdk/dashboard';
 import { placeSections, type Section } from './layout.ts';
+import { checkPanelIds } from './panel-ids.ts';
 import { datasource, urlOf } from './panels.ts';
 import { ofAny, ofChannel } from './selectors.ts';
 
@@ -29,7 +30,7 @@ export interface Frame {
    */
   readonly isOfOne?: boolean;
   readonly sections: readonly Section[];
-  /** The ids of removed panels. Saved links use panel ids, so the later panels must keep theirs. */
+  /** The ids of removed panels. They are never reused, so that a saved link cannot mislead. */
   readonly retiredIds?: readonly number[];
 }
 
@@ -134,6 +135,8 @@ export function dashboardOf(frame: Frame): Dashboard {
     );
   }
   if (frame.isOfOne === true) builder.annotation(leaderChanges());
-  placeSections(builder, frame.sections, frame.retiredIds);
+  const panels = frame.sections.flatMap(({ row, panels }) => [...(row ? [row] : []), ...panels]);
+  checkPanelIds(frame.uid, panels, frame.retiredIds);
+  placeSections(builder, frame.sections);
   return builder.build();
 }

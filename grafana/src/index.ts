@@ -8,6 +8,7 @@ import { orderer } from './orderer.ts';
 import { overview } from './overview.ts';
 import { runbooksDashboard } from './runbooks.ts';
 
+export { checkPanelIds } from './panel-ids.ts';
 export { preparePreview } from './prepare-preview.ts';
 export { startPreview } from './preview.ts';
 export { exitCodes, WatchError } from './watch/errors.ts';

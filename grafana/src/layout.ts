@@ -12,8 +12,8 @@ import type { PlacedPanel } from './panels.ts';
 const COLUMNS = 24;
 
 export interface Section {
-  /** Sections without a title have no heading, and must precede the others. */
-  readonly title?: string;
+  /** The heading, which Grafana stores as a panel. Sections without one must precede the others. */
+  readonly row?: Pick<PlacedPanel, 'id' | 'title'>;
   /** The height of each panel in grid units of 30 pixels. */
   readonly height: number;
   readonly panels: readonly PlacedPanel[];
@@ -24,28 +24,22 @@ export interface Section {
 /** Wraps a finished panel as a builder. */
 const asIs = (panel: Panel) => ({ build: () => panel });
 
-export function placeSections(
-  builder: DashboardBuilder,
-  sections: readonly Section[],
-  retiredIds: readonly number[] = [],
-): void {
+export function placeSections(builder: DashboardBuilder, sections: readonly Section[]): void {
   let y = 0;
-  let id = 0;
-  const nextId = (): number => (retiredIds.includes(++id) ? nextId() : id);
-  for (const { title, height, panels, isCollapsed = false } of sections) {
+  for (const { row, height, panels, isCollapsed = false } of sections) {
     const gridPos = { x: 0, y, w: COLUMNS, h: 1 };
     const rows =
-      title === undefined ? [] : [new RowBuilder(title).id(nextId()).gridPos(gridPos).build()];
+      row === undefined ? [] : [new RowBuilder(row.title).id(row.id).gridPos(gridPos).build()];
     const place = { x: 0, y: y + rows.length };
     const placed = panels.map((panel) => {
       if (place.x + panel.width > COLUMNS) Object.assign(place, { x: 0, y: place.y + height });
-      const built = panel.build({ ...place, h: height, id: nextId() });
+      const built = panel.build({ ...place, h: height });
       place.x += panel.width;
       return built;
     });
     // Grafana stores the panels of a collapsed row inside the row, where they take no space.
     const added = isCollapsed
-      ? rows.map((row) => ({ ...row, collapsed: true, panels: placed }))
+      ? rows.map((built) => ({ ...built, collapsed: true, panels: placed }))
       : [...rows, ...placed];
     // `withRow` would compute its own position, so the row is added as a panel.
     for (const panel of added) builder.withPanel(asIs(panel as Panel));

@@ -23,6 +23,7 @@ export const currentLeader = firstOf(
 
 export const leadersOverTime = (width: number): PlacedPanel =>
   timeline({
+    id: 16,
     title: 'Leader',
     description:
       'Every orderer that led the channel during a step. Red if the channel had no leader at any time in that step.',

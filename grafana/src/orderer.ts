@@ -28,10 +28,11 @@ const expiryThresholds = [
 ];
 
 const now: Section = {
-  title: 'Now',
+  row: { id: 1, title: 'Now' },
   height: 5,
   panels: [
     stat({
+      id: 2,
       title: 'Channels led',
       description: 'Number of channels that each orderer leads.',
       width: 7,
@@ -41,6 +42,7 @@ const now: Section = {
       shows: 'both',
     }),
     stat({
+      id: 3,
       title: 'Connected to NATS',
       description: 'A disconnected or stopped orderer receives no requests and does not vote.',
       width: 7,
@@ -54,6 +56,7 @@ const now: Section = {
       shows: 'both',
     }),
     stat({
+      id: 4,
       title: 'Up for',
       description: 'Time since the process started; the shortest of the selected orderers.',
       width: 3,
@@ -63,6 +66,7 @@ const now: Section = {
       thresholds: always(plain),
     }),
     stat({
+      id: 5,
       title: 'Version',
       description: 'Several versions are normal only during an upgrade.',
       width: 3,
@@ -77,6 +81,7 @@ const now: Section = {
       shows: 'name',
     }),
     stat({
+      id: 6,
       title: 'Credentials expire in',
       description:
         'Time until the earliest NATS credentials and the earliest certificate expire. NKeys never expire.',
@@ -100,10 +105,11 @@ const now: Section = {
 };
 
 const work: Section = {
-  title: 'Process',
+  row: { id: 7, title: 'Process' },
   height: 8,
   panels: [
     graph({
+      id: 8,
       title: 'Event loop lag',
       description:
         'Delay of tasks on the event loop: 99th percentile since the last scrape. An idle process shows about 0.001 s.',
@@ -115,6 +121,7 @@ const work: Section = {
       ],
     }),
     graph({
+      id: 9,
       title: 'CPU',
       description: 'CPU time of each process; 100 % is one core.',
       width: 8,
@@ -122,6 +129,7 @@ const work: Section = {
       queries: [[perOrderer(rateOf(ofOrderer('process_cpu_seconds_total'))), each]],
     }),
     graph({
+      id: 10,
       title: 'Memory',
       description: 'Resident memory of the process, and the part that the JavaScript heap uses.',
       width: 8,
@@ -137,10 +145,11 @@ const work: Section = {
 const persistBuckets = ofOrderer('cairn_store_persist_seconds_bucket');
 
 const disk: Section = {
-  title: 'Disk',
+  row: { id: 11, title: 'Disk' },
   height: 8,
   panels: [
     graph({
+      id: 12,
       title: 'Disk transaction time',
       description:
         'Duration of a disk transaction, which covers all channels and delays every commit. Shows p99 per orderer and the overall p50.',
@@ -153,6 +162,7 @@ const disk: Section = {
       noData: 'No disk writes reported.',
     }),
     graph({
+      id: 13,
       title: 'Data',
       description: 'Size of the data files.',
       width: 6,
@@ -160,6 +170,7 @@ const disk: Section = {
       queries: [[perOrderer(ofOrderer('cairn_store_disk_bytes')), each]],
     }),
     graph({
+      id: 14,
       title: 'Free',
       description:
         'Free bytes on the file system of the data file, free bytes above the reserve, and how much the file can grow before it reaches its size limit.',
@@ -175,6 +186,7 @@ const disk: Section = {
       ],
     }),
     graph({
+      id: 15,
       title: 'Days left',
       description: 'Days until free space reaches the reserve, at the recent growth rate.',
       width: 6,
@@ -187,10 +199,11 @@ const disk: Section = {
 };
 
 const nats: Section = {
-  title: 'NATS',
+  row: { id: 16, title: 'NATS' },
   height: 8,
   panels: [
     graph({
+      id: 17,
       title: 'Frames between orderers',
       description: 'Frames per second, in and out, by kind.',
       width: 8,
@@ -198,6 +211,7 @@ const nats: Section = {
       queries: [[sumBy(['kind'], rateOf(ofOrderer('cairn_transport_messages_total'))), '{{kind}}']],
     }),
     graph({
+      id: 18,
       title: 'Dropped',
       description: 'Messages dropped or rejected per second, by reason.',
       width: 8,
@@ -207,6 +221,7 @@ const nats: Section = {
       ],
     }),
     graph({
+      id: 19,
       title: 'Incompatible releases',
       description:
         'The frame version of each member whose messages an orderer cannot decode. Empty when all releases are compatible.',
@@ -224,10 +239,11 @@ const nats: Section = {
 };
 
 const network: Section = {
-  title: 'Network',
+  row: { id: 20, title: 'Network' },
   height: 8,
   panels: [
     timeline({
+      id: 21,
       title: 'NATS server',
       description:
         'The server through which each orderer reaches the other members. An orderer leaves its preferred server only while that server is unavailable.',
@@ -245,6 +261,7 @@ const network: Section = {
       mappings: [words({ '1': { text: 'connected', color: good } })],
     }),
     graph({
+      id: 22,
       title: 'Reachable NATS servers',
       description:
         "Number of servers that each orderer's server reaches, including itself. It drops when a server or a route fails.",
@@ -255,6 +272,7 @@ const network: Section = {
       queries: [[perOrderer(ofOrderer('cairn_transport_reachable_servers')), each]],
     }),
     graph({
+      id: 23,
       title: 'Silent peers',
       description:
         'Time since each orderer last heard from another member. Empty while all members are heard. Two running orderers that report each other have lost the route between their NATS servers.',
@@ -278,10 +296,11 @@ const responses = (more = ''): string => rateOf(ofHttp('cairn_http_requests_tota
 const failingIssuers = `max(${ofHttp('cairn_http_failing_issuers')})`;
 
 const rest: Section = {
-  title: 'REST API',
+  row: { id: 24, title: 'REST API' },
   height: 8,
   panels: [
     graph({
+      id: 25,
       title: 'HTTP responses',
       description: 'Responses per second from all orderers and gateways, by status.',
       width: 8,
@@ -290,6 +309,7 @@ const rest: Section = {
       noData: 'No requests reported.',
     }),
     graph({
+      id: 26,
       title: 'Failed HTTP requests',
       description:
         'Error responses per second, by operation and status. 401 is a missing or invalid token, 403 a missing permission, and 429 a limit.',
@@ -304,6 +324,7 @@ const rest: Section = {
       noData: 'No failed requests reported.',
     }),
     stat({
+      id: 27,
       title: 'HTTPS expires in',
       description: 'Time until the earliest HTTPS certificate expires. "never" without HTTPS.',
       width: 4,
@@ -318,6 +339,7 @@ const rest: Section = {
       thresholds: expiryThresholds,
     }),
     stat({
+      id: 28,
       title: 'Access problems',
       description:
         'Access log lines that were dropped in the last hour, identity providers whose keys cannot be refreshed, and REST APIs that reject every request because of an unusable token file.',

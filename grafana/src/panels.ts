@@ -49,6 +49,8 @@ export const urlOf = (uid: string): string =>
 export type Query = readonly [expression: string, legend: string];
 
 interface Common {
+  /** Unique within the dashboard, and permanent, because saved links use it. */
+  readonly id: number;
   readonly title: string;
   /** Explains what the panel shows and how to read it. */
   readonly description: string;
@@ -63,9 +65,8 @@ interface Common {
   readonly colors?: Readonly<Record<string, string>>;
 }
 
-export interface PlacedPanel {
-  readonly width: number;
-  build(place: { readonly x: number; readonly y: number; readonly h: number; id: number }): Panel;
+export interface PlacedPanel extends Pick<Common, 'id' | 'title' | 'width'> {
+  build(place: { readonly x: number; readonly y: number; readonly h: number }): Panel;
 }
 
 interface AnyBuilder<T> extends Builder<Panel> {
@@ -93,7 +94,7 @@ function placed<T extends AnyBuilder<T>>(
   kind: QueryKind,
   format?: PromQueryFormat,
 ): PlacedPanel {
-  const { title, description, width, unit, queries, decimals, mappings } = panel;
+  const { id, title, description, width, unit, queries, decimals, mappings } = panel;
   builder.title(title).description(description).datasource(datasource).unit(unit);
   if (decimals !== undefined) builder.decimals(decimals);
   if (mappings !== undefined) builder.mappings(mappings);
@@ -108,8 +109,10 @@ function placed<T extends AnyBuilder<T>>(
     builder.withTarget(format === undefined ? query : query.format(format));
   }
   return {
+    id,
+    title,
     width,
-    build: ({ x, y, h, id }) => builder.id(id).gridPos({ x, y, w: width, h }).build(),
+    build: ({ x, y, h }) => builder.id(id).gridPos({ x, y, w: width, h }).build(),
   };
 }
 

@@ -7,6 +7,7 @@ import { posix } from 'node:path';
 import { type Dashboard, DashboardBuilder } from '@grafana/grafana-foundation-sdk/dashboard';
 import { PanelBuilder, TextMode } from '@grafana/grafana-foundation-sdk/text';
 import { runbooks } from './problems.ts';
+import { runbookIdOf } from './runbook-ids.ts';
 
 const PAGE = 'docs/operations/alerts.md';
 const LINES_PER_GRID_UNIT = 1.5;
@@ -15,9 +16,10 @@ const LINES_PER_GRID_UNIT = 1.5;
 function rewriteLink(link: string, text: string, target: string): string {
   if (/^https?:/.test(target)) return link;
   const path = target.startsWith('#') ? `${PAGE}${target}` : posix.join(PAGE, '..', target);
-  const id = runbooks.indexOf(path) + 1;
-  const hasPanel = id > 0 && path.startsWith(PAGE);
-  return hasPanel ? `[${text}](/d/cairn-runbooks?viewPanel=${id})` : `${text} (\`${path}\`)`;
+  const hasPanel = runbooks.includes(path) && path.startsWith(PAGE);
+  return hasPanel
+    ? `[${text}](/d/cairn-runbooks?viewPanel=${runbookIdOf(path)})`
+    : `${text} (\`${path}\`)`;
 }
 
 /** Returns a runbook's title, followed by its lines. */
@@ -35,11 +37,11 @@ export function runbooksDashboard(): Dashboard {
     .uid('cairn-runbooks')
     .description('How to respond to each problem on the channel dashboard.')
     .tags(['cairn']);
-  for (const [at, runbook] of runbooks.entries()) {
+  for (const runbook of runbooks) {
     const [title = '', ...lines] = linesOf(runbook, sections);
     builder.withPanel(
       new PanelBuilder()
-        .id(at + 1)
+        .id(runbookIdOf(runbook))
         .title(title)
         .span(24)
         .height(2 + Math.ceil(lines.length / LINES_PER_GRID_UNIT))

@@ -5,7 +5,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { adapterMetricNames } from '@cairn/fabric';
-import { dashboardFiles } from '@cairn/grafana';
+import { checkPanelIds, dashboardFiles } from '@cairn/grafana';
 import { metricNames } from '@cairn/orderer/metrics';
 import { postgresMetrics } from '@cairn/postgres';
 import { problemTable } from '@cairn/transport';
@@ -243,7 +243,6 @@ test('no query is too long to read, or for VictoriaMetrics, which rejects more t
 });
 
 test('panels keep their ids, which saved links use', () => {
-  // Ids are consecutive, so adding or removing an earlier panel would change these.
   expect(dashboards.flatMap(panelsOf).map(({ id, title }) => `${id} ${title}`)).toEqual(
     expect.arrayContaining([
       '5 Healthy',
@@ -252,6 +251,24 @@ test('panels keep their ids, which saved links use', () => {
       '28 Access problems',
     ]),
   );
+});
+
+test.each([
+  [undefined, '"New" has no id'],
+  [0, '"New" has the invalid id 0'],
+  [2, '"New" and "Last" both have the id 2'],
+  [3, 'a removed panel and "New" both have the id 3'],
+])('a new panel with the id %s is rejected, and the suggested id is accepted', (id, reason) => {
+  const insert = (newId?: number) => () => {
+    const panels = [
+      { id: 1, title: 'First' },
+      { id: newId, title: 'New' },
+      { id: 2, title: 'Last' },
+    ];
+    checkPanelIds('cairn-channel', panels, [3]);
+  };
+  expect(insert(id)).toThrow(`In cairn-channel, ${reason}. Give the new panel the id 4.`);
+  expect(insert(4)).not.toThrow();
 });
 
 test('no next step is longer than its raw value, by which Grafana sizes a wrapped row', () => {
