@@ -8,7 +8,7 @@ import { mutants } from './all.ts';
 import type { Evaluation, Kill } from './evaluate.ts';
 import type { Mutant } from './mutant.ts';
 
-const killsFile = join(checkout, 'test/simulation/mutants/kills.json');
+export const killsFile = join(checkout, 'test/simulation/mutants/kills.json');
 
 interface KillRecord {
   readonly kills: readonly Kill[];
@@ -30,8 +30,14 @@ export function writeKills(result: Evaluation): void {
     const after = mutant.name === result.mutant ? recordOf(mutant, result, record) : record;
     return after === undefined ? [] : [[mutant.name, after] as const];
   });
-  const kills = Object.fromEntries(known);
-  writeFileSync(killsFile, `${JSON.stringify(kills, null, 2)}\n`);
+  writeFileSync(killsFile, formatKills(Object.fromEntries(known)));
+}
+
+/** Puts each kill on one line, to keep diffs short. Biome would wrap them, so it skips the file. */
+export function formatKills(kills: Kills): string {
+  const indented = JSON.stringify(kills, null, 2);
+  // Kills are the only objects at the third level of indentation.
+  return `${indented.replace(/(?<=^ {6})\{$.*?^ {6}\}/gms, (kill) => kill.replace(/\n */g, ' '))}\n`;
 }
 
 /** Prefers scenario kills, which are faster and more stable than random ones. */
