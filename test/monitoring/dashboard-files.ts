@@ -114,17 +114,18 @@ export const rules: readonly Rule[] = ruleFiles
 export const withoutComments = (expression: string): string => expression.replace(/^ *#.*\n/gm, '');
 
 const wordsOfPromQl =
-  /^(abs|absent|NaN|timestamp|min_over_time|avg_over_time|sum_over_time|count_over_time|query_result|sum|count|max|min|avg|group|floor|time|quantile|rate|increase|idelta|changes|histogram_quantile|max_over_time|last_over_time|predict_linear|deriv|clamp_min|round|topk|bottomk|vector|label_replace|by|without|on|and|or|unless|le|bool|ignoring|group_left|group_right)$/;
+  /^(NaN|sum|count|max|min|avg|group|quantile|topk|bottomk|by|without|on|and|or|unless|le|bool|ignoring|group_left|group_right)$/;
 
 /**
- * Returns the metrics in an expression: the unquoted words that are not PromQL keywords or labels.
+ * Returns the metrics in an expression: the unquoted words that are not keywords, functions or labels.
  */
 export function metricsIn(expression: string): string[] {
   const bare = withoutComments(expression)
     .replace(/"(?:[^"\\]|\\.)*"/g, '')
     .replace(/\{[^}]*\}/g, '')
     .replace(/\[[^\]]*\]|\boffset \w+/g, '')
-    .replace(/\b(by|without|on|ignoring|group_left)\s*\([^)]*\)/g, '');
+    .replace(/\b(by|without|on|ignoring|group_left)\s*\([^)]*\)/g, '')
+    .replace(/\w+\(/g, '(');
   const names = bare.match(/[a-zA-Z_:][\w:]*/g) ?? [];
   return [...new Set(names.filter((name) => !wordsOfPromQl.test(name)))];
 }

@@ -1,7 +1,16 @@
-/** Validates the configuration and the rules with promtool, and runs the rules' unit tests. */
-import { readdirSync } from 'node:fs';
+/** Validates the configuration and the rules with promtool, and runs the unit tests of queries. */
+import { readdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { prometheusFolder, ruleFiles, ruleTestsFolder } from './dashboard-files.ts';
+import { temporaryFolder } from '../support/folder.ts';
+import {
+  dashboards,
+  fillVariables,
+  panelsOf,
+  prometheusFolder,
+  ruleFiles,
+  ruleTestsFolder,
+} from './dashboard-files.ts';
 import { hasPromtool, promtool } from './promtool.ts';
 
 test.skipIf(!hasPromtool).each([
@@ -15,5 +24,35 @@ test.skipIf(!hasPromtool).each([
 test.skipIf(!hasPromtool)('every rule passes its unit test', { timeout: 600_000 }, () => {
   const files = readdirSync(ruleTestsFolder);
   const { isContent, text } = promtool(['test', 'rules', ...files], ruleTestsFolder);
+  expect(isContent, text).toBe(true);
+});
+
+const steady = { height: '900+5x60', transactions_total: '500+5x60' };
+
+test.skipIf(!hasPromtool).each([
+  ['a quiet channel', [{ height: '50+0x40 51+0x20', transactions_total: '50+0x40 51+0x20' }]],
+  ['a new channel', [{ height: '1+0x40 2+0x20', transactions_total: '0+0x40 1+0x20' }]],
+  ['a restarted member', [steady, { ...steady, transactions_total: '500+5x40 0+5x20' }]],
+  ['a restored member', [steady, { height: '900+0x40 700+0x20', transactions_total: '0+0x60' }]],
+])('blocks of one transaction give equal rates of blocks and transactions for %s', (_, members) => {
+  const panel = dashboards
+    .flatMap(panelsOf)
+    .find(({ title }) => title === 'Transactions and blocks')!;
+  const [transactions, blocks] = panel.targets!.map(({ expr }) => fillVariables(expr));
+  const series = members.flatMap((metrics, at) =>
+    Object.entries(metrics).map(([name, values]) => ({
+      series: `cairn_ledger_${name}{job="cairn",instance="orderer${at}",channel="mychannel"}`,
+      values,
+    })),
+  );
+  const checks = ['212s', '242s', '272s'].map((time) => ({
+    expr: `round(sum(${blocks}) / sum(${transactions}), 0.001)`,
+    eval_time: time,
+    exp_samples: [{ labels: '{}', value: 1 }],
+  }));
+  const folder = temporaryFolder();
+  const tests = [{ interval: '5s', input_series: series, promql_expr_test: checks }];
+  writeFileSync(join(folder, 'test.yml'), JSON.stringify({ tests }));
+  const { isContent, text } = promtool(['test', 'rules', 'test.yml'], folder);
   expect(isContent, text).toBe(true);
 });
