@@ -19,6 +19,7 @@ export { addressesOf, parseServer } from './nats/server-address.ts';
 export * from './nats/tls-settings.ts';
 export * from './protocol/batch-frame.ts';
 export * from './protocol/error-table.ts';
+export * from './protocol/fetch-request.ts';
 export * from './protocol/info-headers.ts';
 export * from './protocol/key-reads.ts';
 export * from './protocol/live-state.ts';

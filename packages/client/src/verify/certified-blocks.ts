@@ -31,7 +31,7 @@ import {
 } from '@cairn/ledger';
 import { getOrCreate } from '@cairn/platform';
 import type { Clock } from '@cairn/platform/clock';
-import { CairnError, cairnError } from '@cairn/transport';
+import { CairnError, cairnError, formatFetchRequest, parseFetchRequest } from '@cairn/transport';
 import { Deadline } from '../call/deadline.ts';
 import {
   CHECKPOINT_RETRY_POLICY,
@@ -230,7 +230,7 @@ export class CertifiedBlocks {
   async #openLight(options: LightOptions, updatePolicy: RetryPolicy): Promise<LightClient> {
     const { state = this.#options.state } = options;
     const fetch = (request: string) => {
-      const policy = request.startsWith('update') ? updatePolicy : SHARED_TREE;
+      const policy = parseFetchRequest(request).kind === 'update' ? updatePolicy : SHARED_TREE;
       return this.#fetch(request, this.#shared, { waitMs: 0, policy });
     };
     return new LightClient({ ...(await this.#source()), fetch, ...options, state });
@@ -252,7 +252,7 @@ export class CertifiedBlocks {
       while (light.checkpoint!.size < height) {
         if (deadline.hasExpired()) return false;
         // Unlike an update, a request for a proof waits until the block is certified.
-        await this.#proofOf(`${height - 1}`, deadline, 'proof');
+        await this.#proofOf({ block: height - 1 }, deadline, 'proof');
         await light.update();
       }
       return true;
@@ -280,7 +280,7 @@ export class CertifiedBlocks {
   #fetch(request: string, deadline = this.#shared, options = BRIEF_RETRY): Promise<Uint8Array> {
     // A majority has signed this tree, so an orderer that is missing one of the tree's tiles is
     // lagging.
-    const isKnown = request.startsWith('tile');
+    const isKnown = parseFetchRequest(request).kind === 'tile';
     return this.#options.read(request, deadline, { ...options, isKnown });
   }
 
@@ -404,7 +404,7 @@ export class CertifiedBlocks {
         const range = await this.#fetchRange(number, (path) => this.#fetch(path, step, NO_WAIT));
         if (matches(range)) return range;
       } else {
-        const text = await this.#proofOf(String(number), step);
+        const text = await this.#proofOf({ block: number }, step);
         if (equalBytes((await light.verifyBlock(number, text)).hash, hash)) return null;
       }
       const message =
@@ -460,7 +460,11 @@ export class CertifiedBlocks {
     state?: string,
   ): Promise<string> {
     const { channel } = this.#options;
-    const given = await this.#proofOf(`${position.block} ${position.index}`, deadline, 'proof');
+    const given = await this.#proofOf(
+      { block: position.block, position: position.index },
+      deadline,
+      'proof',
+    );
     const { text, check } = await (state === undefined
       ? this.#proofFrom(light, position.block, given)
       : this.#proofSince(state, given));
@@ -518,10 +522,15 @@ export class CertifiedBlocks {
    * Fetches the proof for a block that is known to exist, because of a receipt, an earlier read or
    * the certified height.
    */
-  async #proofOf(position: string, deadline: Deadline, detour?: 'proof'): Promise<string> {
+  async #proofOf(
+    target: { readonly block: number; readonly position?: number },
+    deadline: Deadline,
+    detour?: 'proof',
+  ): Promise<string> {
     const { channel, read } = this.#options;
     const readOptions = { waitMs: 1_000, policy: PROMPT, isKnown: true, detour };
-    const text = await read(`proof ${position}`, deadline, readOptions).catch(nullIfMissing);
+    const request = formatFetchRequest({ kind: 'proof', ...target });
+    const text = await read(request, deadline, readOptions).catch(nullIfMissing);
     if (text === null) throw cairnError('NOT_CERTIFIED', { channel });
     return utf8Decode(text) ?? '';
   }

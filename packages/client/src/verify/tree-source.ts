@@ -44,6 +44,7 @@ import {
   walkConfigs,
   walkHandovers,
 } from '@cairn/ledger';
+import { formatFetchRequest } from '@cairn/transport/fetch';
 import { hasCode } from './fork-error.ts';
 
 /**
@@ -88,17 +89,19 @@ export class TreeSource {
 
   /** Fetches the latest checkpoint and its consistency proof from the first `size` blocks. */
   async update(size: number): Promise<Update> {
-    return orThrow(parseUpdate(utf8Decode(await this.#bytes(`update ${size}`)) ?? ''));
+    const request = formatFetchRequest({ kind: 'update', size });
+    return orThrow(parseUpdate(utf8Decode(await this.#bytes(request)) ?? ''));
   }
 
   async proof(number: number): Promise<ParsedProof> {
-    const text = utf8Decode(await this.#bytes(`proof ${number}`)) ?? '';
+    const request = formatFetchRequest({ kind: 'proof', block: number });
+    const text = utf8Decode(await this.#bytes(request)) ?? '';
     return orThrow(parseProof(this.crypto, text));
   }
 
   /** Fetches the first handover at or after block `from`. Returns null if there is none. */
   handover(from: number): Promise<Uint8Array | null> {
-    return this.#fetch(`handover ${from}`).catch(nullIfMissing);
+    return this.#fetch(formatFetchRequest({ kind: 'handover', block: from })).catch(nullIfMissing);
   }
 
   /**

@@ -4,6 +4,7 @@
  */
 import { ForkError, fetchFromLog, fromSeveral, LightClient } from '@cairn/client/verification';
 import { decodeBlock, equalBytes, nobleCrypto, orThrow, toHex, utf8Decode } from '@cairn/ledger';
+import { formatFetchRequest } from '@cairn/transport/fetch';
 import { blockBytes, type ChannelInfo, channelPath, request } from './api.ts';
 
 export interface Certified {
@@ -96,7 +97,8 @@ export class Certification {
   async certificateOf(number: number, hash: Uint8Array): Promise<BlockCertificate> {
     const attempt = async () => {
       const light = await this.#open();
-      const proof = utf8Decode((await this.#fetch(`proof ${number}`)) ?? new Uint8Array(0));
+      const request = formatFetchRequest({ kind: 'proof', block: number });
+      const proof = utf8Decode((await this.#fetch(request)) ?? new Uint8Array(0));
       return await light.verifyBlock(number, proof ?? '');
     };
     try {

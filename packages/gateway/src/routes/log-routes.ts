@@ -3,7 +3,7 @@
 import { isPersonal, notModifiedResponse, respond, revalidationHeaders } from '@cairn/http';
 import { toHex } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
-import { cairnError, contentTypes } from '@cairn/transport';
+import { cairnError, contentTypes, formatFetchRequest } from '@cairn/transport';
 import { z } from 'zod';
 import {
   channelParameter,
@@ -140,7 +140,8 @@ async function getProof({ channels }: RouteContext, request: RouteRequest): Prom
       throw cairnError('BLOCK_NOT_FOUND', { channel: channel.name, id, message });
     }
     const { block, index } = location;
-    const proof = await channel.readTree(`proof ${block} ${index}`, proving);
+    const proofRequest = formatFetchRequest({ kind: 'proof', block: block!, position: index! });
+    const proof = await channel.readTree(proofRequest, proving);
     return respond(proof, {
       'Content-Type': `${textType}; charset=utf-8`,
       'Content-Disposition': `attachment; filename="${channel.name}-${block}-${index}.tlog-proof"`,

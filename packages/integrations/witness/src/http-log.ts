@@ -2,7 +2,7 @@
 
 import type { LightFetch } from '@cairn/client/verification';
 import { readAtMost } from '@cairn/toolkit';
-import { cairnError } from '@cairn/transport';
+import { cairnError, parseFetchRequest } from '@cairn/transport';
 
 /**
  * Rotates through the servers, starting each `update` with the next server and skipping failures.
@@ -10,7 +10,7 @@ import { cairnError } from '@cairn/transport';
 export function fetchFromAny(logs: readonly LightFetch[]): LightFetch {
   let first = -1;
   return async (request) => {
-    if (request.startsWith('update')) first++;
+    if (parseFetchRequest(request).kind === 'update') first++;
     let failure: unknown;
     for (let tries = 0; tries < logs.length; tries++) {
       try {

@@ -33,6 +33,7 @@ import {
   utf8Decode,
   verifierOf,
 } from '@cairn/ledger';
+import { formatFetchRequest } from '@cairn/transport';
 import type { Conflict } from '../blocks/chain-log.ts';
 import type { FetchCallback, FetchResult } from '../fetch-result.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
@@ -213,13 +214,16 @@ export class Contradictions {
     const own = channel.blocks.blockOf(number);
     const [stored] = tree.hashes(number, number + 1);
     if (!equalBytes(stored!, own.hash)) return this.#end(false);
-    this.#fetch(`update ${this.#current!.head.size}`, (update) => {
-      this.#keepCheckpoints(update);
-      this.#fetch(`${number}`, ({ kind, bytes }) => {
-        if (bytes !== null) this.#compare(own, bytes);
-        this.#done(kind !== 'silent');
-      });
-    });
+    this.#fetch(
+      formatFetchRequest({ kind: 'update', size: this.#current!.head.size }),
+      (update) => {
+        this.#keepCheckpoints(update);
+        this.#fetch(`${number}`, ({ kind, bytes }) => {
+          if (bytes !== null) this.#compare(own, bytes);
+          this.#done(kind !== 'silent');
+        });
+      },
+    );
   }
 
   #compare(own: Block, bytes: Uint8Array): void {

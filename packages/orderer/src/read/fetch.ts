@@ -8,7 +8,7 @@
  */
 
 import { concatBytes } from '@cairn/ledger';
-import { contentTypes, headerNames } from '@cairn/transport';
+import { contentTypes, headerNames, type LatestBlock } from '@cairn/transport';
 import { blockReply } from '../blocks/block-json.ts';
 import { type EndpointContext, type PendingRead, senderOf } from '../requests/context.ts';
 import type { ReadRequest } from '../requests/read-request.ts';
@@ -16,7 +16,7 @@ import { respondJson, respondRejection } from '../requests/replies.ts';
 import { fillBatch } from './block-batch.ts';
 import { respondWhenVisible } from './block-reads.ts';
 import { historyOf } from './config-history.ts';
-import { type FetchOptions, type LatestBlock, parseFetchQuery } from './fetch-query.ts';
+import { type FetchOptions, parseFetchQuery } from './fetch-query.ts';
 import { respondWithPath } from './inclusion-path.ts';
 import { KeyRead } from './key-reads.ts';
 import { handleTransaction } from './transaction.ts';
@@ -39,13 +39,19 @@ export function handleFetch(
   switch (query.kind) {
     case 'block':
       return respondBlock(begin(query.options), query.number, query.options);
+    case 'oldest':
+      return respondBlock(begin(query.options), 0, query.options);
     case 'newest':
     case 'config': {
       const respond = whyLeft === null && !query.isConfirmed ? respondLocalLatest : respondLatest;
       return respond(begin(query.options), query, query.options);
     }
-    case 'tree':
-      return handleTreeRead(begin(query.options), query.read);
+    case 'checkpoint':
+    case 'update':
+    case 'proof':
+    case 'handover':
+    case 'tile':
+      return handleTreeRead(begin(query.options), query);
     case 'key':
       return new KeyRead(begin(query.options), query.page, query.options.treeSize).start();
     case 'transaction':

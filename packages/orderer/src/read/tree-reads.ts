@@ -2,56 +2,12 @@
  * Handles `fetch` requests for checkpoints, proofs and tiles of a channel's block tree, in C2SP
  * formats. Each request reads at most 256 records per tree level.
  */
-import {
-  formatNote,
-  formatUpdate,
-  LedgerError,
-  parseTilePath,
-  type Tile,
-  tileWidthAt,
-  utf8,
-} from '@cairn/ledger';
-import { contentTypes, headerNames, type ServiceRequest } from '@cairn/transport';
+import { formatNote, formatUpdate, type Tile, tileWidthAt, utf8 } from '@cairn/ledger';
+import { contentTypes, headerNames, type ServiceRequest, type TreeRead } from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
 import type { PendingRead } from '../requests/context.ts';
 import { respondRejection, TOO_MANY_WAITING_MESSAGE } from '../requests/replies.ts';
 import { respondOrFetch, respondWhenVisible } from './block-reads.ts';
-
-export type TreeRead =
-  | { readonly kind: 'checkpoint' }
-  | { readonly kind: 'update'; readonly size: number }
-  /** `position` is the index of a transaction in the block, or null to prove the block itself. */
-  | { readonly kind: 'proof'; readonly block: number; readonly position: number | null }
-  | { readonly kind: 'handover'; readonly block: number }
-  | { readonly kind: 'tile'; readonly tile: Tile };
-
-const NUMBERS_PATTERN = /^(update|proof|handover) (0|[1-9][0-9]{0,15})(?: (0|[1-9][0-9]{0,9}))?$/;
-
-/** Parses a tree request. Returns null if the text is not one. */
-export function treeReadOf(text: string): TreeRead | null {
-  if (text === 'checkpoint') return { kind: 'checkpoint' };
-  if (text.startsWith('tile/')) {
-    const tile = parseTilePath(text);
-    return tile instanceof LedgerError ? null : { kind: 'tile', tile };
-  }
-  const [, kind, first, second] = NUMBERS_PATTERN.exec(text) ?? [];
-  const number = Number(first);
-  if (!Number.isSafeInteger(number)) return null;
-  if (kind !== 'proof' && second !== undefined) return null;
-  if (kind === 'update') return { kind, size: number };
-  if (kind === 'handover') return { kind, block: number };
-  return { kind: 'proof', block: number, position: second === undefined ? null : Number(second) };
-}
-
-const usageHints: readonly (readonly [start: RegExp, message: string])[] = [
-  [/^(?:proof|handover)\b/, 'A proof or a handover needs the number of a block, such as 5.'],
-  [/^update\b/, 'An update needs the number of blocks of the older checkpoint, such as 5.'],
-  [/^tile\b/, 'The path of a tile is written as in C2SP tlog-tiles, such as 0/x001/234.'],
-];
-
-/** Returns a usage hint for a malformed tree request. */
-export const usageOfTreeRead = (text: string): string | undefined =>
-  usageHints.find(([start]) => start.test(text))?.[1];
 
 export function handleTreeRead(pending: PendingRead, read: TreeRead): void {
   const { context, request } = pending;
@@ -135,7 +91,7 @@ function respondProof({ context, request }: PendingRead, read: ProofRead): void 
   const { channel, prefetcher } = context;
   const { certification, identity, visible } = channel;
   const proof = prefetcher.attempt('random', () =>
-    certification.prove(visible.with(read.block).blockToProve(read.block), read.position),
+    certification.prove(visible.with(read.block).blockToProve(read.block), read.position ?? null),
   );
   if (proof.code === undefined) return respondText(request, proof.text);
   if (proof.code === 'NOT_CERTIFIED') return rejectUncertified(channel, request, proof.message);
