@@ -32,6 +32,7 @@ export const RELEASES = [
   '0.10',
   '0.11',
   '0.12',
+  '0.13',
 ] as const;
 
 type Release = (typeof RELEASES)[number];
