@@ -1,11 +1,12 @@
 /**
  * Programs that compiled against earlier releases still compile against the packed type
  * declarations, for Node.js and for a browser. `skipLibCheck` is off, so the declarations themselves
- * are checked too.
+ * are checked too. Deprecation marks must also survive the packing.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { API } from 'typescript/unstable/sync';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { checkout } from '../docs/checkout.ts';
 import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-directory.ts';
@@ -49,7 +50,7 @@ export async function check(file: File, bytes: ArrayBuffer, receipt: Receipt, in
 
 /** The compiler must name each inferred type, and can use only the entry point that is imported. */
 const inferringProgram = `
-import { type ChannelClient, type Client, LightClient } from '@cairn/client';
+import { type ChannelClient, type Client, clusterStatus, LightClient } from '@cairn/client';
 
 // @ts-expect-error This entry point exports only the type of the class.
 console.log(LightClient);
@@ -62,6 +63,7 @@ export const load = async (channel: ChannelClient) => channel.submitMany([]);
 export const light = (channel: ChannelClient) => channel.light();
 export const head = async (channel: ChannelClient) => (await channel.light()).update();
 export const status = async (client: Client) => ({ ...(await client.channelStatus('a')) });
+export const cluster = clusterStatus([], [], []);
 `;
 
 let directory: GuardedDirectory;
@@ -126,3 +128,61 @@ test.each([
   },
   60_000,
 );
+
+const duplicates = [
+  'administer',
+  'askOrderer',
+  'channelStatus',
+  'clusterStatus',
+  'discoverChannels',
+  'discoverOrderers',
+  'foundChannel',
+  'leaveChannel',
+  'listChannels',
+  'surveyChannel',
+  'surveyCluster',
+];
+
+test.each(['cts', 'mts'])(
+  'in a .%s file, administration functions are deprecated only in the main entry point',
+  (extension) => {
+    const files = ['@cairn/client', '@cairn/client/administration'].map((entryPoint, index) => {
+      const file = join(directory.path, `imports-${index}.${extension}`);
+      writeFileSync(
+        file,
+        `import { ${duplicates} } from '${entryPoint}'; console.log(${duplicates});`,
+      );
+      return file;
+    });
+    const project = join(directory.path, 'tsconfig.json');
+    writeFileSync(project, JSON.stringify({ compilerOptions: forNode, files }));
+    const compiler = new API({ cwd: directory.path });
+    try {
+      const { program } = compiler.updateSnapshot({ openProjects: [project] }).getProjects()[0]!;
+      expect(files.flatMap((file) => program.getSemanticDiagnostics(file))).toEqual([]);
+      // Editors strike through the names that these diagnostics report.
+      const reported = files.map(
+        (file) => new Set(program.getSuggestionDiagnostics(file).map(({ text }) => text)),
+      );
+      expect(reported).toEqual([
+        new Set(duplicates.map((name) => `'${name}' is deprecated.`)),
+        new Set(),
+      ]);
+    } finally {
+      compiler.close();
+    }
+  },
+  60_000,
+);
+
+test('both entry points export the same administration functions', () => {
+  const script = `
+    import * as main from '@cairn/client';
+    import * as administration from '@cairn/client/administration';
+    console.log(JSON.stringify(Object.keys(main).filter((name) => main[name] === administration[name])));`;
+  const output = execFileSync(process.execPath, ['--input-type=module', '--eval', script], {
+    cwd: directory.path,
+    encoding: 'utf8',
+  });
+  expect(JSON.parse(output)).toEqual(expect.arrayContaining(duplicates));
+});

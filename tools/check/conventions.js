@@ -85,9 +85,10 @@ function findUpwardImport(path, text) {
     ?.find((target) => layerOf(posix.join(posix.dirname(file), target)) < layerOf(file));
 }
 
-const deprecatedNames = ['index', 'administration', 'verification'].flatMap((entry) =>
-  read(`packages/client/src/compat/${entry}-exports.ts`).match(/(?<=^export \w+ )\w+/gm),
-);
+const listDeprecated = (group) =>
+  read(`packages/client/src/compat/${group}-exports.ts`).match(/(?<=^export \w+ )\w+/gm);
+const deprecatedNames = ['index', 'administration', 'verification'].flatMap(listDeprecated);
+const duplicateNames = listDeprecated('duplicate');
 
 /** Biome's noDeprecatedImports does not report these imports from another package. */
 function findDeprecatedImport(path, text) {
@@ -98,11 +99,22 @@ function findDeprecatedImport(path, text) {
     .find((name) => deprecatedNames.includes(name));
 }
 
+/** Also covers the tests and the manual, but not the tests of released programs. */
+function findDuplicateImport(path, text) {
+  if (path.startsWith('test/releases/')) return undefined;
+  return text
+    .match(/^import [^;]* from '@cairn\/client'/gm)
+    ?.flatMap((statement) => statement.split(/\W+/))
+    .find((name) => duplicateNames.includes(name));
+}
+
 function* findViolations(path, text) {
   const upward = findUpwardImport(path, text);
   if (upward !== undefined) yield `${upward} is in a higher layer. Move the shared code down.`;
   const internal = findDeprecatedImport(path, text);
   if (internal !== undefined) yield `Import ${internal} from @cairn/client/internal.`;
+  const duplicate = findDuplicateImport(path, text);
+  if (duplicate !== undefined) yield `Import ${duplicate} from @cairn/client/administration.`;
   if (/(?<!\.test|\.d)\.ts$/.test(path) && !/^(#!.*\n)?\/\*\*/.test(text)) {
     yield 'Start the file with a comment that states its purpose.';
   }

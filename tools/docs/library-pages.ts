@@ -26,7 +26,7 @@ The other entry points are for [verification](library-verification.md), [testing
 Most [supporting types](#supporting-types) are only summarized, with links to their declarations.
 Deprecated exports keep working, but are not listed.`,
   'client/administration': `Use this page to look up the fields of a channel's status, and the functions on which the CLI is built.
-\`@cairn/client\` exports the same names. Most of these functions need a message bus, which the library does not provide, so
+Most of these functions need a message bus, which the library does not provide, so
 applications should use [\`createChannel\`](library.md#clientcreatechannel), [\`listChannels\`](library.md#clientlistchannels)
 and [\`channelStatus\`](library.md#clientchannelstatus) on a client. The functions that need a bus are only summarized, with links
 to their declarations.`,

@@ -15,8 +15,6 @@ export {
 } from '@cairn/transport';
 export type { CreateChannelOptions, CreatedChannel } from './administer/create-channel.ts';
 export type { Configuration } from './administer/settings.ts';
-// The administration API is also available from the main entry point.
-export * from './administration.ts';
 export type { ClientStats } from './call/open-calls.ts';
 export { ChannelClient } from './channel.ts';
 export {
@@ -25,6 +23,7 @@ export {
   connect,
   createClient,
 } from './client.ts';
+export * from './compat/duplicate-exports.ts';
 export * from './compat/index-exports.ts';
 export type {
   Decide,
@@ -75,5 +74,6 @@ export type { AtomicItem, AtomicReceipt, IdItem, KeyItem } from './submit/atomic
 export { isReceipt, type Outcome } from './submit/pending.ts';
 export type { Submissions, Submitted } from './submit/submit-many.ts';
 export { type Submission, transactionIdOf } from './submit/transactions.ts';
+export type * from './supporting-types/administration.ts';
 export type * from './supporting-types/index.ts';
 export type { FoundState } from './verify/find-state.ts';
