@@ -135,7 +135,11 @@ export class UpdateLimit {
     else if (this.#queue.isEmpty) this.#isCongested = false;
   }
 
-  /** Adds the latency to the plateau, and returns whether it is distance rather than queuing. */
+  /**
+   * Records the batch's latency. Returns true if the latency is due to network distance, which a
+   * lower limit cannot reduce: either it stayed the same while the load doubled or halved, or the
+   * load is already at its minimum.
+   */
   #checkForDistance(batch: FinishedBatch, tookMs: number): boolean {
     const { load } = batch;
     return this.#plateau.add(tookMs, load, this.#patienceMs(batch)) || load <= RUNNING_CALLS_MIN;

@@ -109,7 +109,8 @@ export class Certifier<Channel extends CertifiedChannel> {
       );
       if (number !== undefined) return this.#requestMissing(channel, number);
     }
-    // Rotate through the channels, because a node that is down would otherwise be queried forever.
+    // The channels take turns. A node that is down never confirms its handovers, so always starting
+    // with the same channel could starve the others.
     for (let looked = 0; looked < channels.length; looked++) {
       const channel = channels[this.#turn++ % channels.length]!;
       if (channel.isLeader && this.#queryCandidate(channel)) return;
