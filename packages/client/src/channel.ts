@@ -87,18 +87,23 @@ interface Ledger {
 }
 
 /**
- * Submits to and reads from one channel. `Client.channel` returns it.
+ * Submits to and reads from one channel. `Client.channel` returns it. Most applications write with
+ * `submit`, find a transaction with `lookup`, and consume the ledger with `followTransactions`.
  *
  * **Timeouts.** A call ends as soon as its `signal` is aborted, and at most 100 ms after its
  * `timeoutMs`. The timeout covers the entire call, except in `history`, `firstBlockSince` and
  * `submitMany`, where it applies to each step. Without a `timeoutMs`, each request of a read has 10
  * seconds. Raise the timeout if a burst needs longer to cross your link.
  *
- * **Missing channels.** A call fails with `CHANNEL_NOT_FOUND` only if orderers are running and none
- * of them has the channel, or if its last member stops while the client lists the channels. If the
- * client knows the channel's id, or cannot list the channels, it reports a retryable outage, unless
- * the channel was removed. The id can come from a reply, `channelId`, `genesis`, a trusted state or
- * a stream's position.
+ * **Missing channels.** A call to a channel that does not exist fails with `CHANNEL_NOT_FOUND`. The
+ * client first lists the channels, to check that orderers are running and that none of them has the
+ * channel. There are two exceptions:
+ *
+ * - If the client cannot list the channels, or already knows the channel's id, it reports a
+ *   retryable outage instead, unless the channel was removed. The id can come from a reply,
+ *   `channelId`, `genesis`, a trusted state or a stream's position.
+ * - An existing channel can be reported as missing if its last running member stops during the
+ *   check.
  *
  * **Unknown options.** A call fails with `MALFORMED_REQUEST`, before it sends anything, if ignoring
  * an option could submit or return the wrong thing. That applies to a clear typo, such as
@@ -169,9 +174,11 @@ export class ChannelClient {
 
   /**
    * Submits a transaction, and resolves with its receipt once a majority of the channel's voters
-   * has it on disk. Rejects with a `CairnError` if the transaction is rejected or its outcome is
-   * unknown. After `OUTCOME_UNKNOWN` (504), it is always safe to resubmit with the error's
-   * `refusal.id`. With `untilCommitted`, the call waits out an outage of any length.
+   * has it on disk.
+   *
+   * Rejects with a `CairnError` if the transaction is rejected or its outcome is unknown. After
+   * `OUTCOME_UNKNOWN` (504), it is always safe to resubmit with the error's `refusal.id`. With
+   * `untilCommitted`, the call waits out an outage of any length.
    *
    * The payload must be at least one byte long. Together with its id, it must fit within the
    * channel's `batch.maxTransactionBytes`. Do not modify its buffer until the call has completed.
@@ -185,9 +192,11 @@ export class ChannelClient {
 
   /**
    * Submits transactions that are committed consecutively in one block, or not at all. Resolves
-   * with one receipt per item. Rejects with `BATCH_CONFLICT` if an id or key version is already
-   * taken, and the error's `conflicts` lists those items. After `OUTCOME_UNKNOWN`, it is always
-   * safe to submit the same batch again, or any other batch that shares an id with it.
+   * with one receipt per item.
+   *
+   * Rejects with `BATCH_CONFLICT` if an id or key version is already taken, and the error's
+   * `conflicts` lists those items. After `OUTCOME_UNKNOWN`, it is always safe to submit the same
+   * batch again, or any other batch that shares an id with it.
    *
    * After any error except `OUTCOME_UNKNOWN` and `FALSE_RECEIPT`, no attempt of this call can still
    * commit. After an abort, the outcome is unknown. If one item caused the error,
@@ -214,8 +223,10 @@ export class ChannelClient {
   /**
    * Reads the newest version of each key, calls `decide`, and atomically commits the decision under
    * `id`, with the next version of every key or of none. Concurrent calls share atomic batches, so
-   * many callers can change the same key. If one call must be decided before another, await it
-   * first. A timeout, an abort or an invalid decision ends only its own call.
+   * many callers can change the same key.
+   *
+   * If one call must be decided before another, await it first. A timeout, an abort or an invalid
+   * decision ends only its own call.
    *
    * If the id is already committed, the call changes nothing, and resolves with `duplicate: true`
    * and the committed payload. Check that this payload describes the same request.
@@ -246,30 +257,31 @@ export class ChannelClient {
   }
 
   /**
-   * Submits many transactions and yields their outcomes in input order. Rejections are yielded, not
-   * thrown. If the input throws, the error is rethrown after the outcomes of all earlier
-   * transactions. The ledger has the transactions in input order only with `ordered: true`.
+   * Submits many transactions and yields their outcomes in input order. Check each outcome with
+   * `isReceipt`, because rejections are yielded, not thrown.
    *
    * Nothing is submitted until the outcomes are read. If the input is an array, you can also
    * `await` the result to get an array of outcomes.
    *
-   * With an `author`, the call first reads the channel's id if it is unknown. An outage during that
-   * read throws `OUTCOME_UNKNOWN`, and leaves the input unread. For an array without ids, the call
-   * throws the error of the read.
+   * **Canceling.** The call takes no `signal`. To stop it, leave the loop, which closes the input.
+   * An async generator cannot close while it awaits data, so if its source can be idle, close the
+   * source yourself.
    *
-   * The call takes no `signal`. To stop it, leave the loop, which closes the input. An async
-   * generator cannot close while it awaits data, so if its source can be idle, close the source
-   * yourself.
-   *
-   * With `ordered: true`, the call sends one request at a time, of up to 2,000 transactions or 512
-   * KiB, or 64 transactions if they are signed. A duplicate keeps its original position, and an
-   * invalid or conflicting transaction is skipped. Any other failure stops the call, unless
-   * `untilCommitted` retries it. Concurrent calls are not ordered relative to each other.
+   * **Ordering.** The ledger has the transactions in input order only with `ordered: true`. The
+   * call then sends one request at a time, of up to 2,000 transactions or 512 KiB, or 64
+   * transactions if they are signed. A duplicate keeps its original position, and an invalid or
+   * conflicting transaction is skipped. Any other failure stops the call, unless `untilCommitted`
+   * retries it. Concurrent calls are not ordered relative to each other.
    *
    * A stopped call sends nothing more. Each transaction that was already read gets an outcome, as
    * does each item of an array. If you chose the id of an unsent transaction, its outcome is
    * `OUTCOME_UNKNOWN`, because an earlier call may have committed it. To resume, submit the same
    * ids in the same order, starting no later than the first one that failed.
+   *
+   * **Thrown errors.** If the input throws, the error is rethrown after the outcomes of all earlier
+   * transactions. With an `author`, the call first reads the channel's id if it is unknown. An
+   * outage during that read throws `OUTCOME_UNKNOWN`, and leaves the input unread. For an array
+   * without ids, the call throws the error of the read.
    *
    * @example
    * const submissions = [{ id: 'payment-17', payload: 'pay 5' }];
@@ -371,11 +383,15 @@ export class ChannelClient {
   /**
    * Iterates over a range of blocks, in order and without gaps. Select the range by number (`from`,
    * `to`), by time (`since`, `until`) or both. The default range is from the oldest block to the
-   * newest. Blocks are fetched only as the iteration advances. Afterward, `complete` reports whether
-   * the range is final. Without a leader, a range that ends at the newest block yields the blocks
-   * that are known to exist, and then fails with `NO_LEADER`. If `to` is a block that does not exist
-   * yet, the iteration waits for each further block. After `stallTimeoutMs`, it fails with
-   * `NO_ANSWER`, and `refusal.error.height` has the channel's height if the leader has confirmed it.
+   * newest. Blocks are fetched only as the iteration advances. Afterward, `complete` reports
+   * whether the range is final.
+   *
+   * If `to` is a block that does not exist yet, the iteration waits for each further block. After
+   * `stallTimeoutMs`, it fails with `NO_ANSWER`, and `refusal.error.height` has the channel's
+   * height if the leader has confirmed it.
+   *
+   * Without a leader, a range that ends at the newest block yields the blocks that are known to
+   * exist, and then fails with `NO_LEADER`.
    *
    * @example
    * for await (const { number } of payments.blocks({ from: 5, to: 9 })) console.log(number);
@@ -421,11 +437,12 @@ export class ChannelClient {
   }
 
   /**
-   * Like `follow`, but yields the transactions of each block, optionally only those of some keys.
-   * Save each item's `position` together with its effects, and pass that position as `from` after a
-   * restart. An atomic batch is never split between items. The first item has no transactions, and
-   * neither do the items that report progress past blocks without a match. Those arrive once a
-   * second.
+   * Streams the transactions of each block, optionally only those of some keys, and waits for new
+   * blocks like `follow`. Save each item's `position` together with its effects, and pass that
+   * position as `from` after a restart.
+   *
+   * An atomic batch is never split between items. The first item has no transactions, and neither
+   * do the items that report progress past blocks without a match. Those arrive once a second.
    *
    * The client downloads and verifies every block, and filters afterward, so `keyPrefix` saves no
    * bandwidth. If you widen the prefix, start again from `oldest`. Config blocks contribute no
@@ -451,6 +468,8 @@ export class ChannelClient {
   }
 
   /**
+   * Checks that a block exists.
+   *
    * Rejects with `BLOCK_NOT_FOUND` if the block does not exist. If the application has seen that
    * block before, the channel has been re-created. Rejects with `NO_LEADER` if no orderer can tell.
    */

@@ -80,15 +80,16 @@ const optionNames = { servers: '`servers`', credentials: '`credentials`', user: 
 
 /**
  * Connects to Cairn. Without options, it uses the same environment variables as the CLI, or the
- * local cluster (`cairn up`).
+ * local cluster (`cairn up`). Options take precedence over environment variables.
  *
- * Rejects immediately with `MALFORMED_REQUEST`, `CREDENTIALS_INVALID`, `NATS_NOT_TRUSTED`,
- * `NOT_AUTHENTICATED` or `NOT_ALLOWED`, or with `NO_NATS` after `connectTimeoutMs`. Once connected,
- * the client reconnects indefinitely, and keeps the process alive until you call `close`.
+ * Once connected, the client reconnects indefinitely, and keeps the process alive until you call
+ * `close`. If the client's NATS server cannot reach a channel's leader for 2 seconds, the client
+ * moves to a listed or discovered server that can, and then retries its pending requests and
+ * resumes its streams.
  *
- * Options take precedence over environment variables. If the client's NATS server cannot reach a
- * channel's leader for 2 seconds, the client moves to a listed or discovered server that can, and
- * then retries its pending requests and resumes its streams.
+ * If it cannot connect, the call rejects immediately with `MALFORMED_REQUEST`,
+ * `CREDENTIALS_INVALID`, `NATS_NOT_TRUSTED`, `NOT_AUTHENTICATED` or `NOT_ALLOWED`, or with
+ * `NO_NATS` after `connectTimeoutMs`.
  *
  * @example
  * const client = await connect({ servers: 'nats://10.0.0.1:4222', credentials: 'keys/shop.nk' });
@@ -132,7 +133,10 @@ export class Client {
   readonly #reportedIds = new Map<string, string>();
   #closing: Promise<void> | null = null;
 
-  /** Use `connect` or `createClient` instead, which validate their options. */
+  /**
+   * Creates a client on an existing bus. Prefer `connect` or `createClient`, which validate their
+   * options.
+   */
   constructor(bus: Bus, ports: ClientPorts) {
     this.#bus = bus;
     this.#ports = ports;
@@ -156,12 +160,12 @@ export class Client {
   /**
    * Returns the client for a channel. Calls with the same arguments return the same
    * `ChannelClient`, so that their submissions are batched together. Pass `genesis` or `channelId`
-   * to pin the ledger; otherwise the first reply is trusted. Throws `CHANNEL_MISMATCH` if `genesis`
-   * belongs to a channel with another name.
+   * to pin the ledger; otherwise the first reply is trusted. The client keeps every channel that
+   * you open until you call `release`.
    *
-   * If the channel is removed and created again, calls fail with `CHANNEL_MISMATCH`. Without a pin,
-   * later calls then use the new ledger, where old ids are unused. The client keeps every channel
-   * that you open until you call `release`.
+   * Throws `CHANNEL_MISMATCH` if `genesis` belongs to a channel with another name. If the channel
+   * is removed and created again, calls fail with `CHANNEL_MISMATCH`. Without a pin, later calls
+   * then use the new ledger, where old ids are unused.
    *
    * @example
    * const payments = client.channel('payments', { genesis: await readFile('payments.genesis') });
@@ -194,7 +198,10 @@ export class Client {
       this.#reportedIds.delete(channel.name);
   }
 
-  /** Describes the ledger that currently has this name, ignoring pinned ids. Caches nothing. */
+  /**
+   * Returns a channel's height, leader and members. Unlike `ChannelClient.info`, it describes the
+   * ledger that currently has this name, ignores pinned ids, and caches nothing.
+   */
   info(name: string, options: ReadOptions = {}): Promise<InfoReply> {
     checkChannelName(name);
     const ports = portsForNewCall(this.#channelPorts);
@@ -210,10 +217,12 @@ export class Client {
 
   /**
    * Creates a channel, and resolves once it is active on a majority of its voters. Requires an
-   * administrator's login. Repeated and concurrent calls with the same definition return the same
-   * channel. So does that definition with the channel's current administrators, as after a key
-   * rotation. Rejects with `CHANNEL_EXISTS` if the name belongs to another definition, and with
-   * `CHANNEL_REMOVED` if it belonged to a removed channel. The default timeout is 30 seconds.
+   * administrator's login. The default timeout is 30 seconds.
+   *
+   * Repeated and concurrent calls with the same definition return the same channel. So does that
+   * definition with the channel's current administrators, as after a key rotation. Rejects with
+   * `CHANNEL_EXISTS` if the name belongs to another definition, and with `CHANNEL_REMOVED` if it
+   * belonged to a removed channel.
    *
    * Always choose the same members for a name. Calls without a member in common can both fail, or
    * both succeed if they cannot reach each other's members.
@@ -252,6 +261,7 @@ export class Client {
 
   /**
    * Returns a channel's health verdict, problems and members, as `cairn status` reports them.
+   *
    * Rejects with `CHANNEL_REMOVED` if the channel was deleted and this client knows its id. The
    * verdict is `unknown` if all members are down, or if this client never learned a removed
    * channel's id.
@@ -301,9 +311,9 @@ export class Client {
   }
 
   /**
-   * Accepts no new calls, waits for the open calls to finish, and closes the client. At the
-   * timeout, it acts like `close`. It does not wait for `follow` and its variants, which never
-   * finish.
+   * Shuts down gracefully: accepts no new calls, waits for the open calls to finish, and closes the
+   * client. At the timeout, it acts like `close`. It does not wait for `follow` and its variants,
+   * which never finish.
    *
    * New calls fail with the code or cause `CLIENT_CLOSED`. Loops over `submitMany`, `blocks` and
    * `history` count as open calls until they end or you call their `return` method, so first end

@@ -26,7 +26,10 @@ export interface ConnectOptions {
    * above the working directory.
    */
   readonly servers?: string | readonly string[] | undefined;
-  /** Defaults to `CAIRN_CREDS` or `CAIRN_NKEY`, and then to the local cluster's client seed. */
+  /**
+   * The NATS login. Defaults to `CAIRN_CREDS` or `CAIRN_NKEY`, and then to the local cluster's
+   * client seed.
+   */
   readonly credentials?: Credentials | undefined;
   /** The name of a `nats` CLI context, which supplies any setting that other options omit. */
   readonly context?: string | undefined;
@@ -36,7 +39,9 @@ export interface ConnectOptions {
    * to this user's inbox. Defaults to the name of the seed file.
    */
   readonly user?: string | undefined;
-  /** Defaults to `_INBOX.<user>`, or to `_INBOX` if there is no user. */
+  /**
+   * The prefix of reply subjects. Defaults to `_INBOX.<user>`, or to `_INBOX` if there is no user.
+   */
   readonly inboxPrefix?: string | undefined;
   /** The first token of all subjects. Defaults to `cairn`. */
   readonly prefix?: string | undefined;
@@ -124,7 +129,10 @@ export interface SubmitOptions {
   readonly trace?: TraceHeaders | undefined;
 }
 
-/** `author` signs each item that has no `authorship`, and `certified` adds a proof to each receipt. */
+/**
+ * The options of `ChannelClient.submitAtomic`. `author` signs each item that has no `authorship`,
+ * and `certified` adds a proof to each receipt.
+ */
 export type AtomicOptions = Omit<SubmitOptions, 'id' | 'authorship'>;
 
 /** The options of `ChannelClient.submitMany`. */
@@ -142,7 +150,10 @@ export interface SubmitManyOptions {
   readonly concurrency?: number | undefined;
   /** If true, retries until a commit or a permanent rejection, and ignores `timeoutMs`. */
   readonly untilCommitted?: boolean | undefined;
-  /** Like the listener of `submit`. Each reason is reported once for the call, not for each transaction. */
+  /**
+   * Called with the reason why the call is waiting, as in `submit`. Each reason is reported once
+   * for the call, not for each transaction.
+   */
   readonly onConnectionChange?: ConnectionListener | undefined;
   /**
    * If true, commits new transactions in input order, even across retries and leader changes.
@@ -154,8 +165,10 @@ export interface SubmitManyOptions {
 }
 
 /**
- * The last block that an application has processed. A `VerifiedBlock` or its JSON can be used. A
- * stream fails with `CHANNEL_MISMATCH` if the channel does not contain this block, because the
+ * The last block that an application has processed. Pass it as `from` to resume a stream after that
+ * block. A `VerifiedBlock` or its JSON can be used.
+ *
+ * A stream fails with `CHANNEL_MISMATCH` if the channel does not contain this block, because the
  * channel was re-created or `cairn recover` discarded the block.
  */
 export interface Place {
@@ -163,8 +176,9 @@ export interface Place {
   /** The block hash in hex. */
   readonly hash: string;
   /**
-   * Shows that the channel exists, so that an outage is not reported as `CHANNEL_NOT_FOUND`. It also
-   * identifies the old ledger if the channel was re-created.
+   * The id of the block's channel. It shows that the channel exists, so that an outage is not
+   * reported as `CHANNEL_NOT_FOUND`. It also identifies the old ledger if the channel was
+   * re-created.
    */
   readonly channelId?: string | undefined;
 }
@@ -193,7 +207,11 @@ export interface BlocksOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Called while the application is waiting for a block or a receipt. `reason` is null on recovery. */
+/**
+ * The `onConnectionChange` callback, which receives false and the reason when a stream or a
+ * submission is held up, and true and null when it recovers. It is called only while the
+ * application is waiting for a block or a receipt.
+ */
 export type ConnectionListener = (connected: boolean, reason: CairnError | null) => void;
 
 /** The options of `ChannelClient.follow` and `ChannelClient.followHeaders`. */

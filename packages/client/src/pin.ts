@@ -40,7 +40,10 @@ export class ChannelPin {
   #height = 0;
   #receiptHeight = 0;
 
-  /** With a `channelId` of null, the first reply sets the pin. */
+  /**
+   * Pins a channel name to the ledger `channelId`. With a `channelId` of null, the first reply sets
+   * the pin.
+   */
   constructor(channel: string, channelId: string | null, isGiven = channelId !== null) {
     if (channelId !== null && !CHANNEL_ID.test(channelId)) {
       throw cairnError('MALFORMED_REQUEST', {

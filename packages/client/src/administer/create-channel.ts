@@ -76,7 +76,7 @@ export interface CreateChannelOptions
   readonly timeoutMs?: number | undefined;
 }
 
-/** Pass this to `Client.channel` to pin the ledger. */
+/** The result of `Client.createChannel`. Pass it to `Client.channel` to pin the ledger. */
 export interface CreatedChannel {
   /** The hex hash of the genesis block. */
   readonly channelId: string;

@@ -20,8 +20,9 @@ export interface UpdateOptions extends Pick<SubmitOptions, 'author' | 'signal' |
   /** The keys that the decision reads, and may append to. A call takes up to 1,999 keys. */
   readonly keys: readonly string[];
   /**
-   * Defaults to 10,000. A timeout always has the code `OUTCOME_UNKNOWN`, and `error.cause` gives
-   * the reason, such as `FROZEN`, or `BATCH_CONFLICT` if another client changed a key first.
+   * The timeout for the entire call. Defaults to 10,000. A timeout always has the code
+   * `OUTCOME_UNKNOWN`, and `error.cause` gives the reason, such as `FROZEN`, or `BATCH_CONFLICT` if
+   * another client changed a key first.
    */
   readonly timeoutMs?: number | undefined;
 }
@@ -33,9 +34,12 @@ export interface KeyVersion {
 }
 
 /**
- * The result of a `Decide` function, which must fit in one atomic batch. With `append`, it commits
- * only if every version that it saw is still the newest. Without `append`, it rests on versions
- * that were read during the call, which are not a snapshot.
+ * The result of a `Decide` function: a record to commit, and optionally the next version of each
+ * key.
+ *
+ * A decision must fit in one atomic batch. With `append`, it commits only if every version that it
+ * saw is still the newest. Without `append`, it rests on versions that were read during the call,
+ * which are not a snapshot.
  */
 export interface Decision {
   /** The record of the decision, which is committed under the call's id even for a rejection. */
@@ -48,7 +52,8 @@ export interface Decision {
 }
 
 /**
- * Receives the newest version of each key, in the order of `keys`, or null for a new key.
+ * The callback of `ChannelClient.update`, which returns the decision to commit. It receives the
+ * newest version of each key, in the order of `keys`, or null for a new key.
  *
  * The function must be synchronous and free of side effects. It runs again after a conflict, may
  * run for an id that is already committed, and may see versions of its batch that are never

@@ -85,7 +85,10 @@ interface KeyLedger {
 
 const appendWithKeyChecks = { ...appendChecks, key: () => null };
 
-/** Returned by `ChannelClient.key`. Holds no state, so it is cheap to create for each call. */
+/**
+ * Appends to and reads one key: a numbered sequence of events, such as those of an account.
+ * `ChannelClient.key` returns it. It holds no state, so it is cheap to create for each call.
+ */
 export class ChannelKey {
   readonly name: string;
   readonly #channel: string;

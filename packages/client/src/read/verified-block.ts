@@ -41,7 +41,10 @@ export interface VerifiedBlock extends HeaderJson {
   readonly certified: boolean;
   /** The canonical bytes: a 142-byte header, a 64-byte signature, and the body. Do not modify. */
   readonly bytes: Uint8Array;
-  /** Decoded on first use. Payloads, authors and signatures are `Buffer` views into `bytes`. */
+  /**
+   * The block's transactions, which are decoded on first use. Payloads, authors and signatures are
+   * `Buffer` views into `bytes`.
+   */
   readonly transactions: readonly Transaction[];
   /** Returns the block as the REST API does, with payloads in base64. */
   toJSON(): BlockJson;

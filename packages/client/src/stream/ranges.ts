@@ -23,9 +23,11 @@ import { findFirstSince, streamTimeRange, type TimeRange } from './time-range.ts
 const STALL_TIMEOUT_MS_DEFAULT = 30_000;
 
 /**
- * The result of `ChannelClient.blocks`. A time range can receive blocks after `until` has passed,
- * because clocks differ and a block gets its timestamp before it is committed. Such a range stays
- * incomplete while the channel is idle.
+ * The result of `ChannelClient.blocks`: an iterator over verified blocks, which also reports
+ * whether the range is complete.
+ *
+ * A time range can receive blocks after `until` has passed, because clocks differ and a block gets
+ * its timestamp before it is committed. Such a range stays incomplete while the channel is idle.
  */
 export interface BlockRange extends AsyncIterableIterator<VerifiedBlock> {
   /**

@@ -39,7 +39,7 @@ export interface IdItem extends ItemContent {
 /** The next version of a key, provided that its newest version is `after` (0 for a new key). */
 export interface KeyItem extends ItemContent {
   readonly key: string;
-  /** To append twice to one key, use consecutive values. */
+  /** The version that this item follows. To append twice to one key, use consecutive values. */
   readonly after: number;
   readonly id?: undefined;
 }

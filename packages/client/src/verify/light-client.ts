@@ -146,7 +146,10 @@ export class LightClient {
   /** Resolves when all updates that have been requested so far have ended. */
   #updates: Promise<unknown> = Promise.resolve();
 
-  /** Throws `VERIFICATION_FAILED` if the genesis block, state or checkpoint is invalid. */
+  /**
+   * Creates a light client that starts from the genesis block, or from a saved `state`. Throws
+   * `VERIFICATION_FAILED` if the genesis block, state or checkpoint is invalid.
+   */
   constructor(options: LightClientOptions) {
     rejectConditions('LightClient', options, LIGHT_OPTIONS);
     const { genesis, state = null, checkpoint = null, crypto = nobleCrypto } = options;

@@ -52,9 +52,9 @@ async function moveProof(
 }
 
 /**
- * Returns the same proof under a witness's checkpoint, whose size may differ from that of the
- * proof's own checkpoint. `fetch` reads the necessary tiles from any orderer or gateway. Rejects
- * with `NOT_CERTIFIED` until the witness has signed the block.
+ * Adds a witness's signature to a proof. Returns the same proof under the witness's checkpoint,
+ * whose size may differ from that of the proof's own checkpoint. `fetch` reads the necessary tiles
+ * from any orderer or gateway. Rejects with `NOT_CERTIFIED` until the witness has signed the block.
  */
 export async function addWitness(
   proof: string,

@@ -97,7 +97,10 @@ export class BlockVerifier {
   /** Recent heads of excerpts, by hash and signature, and the state under which each was verified. */
   readonly #signedHeads = new Map<string, ChainState>();
 
-  /** `fetchHistory` saves round trips by fetching several config blocks at once. */
+  /**
+   * Creates a verifier for one channel. `fetchHistory` saves round trips by fetching several config
+   * blocks at once.
+   */
   constructor(options: VerifierOptions, fetchHistory?: FetchHistory) {
     this.#options = options;
     this.#fetchHistory = fetchHistory;

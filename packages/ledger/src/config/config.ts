@@ -98,11 +98,20 @@ export interface FabricAdapterPolicy {
 }
 
 export interface Policies {
-  /** If omitted, any login that can publish to the `configure` subject can change the settings. */
+  /**
+   * The administrators who approve changes. If omitted, any login that can publish to the
+   * `configure` subject can change the settings.
+   */
   readonly admins?: AdminPolicy;
-  /** If omitted, any client can submit transactions, signed or not. */
+  /**
+   * The authors who may submit transactions. If omitted, any client can submit transactions, signed
+   * or not.
+   */
   readonly writers?: WriterPolicy;
-  /** If omitted, Fabric adapters use derivation rule 1. */
+  /**
+   * The rule by which Fabric adapters derive their blocks. If omitted, Fabric adapters use
+   * derivation rule 1.
+   */
   readonly fabricAdapters?: FabricAdapterPolicy;
 }
 

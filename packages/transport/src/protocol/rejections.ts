@@ -111,7 +111,10 @@ export class CairnError extends Error {
   // rejection would repeat the message.
   readonly #rejection: Rejection;
 
-  /** By default, `cause` is the error that the rejection specifies as its cause. */
+  /**
+   * Creates an error from a rejection. By default, `cause` is the error that the rejection
+   * specifies as its cause.
+   */
   constructor(body: Rejection, options: ErrorOptions | undefined = causeIn(body.error)) {
     super(`${body.error.message}${adviceFor(body.error)}`, options);
     this.code = body.error.code;

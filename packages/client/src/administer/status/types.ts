@@ -11,7 +11,10 @@ import type {
   Severity,
 } from '@cairn/transport';
 
-/** `lost` means that the orderer is running, but its data directory does not have the channel. */
+/**
+ * A member's Raft role, such as `leader` or `follower`, or the reason why it has none. `lost` means
+ * that the orderer is running, but its data directory does not have the channel.
+ */
 export type MemberState = RaftState | ConsentState | 'lost' | 'down';
 
 /** One member of a channel. A null field is unknown. */
