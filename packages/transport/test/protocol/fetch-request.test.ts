@@ -3,6 +3,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { type FetchRequest, formatFetchRequest, parseFetchRequest } from '../../src/index.ts';
 
+const TIME_MS = 1_766_599_200_000;
 const page = { key: 'account-7', after: 11, before: 20, limit: 50, reverse: false };
 
 /** The type requires an example of every kind. Released orderers and clients depend on these texts. */
@@ -27,9 +28,9 @@ const examples: Record<FetchRequest['kind'], Record<string, FetchRequest>> = {
   tile: { 'tile/0/x001/234.p/5': { kind: 'tile', tile: { level: 0, index: 1234, width: 5 } } },
   key: {
     'key account-7 after=11 before=20 limit=50': { kind: 'key', page },
-    'key account-7 after=11 before=20 since=0 until=9 limit=50 reverse': {
+    'key account-7 after=11 before=20 since=0 until=1766599200000 limit=50 reverse': {
       kind: 'key',
-      page: { ...page, since: 0, until: 9, reverse: true },
+      page: { ...page, since: 0, until: TIME_MS, reverse: true },
     },
   },
   transaction: { 'transaction payment-17': { kind: 'transaction', id: 'payment-17' } },
@@ -52,7 +53,7 @@ test('numbers survive a round trip over their whole range', () => {
       { kind: 'proof', block, position: index },
       { kind: 'handover', block },
       { kind: 'tile', tile: { level: 'entries', index, width: 1 + (block % TILE_WIDTH) } },
-      { kind: 'key', page: { ...page, after: block % VERSION_MAX, since: index } },
+      { kind: 'key', page: { ...page, after: block % VERSION_MAX, since: TIME_MS + index } },
     ];
     expect(requests.map(formatFetchRequest).map(parseFetchRequest)).toEqual(requests);
   });
