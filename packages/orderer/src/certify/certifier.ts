@@ -15,6 +15,7 @@
  * handover has been tried.
  */
 import type { ChannelConfig } from '@cairn/ledger';
+import { formatFetchRequest } from '@cairn/transport';
 import type { Fetch, FetchCallback } from '../fetch-result.ts';
 import type { Certification } from './certification.ts';
 
@@ -119,7 +120,8 @@ export class Certifier<Channel extends CertifiedChannel> {
 
   #request(channel: Channel, orderer: string, handover: number, done: FetchCallback): void {
     this.#isRequestPending = true;
-    this.#deps.fetch(orderer, channel.name, `handover ${handover}`, (result) => {
+    const request = formatFetchRequest({ kind: 'handover', block: handover });
+    this.#deps.fetch(orderer, channel.name, request, (result) => {
       this.#isRequestPending = false;
       this.#runIfOpen(channel, () => done(result));
     });
