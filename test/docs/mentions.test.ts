@@ -70,7 +70,7 @@ describe('the documentation', () => {
   test('mentions only commands that exist', () => {
     // The changelog uses command names from earlier releases, which still work.
     const ofCommands = commands.flatMap(({ name, formerly = name }) => [name, formerly]);
-    const names = new Set([...ofCommands, 'completion']);
+    const names = new Set([...ofCommands, 'completion', 'help']);
     const inPages = documentation.matchAll(/(?:`|\$ |^|npx )cairn ([a-z]+)/gm);
     const inWords = packageSources.flatMap((text) => [...text.matchAll(/["`]cairn ([a-z]+)/g)]);
     const named = [...inPages, ...inWords].map(([, name = '']) => name);

@@ -1,12 +1,22 @@
 /** Generates `docs/reference/cli.md` from the same command definitions that `--help` uses. */
-import { type Command, commands, type Option } from '@cairn/cli';
+import {
+  actionsOf,
+  type Command,
+  commands,
+  describeOption,
+  groupOptions,
+  listConnectionOptions,
+  type Option,
+  optionsOfAction,
+  syntaxOf,
+} from '@cairn/cli';
 import { code, generatedNote, sentence, table } from './markdown.ts';
 
 const introduction = `# CLI reference
 
 This page describes every \`cairn\` command and its options. If you work from a clone, first
-[put the CLI on your PATH](../getting-started.md#install). \`cairn COMMAND --help\` also prints examples, and
-\`cairn completion\` prints a bash or zsh script that completes commands and channel names.
+[put the CLI on your PATH](../getting-started.md#install). For examples, add \`--help\` to a command or an action, as in
+\`cairn channel create --help\`.
 
 An option takes precedence over its environment variable. With \`--json\`, standard output contains only JSON, with one
 object per line. Progress messages go to standard error. Set \`NO_COLOR\` to disable colors.
@@ -39,15 +49,22 @@ application's login exported, or export an administrator's credentials for [oper
 | 130 | Interrupted |
 `;
 
-function nameOf({ flag, alias, kind, valueName }: Option): string {
-  const long = kind === 'boolean' ? `--${flag}` : `--${flag} <${valueName ?? kind}>`;
-  return alias === undefined ? code(long) : `${code(`-${alias}`)}, ${code(long)}`;
+function nameOf(option: Option): string {
+  if (option.positional) return code(option.key);
+  const long = code(syntaxOf(option));
+  return option.alias === undefined ? long : `${code(`-${option.alias}`)}, ${long}`;
 }
 
 function optionRow(option: Option): string[] {
-  const name = option.positional ? code(option.key) : nameOf(option);
-  return [name, option.variables.map(code).join(', '), sentence(option.description ?? '')];
+  const exceptions = Object.keys(option.descriptionByAction ?? {}).map(
+    (action) => `For ${code(action)}: ${describeOption(option, action)}`,
+  );
+  const meaning = [describeOption(option), ...exceptions].map(sentence).join(' ');
+  return [nameOf(option), option.variables.map(code).join(', '), meaning];
 }
+
+const optionTable = (options: readonly Option[]): string =>
+  table(['Option', 'Environment variable', 'Description'], options.map(optionRow));
 
 /** A command has few options of its own, so they are formatted as a list. */
 function optionLine(option: Option): string {
@@ -56,104 +73,72 @@ function optionLine(option: Option): string {
 }
 
 const shown = commands.filter(({ hidden }) => !hidden);
-const textOf = (option: Option): string => optionRow(option).join('\n');
 
 /** An option that at least this many commands share is described only once. */
 const SHARED_BY = 4;
-const uses = shown.flatMap(({ options }) => options.map(textOf));
-const sharedTexts = new Set(
-  uses.filter((text) => uses.filter((other) => other === text).length >= SHARED_BY),
-);
-const isShared = (option: Option): boolean => !option.positional && sharedTexts.has(textOf(option));
-const shared = new Map(
-  shown.flatMap(({ options }) => options.filter(isShared)).map((each) => [each.flag, each]),
-);
-const isConnection = (flag: string): boolean =>
-  !['json', 'dir', 'channel', 'sign-with', 'dry-run', 'out', 'state'].includes(flag);
-/** The options of every command that connects to NATS. */
-const connection = ['dir', ...[...shared.keys()].filter(isConnection)];
+const uses = shown.flatMap((command) => groupOptions(command, command.options).general);
+const useLines = uses.map(optionLine);
 
-const sharedSection = `
+function isShared(option: Option): boolean {
+  const line = optionLine(option);
+  return !option.positional && useLines.filter((other) => other === line).length >= SHARED_BY;
+}
+
+const shared = new Map(uses.filter(isShared).map((option) => [option.flag, option]));
+
+const sharedSections = `
 ## Shared options
 
-Several commands accept the following options, and each command's section lists the ones that apply. In those lists,
-"connection" stands for \`--dir\`, \`--server\` and every option after \`--server\` in this table.
+Several commands accept the following options. Each command's section lists the ones that apply.
 
-${table(['Option', 'Environment variable', 'Description'], inOrder([...shared.values()]).map(optionRow))}`;
+${optionTable([...shared.values()])}
+### Connection options
 
-/** Puts the connection options last. */
-function inOrder(options: readonly Option[]): readonly Option[] {
-  const [first, last] = [false, true].map((is) =>
-    options.filter(({ flag }) => isConnection(flag) === is),
-  );
-  return [...(first ?? []), ...(last ?? [])];
-}
+In those lists, "connection" stands for all of the following options. \`cairn help connection\` prints them.
 
-/** Lists a command's shared options in one sentence. */
-function sharedText({ options }: Command): string {
-  const names = options.filter(isShared).map(({ flag }) => flag);
-  if (names.length === 0) return '';
-  const connects = connection.every((flag) => names.includes(flag));
-  const others = connects ? names.filter((name) => !connection.includes(name)) : names;
-  const listed = others.map((name) => code(`--${name}`));
-  const all = connects ? ['connection', ...listed] : listed;
-  return ` [Shared options](#shared-options): ${all.join(', ')}.`;
-}
+${optionTable(listConnectionOptions())}`;
 
-const titleOf = ({ name, positionals }: Command): string => `cairn ${name} ${positionals}`.trim();
-
-/**
- * Returns the options that are listed under this command instead of with the shared options. The
- * orderer name is omitted, because the command's heading already shows it.
- */
-const ownOf = ({ options }: Command): Option[] =>
-  options.filter((each) => !isShared(each) && each.description !== 'Name of the orderer');
-
-interface Likeness {
-  readonly twin: Command;
-  readonly alike: readonly Option[];
-}
-
-/** Finds an earlier command that has most of the same options. */
-function likenessOf(command: Command): Likeness | null {
-  const found = shown.slice(0, shown.indexOf(command)).map((twin) => {
-    const texts = new Set(ownOf(twin).map(textOf));
-    return { twin, alike: ownOf(command).filter((each) => texts.has(textOf(each))) };
-  });
-  const [best] = found.sort((left, right) => right.alike.length - left.alike.length);
-  return best !== undefined && best.alike.length > 1 ? best : null;
-}
-
-function likenessLine({ twin, alike }: Likeness): string {
-  const anchor = titleOf(twin)
-    .replace(/[^a-z -]/g, '')
-    .replaceAll(' ', '-');
-  const names = alike.map(({ flag }) => code(`--${flag}`)).join(', ');
-  return `- ${names}: Same as for [${code(`cairn ${twin.name}`)}](#${anchor}).\n`;
+function flagList(options: readonly Option[], connects: boolean): string {
+  const flags = options
+    .filter(({ positional }) => !positional)
+    .map(({ flag }) => code(`--${flag}`));
+  return [...flags, ...(connects ? ['connection'] : [])].join(', ');
 }
 
 function section(command: Command): string {
-  const likeness = likenessOf(command);
-  const own = ownOf(command).filter((option) => likeness?.alike.includes(option) !== true);
-  const last = likeness === null ? '' : likenessLine(likeness);
-  return `
-## ${code(titleOf(command))}
-${sentence(command.summary)}${sharedText(command)}
-${own.map(optionLine).join('')}${last}`;
+  const { name, positionals, summary } = command;
+  const { connects, general, groups } = groupOptions(command, command.options);
+  const sharedFlags = flagList(general.filter(isShared), connects);
+  const sharedText =
+    sharedFlags === '' ? '' : ` [Shared options](#shared-options): ${sharedFlags}.`;
+  const actions = actionsOf(command).map((action) => {
+    const used = groupOptions(command, optionsOfAction(command, action.name, action.usage));
+    return [
+      code(`${name} ${action.usage}`),
+      sentence(action.summary),
+      flagList(used.general, used.connects),
+    ];
+  });
+  return [
+    `\n## ${code(`cairn ${name} ${positionals}`.trim())}\n`,
+    `${sentence(summary)}${sharedText}\n`,
+    actions.length === 0 ? '' : `\n${table(['Action', 'Description', 'Options'], actions)}\n`,
+    ...general.filter((option) => !isShared(option)).map(optionLine),
+    ...groups.map(({ title, options }) => `\n${title}:\n${options.map(optionLine).join('')}`),
+  ].join('');
 }
 
-/** A command without options of its own needs only one line. */
-const isPlain = (command: Command): boolean => ownOf(command).length === 0;
+/** The parser handles these two commands itself, so they have no definitions. */
+const builtInSections = `
+## \`cairn help [command] [action]\`
+Print the options and examples of a command or an action, as \`-h\` and \`--help\` do.
 
-function plainLine({ examples, summary }: Command): string {
-  const [example] = Object.keys(examples);
-  return example === undefined ? '' : `${example.padEnd(58)} # ${summary}\n`;
-}
+## \`cairn completion\`
+Print a script that completes commands, options, and the names of local channels and orderers. Add it to \`~/.bashrc\`, or to
+\`~/.zshrc\` after \`compinit\`.
+`;
 
 export function cliPage(): string {
   const note = generatedNote("the commands' schemas in packages/cli/src");
-  const sections = shown.filter((command) => !isPlain(command)).map(section);
-  const others = shown.filter(isPlain).map(plainLine);
-  const last = `\n## Other commands\n\n\`\`\`sh\n${others.join('')}\`\`\`\n`;
-  return `${note}${introduction}${sharedSection}${sections.join('')}${last}`;
+  return [note, introduction, sharedSections, ...shown.map(section), builtInSections].join('');
 }

@@ -8,7 +8,7 @@ import { exitCodes, variableIn } from '@cairn/platform';
 import { usageError } from '@cairn/toolkit';
 import { ZodBoolean, ZodEnum, ZodNumber, type z } from 'zod';
 import { type Terminal, warningLine } from '../terminal/terminal.ts';
-import { checkMode, isSet, labelOf, type Modes } from './modes.ts';
+import { checkMode, helpHint, isSet, labelOf, type Modes } from './modes.ts';
 
 export interface Session {
   readonly terminal: Terminal;
@@ -65,6 +65,8 @@ export function printResult(terminal: Terminal, result: Result, asJson: boolean)
 
 export interface OptionMeta {
   readonly description?: string;
+  /** Replaces the description for the actions in which the option means something else. */
+  readonly descriptionByAction?: Readonly<Record<string, string>>;
   readonly alias?: string;
   /** An earlier name of the flag, which is still accepted but not shown in the help. */
   readonly formerly?: string;
@@ -74,7 +76,7 @@ export interface OptionMeta {
   readonly once?: boolean;
   /** The key of an option that cannot be combined with this one. */
   readonly excludes?: string;
-  /** The placeholder for the value in the CLI reference. Defaults to the value's type. */
+  /** The placeholder for the value, such as FILE. See `syntaxOf` for the default. */
   readonly valueName?: string;
   /** Environment variables to read instead of CAIRN_<NAME>. The first one that is set wins. */
   readonly variables?: readonly string[];
@@ -82,8 +84,6 @@ export interface OptionMeta {
    * Shell completions for the value: a word list or a kind of name. Defaults to the schema's enum.
    */
   readonly words?: Completions;
-  /** Offer the completions only when they follow this argument. */
-  readonly after?: string;
 }
 
 /** The kinds of names that can be completed from the local cluster. */
@@ -115,7 +115,17 @@ interface CommandInfo {
   /** The command's name in releases up to 0.4, which is still accepted. */
   readonly formerly?: string;
   readonly summary: string;
-  /** Maps each example command line to its meaning, in display order. */
+  /**
+   * Maps the usage of each action, such as `add <name>`, to its summary. Each action has its own help
+   * page, with the options of its modes.
+   */
+  readonly actions?: Readonly<Record<string, string>>;
+  /** Maps a mode to the heading under which the help lists the options that only this mode uses. */
+  readonly optionGroups?: Readonly<Record<string, string>>;
+  /**
+   * Maps each example command line to its meaning, in display order. An example of another command
+   * is shown with the example before it.
+   */
   readonly examples: Readonly<Record<string, string>>;
   readonly hidden?: boolean;
   /** True for a destructive command, which is never suggested as the correction of a typo. */
@@ -142,7 +152,7 @@ export interface CommandDefinition<Schema extends z.ZodObject> extends CommandIn
   run(input: z.output<Schema>, session: CommandSession): Promise<Result | number>;
 }
 
-function optionOf(key: string, schema: z.ZodType): Option {
+export function optionOf(key: string, schema: z.ZodType): Option {
   const meta = (schema.meta() ?? {}) as OptionMeta;
   const inner = unwrapSchema(schema);
   const { success: isOptional, data } = schema.safeParse(undefined);
@@ -199,7 +209,7 @@ export function defineCommand<Schema extends z.ZodObject>(
         const option = this.options.find(({ key }) => key === issue.path[0]);
         return `${option ? labelOf(option) : `--${issue.path.join('.')}`} ${describeFault(issue)}`;
       });
-      throw usageError(`${faults.join('; ')}. See "cairn ${about.name} --help".`);
+      throw usageError(`${faults.join('; ')}. ${helpHint(this, values)}`);
     },
     execute(values, session, typed = []) {
       const { input, warnings } = this.check(values, typed);
@@ -247,7 +257,7 @@ const booleanWords = new Map([
   ...['0', 'false', 'no', 'off'].map((word) => [word, false] as const),
 ]);
 
-const areExclusive = (one: Option, other: Option): boolean =>
+export const areExclusive = (one: Option, other: Option): boolean =>
   one.excludes === other.key || other.excludes === one.key;
 
 /** Collects the values for the schema. The command line overrides environment variables. */

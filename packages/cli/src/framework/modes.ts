@@ -23,6 +23,7 @@ interface DeclaredCommand {
   readonly name: string;
   readonly options: readonly Option[];
   readonly modes: Modes;
+  readonly actions?: Readonly<Record<string, string>>;
 }
 
 export const labelOf = ({ positional, key, flag }: Option): string =>
@@ -57,6 +58,29 @@ export function modesUsing(command: DeclaredCommand, key: string): string[] {
   return using.length === 0 ? all : using;
 }
 
+/** Returns the action in a mode or a usage: `add` for both `add --all` and `add <name>`. */
+export const actionIn = (text: string): string => text.replace(/(^| )[-<[].*/, '');
+
+/** Returns the longest action that the words start with, or '' if there is none. */
+export function actionAt({ actions = {} }: DeclaredCommand, words: string): string {
+  const matches = Object.keys(actions)
+    .map(actionIn)
+    .filter((action) => `${words} `.startsWith(`${action} `));
+  return matches.sort().at(-1) ?? '';
+}
+
+/** Returns the action that the positional arguments select, or '' if there is none. */
+export function actionOf(command: DeclaredCommand, input: RawValues): string {
+  const positionals = command.options.filter(({ positional }) => positional);
+  return actionAt(command, positionals.map(({ key }) => input[key]).join(' '));
+}
+
+/** Returns the last sentence of a usage error, which refers to the help of the selected action. */
+export function helpHint(command: DeclaredCommand, input: RawValues): string {
+  const name = `${command.name} ${actionOf(command, input)}`.trim();
+  return `See "cairn ${name} --help".`;
+}
+
 /**
  * Throws a usage error for a typed option that the selected mode does not use, or returns a warning
  * for it if scripts may rely on it being accepted. Environment variables are not checked, because
@@ -80,8 +104,6 @@ export function checkMode(
       return [`${label} has no effect on ${name}.`];
     const isSelector = using.some((other) => other === '' || other.split(' ').includes(label));
     const advice = isSelector ? '' : `, which is for ${using.join(', ')}`;
-    throw usageError(
-      `${name} does not support ${label}${advice}. See "cairn ${command.name} --help".`,
-    );
+    throw usageError(`${name} does not support ${label}${advice}. ${helpHint(command, input)}`);
   });
 }

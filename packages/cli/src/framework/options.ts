@@ -34,7 +34,7 @@ export const text = (description: string, more?: OptionMeta) =>
 
 /** A file whose content the command submits. A second file must not silently replace the first. */
 export const inputFile = (description: string, more?: OptionMeta) =>
-  text(description, { ...more, once: true, valueName: 'file' });
+  text(description, { ...more, once: true, valueName: 'FILE' });
 
 export const toggle = (description: string, more?: OptionMeta) =>
   option(z.boolean().default(false), description, more);
@@ -116,16 +116,22 @@ export const connectionOptions = {
   server: option(
     serversSchema.optional(),
     'Comma-separated NATS servers; default: the local cluster',
-    { alias: 's', variables: targetVariables.servers },
+    { alias: 's', variables: targetVariables.servers, valueName: 'URLS' },
   ),
-  creds: text('NATS .creds file', { variables: targetVariables.creds }),
-  nkey: text('File with a NATS user seed', { variables: targetVariables.nkey, excludes: 'creds' }),
+  creds: text('NATS .creds file', { variables: targetVariables.creds, valueName: 'FILE' }),
+  nkey: text('File with a NATS user seed', {
+    variables: targetVariables.nkey,
+    excludes: 'creds',
+    valueName: 'FILE',
+  }),
   context: text('nats CLI context to use (~/.config/nats/context)', {
     variables: targetVariables.context,
+    valueName: 'NAME',
   }),
   user: setting(
     userSchema.optional(),
     "NATS user for request subjects; also selects that user's seed in --dir",
+    { valueName: 'NAME' },
   ),
   inboxPrefix: setting(
     z.string().regex(/^\S+$/, 'must be a NATS subject without spaces').optional(),
@@ -162,6 +168,7 @@ export const optionalChannelOption = setting(nameSchema.optional(), 'Channel', c
 
 export const stateOption = text(
   'Trusted state file from "cairn channel info --state"; keys that were replaced before this state are not trusted',
+  { valueName: 'FILE' },
 );
 
 const port = (description: string) => setting(wholeNumber(0, 65_000).optional(), description);

@@ -32,7 +32,7 @@ export function columns(rows: readonly (readonly string[])[], width?: number): s
   return lines.join('\n');
 }
 
-const wrapText = (text: string, width: number): string =>
+export const wrapText = (text: string, width: number): string =>
   text.replace(new RegExp(`(.{1,${width}})(?: |$)`, 'g'), '$1\n').trimEnd();
 
 /** Formats rows of a name and a value, with the names dimmed. */

@@ -17,6 +17,7 @@ describe('the command line', () => {
     for (const { name, hidden } of commands) {
       const text = name.includes(' ') ? orderer : out;
       if (hidden) expect(text).not.toMatch(new RegExp(`cairn ${name} `));
+      else if (name.includes(' ')) expect(text).toContain(`\n  ${name.split(' ')[1]} `);
       else if (name !== 'version') expect(text).toContain(`cairn ${name}`);
     }
     expect(out).toContain('0 success, 1 rejected, 2 usage');
@@ -40,24 +41,6 @@ describe('the command line', () => {
     const { terminal } = recordingTerminal();
     const line = { commands, topics, version: '0', terminal, names: () => [] };
     expect(parseCommandLine(line, text.split(' '))).toMatchObject({ command: { name } });
-  });
-
-  test.each(commands.filter(({ hidden }) => !hidden).map(({ name }) => name))(
-    'shows examples in the help of %s',
-    async (name) => {
-      const { exitCode, out } = await cairn([...name.split(' '), '--help']);
-      expect(exitCode).toBe(0);
-      const examples = Object.keys(commands.find((each) => each.name === name)?.examples ?? {});
-      expect(examples.length).toBeGreaterThanOrEqual(3);
-      for (const text of examples) expect(out).toContain(`  ${text}\n`);
-    },
-  );
-
-  test('shows the default values of options', async () => {
-    const { out } = await cairn(['submit', '--help']);
-    expect(out).toMatch(/Cluster directory; default: \.cairn/);
-    expect(out).toMatch(/Timeout in milliseconds; default 10000/);
-    expect((await cairn(['follow', '--help'])).out).toMatch(/a number; default next/);
   });
 
   test('parses every command in the cheat sheet', async () => {

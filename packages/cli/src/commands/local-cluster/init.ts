@@ -41,6 +41,7 @@ export const initCommand = defineCommand({
     organization: option(
       organizationNameSchema.optional(),
       'Name of your organization, for sharing ledgers with others; creates one orderer by default, and no channel',
+      { valueName: 'NAME' },
     ),
   }),
   run: async (input, { clusterDir, terminal }) => {

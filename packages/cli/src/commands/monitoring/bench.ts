@@ -28,6 +28,7 @@ const schema = z.object({
   size: option(
     wholeNumber(1, BLOCK_BYTES_MAX).default(1_024),
     'Payload size in bytes; default 1024',
+    { valueName: 'BYTES' },
   ),
   clients: option(wholeNumber(1, 64).default(2), 'Number of connections; default 2'),
   concurrency: option(

@@ -29,7 +29,7 @@ const schema = z.object({
   config: setting(
     optionalText,
     'Read this orderer configuration file (YAML) instead of naming an orderer',
-    { excludes: 'orderer' },
+    { excludes: 'orderer', valueName: 'FILE' },
   ),
   ...connectionOptions,
 });

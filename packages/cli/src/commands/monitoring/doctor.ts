@@ -51,6 +51,7 @@ export const doctorCommand = defineCommand({
     config: setting(
       optionalText,
       'Check only the orderer with this YAML file; default: the local cluster',
+      { valueName: 'FILE' },
     ),
     ...connectionOptions,
   }),

@@ -50,9 +50,14 @@ import {
 } from '../users-and-integrations/postgres-tables.ts';
 
 const schema = z.object({
-  channel: setting(nameSchema.optional(), 'Show only this channel', { alias: 'c' }),
+  channel: setting(nameSchema.optional(), 'Show only this channel', {
+    alias: 'c',
+    words: 'channels',
+  }),
   watch: toggle('Refresh continuously, until Ctrl-C', { alias: 'w' }),
-  postgres: text('Also show the state of the "cairn postgres" tables in the database at this URL'),
+  postgres: text('Also show the state of the "cairn postgres" tables in the database at this URL', {
+    valueName: 'URL',
+  }),
   schema: schemaOption,
   ...connectionOptions,
 });

@@ -35,7 +35,7 @@ const schema = z.object({
     wholeNumber(1).optional(),
     'Number of signatures required for a change; default: unchanged but at most the number of administrators, or 1 for a new policy. Among organizations, a majority stays a majority',
   ),
-  replaces: text('For add: an administrator key to remove in the same change'),
+  replaces: text('Administrator key to remove in the same change', { valueName: 'KEY' }),
   ...policyOptions,
 });
 
@@ -48,7 +48,9 @@ function resolveAdminKeys(
 ): string[] {
   if (action === 'list') return [];
   if (names.length === 0) {
-    throw usageError(`${action} requires an administrator's public key. See "cairn admin --help".`);
+    throw usageError(
+      `${action} requires an administrator's public key. See "cairn admin ${action} --help".`,
+    );
   }
   return resolveSigningKeys(
     clusterDir,
@@ -80,6 +82,11 @@ function resultOf(
 export const adminCommand = defineCommand({
   name: 'admin',
   summary: 'Restrict which administrators can change a channel',
+  actions: {
+    'add <keys>': 'Add administrators to a channel',
+    'remove <keys>': 'Remove administrators from a channel',
+    list: 'List the administrators of a channel',
+  },
   examples: {
     'cairn admin list -c mychannel': 'list the administrators, and show your own key',
     'cairn admin add UCHS...,UDX4... -c mychannel --required 2':

@@ -171,13 +171,17 @@ export const backupCommand = defineCommand({
   },
   schema: z.object({
     orderer: ordererArgument,
-    to: text('Move the backup to this directory, such as another disk or a network drive'),
+    to: text('Move the backup to this directory, such as another disk or a network drive', {
+      valueName: 'DIR',
+    }),
     download: text('Download the backup to a new subdirectory of this directory, and verify it', {
       excludes: 'to',
+      valueName: 'DIR',
     }),
     signWith: setting(
       optionalText,
       "Comma-separated signing seed files of the orderer's operators; default: the seed in --dir",
+      { valueName: 'FILES' },
     ),
     ...connectionOptions,
   }),
@@ -203,6 +207,7 @@ const restoreSchema = z.object({
   to: setting(
     optionalText,
     'Data directory to restore to, for an orderer outside the local cluster',
+    { valueName: 'DIR' },
   ),
   force: toggle('Restore even if the directory has data, which is kept under another name'),
   ...commonOptions,

@@ -56,41 +56,49 @@ const schema = z.object({
         error: `must be one of ${steps.join(', ')} after "config"; use -c to name the channel`,
       })
       .optional(),
-    `For config: ${steps.join(', ')}`,
-    { after: 'config' },
+    `Action on the settings: ${steps.join(', ')}`,
   ),
   numbers: argument(
     optionalText,
-    'For config set: one or more comma-separated settings, such as batch.maxTransactions=500',
-    { after: 'set' },
+    'One or more comma-separated settings, such as batch.maxTransactions=500',
   ),
   channel: optionalChannelOption,
-  file: inputFile(
-    'For create: a channel definition (YAML) or a directory of them; for join: the genesis block; for config: the change or recovery file',
-    { alias: 'f' },
-  ),
-  members: setting(
-    names.optional(),
-    'For create: comma-separated orderers to use for "members: all"',
-  ),
+  file: inputFile('Change file or recovery file', {
+    alias: 'f',
+    descriptionByAction: {
+      create: 'Channel definition (YAML), or a directory of definitions',
+      join: 'Genesis block of the channel',
+    },
+  }),
+  members: setting(names.optional(), 'Comma-separated orderers to use for "members: all"', {
+    valueName: 'ORDERERS',
+  }),
   replicas: setting(
     wholeNumber(1, 99).optional(),
-    'For create: number of orderers to use for "members: all"; spreads them over sites, and picks those with the fewest channels',
+    'Number of orderers to use for "members: all"; spreads them over sites, and picks those with the fewest channels',
   ),
-  skipRemoved: toggle(
-    'For create: skip channels that were removed, instead of reusing their names',
-  ),
-  yes: toggle('For join, withdraw, remove and config apply: skip the confirmation prompt', {
+  skipRemoved: toggle('Skip channels that were removed, instead of reusing their names'),
+  yes: toggle('Skip the confirmation prompt', {
     alias: 'y',
   }),
-  policy: toggle("For info: print the voters' keys as a C2SP policy for third-party verifiers"),
-  state: toggle(
-    'For info: print the trusted state to pass to --state in prove, verify and witness',
-  ),
+  policy: toggle("Print the voters' keys as a C2SP policy for third-party verifiers"),
+  state: toggle('Print the trusted state to pass to --state in prove, verify and witness'),
   ...changeOptions,
+  detach: toggle(changeOptions.detach.description!, {
+    descriptionByAction: {
+      remove:
+        'Commit the removal, but keep the blocks until you repeat the command without --detach',
+    },
+  }),
   out: text(
-    'Write the change to this file for other administrators to sign, instead of applying it; for create: write the genesis block for "channel join"',
-    { excludes: 'dryRun' },
+    'Write the change to this file for other administrators to sign, instead of applying it',
+    {
+      excludes: 'dryRun',
+      valueName: 'FILE',
+      descriptionByAction: {
+        create: 'Write the genesis block to this file, for "cairn channel join"',
+      },
+    },
   ),
   ...connectionOptions,
 });
@@ -160,6 +168,23 @@ const changeOptionNames = ['channel', 'signWith', 'dryRun', 'force'] as const;
 export const channelCommand = defineCommand({
   name: 'channel',
   summary: 'Create, list, configure, freeze and remove channels',
+  actions: {
+    create: 'Create channels from their definitions',
+    join: 'Consent to a channel that you share with other organizations',
+    withdraw: 'Stop serving a shared channel on your orderers, and keep its blocks',
+    list: 'List the channels',
+    info: 'Show the members, limits and policies of a channel',
+    config: 'Show or change the settings of a channel',
+    'config show': 'Print the settings of a channel as a change file (the default action)',
+    'config set <numbers>': 'Change numeric settings of a channel',
+    'config edit': 'Change the settings of a channel in your editor',
+    'config diff': 'Show what a change file or recovery file would change',
+    'config sign': 'Add your signature to a change file or recovery file',
+    'config apply': 'Apply a change file or recovery file',
+    freeze: 'Reject new transactions until the channel is unfrozen',
+    unfreeze: 'Let a frozen channel accept transactions again',
+    remove: 'Permanently delete a channel and its blocks',
+  },
   examples: {
     'cairn channel create -f channels/audit.yaml':
       'create a channel on running orderers; safe to repeat',
@@ -169,14 +194,20 @@ export const channelCommand = defineCommand({
       'create several channels, each on the three orderers with the fewest channels',
     'cairn channel join -f trade.genesis':
       'consent to a channel that you share with other organizations',
+    'cairn channel withdraw -c trade': 'withdraw after confirmation; "cairn channel join" resumes',
+    'cairn channel list': 'list the channels of the local cluster',
+    'cairn channel list --json': 'print them as JSON',
     'cairn channel info -c mychannel': 'show its members, limits and policies',
     'cairn channel config set batch.maxTransactions=500 -c mychannel': 'change a numeric setting',
     'cairn channel config edit -c mychannel': 'change its settings in your editor',
     'cairn channel config show -c mychannel > change.yaml':
       'export the settings to edit them as a file',
+    'cairn channel config diff -f change.yaml': 'compare the file with the current settings',
+    'cairn channel config sign -f change.yaml': 'sign with the administrator key in --dir',
     'cairn channel config apply -f change.yaml --dry-run':
       'check the edited file; omit --dry-run to apply it',
     'cairn channel freeze -c mychannel': 'reject transactions until the channel is unfrozen',
+    'cairn channel unfreeze -c mychannel': 'accept transactions again',
     'cairn channel remove -c mychannel':
       'permanently delete the channel and its blocks on every orderer',
   },

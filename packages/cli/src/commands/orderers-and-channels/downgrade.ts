@@ -19,7 +19,9 @@ export const downgradeCommand = defineCommand({
   },
   schema: z.object({
     data: argument(z.string().min(1), 'Data directory of the orderer'),
-    to: option(z.enum(RELEASES).default('0.5'), 'Release that must open the data, such as 0.9'),
+    to: option(z.enum(RELEASES).default('0.5'), 'Release that must open the data', {
+      valueName: 'RELEASE',
+    }),
     ...commonOptions,
   }),
   run: async ({ data, to }, { terminal }) => {

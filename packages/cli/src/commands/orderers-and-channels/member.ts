@@ -52,20 +52,30 @@ const schema = z.object({
     z.enum(['add', 'remove', 'replace', 'transfer-leader', 'leave']),
     'Action: add, remove, replace, transfer-leader or leave',
   ),
-  orderers: argument(names.optional(), 'Comma-separated orderer names', { words: 'orderers' }),
-  by: argument(names.optional(), 'For replace: the replacement orderers', { words: 'orderers' }),
+  orderers: argument(names.optional(), 'Comma-separated orderer names', {
+    words: 'orderers',
+    descriptionByAction: {
+      'transfer-leader': 'Name of the new leader; default: the best follower',
+    },
+  }),
+  by: argument(names.optional(), 'Replacement orderers', { words: 'orderers' }),
   channel: optionalChannelOption,
-  all: toggle(
-    'Apply to every channel that has these orderers as members; for add, to every channel that does not',
-  ),
-  learner: toggle(
-    'Add as a learner, which replicates blocks but does not vote. A learner is always replaced by a learner',
-  ),
+  all: toggle('Apply to every channel that has these orderers as members', {
+    descriptionByAction: {
+      add: 'Apply to every channel that does not have these orderers as members',
+    },
+  }),
+  learner: toggle('Add as a learner, which replicates blocks but does not vote', {
+    descriptionByAction: {
+      replace:
+        'Add the replacements as learners, which do not vote. A learner is always replaced by a learner',
+    },
+  }),
   ...changeOptions,
-  force: toggle(
-    'Proceed even if too few voters are up; ordering may stop until they return. For leave: delete a copy of a channel that has no leader',
-  ),
-  yes: toggle('For leave --force: skip the confirmation prompt'),
+  force: toggle('Proceed even if too few voters are up; ordering may stop until they return', {
+    descriptionByAction: { leave: 'Delete the copy even if the channel has no leader' },
+  }),
+  yes: toggle('With --force: skip the confirmation prompt'),
   out: outOption,
   ...connectionOptions,
 });
@@ -176,13 +186,13 @@ async function keyNotes(names: readonly string[], session: MemberSession) {
 function validateOptions({ action, orderers, all, channel }: Input): void {
   const isTransfer = action === 'transfer-leader';
   if (orderers === undefined && !isTransfer) {
-    throw usageError(`${action} requires an orderer name. See "cairn member --help".`);
+    throw usageError(`${action} requires an orderer name. See "cairn member ${action} --help".`);
   }
   if (isTransfer && (orderers?.length ?? 0) > 1) {
     throw usageError('transfer-leader takes one orderer name, because a channel has one leader.');
   }
   if (!all && channel === undefined) {
-    throw usageError('--channel or --all is missing. See "cairn member --help".');
+    throw usageError(`--channel or --all is missing. See "cairn member ${action} --help".`);
   }
 }
 
@@ -214,6 +224,13 @@ const changeOptionNames = ['signWith', 'dryRun', 'force', 'detach'] as const;
 export const memberCommand = defineCommand({
   name: 'member',
   summary: 'Change the members or the leader of a channel',
+  actions: {
+    'add <orderers>': 'Add orderers to a channel',
+    'remove <orderers>': 'Remove orderers from a channel',
+    'replace <orderers> <by>': 'Replace members of a channel in one change',
+    'transfer-leader [orderers]': 'Transfer the leadership of a channel',
+    'leave <orderers>': "Delete a removed member's copy of a channel",
+  },
   examples: {
     'cairn member add orderer6 -c mychannel': 'add a member, which votes once it has caught up',
     'cairn member replace orderer2,orderer3 orderer6,orderer7 -c mychannel':
@@ -221,7 +238,7 @@ export const memberCommand = defineCommand({
     'cairn member replace orderer1 orderer6 --all': 'replace orderer1 in all of its channels',
     'cairn member remove orderer6 -c mychannel --dry-run': 'show what would happen',
     'cairn member add orderer6 -c mychannel --out change.yaml':
-      'write the change for other administrators to sign; apply it with "cairn channel config apply -f"',
+      'write the change for others to sign, then use "cairn channel config apply"',
     'cairn member leave orderer6 -c mychannel': 'delete the blocks that a removed member still has',
     'cairn member transfer-leader orderer2 -c mychannel':
       'make orderer2 the leader; omit the name to pick the best follower',

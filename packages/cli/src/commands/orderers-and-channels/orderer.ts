@@ -69,11 +69,16 @@ const schema = z.object({
     'Action on the cluster in --dir: add, remove or rotate-key (replace a signing key)',
   ),
   name: optionalOrdererArgument('Name of the orderer to act on'),
-  config: setting(optionalText, 'Configuration file (YAML) of the orderer to run'),
+  config: setting(optionalText, 'Configuration file (YAML) of the orderer to run', {
+    valueName: 'FILE',
+    descriptionByAction: {
+      'rotate-key': 'Configuration file (YAML) of a stopped orderer on this machine',
+    },
+  }),
   all: toggle(
-    'For rotate-key: rotate all keys, starting with the named orderer. Without a name, do two rounds, because any key could be the stolen one',
+    'Rotate all keys, starting with the named orderer. Without a name, do two rounds, because any key could be the stolen one',
   ),
-  yes: toggle('For remove: skip the confirmation prompt about withdrawn channels'),
+  yes: toggle('Skip the confirmation prompt about withdrawn channels'),
   ...connectionOptions,
   prefix: clusterPrefixOption,
   signWith: changeOptions.signWith,
@@ -216,6 +221,11 @@ async function runInForeground(
 export const ordererCommand = defineCommand({
   name: 'orderer',
   summary: 'Run, start, stop, drain, back up, add or remove an orderer',
+  actions: {
+    'add <name>': 'Add an orderer to the cluster directory',
+    'remove <name>': 'Remove an orderer that is in no channel, and destroy its signing key',
+    'rotate-key [name]': 'Replace the signing key of an orderer',
+  },
   examples: {
     'cairn orderer --config .cairn/orderers/orderer1.yaml':
       'run an orderer until SIGTERM or Ctrl-C',

@@ -39,14 +39,17 @@ const schema = z.object({
     z.enum(['export', 'add', 'list', 'remove', 'replace-key']),
     'Action: export, add, list, remove or replace-key',
   ),
-  target: argument(optionalText, "For add: the organization's file; for remove: its name"),
+  target: argument(optionalText, 'Name of the organization', {
+    descriptionByAction: { add: 'File that the organization exported' },
+  }),
   route: option(
     list.pipe(z.array(routeSchema)).optional(),
-    'For export: comma-separated HOST:PORT at which other organizations reach your NATS servers; default: as in the previous export',
+    'Comma-separated HOST:PORT at which other organizations reach your NATS servers; default: as in the previous export',
+    { valueName: 'ADDRESSES' },
   ),
-  fingerprint: text('For add: reject the file unless it has this fingerprint'),
-  out: text('For export: the file to write'),
-  yes: toggle('For add, remove and replace-key: skip the confirmation prompt', { alias: 'y' }),
+  fingerprint: text('Reject the file unless it has this fingerprint'),
+  out: text('File to write', { valueName: 'FILE' }),
+  yes: toggle('Skip the confirmation prompt', { alias: 'y' }),
   ...connectionOptions,
 });
 
@@ -73,7 +76,8 @@ function natsNotes(
 }
 
 async function exportOwn({ route, out }: Input, session: CommandSession): Promise<Result> {
-  if (out === undefined) throw usageError('--out is missing. See "cairn organization --help".');
+  if (out === undefined)
+    throw usageError('--out is missing. See "cairn organization export --help".');
   const { file, ...change } = await exportOrganization(session.clusterDir, route, out);
   const json = { ...file, fingerprint: fingerprintOf(file), ...change };
   const done = `${tick} Wrote ${out}. It holds no secret: send it to every other organization.`;
@@ -150,6 +154,13 @@ async function remove(name: string, input: Input, session: CommandSession): Prom
 export const organizationCommand = defineCommand({
   name: 'organization',
   summary: 'Share ledgers with other organizations by exchanging public files',
+  actions: {
+    export: "Write your organization's public file",
+    'add <target>': 'Add another organization from its public file',
+    list: 'List the organizations',
+    'remove <target>': 'Remove another organization',
+    'replace-key': "Replace your organization's administrator key",
+  },
   examples: {
     'cairn organization export --route nats.acme.example:6222 --out acme.yaml':
       'write your public keys, route and CA certificate to a file',
@@ -172,7 +183,7 @@ export const organizationCommand = defineCommand({
     if (action === 'list') return listAll(session);
     if (action === 'replace-key') return await replaceKey(input, session);
     if (target === undefined)
-      throw usageError('<target> is missing. See "cairn organization --help".');
+      throw usageError(`<target> is missing. See "cairn organization ${action} --help".`);
     return await (action === 'add' ? add : remove)(target, input, session);
   },
 });

@@ -16,10 +16,12 @@ import { policyAction, policyOptions, withPolicies } from './channel/change.ts';
 
 const schema = z.object({
   action: policyAction,
-  writers: argument(
-    list.optional(),
-    'Comma-separated users in --dir or public keys (U...); "remove all" lets any client write',
-  ),
+  writers: argument(list.optional(), 'Comma-separated users in --dir or public keys (U...)', {
+    descriptionByAction: {
+      remove:
+        'Comma-separated users in --dir or public keys (U...), or "all" to let any client write',
+    },
+  }),
   channel: channelOption,
   ...policyOptions,
 });
@@ -33,7 +35,9 @@ function resolveWriterKeys(
 ): string[] | null {
   if (action === 'list') return [];
   if (writers.length === 0) {
-    throw usageError(`${action} requires a user or a public key. See "cairn writer --help".`);
+    throw usageError(
+      `${action} requires a user or a public key. See "cairn writer ${action} --help".`,
+    );
   }
   if (action === 'remove' && writers.join() === 'all') return null;
   const unknown = (name: string) =>
@@ -64,6 +68,11 @@ function resultOf({ channel, dryRun }: Input, policies: Policies, clusterDir: Cl
 export const writerCommand = defineCommand({
   name: 'writer',
   summary: 'Restrict which authors can write to a channel',
+  actions: {
+    'add <writers>': 'Add authors to the writers of a channel; only writers can then submit',
+    'remove <writers>': 'Remove authors from the writers of a channel',
+    list: 'List the writers of a channel',
+  },
   examples: {
     'cairn writer add billing -c mychannel': 'accept only transactions signed by this user',
     'cairn writer add UCHS...,UDX4... -c mychannel': 'add authors by public key',

@@ -42,9 +42,11 @@ const schema = z.object({
   channel: channelOption,
   out: text(
     "Write the block's canonical bytes or the transaction's payload to this file; - for standard output",
+    { valueName: 'FILE' },
   ),
   orderer: option(nameSchema.optional(), 'Request the block from this orderer only', {
     words: 'orderers',
+    valueName: 'NAME',
   }),
   ...connectionOptions,
 });

@@ -115,18 +115,22 @@ export const followCommand = defineCommand({
     from: option(
       blockName('next', 'newest', 'oldest').optional(),
       'Start at this block: next, newest, oldest or a number; default next',
+      { valueName: 'BLOCK' },
     ),
     after: option(
       afterSchema.optional(),
       'Continue after this block, NUMBER:HASH, which the channel must contain',
+      { valueName: 'POSITION' },
     ),
     since: option(
       timeSchema.optional(),
       'Start at this age or time, such as 30m, 2d or 2026-12-24T18:00',
+      { valueName: 'TIME' },
     ),
     until: option(
       timeSchema.optional(),
       'Exit at this age or time (exclusive), or at the latest block. Starts at the oldest block by default',
+      { valueName: 'TIME' },
     ),
     kind: option(z.enum(['data', 'config']).optional(), 'Print only blocks of this kind'),
     transactions: toggle('Print transactions instead of blocks; not with --kind'),
@@ -138,13 +142,15 @@ export const followCommand = defineCommand({
     count: option(wholeNumber(1).optional(), 'Exit after printing this many blocks'),
     archive: text(
       'Print the archive at this directory or URL instead of a channel, then exit; requires --genesis',
+      { valueName: 'DIR|URL' },
     ),
-    genesis: text('Verify --archive against the genesis block in this file'),
+    genesis: text('Verify --archive against the genesis block in this file', { valueName: 'FILE' }),
     complete: toggle(
       'Require --archive to have every block of its checkpoint, and to reach --since and --until',
     ),
     proof: text(
       'Require --archive to have the transaction and history of the proof in this file; implies --complete',
+      { valueName: 'FILE' },
     ),
     state: stateOption,
     ...connectionOptions,

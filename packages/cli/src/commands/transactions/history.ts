@@ -28,13 +28,20 @@ export const historyCommand = defineCommand({
   schema: z.object({
     key: option(z.string(), 'The key, such as account-7', { positional: true }),
     channel: channelOption,
-    after: option(wholeNumber(0).optional(), 'Print only versions above this version'),
-    before: option(wholeNumber(1).optional(), 'Print only versions below this version'),
+    after: option(wholeNumber(0).optional(), 'Print only versions above this version', {
+      valueName: 'VERSION',
+    }),
+    before: option(wholeNumber(1).optional(), 'Print only versions below this version', {
+      valueName: 'VERSION',
+    }),
     since: option(
       timeSchema.optional(),
       'Print only versions from this age or time on, such as 30d or 2026-12-01',
+      { valueName: 'TIME' },
     ),
-    until: option(timeSchema.optional(), 'Print only versions before this age or time'),
+    until: option(timeSchema.optional(), 'Print only versions before this age or time', {
+      valueName: 'TIME',
+    }),
     reverse: toggle('Print the newest version first'),
     limit: option(wholeNumber(1).optional(), 'Print at most this many versions'),
     newest: toggle('Print only the newest version, like --reverse --limit 1'),

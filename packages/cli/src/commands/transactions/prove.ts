@@ -30,10 +30,11 @@ const WITNESS_INTERVAL_MS = 10_000;
 const schema = z.object({
   id: argument(z.string().min(1), 'Transaction id'),
   channel: channelOption,
-  out: text('Write the proof to this file'),
+  out: text('Write the proof to this file', { valueName: 'FILE' }),
   witness: option(
     httpAddress.optional(),
     'Include the signature of the "cairn witness" at this URL',
+    { valueName: 'URL' },
   ),
   state: stateOption,
   ...connectionOptions,

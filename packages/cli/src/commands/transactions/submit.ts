@@ -50,9 +50,10 @@ const schema = z.object({
   ),
   records: option(
     z.enum(['lines', 'csv', 'json']).optional(),
-    'With --lines: how to split the input. "csv": one record each, allowing multi-line cells and skipping empty records; "json": one value or array element each, without the whitespace between tokens; "lines": one line each, whatever it contains',
+    'How to split the input. "csv": one record each, allowing multi-line cells and skipping empty records; "json": one value or array element each, without the whitespace between tokens; "lines": one line each, whatever it contains',
+    { valueName: 'FORMAT' },
   ),
-  headerRows: option(wholeNumber(0).optional(), 'With --lines: number of header rows to skip', {
+  headerRows: option(wholeNumber(0).optional(), 'Number of header rows to skip', {
     formerly: 'titles',
   }),
   id: option(z.string().optional(), 'Transaction id; the same id is ordered at most once'),
@@ -60,6 +61,7 @@ const schema = z.object({
   after: option(
     wholeNumber(0).optional(),
     'With --key: append only if this is the newest version; 0 for a new key',
+    { valueName: 'VERSION' },
   ),
   atomic: inputFile(
     'Commit all transactions of this JSON file (- for standard input) in one block, or none of them. The format is {"transactions":[...]}, and each has "text" or a base64 "payload", and either "id" or "key" and "after"',
@@ -67,24 +69,23 @@ const schema = z.object({
   author: setting(optionalText, 'Sign as this author: a signing seed file, or a user in --dir'),
   idPrefix: option(
     idPrefixSchema.optional(),
-    'With --lines: use PREFIX-LINENUMBER as the id. By default, ids for a file are derived from its records, and a pipe gets a new prefix on each run, so the same input would be ordered again',
+    'Use PREFIX-LINENUMBER as the id. By default, ids for a file are derived from its records, and a pipe gets a new prefix on each run, so the same input would be ordered again',
   ),
   idColumn: text(
-    'With --lines and a file: take ids from this column (by header or number) or JSON property. With --id-prefix, the id is PREFIX-VALUE',
+    'For a file: take ids from this column (by header or number) or JSON property. With --id-prefix, the id is PREFIX-VALUE',
   ),
   newerVersion: toggle(
-    'With --lines: treat the file as a newer version of an earlier one, even though most of its records are new; only new records are ordered',
+    'Treat the file as a newer version of an earlier one, even though most of its records are new; only new records are ordered',
   ),
   similar: option(
     z.enum(['skip', 'submit']).optional(),
-    'With --lines: how to treat a record that the ledger has in a spelling that could be a different value, such as 1.10 and 1.1. "skip": as the same record; "submit": as a new transaction. By default, nothing is submitted',
+    'How to treat a record that the ledger has in a spelling that could be a different value, such as 1.10 and 1.1. "skip": as the same record; "submit": as a new transaction. By default, nothing is submitted',
+    { valueName: 'ACTION' },
   ),
   unordered: toggle(
-    'With --lines: send several requests at a time, which is faster over a long distance. Lines may then be committed out of order',
+    'Send several requests at a time, which is faster over a long distance. Lines may then be committed out of order',
   ),
-  dryRun: toggle(
-    'With --lines and a file: list what would be submitted and skipped, and submit nothing',
-  ),
+  dryRun: toggle('For a file: list what would be submitted and skipped, and submit nothing'),
   ...connectionOptions,
 });
 
@@ -205,6 +206,7 @@ export const submitCommand = defineCommand({
       'show what would be submitted and skipped',
   },
   schema,
+  optionGroups: { '--lines': 'Import options (with --lines)' },
   modes: {
     '--atomic': [],
     '--lines': [

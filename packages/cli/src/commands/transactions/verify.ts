@@ -31,23 +31,30 @@ const schema = z.object({
   channel: option(
     nameSchema.optional(),
     'Verify and compare all reachable members of this channel',
-    { alias: 'c', once: true },
+    { alias: 'c', words: 'channels', once: true },
   ),
-  data: text('Verify the data directory of a stopped orderer', { once: true }),
-  receipt: text('Verify the receipt in this file; - reads standard input'),
+  data: text('Verify the data directory of a stopped orderer', { once: true, valueName: 'DIR' }),
+  receipt: text('Verify the receipt in this file; - reads standard input', { valueName: 'FILE' }),
   proof: text(
     'Verify the transaction proof in this file offline; requires --genesis. With --archive, require a complete archive with the transaction and history of the proof',
+    { valueName: 'FILE' },
   ),
-  evidence: text('Verify the evidence in this file that orderers signed contradictory statements'),
+  evidence: text('Verify the evidence in this file that orderers signed contradictory statements', {
+    valueName: 'FILE',
+  }),
   archive: text(
     'Verify the archive at this directory or URL, without the cluster; requires --genesis',
+    { valueName: 'DIR|URL' },
   ),
   complete: toggle('Require --archive to have every block of its checkpoint and of --state'),
   postgres: text(
     'Verify the "cairn postgres" mirror at this database URL, without the cluster; requires --genesis',
+    { valueName: 'URL' },
   ),
   schema: schemaOption,
-  genesis: text('Trust the genesis block in this file, and require the ledger to start with it'),
+  genesis: text('Trust the genesis block in this file, and require the ledger to start with it', {
+    valueName: 'FILE',
+  }),
   signatures: option(
     wholeNumber(1).optional(),
     'Require signatures from this many voters on --proof; default: a majority',
@@ -55,8 +62,11 @@ const schema = z.object({
   witnesses: option(
     list.optional(),
     'Require signatures from these witnesses on --proof (comma-separated keys)',
+    { valueName: 'KEYS' },
   ),
-  policy: text('Require the log key and the quorum of witnesses in this policy file on --proof'),
+  policy: text('Require the log key and the quorum of witnesses in this policy file on --proof', {
+    valueName: 'FILE',
+  }),
   state: stateOption,
   ...connectionOptions,
 });

@@ -49,6 +49,7 @@ const schema = z.object({
         'must be a directory; to write to a bucket, mount it first',
       ),
     'Archive directory, shared by all channels; created if it does not exist',
+    { valueName: 'DIR' },
   ),
   serve: option(
     z
@@ -57,6 +58,7 @@ const schema = z.object({
       .refine((at) => Number(/\d+$/.exec(at)) < 65_536, 'has an invalid port: the maximum is 65535')
       .optional(),
     'Serve the directory over HTTP at ADDRESS:PORT; with -c, also archive that channel',
+    { valueName: 'ADDRESS:PORT' },
   ),
   hosts: hostsOption,
   once: toggle(

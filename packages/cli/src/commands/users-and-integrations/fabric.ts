@@ -60,19 +60,22 @@ const schema = z.object({
     z.enum(['serve', 'copy', 'upgrade']).default('serve'),
     'Action: serve, copy or upgrade',
   ),
-  channel: option(nameSchema.optional(), 'For copy and upgrade: the channel', {
+  channel: option(nameSchema.optional(), 'Channel', {
     alias: 'c',
     words: 'channels',
   }),
-  from: text('For copy: HOST:PORT of the Fabric orderer or adapter that has the blocks'),
-  fromCa: text('For copy: CA certificate for --from (PEM file)'),
-  fromName: text('For copy: server name in the certificate, if it differs from the host in --from'),
+  from: text('Address of the Fabric orderer or adapter that has the blocks', {
+    valueName: 'HOST:PORT',
+  }),
+  fromCa: text('CA certificate for --from (PEM file)', { valueName: 'FILE' }),
+  fromName: text('Server name in the certificate, if it differs from the host in --from'),
   mspId: option(z.string().min(1).default('OrdererMSP'), "MSP id of this orderer's organization"),
   mspDir: text("Directory with this orderer's signcerts and keystore, like LocalMSPDir"),
   tlsDir: text('Directory with server.crt and server.key'),
   clientCa: option(
     list.optional(),
     'Require client certificates from one of these CAs (PEM files) or from an organization in the channels',
+    { valueName: 'FILES' },
   ),
   host: option(z.string().min(1).default('127.0.0.1'), 'Address to listen on'),
   port: port('Port for peers and applications', 7050),
@@ -80,16 +83,18 @@ const schema = z.object({
   adminCa: option(
     list.optional(),
     'CAs for osnadmin client certificates (PEM files); if omitted, the admin port is disabled',
+    { valueName: 'FILES' },
   ),
   operationsPort: port('Port for /metrics and /healthz', 9443),
   hosts: hostsOption,
   join: option(
     list.optional(),
     'Join the channels defined by these config block files, as osnadmin does',
+    { valueName: 'FILES' },
   ),
   blocksDir: text('Directory for blocks; default: fabric/PORT in the cluster directory'),
   author: text('Sign Cairn transactions as this author: a signing seed file, or a user in --dir'),
-  yes: toggle('For upgrade: skip the confirmation prompt', { alias: 'y' }),
+  yes: toggle('Skip the confirmation prompt', { alias: 'y' }),
   signWith: changeOptions.signWith,
   out: outOption,
   logLevel: option(z.enum(logLevels).default('info'), 'Minimum log level'),
@@ -341,6 +346,11 @@ const listenerOptionNames = [
 export const fabricCommand = defineCommand({
   name: 'fabric',
   summary: 'Act as the orderer for a Hyperledger Fabric network',
+  actions: {
+    serve: 'Serve Fabric peers and applications (the default action)',
+    copy: 'Copy the blocks of a channel from a Fabric orderer or adapter',
+    upgrade: 'Permanently lock out older adapters and readers, so that a channel can enable V3_0',
+  },
   examples: {
     'cairn fabric --msp-dir orderer/msp --tls-dir orderer/tls --join mychannel.block':
       'serve peers from the local cluster on port 7050, until SIGTERM or Ctrl-C',

@@ -64,7 +64,7 @@ const schema = z.object({
   ),
   accessLog: text(
     'Log submissions and denied requests to this file, or - for standard output; SIGHUP reopens it',
-    environmentVariable('ACCESS_LOG_FILE'),
+    { ...environmentVariable('ACCESS_LOG_FILE'), valueName: 'FILE' },
   ),
   accessLogReads: toggle('Also log reads to --access-log', environmentVariable('ACCESS_LOG_READS')),
   operationsHost: operationsHostOption,

@@ -47,25 +47,32 @@ const schema = z.object({
     'Action: add, list, rotate or remove',
   ),
   name: argument(z.string().optional(), 'Name of the user'),
-  readOnly: toggle('For add: do not allow the user to submit transactions'),
+  readOnly: toggle('Do not allow the user to submit transactions'),
   channels: option(
     names.optional(),
-    'For add: comma-separated channels that the user can access; default: all',
+    'Comma-separated channels that the user can access; default: all',
   ),
   readChannels: option(
     names.optional(),
-    'For add: further channels that the user can only read; requires --channels',
+    'Further channels that the user can only read; requires --channels',
   ),
-  http: toggle('For add: create a REST API token instead of a NATS user'),
+  http: toggle('Create a REST API token instead of a NATS user'),
   expires: option(
     durationMsSchema.refine((ms) => ms !== 0, 'must be longer than 0s').optional(),
-    'For add --http and rotate: lifetime of the new token, such as 90d; default: unlimited',
+    'Lifetime of the new token, such as 90d; default: unlimited',
+    {
+      valueName: 'DURATION',
+      descriptionByAction: {
+        add: 'With --http: lifetime of the token, such as 90d; default: unlimited',
+      },
+    },
   ),
   overlap: option(
     durationMsSchema.optional(),
-    'For rotate: how long the old token stays valid, or 0s to revoke it now; default: 1h',
+    'How long the old token stays valid, or 0s to revoke it now; default: 1h',
+    { valueName: 'DURATION' },
   ),
-  yes: toggle('For the first --http user: skip the confirmation prompt', { alias: 'y' }),
+  yes: toggle('Skip the confirmation prompt for the first --http user', { alias: 'y' }),
   ...commonOptions,
   prefix: clusterPrefixOption,
 });
@@ -222,7 +229,7 @@ async function run(input: z.output<typeof schema>, session: CommandSession): Pro
   const { clusterDir, terminal } = session;
   const { action, name, prefix, expires: lifetimeMs, overlap = DEFAULT_OVERLAP_MS } = input;
   if (action === 'list') return listUsersResult(session);
-  if (name === undefined) throw usageError('<name> is missing. See "cairn user --help".');
+  if (name === undefined) throw usageError(`<name> is missing. See "cairn user ${action} --help".`);
   // A prefix that does not match must not keep a user from being removed.
   if (action === 'remove') return await remove(session, name);
   if (action === 'rotate') return await rotate(session, { name, lifetimeMs, overlapMs: overlap });
@@ -242,6 +249,12 @@ async function run(input: z.output<typeof schema>, session: CommandSession): Pro
 export const userCommand = defineCommand({
   name: 'user',
   summary: 'Add, list, rotate and remove application users',
+  actions: {
+    'add <name>': 'Add a NATS user or a REST API user',
+    list: 'List the users',
+    'rotate <name>': 'Replace the token of a REST API user',
+    'remove <name>': 'Remove a user',
+  },
   examples: {
     'cairn user add billing': 'add a NATS user with its own key; safe to repeat',
     "cairn submit -c mychannel 'hello' --user billing": 'submit as this user',
@@ -249,6 +262,7 @@ export const userCommand = defineCommand({
       'grant read-only access to two channels',
     'cairn user add web --http':
       'create a REST API token; the API then rejects requests without one',
+    'cairn user list': 'list the NATS users and the REST API users',
     'cairn user rotate web --expires 90d': 'replace the token; the old one works for another hour',
     'cairn user remove billing': 'remove the user and close its connections immediately',
   },

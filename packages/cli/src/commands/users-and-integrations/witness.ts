@@ -58,12 +58,12 @@ const schema = z.object({
   genesis: option(
     list,
     'Genesis block file of the channel; separate several with commas',
-    environmentVariable('GENESIS'),
+    { ...environmentVariable('GENESIS'), valueName: 'FILES' },
   ),
   from: option(
     list.pipe(z.array(httpAddress)).optional(),
     'Comma-separated orderer or gateway URLs to read from, such as http://127.0.0.1:8081; default: use NATS',
-    environmentVariable('FROM'),
+    { ...environmentVariable('FROM'), valueName: 'URLS' },
   ),
   tokenFile: text(
     'File with the token for --from, if the REST API requires one',
@@ -72,7 +72,7 @@ const schema = z.object({
   data: option(
     z.string().min(1).default('./witness'),
     'Directory for the witness key and signed checkpoints; set this for a service, because a relative path depends on the working directory',
-    environmentVariable('DATA'),
+    { ...environmentVariable('DATA'), valueName: 'DIR' },
   ),
   name: option(
     z.string().min(1).max(200).optional(),
@@ -82,19 +82,20 @@ const schema = z.object({
   state: option(
     list.optional(),
     'Comma-separated trusted state files from "cairn channel info --state"; needed at the first start if the voters have changed',
+    { valueName: 'FILES' },
   ),
   checkpoint: text(
     'Start from this checkpoint, vouched for by an administrator, instead of --state',
-    { excludes: 'state' },
+    { excludes: 'state', valueName: 'FILE' },
   ),
   logKey: text(
     'File with the key under which outside witnesses know the channel; keep it outside --data, and back it up',
-    environmentVariable('LOG_KEY'),
+    { ...environmentVariable('LOG_KEY'), valueName: 'FILE' },
   ),
   policy: option(
     list.optional(),
     'Collect cosignatures from the outside witnesses in this policy file; list one file for each --genesis, in the same order',
-    environmentVariable('POLICY'),
+    { ...environmentVariable('POLICY'), valueName: 'FILES' },
   ),
   registration: toggle(
     'Create --log-key if it is missing, print the details that outside witnesses need, and exit',

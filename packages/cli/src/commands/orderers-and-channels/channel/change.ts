@@ -24,6 +24,7 @@ export const changeOptions = {
   signWith: setting(
     optionalText,
     'Comma-separated signing seed files of administrators, for a channel with an admin policy; default: the seed in --dir',
+    { valueName: 'FILES' },
   ),
   dryRun: toggle('Show what would happen without changing anything'),
   force: toggle('Proceed even if too few voters are up; ordering may stop until they return'),
@@ -33,7 +34,7 @@ export const changeOptions = {
 /** Only for commands that make a single change to a single channel. */
 export const outOption = text(
   'Write the change to this file for other administrators to sign, instead of applying it',
-  { excludes: 'dryRun' },
+  { excludes: 'dryRun', valueName: 'FILE' },
 );
 
 export const policyAction = argument(

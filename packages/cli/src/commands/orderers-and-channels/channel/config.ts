@@ -54,7 +54,7 @@ export interface ChannelInput extends ConnectionInput, ChangeInput {
 
 export function channelIn({ channel }: Pick<ChannelInput, 'channel'>): string {
   if (channel !== undefined) return channel;
-  throw usageError('--channel is missing. See "cairn channel --help".');
+  throw usageError('--channel is missing. Specify the channel with -c NAME.');
 }
 
 function requireFile({ file }: ChannelInput): string {
