@@ -370,3 +370,14 @@ test.runIf(isRoot)(
     expect([read('disk/file'), readTextFile(at('data/file'))]).toEqual(['x', 'x']);
   },
 );
+
+test.runIf(isRoot)("root does not write through a hard link in another user's directory", () => {
+  fs.writeFileSync(at('private'), 'secret');
+  fs.mkdirSync(at('data'));
+  fs.chownSync(at('data'), NOBODY, NOBODY);
+  fs.linkSync(at('private'), at('data/log'));
+  for (const flags of ['w', 'a'] as const) {
+    expect(() => openFile(at('data/log'), flags)).toThrow(/is a link/);
+  }
+  expect(read('private')).toBe('secret');
+});

@@ -102,6 +102,28 @@ describe('a light client', () => {
     expect(late.trust.config).toEqual(channel.config);
   });
 
+  test('rejects the proof of another block, and a block that the signed tree lacks', async () => {
+    const [channel, fork] = [new ModelChannel(), new ModelChannel()];
+    channel.grow(4);
+    fork.exchange([
+      [1, 0],
+      [2, 0],
+      [4, 0],
+    ]);
+    fork.grow(4);
+    const number = fork.size - 2;
+    channel.grow(fork.size - channel.size);
+    const source = { crypto, read: channel.read, checkpoint: channel.checkpoint() };
+    const client = lightClient(channel);
+    const genuine = channel.blocks[number]!;
+    const { hash } = await client.verifyBlock(number, proveHeader(source, genuine));
+    expect(toHex(hash)).toBe(toHex(genuine.hash));
+    for (const block of [channel.blocks[number - 1]!, fork.blocks[number]!]) {
+      const { message } = await errorOf(client.verifyBlock(number, proveHeader(source, block)));
+      expect(message).toContain(`the proof is not for block ${number}`);
+    }
+  });
+
   test('no longer trusts voters that were replaced', async () => {
     const channel = new ModelChannel();
     channel.exchange([

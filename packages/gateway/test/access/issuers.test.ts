@@ -303,10 +303,7 @@ test.each([
 test('an unknown key gets 401 only after a refresh that is newer than the token', async () => {
   fakeClocks();
   let respond = () => new Response(keySet('rsa'));
-  const fetched = vi.spyOn(globalThis, 'fetch').mockImplementation(async () => respond());
-  onTestFinished(() => fetched.mockRestore());
-  const remote = { ...trusted, jwksFile: undefined, jwksUri: 'https://id.test/keys' };
-  const { statusOf } = usersWith({ issuers: [remote] });
+  const { statusOf } = usersWithProvider(async () => respond());
   const tokens = [await sign(), await signWithEc(), await sign({}, { kid: 'foreign' })];
   const statuses = () => Promise.all(tokens.map(statusOf));
   expect(await statusOf(tokens[0]!)).toBe(200);
@@ -317,6 +314,32 @@ test('an unknown key gets 401 only after a refresh that is newer than the token'
   vi.advanceTimersByTime(30_000);
   expect(await statuses()).toEqual([200, 200, 401]);
   expect(await statusOf(await sign({}, { kid: 'added during the cooldown' }))).toBe(503);
+});
+
+/** Trusts an issuer whose keys come from `respond`. */
+function usersWithProvider(respond: () => Promise<Response>) {
+  const fetched = vi.spyOn(globalThis, 'fetch').mockImplementation(respond);
+  onTestFinished(() => fetched.mockRestore());
+  const remote = { ...trusted, jwksFile: undefined, jwksUri: 'https://id.test/keys' };
+  return usersWith({ issuers: [remote] });
+}
+
+test('a grant that is revoked while a token is being verified is neither used nor cached', async () => {
+  const { users, write } = usersWith({ issuers: [trusted] });
+  const authorization = `Bearer ${await sign()}`;
+  const pending = users.identify(authorization);
+  write('http-access.json', { issuers: [{ ...trusted, grants: grants.slice(1) }] });
+  users.refresh();
+  const revoked = { access: { maySubmit: false } };
+  expect(await pending).toMatchObject(revoked);
+  expect(await users.identify(authorization)).toMatchObject(revoked);
+});
+
+test('a key set of more than 1 MiB is rejected', async () => {
+  const padded = keySet('rsa').padEnd(2 ** 20 + 1);
+  const { statusOf, reasons } = usersWithProvider(async () => new Response(padded));
+  expect(await statusOf(await sign())).toBe(503);
+  expect(reasons.join()).toContain('larger than 1 MiB');
 });
 
 const jwk = { ...rsa.publicKey.export({ format: 'jwk' }), kid: 'rsa' };

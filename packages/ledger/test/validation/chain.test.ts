@@ -110,6 +110,23 @@ describe('verifying a chain', () => {
     expect(reasons).toEqual(['PROPOSER', 'PROPOSER', 'PROPOSER', 'ok']);
   });
 
+  test('rejects a recovery block that also changes a setting or the members', () => {
+    const state = firstState();
+    const recovered = recoveredConfig(config, { name: first.name, directory: 900 });
+    const reasons = [
+      recovered,
+      { ...recovered, frozen: true },
+      { ...recovered, members: [...config.members, memberOf(4)] },
+      { ...recovered, members: config.members.with(1, { ...second, role: 'learner' }) },
+    ].map((next) => {
+      const parts = [configBlockPart(parseBlockNumber(1), next, [], true)];
+      const block = nextConfigBlock(state, next, { proposer: 1, parts });
+      const result = advanceChain(crypto, state, block);
+      return result.ok ? 'ok' : result.reason;
+    });
+    expect(reasons).toEqual(['ok', 'CONFIG_CHANGE', 'CONFIG_CHANGE', 'CONFIG_CHANGE']);
+  });
+
   test('lets outgoing voters propose until a membership change ends, and new voters once it begins', () => {
     const reasons = [1, 5, 7].flatMap((number) =>
       [3, 4].map((proposer) => {
