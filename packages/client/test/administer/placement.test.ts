@@ -6,18 +6,17 @@ const orderersOf = (counts: readonly number[]): Map<string, number> =>
   new Map(counts.map((count, at) => [`orderer${at + 1}`, count]));
 
 test('a hundred channels are spread evenly, whatever the number of replicas', () => {
-  fc.assert(
-    fc.property(fc.integer({ min: 1, max: 9 }), fc.integer({ min: 1, max: 9 }), (size, wanted) => {
-      const replicas = Math.min(size, wanted);
+  for (let size = 1; size <= 9; size++) {
+    for (let replicas = 1; replicas <= size; replicas++) {
       const held = orderersOf(Array(size).fill(0));
-      for (let channel = 0; channel < 100; channel++) {
-        const chosen = placeChannel(held, replicas);
-        expect(new Set(chosen).size).toBe(replicas);
-        const counts = [...held.values()];
-        expect(Math.max(...counts) - Math.min(...counts)).toBeLessThanOrEqual(1);
-      }
-    }),
-  );
+      const isEven = Array.from({ length: 100 }, () => {
+        const chosen = new Set(placeChannel(held, replicas));
+        const spread = Math.max(...held.values()) - Math.min(...held.values());
+        return chosen.size === replicas && spread <= 1;
+      });
+      expect(isEven, `${replicas} replicas on ${size} orderers`).not.toContain(false);
+    }
+  }
 });
 
 test('new channels go to the orderers with the fewest channels until all have the same number', () => {

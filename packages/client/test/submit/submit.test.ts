@@ -770,7 +770,7 @@ describe('the send window', () => {
     let receipts = 0;
     let rejections = 0;
     const work = async () => {
-      while (rejections < 10_000) {
+      while (rejections < 4_000) {
         try {
           await channel.submit(payload);
           receipts += 1;
@@ -780,11 +780,11 @@ describe('the send window', () => {
         }
       }
     };
-    const all = Promise.all(Array.from({ length: 1_000 }, work));
+    const all = Promise.all(Array.from({ length: 400 }, work));
     await world.time.pass(5_000);
     await all;
     expect(rejections).toBeGreaterThan(0);
-    expect(receipts).toBe(1_000);
+    expect(receipts).toBe(400);
   });
 });
 

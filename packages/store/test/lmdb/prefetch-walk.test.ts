@@ -15,6 +15,15 @@ const numberOf = (key: string): number => Number(key.slice('key-'.length));
 const valueAt = (number: number): Buffer =>
   Buffer.alloc(number % 100 === 50 ? 70_000 : 300, `<${number}>`);
 
+/** Returns the numbers of the records whose complete value is in these bytes. */
+function recordsIn(bytes: Buffer): number[] {
+  return [...bytes.toString('latin1').matchAll(/<(\d+)>(?:<\1>)+/g)].flatMap((match) => {
+    const number = Number(match[1]);
+    const value = valueAt(number);
+    return value.equals(bytes.subarray(match.index, match.index + value.length)) ? [number] : [];
+  });
+}
+
 async function openFilled(name: string, pageBytes: number) {
   const directory = `${root}/${name}`;
   await createDataFile(directory, pageBytes);
@@ -44,11 +53,10 @@ describe.each(PAGE_SIZES)('with pages of %i bytes', (pageBytes) => {
         reads = [];
         const { first, last } = walk({ key: keyOf(number), recordsMax });
         expect([first <= keyOf(number), last >= keyOf(number)]).toEqual([true, true]);
-        for (let at = numberOf(first); at <= numberOf(last); at++)
-          expect(
-            reads.some((bytes) => bytes.includes(valueAt(at))),
-            `record ${at}`,
-          ).toBe(true);
+        const found = new Set(reads.flatMap(recordsIn));
+        const length = numberOf(last) + 1 - numberOf(first);
+        const range = Array.from({ length }, (_, at) => numberOf(first) + at);
+        expect(range.filter((record) => !found.has(record))).toEqual([]);
         if (recordsMax === 1) expect(reads.length).toBeLessThanOrEqual(6);
         else if (number === 0) expect(numberOf(last)).toBeGreaterThan(150);
       }
