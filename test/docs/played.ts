@@ -213,7 +213,7 @@ export const elsewhere: readonly Elsewhere[] = [
     where: 'packages/integrations/witness/test/witness.long.test.ts',
     commands: [/^cairn witness |--witness/],
   },
-  { where: 'test/cluster/gateway.test.ts', commands: [/\bcairn gateway/] },
+  { where: 'test/cluster/gateway.long.test.ts', commands: [/\bcairn gateway/] },
   {
     where: 'packages/integrations/fabric/test/command.long.test.ts',
     commands: [/\bcairn fabric|trial\.yaml|front1/],
