@@ -14,7 +14,9 @@ const allFiles = listFiles();
 const pages = allFiles.filter((path) => path.endsWith('.md') && !path.startsWith('test/'));
 const documentation = pages.map(textOf).join('\n');
 const sourcePaths = allFiles.filter((path) => /\.(tsx?|js)$/.test(path));
-const packageSources = sourcePaths.filter((path) => /^packages\/.*\/src\//.test(path)).map(textOf);
+const packageSources = sourcePaths
+  .filter((path) => /^(packages\/.*|grafana)\/src\//.test(path))
+  .map(textOf);
 
 /** Names in the documentation that look like Cairn identifiers, but belong to other software. */
 const foreignNames = {
