@@ -62,12 +62,14 @@ export function subcommandsOf(
   }));
 }
 
+/** An action such as `config` includes the examples of its own actions, which form one workflow. */
 export function examplesOf(command: Command, action: string): [line: string, meaning: string][] {
   const defaultAction = defaultActionOf(command);
   let owner = '';
   return Object.entries(command.examples).filter(([line]) => {
     const [, rest] = `${line} `.split(`cairn ${command.name} `);
     if (rest !== undefined) owner = actionAt(command, rest);
+    if (action !== '' && parentOf(owner) === action) return true;
     return (owner || defaultAction) === (action || defaultAction);
   });
 }

@@ -62,6 +62,10 @@ test('an action shows only its own options, descriptions and examples', () => {
   expect(print('orderer add --help')).not.toContain('help connection');
 });
 
+test('the help of channel config shows the steps of a change together', () => {
+  expect(print('channel config --help')).toMatch(/config show .*config sign .*config apply /s);
+});
+
 test.each(['channel list', 'member add', 'orderer backup'])(
   'the help of %s has at most 30 lines',
   (name) => {

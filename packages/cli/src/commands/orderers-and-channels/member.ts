@@ -238,7 +238,7 @@ export const memberCommand = defineCommand({
     'cairn member replace orderer1 orderer6 --all': 'replace orderer1 in all of its channels',
     'cairn member remove orderer6 -c mychannel --dry-run': 'show what would happen',
     'cairn member add orderer6 -c mychannel --out change.yaml':
-      'write the change for others to sign, then use "cairn channel config apply"',
+      'write the change for signing, then use "cairn channel config apply -f"',
     'cairn member leave orderer6 -c mychannel': 'delete the blocks that a removed member still has',
     'cairn member transfer-leader orderer2 -c mychannel':
       'make orderer2 the leader; omit the name to pick the best follower',
