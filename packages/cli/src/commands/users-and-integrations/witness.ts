@@ -55,11 +55,10 @@ import { urlOf } from '../../terminal/present.ts';
 const environmentVariable = (name: string) => ({ variables: [`CAIRN_WITNESS_${name}`] });
 
 const schema = z.object({
-  genesis: option(
-    list,
-    'Genesis block file of the channel; separate several with commas',
-    { ...environmentVariable('GENESIS'), valueName: 'FILES' },
-  ),
+  genesis: option(list, 'Genesis block file of the channel; separate several with commas', {
+    ...environmentVariable('GENESIS'),
+    valueName: 'FILES',
+  }),
   from: option(
     list.pipe(z.array(httpAddress)).optional(),
     'Comma-separated orderer or gateway URLs to read from, such as http://127.0.0.1:8081; default: use NATS',
