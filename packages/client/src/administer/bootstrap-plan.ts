@@ -9,7 +9,6 @@
  * prepared in name order, and the arbiter starts first. A genesis block that was replaced on its
  * arbiter is never proposed again, so it can never start, and may be replaced on the other members.
  */
-import { isDeepStrictEqual } from 'node:util';
 import {
   type ChannelConfig,
   type Crypto,
@@ -24,7 +23,7 @@ import {
   LedgerError,
   parseChannelName,
   parseOrdererName,
-  settingsOf,
+  sameSettings,
   toHex,
 } from '@cairn/ledger';
 import { cairnError, type JoinReply } from '@cairn/transport';
@@ -93,9 +92,9 @@ export function differencesFrom(spec: ChannelWish, config: ChannelConfig): strin
   const keys = new Map<string, string>(config.members.map(({ name, key }) => [name, key]));
   if (!spec.members.every(({ name }) => keys.has(name))) return ['members'];
   const wanted = initialSettings(definitionOf(spec, config.createdMs, (name) => keys.get(name)!));
-  const found = settingsOf(config);
   const fields = ['members', 'batch', 'raft', 'policies'] as const;
-  return fields.filter((field) => !isDeepStrictEqual(wanted[field], found[field]));
+  // Canonical JSON ignores prototypes, which differ if the caller's arrays are from another realm.
+  return fields.filter((field) => !sameSettings(wanted, { ...wanted, [field]: config[field] }));
 }
 
 /** Throws `CHANNEL_EXISTS` unless the genesis block has the requested members and settings. */

@@ -1,3 +1,4 @@
+import { runInNewContext } from 'node:vm';
 import {
   encodeKey,
   genesisBlock,
@@ -10,7 +11,11 @@ import {
 } from '@cairn/ledger';
 import type { JoinReply, JoinState } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
-import { type JoinReplies, planBootstrap } from '../../src/administer/bootstrap-plan.ts';
+import {
+  differencesFrom,
+  type JoinReplies,
+  planBootstrap,
+} from '../../src/administer/bootstrap-plan.ts';
 
 const NAMES = ['orderer1', 'orderer2', 'orderer3'];
 const keyOf = (name: string): string =>
@@ -145,4 +150,11 @@ describe('a channel is not created', () => {
     lying.set('orderer1', { ...lying.get('orderer1')!, channelId: toHex(second.block.hash) });
     expect(() => plan(lying)).toThrow(expect.objectContaining({ code: 'BAD_REPLY' }));
   });
+});
+
+test("a definition from another realm, such as Jest's, is compared by value", () => {
+  const policies = { admins: { keys: [keyOf('orderer1')], required: 1 } };
+  const foreign = runInNewContext(`(${JSON.stringify({ ...spec, policies })})`);
+  expect(differencesFrom(foreign, { ...first.config, policies })).toEqual([]);
+  expect(differencesFrom(foreign, first.config)).toEqual(['policies']);
 });
