@@ -58,12 +58,18 @@ def connect(url, last_event_id, channel_id):
         request.add_header("Authorization", f"Bearer {token}")
     try:
         # The gateway sends a comment every 5 seconds, so a long silence means a dead connection.
-        return urllib.request.urlopen(request, timeout=30)
+        response = urllib.request.urlopen(request, timeout=30)
     except urllib.error.HTTPError as error:
         # A proxy may reply instead of the gateway.
         if error.headers.get_content_type() == "application/json":
             report({"error": {"retryable": True}, **json.load(error)})
         raise
+    # A proxy may redirect to a login page, which would look like a stream without events.
+    content_type = response.headers.get_content_type()
+    if content_type != "text/event-stream":
+        response.close()
+        raise http.client.HTTPException(f"{response.url} returned {content_type} instead of an event stream")
+    return response
 
 
 def read_events(response):

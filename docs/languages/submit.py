@@ -26,6 +26,16 @@ class OutcomeUnknown(Exception):
     """The transaction may be committed. Submit it again later with the same id."""
 
 
+class NoRedirects(urllib.request.HTTPRedirectHandler):
+    """urllib would follow a redirect with a GET, which looks up the id and submits nothing."""
+
+    def redirect_request(self, *args):
+        return None
+
+
+opener = urllib.request.build_opener(NoRedirects)
+
+
 def is_local_mistake(error):
     """Detects a malformed URL, an untrusted certificate, or HTTPS on a port without TLS."""
     cause = getattr(error, "reason", error)
@@ -37,10 +47,10 @@ def is_local_mistake(error):
 
 
 def post(request):
-    """Returns the JSON reply. A network failure or a proxy's reply becomes a retryable error."""
+    """Returns the JSON reply. A network failure or a proxy's reply becomes an error reply."""
     try:
         try:
-            response = urllib.request.urlopen(request, timeout=15)
+            response = opener.open(request, timeout=15)
         except urllib.error.HTTPError as error:
             response = error
         with response:
@@ -49,11 +59,19 @@ def post(request):
         if is_local_mistake(error):
             raise ValueError(f"Cannot use {request.full_url}: {error}") from error
         return {"error": {"retryable": True, "message": f"No reply from {request.host}: {error}."}}
+    if 300 <= response.status < 400:
+        message = f"{request.host} redirects to {response.headers['Location']}."
+        if response.status in (301, 308):
+            raise ValueError(f"Cannot use {request.full_url}: {message} Correct the URL, and keep the id.")
+        return {"error": {"retryable": True, "message": message}}
     with contextlib.suppress(ValueError, KeyError, TypeError):
         reply = json.loads(body)
-        if reply["status"] == 200 or "retryable" in reply["error"]:
+        # A lookup also has status 200, but only a receipt has "duplicate".
+        if (reply["status"] == 200 and "duplicate" in reply) or "retryable" in reply["error"]:
             return reply
-    message = f"{request.host} returned HTTP {response.status} without a Cairn reply: {body[:200]!r}."
+    message = f"{request.host} returned HTTP {response.status} without a receipt: {body[:200]!r}."
+    if response.status == 413:
+        return {"error": {"retryable": False, "code": "TRANSACTION_TOO_LARGE", "message": message}}
     return {"error": {"retryable": True, "message": message}}
 
 

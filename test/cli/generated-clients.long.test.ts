@@ -2,9 +2,12 @@
  * Generates clients from /openapi.json with real generators, and runs them against a cluster. The
  * generators are large, so the test installs them on demand. NSwag needs the .NET 10 SDK.
  */
-import { cpSync, writeFileSync } from 'node:fs';
+import { once } from 'node:events';
+import { cpSync, readFileSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { checkout } from '../docs/checkout.ts';
 import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-directory.ts';
 import { run } from './other-languages.ts';
@@ -102,6 +105,24 @@ describe('a generated client submits JSON and exact bytes, appends, and reads bl
     const response = await fetch(`${url}/v1/channels/mychannel/transactions/${id}?payload`);
     return atob(((await response.json()) as { payload: string }).payload);
   }
+
+  test("the manual's example does not follow a redirect", async ({ skip }) => {
+    skip(!isInstalled, 'the generators could not be installed from the npm registry');
+    const proxy = createServer((request, response) => {
+      response.writeHead(301, { location: `${url}${request.url}` }).end();
+    }).listen(0, '127.0.0.1');
+    onTestFinished(() => void proxy.close());
+    await once(proxy, 'listening');
+    const page = readFileSync(join(checkout, 'docs/reference/http.md'), 'utf8');
+    const example = /import createClient[^`]+/.exec(page)![0].replace(/import type.*|<paths>/g, '');
+    const runAt = (baseUrl: string): Promise<string> => {
+      writeFileSync(join(directory.path, 'manual.js'), example.replace(/http:[^']+/, baseUrl));
+      return exec(process.execPath, 'manual.js');
+    };
+    const { port } = proxy.address() as AddressInfo;
+    await expect(runAt(`http://127.0.0.1:${port}`)).rejects.toThrow('unexpected redirect');
+    expect(await runAt(url)).toBe('payment-21\n');
+  }, 60_000);
 
   test.for(Object.keys(clients))('%s', { timeout: 300_000 }, async (name, { skip }) => {
     skip(!isInstalled, 'the generators could not be installed from the npm registry');

@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:http';
+import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
@@ -95,6 +95,44 @@ describe('an example program', () => {
       return run(PYTHON, ['-c', code, exampleAt('submit.py'), url], { env });
     }
 
+    async function startProxy(listener: RequestListener): Promise<string> {
+      const proxy = createServer(listener).listen(0, '127.0.0.1');
+      onTestFinished(() => void proxy.close());
+      await once(proxy, 'listening');
+      return `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+    }
+
+    test.each([
+      [301, /ValueError: Cannot use .* redirects to http/],
+      [302, /OutcomeUnknown: .* redirects to http/],
+      [413, /Rejected: TRANSACTION_TOO_LARGE: .*HTTP 413/],
+    ])('reports status %i from a proxy', { timeout: 60_000 }, async (status, expected) => {
+      const url = await startProxy((request, response) => {
+        const location = `${cluster.clusterJson().console}${request.url}`;
+        request.resume().on('end', () => response.writeHead(status, { location }).end());
+      });
+      await expect(submitOnce(url)).rejects.toThrow(expected);
+    });
+
+    test('does not accept a lookup as a receipt if the proxy follows a redirect', async () => {
+      const url = await startProxy(async (request, response) => {
+        const lookup = await fetch(`${cluster.clusterJson().console}${request.url}`);
+        response.end(await lookup.text());
+      });
+      await expect(submitOnce(url)).rejects.toThrow(/OutcomeUnknown: .*HTTP 200/);
+    }, 60_000);
+
+    test('does not accept a login page as an empty stream', async () => {
+      const url = await startProxy((request, response) => {
+        if (request.url !== '/login') response.writeHead(302, { location: '/login' }).end();
+        else response.writeHead(200, { 'content-type': 'text/html' }).end('<html>');
+      });
+      const code = 'import runpy, sys; runpy.run_path(sys.argv[1])["connect"](sys.argv[2], "", "")';
+      await expect(run(PYTHON, ['-c', code, exampleAt('follow.py'), url])).rejects.toThrow(
+        '/login returned text/html instead of an event stream',
+      );
+    }, 60_000);
+
     test('does not retry a local mistake', async () => {
       const url = cluster.clusterJson().console!;
       await expect(submitOnce(url, '"x"')).rejects.toThrow('must be bytes, not str');
@@ -107,13 +145,10 @@ describe('an example program', () => {
     }, 60_000);
 
     test('trims its token, and keeps the text of a proxy error or a network error', async () => {
-      const proxy = createServer(({ headers }, response) => {
+      const url = await startProxy(({ headers }, response) => {
         if (headers.authorization === 'Bearer secret') response.writeHead(502).end('no upstream');
         else response.destroy();
-      }).listen(0, '127.0.0.1');
-      onTestFinished(() => void proxy.close());
-      await once(proxy, 'listening');
-      const url = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+      });
       const env = { ...process.env, CAIRN_TOKEN: 'secret\n' };
       await expect(submitOnce(url, 'b"x"', env)).rejects.toThrow(/HTTP 502 .*no upstream/);
       await expect(submitOnce(url)).rejects.toThrow(/OutcomeUnknown: .*(closed|reset|pipe)/);

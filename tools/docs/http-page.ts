@@ -276,7 +276,7 @@ the types that \`openapi-typescript\` generates from that document:
 import createClient from 'openapi-fetch';
 import type { paths } from './cairn.js';
 
-const api = createClient<paths>({ baseUrl: 'http://127.0.0.1:8080' });
+const api = createClient<paths>({ baseUrl: 'http://127.0.0.1:8080', redirect: 'error' });
 const channel = 'mychannel';
 const { data: receipt, error } = await api.POST('/v1/channels/{channel}/transactions', {
   params: { path: { channel }, query: { id: 'payment-21' } },
@@ -288,6 +288,10 @@ const { data } = await api.GET('/v1/channels/{channel}/blocks/{block}', {
 });
 console.log(data?.block.transactions[receipt.index]?.id);
 \`\`\`
+
+**Disable redirects in every client that writes.** If a proxy redirects a POST with status 301, 302 or 303, for example to HTTPS,
+most clients send a GET instead. That request can return 200 although nothing was submitted. Use \`redirect: 'error'\` with
+\`fetch\`, and \`AllowAutoRedirect = false\` in C#. In a proxy, redirect with status 308, which preserves the request.
 
 The document is also tested with Orval, \`swagger-typescript-api\`, and NSwag for C#. Integers such as \`timestampMs\` are
 marked as \`int64\`. In C#, pass a block number to \`GetBlockAsync\` as a string.
