@@ -108,6 +108,19 @@ test("a tenant's channel has the spare key, and its events are projected", async
   expect(await readHealth()).toMatch(/^200 /);
 });
 
+test('the projection reports a lost database connection, and exits for a restart', async () => {
+  // The pool closes idle connections, so start with a fresh one.
+  await projection.kill();
+  const sessions = "FROM pg_stat_activity WHERE application_name = 'restarted' AND state = 'idle'";
+  projection = await start('PGAPPNAME=restarted exec node app.js project');
+  const terminate = `SELECT pg_terminate_backend(pid) ${sessions}
+    AND query NOT LIKE '%CREATE%' AND state_change < now() - interval '2 seconds'`;
+  await until('the connection is terminated', () => postgres.sql(terminate) !== '', 90_000);
+  expect(await projection.ended).toBe(1);
+  expect(projection.output()).toContain('Lost the connection to PostgreSQL');
+  projection = await start('exec node app.js project');
+});
+
 test('a signup names a stopped member, while recording continues', async () => {
   expect(await run(nextStep('signup globex'))).toMatch(
     /orderer3.*globex is pending.*event-2 is in block.*globex is ready/s,
@@ -137,9 +150,13 @@ test('programs that start while all orderers are down log the cause', async () =
   const orderers = ['orderer1', 'orderer2', 'orderer3'];
   for (const name of orderers) await cairn('orderer', 'stop', name, '--force');
   projection = await start('exec node app.js project');
-  const signup = await start('exec node app.js signup acme');
+  // The signal that the guide recommends for web requests must not hide the cause.
+  const [signal] = /AbortSignal\.timeout\(\w+\)/.exec(page)!;
+  const app = readFileSync(pathOf('app.js'), 'utf8');
+  writeFileSync(pathOf('request.js'), app.replaceAll('stop.signal', signal));
+  const signup = await start('exec node request.js signup acme');
   const recording = await start(
-    'exec node app.js record acme event-3 2026-12-03T09:00Z user-9 login',
+    'exec node request.js record acme event-3 2026-12-03T09:00Z user-9 login',
   );
   expect(await Promise.all([signup.ended, recording.ended])).toEqual([1, 1]);
   expect(signup.output()).toContain('orderer1');
