@@ -23,6 +23,7 @@ const causes = {
   notSecure: 'the server does not speak TLS',
   redirected: 'the server redirects the request',
   notAllowed: 'the server does not allow it',
+  hostRejected: 'the server does not accept this host name',
   webPage: 'the server answers with a web page instead',
   missing: 'the server does not have the file',
   damaged: 'the file on the server is damaged',
@@ -99,6 +100,7 @@ export function classifyStatus(status: number, location?: string | null): Networ
   }
   if (status === 401 || status === 403) return networkFailure('notAllowed', detail);
   if (status === 404 || status === 410) return networkFailure('missing', detail);
+  if (status === 421) return networkFailure('hostRejected', detail);
   return networkFailure('failed', detail);
 }
 

@@ -32,6 +32,8 @@ const remedies: Partial<Record<Cause, string>> = {
   redirected: 'Set "archive" to the URL that it redirects to.',
   notAllowed:
     'Give the orderers read access: check the file ownership and the web server user, or the bucket policy.',
+  hostRejected:
+    'Add the host name to --hosts of "cairn archive --serve", or to the configuration of your web server.',
   noRanges:
     'Check that the URL points to the archive files. If it does, use a server that supports range requests, such as nginx or "cairn archive --serve".',
   missing: 'Check that the URL points to the directory that "cairn archive" writes to.',

@@ -18,6 +18,7 @@ async function archiveThatReturns(status: number): Promise<string> {
 test.each([
   [403, 'notAllowed'],
   [404, 'missing'],
+  [421, 'hostRejected'],
   [500, 'failed'],
 ] as const)(
   'status and doctor report the cause if an archive responds with %i',
