@@ -2,7 +2,6 @@
 import { spawnSync } from 'node:child_process';
 import {
   appendFileSync,
-  copyFileSync,
   mkdirSync,
   readFileSync,
   renameSync,
@@ -146,11 +145,12 @@ test("an application's login is rejected, and so is an administrator's login alo
   );
 });
 
-test("the orderer's key must match the cluster directory, or causes a warning if it is unknown", async () => {
+test("a local orderer's key must match its seed, and an unknown key causes a warning", async () => {
   const dir = temporaryFolder();
   const signed = ['--sign-with', keyFile('orderer1.signing')];
-  mkdirSync(join(dir, 'keys'));
-  copyFileSync(keyFile('client'), join(dir, 'keys', 'orderer1.signing.nk'));
+  mkdirSync(join(dir, 'orderers'));
+  const settings = { directory: data(), keys: { signingSeedFile: keyFile('client') } };
+  writeFileSync(join(dir, 'orderers', 'orderer1.yaml'), JSON.stringify(settings));
   await expectFailure(await downloadFrom(dir, ...signed), 'another party is responding');
   const result = await downloadFrom(temporaryFolder(), ...signed, '--json');
   expect(JSON.parse(result.stdout).warnings).toEqual([

@@ -30,15 +30,17 @@ async function queryKey(name: string, channel: string, queries: ClusterQueries):
   });
 }
 
+/** Returns null for an orderer on another machine, which may have replaced its key there. */
+export function localKeyOf(clusterDir: ClusterDirectory, name: string): string | null {
+  const keys = settingOf(clusterDir, name, 'keys');
+  if (!isMap(keys) || !hasDataFile(dataDirectoryOf(clusterDir, name))) return null;
+  const seed = resolve(dirname(clusterDir.ordererFile(name)), `${keys.get('signingSeedFile')}`);
+  return existsSync(seed) ? publicKeyOf(seed) : null;
+}
+
 /** Returns the orderer's key if the cluster directory knows it for certain, and null otherwise. */
 function trustedKeyOf(clusterDir: ClusterDirectory, name: string): string | null {
-  if (organizationOf(clusterDir) === null) {
-    // An orderer on another machine may have replaced its key there.
-    const keys = settingOf(clusterDir, name, 'keys');
-    if (!isMap(keys) || !hasDataFile(dataDirectoryOf(clusterDir, name))) return null;
-    const seed = resolve(dirname(clusterDir.ordererFile(name)), `${keys.get('signingSeedFile')}`);
-    return existsSync(seed) ? publicKeyOf(seed) : null;
-  }
+  if (organizationOf(clusterDir) === null) return localKeyOf(clusterDir, name);
   const key = ordererKeyOf(knownOrganizations(clusterDir), name);
   if (key !== null) return key;
   throw notFound(

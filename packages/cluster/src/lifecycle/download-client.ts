@@ -19,8 +19,7 @@ import { pause, rejected, unlessInterrupted, verificationFailed } from '@cairn/t
 import { CairnError, cairnError, jsonIn, type RequestOutcome, rejectionIn } from '@cairn/transport';
 import { z } from 'zod';
 import { type Administration, noReplyError } from '../channels/administration.ts';
-import { signingKeyOf } from '../directory/keys.ts';
-import { knownOrganizations, ordererKeyOf } from '../directory/organizations.ts';
+import { prepareSenderCheck } from './download-sender.ts';
 
 const WINDOW_BYTES_MIN = 4 * 1024;
 const WINDOW_BYTES_MAX = 4 * 1024 * 1024;
@@ -71,9 +70,12 @@ async function explainSilence(orderer: string, context: Administration): Promise
 }
 
 export async function startDownload(orderer: string, context: Administration) {
-  const { clusterDir, patient } = context;
-  const knownKey =
-    signingKeyOf(clusterDir, orderer) ?? ordererKeyOf(knownOrganizations(clusterDir), orderer);
+  const { patient, observer } = context;
+  // This can wait for a channel that is down, and the orderer discards an idle download.
+  const checkSender = await unlessInterrupted(
+    observer.signal,
+    prepareSenderCheck(orderer, context),
+  );
   const own = generateEphemeralKey();
   const reply = await administer(orderer, 'download', { key: encodeKey(own.publicKey) }, patient);
   if (reply === null) throw await explainSilence(orderer, context);
@@ -83,15 +85,12 @@ export async function startDownload(orderer: string, context: Administration) {
   const agree = (key: string) => own.agree(orThrow(decodeKey(key)));
   const cipher = new DownloadCipher(Buffer.from(id, 'hex'), agree(signingKey), agree(ephemeralKey));
   const client = new DownloadClient(orderer, cipher, context);
-  if (knownKey === signingKey) return { client, warnings: [] };
-  if (knownKey === null) {
-    const warning = `The sender of the backup was not authenticated, because ${clusterDir.signingKey(orderer)} does not exist. Save the public signing key of ${orderer} in that file, or check the backup with "cairn verify --data PATH --genesis FILE".`;
-    return { client, warnings: [warning] };
+  try {
+    return { client, warnings: checkSender(signingKey) };
+  } catch (error) {
+    await client.cancel();
+    throw error;
   }
-  await client.cancel();
-  throw verificationFailed(
-    `The reply has the signing key ${signingKey}, but the key of ${orderer} in ${clusterDir.directory} is ${knownKey}. Use the current cluster directory. If this one is current, another party is responding as ${orderer}.`,
-  );
 }
 
 /** A decrypted reply, a rejection, or null if the request should be repeated. */
