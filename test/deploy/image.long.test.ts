@@ -274,5 +274,32 @@ describe.runIf(builder !== null)('the image', { timeout: STEP_TIMEOUT_MS }, () =
       );
       await expectRecovered();
     });
+
+    if (variant === 0) {
+      test('a lost host is replaced from a backup and the exported keys', async () => {
+        const [importKeys, recover, replace, add] = blocksIn('replace-a-lost-compose-host');
+        const orderers = ordererNames(count);
+        await follow(
+          'rm -rf backups cluster.tar orderer3.signing.nk; install -d -o 1000 backups',
+          own('back-up-an-orderer'),
+          own('back-up-the-keys'),
+          ...orderers.map((name) => `docker compose stop ${name}`),
+          'rm -r /mnt/volume-*',
+          importKeys,
+          // The stand-in does not start a service's dependencies.
+          'docker compose run --rm init',
+          'backup=$(echo backups/*Z)',
+          own('restore-a-backup'),
+          untilStarted('orderer3'),
+          `${recover!.trim()} --yes`,
+          replace,
+          ...orderers.map(untilStarted),
+          add,
+          'docker compose run --rm init',
+          deployment.createChannels,
+        );
+        await expectRecovered();
+      });
+    }
   });
 });
