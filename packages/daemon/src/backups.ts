@@ -81,10 +81,10 @@ export class OnlineBackups implements Backups {
   create(
     offered: string | null,
     done: (outcome: BackupOutcome) => void,
-    hasChannels: boolean,
+    shouldRecord: boolean,
   ): void {
     this.#progress = new Progress('Writing the backup', this.#log);
-    void this.#write(offered, this.#progress, hasChannels).then((outcome) => {
+    void this.#write(offered, this.#progress, shouldRecord).then((outcome) => {
       this.#progress = null;
       done(outcome);
     });
@@ -93,7 +93,7 @@ export class OnlineBackups implements Backups {
   async #write(
     offered: string | null,
     progress: Progress,
-    hasChannels: boolean,
+    shouldRecord: boolean,
   ): Promise<BackupOutcome> {
     const path =
       offered?.slice(0, -PARTIAL_SUFFIX.length) ??
@@ -108,7 +108,7 @@ export class OnlineBackups implements Backups {
         const remedy = 'Move or delete older backups, or pass --to with another volume.';
         return { fault: `There is no room for a backup: ${shortage}. ${remedy}` };
       }
-      if (hasChannels) recordBackup(this.#directory);
+      if (shouldRecord) recordBackup(this.#directory);
       return { path };
     } catch (error) {
       const fault = `The backup to ${path} failed: ${(error as Error).message}.`;

@@ -76,6 +76,7 @@ class DownloadSession implements Download {
   readonly #cancel = new AbortController();
   #state: 'queued' | 'copying' | 'ready' | 'released' | 'confirmed' | 'failed' = 'queued';
   #startedMs = 0;
+  #shouldRecord = false;
   #file: FileHandle | null = null;
   #sizes = { dataBytes: 0, paddingBytes: 0 };
   #contents: Uint8Array = EMPTY_REPLY;
@@ -120,9 +121,10 @@ class DownloadSession implements Download {
     }, SPACE_CHECK_INTERVAL_MS).unref();
   }
 
-  offer(contents: object): void {
+  offer(contents: object, shouldRecord: boolean): void {
     if (this.#state !== 'copying') return;
     this.#contents = utf8(JSON.stringify(contents));
+    this.#shouldRecord = shouldRecord;
     this.#state = 'ready';
   }
 
@@ -176,7 +178,7 @@ class DownloadSession implements Download {
       case 'confirm':
         requireState('released', 'confirmed');
         this.#state = 'confirmed';
-        this.#source.recordBackup(this.#startedMs);
+        if (this.#shouldRecord) this.#source.recordBackup(this.#startedMs);
         return EMPTY_REPLY;
       case 'cancel':
         this.fail('The download of a backup was cancelled by its caller.');

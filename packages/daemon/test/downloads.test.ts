@@ -36,7 +36,7 @@ async function setUp({ isOffered = true } = {}) {
   const [signer, caller] = [generateEphemeralKey(), generateEphemeralKey()];
   const download = server.open({ signer, callerKey: caller.publicKey, payloadBytesMax: 65_536 });
   await new Promise<void>((resolve) => download.copy(resolve));
-  if (isOffered) download.offer({});
+  if (isOffered) download.offer({}, true);
   const { id, ephemeralKey } = download.handshake;
   const cipherOf = (own: typeof caller) =>
     new DownloadCipher(
@@ -92,7 +92,7 @@ test('a copy cannot be read before it is offered, or after access was denied', a
   const { download, run } = await setUp({ isOffered: false });
   await expect(run(read)).rejects.toThrow('invalid while a download is copying');
   download.fail('denied');
-  download.offer({});
+  download.offer({}, true);
   await expect(run(read)).rejects.toThrow('denied');
 });
 
@@ -125,4 +125,13 @@ test('a backup is recorded after a long verification, with the time of its copy'
   expect(source.recordBackup).not.toHaveBeenCalled();
   await run({ step: 'confirm' });
   expect(source.recordBackup).toHaveBeenCalledWith(copiedMs);
+});
+
+test('an incomplete copy can be downloaded, but is not recorded as the last backup', async () => {
+  const { download, source, run } = await setUp({ isOffered: false });
+  download.offer({}, false);
+  expect(await run(read)).toBe(DATA);
+  await run({ step: 'release' });
+  await run({ step: 'confirm' });
+  expect(source.recordBackup).not.toHaveBeenCalled();
 });

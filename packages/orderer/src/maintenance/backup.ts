@@ -6,6 +6,7 @@
  */
 import { type KeyPair, utf8 } from '@cairn/ledger';
 import {
+  type BackupChannel,
   type BackupProgressReply,
   type BackupReply,
   jsonIn,
@@ -21,13 +22,12 @@ export type BackupOutcome = { readonly path: string } | { readonly fault: string
 export interface Backups {
   /**
    * Copies the data to `offered`, or to a location of its own choice if that is null. It is not
-   * called again before `done`. A copy without channels protects nothing, so it is not recorded as
-   * the last backup.
+   * called again before `done`. With `shouldRecord`, the copy is recorded as the last backup.
    */
   create(
     offered: string | null,
     done: (outcome: BackupOutcome) => void,
-    hasChannels: boolean,
+    shouldRecord: boolean,
   ): void;
   /** Null unless a backup is running. */
   readonly progress: { readonly doneBytes: number; readonly totalBytes: number } | null;
@@ -48,7 +48,7 @@ export interface Download {
   /** Copies the data, and calls `done` even if that fails. It never overlaps another backup. */
   copy(done: () => void): void;
   /** Lets the caller read the copy and its description, unless the download has failed. */
-  offer(contents: object): void;
+  offer(contents: object, shouldRecord: boolean): void;
   fail(message: string): void;
 }
 
@@ -60,6 +60,11 @@ export interface Downloads {
 
 /** A job that is scheduled more often than a backup completes must not build an endless backlog. */
 export const PENDING_BACKUPS_MAX = 8;
+
+/** One timestamp covers all channels, so a copy with a known gap must not silence the alert. */
+const countsAsBackup = (channels: readonly BackupChannel[]): boolean =>
+  channels.length > 0 &&
+  !channels.some(({ state }) => state === 'behind' || state === 'damaged' || state === 'stopped');
 
 export class BackupEndpoint {
   readonly #orderer: BackupSource;
@@ -142,7 +147,7 @@ export class BackupEndpoint {
       download.copy(() => {
         failIfDenied();
         this.#peers.outdateCopies(() => {
-          download.offer(contents);
+          download.offer(contents, countsAsBackup(channels));
           this.#runNext();
         });
       });
@@ -169,7 +174,7 @@ export class BackupEndpoint {
           this.#runNext();
         });
       };
-      backups.create(to, finish, channels.length > 0);
+      backups.create(to, finish, countsAsBackup(channels));
     });
   }
 

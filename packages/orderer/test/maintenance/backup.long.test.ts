@@ -29,6 +29,7 @@ test('a backup of any member has the block of a receipt that was just issued', (
     const height = submit(cluster).block + 1;
     const channels = [{ channel: 'mychannel', height, leaderHeight: height, state: 'current' }];
     expect(backUp(cluster, name)).toMatchObject([{ channels }]);
+    expect(cluster.recordedBackups).toContain(name);
   }
 });
 
@@ -50,6 +51,7 @@ test('a copy with a record that is known to be damaged is not reported as curren
   const error = new StoreError('RECORD_DAMAGED', 'Damaged.', { record: 'entry', number: 1 });
   cluster.channelOf('orderer1').damage.note(error);
   expect(backUp(cluster, 'orderer1')).toMatchObject([{ channels: [{ state: 'damaged' }] }]);
+  expect(cluster.recordedBackups.size).toBe(0);
 });
 
 test('concurrent requests get one copy each, up to a limit', () => {
@@ -86,4 +88,5 @@ test.each<[string, (cluster: MemoryCluster, name: string) => void]>([
   const { block } = submit(cluster);
   const height = expect.toSatisfy((height) => height <= block);
   expect(backUp(cluster, name)).toMatchObject([{ channels: [{ state, height }] }]);
+  expect(cluster.recordedBackups.has(name)).toBe(state !== 'behind');
 });

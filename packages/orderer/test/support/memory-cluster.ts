@@ -102,6 +102,8 @@ export class MemoryCluster {
   readonly pins = new Map<string, readonly Pin[]>();
   /** The orderers that were asked for a backup, once for each request. */
   readonly backups: string[] = [];
+  /** The orderers that were told to record a copy as their last backup. */
+  readonly recordedBackups = new Set<string>();
   /** The release for each orderer's next start. The default is the current release. */
   readonly releases = new Map<string, Release>();
   /**
@@ -250,7 +252,10 @@ export class MemoryCluster {
         // a new number for each channel that is recreated in that directory.
         newDirectory: () => node.directory + (node.content.size === 0 ? 0 : 1_000 * ++this.#drawn),
         backups: {
-          create: (_, done) => done({ path: `backup-${this.backups.push(node.name)}` }),
+          create: (_, done, shouldRecord) => {
+            if (shouldRecord) this.recordedBackups.add(node.name);
+            done({ path: `backup-${this.backups.push(node.name)}` });
+          },
           progress: null,
           downloads: {
             open: () => ({
