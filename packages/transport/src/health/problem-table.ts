@@ -255,7 +255,8 @@ const rows = {
     isNoSpare: true,
     title: 'Member not replicating',
     message: 'The member is running, but acknowledges no blocks.',
-    nextStep: 'Check its disk, the NATS permissions of its user, and the end of its log.',
+    nextStep:
+      'Check its disk, its NATS permissions and its log. If it needs pruned blocks, check the archive.',
     runbook: 'docs/operations/alerts.md#cairnmembersdown',
   },
   MEMBER_SLOW: {

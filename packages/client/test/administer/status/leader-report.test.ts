@@ -122,6 +122,12 @@ describe("a status that starts from the leader's report", () => {
     expect(codesIn(survey)).toEqual(['NO_SPARE', 'MEMBER_APART']);
   });
 
+  test('mentions the archive, which a member needs to replicate pruned blocks', () => {
+    const survey = surveyOf({ reported: { MEMBER_APART: ['orderer3'] }, inactive: ['orderer3'] });
+    const apart = channelStatus(survey).problems.find(({ code }) => code === 'MEMBER_APART');
+    expect(apart?.nextStep).toContain('archive');
+  });
+
   test('does not blame a correct clock that differs from a wrong majority', () => {
     const survey = surveyOf({ reported: { CLOCK_OFF: ['orderer3'] } });
     const answers = survey.answers.map((it, at) => ({ ...it, clockMs: at < 2 ? 3_600_000 : 0 }));
