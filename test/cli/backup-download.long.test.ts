@@ -2,6 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import {
   appendFileSync,
+  copyFileSync,
   mkdirSync,
   readFileSync,
   renameSync,
@@ -143,6 +144,14 @@ test("an application's login is rejected, and so is an administrator's login alo
     await downloadFrom(dir, '--sign-with', keyFile('client')),
     'is not an administrator of mychannel',
   );
+});
+
+test('a key that contradicts a key file is rejected if no channel confirms it', async () => {
+  const dir = temporaryFolder();
+  mkdirSync(join(dir, 'keys'));
+  copyFileSync(keyFile('client'), join(dir, 'keys', 'orderer1.signing.nk'));
+  const result = await downloadFrom(dir, '--sign-with', keyFile('orderer1.signing'));
+  await expectFailure(result, 'no channel confirmed a rotation');
 });
 
 test("a local orderer's key must match its seed, and an unknown key causes a warning", async () => {

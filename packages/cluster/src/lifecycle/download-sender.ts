@@ -1,7 +1,7 @@
 /**
  * Decides whether the sender of a backup is the orderer that it claims to be.
  *
- * Invariant: only a key that is known to be current authenticates or rejects a sender. A genesis block,
+ * Invariant: only a key that is known to be current authenticates a sender. A genesis block,
  * or the key file of an orderer on another machine, may predate a rotation.
  */
 import { nullOnCairnError, verificationFailed } from '@cairn/toolkit';
@@ -55,6 +55,12 @@ export async function prepareSenderCheck(
       const source = trusted === null ? 'its channels' : clusterDir.directory;
       throw verificationFailed(
         `The reply has the signing key ${senderKey}, but the key of ${orderer} in ${source} is ${other}. Either ${orderer} has the wrong seed, or another party is responding as ${orderer}. Run "cairn doctor" with the current cluster directory.`,
+      );
+    }
+    // An impostor that controls NATS can also silence the channels, so silence excuses no mismatch.
+    if (current.length === 0 && saved !== null && saved !== senderKey) {
+      throw verificationFailed(
+        `The reply has the signing key ${senderKey}, but ${clusterDir.keysDirectory} has ${saved} for ${orderer}, and no channel confirmed a rotation. Use the current cluster directory. If this one is current, another party is responding as ${orderer}.`,
       );
     }
     const reasons = [
