@@ -35,6 +35,8 @@ import { Progress } from './progress.ts';
 type CopiedDisk = Pick<FileDisk, 'copyTo' | 'freeBytes' | 'diskBytes' | 'reusableBytes'>;
 
 const SPACE_CHECK_INTERVAL_MS = 100;
+/** Ordering stops at the reserve, so a download must free its copy while there is still room. */
+const DOWNLOAD_MARGIN_BYTES = 64 * 1024 ** 2;
 /** The growth is extrapolated only once this share is copied, so that a burst cancels nothing. */
 const EXTRAPOLATE_FROM_SHARE = 0.25;
 
@@ -64,7 +66,7 @@ export class OnlineBackups implements Backups {
     const source = {
       openCopy: (signal: AbortSignal) => this.#openCopy(signal),
       progress: () => this.#progress,
-      isOutOfSpace: () => disk.freeBytes() < reserveBytes,
+      isOutOfSpace: () => disk.freeBytes() < reserveBytes + DOWNLOAD_MARGIN_BYTES,
       // A slow download can finish after a newer backup.
       recordBackup: (atMs: number) => {
         const lastMs = lastBackupMs(directory) ?? 0;
@@ -103,7 +105,7 @@ export class OnlineBackups implements Backups {
         return { fault: `${offered} is not an empty backup directory on the orderer's machine.` };
       }
       if (offered === null) await removeAbandonedBackups(dirname(path), { isOwn: true });
-      const shortage = await this.#copy(path, progress);
+      const shortage = await this.#copy(path, progress, this.#reserveBytes);
       if (shortage !== null) {
         const remedy = 'Move or delete older backups, or pass --to with another volume.';
         return { fault: `There is no room for a backup: ${shortage}. ${remedy}` };
@@ -123,7 +125,8 @@ export class OnlineBackups implements Backups {
     const path = join(folder, newBackupName());
     this.#progress = new Progress('Writing the backup', this.#log);
     try {
-      const shortage = await this.#copy(path, this.#progress, signal);
+      const reserveBytes = this.#reserveBytes + DOWNLOAD_MARGIN_BYTES;
+      const shortage = await this.#copy(path, this.#progress, reserveBytes, signal);
       if (shortage === null) return await openUnlinked(join(path, DATA_FILE));
       throw new Error(`${shortage}. Free some space there, or back up another member`);
     } catch (cause) {
@@ -137,8 +140,13 @@ export class OnlineBackups implements Backups {
   }
 
   /** Returns null after the copy, or describes the lack of space that prevented it from starting. */
-  async #copy(path: string, progress: Progress, signal?: AbortSignal): Promise<string | null> {
-    const findShortage = this.#watchSpace(path, progress);
+  async #copy(
+    path: string,
+    progress: Progress,
+    reserveBytes: number,
+    signal?: AbortSignal,
+  ): Promise<string | null> {
+    const findShortage = this.#watchSpace(path, progress, reserveBytes);
     const shortage = findShortage();
     if (shortage !== null) return shortage;
     const cancel = new AbortController();
@@ -157,7 +165,7 @@ export class OnlineBackups implements Backups {
   }
 
   /** Returns a function that describes why the rest of the backup does not fit, if it does not. */
-  #watchSpace(path: string, progress: Progress): () => string | null {
+  #watchSpace(path: string, progress: Progress, reserveBytes: number): () => string | null {
     const disk = this.#disk;
     const [folder, copy] = [dirname(path), join(`${path}${PARTIAL_SUFFIX}`, DATA_FILE)];
     makeDirectory(folder, 0o700);
@@ -177,11 +185,11 @@ export class OnlineBackups implements Backups {
       const restBytes = isSameVolume
         ? Math.max(0, copyBytes - Math.max(progress.doneBytes, sizeOf(copy)))
         : 0;
-      if (freeBytes >= restBytes + growthBytes + this.#reserveBytes) return null;
+      if (freeBytes >= restBytes + growthBytes + reserveBytes) return null;
       const needs = [
         ...(restBytes > 0 ? [`${formatMiB(restBytes)} for the copy`] : []),
         ...(growthBytes > 0 ? [`${formatMiB(growthBytes)} for the data file's growth`] : []),
-        `a reserve of ${formatMiB(this.#reserveBytes)}`,
+        `a reserve of ${formatMiB(reserveBytes)}`,
       ];
       return `${this.#directory} has ${formatMiB(freeBytes)} free, and needs ${needs.join(' plus ')}`;
     };

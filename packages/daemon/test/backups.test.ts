@@ -1,10 +1,11 @@
 import { existsSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { BackupOutcome } from '@cairn/orderer';
-import { type FileDisk, lastBackupMs } from '@cairn/store';
+import { type BackupOutcome, silentLogger } from '@cairn/orderer';
+import { DATA_FILE, type FileDisk, lastBackupMs } from '@cairn/store';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { afterAll, afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { OnlineBackups } from '../src/backups.ts';
+import { generateEphemeralKey } from '../src/download-protocol.ts';
 
 const directory = temporaryFolder(afterAll);
 const MEBIBYTE = 1024 ** 2;
@@ -116,4 +117,49 @@ test('a request can choose only an empty directory that was created for a backup
     expect(await backUp(path)).toEqual({ fault: expect.stringContaining('not an empty backup') });
   }
   expect(copyTo).not.toHaveBeenCalled();
+});
+
+/** Copies 8 MiB for a download, with a reserve of 50 MiB. `warn` receives any failure. */
+async function startDownload(freeMiB: number) {
+  const sizes = { freeMiB };
+  const warn = vi.fn();
+  const disk = {
+    async copyTo(path: string) {
+      mkdirSync(path, { recursive: true });
+      writeFileSync(join(path, DATA_FILE), 'blocks');
+    },
+    freeBytes: () => sizes.freeMiB * MEBIBYTE,
+    diskBytes: () => 8 * MEBIBYTE,
+    reusableBytes: () => 0,
+  };
+  const { downloads } = new OnlineBackups(directory, 50 * MEBIBYTE, disk, {
+    ...silentLogger,
+    warn,
+  });
+  const [signer, caller] = [generateEphemeralKey(), generateEphemeralKey()];
+  const download = downloads.open({ signer, callerKey: caller.publicKey, payloadBytesMax: 65_536 });
+  onTestFinished(() => download.fail('The test has finished.'));
+  await new Promise<void>((resolve) => download.copy(resolve));
+  return { sizes, warn };
+}
+
+test('a download is cancelled before the free space falls to the reserve', async () => {
+  const { sizes, warn } = await startDownload(200);
+  sizes.freeMiB = 114;
+  vi.advanceTimersToNextTimer();
+  expect(warn).not.toHaveBeenCalled();
+  sizes.freeMiB = 113;
+  vi.advanceTimersToNextTimer();
+  expect(warn).toHaveBeenCalledWith(
+    { code: 'BACKUP_FAILED' },
+    expect.stringContaining('cancelled'),
+  );
+});
+
+test('a download is rejected if it would be cancelled right after its copy', async () => {
+  const { warn } = await startDownload(121);
+  expect(warn).toHaveBeenCalledWith(
+    { code: 'BACKUP_FAILED' },
+    expect.stringContaining('a reserve of 114 MiB'),
+  );
 });
