@@ -210,7 +210,8 @@ export interface BlocksOptions {
 /**
  * The `onConnectionChange` callback, which receives false and the reason when a stream or a
  * submission is held up, and true and null when it recovers. It is called only while the
- * application is waiting for a block or a receipt.
+ * application is waiting for a block or a receipt. An error that the callback throws synchronously
+ * ends a stream. In a submission, or in an async callback, an error causes only a process warning.
  */
 export type ConnectionListener = (connected: boolean, reason: CairnError | null) => void;
 

@@ -2,7 +2,7 @@
 import { toHex } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { subjectsOf } from '@cairn/transport';
-import { describe, expect, test, vi } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { AtomicOptions, ChannelClient, Client, FollowOptions } from '../src/index.ts';
 import { CHANNEL, sampleChannel } from './support/sample-channel.ts';
 import { serveDeliver } from './support/scripted-deliver.ts';
@@ -19,6 +19,16 @@ import { accept } from './support/submitting.ts';
 
 const OUTAGE_MS = 35_000;
 const RECOVERY_MS = 15_000;
+
+/** Returns an async listener that throws. `message` must be unique, because warnings are not repeated. */
+function createRejectingListener(message: string) {
+  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  onTestFinished(() => warn.mockRestore());
+  return {
+    onConnectionChange: () => Promise.reject(new Error(message)),
+    countWarnings: () => warn.mock.calls.filter(([text]) => `${text}`.endsWith(message)).length,
+  };
+}
 
 function observe(call: Promise<unknown>) {
   const outcome: { value?: unknown; error?: unknown } = {};
@@ -158,6 +168,17 @@ describe.each(['submit', 'submitAtomic', 'submitMany', 'ordered'])('the listener
     expect([reasons, 'value' in outcome]).toEqual([[], true]);
   });
 
+  test('causes only a warning if its promise rejects', async () => {
+    const { world, channel } = startOutage();
+    serveInfo(world);
+    const { onConnectionChange, countWarnings } = createRejectingListener(call);
+    const { outcome } = submit(channel, { onConnectionChange });
+    await world.time.pass(RECOVERY_MS);
+    serveBatch(world, accept);
+    await world.time.pass(RECOVERY_MS);
+    expect(['value' in outcome, countWarnings()]).toEqual([true, 1]);
+  });
+
   test('cannot lose the receipt by throwing', async () => {
     const { world, channel } = startOutage();
     serveInfo(world);
@@ -209,6 +230,24 @@ describe('a stream with waitForOrderers', () => {
       [false, { code: 'NO_ANSWER' }],
       [true, null],
     ]);
+  });
+
+  test.each(['follow', 'followHeaders', 'followTransactions'] as const)(
+    'keeps waiting in %s, with a warning, if the promise of its listener rejects',
+    async (call) => {
+      const { world, channel } = startOutage();
+      const { onConnectionChange, countWarnings } = createRejectingListener(call);
+      const outcome = observe(channel[call]({ waitForOrderers: true, onConnectionChange }).next());
+      await world.time.pass(OUTAGE_MS);
+      expect([outcome, countWarnings()]).toEqual([{}, 1]);
+    },
+  );
+
+  test('ends with the error that its listener throws synchronously', async () => {
+    const { world, channel } = startOutage();
+    const outcome = follow(channel, { onConnectionChange: () => JSON.parse('') });
+    await world.time.pass(OUTAGE_MS);
+    expect(outcome.error).toBeInstanceOf(SyntaxError);
   });
 
   test.each(['follow', 'followHeaders', 'followTransactions'] as const)(

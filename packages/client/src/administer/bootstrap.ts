@@ -30,7 +30,10 @@ export interface FoundingPorts extends AdministrationPorts {
   readonly crypto: Crypto;
   /** The genesis block that an earlier call saved, or null if there is none. */
   readonly kept: Uint8Array | null;
-  /** Saves the genesis block durably. Called after all members prepare and before any starts. */
+  /**
+   * Saves the genesis block durably. Called after all members prepare and before any starts. A
+   * returned promise is awaited.
+   */
   readonly keep: (genesis: Uint8Array) => void;
   /** If false, a name that a member has used before is rejected with `CHANNEL_REMOVED`. */
   readonly mayReuseName?: boolean;
@@ -94,7 +97,7 @@ export async function bootstrapChannel(
     if (round === 1 && saved === null && plan.lost.length > 0) continue;
     if (!plan.isNew || (await prepareAll(plan.genesis, replies, ports))) {
       if (plan.isNew) await beforeStart();
-      if (saved === null) ports.keep(plan.genesis.block.bytes);
+      if (saved === null) await ports.keep(plan.genesis.block.bytes);
       const report = await startAll(plan, ports);
       if (report !== null) return report;
     }

@@ -1,6 +1,7 @@
 /** Turns the options of `blocks`, `follow` and `firstBlockSince` into streams and searches. */
 import type { HeaderJson } from '@cairn/ledger';
 import { Deadline } from '../call/deadline.ts';
+import { catchRejections } from '../call/listeners.ts';
 import type { OpenCalls } from '../call/open-calls.ts';
 import { abortOnReturn } from '../call/signals.ts';
 import {
@@ -87,7 +88,9 @@ export function followHeaders(streams: ChannelStreams, options: FollowOptions) {
 export type Selection = Omit<TimeRange, 'signal' | 'deadline'> & Pick<SearchOptions, 'timeoutMs'>;
 
 export function followRange(options: FollowOptions): Selection {
-  const { from, since, kind, onConnectionChange, waitForOrderers } = options;
+  const { from, since, kind, waitForOrderers } = options;
+  const onConnectionChange =
+    options.onConnectionChange && catchRejections(options.onConnectionChange);
   const start = from ?? (since === undefined ? 'next' : 'oldest');
   const bounds = { from: start, to: null, since, until: undefined };
   return { ...bounds, stallTimeoutMs: null, kind, onConnectionChange, waitForOrderers };

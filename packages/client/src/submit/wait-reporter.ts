@@ -8,7 +8,7 @@
  */
 import type { Cancellable } from '@cairn/platform/clock';
 import { type CairnError, cairnError, type ErrorCode, type Rejection } from '@cairn/transport';
-import { warnOnce } from '../checks.ts';
+import { catchRejections, warnOfListenerError } from '../call/listeners.ts';
 import type { ConnectionListener } from '../options.ts';
 import type { RequestPorts } from '../retry/retry.ts';
 import { isReceipt, type Outcome } from './pending.ts';
@@ -32,7 +32,7 @@ export class WaitReporter {
 
   constructor(ports: RequestPorts, listener: ConnectionListener) {
     this.#ports = ports;
-    this.#listener = listener;
+    this.#listener = catchRejections(listener);
   }
 
   /** Starts a step. Steps that overlap must have the same source. */
@@ -78,7 +78,7 @@ export class WaitReporter {
     try {
       this.#listener(reason === null, reason);
     } catch (error) {
-      warnOnce(`The onConnectionChange listener of a submission threw ${String(error)}`);
+      warnOfListenerError(error);
     }
   }
 }

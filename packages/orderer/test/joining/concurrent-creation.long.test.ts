@@ -112,3 +112,15 @@ test(
   },
   ROUNDS * 4_000,
 );
+
+test('foundChannel starts no member if an async keep fails to save the genesis block', async () => {
+  const { cluster } = start(1);
+  const bus = cluster.broker.connect({ name: 'admin' });
+  const clock = cluster.world.clockOf(() => true);
+  const keep = () => Promise.reject(new Error('disk full'));
+  const ports = { bus, subjects, clock, crypto: nodeCrypto, timeoutMs: 5_000, kept: null, keep };
+  const members = [{ name: 'orderer1', role: 'voter' as const }];
+  const creation = foundChannel({ channel: 'acme', members }, ports).then(() => 'created', String);
+  expect(await settle(cluster, creation)).toBe('Error: disk full');
+  expect(cluster.channelOf('orderer1', 'acme')).toBeFalsy();
+});
