@@ -51,3 +51,19 @@ tests:
               summary: "The newest backup of stopped is old"
               runbook_url: docs/operations/alerts.md#cairnbackupold
               description: "No member of stopped has been backed up for 2d 1h 30m 0s. If all members are lost, so are the blocks since then."
+  - name: "a backup with a time in the future does not silence the alert"
+    interval: 30m
+    input_series:
+      - series: 'cairn_channel_info{job="cairn",instance="orderer1",channel="corrected",ledger="corrected"}'
+        values: "1x100"
+      - series: 'cairn_store_last_backup_timestamp_seconds{job="cairn",instance="orderer1"}'
+        values: "0 31536000 3600x98"
+      - series: 'cairn_channel_info{job="cairn",instance="orderer2",channel="uncorrected",ledger="uncorrected"}'
+        values: "1x100"
+      - series: 'cairn_store_last_backup_timestamp_seconds{job="cairn",instance="orderer2"}'
+        values: "0 1800 31536000x98"
+    promql_expr_test:
+      - eval_time: 50h
+        expr: count(ALERTS{alertname="CairnBackupOld",alertstate="firing"})
+        exp_samples:
+          - value: 2
