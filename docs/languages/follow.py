@@ -29,6 +29,16 @@ class Rejected(Exception):
     """The stream cannot continue, for example because the channel was re-created."""
 
 
+class NoRedirects(urllib.request.HTTPRedirectHandler):
+    """urllib would send the token to the target of a redirect, even on another host."""
+
+    def redirect_request(self, *args):
+        return None
+
+
+opener = urllib.request.build_opener(NoRedirects)
+
+
 def report(reply):
     """Raises a permanent error, and prints the reason for a temporary error."""
     error = reply["error"]
@@ -58,13 +68,18 @@ def connect(url, last_event_id, channel_id):
         request.add_header("Authorization", f"Bearer {token}")
     try:
         # The gateway sends a comment every 5 seconds, so a long silence means a dead connection.
-        response = urllib.request.urlopen(request, timeout=30)
+        response = opener.open(request, timeout=30)
     except urllib.error.HTTPError as error:
+        if 300 <= error.code < 400:
+            message = f"{request.host} redirects to {error.headers['Location']}."
+            if error.code in (301, 308):
+                raise Rejected(f"Cannot use {url}: {message} Correct the URL.") from error
+            raise http.client.HTTPException(message) from error
         # A proxy may reply instead of the gateway.
         if error.headers.get_content_type() == "application/json":
             report({"error": {"retryable": True}, **json.load(error)})
         raise
-    # A proxy may redirect to a login page, which would look like a stream without events.
+    # A proxy may return a login page, which would look like a stream without events.
     content_type = response.headers.get_content_type()
     if content_type != "text/event-stream":
         response.close()

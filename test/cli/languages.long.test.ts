@@ -123,15 +123,40 @@ describe('an example program', () => {
     }, 60_000);
 
     test('does not accept a login page as an empty stream', async () => {
-      const url = await startProxy((request, response) => {
-        if (request.url !== '/login') response.writeHead(302, { location: '/login' }).end();
-        else response.writeHead(200, { 'content-type': 'text/html' }).end('<html>');
+      const url = await startProxy((_, response) => {
+        response.writeHead(200, { 'content-type': 'text/html' }).end('<html>');
       });
       const code = 'import runpy, sys; runpy.run_path(sys.argv[1])["connect"](sys.argv[2], "", "")';
       await expect(run(PYTHON, ['-c', code, exampleAt('follow.py'), url])).rejects.toThrow(
-        '/login returned text/html instead of an event stream',
+        'returned text/html instead of an event stream',
       );
     }, 60_000);
+
+    test.each([
+      [301, /Rejected: Cannot use .* redirects to http/],
+      [302, /HTTPException: .* redirects to http/],
+    ])(
+      'keeps the token of a stream from the target of redirect %i',
+      { timeout: 60_000 },
+      async (status, expected) => {
+        const tokens: unknown[] = [];
+        const location = await startProxy(({ headers }, response) => {
+          tokens.push(headers.authorization);
+          response.end();
+        });
+        const url = await startProxy((_, response) =>
+          response.writeHead(status, { location }).end(),
+        );
+        const code =
+          'import runpy, sys; runpy.run_path(sys.argv[1])["connect"](sys.argv[2], "", "")';
+        const env = { ...process.env, CAIRN_TOKEN: 'secret' };
+        const failure = await run(PYTHON, ['-c', code, exampleAt('follow.py'), url], { env }).catch(
+          String,
+        );
+        expect(tokens).toEqual([]);
+        expect(failure).toMatch(expected);
+      },
+    );
 
     test('does not retry a local mistake', async () => {
       const url = cluster.clusterJson().console!;
