@@ -132,6 +132,10 @@ const sections: readonly Section[] = [
             'WAITING_PREFETCHES_MAX',
             'Maximum number of reads per orderer that wait for the disk. Further reads are rejected with OVERLOADED or THROTTLED.',
           ],
+          [
+            'PREFETCH_WAIT_MS_MAX',
+            'Time after which a read that still waits for its turn on the disk is rejected with OVERLOADED.',
+          ],
         ],
       },
       {

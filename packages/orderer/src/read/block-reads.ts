@@ -154,7 +154,9 @@ export function fetchMissing(
 ): void {
   const retry = (): void => done(hasEnded() ? { code: 'STOPPING', message: ENDED_MESSAGE } : null);
   if (error instanceof CacheMiss && reader !== null) {
-    const code = prefetcher.load(reader.user, error, retry);
+    const code = prefetcher.load(reader.user, error, (outcome) =>
+      outcome === 'loaded' ? retry() : done({ code: 'OVERLOADED', message: DISK_BUSY_MESSAGE }),
+    );
     if (code !== null) done({ code, message: DISK_BUSY_MESSAGE });
     return;
   }

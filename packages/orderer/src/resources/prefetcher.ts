@@ -11,6 +11,7 @@
  *   notices any pruning or repair in the meantime.
  * - A read keeps its place and its prefetched records until it succeeds, however many it needs.
  *   Overload therefore delays the start of reads, but wastes no work.
+ * - A read that cannot start in time expires, so the disk does not work for callers that have left.
  * - Users have equal shares of the running and of the waiting reads.
  */
 import { type CachedRange, type Disk, keyName } from '@cairn/store';
@@ -32,6 +33,8 @@ const PREFETCHING_MS_MAX = 2_000;
 /** Enough to keep the disk busy while the event loop does other work. */
 export const RUNNING_PREFETCHES_MAX = 16;
 export const WAITING_PREFETCHES_MAX = 4_000;
+/** By then, the client library has sent the request to another orderer. */
+export const PREFETCH_WAIT_MS_MAX = 2_000;
 const RECENT_RANGES_MAX = 512;
 /** A sequential read prefetches several batches of blocks. */
 const RECORDS_BY_ACCESS = { random: 1, sequential: 1_024 } as const;
@@ -49,9 +52,12 @@ export class CacheMiss {
   }
 }
 
+type LoadCallback = (outcome: 'loaded' | 'expired') => void;
+
 interface WaitingRead {
   readonly miss: CacheMiss;
-  readonly retry: () => void;
+  readonly done: LoadCallback;
+  readonly expiresAtMs: number;
 }
 
 interface RunningRead {
@@ -107,18 +113,19 @@ export class Prefetcher {
   }
 
   /**
-   * Prefetches a record, and then calls `retry` in the user's time slice. If too many reads are
-   * waiting, returns the reason and does not call `retry`.
+   * Prefetches a record, and then calls `done` in the user's time slice. If too many reads are
+   * waiting, returns the reason and does not call `done`.
    */
-  load(user: string, miss: CacheMiss, retry: () => void): 'OVERLOADED' | 'THROTTLED' | null {
+  load(user: string, miss: CacheMiss, done: LoadCallback): 'OVERLOADED' | 'THROTTLED' | null {
     const retried = this.#retried;
     if (retried?.user === user) {
       this.#retried = null;
-      this.#prefetch(retried, { miss, retry });
+      this.#prefetch(retried, miss, done);
       return null;
     }
     if (!this.#waiting.take(user)) return this.#waiting.rejectionFor(user);
-    this.#lanes.of(user).push({ miss, retry });
+    const expiresAtMs = this.#clock.monotonicMs() + PREFETCH_WAIT_MS_MAX;
+    this.#lanes.of(user).push({ miss, done, expiresAtMs });
     this.#startWaiting();
     return null;
   }
@@ -172,22 +179,36 @@ export class Prefetcher {
   #startWaiting(): void {
     for (const [user, reads] of this.#lanes) {
       if (!this.#running.take(user)) continue;
-      const read = reads.shift()!;
+      const { miss, done } = reads.shift()!;
       this.#lanes.served(user);
       this.#waiting.giveBack(user);
-      this.#prefetch({ user, ranges: [] }, read);
+      this.#prefetch({ user, ranges: [] }, miss, done);
     }
   }
 
-  #prefetch(read: RunningRead, { miss, retry }: WaitingRead): void {
+  /** Runs callbacks, so it must not be called from `attempt` or `load`, which Raft calls. */
+  #expireWaiting(): void {
+    const nowMs = this.#clock.monotonicMs();
+    for (const [user, reads] of this.#lanes) {
+      while (reads[0] !== undefined && reads[0].expiresAtMs <= nowMs) {
+        const { done } = reads.shift()!;
+        this.#lanes.dropIfEmpty(user);
+        this.#waiting.giveBack(user);
+        this.#slices.resume(user, () => done('expired'));
+      }
+    }
+  }
+
+  #prefetch(read: RunningRead, miss: CacheMiss, done: LoadCallback): void {
     this.#source.pageCache!.prefetch(miss.key, RECORDS_BY_ACCESS[miss.access], (range) => {
       if (this.#isClosed) return;
       if (range.wasCached) this.#credit(CREDIT_MS.prefetch);
       read.ranges.push(range);
       if (this.#recent.push(range) > RECENT_RANGES_MAX) this.#recent.shift();
+      this.#expireWaiting();
       this.#slices.resume(read.user, () => {
         this.#retried = read;
-        retry();
+        done('loaded');
         this.#finishRetried();
       });
     });

@@ -4,6 +4,7 @@ import { fetchMissing, type ReadFailure } from '../../src/read/block-reads.ts';
 import type { ChannelServices } from '../../src/requests/context.ts';
 import {
   CacheMiss,
+  PREFETCH_WAIT_MS_MAX,
   Prefetcher,
   RUNNING_PREFETCHES_MAX,
   WAITING_PREFETCHES_MAX,
@@ -100,6 +101,24 @@ test('a flood is bounded, and neither rejects nor delays another user', () => {
   finish();
   expect(served.indexOf('c')).toBe(RUNNING_PREFETCHES_MAX);
   expect(served).toHaveLength(accepted + 1);
+});
+
+test('a read that has waited too long is rejected without using the disk, unless it has started', () => {
+  const { prefetcher, clock, cached, finish } = setUp(30);
+  const services = { prefetcher, hasEnded: () => false } as ChannelServices;
+  const reader = { user: 'alice', isShared: true };
+  const outcomes: Record<string, string> = {};
+  const load = (key: string) =>
+    fetchMissing(services, new CacheMiss(key, 'random'), reader, 0, (failure) => {
+      outcomes[key] = failure?.code ?? 'loaded';
+    });
+  for (let at = 0; at < RUNNING_PREFETCHES_MAX; at++) load('started');
+  load('abandoned');
+  clock.nowMs = PREFETCH_WAIT_MS_MAX;
+  load('recent');
+  finish();
+  expect(outcomes).toEqual({ started: 'loaded', abandoned: 'OVERLOADED', recent: 'loaded' });
+  expect(cached).not.toContain('abandoned');
 });
 
 test('nothing is read after the orderer has stopped', () => {
