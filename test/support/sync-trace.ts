@@ -16,8 +16,11 @@ export const traceOptions = (file: string): string[] => [
   ...['-e', `trace=${CALLS}`, '-o', file],
 ];
 
-/** Locks, logs and process records are deliberately not synced. */
-const TRANSIENT = /\/(\.?lock|run|logs)(\/|$)|\/(lock\.mdb|open)$|\.log$/;
+/**
+ * Locks, logs and process records are deliberately not synced. Nor is `open.stamp`, because its loss
+ * only makes the next start check the whole data file.
+ */
+const TRANSIENT = /\/(\.?lock|run|logs)(\/|$)|\/(lock\.mdb|open(\.stamp)?)$|\.log$/;
 
 export interface SyncReport {
   /** The files under `root` that were written, by their final names. */
