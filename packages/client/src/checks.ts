@@ -304,10 +304,12 @@ function isWrongContainer(options: object): boolean {
 const WARNINGS_MAX = 100;
 const warnings = new Set<string>();
 
-export function warnOnce(message: string): void {
+type WarningCode = 'UNKNOWN_OPTION' | 'LISTENER_FAILED';
+
+export function warnOnce(message: string, code: WarningCode = 'UNKNOWN_OPTION'): void {
   if (warnings.has(message) || warnings.size >= WARNINGS_MAX) return;
   warnings.add(message);
-  process.emitWarning(message, { code: 'UNKNOWN_OPTION' });
+  process.emitWarning(message, { code });
 }
 
 export const malformed = (message: string): CairnError =>

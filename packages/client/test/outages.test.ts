@@ -26,7 +26,10 @@ function createRejectingListener(message: string) {
   onTestFinished(() => warn.mockRestore());
   return {
     onConnectionChange: () => Promise.reject(new Error(message)),
-    countWarnings: () => warn.mock.calls.filter(([text]) => `${text}`.endsWith(message)).length,
+    countWarnings: () =>
+      warn.mock.calls.filter(
+        ([text, options]) => `${text}`.endsWith(message) && options?.code === 'LISTENER_FAILED',
+      ).length,
   };
 }
 

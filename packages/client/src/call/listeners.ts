@@ -3,7 +3,7 @@ import { warnOnce } from '../checks.ts';
 import type { ConnectionListener } from '../options.ts';
 
 export function warnOfListenerError(error: unknown): void {
-  warnOnce(`An onConnectionChange listener threw ${String(error)}`);
+  warnOnce(`An onConnectionChange listener threw ${String(error)}`, 'LISTENER_FAILED');
 }
 
 /** No call awaits an async listener, so its rejection would otherwise be unhandled. */
