@@ -310,8 +310,8 @@ const errorTable = {
     status: 503,
     retryAfterMs: 200,
     trueOfId: 'confirmed leader',
-    meaning: 'The leader queue is full.',
-    whatToDo: 'Wait retryAfterMs, then submit again under the same id, at a lower rate.',
+    meaning: 'Too many transactions or reads are waiting.',
+    whatToDo: 'Wait retryAfterMs, then retry at a lower rate. Submit under the same id.',
   },
   ID_PENDING: {
     status: 503,
