@@ -66,7 +66,11 @@ export class ChannelEndpoints {
 
   constructor(services: ChannelServices) {
     const reads = new LinearizableReads(services);
-    this.#context = { ...services, queryLeader: reads.query.bind(reads) };
+    this.#context = {
+      ...services,
+      queryLeader: reads.queryBeforeRead.bind(reads),
+      queryLeaderInfo: reads.query.bind(reads),
+    };
     this.#deliver = new DeliverEndpoint(this.#context);
     this.#isShared = this.#shouldShare;
     this.#readers = this.#serveReaders();

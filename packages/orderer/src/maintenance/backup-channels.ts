@@ -16,7 +16,7 @@ import {
 import type { Channel } from '../channel/channel.ts';
 import type { Consent } from '../joining/consent.ts';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
-import { leaderStateIn } from '../read/linearizable-reads.ts';
+import { hasDiverged, leaderStateIn } from '../read/linearizable-reads.ts';
 
 export type BackupSource = Pick<
   OrdererRecord,
@@ -35,7 +35,11 @@ interface Copy {
   /** The height that this orderer had committed before the backup. */
   readonly ownHeight: number;
   /** Undefined until the query has ended, and null if no leader confirmed. */
-  leader?: { readonly height: number; readonly isMember: boolean } | null;
+  leader?: {
+    readonly height: number;
+    readonly isMember: boolean;
+    readonly hasOtherHistory: boolean;
+  } | null;
 }
 
 export function settleChannels(
@@ -67,6 +71,7 @@ function queryLeader({ ordererName, ports, subjects }: BackupSource, copy: Copy)
       const own = {
         height: channel.quorum.committedHeight,
         isMember: channel.membership.isInMembers,
+        hasOtherHistory: false,
       };
       copy.leader = isConfirmed ? own : null;
     });
@@ -76,12 +81,18 @@ function queryLeader({ ordererName, ports, subjects }: BackupSource, copy: Copy)
       channel.name,
       channel.leaderName,
     );
+    const committed = channel.log.base.state;
     ports.bus.request(subject, new Uint8Array(0), { timeoutMs: LEADER_WAIT_MS }, (outcome) => {
-      const isConfirmed = outcome.kind === 'reply' && leaderStateIn(outcome.message, channel);
-      const info = isConfirmed ? jsonIn(outcome.message) : null;
-      copy.leader = infoReplyShape.accepts(info)
-        ? { height: info.height, isMember: info.members.some(({ name }) => name === ordererName) }
-        : null;
+      const state = outcome.kind === 'reply' && leaderStateIn(outcome.message, channel);
+      const info = state ? jsonIn(outcome.message) : null;
+      copy.leader =
+        state && infoReplyShape.accepts(info)
+          ? {
+              height: info.height,
+              isMember: info.members.some(({ name }) => name === ordererName),
+              hasOtherHistory: hasDiverged(committed, state),
+            }
+          : null;
     });
     ports.bus.flush();
   }
@@ -138,5 +149,5 @@ function stateOf(
   if (problem !== null) return 'stopped';
   if (damage.affectsChain) return 'damaged';
   if (leader == null) return 'unconfirmed';
-  return visible.height >= leader.height ? 'current' : 'behind';
+  return visible.height >= leader.height && !leader.hasOtherHistory ? 'current' : 'behind';
 }

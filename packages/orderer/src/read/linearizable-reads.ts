@@ -12,6 +12,7 @@
  * Invariant: a reply covers every block whose receipt was issued before the query. The reply is
  * `null` if there is no leader or no quorum confirms it.
  */
+import { type ChainState, toHex } from '@cairn/ledger';
 import {
   type BusMessage,
   headerNames,
@@ -34,6 +35,9 @@ const REPLY_ROUND_TRIPS = 2;
 /** Maximum number of queries waiting for the leader, shared equally between users. */
 export const LINEARIZABLE_READS_MAX = 4_000;
 
+const DIVERGED_MESSAGE =
+  'This orderer has committed blocks that the leader does not have, probably because a recovery abandoned them. Try another orderer, and run "cairn status".';
+
 interface LeaderRequest {
   readonly leader: string;
   readonly callbacks: readonly LeaderStateCallback[];
@@ -50,6 +54,16 @@ export class LinearizableReads {
 
   constructor(context: ChannelServices) {
     this.#context = context;
+  }
+
+  /** Like `query`, but also rejects the request if the local blocks contradict the leader's. */
+  queryBeforeRead(request: ServiceRequest, user: string, done: LeaderStateCallback): void {
+    const { identity, log } = this.#context.channel;
+    const committed = log.base.state;
+    this.query(request, user, (leaderState) => {
+      if (leaderState === null || !hasDiverged(committed, leaderState)) done(leaderState);
+      else respondRejection(request, identity, 'NO_ANSWER', { message: DIVERGED_MESSAGE });
+    });
   }
 
   /**
@@ -148,8 +162,19 @@ export class LinearizableReads {
   }
 }
 
+/**
+ * Returns whether the leader lacks a block that this orderer had committed before the query. Such a
+ * member has enough blocks to seem up to date. A shorter history needs no check, because it is behind.
+ */
+export function hasDiverged(committed: ChainState, leader: LeaderState): boolean {
+  const height = committed.number + 1;
+  if (height !== leader.height) return height > leader.height;
+  return leader.newestHash !== null && leader.newestHash !== toHex(committed.hash);
+}
+
 const leaderStateOf = ({ height, log, configAt }: Channel): LeaderState => ({
   height,
+  newestHash: null,
   logHeight: log.newest.state.number + 1,
   configNumber: configAt.number,
   info: null,
@@ -164,10 +189,11 @@ export function leaderStateIn(
   { identity, term }: Channel,
 ): LeaderState | null {
   const info = Object(jsonIn(message)) as Readonly<Record<string, unknown>>;
-  const { height, configNumber, state, leader, channelId } = info;
+  const { height, newestHash, configNumber, state, leader, channelId } = info;
   const logHeight = Number(message.header(headerNames.logHeight));
   const leads = state === 'leader' && leader !== null && Number(info.term) >= term;
   if (!leads || channelId !== identity.channelId) return null;
   if (!isCount(height) || !isCount(logHeight) || !isCount(configNumber)) return null;
-  return { height, logHeight, configNumber, info: message.payload };
+  if (typeof newestHash !== 'string') return null;
+  return { height, newestHash, logHeight, configNumber, info: message.payload };
 }

@@ -69,6 +69,8 @@ export type PruningInfo = Pick<InfoReply, 'kept' | 'archivedHeight' | 'staying'>
 export interface LeaderState {
   /** Number of committed blocks. */
   readonly height: number;
+  /** The hash of the latest committed block in hex, or null if this orderer is the leader. */
+  readonly newestHash: string | null;
   /** Number of blocks including those that are proposed but not committed. */
   readonly logHeight: number;
   /** The number of the latest committed config block. */
@@ -82,9 +84,11 @@ export type LeaderStateCallback = (leaderState: LeaderState | null) => void;
 export interface EndpointContext extends ChannelServices {
   /**
    * Gets the leader's state. `done` receives null if no leader is confirmed (see
-   * `linearizable-reads.ts`).
+   * `linearizable-reads.ts`). Rejects the request if the local blocks contradict that state.
    */
   readonly queryLeader: (request: ServiceRequest, user: string, done: LeaderStateCallback) => void;
+  /** Like `queryLeader`, for a reply that relays the leader's state and uses no local block. */
+  readonly queryLeaderInfo: EndpointContext['queryLeader'];
 }
 
 /** The user who is reading from a block, and how the request was addressed. */

@@ -54,6 +54,9 @@ function warningFor(orderer: string, copy: BackupChannel): string | null {
     case 'current':
       return null;
     case 'behind':
+      if (height !== null && leaderHeight !== null && height >= leaderHeight) {
+        return `${orderer} has a different history of ${channel} than the leader, probably because a recovery abandoned its latest blocks. ${check}`;
+      }
       return `${orderer} is behind in ${channel}: it had ${height} of ${leaderHeight} blocks when the backup began. ${check}`;
     case 'unconfirmed':
       return `${orderer} could not reach a leader of ${channel}, so the backup may lack newer blocks. ${check}`;
