@@ -478,15 +478,18 @@ func verify(text string, genesis []byte, state string) (result string, err error
 	return result, nil
 }
 
-var hidden = regexp.MustCompile(`[^\P{Cc}\t\n]|\p{Cf}`)
+var hidden = regexp.MustCompile(`[^\P{Cc}\t\n]|[\p{Cf}\p{Zl}\p{Zp}]`)
+var notControl = regexp.MustCompile(`\P{Cc}`)
 
-// payloadText uses hex if the payload is binary, or has characters that could hide or reorder text in a terminal.
+// payloadText shows the code points of characters that could hide or reorder text. It uses hex for binary data.
 func payloadText(payload []byte) string {
 	text := strings.ReplaceAll(string(payload), "\r\n", "\n")
-	if !utf8.ValidString(text) || hidden.MatchString(text) {
+	if !utf8.ValidString(text) || (hidden.MatchString(text) && !notControl.MatchString(text)) {
 		return "binary data, in hex: " + hex.EncodeToString(payload)
 	}
-	return text
+	return hidden.ReplaceAllStringFunc(text, func(each string) string {
+		return fmt.Sprintf("⟨%U⟩", []rune(each)[0])
+	})
 }
 
 // timeText reports the upper bound that a majority's signatures prove, and the timestamp that a single orderer set.

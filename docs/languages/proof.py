@@ -273,11 +273,17 @@ def verify(text, genesis, state=None):
 
 
 def payload_text(payload):
-    """Uses hex if the payload is binary, or has characters that could hide or reorder text in a terminal."""
+    """Shows the code points of characters that could hide or reorder text. Uses hex for binary data."""
+
+    def show(each):
+        is_hidden = each not in "\t\n" and unicodedata.category(each) in ("Cc", "Cf", "Zl", "Zp")
+        return f"\u27e8U+{ord(each):04X}\u27e9" if is_hidden else each
+
     try:
         text = payload.decode().replace("\r\n", "\n")
-        if all(each in "\t\n" or unicodedata.category(each) not in ("Cc", "Cf") for each in text):
-            return text
+        shown = "".join(map(show, text))
+        if shown == text or any(unicodedata.category(each) != "Cc" for each in text):
+            return shown
     except UnicodeDecodeError:
         pass
     return f"binary data, in hex: {payload.hex()}"

@@ -51,8 +51,10 @@ async function expectOtherFacts(start: (paths: string[]) => Promise<{ stdout: st
   const cases = [
     [sign('signed'), `author      ${encodeKey(signerOf(9).publicKey)}`],
     [{ ...sign('signed'), id: parseTxId('forged') }, 'to zoë\n  time'],
-    [{ id: parseTxId('escape'), payload: utf8('\u001b[2J') }, 'in hex: 1b5b324a\n'],
-    [{ id: parseTxId('reversed'), payload: utf8('\u202e5') }, 'in hex: e280ae35\n'],
+    [{ id: parseTxId('escape'), payload: utf8('\u001b[2J') }, '⟨U+001B⟩[2J\n'],
+    [{ id: parseTxId('reversed'), payload: utf8('\u202e5') }, '⟨U+202E⟩5\n'],
+    [{ id: parseTxId('separator'), payload: utf8('a\u2028b') }, 'a⟨U+2028⟩b\n'],
+    [{ id: parseTxId('controls'), payload: Uint8Array.of(0, 1) }, 'in hex: 0001\n'],
     [{ id: parseTxId('binary'), payload: Uint8Array.of(255) }, 'in hex: ff\n'],
   ] as const;
   channel.append(...cases.map(([transaction]) => encodeBodyTransaction(transaction)));
