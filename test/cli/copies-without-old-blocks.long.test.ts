@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { cairn } from '../support/command.ts';
 import { fatal } from '../support/fatal.ts';
 import { makeGuardedDirectory } from '../support/guarded-directory.ts';
-import { anyFreePorts, commandsIn } from './support.ts';
+import { anyFreePorts, commandsIn, waitUntilIndexed } from './support.ts';
 
 const directory = makeGuardedDirectory('cairn-old-blocks-', { hasDetached: true });
 const dir = join(directory.path, '.cairn');
@@ -54,6 +54,7 @@ beforeAll(async () => {
   writeFileSync(definition, 'channel: small\nmembers: all\nbatch:\n  maxTransactions: 1\n');
   await done('channel', 'create', '-f', definition);
   await submit(BLOCKS, 'old');
+  await waitUntilIndexed(dir, 'small', BLOCKS);
   for (const orderer of ORDERERS) await done('stop', orderer, '--force');
   for (const orderer of ORDERERS) await cut(data(orderer));
 }, 120_000);

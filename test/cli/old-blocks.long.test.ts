@@ -14,7 +14,7 @@ import { fatal } from '../support/fatal.ts';
 import { type GuardedProcess, startGuarded } from '../support/guarded-process.ts';
 import { findPostgres, startPostgres } from '../support/postgres-server.ts';
 import { until } from '../support/until.ts';
-import { commandsIn, type LocalCluster, startLocalCluster } from './support.ts';
+import { commandsIn, type LocalCluster, startLocalCluster, waitUntilIndexed } from './support.ts';
 
 const BLOCKS = 600;
 const NAMES = ['orderer1', 'orderer2', 'orderer3'];
@@ -85,6 +85,7 @@ beforeAll(async () => {
   for (let at = 0; at < BLOCKS; at += 1) await channel.submit(`payment ${at}`);
   await done('archive', '-c', 'mychannel', '--to', root(), '--once');
   await serve();
+  await waitUntilIndexed(cluster.dir, 'mychannel', BLOCKS);
   for (const name of NAMES) await cut(name);
   await until('all three take part', isWhole, 60_000);
 }, 180_000);

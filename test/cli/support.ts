@@ -12,6 +12,7 @@ import {
 } from '../support/command.ts';
 import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-directory.ts';
 import { type GuardedProcess, startGuarded } from '../support/guarded-process.ts';
+import { parseMetrics } from '../support/metrics.ts';
 import { until } from '../support/until.ts';
 
 /**
@@ -32,6 +33,25 @@ export function commandsIn(dir: string) {
     await until(`${name} has connected`, isConnected, 60_000);
   };
   return { here, done, startUnready };
+}
+
+/**
+ * Waits until every orderer has indexed at least `height` blocks. The id index is written up to
+ * several seconds after the receipts, and a store refuses to prune blocks that are not indexed.
+ */
+export async function waitUntilIndexed(
+  dir: string,
+  channel: string,
+  height: number,
+): Promise<void> {
+  for (const { name, operations } of readClusterJson(dir).orderers) {
+    const isIndexed = async (): Promise<boolean> => {
+      const samples = parseMetrics(await (await fetch(`${operations}/metrics`)).text());
+      const read = (metric: string) => Number(samples.get(`${metric}{channel="${channel}"}`));
+      return read('cairn_ledger_height') - read('cairn_store_index_lag_blocks') >= height;
+    };
+    await until(`${name} has indexed ${height} blocks`, isIndexed, 60_000);
+  }
 }
 
 const readClusterJson = (dir: string): ClusterJson =>
