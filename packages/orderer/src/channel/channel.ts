@@ -165,6 +165,7 @@ export class Channel {
       this.submissions.committed(index, term, block, nowMs);
     }
     raft.applied(entries.at(-1)!.index);
+    this.#forks.setContradictedByLeader(false);
   }
 
   #applyConfig(config: ConfigAt, before: ConfigAt, index: Index): void {
@@ -195,6 +196,7 @@ export class Channel {
     this.#record.host.noticed(event);
     this.leader.observe(event, this.counters);
     this.campaigns.observe(event);
+    if (event.type === 'leader') this.#forks.setContradictedByLeader(false);
     if (event.type === 'leader' && event.to !== NO_MEMBER) this.membership.leaderKnown();
     if (event.type === 'leader' && event.to === this.nodeId) this.#leadershipGained();
     else if (event.type === 'role' && event.role !== 'leader') this.#leadershipLost();
@@ -258,8 +260,10 @@ export class Channel {
     if (message.type === 'timeoutNow') this.campaigns.acceptTransfer();
     const outcome = this.#replica.step(message);
     this.peers.noteCommit(nowMs);
-    if (outcome?.kind === 'conflict') this.#forks.suspect(outcome.conflict);
-    else if (outcome !== null) {
+    if (outcome?.kind === 'conflict') {
+      this.#forks.suspect(outcome.conflict);
+      if (message.from === raft.leader) this.#forks.setContradictedByLeader(true);
+    } else if (outcome !== null) {
       const { reason, evidence } = outcome;
       host.keepEvidence(reason, evidence);
       this.fail({ code: reason, message: `Block rejected: ${outcome.message}.` });
@@ -577,6 +581,10 @@ export class Channel {
 
   get height(): number {
     return this.#record.log.height;
+  }
+
+  get isContradictedByLeader(): boolean {
+    return this.#forks.isContradictedByLeader;
   }
 
   get configAt(): ConfigAt {

@@ -8,6 +8,8 @@
  * Invariants:
  * - The channel stops only if a majority of voters independently contradicts this orderer.
  * - The fork is recorded on disk, so the channel stays stopped after a restart (see `start`).
+ * - The leader alone can only divert reads to the other members. After a recovery, the majority of
+ *   the former voters may never respond, and this orderer would keep serving abandoned blocks.
  *
  * The majority side never stops because of a fork, since a minority cannot elect a leader.
  */
@@ -26,11 +28,23 @@ export class ForkWatch {
   readonly #contradicting = new Set<MemberId>();
   #conflict: Conflict | null = null;
   #queriedAtMs = Number.NEGATIVE_INFINITY;
+  #isContradictedByLeader = false;
 
   constructor(
     channel: Pick<ChannelRecord, 'store' | 'log' | 'clock' | 'link' | 'raft' | 'blocks' | 'host'>,
   ) {
     this.#channel = channel;
+  }
+
+  /** True from a conflicting append until the leader changes, or this orderer applies an entry. */
+  get isContradictedByLeader(): boolean {
+    return this.#isContradictedByLeader;
+  }
+
+  setContradictedByLeader(isContradicted: boolean): void {
+    if (isContradicted === this.#isContradictedByLeader) return;
+    this.#isContradictedByLeader = isContradicted;
+    this.#channel.host.eligibilityChanged();
   }
 
   /** Called when the leader's append contradicts a locally committed entry. */

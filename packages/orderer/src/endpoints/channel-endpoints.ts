@@ -8,7 +8,8 @@
  *
  * Invariants:
  * - An orderer that is not in the applied configuration leaves the shared queue groups, because it
- *   receives no new blocks. It still serves its existing blocks when addressed by name.
+ *   receives no new blocks. It still serves its existing blocks when addressed by name. The same
+ *   applies while the leader contradicts its committed blocks.
  * - A request for a different channel id is rejected before anything is read or ordered. A channel
  *   can be removed and re-created under the same name, so clients that know the channel id include
  *   it.
@@ -27,7 +28,7 @@ import {
 import { respondOrFetch } from '../read/block-reads.ts';
 import { DeliverEndpoint } from '../read/deliver.ts';
 import { handleFetch } from '../read/fetch.ts';
-import { LinearizableReads } from '../read/linearizable-reads.ts';
+import { DIVERGED_MESSAGE, LinearizableReads } from '../read/linearizable-reads.ts';
 import { handleTransaction } from '../read/transaction.ts';
 import {
   type ChannelServices,
@@ -66,11 +67,7 @@ export class ChannelEndpoints {
 
   constructor(services: ChannelServices) {
     const reads = new LinearizableReads(services);
-    this.#context = {
-      ...services,
-      queryLeader: reads.queryBeforeRead.bind(reads),
-      queryLeaderInfo: reads.query.bind(reads),
-    };
+    this.#context = { ...services, queryLeader: reads.query.bind(reads) };
     this.#deliver = new DeliverEndpoint(this.#context);
     this.#isShared = this.#shouldShare;
     this.#readers = this.#serveReaders();
@@ -162,6 +159,7 @@ export class ChannelEndpoints {
    */
   get #reasonToRedirect(): string | null {
     if (this.#hasLeft) return STOPPED_MESSAGE;
+    if (this.#context.channel.isContradictedByLeader) return DIVERGED_MESSAGE;
     return this.#isShared ? null : NOT_A_MEMBER_MESSAGE;
   }
 
@@ -244,7 +242,7 @@ export class ChannelEndpoints {
 
   // Lifecycle.
 
-  /** Called when this orderer may have been removed from the channel or added again. */
+  /** Called when this orderer may have to leave or rejoin the shared queue groups. */
   eligibilityChanged(): void {
     if (this.#readers !== null && !this.#hasLeft && this.#shouldShare !== this.#isShared)
       this.#setShared(this.#shouldShare);
@@ -258,8 +256,9 @@ export class ChannelEndpoints {
    * completed.
    */
   get #shouldShare(): boolean {
-    const { isMember, isConfirmed, isInMembers } = this.#context.channel.membership;
-    return isMember && isConfirmed && isInMembers;
+    const { membership, isContradictedByLeader } = this.#context.channel;
+    const { isMember, isConfirmed, isInMembers } = membership;
+    return isMember && isConfirmed && isInMembers && !isContradictedByLeader;
   }
 
   /**

@@ -25,7 +25,7 @@ import { respondJson, respondRejection } from '../requests/replies.ts';
 export function handleInfo(context: EndpointContext, request: ServiceRequest): void {
   const withHealth = wantsHealth(request);
   if (allowsStale(request)) return respondInfo(context, request, withHealth);
-  context.queryLeaderInfo(request, senderOf(request), (leaderState) => {
+  context.queryLeader(request, senderOf(request), (leaderState) => {
     if (leaderState === null) respondInfo(context, request, withHealth, false);
     else if (leaderState.info === null) respondInfo(context, request, withHealth);
     else if (!request.respond(leaderState.info, headersOf(context, withHealth))) {
@@ -42,7 +42,7 @@ export function handleInfoHere(context: EndpointContext, request: ServiceRequest
   const withHealth = wantsHealth(request);
   if (!context.channel.isLeader || allowsStale(request))
     return respondInfo(context, request, withHealth);
-  context.queryLeaderInfo(request, senderOf(request), (leaderState) =>
+  context.queryLeader(request, senderOf(request), (leaderState) =>
     respondInfo(context, request, withHealth, leaderState !== null),
   );
 }
@@ -54,7 +54,7 @@ export function handleInfoHere(context: EndpointContext, request: ServiceRequest
 const allowsStale = (request: ServiceRequest): boolean =>
   request.header(headerNames.waitMs) === '0';
 
-/** Call this before `queryLeaderInfo`, which releases the request's headers. */
+/** Call this before `queryLeader`, which releases the request's headers. */
 const wantsHealth = (request: ServiceRequest): boolean => request.header(HEALTH_HEADER) === 'true';
 
 function respondInfo(

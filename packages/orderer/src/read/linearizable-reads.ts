@@ -35,7 +35,7 @@ const REPLY_ROUND_TRIPS = 2;
 /** Maximum number of queries waiting for the leader, shared equally between users. */
 export const LINEARIZABLE_READS_MAX = 4_000;
 
-const DIVERGED_MESSAGE =
+export const DIVERGED_MESSAGE =
   'This orderer has committed blocks that the leader does not have, probably because a recovery abandoned them. Try another orderer, and run "cairn status".';
 
 interface LeaderRequest {
@@ -56,18 +56,9 @@ export class LinearizableReads {
     this.#context = context;
   }
 
-  /** Like `query`, but also rejects the request if the local blocks contradict the leader's. */
-  queryBeforeRead(request: ServiceRequest, user: string, done: LeaderStateCallback): void {
-    const { identity, log } = this.#context.channel;
-    const committed = log.base.state;
-    this.query(request, user, (leaderState) => {
-      if (leaderState === null || !hasDiverged(committed, leaderState)) done(leaderState);
-      else respondRejection(request, identity, 'NO_ANSWER', { message: DIVERGED_MESSAGE });
-    });
-  }
-
   /**
-   * Calls `done` in the user's time slice, or rejects the request if too many queries are waiting.
+   * Calls `done` in the user's time slice. Rejects the request instead if too many queries are
+   * waiting, or if the local blocks contradict the leader's.
    */
   query(request: ServiceRequest, user: string, done: LeaderStateCallback): void {
     const { channel, slices } = this.#context;
@@ -78,10 +69,15 @@ export class LinearizableReads {
       });
     }
     request.release();
+    const committed = channel.log.base.state;
     const callback: LeaderStateCallback = (leaderState) => {
       this.#shares.giveBack(user);
       slices.resume(user, () =>
-        respondOrFetch(this.#context, request, null, () => done(leaderState)),
+        respondOrFetch(this.#context, request, null, () => {
+          if (leaderState === null || !hasDiverged(committed, leaderState)) done(leaderState);
+          else
+            respondRejection(request, channel.identity, 'NO_ANSWER', { message: DIVERGED_MESSAGE });
+        }),
       );
     };
     this.#dispatch([callback]);

@@ -14,6 +14,7 @@ import { sentenceOf } from '../order/submissions/reply-writer.ts';
 import { type EndpointContext, type PendingRead, senderOf } from '../requests/context.ts';
 import { respondJson, respondRejection, TOO_MANY_WAITING_MESSAGE } from '../requests/replies.ts';
 import { respondOrFetch } from './block-reads.ts';
+import { DIVERGED_MESSAGE } from './linearizable-reads.ts';
 
 /**
  * This wait plus the query to the leader must be shorter than the client library's per-attempt
@@ -43,6 +44,7 @@ function respondWithStatus({ context, request, user }: WaitingRead, id: string):
   const { channel, queryLeader, prefetcher } = context;
   const reject = (code: ErrorCode, message: string) =>
     respondRejection(request, channel.identity, code, { message });
+  if (channel.isContradictedByLeader) return reject('NO_ANSWER', DIVERGED_MESSAGE);
   const reply = prefetcher.attempt('random', () => transactionReply(channel, id));
   if (reply.state === 'committed') return respondJson(request, channel.identity, reply);
   queryLeader(request, user, (leaderState) => {

@@ -87,8 +87,6 @@ export interface EndpointContext extends ChannelServices {
    * `linearizable-reads.ts`). Rejects the request if the local blocks contradict that state.
    */
   readonly queryLeader: (request: ServiceRequest, user: string, done: LeaderStateCallback) => void;
-  /** Like `queryLeader`, for a reply that relays the leader's state and uses no local block. */
-  readonly queryLeaderInfo: EndpointContext['queryLeader'];
 }
 
 /** The user who is reading from a block, and how the request was addressed. */

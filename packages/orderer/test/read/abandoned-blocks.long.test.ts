@@ -59,10 +59,28 @@ describe.each([
       const { json } = cluster.call(subjects.fetch(CHANNEL), 'newest');
       return json.block?.hash ?? json.error.code;
     });
-    expect(new Set(outcomes)).toEqual(new Set([newestHash, 'NO_ANSWER']));
+    expect(new Set(outcomes)).toEqual(new Set([newestHash]));
   });
 
-  test("still relays the leader's state", () => {
+  test('does not report a lost transaction as committed', () => {
+    const cluster = recoverAndReturn(extraBlocks);
+    for (let count = 0; count < 20; count++) {
+      const { json } = cluster.call(subjects.transaction(CHANNEL), 'abandoned-0');
+      expect(json).toMatchObject({ state: 'unknown' });
+    }
+    const { json } = cluster.call(subjects.fetchFrom(CHANNEL, RETURNED), 'transaction abandoned-0');
+    expect(json).toMatchObject({ error: { code: 'NO_ANSWER' } });
+  });
+
+  test('serves its blocks when addressed by name, or while no leader contradicts them', () => {
+    const cluster = recoverAndReturn(extraBlocks);
+    expect(cluster.call(subjects.fetchFrom(CHANNEL, RETURNED), '5').status).toBe(200);
+    cluster.kill(SURVIVOR);
+    cluster.world.runFor(10_000);
+    expect(cluster.call(subjects.fetch(CHANNEL), '5').status).toBe(200);
+  });
+
+  test('does not distort the state of the channel', () => {
     const cluster = recoverAndReturn(extraBlocks);
     const { height } = cluster.channelOf(SURVIVOR);
     for (let count = 0; count < 20; count++) {
@@ -78,3 +96,12 @@ describe.each([
     expect(cluster.recordedBackups.size).toBe(0);
   });
 });
+
+test.each([2, 0])(
+  'a member with %i extra blocks confirms no block as the newest',
+  (extraBlocks) => {
+    const cluster = recoverAndReturn(extraBlocks);
+    const { json } = cluster.call(subjects.fetchFrom(CHANNEL, RETURNED), 'confirmed newest');
+    expect(json).toMatchObject({ error: { code: 'NO_ANSWER' } });
+  },
+);
