@@ -39,10 +39,17 @@ const programs = {
   'typed.cts': `import { connect } from '@cairn/client';(async () => {${submitting}})();`,
 };
 
+/** An installation rewrites the clone's `dist`, which other tests are loading from this checkout. */
+function createClone(): string {
+  const clone = join(guarded.path, 'clone');
+  done(guarded.path, 'git', 'clone', '--quiet', checkout, clone);
+  return clone;
+}
+
 describe.each([
-  ['a git URL', `git+file://${checkout.replace(/\/$/, '')}`],
-  ['the path of a clone', checkout],
-])('installed from %s', (name, source) => {
+  ['a git URL', () => `git+file://${checkout.replace(/\/$/, '')}`],
+  ['the path of a clone', createClone],
+])('installed from %s', (name, prepareSource) => {
   test('the CLI and the library work', { timeout: INSTALL_MS }, async () => {
     const project = join(guarded.path, name.replaceAll(' ', '-'));
     mkdirSync(project);
@@ -55,7 +62,7 @@ describe.each([
       '--prefer-offline',
       '--no-audit',
       '--no-fund',
-      source,
+      prepareSource(),
     );
     const cairn = (...words: readonly string[]) => done(project, 'npx', 'cairn', ...words);
     try {
