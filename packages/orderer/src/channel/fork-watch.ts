@@ -23,6 +23,9 @@ import type { ChannelProblem } from '../state/problem.ts';
 /** Minimum interval between queries. The leader retransmits its append on every heartbeat. */
 const QUERY_INTERVAL_MS = 200;
 
+const CONTRADICTED_MESSAGE =
+  "The leader's log contradicts entries that this orderer has committed, so the other members serve its reads. A recovery may have abandoned those entries.";
+
 export class ForkWatch {
   readonly #channel;
   readonly #contradicting = new Set<MemberId>();
@@ -44,7 +47,9 @@ export class ForkWatch {
   setContradictedByLeader(isContradicted: boolean): void {
     if (isContradicted === this.#isContradictedByLeader) return;
     this.#isContradictedByLeader = isContradicted;
-    this.#channel.host.eligibilityChanged();
+    const { host, raft } = this.#channel;
+    if (isContradicted) host.logger.warn({ term: raft.term }, CONTRADICTED_MESSAGE);
+    host.eligibilityChanged();
   }
 
   /** Called when the leader's append contradicts a locally committed entry. */
