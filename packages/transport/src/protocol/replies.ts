@@ -289,6 +289,34 @@ export interface InfoReply extends ChannelReply {
   readonly problem: InfoProblem | null;
   /** Members whose frames the responding orderer cannot decode. Omitted if there are none. */
   readonly unread?: readonly InfoUnread[];
+  /** Present if the responding orderer's copy does not represent the channel. */
+  readonly fence?: InfoFence;
+}
+
+/** Describes a copy that lacks a recovery or has forked. Releases up to 0.13 omit it. */
+export interface InfoFence {
+  /**
+   * The first block that the copy does not share with the channel. It is null while the copy can
+   * still catch up. Otherwise, the copy has stopped with `CHANNEL_FORKED`.
+   */
+  readonly forkedAt: number | null;
+  /** The number of committed blocks that only this copy's history has. It can be 0 after a fork. */
+  readonly abandonedBlocks: number;
+  /**
+   * The recovery that the copy lacks. It is null if no recovery caused the fork, and after a restart
+   * until a member has supplied the block again.
+   */
+  readonly recovery: InfoRecovery | null;
+}
+
+export interface InfoRecovery {
+  /** The number of the config block that `cairn recover` created. */
+  readonly block: number;
+  /** The orderer that continued alone. */
+  readonly orderer: string;
+  readonly timestampMs: number;
+  /** True if the copy has a recovery of equal rank, so that both histories have stopped. */
+  readonly isTied: boolean;
 }
 
 export interface InfoDelay {
@@ -368,6 +396,18 @@ export const infoReplyShape = object<InfoReply>({
     .nullable()
     .default(null)
     .describe('Why the channel has stopped on this orderer, or which data is damaged.'),
+  fence: object<InfoFence>({
+    forkedAt: count.nullable(),
+    abandonedBlocks: count,
+    recovery: object<InfoRecovery>({
+      block: count,
+      orderer: ordererName,
+      timestampMs: count,
+      isTied: boolean,
+    }).nullable(),
+  })
+    .optional()
+    .describe('Present if the copy of the responding orderer lacks a recovery, or has forked.'),
 });
 
 /**
@@ -442,6 +482,8 @@ export interface RecoverReply extends ChannelReply {
   readonly administrators?: readonly string[];
   /** False if the request was only a query. */
   readonly recovered: boolean;
+  /** Present if this copy lacked a recovery, or had forked, when the request arrived. */
+  readonly fence?: InfoFence;
 }
 
 export interface DrainReply {
