@@ -72,6 +72,8 @@ const DETAILED = new Set([
   'InfoMember',
   'InfoMembershipChange',
   'InfoProblem',
+  'InfoFence',
+  'InfoRecovery',
   'InfoUnread',
   'JoinReply',
 ]);

@@ -259,6 +259,12 @@ export class RaftCore {
     return isPromotable(state);
   }
 
+  /** Becomes a follower without a leader, and adopts `term` if it is higher than the current term. */
+  stepDown(term: Term): void {
+    const state = this.#state;
+    becomeFollower(state, term > state.term ? term : state.term, NO_MEMBER);
+  }
+
   /** Starts an election immediately. A voter calls this at startup. */
   campaign(): void {
     startElection(this.#state, false);

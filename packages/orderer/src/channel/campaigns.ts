@@ -4,6 +4,7 @@
  */
 import { NO_MEMBER, type RaftEvent, type RaftStatusSummary } from '@cairn/raft';
 import type { ChannelRecord } from '../state/channel-record.ts';
+import type { RecoveryFence } from './recovery-fence.ts';
 
 /** An orderer that yields campaigns only after this many election timeouts without a leader. */
 const YIELD_ELECTIONS = 4;
@@ -16,6 +17,7 @@ const EARLY_CAMPAIGNS_MAX = 5;
 
 export class Campaigns {
   readonly #channel;
+  readonly #fence: Pick<RecoveryFence, 'isHeld' | 'isFenced'>;
   #heardLeaderAtMs: number;
   /** Whether this orderer is still waiting for a more suitable voter to win the election. */
   #isYielding = false;
@@ -28,7 +30,9 @@ export class Campaigns {
       ChannelRecord,
       'clock' | 'link' | 'raft' | 'host' | 'random' | 'leader' | 'peers' | 'quiescence' | 'state'
     >,
+    fence: Pick<RecoveryFence, 'isHeld' | 'isFenced'>,
   ) {
+    this.#fence = fence;
     this.#channel = channel;
     this.#heardLeaderAtMs = channel.clock.monotonicMs();
   }
@@ -96,10 +100,11 @@ export class Campaigns {
     this.#channel.raft.campaign();
   }
 
-  /** Keeps this orderer from campaigning while it yields or is unable to write. */
+  /** Keeps this orderer from campaigning while it yields, is unable to write or is fenced. */
   updateHoldBack(): void {
     const { host, raft } = this.#channel;
-    raft.holdBack(this.#isYielding || host.diskWatch.isHung || host.diskReserve.isSpent);
+    const isUnwritable = host.diskWatch.isHung || host.diskReserve.isSpent;
+    raft.holdBack(this.#isYielding || isUnwritable || this.#fence.isHeld);
   }
 
   /** Called every 100 ms while this orderer should not lead, and once afterwards. */
@@ -129,6 +134,6 @@ export class Campaigns {
     leader.isTransferTarget = true;
     this.#isYielding = false;
     // On a slow disk, an ordinary write may look hung.
-    raft.holdBack(host.diskWatch.isHung && !host.diskWatch.isSlow);
+    raft.holdBack(this.#fence.isFenced || (host.diskWatch.isHung && !host.diskWatch.isSlow));
   }
 }

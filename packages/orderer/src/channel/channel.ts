@@ -10,6 +10,7 @@
  *
  * Invariants, in addition to those in `replica.ts`:
  * - Each entry is applied once, in order, and only after it is committed and on the local disk.
+ * - A fenced copy proposes nothing (`recovery-fence.ts`).
  * - A failed channel neither votes nor acknowledges, but still serves its visible blocks.
  * - After losing leadership, this orderer proposes nothing and rejects queued transactions,
  *   reporting that they were never ordered.
@@ -75,9 +76,10 @@ import type { ChannelRecord } from '../state/channel-record.ts';
 import type { ChannelProblem, ChannelState } from '../state/problem.ts';
 import type { QuorumCheckCallback } from '../state/quorum-checks.ts';
 import { Campaigns } from './campaigns.ts';
-import { ForkWatch, forkedAt } from './fork-watch.ts';
+import { ForkWatch } from './fork-watch.ts';
 import { Leadership } from './leadership.ts';
 import { QuorumHealth } from './quorum-health.ts';
+import { RecoveryFence } from './recovery-fence.ts';
 import { TermLimit } from './term-limit.ts';
 
 export class Channel {
@@ -106,6 +108,7 @@ export class Channel {
     }
     this.#writeIndexIfDue();
     this.visible.advance(blocks.heightAt(this.#replica.commitOnDisk, log.base));
+    this.fence.liftIfDue();
     this.certification.advance();
   }
 
@@ -119,6 +122,7 @@ export class Channel {
   }
 
   #propose(): void {
+    assert(!this.fence.isFenced, 'a fenced copy must not propose');
     // Raft rejects proposals during a leadership transfer, so building a block would be wasted work.
     if (this.#proposer.isFenced || this.#record.raft.isTransferring) return;
     if (this.#nodeChanges.isLeaderLeaving && this.leadership.transferToAny()) return;
@@ -150,6 +154,7 @@ export class Channel {
         this.counters.transactions += block.body.count;
         if (kind === 'config') {
           this.#applyConfig(state.config, before, index);
+          this.fence.applied(block, state.config);
           host.eligibilityChanged();
         } else {
           // Only data blocks count towards disk growth. A config block can carry the timestamp of
@@ -165,7 +170,6 @@ export class Channel {
       this.submissions.committed(index, term, block, nowMs);
     }
     raft.applied(entries.at(-1)!.index);
-    this.#forks.setContradictedByLeader(false);
   }
 
   #applyConfig(config: ConfigAt, before: ConfigAt, index: Index): void {
@@ -196,7 +200,6 @@ export class Channel {
     this.#record.host.noticed(event);
     this.leader.observe(event, this.counters);
     this.campaigns.observe(event);
-    if (event.type === 'leader') this.#forks.setContradictedByLeader(false);
     if (event.type === 'leader' && event.to !== NO_MEMBER) this.membership.leaderKnown();
     if (event.type === 'leader' && event.to === this.nodeId) this.#leadershipGained();
     else if (event.type === 'role' && event.role !== 'leader') this.#leadershipLost();
@@ -249,7 +252,7 @@ export class Channel {
   }
 
   readonly #stepLater = (message: Message): void => {
-    if (this.takesPart) this.#step(message);
+    if (this.takesPart && this.fence.admits(message)) this.#step(message);
   };
 
   #step(message: Message): void {
@@ -261,8 +264,8 @@ export class Channel {
     const outcome = this.#replica.step(message);
     this.peers.noteCommit(nowMs);
     if (outcome?.kind === 'conflict') {
-      this.#forks.suspect(outcome.conflict);
-      if (message.from === raft.leader) this.#forks.setContradictedByLeader(true);
+      if (this.fence.isFenced) this.fence.contradicted(outcome.conflict);
+      else this.#forks.suspect(outcome.conflict);
     } else if (outcome !== null) {
       const { reason, evidence } = outcome;
       host.keepEvidence(reason, evidence);
@@ -294,14 +297,33 @@ export class Channel {
 
   // Other inputs.
 
-  /** Starts the channel with an immediate pre-vote instead of waiting for an election timeout. */
+  /** Starts the channel with an early pre-vote instead of waiting for an election timeout. */
   start(): void {
     const { raft, host } = this.#record;
     this.membership.confirmSoon();
-    const forked = this.#record.store.forkedAt();
-    if (forked !== null) return this.fail(forkedAt(forked));
     this.membership.warnIfRemoved();
-    raft.campaign();
+    this.fence.start(() => {
+      if (this.state !== 'active' || this.fence.isFenced || raft.leader !== NO_MEMBER) return;
+      this.quiescence.wake(raft);
+      raft.campaign();
+      host.markDirty();
+    });
+  }
+
+  /** Issues the write immediately, because a channel that fails next runs no further turn. */
+  #stepDown(term: Term): void {
+    const { raft, host } = this.#record;
+    const hasFailed = this.state === 'failed';
+    if (!hasFailed) {
+      this.quiescence.wake(raft);
+      // No receipt may follow, even for an entry that the old history has already committed.
+      this.submissions.endAll('NOT_LEADER');
+    }
+    raft.stepDown(term);
+    raft.persistCommit();
+    const effects = raft.take();
+    if (!hasFailed) this.#runEffects({ ...effects, send: [], afterWrite: [] });
+    else if (effects.write !== null) this.#replica.write(effects.write);
     host.markDirty();
   }
 
@@ -388,7 +410,7 @@ export class Channel {
     if (this.#record.state === 'failed') return;
     const number = this.#forks.receive(from, notice);
     if (number === null) return;
-    this.fail(forkedAt(number));
+    this.fence.stop(number);
     this.#forks.keepEvidence(number);
   }
 
@@ -514,6 +536,7 @@ export class Channel {
 
   /** Stops the channel before this orderer deletes it. */
   leave(): void {
+    this.fence.checks.close();
     if (this.#record.state === 'failed') return;
     this.#record.host.logger.info(
       { term: this.term },
@@ -583,10 +606,6 @@ export class Channel {
     return this.#record.log.height;
   }
 
-  get isContradictedByLeader(): boolean {
-    return this.#forks.isContradictedByLeader;
-  }
-
   get configAt(): ConfigAt {
     return this.#record.log.configAt;
   }
@@ -640,6 +659,7 @@ export class Channel {
   readonly leadership: Leadership;
   readonly submissions: Submissions;
   readonly certification: Certification;
+  readonly fence: RecoveryFence;
 
   // The parts of the record that the rest of the orderer may use.
   readonly log: LogView;
@@ -692,7 +712,15 @@ export class Channel {
     this.membership = new Membership(record);
     this.leader = record.leader;
     this.quorum = new QuorumHealth(record);
-    this.campaigns = new Campaigns(record);
+    this.fence = new RecoveryFence(record, {
+      stepDown: (term) => this.#stepDown(term),
+      fail: (problem) => this.fail(problem),
+      holdChanged: () => {
+        this.campaigns.updateHoldBack();
+        host.eligibilityChanged();
+      },
+    });
+    this.campaigns = new Campaigns(record, this.fence);
     this.leadership = new Leadership(record, this.membership, this.quorum);
     const noteDamage = (error: unknown) => this.leadership.noteDamage(error);
     this.submissions = new Submissions(record, this.quorum, noteDamage);

@@ -7,9 +7,7 @@
  *
  * Invariants:
  * - The channel stops only if a majority of voters independently contradicts this orderer.
- * - The fork is recorded on disk, so the channel stays stopped after a restart (see `start`).
- * - The leader alone can only divert reads to the other members. After a recovery, the majority of
- *   the former voters may never respond, and this orderer would keep serving abandoned blocks.
+ * - `recovery-fence.ts` records the fork on disk, so the channel stays stopped after a restart.
  *
  * The majority side never stops because of a fork, since a minority cannot elect a leader.
  */
@@ -18,38 +16,18 @@ import { type MemberId, toIndex } from '@cairn/raft';
 import type { Conflict } from '../blocks/chain-log.ts';
 import type { CommitNotice, CommittedPoint } from '../frames/index.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
-import type { ChannelProblem } from '../state/problem.ts';
 
 /** Minimum interval between queries. The leader retransmits its append on every heartbeat. */
 const QUERY_INTERVAL_MS = 200;
-
-const CONTRADICTED_MESSAGE =
-  "The leader's log contradicts entries that this orderer has committed, so the other members serve its reads. A recovery may have abandoned those entries.";
 
 export class ForkWatch {
   readonly #channel;
   readonly #contradicting = new Set<MemberId>();
   #conflict: Conflict | null = null;
   #queriedAtMs = Number.NEGATIVE_INFINITY;
-  #isContradictedByLeader = false;
 
-  constructor(
-    channel: Pick<ChannelRecord, 'store' | 'log' | 'clock' | 'link' | 'raft' | 'blocks' | 'host'>,
-  ) {
+  constructor(channel: Pick<ChannelRecord, 'log' | 'clock' | 'link' | 'raft' | 'blocks' | 'host'>) {
     this.#channel = channel;
-  }
-
-  /** True from a conflicting append until the leader changes, or this orderer applies an entry. */
-  get isContradictedByLeader(): boolean {
-    return this.#isContradictedByLeader;
-  }
-
-  setContradictedByLeader(isContradicted: boolean): void {
-    if (isContradicted === this.#isContradictedByLeader) return;
-    this.#isContradictedByLeader = isContradicted;
-    const { host, raft } = this.#channel;
-    if (isContradicted) host.logger.warn({ term: raft.term }, CONTRADICTED_MESSAGE);
-    host.eligibilityChanged();
   }
 
   /** Called when the leader's append contradicts a locally committed entry. */
@@ -75,7 +53,7 @@ export class ForkWatch {
       this.#channel.link.sendCommitNotice(from, reply);
       return null;
     }
-    const { store, log, blocks } = this.#channel;
+    const { log, blocks } = this.#channel;
     if (this.#conflict === null || notice.index > log.base.index) return null;
     const own = this.#pointAt(notice.index);
     if (own.term === notice.term && equalBytes(own.hash, notice.hash)) {
@@ -83,9 +61,7 @@ export class ForkWatch {
     } else this.#contradicting.add(from);
     if (!this.#isContradictedByMajority) return null;
     const { index } = this.#conflict;
-    const number = Math.min(blocks.heightAt(toIndex(index - 1), log.base), log.height - 1);
-    store.markForked(number, () => {});
-    return number;
+    return Math.min(blocks.heightAt(toIndex(index - 1), log.base), log.height - 1);
   }
 
   /**
@@ -123,9 +99,4 @@ export class ForkWatch {
     const hash = blocks.hashOf(blocks.heightAt(at, base) - 1);
     return { index: at, term: raft.termAt(at) ?? 0, hash };
   }
-}
-
-export function forkedAt(number: number): ChannelProblem {
-  const message = `This orderer's blocks differ from those that a majority committed, starting at block ${number}. Receipts that it issued for block ${number} or later may be invalid.`;
-  return { code: 'CHANNEL_FORKED', message };
 }

@@ -9,7 +9,7 @@
  * Invariants:
  * - An orderer that is not in the applied configuration leaves the shared queue groups, because it
  *   receives no new blocks. It still serves its existing blocks when addressed by name. The same
- *   applies while the leader contradicts its committed blocks.
+ *   applies while its copy is fenced (`channel/recovery-fence.ts`).
  * - A request for a different channel id is rejected before anything is read or ordered. A channel
  *   can be removed and re-created under the same name, so clients that know the channel id include
  *   it.
@@ -28,7 +28,7 @@ import {
 import { respondOrFetch } from '../read/block-reads.ts';
 import { DeliverEndpoint } from '../read/deliver.ts';
 import { handleFetch } from '../read/fetch.ts';
-import { DIVERGED_MESSAGE, LinearizableReads } from '../read/linearizable-reads.ts';
+import { LinearizableReads } from '../read/linearizable-reads.ts';
 import { handleTransaction } from '../read/transaction.ts';
 import {
   type ChannelServices,
@@ -37,7 +37,7 @@ import {
   senderOf,
 } from '../requests/context.ts';
 import { ReadRequest } from '../requests/read-request.ts';
-import { respondRejection } from '../requests/replies.ts';
+import { FENCED_MESSAGE, respondRejection } from '../requests/replies.ts';
 import type { RequestKind } from '../resources/request-slices.ts';
 import { countReason, type ReadKind } from '../telemetry.ts';
 import { handleConfigure } from './configure.ts';
@@ -159,7 +159,7 @@ export class ChannelEndpoints {
    */
   get #reasonToRedirect(): string | null {
     if (this.#hasLeft) return STOPPED_MESSAGE;
-    if (this.#context.channel.isContradictedByLeader) return DIVERGED_MESSAGE;
+    if (this.#context.channel.fence.isFenced) return FENCED_MESSAGE;
     return this.#isShared ? null : NOT_A_MEMBER_MESSAGE;
   }
 
@@ -256,9 +256,9 @@ export class ChannelEndpoints {
    * completed.
    */
   get #shouldShare(): boolean {
-    const { membership, isContradictedByLeader } = this.#context.channel;
+    const { membership, fence } = this.#context.channel;
     const { isMember, isConfirmed, isInMembers } = membership;
-    return isMember && isConfirmed && isInMembers && !isContradictedByLeader;
+    return isMember && isConfirmed && isInMembers && !fence.isHeld;
   }
 
   /**

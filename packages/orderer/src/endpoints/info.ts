@@ -118,6 +118,7 @@ export function channelInfo(channel: Channel): InfoReply {
     voters: before.map(({ name }) => name),
   }));
   const { hash, timestampMs } = channel.log.base.state;
+  const fence = channel.fence.info;
   const hasStopped = !channel.takesPart;
   return {
     status: 200,
@@ -146,5 +147,6 @@ export function channelInfo(channel: Channel): InfoReply {
     node: channel.membership.idInFrames,
     problem: problemIn(channel),
     ...(incompatibleMembers.length > 0 && { unread: incompatibleMembers }),
+    ...(fence !== null && { fence }),
   };
 }

@@ -121,6 +121,7 @@ export class ChannelRegistry {
   closeAll(): void {
     for (const { channel, endpoints } of this.#open.values()) {
       channel.endAll();
+      channel.fence.checks.close();
       endpoints.close();
     }
     this.unopened.close();

@@ -64,6 +64,19 @@ export class HostedChannel {
     this.#hasEnded = true;
   }
 
+  #rejoin(bootstrap: OrdererRecord['bootstrap']): void {
+    const { name, channelId } = this.channel;
+    bootstrap.step<void>(
+      name,
+      () => {},
+      (finish) => {
+        // An earlier step may have recovered or deleted this copy.
+        if (this.#hasEnded) finish();
+        else bootstrap.renumber(name, channelId, null, () => finish());
+      },
+    );
+  }
+
   /** Null once the channel has ended, so that a late event cannot reopen its endpoints. */
   get #openEndpoints(): ChannelEndpoints | null {
     return this.#hasEnded ? null : this.endpoints;
@@ -100,6 +113,7 @@ export class HostedChannel {
       },
       leaveSharedEndpoints: () => this.#openEndpoints?.leave(),
       eligibilityChanged: () => this.#openEndpoints?.eligibilityChanged(),
+      rejoin: () => this.#rejoin(orderer.bootstrap),
       keepEvidence: (reason, block) => telemetry.keepEvidence?.(name, reason, block),
       keepContradiction: (evidence) => telemetry.keepContradiction?.(name, evidence),
     };

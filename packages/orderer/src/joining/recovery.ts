@@ -5,7 +5,7 @@
  * No election or membership change is possible without a quorum, so the orderer directly appends
  * the entries that an election and a membership change would have produced:
  *
- * 1. A no-op in a term that no other copy has used.
+ * 1. A no-op in a term that no other copy has used (`state/recovery-rank.ts`).
  * 2. If a membership change was in progress, the config block that completes it.
  * 3. A config block, marked as a recovery, that makes this orderer's new node the only voter.
  * 4. The config block that completes this membership change, as a leader would propose it.
@@ -47,6 +47,7 @@ import { nextBlock, type Origin } from '../blocks/next-block.ts';
 import type { Channel } from '../channel/channel.ts';
 import { assert } from '../errors.ts';
 import { sentenceOf } from '../order/submissions/reply-writer.ts';
+import { RECOVERY_TERM_INCREMENT } from '../state/recovery-rank.ts';
 import { noDataMessage, type StepRejection } from './bootstrap.ts';
 import type { JoiningOrderer } from './joining-orderer.ts';
 
@@ -72,13 +73,6 @@ interface Continuation {
   /** The chain state after `blocks`. */
   readonly state: ChainState;
 }
-
-/**
- * The other members may have elected leaders that this orderer never heard of. Raft takes entries
- * with the same index and term to be identical, so reusing one of those terms would hide the
- * difference between the abandoned entries and the new ones.
- */
-const RECOVERY_TERM_INCREMENT = 1_000_000;
 
 /** Stands in for the new directory number during the checks, because renumbering cannot be undone. */
 const TRIAL_DIRECTORY = Number.MAX_SAFE_INTEGER;
@@ -116,7 +110,11 @@ function recoverOpen(
   survivor.bootstrap.renumber(
     channel.name,
     channel.channelId,
-    ({ directory }) => recoveryUpdate(survivor, continuation, directory, request.approvals),
+    (store) => {
+      // This copy's history is now the valid one. Its new node cannot act until the update is written.
+      if (channel.fence.isFenced) store.clearFork(() => {});
+      return recoveryUpdate(survivor, continuation, store.directory, request.approvals);
+    },
     (damage) => done(damage ?? { ...logSummary, recovered: true }),
   );
 }
@@ -124,7 +122,7 @@ function recoverOpen(
 /** Describes this orderer's log. Administrators compare these descriptions to choose an orderer. */
 function describeLog(
   { ordererName: orderer }: Survivor,
-  { identity }: Channel,
+  { identity, fence }: Channel,
   { newest, state }: Continuation,
 ): RecoverReply {
   const { policies } = newest.state.config.config;
@@ -138,6 +136,7 @@ function describeLog(
     hash: toHex(state.hash),
     administrators: policies.admins?.keys ?? [],
     recovered: false,
+    ...(fence.info !== null && { fence: fence.info }),
   };
 }
 
@@ -226,13 +225,14 @@ function formerNodeOf(config: ChannelConfig, name: string): number {
 
 function checkRecovery(
   survivor: Survivor,
-  { name, channelId, quorum }: Channel,
+  { name, channelId, quorum, problem }: Channel,
   continuation: Continuation,
   { hash, approvals }: RecoveryRequest,
 ): StepRejection | null {
   const { crypto, signer, ordererName: orderer } = survivor;
   const { state } = continuation;
-  if (quorum.isResponding) {
+  // A forked copy has stopped even if it is the only voter of its history.
+  if (quorum.isResponding && problem?.code !== 'CHANNEL_FORKED') {
     const message = `A majority of the voters of ${name} is responding, so the channel needs no recovery.`;
     return { code: 'MAJORITY_ANSWERS', message };
   }

@@ -16,7 +16,7 @@ import {
 import type { Channel } from '../channel/channel.ts';
 import type { Consent } from '../joining/consent.ts';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
-import { hasDiverged, leaderStateIn } from '../read/linearizable-reads.ts';
+import { leaderStateIn } from '../read/linearizable-reads.ts';
 
 export type BackupSource = Pick<
   OrdererRecord,
@@ -38,7 +38,6 @@ interface Copy {
   leader?: {
     readonly height: number;
     readonly isMember: boolean;
-    readonly hasOtherHistory: boolean;
   } | null;
 }
 
@@ -71,7 +70,6 @@ function queryLeader({ ordererName, ports, subjects }: BackupSource, copy: Copy)
       const own = {
         height: channel.quorum.committedHeight,
         isMember: channel.membership.isInMembers,
-        hasOtherHistory: false,
       };
       copy.leader = isConfirmed ? own : null;
     });
@@ -81,7 +79,6 @@ function queryLeader({ ordererName, ports, subjects }: BackupSource, copy: Copy)
       channel.name,
       channel.leaderName,
     );
-    const committed = channel.log.base.state;
     ports.bus.request(subject, new Uint8Array(0), { timeoutMs: LEADER_WAIT_MS }, (outcome) => {
       const state = outcome.kind === 'reply' && leaderStateIn(outcome.message, channel);
       const info = state ? jsonIn(outcome.message) : null;
@@ -90,7 +87,6 @@ function queryLeader({ ordererName, ports, subjects }: BackupSource, copy: Copy)
           ? {
               height: info.height,
               isMember: info.members.some(({ name }) => name === ordererName),
-              hasOtherHistory: hasDiverged(committed, state),
             }
           : null;
     });
@@ -139,9 +135,11 @@ export function describeAbsent(
 }
 
 function stateOf(
-  { membership, problem, visible, damage }: Channel,
+  { membership, problem, visible, damage, fence }: Channel,
   leader: Copy['leader'],
 ): BackupChannel['state'] {
+  // The settings of a fenced copy may have been abandoned.
+  if (fence.isFenced) return problem === null ? 'unconfirmed' : 'stopped';
   if (membership.isChannelRemoved) return 'removed';
   // A new member's own configuration does not list it until it has caught up.
   const seemsMember = membership.isJoining || (membership.isInMembers && !membership.isOutdated);
@@ -149,5 +147,5 @@ function stateOf(
   if (problem !== null) return 'stopped';
   if (damage.affectsChain) return 'damaged';
   if (leader == null) return 'unconfirmed';
-  return visible.height >= leader.height && !leader.hasOtherHistory ? 'current' : 'behind';
+  return visible.height >= leader.height ? 'current' : 'behind';
 }

@@ -27,6 +27,7 @@ import type { AppendCheck, AppendMessage, ChainLog, LogEntry } from '../blocks/c
 import { toStored } from '../blocks/damage.ts';
 import { assert } from '../errors.ts';
 import { type ChannelRecord, ownNodeIn } from '../state/channel-record.ts';
+import { rankOf } from '../state/recovery-rank.ts';
 import { countReason } from '../telemetry.ts';
 
 /**
@@ -116,13 +117,14 @@ export class Replica {
 
   /**
    * Raft truncates only uncommitted entries, unless `cairn recover` has abandoned them. The leader
-   * after a recovery is a node that this log does not know. A copy with a new identity may also have
+   * after a recovery has an unknown node id or a term of a higher rank. A copy with a new identity may also have
    * forgotten its commit index. In both cases, the blocks are saved before the truncation is written.
    */
   #truncateFrom(index: Index, leader: MemberId): void {
-    const { log, ids, host, orderer, store } = this.#channel;
+    const { log, ids, host, orderer, store, raft } = this.#channel;
     const { nextNodeId } = log.newest.state.config.config;
-    const mayHaveReceipts = leader >= nextNodeId || ownNodeIn(log.config, orderer) === null;
+    const isRecovered = leader >= nextNodeId || rankOf(raft.term) > rankOf(log.newest.term);
+    const mayHaveReceipts = isRecovered || ownNodeIn(log.config, orderer) === null;
     for (const { block } of log.truncateFrom(index)) {
       if (block !== null) ids.remove(block);
       if (block !== null && mayHaveReceipts)

@@ -182,8 +182,10 @@ export class Inbound {
       const frame = openFrame(payload);
       if (typeof frame !== 'string' && !channel.membership.isRecipientOf(frame)) return null;
     }
-    if (checked === 'badCode' || checked === 'notMember')
+    if (checked === 'badCode' || checked === 'notMember') {
       this.#deps.unknownPeerKeys.unauthenticated(from);
+      channel?.fence.checks.suspect(from);
+    }
     return checked;
   }
 
@@ -252,13 +254,19 @@ export class Inbound {
     const from = membership.senderOf({ name: address.from, node, directory });
     if (from === null) {
       invitations.notifyIfRemoved(channel, address.from);
-      return 'notMember';
+      return this.#rejectUnknownNode(channel, address.from);
     }
     // A sender numbers its frames across channels, so one limit applies to all of its partial
     // frames.
     const reassembly = this.#reassembler.accept(peer!.id, frame);
     if (reassembly.kind === 'frame') return this.#receiveComplete(channel, from, reassembly.frame);
     return reassembly.kind === 'rejected' ? reassembly.fault : null;
+  }
+
+  /** The sender may have a different history, which gave its node id to another orderer. */
+  #rejectUnknownNode(channel: Channel, name: string): Rejection {
+    channel.fence.checks.suspect(name);
+    return 'notMember';
   }
 
   /**
@@ -362,10 +370,14 @@ export class Inbound {
         lostData.receiveProof(channel, notice);
         break;
       case 'invitation':
-        invitations.received(channel, from, notice.replaced);
+        if (channel.fence.admitsNoticeFrom(from))
+          invitations.received(channel, from, notice.replaced);
         break;
       case 'removed':
-        this.#runOrFail(channel, () => channel.receiveRemoval(from, notice.block));
+        // A history that has removed this orderer sends it nothing else.
+        channel.fence.checks.suspect(from);
+        if (channel.fence.admitsNoticeFrom(from))
+          this.#runOrFail(channel, () => channel.receiveRemoval(from, notice.block));
         break;
       case 'joinRequest': {
         const request = { ...notice, directory: frame.directory };
@@ -382,6 +394,7 @@ export class Inbound {
   #deliver(channel: Channel, message: Message): Rejection {
     const fault = channel.faultOf(message);
     if (fault !== null) return fault;
+    if (!channel.fence.admits(message)) return null;
     this.#deps.lostData.checkMessage(channel, message);
     this.#runOrFail(channel, () => channel.receive(message));
     if (message.type === 'vote' && message.pre) this.#deps.probes.suspectLeader();
@@ -464,7 +477,7 @@ export class Inbound {
     const { membership } = channel;
     if (membership.isFutureNode(node) && this.#isFormerMember(channel, sender)) return 'notMember';
     const from = membership.senderOf({ name: sender.name, node, directory });
-    if (from === null) return 'notMember';
+    if (from === null) return this.#rejectUnknownNode(channel, sender.name);
     // This fast path matters because a thousand idle channels send nothing but heartbeats.
     if (!channel.hearQuietHeartbeat(from, heartbeat)) {
       return this.#deliver(channel, messageOf(heartbeat, from, channel.nodeId));

@@ -15,6 +15,7 @@ import { Invitations } from '../joining/invitations.ts';
 import { LostData } from '../joining/lost-data.ts';
 import { Starts } from '../joining/starts.ts';
 import { ClockExchange } from './clock-exchange.ts';
+import { HistoryPolls } from './history-polls.ts';
 import { Inbound } from './inbound.ts';
 import type { OrdererRecord } from './orderer-record.ts';
 import { Outbound } from './outbound.ts';
@@ -87,6 +88,7 @@ export class Peers {
       clocks,
       this.#inbound,
       invitations,
+      new HistoryPolls(orderer, this.table),
       new StalledJoins(orderer),
       probes,
       this.#starts,
@@ -145,7 +147,9 @@ export class Peers {
     const options = { timeoutMs: fetchTimeoutMsOf(peer), headers };
     const subject = subjects.fetchFrom(channel, orderer);
     ports.bus.request(subject, utf8(request), options, (outcome) => {
-      if (peer !== null) peer.lastFetchMs = Math.ceil(ports.clock.monotonicMs() - sentAtMs);
+      // A config block is small, so its time says little about that of a large block.
+      if (peer !== null && request !== 'config')
+        peer.lastFetchMs = Math.ceil(ports.clock.monotonicMs() - sentAtMs);
       done(toFetchResult(outcome.kind === 'reply' ? outcome.message.payload : null));
     });
     ports.bus.flush();

@@ -7,29 +7,16 @@
  * through Raft.
  */
 
-import {
-  type Block,
-  type ChainState,
-  decodeBlock,
-  decodeBlockHead,
-  equalBytes,
-  orThrow,
-  startChain,
-  type WalkedBlock,
-  walkConfigs,
-} from '@cairn/ledger';
+import type { Hash } from '@cairn/ledger';
 import type { CatalogEntry } from '@cairn/store';
 import { NORMAL_LAG_MAX } from '@cairn/transport';
-import type { Channel } from '../channel/channel.ts';
-import { orNull } from '../errors.ts';
+import { fetchWalkedBlock, type HistorySource, readHistory } from '../blocks/member-history.ts';
 import type { Fetch } from '../fetch-result.ts';
 import type { OrdererRecord } from './orderer-record.ts';
 import { CACHED_NAMES_MAX, type PeerTable } from './peer-table.ts';
 
 /** Minimum interval between queries to the same orderer, in 100 ms ticks. */
 const QUERY_PAUSE_TICKS = 10;
-/** Bounds the bytes that this orderer processes if another orderer serves forged blocks. */
-const CONFIG_WALK_BYTES_MAX = 32 * 1024 * 1024;
 
 type ChannelRef = Pick<CatalogEntry, 'name' | 'channelId'>;
 
@@ -43,7 +30,7 @@ export class UnknownPeerKeys {
   #isRequestPending = false;
 
   constructor(
-    orderer: Pick<OrdererRecord, 'crypto' | 'store' | 'turns' | 'channels' | 'catchUp'>,
+    orderer: Pick<OrdererRecord, 'crypto' | 'store' | 'channels' | 'catchUp'>,
     table: PeerTable,
     fetch: Fetch,
   ) {
@@ -102,70 +89,25 @@ export class UnknownPeerKeys {
     const [channelRef, ...others] = channelRefs;
     if (channelRef === undefined) return done();
     const next = (): void => this.#query(orderer, others, done);
-    const channel = this.#orderer.channels().find(({ name }) => name === channelRef.name);
-    // If the channel's local data is unreadable, start from block 0, which can be verified because
-    // its hash is the channel id.
-    if (channel === undefined) return this.#walk(orderer, channelRef, null, next);
-    let known: ChainState | null = null;
-    this.#orderer.turns.runOrFail(channel, () => {
-      known = this.#stateOf(channel);
-    });
-    if (known === null) next();
-    else this.#walk(orderer, channelRef, known, next);
-  }
-
-  /**
-   * Returns the chain state after the applied config block. Its hash is known even if the local
-   * block is damaged, and timestamps and terms are irrelevant for keys.
-   */
-  #stateOf({ configAt: config, blocks, channelId }: Channel): ChainState {
-    const { number } = config;
-    const hash = blocks.hashOf(number);
-    return { channelId, number, hash, timestampMs: 0, term: 0, config };
-  }
-
-  /**
-   * Fetches and verifies the config blocks leading up to the latest one, and records the result.
-   */
-  #walk(orderer: string, channelRef: ChannelRef, known: ChainState | null, done: () => void): void {
-    const { crypto } = this.#orderer;
-    const { name: channel, channelId } = channelRef;
-    let pathBytes = 0;
-    const fetch = (number: number | 'config', take: (block: WalkedBlock) => void): void =>
-      this.#fetch(orderer, channel, `${number}`, ({ bytes }) => {
-        const block = bytes === null ? null : this.#read(bytes);
-        if (block === null || (number !== 'config' && block.header.number !== number))
-          return done();
-        if (block.header.number === 0 && !equalBytes(block.hash, channelId)) return done();
-        pathBytes += 'body' in block ? bytes!.length : 0;
-        if (pathBytes > CONFIG_WALK_BYTES_MAX) done();
-        else take(block);
+    const { name, channelId } = channelRef;
+    // If the channel's local data is unreadable, the walk ends at block 0.
+    const channel = this.#orderer.channels().find((each) => each.name === name);
+    const applied = channel?.configAt.number ?? 0;
+    const source: HistorySource = {
+      crypto: this.#orderer.crypto,
+      channelId: channelId as Hash,
+      fetch: (block, take) => this.#fetch(orderer, name, `${block}`, take),
+      localConfigOf: (block) => channel?.fence.checks.localConfigOf(block),
+    };
+    fetchWalkedBlock(source, 'config', (latest) => {
+      const isOld = channel !== undefined && (latest?.header.number ?? 0) <= applied;
+      if (latest === null || isOld) return next();
+      readHistory(source, latest, (history) => {
+        // The keys of a history that branches off earlier may have been retired here.
+        if (typeof history !== 'string' && history.common.number >= applied)
+          this.#table.learn(name, channelId, history.later.at(-1)?.config ?? history.common);
+        next();
       });
-    fetch('config', (newest) => {
-      if (known !== null && newest.header.number <= known.number) return done();
-      const options = {
-        crypto,
-        begin: (genesis: Block) => orThrow(startChain(crypto, genesis)),
-        known: (at: number) => (at === known?.number ? known : undefined),
-      };
-      const walk = walkConfigs(options, newest.header.number, newest);
-      const go = (step: ReturnType<typeof walk.next>): void => {
-        if (!step.done) {
-          const isNewer = known === null || step.value > known.number;
-          return isNewer ? fetch(step.value, (block) => go(walk.next(block))) : done();
-        }
-        const { value: found } = step;
-        if (found.ok) this.#table.learn(channel, channelId, found.states.at(-1)!.config);
-        done();
-      };
-      go(walk.next());
     });
-  }
-
-  /** Decodes a config block in full, but only the head of a data block. */
-  #read(bytes: Uint8Array): WalkedBlock | null {
-    const { crypto } = this.#orderer;
-    const head = orNull(decodeBlockHead(crypto, bytes));
-    return head === null || head.header.kind === 'data' ? head : orNull(decodeBlock(crypto, bytes));
   }
 }

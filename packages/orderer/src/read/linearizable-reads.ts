@@ -10,9 +10,8 @@
  * or within a tick if the leader is distant.
  *
  * Invariant: a reply covers every block whose receipt was issued before the query. The reply is
- * `null` if there is no leader or no quorum confirms it.
+ * `null` if there is no leader, if no quorum confirms it, or if this copy is fenced.
  */
-import { type ChainState, toHex } from '@cairn/ledger';
 import {
   type BusMessage,
   headerNames,
@@ -35,9 +34,6 @@ const REPLY_ROUND_TRIPS = 2;
 /** Maximum number of queries waiting for the leader, shared equally between users. */
 export const LINEARIZABLE_READS_MAX = 4_000;
 
-export const DIVERGED_MESSAGE =
-  'This orderer has committed blocks that the leader does not have, probably because a recovery abandoned them. Try another orderer, and run "cairn status".';
-
 interface LeaderRequest {
   readonly leader: string;
   readonly callbacks: readonly LeaderStateCallback[];
@@ -58,7 +54,7 @@ export class LinearizableReads {
 
   /**
    * Calls `done` in the user's time slice. Rejects the request instead if too many queries are
-   * waiting, or if the local blocks contradict the leader's.
+   * waiting.
    */
   query(request: ServiceRequest, user: string, done: LeaderStateCallback): void {
     const { channel, slices } = this.#context;
@@ -69,15 +65,12 @@ export class LinearizableReads {
       });
     }
     request.release();
-    const committed = channel.log.base.state;
     const callback: LeaderStateCallback = (leaderState) => {
       this.#shares.giveBack(user);
       slices.resume(user, () =>
-        respondOrFetch(this.#context, request, null, () => {
-          if (leaderState === null || !hasDiverged(committed, leaderState)) done(leaderState);
-          else
-            respondRejection(request, channel.identity, 'NO_ANSWER', { message: DIVERGED_MESSAGE });
-        }),
+        respondOrFetch(this.#context, request, null, () =>
+          done(channel.fence.isFenced ? null : leaderState),
+        ),
       );
     };
     this.#dispatch([callback]);
@@ -158,19 +151,8 @@ export class LinearizableReads {
   }
 }
 
-/**
- * Returns whether the leader lacks a block that this orderer had committed before the query. Such a
- * member has enough blocks to seem up to date. A shorter history needs no check, because it is behind.
- */
-export function hasDiverged(committed: ChainState, leader: LeaderState): boolean {
-  const height = committed.number + 1;
-  if (height !== leader.height) return height > leader.height;
-  return leader.newestHash !== null && leader.newestHash !== toHex(committed.hash);
-}
-
 const leaderStateOf = ({ height, log, configAt }: Channel): LeaderState => ({
   height,
-  newestHash: null,
   logHeight: log.newest.state.number + 1,
   configNumber: configAt.number,
   info: null,
@@ -185,11 +167,10 @@ export function leaderStateIn(
   { identity, term }: Channel,
 ): LeaderState | null {
   const info = Object(jsonIn(message)) as Readonly<Record<string, unknown>>;
-  const { height, newestHash, configNumber, state, leader, channelId } = info;
+  const { height, configNumber, state, leader, channelId } = info;
   const logHeight = Number(message.header(headerNames.logHeight));
   const leads = state === 'leader' && leader !== null && Number(info.term) >= term;
   if (!leads || channelId !== identity.channelId) return null;
   if (!isCount(height) || !isCount(logHeight) || !isCount(configNumber)) return null;
-  if (typeof newestHash !== 'string') return null;
-  return { height, newestHash, logHeight, configNumber, info: message.payload };
+  return { height, logHeight, configNumber, info: message.payload };
 }

@@ -12,9 +12,13 @@ import type { ErrorCode, ServiceRequest, TransactionReply } from '@cairn/transpo
 import type { Channel } from '../channel/channel.ts';
 import { sentenceOf } from '../order/submissions/reply-writer.ts';
 import { type EndpointContext, type PendingRead, senderOf } from '../requests/context.ts';
-import { respondJson, respondRejection, TOO_MANY_WAITING_MESSAGE } from '../requests/replies.ts';
+import {
+  FENCED_MESSAGE,
+  respondJson,
+  respondRejection,
+  TOO_MANY_WAITING_MESSAGE,
+} from '../requests/replies.ts';
 import { respondOrFetch } from './block-reads.ts';
-import { DIVERGED_MESSAGE } from './linearizable-reads.ts';
 
 /**
  * This wait plus the query to the leader must be shorter than the client library's per-attempt
@@ -44,13 +48,14 @@ function respondWithStatus({ context, request, user }: WaitingRead, id: string):
   const { channel, queryLeader, prefetcher } = context;
   const reject = (code: ErrorCode, message: string) =>
     respondRejection(request, channel.identity, code, { message });
-  if (channel.isContradictedByLeader) return reject('NO_ANSWER', DIVERGED_MESSAGE);
+  if (channel.fence.isHeld) return reject('NO_ANSWER', FENCED_MESSAGE);
   const reply = prefetcher.attempt('random', () => transactionReply(channel, id));
   if (reply.state === 'committed') return respondJson(request, channel.identity, reply);
   queryLeader(request, user, (leaderState) => {
     if (leaderState === null) return reject('NO_LEADER', NO_LEADER_MESSAGE);
     whenCaughtUp({ context, request, user }, leaderState.logHeight, () => {
-      if (channel.height < leaderState.height) reject('NO_ANSWER', LAGGING_MESSAGE);
+      if (channel.fence.isFenced) reject('NO_ANSWER', FENCED_MESSAGE);
+      else if (channel.height < leaderState.height) reject('NO_ANSWER', LAGGING_MESSAGE);
       else respondJson(request, channel.identity, transactionReply(channel, id));
     });
   });

@@ -69,8 +69,6 @@ export type PruningInfo = Pick<InfoReply, 'kept' | 'archivedHeight' | 'staying'>
 export interface LeaderState {
   /** Number of committed blocks. */
   readonly height: number;
-  /** The hash of the latest committed block in hex, or null if this orderer is the leader. */
-  readonly newestHash: string | null;
   /** Number of blocks including those that are proposed but not committed. */
   readonly logHeight: number;
   /** The number of the latest committed config block. */

@@ -33,3 +33,6 @@ export function respondJson(
   const isSent = request.respond(utf8(JSON.stringify(value)), headers);
   if (!isSent) respondRejection(request, identity, 'REPLY_TOO_LARGE');
 }
+
+export const FENCED_MESSAGE =
+  'This orderer may lack a recovery of the channel, so it cannot answer for it. Try another orderer.';

@@ -84,7 +84,7 @@ export interface ChannelLink {
   /** Requests a tile of hashes, or up to `blocksMax` consecutive blocks (by default, one). */
   fetchBlock(
     from: string,
-    number: number | `tile/${string}`,
+    number: number | 'config' | `tile/${string}`,
     done: FetchCallback,
     blocksMax?: number,
   ): void;
@@ -125,6 +125,8 @@ export interface ChannelHost extends OrdererServices {
   leaveSharedEndpoints(): void;
   /** Called when this orderer's eligibility to serve the shared subjects may have changed. */
   eligibilityChanged(): void;
+  /** Closes the channel, and opens its data again as a new node. */
+  rejoin(): void;
   ticksChanged(tickMs: number): void;
   keepEvidence(reason: string, block: Uint8Array): void;
   /** Saves evidence that voters have signed conflicting blocks. */

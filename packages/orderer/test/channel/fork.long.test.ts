@@ -157,40 +157,4 @@ describe('a fork', () => {
     cluster.awaitLeader();
     expect(cluster.call(subjects.submit(CHANNEL), 'second').status).toBe(200);
   });
-
-  test('that only the leader claims is logged once, and diverts reads until the next commit', () => {
-    const cluster = new MemoryCluster({ seed: 8, orderers: 3 });
-    const warnings: string[] = [];
-    const ignore = () => {};
-    cluster.observe = () => ({
-      logOf: () => ({
-        debug: ignore,
-        info: ignore,
-        warn: (_, text) => warnings.push(text),
-        error: ignore,
-      }),
-    });
-    cluster.start();
-    const leader = cluster.awaitLeader();
-    cluster.call(subjects.submit(CHANNEL), 'x', { 'Nats-Msg-Id': 'first' });
-    cluster.world.runFor(3_000);
-    const follower = cluster.nodes.find(({ name }) => name !== leader)!.name;
-    const lookUp = () =>
-      cluster.call(subjects.fetchFrom(CHANNEL, follower), 'transaction first').json;
-
-    const channel = cluster.channelOf(follower);
-    const { term, commit } = channel.statusSummary;
-    const from = cluster.nodeId(leader) as MemberId;
-    const prevTerm = (term - 1) as typeof term;
-    const claim = { from, to: channel.nodeId, term, prevIndex: commit, prevTerm, commit };
-    channel.receive({ type: 'append', ...claim, entries: [] });
-    channel.receive({ type: 'append', ...claim, entries: [] });
-    expect(lookUp()).toMatchObject({ error: { code: 'NO_ANSWER' } });
-    expect(warnings.filter((text) => text.includes('contradicts'))).toHaveLength(1);
-
-    cluster.call(subjects.submit(CHANNEL), 'second');
-    cluster.awaitHeight(3);
-    expect(channel.term).toBe(term);
-    expect(lookUp()).toMatchObject({ state: 'committed' });
-  });
 });

@@ -23,7 +23,9 @@ import { type Disk, type DiskOperation, remove } from '../disk.ts';
 import { assert, blockPruned, damagedRecord, StoreError } from '../errors.ts';
 import { numberedKey, singletonKey, TABLES } from '../format/keys.ts';
 import {
+  AWAITS_RECOVERY,
   readFork,
+  readForkRecord,
   requireBlock,
   requireLogRecord,
   requireNumberRecord,
@@ -389,6 +391,20 @@ export class StoredChannel implements CatalogEntry {
   /** Durably records that this orderer's copy of the channel forks at this block number. */
   markForked(number: number, done: () => void): void {
     this.#disk.commit([put(numberedKey(this.slot, TABLES.fork, 0), CODECS.fork, number)], done);
+  }
+
+  awaitsRecovery(): boolean {
+    return readForkRecord(this.#disk, this.slot) === AWAITS_RECOVERY;
+  }
+
+  /** Durably records that this copy lacks a recovery. This replaces the record of a fork. */
+  markAwaitsRecovery(done: () => void): void {
+    this.markForked(AWAITS_RECOVERY, done);
+  }
+
+  /** Removes the record of a fork or of a missing recovery. */
+  clearFork(done: () => void): void {
+    this.#disk.commit([{ type: 'remove', key: numberedKey(this.slot, TABLES.fork, 0) }], done);
   }
 
   /**

@@ -159,6 +159,17 @@ export function* recordsIn(
   }
 }
 
-/** Returns the block number at which a channel forked, or null if no intact record exists. */
-export const readFork = (disk: Disk, slot: number): number | null =>
+/**
+ * The value of the fork record while a copy waits for a recovery that it can still apply. No copy
+ * can fork at block 0. Releases up to 0.13 take it for a fork, so the copy stays fenced there.
+ */
+export const AWAITS_RECOVERY = 0;
+
+export const readForkRecord = (disk: Disk, slot: number): number | null =>
   readIntact(disk, numberedKey(slot, TABLES.fork, 0), CODECS.fork);
+
+/** Returns the block number at which a channel forked, or null if no intact record says so. */
+export function readFork(disk: Disk, slot: number): number | null {
+  const number = readForkRecord(disk, slot);
+  return number === AWAITS_RECOVERY ? null : number;
+}

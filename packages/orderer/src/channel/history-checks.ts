@@ -1,0 +1,246 @@
+/**
+ * Reads the other members' histories, so that this orderer learns of a recovery that it lacks.
+ * `recovery-fence.ts` acts on the results.
+ *
+ * The histories come from ordinary `fetch` requests. Raft cannot deliver them, because two histories
+ * can give one node id to different orderers, and each side then drops the other's frames.
+ *
+ * A member is checked when the channel starts, when its frames look foreign (`suspect`), and
+ * periodically while it is not in step with this orderer (`peers/history-polls.ts`). A channel
+ * whose members all follow one leader sends no requests.
+ */
+import { type Block, type ConfigAt, equalBytes, type Hash } from '@cairn/ledger';
+import { type Cancellable, getOrCreate } from '@cairn/platform';
+import type { MemberId } from '@cairn/raft';
+import { unlessDamaged } from '../blocks/damage.ts';
+import {
+  fetchWalkedBlock,
+  type HistoryResult,
+  type HistorySource,
+  type MemberHistory,
+  readHistory,
+} from '../blocks/member-history.ts';
+import type { ChannelRecord } from '../state/channel-record.ts';
+
+/** The minimum interval between two checks of a member, unless it claims a higher rank. */
+const CHECK_INTERVAL_MS = 500;
+/** A failover ends sooner, and so causes no checks. */
+const LEADERLESS_MS_MIN = 1_000;
+/** Forged blocks can make a walk very long, so a start waits no longer than this for one. */
+const START_ELECTIONS_MAX = 10;
+/** This limit exceeds the number of members. It bounds memory if frames arrive under many names. */
+const CHECKED_NAMES_MAX = 64;
+
+interface Check {
+  stage: 'idle' | 'requested' | 'walking';
+  startedAtMs: number;
+  /** The highest rank among the terms in the member's messages. */
+  claimedRank: number;
+  /** The latest history that was read, and the hash of its latest config block. */
+  cached: { readonly hash: Hash; readonly history: MemberHistory } | null;
+  /** Set while the channel's start waits for this member. */
+  isAwaited: boolean;
+}
+
+export interface CheckedMember {
+  readonly name: string;
+  readonly history: MemberHistory;
+  /** The highest rank that the member had claimed when it was queried. */
+  readonly claimedRank: number;
+  readonly source: HistorySource;
+}
+
+export type HistoryRecord = Pick<
+  ChannelRecord,
+  | 'channelId'
+  | 'crypto'
+  | 'configs'
+  | 'log'
+  | 'blocks'
+  | 'damage'
+  | 'clock'
+  | 'link'
+  | 'host'
+  | 'orderer'
+  | 'leader'
+  | 'peers'
+>;
+
+export class HistoryChecks {
+  readonly #channel;
+  readonly #onChecked: (member: CheckedMember) => void;
+  readonly #checks = new Map<string, Check>();
+  /** The committed configurations, oldest first. */
+  readonly #configs: ConfigAt[];
+  #onStarted: (() => void) | null = null;
+  #startTimer: Cancellable | null = null;
+  #isClosed = false;
+
+  constructor(channel: HistoryRecord, onChecked: (member: CheckedMember) => void) {
+    this.#channel = channel;
+    this.#onChecked = onChecked;
+    this.#configs = [...channel.configs];
+  }
+
+  addConfig(config: ConfigAt): void {
+    this.#configs.push(config);
+  }
+
+  /** Returns the number of the first committed config block after `number`, if there is one. */
+  configAfter(number: number): number | undefined {
+    return this.#configs.find((config) => config.number > number)?.number;
+  }
+
+  /**
+   * Checks every member, and then calls `done`. A member that can take part in the channel replies
+   * within an election timeout, so a silent one delays the start by no more than that.
+   */
+  start(done: () => void): void {
+    // A new channel must not wait for its members, which may still be storing block 0.
+    const names = this.#channel.log.hasBegun ? this.#otherNames : [];
+    if (names.length === 0) return done();
+    // An orderer opens all of its channels in one pass, which must not count against the timeouts.
+    this.#setStartTimer(0, () => {
+      this.#onStarted = done;
+      this.#waitForMembers(1);
+      for (const name of names) this.#checkOf(name).isAwaited = true;
+      for (const name of names) this.check(name);
+    });
+  }
+
+  #waitForMembers(elections: number): void {
+    this.#setStartTimer(this.#channel.peers.electionTimeoutMs, () => {
+      this.#waitForMembers(elections + 1);
+      for (const check of this.#checks.values())
+        check.isAwaited &&= check.stage === 'walking' && elections < START_ELECTIONS_MAX;
+      this.#endStartIfDue();
+    });
+  }
+
+  #setStartTimer(delayMs: number, work: () => void): void {
+    this.#startTimer = this.#channel.clock.after(delayMs, () => this.#run(work));
+  }
+
+  #run(work: () => void): void {
+    if (!this.#isClosed) this.#channel.host.runOrFail(work);
+  }
+
+  #endStartIfDue(): void {
+    const done = this.#onStarted;
+    if (done === null || [...this.#checks.values()].some(({ isAwaited }) => isAwaited)) return;
+    this.#onStarted = null;
+    this.#startTimer?.cancel();
+    done();
+  }
+
+  /** Ignores all replies from now on, because the channel's store is about to be closed. */
+  close(): void {
+    this.#isClosed = true;
+    this.#startTimer?.cancel();
+  }
+
+  /** The members that may have a different history, because they share no leader with this copy. */
+  get membersOutOfStep(): readonly string[] {
+    const { log, leader, peers } = this.#channel;
+    if (log.config.removed === true) return [];
+    if (!leader.isSelf)
+      return leader.isMissingFor(LEADERLESS_MS_MIN, peers) ? this.#otherNames : [];
+    const { nodes } = log.config;
+    return this.#otherNames.filter(
+      (name) => !nodes.some((node) => node.name === name && peers.isActive(node.id as MemberId)),
+    );
+  }
+
+  get #otherNames(): string[] {
+    const { log, orderer } = this.#channel;
+    const names = log.config.members.map(({ name }) => name as string);
+    return names.filter((name) => name !== orderer.ordererName);
+  }
+
+  /** Called for a frame that may come from a different history. `rank` is that of its term. */
+  suspect(name: string, rank = 0): void {
+    const check = this.#checkOf(name);
+    const isDue = this.#channel.clock.monotonicMs() - check.startedAtMs >= CHECK_INTERVAL_MS;
+    const isHigher = rank > check.claimedRank;
+    if (check.stage !== 'idle' || !(isDue || isHigher)) return;
+    check.claimedRank = Math.max(check.claimedRank, rank);
+    this.check(name);
+  }
+
+  /** Reads a member's history, unless that is under way. Calls `onReply` if the member responds. */
+  check(name: string, onReply?: () => void): void {
+    const check = this.#checkOf(name);
+    if (check.stage !== 'idle' || this.#isClosed) return;
+    check.stage = 'requested';
+    check.startedAtMs = this.#channel.clock.monotonicMs();
+    const source = this.#sourceOf(name);
+    const end = (result: HistoryResult): void => {
+      check.stage = 'idle';
+      check.isAwaited = false;
+      const { claimedRank } = check;
+      const history = typeof result === 'string' ? null : this.#withoutApplied(result);
+      if (history !== null) this.#onChecked({ name, history, claimedRank, source });
+      this.#endStartIfDue();
+    };
+    fetchWalkedBlock(source, 'config', (latest) => {
+      if (latest === null) return end('unavailable');
+      onReply?.();
+      const { cached } = check;
+      if (cached !== null && equalBytes(cached.hash, latest.hash)) return end(cached.history);
+      check.stage = 'walking';
+      readHistory(source, latest, (history) => {
+        // A forged signature does not change a block's hash, so an invalid history is not cached.
+        if (typeof history !== 'string') check.cached = { hash: latest.hash, history };
+        end(history);
+      });
+    });
+  }
+
+  /**
+   * Accounts for the config blocks that this copy has applied since the history was read, which would
+   * otherwise look like a fork. Returns null if a local block is unreadable.
+   */
+  #withoutApplied({ common, later }: MemberHistory): MemberHistory | null {
+    const local = later.map(({ block }) => this.localConfigOf(block));
+    if (local.includes('unreadable')) return null;
+    const applied = local.filter((config) => typeof config === 'object');
+    return { common: applied.at(-1) ?? common, later: later.slice(applied.length) };
+  }
+
+  #checkOf(name: string): Check {
+    return getOrCreate(this.#checks, name, newCheck, CHECKED_NAMES_MAX);
+  }
+
+  #sourceOf(name: string): HistorySource {
+    const { crypto, channelId, link } = this.#channel;
+    return {
+      crypto,
+      channelId,
+      fetch: (block, done) => link.fetchBlock(name, block, (reply) => this.#run(() => done(reply))),
+      localConfigOf: (block) => this.localConfigOf(block),
+    };
+  }
+
+  localConfigOf({ header, hash }: Block): ConfigAt | 'unreadable' | undefined {
+    if (header.number > this.#channel.log.configAt.number) return undefined;
+    const config = this.#configs.findLast(({ number }) => number === header.number);
+    if (config === undefined) return undefined;
+    const own = this.hashOf(config.number);
+    if (own === null) return 'unreadable';
+    return equalBytes(own, hash) ? config : undefined;
+  }
+
+  /** Returns the hash of a committed block, or null if it is damaged or the store is closed. */
+  hashOf(number: number): Hash | null {
+    const { blocks, damage } = this.#channel;
+    return this.#isClosed ? null : unlessDamaged(() => blocks.hashOf(number), damage);
+  }
+}
+
+const newCheck = (): Check => ({
+  stage: 'idle',
+  startedAtMs: Number.NEGATIVE_INFINITY,
+  claimedRank: 0,
+  cached: null,
+  isAwaited: false,
+});
