@@ -695,11 +695,13 @@ groups:
           runbook_url: docs/operations/alerts.md#cairndiskalmostfull
       # The time of the newest backup of any member. The rule keeps its own value, because backups
       # often stop when the orderer that made them is down or has lost its disk.
-      # A time in the future comes from a wrong clock, and would hide all later backups.
+      # A time in the future comes from a wrong clock, and would hide all later backups. The
+      # backups of a former member, whose cluster size is 0, get no new blocks of the channel.
       - record: cairn:channel_last_backup
         expr: |
           max by (job, namespace, cluster, channel, ledger) (
-            (cairn:member > 0) * ignoring (channel, ledger) group_left () (cairn_store_last_backup_timestamp_seconds > 0 <= time())
+            (cairn:member > 0 unless ignoring (ledger) cairn_raft_cluster_size == 0)
+              * ignoring (channel, ledger) group_left () (cairn_store_last_backup_timestamp_seconds > 0 <= time())
               or
             last_over_time(cairn:channel_last_backup[1h])
           )

@@ -75,10 +75,24 @@ test('pruned data verifies without an archive', async () => {
 }, 120_000);
 
 test('a backup of pruned data lacks the pruned blocks, and an orderer that is restored from the backup votes again', async () => {
-  const { path } = JSON.parse(await done('backup', 'orderer2', '--json'));
+  const { path, channels, archives } = JSON.parse(await done('backup', 'orderer2', '--json'));
+  const lacking = [
+    { channel: 'audit', pruned: null },
+    { channel: 'mychannel', pruned: null },
+    { channel: 'small', pruned: { first: 1, last: 255 } },
+  ];
+  const pruned = 'Blocks 1 to 255 of small are pruned, and are not in the backup.';
+  expect({ channels, archives }).toMatchObject({ channels: lacking, archives: [] });
+  const downloaded = await here('backup', 'orderer2', '--download', join(directory.path, 'copies'));
+  expect(downloaded.stdout).toMatch(/small: blocks 256 to \d+/);
+  expect(downloaded.stdout).toContain(pruned);
+  expect(downloaded.stderr).toContain('no "archive" setting');
   expect(await done('verify', '--data', path)).toMatch(/small: .* by their hashes/);
   await done('stop', 'orderer2', '--force');
-  await done('restore', path, 'orderer2', '--force');
+  const refused = await here('restore', path, 'orderer2');
+  expect(refused).toMatchObject({ exitCode: 1, stderr: expect.stringContaining(pruned) });
+  const restored = JSON.parse(await done('restore', path, 'orderer2', '--force', '--json'));
+  expect(restored.channels).toMatchObject(lacking);
   await done('start', 'orderer2');
   await expect.poll(isVoting, { timeout: 60_000 }).toBe(true);
   await submit(10, 'newer');

@@ -1,6 +1,6 @@
 /**
  * Follows the manual after the loss of one machine, and then of all machines. The cluster has HTTPS,
- * tokens, a rotated key, and a channel that only an application knows.
+ * tokens, a rotated key, a pruned channel, and a channel that only an application knows.
  */
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { hasProgram } from '../support/programs.ts';
@@ -21,6 +21,7 @@ const channels = ['audit', 'mychannel', 'tenant'];
 
 const [storeSeed] = commandsIn('backup.md#store-a-seed-offline');
 const [backUp] = commandsIn('backup.md#back-up-a-remote-orderer');
+const [backUpArchive] = commandsIn('backup.md#back-up-an-archive');
 /** Rotates the key whose seed is kept offline. */
 const rotateKey = commandsIn('maintain.md#rotate-a-signing-key')[1]!.replaceAll(
   'orderer3',
@@ -115,6 +116,40 @@ END`);
     for (const name of names) await deployment.install(name);
   }
 
+  /** Archives mychannel on the administrator's machine, and prunes 256 blocks on every orderer. */
+  async function prune(): Promise<void> {
+    await runProgram(`
+      for (let count = 0; count < 512; count++) await client.channel('mychannel').submit('filler');
+      return null;`);
+    await deployment.administer(`cairn archive -c mychannel --to archive --once
+      cairn archive --to archive --serve 0.0.0.0:8000 >archive.log 2>&1 &
+      until grep -q Serving archive.log; do sleep 1; done
+      echo CAIRN_ARCHIVE=http://$(getent hosts ${administrator} | cut -d' ' -f1):8000 >>cluster/cairn.env`);
+    for (const name of orderers) {
+      await deployment.administer(
+        `ssh root@${name} 'cat >/etc/cairn/cairn.env' <cluster/cairn.env`,
+      );
+      await deployment.administer(`until curl -s http://${name}:9100/metrics |
+        grep '^cairn_store_index_lag_blocks{channel="mychannel"}' | grep -qE ' 1?[0-9]{1,2}$'; do sleep 1; done`);
+      // An orderer waits for hours before it prunes by itself.
+      await deployment.run(
+        name,
+        `systemctl stop cairn@${name}
+node --input-type=module - <<'END'
+import { Store, withLmdbDisk } from '/run/checkout/packages/store/dist/index.js';
+await withLmdbDisk({ directory: '/var/lib/cairn/${name}', fatal: console.error }, async (disk) => {
+  const store = Store.open(disk, { directory: null });
+  const { channelId } = store.channels().find(({ name }) => name === 'mychannel');
+  await new Promise((resolve) => store.channel(channelId).cut(resolve));
+  store.close();
+});
+END
+systemctl start cairn@${name}`,
+      );
+      await deployment.untilAtFullStrength(channels);
+    }
+  }
+
   beforeAll(async () => {
     deployment = await Deployment.boot(orderers);
     await deployment.deploy();
@@ -159,12 +194,20 @@ END`);
   });
 
   test('all machines are rebuilt from a backup that predates a key rotation', async () => {
-    await deployment.administer(`${backUp}cp -a backups/*Z /mnt/offline/backup`);
+    await prune();
+    const report = await deployment.administer(
+      `${backUp}${backUpArchive}cp -a backups/*Z /mnt/offline/backup`,
+    );
+    const pruned = /Blocks 1 to 255 of mychannel are pruned.* the archive at http/;
+    expect(report).toMatch(pruned);
     const [lost] = await submit('unsaved');
     await deployment.administer(`${rotateKey}cp -a cluster /mnt/offline`);
     const before = await seedsOf(orderers);
     await lose(...orderers, administrator);
-    await deployment.run(administrator, 'cp -a /mnt/offline/backup /mnt/offline/cluster .');
+    await deployment.run(
+      administrator,
+      'cp -a /mnt/offline/backup /mnt/offline/cluster /mnt/backups/archive .',
+    );
 
     const steps = stepsIn('recover.md#recover-from-the-loss-of-all-machines').map((step) =>
       step.replace('cairn recover --all', '$& --yes'),
@@ -173,7 +216,11 @@ END`);
     const output = await deployment.follow(steps, { isCliConfigured: false });
     await deployment.startPrometheus(prometheus);
 
+    expect(output).toMatch(pruned);
     await expectFullStrength(output);
+    for (const name of orderers)
+      await deployment.administer(`cairn fetch 1 -c mychannel --orderer ${name}`);
+    expect(receipts).toContainEqual(expect.objectContaining({ channel: 'mychannel', block: 1 }));
     for (const seed of await seedsOf(orderers)) expect(before).not.toContain(seed);
     // The recovery used the retired key.
     await deployment.administer(rotateKey);

@@ -103,6 +103,7 @@ cairn orderer restore /backup/orderer5 --to /var/lib/cairn/orderer5
 + cairn orderer start orderer5
 ~ cairn archive -c mychannel --to /archive
 cairn archive -c mychannel --to /archive --once
+cairn archive -c mychannel --to /mnt/backups/archive --once
 cairn archive -c mychannel --to /archive --once --check
 ~ cairn archive --to /archive --serve 0.0.0.0:8000
 cairn fetch 0 -c mychannel --out mychannel.genesis

@@ -36,8 +36,9 @@ describe.each(releases)('data of release %s', (release) => {
     const backup = join(data.path, 'backup');
     const from = existsSync(backup) ? backup : data.data('orderer1');
     const to = join(data.path, 'restored');
-    const { exitCode, stderr } = await cairnHere(['restore', from, '--to', to]);
-    expect([exitCode, stderr]).toEqual([0, '']);
+    const { exitCode, stderr } = await cairnHere(['restore', from, '--to', to, '--dir', to]);
+    const warnings = stderr.split('\n').filter((line) => line !== '');
+    expect([exitCode, warnings.filter((line) => !line.includes('are pruned'))]).toEqual([0, []]);
     await requireIntact(data, to);
   });
 

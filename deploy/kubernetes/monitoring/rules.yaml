@@ -617,7 +617,8 @@ spec:
         - record: cairn:channel_last_backup
           expr: |
             max by (job, namespace, cluster, channel, ledger) (
-              (cairn:member > 0) * ignoring (channel, ledger) group_left () (cairn_store_last_backup_timestamp_seconds > 0 <= time())
+              (cairn:member > 0 unless ignoring (ledger) cairn_raft_cluster_size == 0)
+                * ignoring (channel, ledger) group_left () (cairn_store_last_backup_timestamp_seconds > 0 <= time())
                 or
               last_over_time(cairn:channel_last_backup[1h])
             )

@@ -46,7 +46,6 @@ export type { SystemdUnit } from './directory/systemd-unit.ts';
 export * from './directory/user-lists.ts';
 export * from './lifecycle/administrator-key.ts';
 export * from './lifecycle/backup.ts';
-export * from './lifecycle/backup-gaps.ts';
 export * from './lifecycle/create-channels.ts';
 export * from './lifecycle/download-backup.ts';
 export * from './lifecycle/init.ts';

@@ -5,10 +5,16 @@
  * no pages while it is being copied. Invariant: a backup runs only while the data volume can hold
  * both and still keep the reserve, below which the orderer stops accepting transactions.
  */
-import { statSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import type { FileHandle } from 'node:fs/promises';
 import { dirname, isAbsolute, join } from 'node:path';
-import { type BackupOutcome, type Backups, type Logger, silentLogger } from '@cairn/orderer';
+import {
+  type BackupCopy,
+  type BackupOutcome,
+  type Backups,
+  type Logger,
+  silentLogger,
+} from '@cairn/orderer';
 import {
   makeDirectory,
   namesIn,
@@ -29,6 +35,7 @@ import {
   recordBackup,
   removeAbandonedBackups,
 } from '@cairn/store';
+import { writeManifest } from './backup-manifest.ts';
 import { DownloadServer } from './downloads.ts';
 import { Progress } from './progress.ts';
 
@@ -67,11 +74,7 @@ export class OnlineBackups implements Backups {
       openCopy: (signal: AbortSignal) => this.#openCopy(signal),
       progress: () => this.#progress,
       isOutOfSpace: () => disk.freeBytes() < reserveBytes + DOWNLOAD_MARGIN_BYTES,
-      // A slow download can finish after a newer backup.
-      recordBackup: (atMs: number) => {
-        const lastMs = lastBackupMs(directory) ?? 0;
-        if (lastMs < atMs || lastMs > Date.now()) recordBackup(directory, atMs);
-      },
+      recordBackup: (atMs: number) => this.#record(atMs),
     };
     this.downloads = new DownloadServer(source, log);
   }
@@ -80,23 +83,42 @@ export class OnlineBackups implements Backups {
     return this.#progress;
   }
 
-  create(
-    offered: string | null,
-    done: (outcome: BackupOutcome) => void,
-    shouldRecord: boolean,
-  ): void {
+  create(offered: string | null, done: (outcome: BackupOutcome) => void): void {
     this.#progress = new Progress('Writing the backup', this.#log);
-    void this.#write(offered, this.#progress, shouldRecord).then((outcome) => {
+    void this.#write(offered, this.#progress).then((outcome) => {
       this.#progress = null;
       done(outcome);
     });
   }
 
-  async #write(
-    offered: string | null,
-    progress: Progress,
-    shouldRecord: boolean,
-  ): Promise<BackupOutcome> {
+  /** A slow download or move can finish after a newer backup. */
+  #record(atMs: number): void {
+    const lastMs = lastBackupMs(this.#directory) ?? 0;
+    if (lastMs < atMs || lastMs > Date.now()) recordBackup(this.#directory, atMs);
+  }
+
+  #copyAt(path: string, startedMs: number): BackupCopy {
+    return {
+      path,
+      describe: (contents) => {
+        try {
+          if (existsSync(path)) writeManifest(path, contents);
+        } catch (error) {
+          // The blocks are intact, and a restore reports that the manifest is missing.
+          this.#log.warn({}, `The backup ${path} has no manifest. ${(error as Error).message}`);
+        }
+      },
+      record: () => this.#record(startedMs),
+      discard: (done) =>
+        void removeTree(path).then(
+          () => done(null),
+          ({ message }: Error) => done(message),
+        ),
+    };
+  }
+
+  async #write(offered: string | null, progress: Progress): Promise<BackupOutcome> {
+    const startedMs = Date.now();
     const path =
       offered?.slice(0, -PARTIAL_SUFFIX.length) ??
       join(this.#directory, BACKUPS_DIRECTORY, newBackupName());
@@ -110,8 +132,7 @@ export class OnlineBackups implements Backups {
         const remedy = 'Move or delete older backups, or pass --to with another volume.';
         return { fault: `There is no room for a backup: ${shortage}. ${remedy}` };
       }
-      if (shouldRecord) recordBackup(this.#directory);
-      return { path };
+      return this.#copyAt(path, startedMs);
     } catch (error) {
       const fault = `The backup to ${path} failed: ${(error as Error).message}.`;
       this.#log.warn({ code: 'BACKUP_FAILED' }, fault);

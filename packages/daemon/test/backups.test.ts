@@ -1,9 +1,10 @@
 import { existsSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type BackupOutcome, silentLogger } from '@cairn/orderer';
+import { type BackupCopy, type BackupOutcome, silentLogger } from '@cairn/orderer';
 import { DATA_FILE, type FileDisk, lastBackupMs } from '@cairn/store';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { afterAll, afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { readManifest } from '../src/backup-manifest.ts';
 import { OnlineBackups } from '../src/backups.ts';
 import { generateEphemeralKey } from '../src/download-protocol.ts';
 
@@ -36,8 +37,8 @@ function setUp(freeMiB: number) {
     diskBytes: () => sizes.diskMiB * MEBIBYTE,
     reusableBytes: () => 100 * MEBIBYTE,
   });
-  const backUp = (offered: string | null = null, hasChannels = true) =>
-    new Promise<BackupOutcome>((resolve) => backups.create(offered, resolve, hasChannels));
+  const backUp = (offered: string | null = null) =>
+    new Promise<BackupOutcome>((resolve) => backups.create(offered, resolve));
   const advance = async (copiedMiB: number, grownMiB: number): Promise<void> => {
     await copying;
     Object.assign(sizes, { freeMiB: freeMiB - copiedMiB - grownMiB, diskMiB: 108 + grownMiB });
@@ -55,17 +56,24 @@ test('a backup that failed for lack of space succeeds once space is available', 
   sizes.freeMiB = 58;
   const outcome = backUp();
   await finish();
-  expect(await outcome).toEqual({ path: expect.stringContaining(join(directory, 'backups')) });
-  expect(lastBackupMs(directory)).toBeGreaterThan(0);
+  expect(await outcome).toHaveProperty('path', expect.stringContaining(join(directory, 'backups')));
 });
 
-test('a backup without channels is not recorded as the last backup', async () => {
+test('a copy is recorded only on request, and can be described and discarded', async () => {
   const { backUp, finish } = setUp(100);
-  const beforeMs = lastBackupMs(directory);
-  const outcome = backUp(null, false);
+  const outcome = backUp();
   await finish();
-  expect(await outcome).toHaveProperty('path');
-  expect(lastBackupMs(directory)).toBe(beforeMs);
+  const copy = (await outcome) as BackupCopy;
+  expect(lastBackupMs(directory)).toBeNull();
+  copy.record();
+  expect(lastBackupMs(directory)).toBeGreaterThan(0);
+  mkdirSync(copy.path);
+  copy.describe({ channels: [], missing: ['trade'] });
+  expect(readManifest(copy.path)).toMatchObject({ missing: ['trade'] });
+  expect(await new Promise((resolve) => copy.discard(resolve))).toBeNull();
+  // A copy that has been moved away must not come back as an empty directory.
+  copy.describe({ channels: [] });
+  expect(existsSync(copy.path)).toBe(false);
 });
 
 test('an abandoned copy is deleted before the free space is checked', async () => {
@@ -105,7 +113,7 @@ test('a backup on another volume needs only the reserve on the data volume', asy
   const { backUp, finish } = setUp(50);
   const outcome = backUp(join(volume, `${NAME}.part`));
   await finish();
-  expect(await outcome).toEqual({ path: join(volume, NAME) });
+  expect(await outcome).toHaveProperty('path', join(volume, NAME));
 });
 
 test('a request can choose only an empty directory that was created for a backup', async () => {

@@ -6,6 +6,7 @@
 export { damageIn } from './blocks/damage.ts';
 export { channelToCreateOf } from './joining/bootstrap.ts';
 export type {
+  BackupCopy,
   BackupOutcome,
   Backups,
   Download,

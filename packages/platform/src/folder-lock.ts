@@ -18,7 +18,7 @@ import { hostname, tmpdir } from 'node:os';
 import { resolve as absolute, dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isMainThread } from 'node:worker_threads';
-import { errnoOf, makeDirectory, movePath, openFile, removeFile } from './files/index.ts';
+import { errnoOf, makeDirectory, movePath, namesIn, openFile, removeFile } from './files/index.ts';
 import { isLinux } from './system.ts';
 
 export interface FolderLock {
@@ -45,13 +45,18 @@ const SOCKETS_UNSUPPORTED_CODES = ['EPERM', 'EINVAL', 'ENOTSUP', 'EOPNOTSUPP', '
 /**
  * Locks the directory, creating it if necessary. Resolves to the holder instead if another process
  * still has the lock after `timeoutMs`. If the file system cannot hold the lock, emits the process
- * warning `LOCK_UNAVAILABLE` and continues without the lock.
+ * warning `LOCK_UNAVAILABLE` and continues without the lock, or rejects with the error of `listen` if
+ * `isRequired` is set.
  */
-export async function lockFolder(folder: string, timeoutMs: number): Promise<FolderLock | Holder> {
+export async function lockFolder(
+  folder: string,
+  timeoutMs: number,
+  { isRequired = false } = {},
+): Promise<FolderLock | Holder> {
   makeDirectory(folder, 0o700);
   const startMs = performance.now();
   for (;;) {
-    const lock = (await holderOf(folder)) ?? (await tryToLock(folder));
+    const lock = (await holderOf(folder)) ?? (await tryToLock(folder, isRequired));
     const waitedMs = performance.now() - startMs;
     if (!('pid' in lock) || waitedMs >= timeoutMs) return lock;
     // Back off, because macOS refuses connections once 128 are waiting for a busy holder, which
@@ -66,7 +71,7 @@ function shortHostName(): string {
   return hostname().slice(0, read);
 }
 
-async function tryToLock(folder: string): Promise<FolderLock | Holder> {
+async function tryToLock(folder: string, isRequired: boolean): Promise<FolderLock | Holder> {
   const own = `${process.pid}-${randomBytes(4).toString('hex')}-${shortHostName()}${SOCKET_SUFFIX}`;
   const alias = createShortPath(folder, `${own}.new`);
   const path = join(folder, own);
@@ -86,7 +91,9 @@ async function tryToLock(folder: string): Promise<FolderLock | Holder> {
   } catch (error) {
     await release();
     const { code = '' } = error as NodeJS.ErrnoException;
-    if (server !== null || !SOCKETS_UNSUPPORTED_CODES.includes(code)) throw error;
+    // exfat-fuse creates a regular file in place of the socket, and then fails.
+    if (namesIn(folder).includes(`${own}.new`)) removeFile(`${path}.new`, UNSYNCED);
+    if (server !== null || isRequired || !SOCKETS_UNSUPPORTED_CODES.includes(code)) throw error;
     // Only warn, because an error would stop deployments that already run on such a file system
     // with an earlier release.
     const message = `Cannot lock ${dirname(folder)}, because its file system does not allow Unix sockets (${code}). Two processes that use the directory at the same time can corrupt it. Move it to a local file system such as ext4 or XFS.`;

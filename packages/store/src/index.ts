@@ -31,10 +31,12 @@ export {
   BACKUPS_DIRECTORY,
   DOWNLOAD_DIRECTORY,
   isUnfinishedBackup,
+  MANIFEST_FILE,
   newBackupName,
 } from './lmdb/partial-copies.ts';
 export { type DiskOptions, openLmdbDisk, withLmdbDisk } from './open-disk.ts';
 export { acceptLogLoss, dataSetAsideMs, openDataDirectory } from './recovery/damaged-data.ts';
+export { type ListedChannel, listStoredChannels } from './recovery/listing.ts';
 export { LOST_RECORDS, renumberData, restoreData } from './recovery/restore.ts';
 export type { UnverifiedMark } from './recovery/unverified.ts';
 export { type StoreFinding, verifyStore } from './recovery/verify.ts';

@@ -24,8 +24,8 @@ test.skipIf(!isSuperuser)(
     const open = (readOnly: boolean) =>
       openLmdbDisk({ directory: data, mapBytes: 2 ** 30, fatal, readOnly });
     await (await open(false)).close();
-    for (const name of ['lock', 'lock.mdb']) rmSync(join(data, name), { recursive: true });
-    for (const name of ['', 'data.mdb']) chownSync(join(data, name), NOBODY, NOBODY);
+    for (const name of ['lock/data.mdb', 'lock/lock.mdb', 'lock.mdb']) rmSync(join(data, name));
+    for (const name of ['', 'data.mdb', 'lock']) chownSync(join(data, name), NOBODY, NOBODY);
     await (await open(true)).close();
     const names = readdirSync(data, { recursive: true, encoding: 'utf8' }).sort();
     expect(names).toEqual(['data.mdb', 'lock', 'lock.mdb', 'lock/data.mdb', 'lock/lock.mdb']);

@@ -17,6 +17,7 @@ export * from './nats/expiry.ts';
 export * from './nats/nats-bus.ts';
 export { addressesOf, parseServer } from './nats/server-address.ts';
 export * from './nats/tls-settings.ts';
+export * from './protocol/backup-contents.ts';
 export * from './protocol/batch-frame.ts';
 export * from './protocol/error-table.ts';
 export * from './protocol/fetch-request.ts';

@@ -67,3 +67,22 @@ tests:
         expr: count(ALERTS{alertname="CairnBackupOld",alertstate="firing"})
         exp_samples:
           - value: 2
+  - name: "the backups of a former member count only for its other channels"
+    interval: 30m
+    input_series:
+      - series: 'cairn_channel_info{job="cairn",instance="orderer1",channel="left",ledger="left"}'
+        values: "1x100"
+      - series: 'cairn_raft_cluster_size{job="cairn",instance="orderer1",channel="left"}'
+        values: "3 3 0x98"
+      - series: 'cairn_channel_info{job="cairn",instance="orderer1",channel="other",ledger="other"}'
+        values: "1x100"
+      - series: 'cairn_raft_cluster_size{job="cairn",instance="orderer1",channel="other"}'
+        values: "3x100"
+      - series: 'cairn_store_last_backup_timestamp_seconds{job="cairn",instance="orderer1"}'
+        values: "0+1800x100"
+    promql_expr_test:
+      - eval_time: 50h
+        expr: count by (channel) (ALERTS{alertname="CairnBackupOld",alertstate="firing"})
+        exp_samples:
+          - labels: '{channel="left"}'
+            value: 1

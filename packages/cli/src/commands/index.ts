@@ -15,7 +15,7 @@ import { explainCommand } from './monitoring/explain.ts';
 import { statusCommand } from './monitoring/status.ts';
 import { acceptLogLossCommand } from './orderers-and-channels/accept-log-loss.ts';
 import { adminCommand } from './orderers-and-channels/admin.ts';
-import { backupCommand, restoreCommand } from './orderers-and-channels/backup.ts';
+import { backupCommand } from './orderers-and-channels/backup.ts';
 import { channelCommand } from './orderers-and-channels/channel.ts';
 import { downgradeCommand } from './orderers-and-channels/downgrade.ts';
 import { drainCommand, undrainCommand } from './orderers-and-channels/drain.ts';
@@ -29,6 +29,7 @@ import {
 import { ordererCommand } from './orderers-and-channels/orderer.ts';
 import { organizationCommand } from './orderers-and-channels/organization.ts';
 import { recoverCommand } from './orderers-and-channels/recover.ts';
+import { restoreCommand } from './orderers-and-channels/restore.ts';
 import { writerCommand } from './orderers-and-channels/writer.ts';
 import { fetchCommand } from './transactions/fetch.ts';
 import { followCommand } from './transactions/follow.ts';

@@ -1,4 +1,5 @@
 /** Option builders, and the options that several commands share. */
+import { isAbsolute } from 'node:path';
 import { localClusterDirectory, targetVariables } from '@cairn/client/internal';
 import { administratorName, defaultPortBases } from '@cairn/cluster';
 import { hostNamesSchema } from '@cairn/http/settings';
@@ -31,6 +32,31 @@ export const optionalText = z.string().min(1).optional();
 
 export const text = (description: string, more?: OptionMeta) =>
   option(optionalText, description, more);
+
+/** A colon before the first slash, as in scp and rclone, unless it belongs to a date and time. */
+const REMOTE_PATH = /^(?![^/:]*\d{4}-?\d\d-?\d\d[T _-]\d\d:\d\d)[^/]*:/;
+
+/** Returns why a value is not meant as a local directory, with the remedy, or null. */
+function whyNotLocal(path: string): string | null {
+  const literal = `For a local directory with this name, write ./${path}`;
+  if (/^[a-z][a-z\d+.-]*:\/\//i.test(path))
+    return 'must be a directory, not a URL. To write to a bucket or a share, mount it first';
+  if (path === '-') return `must be a directory, not standard output. ${literal}`;
+  if (path.startsWith('~'))
+    return `starts with a "~" that the shell did not expand. Use $HOME or the full path. ${literal}`;
+  if (REMOTE_PATH.test(path) && !isAbsolute(path))
+    return `must be a directory on this machine, not HOST:PATH. Mount the remote directory first, or copy the files afterward. ${literal}`;
+  return null;
+}
+
+/** A directory that a command writes to. Other tools accept targets that would become odd local names. */
+export const outputDirectory = z
+  .string()
+  .min(1)
+  .superRefine((path, context) => {
+    const problem = whyNotLocal(path);
+    if (problem !== null) context.addIssue(problem);
+  });
 
 /** A file whose content the command submits. A second file must not silently replace the first. */
 export const inputFile = (description: string, more?: OptionMeta) =>
@@ -75,15 +101,12 @@ export const dirDefault = './.cairn';
 
 /** For commands that need an existing cluster. */
 export const dirOption = setting(
-  z
-    .string()
-    .min(1)
-    .default(() => localClusterDirectory({})),
+  outputDirectory.default(() => localClusterDirectory({})),
   'Cluster directory; default: .cairn in the current directory or the nearest parent',
 );
 
 /** For commands that may create a cluster. */
-export const newDirOption = setting(z.string().min(1).default(dirDefault), 'Cluster directory');
+export const newDirOption = setting(outputDirectory.default(dirDefault), 'Cluster directory');
 
 export const jsonOption = toggle('Print only JSON on standard output');
 

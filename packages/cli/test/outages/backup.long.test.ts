@@ -37,6 +37,10 @@ test.each([
   it.host.kill(...down.map((role) => it.names[role]));
   loseFirstDisk(it);
   expect(await warningsOf(it)).toEqual(MISSING);
+  // Only the first backup had every channel.
+  expect(it.host.recordedBackups).toEqual([it.names.first]);
+  const { out } = await it.run('orderer backup {first} --json');
+  expect(JSON.parse(out).missing).toContain('trade');
 });
 
 test('a backup warns about a lost copy even if it cannot query the other members', async () => {

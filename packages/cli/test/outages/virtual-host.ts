@@ -12,7 +12,7 @@ import { basename, join } from 'node:path';
 import timers from 'node:timers/promises';
 import { loadOrdererConfig } from '@cairn/daemon/config';
 import { decodeSeed, orThrow } from '@cairn/ledger';
-import { Orderer } from '@cairn/orderer';
+import { type Backups, Orderer } from '@cairn/orderer';
 import { realClock } from '@cairn/platform';
 import * as locks from '@cairn/platform/lock';
 import { fastestCrypto } from '@cairn/platform/sodium';
@@ -69,6 +69,7 @@ export class VirtualHost {
   /** The contents of each orderer's data file. */
   readonly disks = new Map<string, DiskContent>();
   readonly backups: string[] = [];
+  readonly recordedBackups: string[] = [];
   /** The orderers whose data a command fails to read. */
   readonly unreadable = new Set<string>();
   /** Returns how long a message takes, or null if it is lost. */
@@ -242,8 +243,13 @@ export class VirtualHost {
     const bus = this.#broker.connect({ name });
     const crypto = fastestCrypto();
     const signer = crypto.createSigner(orThrow(decodeSeed(readSeedFile(keys.signingSeedFile))));
-    const create = (_: unknown, done: (outcome: { path: string }) => void) =>
-      done({ path: `backup-${this.backups.push(name)}` });
+    const create: Backups['create'] = (_, done) =>
+      done({
+        path: `backup-${this.backups.push(name)}`,
+        describe: () => {},
+        record: () => void this.recordedBackups.push(name),
+        discard: (discarded) => discarded(null),
+      });
     const backups = { create, progress: null };
     const orderer = new Orderer(
       { name, prefix, operators, version, crypto, signer, limits, backups },

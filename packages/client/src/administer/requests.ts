@@ -42,7 +42,16 @@ const RETRY_DELAY_MS = 100;
  */
 export async function administer(
   orderer: string,
-  verb: 'join' | 'leave' | 'transfer' | 'drain' | 'undrain' | 'backup' | 'download' | 'recover',
+  verb:
+    | 'join'
+    | 'leave'
+    | 'transfer'
+    | 'drain'
+    | 'undrain'
+    | 'backup'
+    | 'backup-finish'
+    | 'download'
+    | 'recover',
   body: object,
   ports: AdministrationPorts,
 ): Promise<BusMessage | null> {

@@ -1,5 +1,5 @@
 /**
- * Finds the channels that an orderer should hold, but that its backup lacks.
+ * Finds what a backup lacks: pruned blocks, and the channels that its orderer should hold.
  *
  * An orderer that has lost its data may not know its channels, and a pin can precede or outlast a
  * membership, so the other orderers are queried too. The backup is already complete, so a failed
@@ -9,7 +9,12 @@ import { existsSync } from 'node:fs';
 import { askOrderer, discoverChannels, surveyChannel } from '@cairn/client/administration';
 import { newestReply } from '@cairn/client/internal';
 import { OperationalError } from '@cairn/platform';
-import { type BackupReply, CairnError } from '@cairn/transport';
+import {
+  type BackupChannel,
+  type BackupContents,
+  CairnError,
+  prunedBefore,
+} from '@cairn/transport';
 import { listedOrderers, mapConcurrently } from '../channels/administration.ts';
 import type { Connection } from '../connection.ts';
 import { isRemovedHere, isWithdrawnHere, readGenesisConfig } from '../directory/genesis.ts';
@@ -24,12 +29,37 @@ const fallBackTo =
     throw error;
   };
 
-/** Returns no channels if the orderer did not report the backup's contents. */
-export async function findMissingChannels(
-  { orderer, channels, expected = [] }: BackupReply,
+/** Completes the orderer's description. Changes nothing if the orderer did not report its channels. */
+export async function findGaps<Contents extends BackupContents>(
+  orderer: string,
+  contents: Contents,
+  connection: Connection,
+): Promise<Contents & BackupContents> {
+  if (contents.channels === undefined) return contents;
+  const missing = await findMissingChannels(orderer, contents, connection);
+  const channels = await mapConcurrently(contents.channels, CHANNELS_IN_FLIGHT, (copy) =>
+    withPruned(orderer, copy, connection).catch(fallBackTo(copy)),
+  );
+  return { ...contents, channels, missing };
+}
+
+/** Releases up to 0.13 report their pruned blocks only in the channel's status. */
+async function withPruned(
+  orderer: string,
+  copy: BackupChannel,
+  connection: Connection,
+): Promise<BackupChannel> {
+  if (copy.pruned !== undefined || copy.height === null) return copy;
+  const { answers } = await surveyChannel(connection, copy.channel, [orderer]);
+  const kept = answers.find((answer) => answer.orderer === orderer)?.info.kept;
+  return kept === undefined ? copy : { ...copy, pruned: prunedBefore(kept) };
+}
+
+async function findMissingChannels(
+  orderer: string,
+  { channels = [], expected = [] }: BackupContents,
   connection: Connection,
 ): Promise<string[]> {
-  if (channels === undefined) return [];
   const discovered = await discoverChannels(connection).catch(fallBackTo([]));
   const absent = new Set([...expected, ...listingOf(connection).channels, ...discovered]);
   for (const { channel } of channels) absent.delete(channel);

@@ -1,22 +1,28 @@
 /**
  * Requests a backup from an orderer, reports its progress, and puts the backup where the user
  * wants.
+ *
+ * Invariant: the orderer records a backup only after it has arrived, and keeps no copy of one whose
+ * move has failed.
  */
-import { dirname, join, resolve } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
+import { writeManifest } from '@cairn/daemon/backup-manifest';
 import { makeDirectory, namesIn, PARTIAL_SUFFIX, removeTree } from '@cairn/platform/files';
-import { newBackupName, removeAbandonedBackups } from '@cairn/store';
-import { rejected } from '@cairn/toolkit';
+import { BACKUPS_DIRECTORY, newBackupName, removeAbandonedBackups } from '@cairn/store';
+import { nullOnCairnError, rejected } from '@cairn/toolkit';
 import {
+  type BackupContents,
   type BackupProgressReply,
   type BackupReply,
   CairnError,
   cairnError,
   jsonIn,
 } from '@cairn/transport';
-import type { Administration } from '../channels/administration.ts';
+import { type Administration, requestFrom } from '../channels/administration.ts';
 import { requestLong } from '../channels/long-request.ts';
 import { moveDirectory } from '../directory/move-directory.ts';
 import { hasDataFile } from '../directory/stored-data.ts';
+import { findGaps } from './backup-gaps.ts';
 
 const PROGRESS_INTERVAL_MS = 1_000;
 
@@ -27,14 +33,21 @@ export interface BackupRequest {
   readonly onProgress: (doneBytes: number, totalBytes: number) => void;
 }
 
+export interface Backup extends BackupContents {
+  readonly orderer: string;
+  readonly path: string;
+  /** Problems other than the backup's contents. */
+  readonly warnings: readonly string[];
+}
+
+export const describeUnrecorded = (orderer: string): string =>
+  `The backup has arrived, but ${orderer} may not have recorded it, so its metrics may still show the previous backup.`;
+
 /**
  * The orderer writes to its own volume if it can, because the data file
  * grows for as long as the copy takes, and `to` may be slow or closed to the orderer's user.
  */
-export async function backUp(
-  request: BackupRequest,
-  context: Administration,
-): Promise<BackupReply> {
+export async function backUp(request: BackupRequest, context: Administration): Promise<Backup> {
   const { orderer, to } = request;
   const { signal, onWarning } = context.observer;
   // An unusable target must fail before the orderer spends time and space on a copy.
@@ -51,17 +64,59 @@ export async function backUp(
       leftover = continuesIn(resolve(to));
       return requestBackupIn(resolve(to), request, context);
     });
-    const { path } = reply;
-    if (to === undefined || dirname(path) === resolve(to)) return reply;
-    leftover = `The backup is complete, but its move from ${path} to ${to} was interrupted. Check both places.`;
-    // The orderer chose this path, so make sure that it is a backup before moving it.
-    if (hasDataFile(path)) return { ...reply, path: await moveDirectory(path, to) };
-    throw rejected(
-      `${orderer} wrote the backup to ${path}, which does not exist here. If the orderer runs on another machine, copy the backup with a tool such as rsync.`,
-    );
+    leftover = `The backup is complete, but was not recorded. It is in ${reply.path}.`;
+    const described = await findGaps(orderer, reply, context);
+    let { path } = reply;
+    if (to !== undefined) {
+      leftover = `The backup is complete, but its move from ${path} to ${to} was interrupted. Check both places.`;
+      path = await deliver(described, to, context).catch(async (error: unknown) => {
+        // After an interruption, the warning above has told the user where the copy is.
+        if (!signal.aborted && !(await discard(reply, context)))
+          onWarning(`${orderer} may still have a copy in ${reply.path}. Delete it there.`);
+        throw error;
+      });
+    }
+    const { missing = [] } = described;
+    const isConfirmed =
+      !reply.awaitsFinish || (await finish(reply, { outcome: 'arrived', missing }, context));
+    return { ...described, path, warnings: isConfirmed ? [] : [describeUnrecorded(orderer)] };
   } finally {
     signal.removeEventListener('abort', warn);
   }
+}
+
+/** Returns the backup's final path. */
+async function deliver(
+  backup: BackupReply & BackupContents,
+  to: string,
+  { observer }: Administration,
+): Promise<string> {
+  const { orderer, path } = backup;
+  // The orderer chose this path, so make sure that it is a backup before moving it.
+  if (!hasDataFile(path)) {
+    throw rejected(
+      `${orderer} wrote the backup to ${path}, which this command cannot access. Use --download instead of --to, or run the command on the orderer's machine as the orderer's user.`,
+    );
+  }
+  if (backup.channels !== undefined) writeManifest(path, backup);
+  return dirname(path) === resolve(to) ? path : await moveDirectory(path, to, observer);
+}
+
+/** Returns whether the orderer has confirmed the request. */
+async function finish({ orderer, path }: BackupReply, body: object, { patient }: Administration) {
+  const reply = requestFrom(orderer, 'backup-finish', { path, ...body }, patient);
+  return (await reply.catch(nullOnCairnError())) !== null;
+}
+
+/** Returns whether the copy was deleted. An orderer up to release 0.13 cannot delete it. */
+async function discard(reply: BackupReply, context: Administration): Promise<boolean> {
+  if (reply.awaitsFinish && (await finish(reply, { outcome: 'failed' }, context))) return true;
+  const { path } = reply;
+  if (basename(dirname(path)) !== BACKUPS_DIRECTORY || !hasDataFile(path)) return false;
+  return await removeTree(path).then(
+    () => true,
+    () => false,
+  );
 }
 
 /** An orderer writes outside its data directory only to an empty directory that already exists. */
@@ -82,7 +137,8 @@ async function requestBackup(
   body = {},
 ): Promise<BackupReply> {
   const watch = (finished: AbortSignal) => watchProgress(request, context, finished);
-  return (await requestLong(request.orderer, 'backup', context, body, watch)) as BackupReply;
+  const reply = requestLong(request.orderer, 'backup', context, { ...body, finish: true }, watch);
+  return (await reply) as BackupReply;
 }
 
 /**

@@ -4,13 +4,15 @@
  * Invariant: the directory gets its final name, and the orderer records a backup, only after the copy
  * is on disk and verified.
  */
-import { closeSync } from 'node:fs';
+import { closeSync, statfsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { buffer } from 'node:stream/consumers';
+import { writeManifest } from '@cairn/daemon/backup-manifest';
 import { CHUNK_BYTES_MAX, downloadStatusSchema } from '@cairn/daemon/download-protocol';
 import {
   errnoOf,
   FileError,
+  isRenameUnsupported,
   makeDirectory,
   movePath,
   openFile,
@@ -20,10 +22,20 @@ import {
   streamToFile,
 } from '@cairn/platform/files';
 import { freeBytesAt } from '@cairn/platform/free-space';
-import { asBackupWriter, DATA_FILE, newBackupName, removeAbandonedBackups } from '@cairn/store';
+import {
+  asBackupWriter,
+  DATA_FILE,
+  listStoredChannels,
+  newBackupName,
+  removeAbandonedBackups,
+} from '@cairn/store';
 import { nullOnCairnError, pause, unlessInterrupted } from '@cairn/toolkit';
-import { type BackupReply, jsonIn } from '@cairn/transport';
+import { type BackupContents, countsAsBackup, jsonIn, prunedBefore } from '@cairn/transport';
 import type { Administration } from '../channels/administration.ts';
+import { publishDirectory } from '../directory/move-directory.ts';
+import { readDisk } from '../directory/stored-data.ts';
+import { type Backup, describeUnrecorded } from './backup.ts';
+import { findGaps } from './backup-gaps.ts';
 import { type DownloadClient, invalidReplyError, startDownload } from './download-client.ts';
 
 const STATUS_INTERVAL_MS = 100;
@@ -46,7 +58,7 @@ export interface BackupDownload {
 export async function downloadBackup(
   request: BackupDownload,
   context: Administration,
-): Promise<BackupReply & { readonly warnings: readonly string[] }> {
+): Promise<Backup> {
   const { orderer, folder } = request;
   // An unusable target must fail before the orderer spends time and space on a copy.
   makeDirectory(folder);
@@ -59,12 +71,16 @@ export async function downloadBackup(
     return await asBackupWriter(unfinished, async () => {
       const { client, warnings } = await unlessInterrupted(signal, startDownload(orderer, context));
       try {
-        const contents = await receive(client, unfinished, request, context);
+        const reported = await receive(client, unfinished, request, context);
         await unlessInterrupted(signal, request.verify(unfinished));
+        const stored = await withStoredRanges(reported, unfinished);
+        const contents = await unlessInterrupted(signal, findGaps(orderer, stored, context));
+        writeManifest(unfinished, contents);
+        clearInterval(renewal);
         removeFile(join(unfinished, LEASE_FILE));
-        movePath(unfinished, path);
-        const unrecorded = await confirm(client, orderer);
-        return { ...contents, status: 200, orderer, path, warnings: [...warnings, ...unrecorded] };
+        await unlessInterrupted(signal, publishDirectory(unfinished, path, context.observer));
+        const unrecorded = countsAsBackup(contents) ? await confirm(client, orderer) : [];
+        return { ...contents, orderer, path, warnings: [...warnings, ...unrecorded] };
       } catch (error) {
         await client.cancel();
         throw error;
@@ -104,13 +120,14 @@ async function receive(
   directory: string,
   { orderer, folder, runStage }: BackupDownload,
   context: Administration,
-): Promise<Pick<BackupReply, 'channels' | 'expected' | 'unreadable'>> {
+): Promise<BackupContents> {
   const status = await runStage('backing up', (report) =>
     waitForCopy(client, orderer, report, context),
   );
   const { contentsBytes, dataBytes, paddingBytes, payloadBytesMax } = status;
   const fileBytes = dataBytes + paddingBytes;
-  if (freeBytesAt(folder) < fileBytes) {
+  // Some mounted buckets report a size of zero.
+  if (statfsSync(folder).blocks > 0 && freeBytesAt(folder) < fileBytes) {
     throw new FileError(
       `There is no room for the backup: ${folder} needs ${Math.ceil(fileBytes / 1024 ** 2)} MiB of free space. Free some space, or download to another volume.`,
     );
@@ -131,10 +148,35 @@ async function receive(
     for (let rest = paddingBytes; rest > 0; rest -= zeros.length) yield zeros.subarray(0, rest);
   }
   // If this process is killed, no command can mistake the truncated file for a damaged backup.
-  const partial = join(directory, `${DATA_FILE}${PARTIAL_SUFFIX}`);
+  const target = join(directory, DATA_FILE);
+  const partial = canRename(directory) ? `${target}${PARTIAL_SUFFIX}` : target;
   await runStage('downloading', (report) => streamToFile(partial, readData(report)));
-  movePath(partial, join(directory, DATA_FILE));
+  if (partial !== target) movePath(partial, target);
   return contents;
+}
+
+/** On a bucket that cannot rename, a file appears only when it is closed. */
+function canRename(directory: string): boolean {
+  const lease = join(directory, LEASE_FILE);
+  try {
+    movePath(lease, `${lease}${PARTIAL_SUFFIX}`);
+  } catch (error) {
+    if (isRenameUnsupported(error)) return false;
+    throw error;
+  }
+  movePath(`${lease}${PARTIAL_SUFFIX}`, lease);
+  return true;
+}
+
+/** The orderer may have pruned more blocks since the snapshot, so the file itself is more exact. */
+async function withStoredRanges(contents: BackupContents, directory: string) {
+  const stored = await readDisk(directory, listStoredChannels, { fullCheck: false });
+  const keptOf = new Map(stored.map(({ channelId, kept }) => [channelId, kept]));
+  const channels = (contents.channels ?? []).map((copy) => {
+    const kept = keptOf.get(copy.channelId) ?? null;
+    return kept === null ? copy : { ...copy, pruned: prunedBefore(kept) };
+  });
+  return { ...contents, channels };
 }
 
 async function waitForCopy(
@@ -157,8 +199,5 @@ async function waitForCopy(
 /** Returns a warning if the orderer has not confirmed that it recorded the backup. */
 async function confirm(client: DownloadClient, orderer: string): Promise<string[]> {
   const reply = await client.request({ step: 'confirm' }).catch(nullOnCairnError());
-  if (reply !== null) return [];
-  return [
-    `The backup is complete, but ${orderer} may not have recorded it, so its metrics may still show the previous backup.`,
-  ];
+  return reply === null ? [describeUnrecorded(orderer)] : [];
 }

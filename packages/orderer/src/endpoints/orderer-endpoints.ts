@@ -5,6 +5,7 @@
  *   join, leave                create or delete a channel on this orderer
  *   transfer, drain, undrain   move leadership
  *   backup, recover            copy the data, or continue alone after a loss of quorum
+ *   backup-finish              record a backup that has arrived, or delete one that has failed
  *   download, download-step    send a backup to the caller
  *
  * With the `operators` setting, every verb needs an operator's signature (`operators.ts`), except
@@ -58,7 +59,15 @@ interface AdminContext {
   readonly orderer: JoiningOrderer &
     Pick<
       OrdererRecord,
-      'site' | 'version' | 'ports' | 'subjects' | 'store' | 'signer' | 'crypto' | 'logOf'
+      | 'site'
+      | 'version'
+      | 'ports'
+      | 'subjects'
+      | 'store'
+      | 'signer'
+      | 'crypto'
+      | 'logOf'
+      | 'archives'
     >;
   readonly operators: Operators | undefined;
   readonly peers: Peers;
@@ -127,7 +136,15 @@ const readPublicKey = (text: string) => {
 
 const downloadSchema = z.strictObject({ key: z.string().transform(readWith(readPublicKey)) });
 
+const backupFinishSchema = z.strictObject({
+  path: z.string(),
+  outcome: z.enum(['arrived', 'failed']),
+  missing: z.array(nameSchema).default([]),
+});
+
 const usage = {
+  'backup-finish':
+    'backup-finish takes JSON {"path", "outcome"} with the outcome "arrived" or "failed", and "missing" with the channels that the backup lacks.',
   download: 'download takes JSON {"key"} with the ephemeral public key of the caller.',
   join: 'join takes JSON {"step": "ask", "channel"}, {"step": "prepare", "genesis", "instead"}, or {"step", "channel", "channelId"} with the step "begin", "expect" or "withdraw".',
   leave:
@@ -194,6 +211,9 @@ function serveEndpoints(admin: AdminContext): Subscription {
         recover(admin.orderer, body, responderFor(request)),
       ),
       endpoint('backup', (request) => backup.handle(request)),
+      jsonEndpoint('backup-finish', backupFinishSchema, (body, request) =>
+        backup.handleFinish(body, request),
+      ),
       endpoint('backup-progress', (request) => backup.handleProgress(request)),
       jsonEndpoint('download', downloadSchema, ({ key }, request) => download(key, request)),
       {

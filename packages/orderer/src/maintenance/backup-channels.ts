@@ -6,11 +6,14 @@
  * Every wait is limited, because a backup matters most when the cluster is failing.
  */
 import { toHex } from '@cairn/ledger';
+import { StoreError } from '@cairn/store';
 import {
   type BackupChannel,
+  type BackupContents,
   type BackupReply,
   infoReplyShape,
   jsonIn,
+  prunedBefore,
   subjectsOf,
 } from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
@@ -20,7 +23,7 @@ import { leaderStateIn } from '../read/linearizable-reads.ts';
 
 export type BackupSource = Pick<
   OrdererRecord,
-  'ordererName' | 'ports' | 'subjects' | 'store' | 'channels'
+  'ordererName' | 'ports' | 'subjects' | 'store' | 'channels' | 'channel' | 'archives'
 >;
 
 const LEADER_WAIT_MS = 5_000;
@@ -119,6 +122,25 @@ function describeAll({ store, channels }: BackupSource, copies: readonly Copy[])
   });
 }
 
+/** Call this after the copy, because pruning continues until the snapshot is taken. */
+export function withPruned(
+  { store, archives }: BackupSource,
+  contents: BackupContents,
+): BackupContents {
+  const ids = new Map(store.channels().map(({ channelId }) => [toHex(channelId), channelId]));
+  const channels = (contents.channels ?? []).map((copy) => {
+    const channelId = ids.get(copy.channelId);
+    if (channelId === undefined || copy.height === null) return copy;
+    try {
+      return { ...copy, pruned: prunedBefore(store.channel(channelId).kept) };
+    } catch (error) {
+      if (error instanceof StoreError) return copy;
+      throw error;
+    }
+  });
+  return { ...contents, channels, archives: archives.addresses };
+}
+
 /** Describes the channels that this orderer knows of, but has no copy to back up. */
 export function describeAbsent(
   { store }: BackupSource,
@@ -143,8 +165,8 @@ function stateOf(
   if (membership.isChannelRemoved) return 'removed';
   // A new member's own configuration does not list it until it has caught up.
   const seemsMember = membership.isJoining || (membership.isInMembers && !membership.isOutdated);
-  if (!(leader?.isMember ?? seemsMember)) return 'former';
   if (problem !== null) return 'stopped';
+  if (!(leader?.isMember ?? seemsMember)) return 'former';
   if (damage.affectsChain) return 'damaged';
   if (leader == null) return 'unconfirmed';
   return visible.height >= leader.height ? 'current' : 'behind';

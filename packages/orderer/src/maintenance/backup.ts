@@ -3,32 +3,54 @@
  *
  * Invariant: every request gets its own copy, which starts after the request has arrived. Requests
  * therefore wait in a queue, and never join a running backup.
+ *
+ * Only the caller knows whether a copy has reached its destination, and whether the other orderers
+ * list a channel that it lacks. A backup is therefore recorded when the caller finishes it.
  */
 import { type KeyPair, utf8 } from '@cairn/ledger';
 import {
-  type BackupChannel,
+  type BackupContents,
   type BackupProgressReply,
   type BackupReply,
+  countsAsBackup,
   jsonIn,
   type ServiceRequest,
 } from '@cairn/transport';
 import type { Consent } from '../joining/consent.ts';
 import type { Peers } from '../peers/peers.ts';
 import { respondRejection } from '../requests/replies.ts';
-import { type BackupSource, describeAbsent, settleChannels } from './backup-channels.ts';
+import {
+  type BackupSource,
+  describeAbsent,
+  settleChannels,
+  withPruned,
+} from './backup-channels.ts';
 
-export type BackupOutcome = { readonly path: string } | { readonly fault: string };
+/** A complete copy on the orderer's machine. None of its methods throws. */
+export interface BackupCopy {
+  readonly path: string;
+  /** Stores the description in the copy, unless the copy has been moved. */
+  describe(contents: BackupContents): void;
+  /** Records the copy as the last backup. */
+  record(): void;
+  /** Deletes the copy, and calls `done` with the reason if that fails. */
+  discard(done: (fault: string | null) => void): void;
+}
+
+export type BackupOutcome = BackupCopy | { readonly fault: string };
+
+export interface BackupFinish {
+  readonly path: string;
+  readonly outcome: 'arrived' | 'failed';
+  readonly missing: readonly string[];
+}
 
 export interface Backups {
   /**
    * Copies the data to `offered`, or to a location of its own choice if that is null. It is not
-   * called again before `done`. With `shouldRecord`, the copy is recorded as the last backup.
+   * called again before `done`.
    */
-  create(
-    offered: string | null,
-    done: (outcome: BackupOutcome) => void,
-    shouldRecord: boolean,
-  ): void;
+  create(offered: string | null, done: (outcome: BackupOutcome) => void): void;
   /** Null unless a backup is running. */
   readonly progress: { readonly doneBytes: number; readonly totalBytes: number } | null;
   /** Omitted if downloads are not supported. */
@@ -61,10 +83,14 @@ export interface Downloads {
 /** A job that is scheduled more often than a backup completes must not build an endless backlog. */
 export const PENDING_BACKUPS_MAX = 8;
 
-/** One timestamp covers all channels, so a copy with a known gap must not silence the alert. */
-const countsAsBackup = (channels: readonly BackupChannel[]): boolean =>
-  channels.length > 0 &&
-  !channels.some(({ state }) => state === 'behind' || state === 'damaged' || state === 'stopped');
+/** A caller that was killed never finishes its backup, so the oldest ones are forgotten. */
+const UNFINISHED_BACKUPS_MAX = 64;
+
+interface UnfinishedBackup {
+  readonly copy: BackupCopy;
+  readonly contents: BackupContents;
+  readonly shouldRecord: boolean;
+}
 
 export class BackupEndpoint {
   readonly #orderer: BackupSource;
@@ -73,6 +99,7 @@ export class BackupEndpoint {
   readonly #consent: Consent;
   /** The first entry is running. */
   readonly #queue: (() => void)[] = [];
+  readonly #unfinished = new Map<string, UnfinishedBackup>();
 
   constructor(orderer: BackupSource, backups: Backups | undefined, peers: Peers, consent: Consent) {
     this.#orderer = orderer;
@@ -90,12 +117,30 @@ export class BackupEndpoint {
   handle(request: ServiceRequest): void {
     const backups = this.#backups;
     if (backups === undefined) return respondRejection(request, {}, 'BACKUP_FAILED');
-    const { to = null } = (jsonIn(request) ?? {}) as { readonly to?: unknown };
-    if (to !== null && typeof to !== 'string') {
-      const message = 'backup takes no body, or JSON {"to"} with a path.';
+    const { to = null, finish = false } = (jsonIn(request) ?? {}) as Record<string, unknown>;
+    if ((to !== null && typeof to !== 'string') || typeof finish !== 'boolean') {
+      const message =
+        'backup takes no body, or JSON with a path in "to", a boolean in "finish", or both.';
       return respondRejection(request, {}, 'MALFORMED_REQUEST', { message });
     }
-    if (this.#admit(request)) this.#enqueue(() => this.#run(backups, to, request));
+    if (this.#admit(request)) this.#enqueue(() => this.#run(backups, to, finish, request));
+  }
+
+  /** Records a backup that has arrived, or deletes the copy of one that has failed. */
+  handleFinish({ path, outcome, missing }: BackupFinish, request: ServiceRequest): void {
+    const { ordererName: orderer } = this.#orderer;
+    const reply = (fault: string | null): void => {
+      if (fault === null) request.respond(utf8(JSON.stringify({ status: 200, orderer })));
+      else respondRejection(request, {}, 'BACKUP_FAILED', { message: fault });
+    };
+    const backup = this.#unfinished.get(path);
+    if (backup === undefined)
+      return reply(`${orderer} has no unfinished backup at ${path}. It may have restarted.`);
+    this.#unfinished.delete(path);
+    if (outcome === 'failed') return backup.copy.discard(reply);
+    if (missing.length > 0) backup.copy.describe({ ...backup.contents, missing });
+    else if (backup.shouldRecord) backup.copy.record();
+    reply(null);
   }
 
   /**
@@ -142,40 +187,65 @@ export class BackupEndpoint {
     };
     settleChannels(this.#orderer, (channels) => {
       const contents = { channels, ...describeAbsent(this.#orderer, this.#consent) };
+      const shouldRecord = this.#isRecordable(contents);
       // The snapshot is taken between these two checks.
       failIfDenied();
       download.copy(() => {
         failIfDenied();
         this.#peers.outdateCopies(() => {
-          download.offer(contents, countsAsBackup(channels));
+          download.offer(withPruned(this.#orderer, contents), shouldRecord);
           this.#runNext();
         });
       });
     });
   }
 
-  #run(backups: Backups, to: string | null, request: ServiceRequest): void {
+  #run(backups: Backups, to: string | null, willFinish: boolean, request: ServiceRequest): void {
     settleChannels(this.#orderer, (channels) => {
-      const contents = { channels, ...describeAbsent(this.#orderer, this.#consent) };
-      const finish = (outcome: BackupOutcome): void => {
-        if ('fault' in outcome) {
-          respondRejection(request, {}, 'BACKUP_FAILED', { message: outcome.fault });
+      const settled = { channels, ...describeAbsent(this.#orderer, this.#consent) };
+      const shouldRecord = this.#isRecordable(settled);
+      backups.create(to, (copy) => {
+        if ('fault' in copy) {
+          respondRejection(request, {}, 'BACKUP_FAILED', { message: copy.fault });
           return this.#runNext();
         }
+        const contents = withPruned(this.#orderer, settled);
+        copy.describe(contents);
         const reply: BackupReply = {
           status: 200,
           orderer: this.#orderer.ordererName,
-          path: outcome.path,
+          path: copy.path,
+          ...(willFinish && { awaitsFinish: true }),
         };
         // Before replying, make sure that the backup will be recognized as stale if it is ever
         // restored.
         this.#peers.outdateCopies(() => {
-          if (!respond(request, { ...reply, ...contents })) respond(request, reply);
+          // Unless the caller checks them, the expected channels count as missing.
+          const countsUnchecked = shouldRecord && (settled.expected ?? []).length === 0;
+          if (!willFinish && countsUnchecked) copy.record();
+          const isDescribed = respond(request, { ...reply, ...contents });
+          if (!isDescribed) respond(request, reply);
+          const counts = isDescribed ? shouldRecord : countsUnchecked;
+          if (willFinish) this.#awaitFinish({ copy, contents, shouldRecord: counts });
           this.#runNext();
         });
-      };
-      backups.create(to, finish, countsAsBackup(channels));
+      });
     });
+  }
+
+  /** A member that has not learned of its removal still exports the metrics of a member. */
+  #isRecordable(contents: BackupContents): boolean {
+    const isUnaware = contents.channels?.some(
+      ({ channel, state }) =>
+        state === 'former' && this.#orderer.channel(channel)?.membership.isCurrent,
+    );
+    return countsAsBackup(contents) && !isUnaware;
+  }
+
+  #awaitFinish(backup: UnfinishedBackup): void {
+    this.#unfinished.set(backup.copy.path, backup);
+    const [oldest] = this.#unfinished.keys();
+    if (this.#unfinished.size > UNFINISHED_BACKUPS_MAX) this.#unfinished.delete(oldest!);
   }
 
   #runNext(): void {

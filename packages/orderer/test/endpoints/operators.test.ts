@@ -96,6 +96,13 @@ const situations: Record<string, () => Situation> = {
     const { cluster } = started();
     return { cluster, verb: 'backup', body: {}, isDone: () => cluster.backups.length > 0 };
   },
+  'backup-finish'() {
+    const { cluster } = started();
+    const backup = { orderer, verb: 'backup', body: { finish: true } };
+    const { path } = sendSigned(cluster, backup).json;
+    const isDone = () => cluster.recordedBackups.size > 0;
+    return { cluster, verb: 'backup-finish', body: { path, outcome: 'arrived' }, isDone };
+  },
   download() {
     const { cluster } = started();
     const isDone = () => cluster.world.runUntil(() => cluster.backups.length > 0, 500);

@@ -88,5 +88,42 @@ test.each<[string, (cluster: MemoryCluster, name: string) => void]>([
   const { block } = submit(cluster);
   const height = expect.toSatisfy((height) => height <= block);
   expect(backUp(cluster, name)).toMatchObject([{ channels: [{ state, height }] }]);
-  expect(cluster.recordedBackups.has(name)).toBe(state !== 'behind');
+  expect(cluster.recordedBackups.has(name)).toBe(false);
+});
+
+function startBackup(cluster: MemoryCluster) {
+  const { json } = cluster.call(subjects.admin('orderer1', 'backup'), '{"finish":true}');
+  const finish = (body: object) =>
+    cluster.call(
+      subjects.admin('orderer1', 'backup-finish'),
+      JSON.stringify({ path: json.path, ...body }),
+    ).json;
+  expect(json.awaitsFinish).toBe(true);
+  expect(cluster.recordedBackups.size).toBe(0);
+  return { path: json.path as string, finish };
+}
+
+test('a backup that its caller will finish is recorded only when it has arrived', () => {
+  const cluster = started(606, ['mychannel']);
+  const { path, finish } = startBackup(cluster);
+  expect(finish({ outcome: 'arrived' }).status).toBe(200);
+  expect([...cluster.recordedBackups]).toEqual(['orderer1']);
+  expect(finish({ outcome: 'failed' }).error.code).toBe('BACKUP_FAILED');
+  expect(cluster.backupCopies.has(path)).toBe(true);
+});
+
+test('a backup that has failed is deleted, and one that lacks a channel is kept unrecorded', () => {
+  const cluster = started(607, ['mychannel']);
+  const [failed, partial] = [startBackup(cluster), startBackup(cluster)];
+  expect(failed.finish({ outcome: 'failed' }).status).toBe(200);
+  expect(partial.finish({ outcome: 'arrived', missing: ['trade'] }).status).toBe(200);
+  expect([...cluster.backupCopies]).toMatchObject([[partial.path, { missing: ['trade'] }]]);
+  expect(cluster.recordedBackups.size).toBe(0);
+});
+
+test('a copy that has stopped is not recorded, although its caller reports that it arrived', () => {
+  const cluster = started(608, ['mychannel', 'other']);
+  cluster.channelOf('orderer1').fail({ code: 'CHANNEL_FORKED', message: 'Forked.' });
+  expect(startBackup(cluster).finish({ outcome: 'arrived' }).status).toBe(200);
+  expect(cluster.recordedBackups.size).toBe(0);
 });

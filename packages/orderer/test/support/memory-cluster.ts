@@ -104,6 +104,8 @@ export class MemoryCluster {
   readonly backups: string[] = [];
   /** The orderers that were told to record a copy as their last backup. */
   readonly recordedBackups = new Set<string>();
+  /** The description of each copy that has not been discarded, by path. */
+  readonly backupCopies = new Map<string, object>();
   /** The release for each orderer's next start. The default is the current release. */
   readonly releases = new Map<string, Release>();
   /**
@@ -252,9 +254,17 @@ export class MemoryCluster {
         // a new number for each channel that is recreated in that directory.
         newDirectory: () => node.directory + (node.content.size === 0 ? 0 : 1_000 * ++this.#drawn),
         backups: {
-          create: (_, done, shouldRecord) => {
-            if (shouldRecord) this.recordedBackups.add(node.name);
-            done({ path: `backup-${this.backups.push(node.name)}` });
+          create: (_, done) => {
+            const path = `backup-${this.backups.push(node.name)}`;
+            done({
+              path,
+              describe: (contents) => void this.backupCopies.set(path, contents),
+              record: () => void this.recordedBackups.add(node.name),
+              discard: (discarded) => {
+                this.backupCopies.delete(path);
+                discarded(null);
+              },
+            });
           },
           progress: null,
           downloads: {

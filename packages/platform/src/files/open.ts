@@ -132,7 +132,7 @@ function createStandInDirectory(directory: string): string {
       cause ??= error;
     }
   }
-  const message = `Root needs a temporary directory to open ${directory} safely, but cannot write to ${tmpdir()}: ${systemReason(cause)}. Set TMPDIR to a writable directory, or run the command as the owner of the data.`;
+  const message = `This command needs a temporary directory to open ${directory} safely, but cannot write to ${tmpdir()}: ${systemReason(cause)}. Set TMPDIR to a writable directory.`;
   throw new FileError(message, { cause });
 }
 
@@ -156,14 +156,17 @@ export function withSafeFiles<Result>(
 interface NamedFiles {
   readonly names: readonly string[];
   readonly mode: number;
+  /** Keeps any other file that the library creates, such as a lock file, out of the directory. */
+  readonly isIsolated?: boolean;
 }
 
 /** Like `withSafeFiles`, but the directory is valid until `close`, also in a child process. */
-export function openSafeFiles(directory: string, { names, mode }: NamedFiles) {
+export function openSafeFiles(directory: string, { names, mode, isIsolated }: NamedFiles) {
   const unchanged = { directory, close: (): void => {} };
-  if (!isRoot()) return unchanged;
+  if (!isRoot() && !isIsolated) return unchanged;
   const paths = names.map((name) => resolveLinks(join(directory, name)));
-  if (!needsPinning(resolveLinks(directory))) return unchanged;
+  const isPinned = needsPinning(resolveLinks(directory));
+  if (!isPinned && !isIsolated) return unchanged;
   const standIn = createStandInDirectory(directory);
   const descriptors: number[] = [];
   const close = (): void => {
@@ -171,10 +174,13 @@ export function openSafeFiles(directory: string, { names, mode }: NamedFiles) {
     rmSync(standIn, { recursive: true });
   };
   try {
-    const descriptorFolder = realpathSync('/proc/self/fd');
     for (const [at, path] of paths.entries()) {
+      if (!isPinned) {
+        symlinkSync(path, join(standIn, names[at]!));
+        continue;
+      }
       try {
-        closeSync(openFile(path, 'wx', mode));
+        if (!isIsolated) closeSync(openFile(path, 'wx', mode));
       } catch (error) {
         // On read-only media, skip a missing lock file. The library then creates it in the
         // temporary directory.
@@ -184,7 +190,7 @@ export function openSafeFiles(directory: string, { names, mode }: NamedFiles) {
       const descriptor = openWithFlags(path, O_PATH, mode);
       descriptors.push(descriptor);
       if (!fstatSync(descriptor).isFile()) throw untrustedLink(path);
-      symlinkSync(`${descriptorFolder}/${descriptor}`, join(standIn, names[at]!));
+      symlinkSync(`${realpathSync('/proc/self/fd')}/${descriptor}`, join(standIn, names[at]!));
     }
     return { directory: standIn, close };
   } catch (error) {

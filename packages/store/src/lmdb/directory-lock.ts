@@ -11,9 +11,12 @@
  * file lock, and a write transaction decides which process owns the directory. That lock is not
  * sufficient on its own: a process that closes the environment can destroy the mutex while another
  * process is opening it, after which two processes can own the directory.
+ *
+ * A reader locks only a directory that already has a lock. Reading a backup therefore needs neither
+ * sockets nor write access, and adds no file to it.
  */
 
-import { accessSync, constants, statSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { errnoOf, FileError, removeFile, resolveLinks, withSafeFiles } from '@cairn/platform/files';
@@ -21,7 +24,8 @@ import { type FolderLock, type Holder, lockFolder } from '@cairn/platform/lock';
 import type { Database } from 'lmdb';
 import { mayHaveFirstLock, takeFirstLock } from '../compat/first-release-lock.ts';
 import { StoreError } from '../errors.ts';
-import { DATA_FILE, LMDB_FILES, LOCK_FILE, loadLmdb } from './lmdb-file.ts';
+import { DATA_FILE, LMDB_FILES, loadLmdb } from './lmdb-file.ts';
+import { isMarkedOpen } from './open-marker.ts';
 import { checkBeforeOpening } from './startup-check.ts';
 
 const LOCK_DIRECTORY = 'lock';
@@ -29,25 +33,41 @@ const HOLDER_KEY = 'holder';
 
 type LockFile = Database<string, string>;
 
+export interface DirectoryLock extends FolderLock {
+  /**
+   * False if a reader continues without a lock. It must then not open LMDB's lock file either. Even
+   * for a reader, `mdb_env_open2` of lmdb-js copies the transaction id from the data file's header to
+   * that file, which can undo the commit of a running orderer.
+   */
+  readonly isHeld: boolean;
+}
+
 /**
  * Rejects with `DATA_DIRECTORY_IN_USE` if any process, including this one, holds the lock. With
- * `readOnly`, a directory that this process cannot write to is inspected without a lock.
+ * `readOnly`, a directory is inspected without a lock if it has none, or if this process cannot
+ * create a socket there.
  */
-export async function lockDirectory(directory: string, readOnly = false): Promise<FolderLock> {
+export async function lockDirectory(directory: string, readOnly = false): Promise<DirectoryLock> {
+  const folder = join(directory, LOCK_DIRECTORY);
+  if (readOnly && !existsSync(folder) && !mayHaveFirstLock(directory))
+    return createNoopLock(directory);
   const releases: (() => Promise<void>)[] = [];
   const release = async (): Promise<void> => {
     for (const each of releases.splice(0).reverse()) await each();
   };
   try {
-    const lock = await lockFolder(join(directory, LOCK_DIRECTORY), 0);
+    // Releases up to 0.13 left a lock in each backup that they read. Without sockets, a reader falls
+    // back to the LMDB lock only if an orderer may be running.
+    const lock = await lockFolder(folder, 0, { isRequired: readOnly && !isMarkedOpen(directory) });
     if ('pid' in lock) throw inUse(directory, lock);
     releases.push(lock.release);
     if (mayHaveFirstLock(directory)) releases.push(await takeFirstLock(directory));
     releases.push(await acquireLmdbLock(directory));
-    return { release };
+    return { isHeld: true, release };
   } catch (error) {
     await release();
-    if (readOnly && isForbidden(error)) return createNoopLock(directory);
+    if (readOnly && (isForbidden(error) || Object(error).syscall === 'listen'))
+      return createNoopLock(directory);
     // LMDB's errors have a numeric code and no path. It reports a short write as an I/O error.
     if (typeof Object(error).code !== 'number') throw error;
     const message = `Cannot lock ${directory}: ${(error as Error).message}. Check whether the disk is full.`;
@@ -60,31 +80,11 @@ const isForbidden = (error: unknown): boolean =>
   ['EROFS', 'EACCES', 'EPERM', 'ENOENT'].includes(errnoOf(error));
 
 /**
- * Even for a reader, `mdb_env_open2` of lmdb-js copies the transaction id from the file's header to
- * the shared lock file, without a lock. If an orderer commits in between, it continues from an older
- * id. A reader that can write the lock file may therefore undo a commit.
+ * Stands in for the lock of a backup, of read-only media and of another user's data. An orderer could
+ * still be writing to the directory, which would invalidate everything read from it, so `release`
+ * rejects if the data file has changed.
  */
-function mayDisturbWriter(directory: string): boolean {
-  try {
-    accessSync(join(directory, LOCK_FILE), constants.W_OK);
-    accessSync(join(directory, LOCK_DIRECTORY));
-    return true;
-  } catch (error) {
-    if (isForbidden(error)) return false;
-    throw error;
-  }
-}
-
-/**
- * Stands in for the lock on read-only media and on another user's data. An orderer could still be
- * writing to the directory, which would invalidate everything read from it, so `release` rejects if
- * the data file has changed.
- */
-function createNoopLock(directory: string): FolderLock {
-  if (mayDisturbWriter(directory)) {
-    const message = `An orderer may be using ${directory}, but this user cannot check its lock. Run the command as the directory's owner.`;
-    throw new StoreError('DATA_DIRECTORY_IN_USE', message, { path: directory });
-  }
+function createNoopLock(directory: string): DirectoryLock {
   const path = join(directory, DATA_FILE);
   const version = (): string => {
     const { ino, size, mtimeNs } = statSync(path, { bigint: true });
@@ -92,6 +92,7 @@ function createNoopLock(directory: string): FolderLock {
   };
   const before = version();
   return {
+    isHeld: false,
     release: async () => {
       if (version() === before) return;
       const message = `The data in ${directory} changed while it was read, so an orderer is using it. Stop the orderer, or read a backup from "cairn orderer backup".`;

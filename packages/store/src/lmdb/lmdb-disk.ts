@@ -28,6 +28,7 @@ import {
   movePath,
   openFile,
   PARTIAL_SUFFIX,
+  removeFile,
   removeTree,
   syncPath,
   syncWhileCopying,
@@ -57,6 +58,7 @@ import {
   freeListPagesOf,
   freePagesOf,
   type LmdbDatabase,
+  LOCK_FILE,
   lmdbOpener,
   type OpenLmdb,
   unloadFreeList,
@@ -83,7 +85,7 @@ export interface LmdbDiskOptions extends StartupCheckOptions {
   /** Called once if a commit fails or stalls. The process must then exit. */
   readonly fatal: (error: StoreError) => void;
   readonly stallMs?: number;
-  /** Opens a stopped orderer's data for inspection. It takes the lock but modifies no data. */
+  /** Opens a backup or a stopped orderer's data for inspection, and modifies no data. */
   readonly readOnly?: boolean;
   /** Runs once the directory is locked, before any work that can take long. */
   readonly onLocked?: () => Promise<void>;
@@ -131,7 +133,9 @@ export async function openDataFile(options: LmdbDiskOptions): Promise<DataFile> 
     await checkBeforeOpening({ fullCheck: readOnly, ...options });
     const limit = sizeLimitOn(statfsSync(directory), fileBytesIn(directory), options.mapBytes);
     if (!readOnly) marker = new OpenMarker(directory);
-    const open = await lmdbOpener(directory, limit.mapBytes, readOnly);
+    const open = await lmdbOpener(directory, limit.mapBytes, readOnly, {
+      hasPrivateLock: !lock.isHeld,
+    });
     const disk = new LmdbDisk({ ...options, limit, marker }, open, lock);
     if (readOnly) return disk;
     // A killed process may have left its last header only in the page cache. A power cut would then
@@ -282,6 +286,7 @@ class LmdbDisk implements DataFile {
       const copying = this.#copySnapshot(unfinished, signal);
       await syncWhileCopying(path, copying, (bytes) => onProgress?.(bytes, totalBytes));
       await this.#writeHeaders(unfinished);
+      removeFile(join(unfinished, LOCK_FILE));
       syncPath(path);
       syncPath(unfinished);
       movePath(unfinished, directory);

@@ -61,19 +61,26 @@ export function lmdbOptions(mapBytes: number, readOnly: boolean) {
 
 export type OpenLmdb = (limits: FreeListLimits) => LmdbDatabase;
 
-/** Returns a synchronous function, so that a disk can reopen its file between two reads. */
+/**
+ * Returns a synchronous function, so that a disk can reopen its file between two reads. With
+ * `hasPrivateLock`, LMDB creates its lock file in a temporary directory.
+ */
 export async function lmdbOpener(
   directory: string,
   mapBytes: number,
   readOnly: boolean,
+  { hasPrivateLock = false } = {},
 ): Promise<OpenLmdb> {
   const { open } = await loadLmdb();
   const options = lmdbOptions(mapBytes, readOnly);
+  const files = hasPrivateLock
+    ? { ...LMDB_FILE_ACCESS, names: [DATA_FILE], isIsolated: true }
+    : LMDB_FILE_ACCESS;
   return (limits) => {
     let database: LmdbDatabase;
     try {
       const openAt = (safe: string) => open(safe, { ...options, ...limits }) as unknown;
-      database = withSafeFiles(directory, LMDB_FILE_ACCESS, openAt) as LmdbDatabase;
+      database = withSafeFiles(directory, files, openAt) as LmdbDatabase;
     } catch (error) {
       if (error instanceof FileError) throw error;
       const path = join(directory, DATA_FILE);

@@ -50,6 +50,10 @@ export type PreviousRun =
   | 'suspect'
   | 'crashedAgain';
 
+/** Returns whether an orderer has the directory open, or did not close it. */
+export const isMarkedOpen = (directory: string): boolean =>
+  existsSync(join(directory, MARKER_FILE));
+
 export function readPreviousRun(
   directory: string,
   mount = readMountState(join(directory, DATA_FILE)),
@@ -90,7 +94,7 @@ export class OpenMarker {
 
   constructor(directory: string) {
     this.#directory = directory;
-    this.#isRecovering = existsSync(join(directory, MARKER_FILE));
+    this.#isRecovering = isMarkedOpen(directory);
     this.#writeMarker(this.#isRecovering ? RECOVERING_MARKER : '');
   }
 

@@ -14,6 +14,9 @@ export const BACKUPS_DIRECTORY = 'backups';
 /** The subdirectory in which a running orderer prepares a backup for download. */
 export const DOWNLOAD_DIRECTORY = 'backup-download.part';
 
+/** The file in a backup that describes its contents. */
+export const MANIFEST_FILE = 'backup.json';
+
 /** Matches the working copies of a download, a restore, a salvage and a downgrade. */
 const isWorkingCopy = (path: string): boolean =>
   basename(path) === DOWNLOAD_DIRECTORY ||
@@ -25,8 +28,10 @@ export const newBackupName = (): string => new Date().toISOString().replaceAll('
 export const isUnfinishedBackup = (path: string): boolean =>
   /^\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}Z\.part$/.test(basename(path)) &&
   lstatSync(path, { throwIfNoEntry: false })?.isDirectory() === true &&
-  // The verification of a download creates the `lock` directory.
-  namesIn(path).every((name) => name === 'lock' || /^(data|lock)\.mdb\b/.test(name));
+  // In release 0.13, the verification of a download creates the `lock` directory.
+  namesIn(path).every(
+    (name) => name === 'lock' || name.startsWith(MANIFEST_FILE) || /^(data|lock)\.mdb\b/.test(name),
+  );
 
 /** Matches a marker of `backup-writers.ts`, and captures the copy's name, the pid and the host. */
 export const WRITER_MARKER = /^([\dT.-]+Z\.part)\.(\d+)@(.*)\.writer$/;

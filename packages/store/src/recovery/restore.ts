@@ -21,6 +21,7 @@ import { removeUnfinished } from '../lmdb/partial-copies.ts';
 import { changeData, withLmdbDisk } from '../open-disk.ts';
 import { Store } from '../store.ts';
 import { setLogAside } from '../wal/log-file.ts';
+import { type ListedChannel, listStoredChannels } from './listing.ts';
 import { type Salvage, salvageRecords } from './salvage.ts';
 import { markAllUnverified, unverifiedMarkOperation } from './unverified.ts';
 import { attempt, verifyStore } from './verify.ts';
@@ -39,8 +40,13 @@ export interface RestoreOptions {
   readonly isLossAccepted?: boolean;
   /** Reports progress as a fraction from 0 to 1. */
   readonly onProgress?: OnProgress;
-  /** Reports errors in reading the backup's write-ahead log. */
+  /** Reports damage, and errors in reading the write-ahead log, before any data is replaced. */
   readonly warn?: (message: string) => void;
+  /**
+   * Receives the backup's channels before any data is replaced, and throws to cancel the restore.
+   * Unless the backup must be salvaged first, the target has not been created or locked yet.
+   */
+  readonly review?: (channels: readonly ListedChannel[]) => void;
 }
 
 /** The `record` in the details of the error that `isLossAccepted` prevents. */
@@ -61,7 +67,15 @@ export interface Restored {
  */
 export async function restoreData(options: RestoreOptions): Promise<Restored> {
   const { from, to, directoryId, replacedName, onProgress = () => {}, isLossAccepted } = options;
+  const { warn, review } = options;
+  const stage =
+    (start: number, end: number): OnProgress =>
+    (fraction) =>
+      onProgress(start + fraction * (end - start));
   prepareDirectory(from, true);
+  const source = await inspect(from, stage(0, 0.2));
+  const pageDamage = source instanceof StoreError ? source : null;
+  if (!(source instanceof StoreError)) review?.(source);
   prepareDirectory(to, false);
   const lock = await lockDirectory(to);
   const unfinished = join(to, `restored${PARTIAL_SUFFIX}`);
@@ -69,27 +83,19 @@ export async function restoreData(options: RestoreOptions): Promise<Restored> {
     await removeUnfinished(to);
     const target = join(to, DATA_FILE);
     if (replacedName === null && existsSync(target)) {
-      const message = `The data directory ${to} already contains data.`;
+      const also = pageDamage === null ? '' : `, and the backup ${from} is damaged`;
+      const message = `The data directory ${to} already contains data${also}.`;
       throw new StoreError('DATA_FILE_EXISTS', message, { path: to });
     }
     prepareDirectory(unfinished, false);
-    const stage =
-      (start: number, end: number): OnProgress =>
-      (fraction) =>
-        onProgress(start + fraction * (end - start));
-    const salvage = await copyChecked(from, join(unfinished, DATA_FILE), stage(0, 0.4)).then(
-      () => null,
-      (error) => salvageAfter(error, from, unfinished),
-    );
+    const salvage = pageDamage && (await salvageAfter(pageDamage, from, unfinished));
+    if (salvage === null) await copy(from, join(unfinished, DATA_FILE), stage(0.2, 0.4));
     const warnings: { lostLog?: string } = {};
     const acceptLostLog = ({ message }: StoreError): void => {
       warnings.lostLog = message;
     };
-    await changeData(unfinished, () => [], {
-      warn: options.warn,
-      logDirectory: from,
-      acceptLostLog,
-    });
+    await changeData(unfinished, () => [], { warn, logDirectory: from, acceptLostLog });
+    if (salvage !== null) review?.(await withLmdbDisk(unchecked(unfinished), listStoredChannels));
     const { damage, intactSlots } = await checkRecords(unfinished, stage(0.4, 0.9));
     if (salvage === 'possiblyStale')
       damage.unshift('the data file, whose latest write may be missing');
@@ -97,6 +103,9 @@ export async function restoreData(options: RestoreOptions): Promise<Restored> {
       const message = `The backup ${from} has damaged pages, which affect ${damage.join(', ')}.`;
       throw new StoreError('DATA_FILE_DAMAGED', message, { path: from, record: LOST_RECORDS });
     }
+    if (damage.length > 0) warn?.(`The backup ${from} is damaged: ${damage.join(', ')}.`);
+    else if (salvage !== null)
+      warn?.(`The backup ${from} has damaged pages, but no block was lost. Create a new backup.`);
     // The orderer checks a channel again only to find the damage that it must repair.
     const verified = [...intactSlots].map((slot) => unverifiedMarkOperation(slot, null));
     await changeData(unfinished, (disk) => [...markAllUnverified(disk), ...verified]);
@@ -124,22 +133,34 @@ function fatal(error: StoreError): never {
   throw error;
 }
 
-async function copyChecked(directory: string, target: string, report: OnProgress): Promise<void> {
-  const onCheckProgress = (done: number, total: number): void => report(done / total / 2);
-  // A lost log is reported when the copy is opened.
-  const options = { directory, fatal, readOnly: true, onCheckProgress, acceptLostLog() {} };
-  await withLmdbDisk(options, async (disk) => {
-    if (readStoreRecord(currentFormatView(disk)) === null) {
+/** Opens a file whose pages have been checked already. A lost log is reported when it is replayed. */
+const unchecked = (directory: string) =>
+  ({ directory, fatal, readOnly: true, fullCheck: false, acceptLostLog() {} }) as const;
+
+/** Checks every page of the backup. Returns its channels, or the damage that requires a salvage. */
+async function inspect(directory: string, report: OnProgress) {
+  const onCheckProgress = (done: number, total: number): void => report(done / total);
+  const options = { ...unchecked(directory), fullCheck: true, onCheckProgress };
+  try {
+    return await withLmdbDisk(options, (disk) => {
+      if (readStoreRecord(currentFormatView(disk)) !== null) return listStoredChannels(disk);
       throw new StoreError('STORE_MISSING', `${directory} holds no store.`, { path: directory });
-    }
-    const source = join(directory, DATA_FILE);
-    const { size } = statSync(source);
-    await cloneFile(source, target, (bytes) => report((1 + bytes / size) / 2));
-  });
+    });
+  } catch (error) {
+    if (isDamage(error)) return error;
+    throw error;
+  }
 }
 
-async function salvageAfter(error: unknown, from: string, directory: string): Promise<Salvage> {
-  if (!isDamage(error)) throw error;
+/** The source may be a stopped orderer's data, so it is locked during the copy. */
+async function copy(directory: string, target: string, report: OnProgress): Promise<void> {
+  const source = join(directory, DATA_FILE);
+  const lock = await lockDirectory(directory, true);
+  const { size } = statSync(source);
+  await cloneFile(source, target, (bytes) => report(bytes / size)).finally(lock.release);
+}
+
+async function salvageAfter(error: StoreError, from: string, directory: string): Promise<Salvage> {
   const salvage = await salvageRecords(join(from, DATA_FILE), { directory, fatal });
   if (salvage === 'failed') throw error;
   return salvage;
@@ -163,7 +184,7 @@ async function checkRecords(directory: string, onProgress: OnProgress) {
     else if (ranges.length < LISTED_RANGES_MAX) ranges.push({ ...details });
     else unlisted += 1;
   };
-  await withLmdbDisk({ directory, fatal, readOnly: true, fullCheck: false }, (disk) => {
+  await withLmdbDisk(unchecked(directory), (disk) => {
     const { channelCount = 1 } = readStoreRecord(currentFormatView(disk)) ?? {};
     let current = { slot: -1, height: 1 };
     for (const finding of verifyStore(disk, { skipsIndexes: true })) {

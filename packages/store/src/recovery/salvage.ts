@@ -87,7 +87,7 @@ async function unlessDamaged<Result>(work: () => Result): Promise<Awaited<Result
 async function copyTree(path: string, file: FileHandle, meta: Meta, options: DiskOptions) {
   const { directory, fatal, warn, signal, onCheckProgress: onProgress } = options;
   let isCurrent = await withLmdbDisk({ directory, fatal }, async (disk) => {
-    const copy = new RecordCopy(path, file, disk);
+    const copy = new RecordCopy(path, file, disk, directory);
     const salvageLeaves = (leaves: readonly Leaf[]) => copy.add(leaves);
     const reading = { includeValues: false, salvageLeaves, signal, onProgress };
     const areLeavesCurrent = await readLeaves(file, meta, reading);
@@ -115,12 +115,15 @@ class RecordCopy {
   readonly #path: string;
   readonly #file: FileHandle;
   readonly #disk: Disk;
+  /** The directory of the copy. A backup is on another volume, which may be full or read-only. */
+  readonly #directory: string;
   readonly #batch = new Map<string, DiskOperation & DiskRecord>();
   #batchBytes = 0;
   /** Blocks whose key was already taken. One of the two keys is damaged. */
   readonly #rivals: { readonly page: Buffer; readonly node: number }[] = [];
 
-  constructor(path: string, file: FileHandle, disk: Disk) {
+  constructor(path: string, file: FileHandle, disk: Disk, directory: string) {
+    this.#directory = directory;
     this.#path = path;
     this.#file = file;
     this.#disk = disk;
@@ -167,7 +170,7 @@ class RecordCopy {
   }
 
   #flush(): Promise<void> {
-    if (freeBytesAt(dirname(this.#path)) < 2 * this.#batchBytes) {
+    if (freeBytesAt(this.#directory) < 2 * this.#batchBytes) {
       throw damagedFile(this.#path, 'no copy of it fits');
     }
     const operations = [...this.#batch.values()];

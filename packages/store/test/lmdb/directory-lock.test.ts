@@ -9,11 +9,11 @@ import {
   rmSync,
   statSync,
 } from 'node:fs';
-import { createServer } from 'node:net';
+import { createServer, Server } from 'node:net';
 import { fatal } from '@cairn/test/support/fatal';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { canBeUnprivileged } from '@cairn/test/support/privileges';
-import { afterAll, describe, expect, test } from 'vitest';
+import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { openLmdbDisk, verifyStore } from '../../src/index.ts';
 import { bundleChild, startChild } from '../support/children.ts';
 import { nextWrite, openStore } from '../support/fixture.ts';
@@ -138,18 +138,59 @@ describe('a data directory', () => {
     },
   );
 
-  unprivilegedTest("is not inspected unlocked by a user who can write LMDB's lock", async () => {
+  unprivilegedTest("is inspected unlocked without touching LMDB's lock file", async () => {
     const data = `${directory}/shared`;
     const disk = await open(data);
+    const channel = await openStore(disk);
+    await new Promise<void>((done) => channel.store.commit([nextWrite(channel, 1)], done));
     const program = await bundleChild('foreign-reader', directory);
     for (const path of [directory, data]) chmodSync(path, 0o755);
     for (const name of ['data.mdb', 'lock.mdb']) chmodSync(`${data}/${name}`, 0o666);
     chmodSync(`${data}/lock`, 0o000);
-    const { errors } = await startChild([process.execPath, program, data, `${data}-copy`]).ended;
+    const before = readFileSync(`${data}/lock.mdb`);
+    const to = `${directory}/shared-copy`;
+    mkdirSync(to);
+    if (process.getuid?.() === 0) chownSync(to, 65_534, 65_534);
+    const { output, errors } = await startChild([process.execPath, program, data, to]).ended;
+    const after = readFileSync(`${data}/lock.mdb`);
     chmodSync(`${data}/lock`, 0o700);
     await disk.close();
-    expect(errors).toContain(`An orderer may be using ${data}`);
+    expect([output, errors]).toEqual(['2\n', '']);
+    expect(after.equals(before)).toBe(true);
   });
+
+  test('that is a backup is inspected without a socket, and gains no file', async () => {
+    const [data, backup] = [`${directory}/original`, `${directory}/backup`];
+    const disk = await open(data);
+    await openStore(disk);
+    await disk.copyTo(backup);
+    await disk.close();
+    const listen = vi.spyOn(Server.prototype, 'listen');
+    onTestFinished(() => listen.mockRestore());
+    const inspected = await open(backup, true);
+    expect([...verifyStore(inspected)].filter(({ type }) => type === 'block')).toHaveLength(1);
+    await inspected.close();
+    expect(listen).not.toHaveBeenCalled();
+    expect(readdirSync(backup)).toEqual(['data.mdb']);
+  });
+
+  test.each(['EIO', 'EPERM'])(
+    'that has the lock of an earlier reader is inspected where sockets fail with %s',
+    async (code) => {
+      const data = `${directory}/socketless-${code}`;
+      await (await open(data)).close();
+      rmSync(`${data}/lock.mdb`);
+      const listen = vi.spyOn(Server.prototype, 'listen').mockImplementation(() => {
+        throw Object.assign(new Error(code), { code, syscall: 'listen' });
+      });
+      const warn = vi.spyOn(process, 'emitWarning');
+      onTestFinished(() => void vi.restoreAllMocks());
+      await (await open(data, true)).close();
+      expect(listen).toHaveBeenCalled();
+      expect(warn).not.toHaveBeenCalled();
+      expect(readdirSync(data).sort()).toEqual(['data.mdb', 'lock']);
+    },
+  );
 
   test('that does not exist is created for writing, but not for inspection', async () => {
     await expect(open(`${directory}/nowhere`, true)).rejects.toMatchObject({

@@ -1,5 +1,5 @@
 /** Tests what a restore keeps and reports if the backup is damaged. */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { flipBits, readDataFile, regionsOf } from '@cairn/test/support/bit-flips';
@@ -110,4 +110,35 @@ test('a backup with a damaged free list is restored with all its blocks', async 
   const { damage } = await restore(true);
   expect(damage).toEqual(['the data file, whose latest write may be missing']);
   expect((await openRestored()).directory).toBe(9);
+});
+
+test('a review sees the channels, and can cancel the restore before the target exists', async () => {
+  const to = join(folder, 'data');
+  const review = (channels: unknown) => {
+    expect(channels).toMatchObject([{ channel: 'mychannel', kept: 0 }]);
+    throw new Error('Wrong ledger.');
+  };
+  const restoring = restoreData({ from, to, directoryId: 9, replacedName: null, review });
+  await expect(restoring).rejects.toThrow('Wrong ledger.');
+  expect(existsSync(to)).toBe(false);
+});
+
+test.each([
+  ['a block', numberedKey(0, TABLES.block, 2), 'is damaged: block 2 of mychannel'],
+  ['no block', numberedKey(0, TABLES.indexPage, 2), 'has damaged pages'],
+])('damage that costs %s is reported before existing data is replaced', async (_, key, message) => {
+  const to = join(folder, 'data');
+  await restore();
+  const existing = readFileSync(join(to, 'data.mdb'));
+  damageKey(key);
+  await expect(restore()).rejects.toThrow(/already contains data, and the backup .* is damaged/);
+  const events: unknown[] = [];
+  const note = (event: unknown) =>
+    void events.push([event, readFileSync(join(to, 'data.mdb')).equals(existing)]);
+  const options = { from, to, directoryId: 10, replacedName: 'old.mdb', isLossAccepted: true };
+  await restoreData({ ...options, warn: note, review: note });
+  expect(events).toMatchObject([
+    [[{ channel: 'mychannel' }], true],
+    [expect.stringContaining(message), true],
+  ]);
 });

@@ -443,6 +443,11 @@ export interface BackupChannel {
     | 'removed'
     | 'stopped'
     | 'damaged';
+  /**
+   * The blocks that only an archive has, except for the config blocks among them. Null if none are
+   * pruned. Omitted if that is unknown, and by releases up to 0.13.
+   */
+  readonly pruned?: { readonly first: number; readonly last: number } | null;
 }
 
 /** The reply to `backup`, sent when the copy of the data directory is complete. */
@@ -460,6 +465,10 @@ export interface BackupReply {
   readonly expected?: readonly string[];
   /** The number of channels whose names are too damaged to read. Omitted whenever `channels` is. */
   readonly unreadable?: number;
+  /** The URLs from which the orderer reads pruned blocks. Releases up to 0.13 omit it. */
+  readonly archives?: readonly string[];
+  /** Set if the backup is recorded only after `backup-finish`. Releases up to 0.13 omit it. */
+  readonly awaitsFinish?: true;
 }
 
 /** The reply to `recover`. It describes an orderer's log, including uncommitted entries. */

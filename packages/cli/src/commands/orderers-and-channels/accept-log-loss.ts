@@ -4,7 +4,7 @@ import { acceptLogLoss, StoreError } from '@cairn/store';
 import { rejected } from '@cairn/toolkit';
 import { z } from 'zod';
 import { defineCommand } from '../../framework/command.ts';
-import { argument, commonOptions } from '../../framework/options.ts';
+import { argument, commonOptions, outputDirectory } from '../../framework/options.ts';
 import { withTypedCommands } from '../../framework/typed-commands.ts';
 import { tick } from '../../terminal/present.ts';
 import { warningLine } from '../../terminal/terminal.ts';
@@ -22,7 +22,7 @@ export const acceptLogLossCommand = defineCommand({
     'cairn orderer accept-log-loss .cairn/data/orderer5 --json': 'print the result as JSON',
   },
   schema: z.object({
-    data: argument(z.string().min(1), 'Data directory of the orderer'),
+    data: argument(outputDirectory, 'Data directory of the orderer'),
     ...commonOptions,
   }),
   run: async ({ data }, { terminal }) => {

@@ -1,98 +1,54 @@
-/** `cairn orderer backup` and `cairn orderer restore`. */
+/** `cairn orderer backup`. */
 
-import { existsSync } from 'node:fs';
-import {
-  type BackupDownload,
-  backUp,
-  type ClusterDirectory,
-  dataDirectoryOf,
-  downloadBackup,
-  findMissingChannels,
-  readClusterFile,
-  requireOrderer,
-} from '@cairn/cluster';
-import { realRandom } from '@cairn/platform';
-import { deriveDirectoryId, LOST_RECORDS, restoreData, StoreError } from '@cairn/store';
-import {
-  formatCount,
-  rejected,
-  unlessInterrupted,
-  usageError,
-  verificationFailed,
-} from '@cairn/toolkit';
-import type { BackupChannel, BackupReply } from '@cairn/transport';
+import { type Backup, type BackupDownload, backUp, downloadBackup } from '@cairn/cluster';
+import { StoreError } from '@cairn/store';
+import { unlessInterrupted, verificationFailed } from '@cairn/toolkit';
+import { countsAsBackup } from '@cairn/transport';
 import { z } from 'zod';
 import { defineCommand, quoteForShell, type Result } from '../../framework/command.ts';
 import { type ConnectedSession, withAdministration } from '../../framework/connection.ts';
 import {
-  argument,
-  commonOptions,
   connectionOptions,
-  optionalOrdererArgument,
+  option,
   optionalText,
   ordererArgument,
+  outputDirectory,
   setting,
-  text,
-  toggle,
 } from '../../framework/options.ts';
 import { withTypedCommands } from '../../framework/typed-commands.ts';
 import { tick } from '../../terminal/present.ts';
 import { withProgress } from '../../terminal/progress.ts';
-import { type Terminal, warningLine } from '../../terminal/terminal.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
 import { verifyData } from '../../verify/directory.ts';
+import { describeChannels, gapsIn } from './backup-report.ts';
 
 const MEBIBYTE = 1024 ** 2;
 
-function describeChannel({ channel, height }: BackupChannel): string {
-  return `  ${channel}: ${height === null ? 'height unknown' : formatCount(height, 'block')}`;
-}
-
-function warningFor(orderer: string, copy: BackupChannel): string | null {
-  const { channel, height, leaderHeight, state } = copy;
-  const check = `See "cairn status -c ${channel}", or back up another member.`;
-  switch (state) {
-    case 'current':
-      return null;
-    case 'behind':
-      if (height !== null && leaderHeight !== null && height >= leaderHeight) {
-        return `${orderer} has a different history of ${channel} than the leader, probably because a recovery abandoned its latest blocks. ${check}`;
-      }
-      return `${orderer} is behind in ${channel}: it had ${height} of ${leaderHeight} blocks when the backup began. ${check}`;
-    case 'unconfirmed':
-      return `${orderer} could not reach a leader of ${channel}, so the backup may lack newer blocks. ${check}`;
-    case 'stopped':
-      return `${orderer} is not serving ${channel}, so its copy may be outdated or damaged. ${check}`;
-    case 'damaged':
-      return `${orderer} has damaged records in ${channel}, so the backup may lack blocks. ${check}`;
-    case 'former':
-      return `${orderer} is no longer a member of ${channel}, so its backups get no new blocks. Back up a current member.`;
-    case 'removed':
-      return `${channel} was removed, but the backup still contains its blocks.`;
-  }
-}
-
-function warningsFor(
-  orderer: string,
-  { channels, unreadable = 0 }: BackupReply,
-  missing: readonly string[],
-): string[] {
+function warningsFor(backup: Backup): string[] {
+  const { orderer, channels, archives } = backup;
   if (channels === undefined)
     return [
       `${orderer} did not report the backup's heights. Before release 0.10, an orderer can also return a backup that began before this command.`,
     ];
-  const warnings = channels.flatMap((copy) => warningFor(orderer, copy) ?? []);
+  const warnings = gapsIn(orderer, backup).map(({ channel, problem, remedy }) =>
+    `${problem} ${remedy ?? `See "cairn status -c ${channel}", or back up another member.`}`.trimEnd(),
+  );
   if (channels.length === 0)
     warnings.push(`${orderer} has no channels, so the backup has no blocks.`);
-  for (const channel of missing) {
-    warnings.push(
-      `${orderer} should hold ${channel}, but the backup has no usable copy of it. See "cairn status -c ${channel}", or back up another member.`,
-    );
+  for (const { channel, height, pruned } of channels) {
+    if (pruned === undefined && height !== null) {
+      warnings.push(
+        `${orderer} did not report whether blocks of ${channel} are pruned. To find out, run "cairn verify --data" on the backup.`,
+      );
+    } else if (pruned && archives?.length === 0) {
+      warnings.push(
+        `${orderer} has pruned blocks of ${channel}, but no "archive" setting. Add the archive that holds them.`,
+      );
+    }
   }
-  if (unreadable > 0) {
-    warnings.push(
-      `${orderer} has ${formatCount(unreadable, 'channel')} too damaged to identify, so the backup is incomplete. Check the log of ${orderer}, and back up another member.`,
-    );
-  }
+  // An orderer up to release 0.13 decides by itself, unless the backup is downloaded.
+  if (archives !== undefined && !countsAsBackup(backup))
+    warnings.push('This backup does not count for the alert CairnBackupOld.');
   return warnings;
 }
 
@@ -105,18 +61,14 @@ const stageRunnerFor =
       ),
     );
 
-async function describeBackup(
-  reply: BackupReply,
-  session: ConnectedSession,
-  otherWarnings: readonly string[] = [],
-) {
-  const { orderer, path, channels = null } = reply;
-  const missing = await unlessInterrupted(session.signal, findMissingChannels(reply, session));
-  const warnings = [...warningsFor(orderer, reply, missing), ...otherWarnings];
+function describeBackup(backup: Backup, session: ConnectedSession) {
+  const { orderer, path, channels = null, archives = null } = backup;
+  const { missing = null, unreadable = null } = backup;
+  const warnings = [...warningsFor(backup), ...backup.warnings];
   for (const warning of warnings) session.observer.onWarning(warning);
   return {
-    json: { orderer, path, channels, warnings },
-    lines: (channels ?? []).map(describeChannel),
+    json: { orderer, path, channels, archives, missing, unreadable, warnings },
+    lines: describeChannels(backup),
   };
 }
 
@@ -129,7 +81,7 @@ async function runBackup(
   const reply = await stageRunnerFor(terminal)('backing up', (onProgress) =>
     backUp({ orderer, to, onProgress }, session),
   );
-  const { json, lines } = await describeBackup(reply, session);
+  const { json, lines } = describeBackup(reply, session);
   const where = to === undefined ? 'Move it to another machine. ' : '';
   const next = `  ${where}To verify it, run "cairn verify --data ${quoteForShell(reply.path)}".`;
   const done = `${tick} ${orderer} has written ${reply.path}`;
@@ -153,7 +105,7 @@ async function runDownload(
   };
   const runStage = stageRunnerFor(session.terminal);
   const reply = await downloadBackup({ orderer, folder, runStage, verify }, session);
-  const { json, lines } = await describeBackup(reply, session, reply.warnings);
+  const { json, lines } = describeBackup(reply, session);
   const done = `${tick} Downloaded and verified the backup of ${orderer}: ${reply.path}`;
   return { json, text: [done, ...lines] };
 }
@@ -174,13 +126,21 @@ export const backupCommand = defineCommand({
   },
   schema: z.object({
     orderer: ordererArgument,
-    to: text('Move the backup to this directory, such as another disk or a network drive', {
-      valueName: 'DIR',
-    }),
-    download: text('Download the backup to a new subdirectory of this directory, and verify it', {
-      excludes: 'to',
-      valueName: 'DIR',
-    }),
+    to: option(
+      outputDirectory.optional(),
+      'Move the backup to this directory, such as another disk or a network drive',
+      {
+        valueName: 'DIR',
+      },
+    ),
+    download: option(
+      outputDirectory.optional(),
+      'Download the backup to a new subdirectory of this directory, and verify it',
+      {
+        excludes: 'to',
+        valueName: 'DIR',
+      },
+    ),
     signWith: setting(
       optionalText,
       "Comma-separated signing seed files of the orderer's operators; default: the seed in --dir",
@@ -201,91 +161,5 @@ export const backupCommand = defineCommand({
         : runDownload(orderer, download, connected);
     });
     return download === undefined ? unlessInterrupted(session.signal, work) : work;
-  },
-});
-
-const restoreSchema = z.object({
-  backup: argument(z.string().min(1), 'Directory that contains the backup'),
-  orderer: optionalOrdererArgument('Name of an orderer in the local cluster'),
-  to: setting(
-    optionalText,
-    'Data directory to restore to, for an orderer outside the local cluster',
-    { valueName: 'DIR' },
-  ),
-  force: toggle('Restore even if the directory has data, which is kept under another name'),
-  ...commonOptions,
-});
-
-function targetOf(
-  { orderer, to }: z.output<typeof restoreSchema>,
-  clusterDir: ClusterDirectory,
-): string {
-  if (to !== undefined && orderer === undefined) return to;
-  if (orderer === undefined || to !== undefined) {
-    throw usageError('Specify either an orderer name or a data directory with --to.');
-  }
-  if (readClusterFile(clusterDir) === null)
-    throw usageError(`There is no cluster in ${clusterDir.directory}: use --to.`);
-  requireOrderer(clusterDir, orderer);
-  if (existsSync(clusterDir.log(orderer))) return dataDirectoryOf(clusterDir, orderer);
-  const message = `${orderer} has never run on this machine. Restore on its own machine, and specify its data directory with --to.`;
-  throw rejected(message);
-}
-
-function adviceFor({ code, details }: StoreError): string {
-  if (code === 'DATA_FILE_EXISTS') {
-    return ' A restored orderer cannot vote until a quorum readmits it. If "cairn status" shows a leader for each of its channels while it is stopped, add --force, which keeps that data under another name. Otherwise, start the orderer with its data, or see docs/operations/recover.md if the data is damaged.';
-  }
-  if (details.record !== LOST_RECORDS) return '';
-  return ' Use another backup, or add --force to restore the intact records.';
-}
-
-export const restoreCommand = defineCommand({
-  name: 'orderer restore',
-  formerly: 'restore',
-  summary: 'Restore a stopped orderer from a backup',
-  examples: {
-    'cairn orderer restore PATH orderer5': 'restore, then run "cairn orderer start orderer5"',
-    'cairn orderer restore /backup/orderer5 --to /var/lib/cairn/orderer5':
-      'restore an orderer outside a local cluster',
-    'cairn orderer restore PATH orderer5 --force': 'keep the existing data under another name',
-  },
-  schema: restoreSchema,
-  run: async (input, { clusterDir, terminal }) => {
-    const { backup: from, orderer, force } = input;
-    const to = targetOf(input, clusterDir);
-    const replacedName = force ? `replaced-${Date.now()}.mdb` : null;
-    const number = deriveDirectoryId(realRandom.bytes(8));
-    const restoring = withProgress(terminal, 'restoring (percent)', 100, (progress) => {
-      const onProgress = (fraction: number): void => progress(Math.floor(100 * fraction));
-      return restoreData({
-        from,
-        to,
-        directoryId: number,
-        replacedName,
-        isLossAccepted: force,
-        onProgress,
-        warn: (message) => terminal.note(warningLine(message)),
-      });
-    });
-    const { damagedIndexes, damage, lostLog } = await restoring.catch((error: unknown) => {
-      throw error instanceof StoreError ? rejected(`${error.message}${adviceFor(error)}`) : error;
-    });
-    const start =
-      orderer === undefined ? 'Start the orderer' : `Run "cairn orderer start ${orderer}"`;
-    const next = `  ${start}. It fetches newer blocks from the other members and then regains its vote.`;
-    const loss = [
-      `The backup is damaged: ${damage.join(', ')}. Its intact records were restored to ${to}.`,
-      '  The orderer can repair a block only from another member or an archive. If neither has the block, restore another backup.',
-    ];
-    const lines = damage.length === 0 ? [`${tick} Restored the backup to ${to}.`] : loss;
-    for (const name of damagedIndexes) {
-      lines.push(
-        `  The id index of ${name} is damaged. The orderer will rebuild it from the blocks.`,
-      );
-    }
-    lines.push(withTypedCommands(terminal, next));
-    if (lostLog !== undefined) terminal.note(warningLine(lostLog));
-    return { json: { data: to, from, damagedIndexes, damage, lostLog }, text: lines };
   },
 });

@@ -4,7 +4,7 @@ import { downgradeTo, RELEASES, StoreError } from '@cairn/store';
 import { rejected } from '@cairn/toolkit';
 import { z } from 'zod';
 import { defineCommand } from '../../framework/command.ts';
-import { argument, commonOptions, option } from '../../framework/options.ts';
+import { argument, commonOptions, option, outputDirectory } from '../../framework/options.ts';
 import { tick } from '../../terminal/present.ts';
 import { withProgress } from '../../terminal/progress.ts';
 
@@ -18,7 +18,7 @@ export const downgradeCommand = defineCommand({
     'cairn orderer downgrade .cairn/data/orderer5 --json': 'print the result as JSON',
   },
   schema: z.object({
-    data: argument(z.string().min(1), 'Data directory of the orderer'),
+    data: argument(outputDirectory, 'Data directory of the orderer'),
     to: option(z.enum(RELEASES).default('0.5'), 'Release that must open the data', {
       valueName: 'RELEASE',
     }),

@@ -31,6 +31,7 @@ import {
   hostsOption,
   option,
   optionalChannelOption,
+  outputDirectory,
   stateOption,
   toggle,
 } from '../../framework/options.ts';
@@ -41,13 +42,7 @@ import { withProgress } from '../../terminal/progress.ts';
 const schema = z.object({
   channel: optionalChannelOption,
   to: option(
-    z
-      .string()
-      .min(1)
-      .regex(
-        /^(?![a-z][a-z\d+.-]*:\/\/)/i,
-        'must be a directory; to write to a bucket, mount it first',
-      ),
+    outputDirectory,
     'Archive directory, shared by all channels; created if it does not exist',
     { valueName: 'DIR' },
   ),

@@ -45,6 +45,7 @@ import {
   httpAddress,
   list,
   option,
+  outputDirectory,
   text,
   toggle,
   wholeNumber,
@@ -69,7 +70,7 @@ const schema = z.object({
     environmentVariable('TOKEN_FILE'),
   ),
   data: option(
-    z.string().min(1).default('./witness'),
+    outputDirectory.default('./witness'),
     'Directory for the witness key and signed checkpoints; set this for a service, because a relative path depends on the working directory',
     { ...environmentVariable('DATA'), valueName: 'DIR' },
   ),

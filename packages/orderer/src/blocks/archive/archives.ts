@@ -109,6 +109,10 @@ export class Archives {
     this.#addresses = settings?.addresses ?? [];
   }
 
+  get addresses(): readonly string[] {
+    return this.#addresses;
+  }
+
   /** Returns the worst-case memory use of a request for `bytesMax` bytes. */
   static memoryBytesFor(bytesMax: number): number {
     return BLOCK_LENGTHS_BYTES + Math.max(bytesMax, BLOCK_BYTES_MAX);

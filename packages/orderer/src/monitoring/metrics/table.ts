@@ -267,7 +267,7 @@ export const metricTable = {
     ({ orderer }) => diskDaysLeft(orderer.diskOutlook) ?? Number.NaN,
   ),
   cairn_store_last_backup_timestamp_seconds: perOrderer(
-    'Unix time of the last successful backup of this data directory, or 0 if none is recorded.',
+    'Unix time of the last backup of this data directory that arrived with a current copy of every channel, or 0 if none is recorded.',
     ({ surroundings }) => (surroundings.lastBackupMs?.() ?? 0) / 1000,
   ),
   cairn_store_damaged_records: perHeldChannel(

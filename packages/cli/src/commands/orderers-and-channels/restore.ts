@@ -1,0 +1,139 @@
+/** `cairn orderer restore`. */
+
+import { existsSync } from 'node:fs';
+import {
+  type ClusterDirectory,
+  dataDirectoryOf,
+  readClusterFile,
+  requireOrderer,
+} from '@cairn/cluster';
+import { realRandom } from '@cairn/platform';
+import {
+  deriveDirectoryId,
+  type ListedChannel,
+  LOST_RECORDS,
+  restoreData,
+  StoreError,
+} from '@cairn/store';
+import { rejected, usageError } from '@cairn/toolkit';
+import { z } from 'zod';
+import { defineCommand } from '../../framework/command.ts';
+import {
+  argument,
+  commonOptions,
+  optionalOrdererArgument,
+  outputDirectory,
+  setting,
+  toggle,
+} from '../../framework/options.ts';
+import { withTypedCommands } from '../../framework/typed-commands.ts';
+import { tick } from '../../terminal/present.ts';
+import { withProgress } from '../../terminal/progress.ts';
+import { warningLine } from '../../terminal/terminal.ts';
+import { type BackupReview, reviewBackup } from './restore-review.ts';
+
+const restoreSchema = z.object({
+  backup: argument(z.string().min(1), 'Directory that contains the backup'),
+  orderer: optionalOrdererArgument('Name of an orderer in the local cluster'),
+  to: setting(
+    outputDirectory.optional(),
+    'Data directory to restore to, for an orderer outside the local cluster',
+    { valueName: 'DIR' },
+  ),
+  force: toggle(
+    'Restore even if the backup is damaged or holds another ledger, or if the directory has data, which is kept under another name',
+  ),
+  ...commonOptions,
+});
+
+function targetOf(
+  { orderer, to }: z.output<typeof restoreSchema>,
+  clusterDir: ClusterDirectory,
+): string {
+  if (to !== undefined && orderer === undefined) return to;
+  if (orderer === undefined || to !== undefined) {
+    throw usageError('Specify either an orderer name or a data directory with --to.');
+  }
+  if (readClusterFile(clusterDir) === null)
+    throw usageError(`There is no cluster in ${clusterDir.directory}: use --to.`);
+  requireOrderer(clusterDir, orderer);
+  if (existsSync(clusterDir.log(orderer))) return dataDirectoryOf(clusterDir, orderer);
+  const message = `${orderer} has never run on this machine. Restore on its own machine, and specify its data directory with --to.`;
+  throw rejected(message);
+}
+
+function adviceFor({ code, details }: StoreError): string {
+  if (code === 'DATA_FILE_EXISTS') {
+    return ' A restored orderer cannot vote until a quorum readmits it. If "cairn status" shows a leader for each of its channels while it is stopped, add --force, which keeps that data under another name. Otherwise, start the orderer with its data, or see docs/operations/recover.md if the data is damaged.';
+  }
+  if (details.record !== LOST_RECORDS) return '';
+  return ' Use another backup, or add --force to restore the intact records.';
+}
+
+export const restoreCommand = defineCommand({
+  name: 'orderer restore',
+  formerly: 'restore',
+  summary: 'Restore a stopped orderer from a backup',
+  examples: {
+    'cairn orderer restore PATH orderer5': 'restore, then run "cairn orderer start orderer5"',
+    'cairn orderer restore /backup/orderer5 --to /var/lib/cairn/orderer5':
+      'restore an orderer outside a local cluster',
+    'cairn orderer restore PATH orderer5 --force': 'keep the existing data under another name',
+  },
+  schema: restoreSchema,
+  run: async (input, { clusterDir, terminal }) => {
+    const { backup: from, orderer, force } = input;
+    const to = targetOf(input, clusterDir);
+    const warnings: string[] = [];
+    const warn = (message: string): void => {
+      warnings.push(message);
+      terminal.note(warningLine(message));
+    };
+    let contents = null as BackupReview | null;
+    const review = (stored: readonly ListedChannel[]): void => {
+      contents = reviewBackup(from, stored, clusterDir, orderer);
+      if (contents.otherLedgers.length > 0 && !force) {
+        throw rejected(
+          `${contents.otherLedgers.join(' ')} Nothing was restored. Choose a backup of this cluster, or pass the backup's own cluster directory with --dir. To restore it anyway, add --force.`,
+        );
+      }
+      for (const warning of [...contents.otherLedgers, ...contents.warnings]) warn(warning);
+    };
+    const restoring = withProgress(terminal, 'restoring (percent)', 100, (progress) =>
+      restoreData({
+        from,
+        to,
+        directoryId: deriveDirectoryId(realRandom.bytes(8)),
+        replacedName: force ? `replaced-${Date.now()}.mdb` : null,
+        isLossAccepted: force,
+        onProgress: (fraction) => progress(Math.floor(100 * fraction)),
+        warn,
+        review,
+      }),
+    );
+    const { damagedIndexes, damage, lostLog } = await restoring.catch((error: unknown) => {
+      throw error instanceof StoreError ? rejected(`${error.message}${adviceFor(error)}`) : error;
+    });
+    const { channels, archives, missing, otherLedgers, notes } = contents!;
+    const loss = [
+      `The backup is damaged: ${damage.join(', ')}. Its intact records were restored to ${to}.`,
+      '  The orderer can repair a block only from another member or an archive. If neither has the block, restore another backup.',
+    ];
+    const lines = damage.length === 0 ? [`${tick} Restored the backup to ${to}.`] : loss;
+    for (const name of damagedIndexes) {
+      lines.push(
+        `  The id index of ${name} is damaged. The orderer will rebuild it from the blocks.`,
+      );
+    }
+    const start =
+      orderer === undefined ? 'Start the orderer' : `Run "cairn orderer start ${orderer}"`;
+    const next =
+      otherLedgers.length === 0
+        ? `  ${start}. It fetches newer blocks from the other members and then regains its vote.`
+        : `  The data holds another ledger, with which the orderer cannot rejoin that channel in ${clusterDir.directory}.`;
+    lines.push(...notes.map((note) => `  ${note}`), withTypedCommands(terminal, next));
+    if (lostLog !== undefined) warn(lostLog);
+    const lacks = { channels, archives, missing, warnings };
+    return { json: { data: to, from, damagedIndexes, damage, lostLog, ...lacks }, text: lines };
+  },
+});
