@@ -8,6 +8,7 @@ import {
   batchConflictShape,
   consentStates,
   errorCodeShape,
+  infoFenceShape,
   infoMemberShape,
   infoReplyShape,
   raftStates,
@@ -210,6 +211,8 @@ const memberStatusSchema = registerSchema(
     kept: count.optional(),
     lag: count.nullable(),
     leaving: z.literal(true).optional(),
+    fence: schemaOf(infoFenceShape).optional(),
+    newestTimestampMs: count.optional(),
   }),
 );
 
@@ -234,6 +237,7 @@ export const channelStatusSchema = registerSchema(
     channelId: hash.nullable(),
     ...leadership,
     height: count,
+    newestTimestampMs: count.optional(),
     certifiedHeight: count.optional(),
     archivedHeight: count.optional(),
     voters: count,

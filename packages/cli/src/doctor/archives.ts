@@ -127,8 +127,9 @@ export function checkOldBlocks(
     const remedy = `Archive this channel too: "cairn archive -c ${channel} --to DIRECTORY"`;
     return [...incomplete, finding('archive', channel, 'warning', text, remedy)];
   }
-  const oldest = Math.min(...members.map(({ kept = 0 }) => kept));
-  if (members.length === 0 || oldest === 0 || new Set(ids.values()).size !== 1) return incomplete;
+  const sources = members.filter(({ fence }) => fence?.forkedAt == null);
+  const oldest = Math.min(...sources.map(({ kept = 0 }) => kept));
+  if (sources.length === 0 || oldest === 0 || new Set(ids.values()).size !== 1) return incomplete;
   const second =
     'create a second archive in another location and add its URL, or have one member keep all blocks.';
   const text =

@@ -270,8 +270,7 @@ const remedies: Readonly<Record<ReadinessCode, string>> = {
   NOT_MEMBER: 'Add it to the channel with "cairn member add".',
   NOT_OPEN: 'Wait a moment. If the problem persists, check the end of its log.',
   CHANNEL_FAILED: 'Keep its "evidence" directory and compare the members with "cairn verify".',
-  CHANNEL_FORKED:
-    'Keep its data directory, and read CairnChannelForked in docs/operations/alerts.md.',
+  CHANNEL_FORKED: 'See the findings about the channel.',
   NO_LEADER: 'See the findings about the channel.',
   CATCHING_UP: 'Wait for it to catch up.',
   DATA_UNVERIFIED: 'Wait until it has checked and repaired its blocks.',

@@ -101,14 +101,15 @@ async function findKeys(
 
 /** Returns the leader's configuration, or without a leader that of the longest copy. */
 async function readNewestConfig(
-  { channel, channelId, leader, height, members }: ChannelStatus,
+  { channel, channelId, leader, members }: ChannelStatus,
   connection: Connection,
 ): Promise<ChannelConfig | null> {
   if (leader !== null) {
     const state = await readChannelState(channel, connection, { waitMs: 0 });
     return state.kind === 'confirmed' ? state.config : null;
   }
-  const longest = members.find((member) => hasReported(member) && member.height === height);
+  // A forked copy has no lag, even if it has as many blocks as the channel.
+  const longest = members.find((member) => hasReported(member) && member.lag === 0);
   if (longest === undefined) return null;
   const reading = readOwnCopy({ orderer: longest.name, channel, channelId }, connection);
   return (await reading.catch(nullOnCairnError()))?.config ?? null;

@@ -1,6 +1,7 @@
 /** `cairn verify -c`: audits all reachable members of a channel, and reports the result. */
 import type { ChannelClient } from '@cairn/client';
 import { type InfoAnswer, surveyChannel } from '@cairn/client/administration';
+import { isForked, newestReply } from '@cairn/client/internal';
 import type { LightClient } from '@cairn/client/verification';
 import type { Connection } from '@cairn/cluster';
 import { formatCount, formatNumber, unavailable } from '@cairn/toolkit';
@@ -37,9 +38,7 @@ export function membersResult(
   { height: certifiedHeight, problem }: Certificate,
 ): Result {
   const { members, verified, findings } = audit;
-  // Take the member list from the orderer with the most blocks.
-  const [newest] = replies.toSorted((one, other) => other.info.height - one.info.height);
-  const named = newest?.info.members.map(({ name }) => name) ?? [];
+  const named = newestReply(replies)?.info.members.map(({ name }) => name) ?? [];
   const silent = named.filter((name) => !replies.some(({ orderer }) => orderer === name));
   const lost = members.filter(({ missingFrom }) => missingFrom !== undefined);
   const missing = [...silent, ...lost.map(({ name }) => name)];
@@ -113,7 +112,10 @@ export async function verifyMembers(
     await client.channel(channel, { channelId: pinned ?? undefined, state }).info({ timeoutMs });
     throw unavailable('NOT_RUNNING', `No member of ${channel} answers; see "cairn status".`);
   }
-  const { channelId, members, others } = membersOfLedger(answers, pinned);
+  // Forked copies are findings already, and could outvote the recovered history in the audit.
+  const unforked = answers.filter(({ info }) => !isForked(info));
+  const audited = unforked.length > 0 ? unforked : answers;
+  const { channelId, members, others } = membersOfLedger(audited, pinned);
   if (members.length === 0)
     readMatchingGenesis(input.genesis, channel, answers[0]?.info.channelId ?? '');
   const certified = client.channel(channel, { channelId, state });

@@ -27,6 +27,7 @@ import {
 import { hasCode } from '../verify/fork-error.ts';
 import { requestOnce } from './requests.ts';
 import { clusterStatus } from './status/cluster-status.ts';
+import { areAllFenced, recoveredOrderers } from './status/fenced-copies.ts';
 import { newestReply } from './status/members.ts';
 import type { ChannelAnswers, ClusterStatus, InfoAnswer } from './status/types.ts';
 
@@ -172,8 +173,7 @@ export async function surveyChannel(
       } else if (isNamesake(result.info)) namesakes.push(orderer);
       else answers.push({ orderer, ...result });
     }
-    // A lagging orderer does not list newer members, which would then be reported as down.
-    names = participantsIn(newestReply(answers)?.info).filter((name) => !queried.has(name));
+    names = orderersNamedIn(answers).filter((name) => !queried.has(name));
   }
   return {
     channel,
@@ -185,6 +185,16 @@ export async function surveyChannel(
     ...(twice.length > 0 && { runningTwice: twice }),
     ...(!isOrderer && { ownClockMs: clock.wallMs() }),
   };
+}
+
+/**
+ * A lagging orderer does not list newer members, which would then be reported as down. Fenced copies
+ * do not know the members, but any orderer that they name may have the current history.
+ */
+function orderersNamedIn(answers: readonly InfoAnswer[]): string[] {
+  if (!areAllFenced(answers)) return participantsIn(newestReply(answers)?.info);
+  const listed = answers.flatMap(({ info }) => participantsIn(info));
+  return [...new Set([...recoveredOrderers(answers), ...listed])];
 }
 
 /** A removed member is still a voter until its replacement is ready. */

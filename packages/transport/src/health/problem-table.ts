@@ -39,6 +39,14 @@ const rows = {
       'Start its members, or mount their data directories. Only a new channel needs "cairn channel create".',
     runbook: 'docs/operations/recover.md',
   },
+  RECOVERIES_TIED: {
+    severity: 'error',
+    verdict: 'unavailable',
+    title: 'Two recoveries',
+    message: 'The channel was recovered separately on two sides, and both have stopped.',
+    nextStep: 'Compare the two histories with "cairn status", and recover from the one to keep.',
+    runbook: 'docs/operations/alerts.md#cairnchannelforked',
+  },
   MAJORITY_LOST: {
     severity: 'error',
     verdict: 'unavailable',
@@ -104,6 +112,15 @@ const rows = {
     nextStep: 'Start its orderers, or correct the name.',
     runbook: 'docs/operations/alerts.md#cairnordererdown',
   },
+  HISTORY_UNREACHABLE: {
+    severity: 'error',
+    verdict: 'unknown',
+    title: 'Only fenced copies',
+    message: "No member with the channel's current history can be reached from here.",
+    nextStep:
+      'Start or reconnect the orderer on which the channel was recovered: see "cairn status".',
+    runbook: 'docs/operations/alerts.md#cairnchannelforked',
+  },
   LEADER_UNREACHABLE: {
     severity: 'error',
     verdict: 'unknown',
@@ -125,9 +142,9 @@ const rows = {
     verdict: 'degraded',
     isNoSpare: true,
     title: 'Ledger forked',
-    message: "The member's blocks differ from those of the majority.",
+    message: "The member's copy has stopped, because the channel continued with another history.",
     nextStep:
-      'Keep the directory of that orderer, and read CairnChannelForked in docs/operations/alerts.md.',
+      'Once the channel has a leader, run "cairn member add ORDERER -c CHANNEL". It keeps the abandoned blocks.',
     runbook: 'docs/operations/alerts.md#cairnchannelforked',
   },
   CHANNEL_ID_DIFFERS: {

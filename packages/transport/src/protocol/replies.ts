@@ -353,6 +353,17 @@ export const infoMemberShape = object<InfoMember>({
   height: count,
 });
 
+export const infoFenceShape = object<InfoFence>({
+  forkedAt: count.nullable(),
+  abandonedBlocks: count,
+  recovery: object<InfoRecovery>({
+    block: count,
+    orderer: ordererName,
+    timestampMs: count,
+    isTied: boolean,
+  }).nullable(),
+});
+
 export const infoReplyShape = object<InfoReply>({
   ...channelReplyFields,
   height: count,
@@ -396,16 +407,7 @@ export const infoReplyShape = object<InfoReply>({
     .nullable()
     .default(null)
     .describe('Why the channel has stopped on this orderer, or which data is damaged.'),
-  fence: object<InfoFence>({
-    forkedAt: count.nullable(),
-    abandonedBlocks: count,
-    recovery: object<InfoRecovery>({
-      block: count,
-      orderer: ordererName,
-      timestampMs: count,
-      isTied: boolean,
-    }).nullable(),
-  })
+  fence: infoFenceShape
     .optional()
     .describe('Present if the copy of the responding orderer lacks a recovery, or has forked.'),
 });

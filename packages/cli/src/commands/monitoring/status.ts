@@ -7,7 +7,7 @@ import {
   discoverOrderers,
   type MemberStatus,
 } from '@cairn/client/administration';
-import { hasReported, isFork, START_ADVICE } from '@cairn/client/internal';
+import { hasProblem, hasReported, isFork, START_ADVICE } from '@cairn/client/internal';
 import {
   type AsAdministrator,
   type Connection,
@@ -39,6 +39,7 @@ import { withAdministration, withConnection } from '../../framework/connection.t
 import { isLocal } from '../../framework/deployment.ts';
 import { connectionOptions, setting, text, toggle } from '../../framework/options.ts';
 import { withTypedCommands } from '../../framework/typed-commands.ts';
+import { historiesView } from '../../histories.ts';
 import { columns, describeNoChannels } from '../../terminal/present.ts';
 import { paint, warningLine } from '../../terminal/terminal.ts';
 import {
@@ -76,18 +77,23 @@ export async function statusOf(connection: Connection, only?: string): Promise<C
   return only === undefined ? await omitRemovedChannels(status, connection) : status;
 }
 
-function memberRow(member: MemberStatus): string[] {
-  const { name, role, state, term, height, kept, lag, leaving } = member;
+function memberRow(member: MemberStatus, status: ChannelStatus): string[] {
+  const { name, role, state, term, height, kept, lag, leaving, fence } = member;
+  const isForked = hasProblem(status, name, 'CHANNEL_FORKED');
   const isLeader = state === 'leader';
-  const style = isLeader ? 'green' : hasReported(member) ? 'dim' : 'red';
+  const style = isLeader ? 'green' : hasReported(member) && !isForked ? 'dim' : 'red';
   return [
     `  ${isLeader ? paint('bold', name) : name}`,
-    paint(style, isLeader ? '★ leader' : state),
+    paint(style, isLeader ? '★ leader' : isForked ? 'forked' : fence ? 'fenced' : state),
     leaving ? 'removed, still votes' : role === 'learner' ? 'learner' : '',
     term === null ? '-' : `term ${term}`,
     height === null ? (state === 'stopped' ? 'height unknown' : '-') : `height ${height}`,
     kept === undefined ? '' : paint('dim', `on disk from ${kept}`),
-    lag === null || lag === 0 ? '' : paint('yellow', `${lag} behind`),
+    fence?.abandonedBlocks
+      ? paint('red', `${fence.abandonedBlocks} abandoned`)
+      : lag === null || lag === 0
+        ? ''
+        : paint('yellow', `${lag} behind`),
   ];
 }
 
@@ -122,23 +128,30 @@ function channelView(status: ChannelStatus, catchingUp: CatchUpTracker): string 
     ...(archivedHeight === undefined ? [] : [`archived ${archivedHeight}`]),
     `${up} of ${voters} voters up, ${quorum} needed`,
   ];
-  const summary = voters === 0 ? [paint('red', 'no orderer answers for it')] : facts;
+  const isFenced = status.cause === 'HISTORY_UNREACHABLE' || status.cause === 'RECOVERIES_TIED';
+  const absence = isFenced ? 'only fenced copies answer for it' : 'no orderer answers for it';
+  const summary = voters === 0 ? [paint('red', absence)] : facts;
   // A progress bar replaces MEMBER_LAGS.
   const hasBar = membersCatchingUp(status).map(({ name }) => name);
   const others = status.problems.filter(
     (it) => !isFork(it) && !(it.code === 'MEMBER_LAGS' && hasBar.includes(it.members[0]!)),
   );
   const stuck = status.problems.flatMap((it) => (it.code === 'WRONG_KEY' ? it.members : []));
-  const nextStep = status.problems.find(({ code }) => code === status.cause)?.nextStep;
+  const main = status.problems.filter(({ code }) => code === status.cause).slice(0, 1);
+  // Each forked member has its own command, which needs a leader.
+  const actionable = new Set([...main, ...(leader === null ? [] : status.problems.filter(isFork))]);
+  const { table, undo } = historiesView(status);
   return [
     [paint('bold', channel), ...summary].join('  '),
-    ...(members.length === 0 ? [] : [columns(members.map(memberRow))]),
+    ...(members.length === 0 ? [] : [columns(members.map((each) => memberRow(each, status)))]),
     ...catchingUp.view({ ...status, members: members.filter(({ name }) => !stuck.includes(name)) }),
     verdictLine(status),
     ...others.map(({ message, severity }) =>
       paint(severity === 'error' ? 'red' : 'yellow', `  ! ${message}`),
     ),
-    ...(nextStep === undefined ? [] : [`  Next step: ${nextStep}`]),
+    ...table,
+    ...Array.from(actionable, ({ nextStep }) => `  Next step: ${nextStep}`),
+    ...undo,
   ].join('\n');
 }
 

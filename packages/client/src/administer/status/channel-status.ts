@@ -1,11 +1,15 @@
 /**
  * Derives a channel's status and verdict from the replies to a survey.
  *
- * Invariant: if the leader reports its health, the status is no more optimistic than that report.
+ * Invariants:
+ * - If the leader reports its health, the status is no more optimistic than that report.
+ * - No height, setting or voter of the channel comes from a fenced copy.
  */
 import { assessHealth, type ProblemCode, rateProblems } from '@cairn/transport';
+import { areAllFenced } from './fenced-copies.ts';
 import { noBetterThan, reportedProblems } from './leader-report.ts';
 import {
+  currentAnswers,
   isVoting,
   leaderAmong,
   leaderReport,
@@ -16,7 +20,8 @@ import {
 } from './members.ts';
 import {
   duplicateProcessProblems,
-  isFork,
+  fencedProblems,
+  forkProblems,
   leaderlessProblems,
   namesakeProblems,
   noReplyProblems,
@@ -29,19 +34,22 @@ import type { ChannelAnswers, ChannelStatus, Problem, Summary } from './types.ts
 
 /** Derives a channel's status from the result of `surveyChannel`. It sends no request. */
 export function channelStatus(survey: ChannelAnswers): ChannelStatus {
-  const { channel, answers } = survey;
+  const { channel } = survey;
+  const answers = currentAnswers(survey.answers);
   const newest = newestReply(answers)?.info;
   const leader = leaderAmong(answers);
   const height = Math.max(0, ...answers.map(({ info }) => info.height));
+  const newestTimestampMs = Math.max(0, ...answers.map(({ info }) => info.newestTimestampMs));
   const certifiedHeight = Math.max(0, ...answers.map(({ info }) => info.certifiedHeight ?? 0));
   const archived = answers.flatMap(({ info }) => info.archivedHeight ?? []);
   const voters = votersOf(survey);
   const summary = {
     channel,
-    channelId: newest?.channelId ?? null,
+    channelId: (newest ?? survey.answers[0]?.info)?.channelId ?? null,
     leader: leader?.orderer ?? null,
     term: Math.max(0, ...answers.map(({ info }) => info.term)),
     height,
+    ...(newestTimestampMs > 0 && { newestTimestampMs }),
     ...(certifiedHeight > 0 && { certifiedHeight }),
     ...(archived.length > 0 && { archivedHeight: Math.min(...archived) }),
     voters: voters.length,
@@ -55,20 +63,23 @@ export function channelStatus(survey: ChannelAnswers): ChannelStatus {
 
 function assess(survey: ChannelAnswers, summary: Summary, voters: readonly Voter[]) {
   const { answers } = survey;
-  const own = answers.flatMap(problemsOfOrderer);
   // With any of these problems, counting the voters that responded would be misleading.
   const overriding =
-    answers.length === 0 ? noReplyProblems(survey) : leaderlessProblems(summary, voters, answers);
+    answers.length === 0
+      ? noReplyProblems(survey)
+      : areAllFenced(answers)
+        ? fencedProblems(summary, answers)
+        : leaderlessProblems(summary, voters, currentAnswers(answers));
   const first = [
     ...duplicateProcessProblems(survey, summary),
-    ...own.filter(isFork),
-    ...own.filter((problem) => !isFork(problem)),
+    ...forkProblems(summary, answers),
+    ...answers.flatMap(problemsOfOrderer),
     ...overriding,
   ];
   const last = [
     ...problemsOf(summary, voters, survey),
     ...namesakeProblems(survey),
-    ...timeProblems(survey),
+    ...timeProblems(survey, summary),
   ];
   const report = leaderReport(answers);
   const observed = [...first, ...last];

@@ -6,6 +6,13 @@ import {
   type ProblemCode,
   problemTable,
 } from '@cairn/transport';
+import {
+  areAllFenced,
+  isFenced,
+  isForked,
+  recoveredOrderers,
+  withoutFenced,
+} from './fenced-copies.ts';
 import type { ChannelAnswers, InfoAnswer, MemberStatus } from './types.ts';
 
 /** Null if no leader responded, or if the leader runs release 0.9 or earlier. */
@@ -32,8 +39,8 @@ export function isVoting({ id, part }: Voter, answers: readonly InfoAnswer[]): b
 /**
  * A voter's participation. Only `up` counts toward the quorum, and it includes a slow voter that
  * acknowledges.
- * - `stopped`: The orderer reports that it has stopped the channel, has withdrawn from it, or
- *   serves another ledger under its name.
+ * - `stopped`: The orderer reports that it has stopped the channel, has withdrawn from it, is
+ *   fenced, or serves another ledger under its name.
  * - `lost`: The orderer is running, but not with the data directory that holds the vote.
  * - `apart`: The leader is not receiving its acknowledgements.
  */
@@ -56,6 +63,7 @@ function participationOf({ id, name }: InfoVoter, survey: ChannelAnswers): Parti
   if (own === undefined) return without?.includes(name) ? 'lost' : 'down';
   if (own.state === 'stopped') return 'stopped';
   if (own.node !== id) return 'lost';
+  if (isFenced(own)) return 'stopped';
   const leader = leaderAmong(answers);
   if (leader === null || name === leader.orderer) return 'up';
   const report = leaderReport(answers);
@@ -67,20 +75,37 @@ function participationOf({ id, name }: InfoVoter, survey: ChannelAnswers): Parti
   return own.leader === leader.orderer && isSound ? 'up' : 'apart';
 }
 
-/** Returns the reply with the newest configuration, which determines the member list. */
+/**
+ * Returns the replies that describe the channel's history. Release 0.13 does not fence a copy that a
+ * recovery has abandoned, but such a copy is ahead of a leader that does not replicate to it.
+ */
+export function currentAnswers(answers: readonly InfoAnswer[]): InfoAnswer[] {
+  const leader = leaderAmong(answers);
+  const isAbandoned = ({ orderer, info }: InfoAnswer): boolean =>
+    leader !== null &&
+    (info.height > leader.info.height || info.configNumber > leader.info.configNumber) &&
+    leader.info.members.some(({ name, active }) => name === orderer && !active);
+  return withoutFenced(answers).filter((answer) => !isAbandoned(answer));
+}
+
+/**
+ * Returns the reply with the newest configuration, which determines the member list. Returns null if
+ * only fenced copies have replied.
+ */
 export function newestReply(answers: readonly InfoAnswer[]): InfoAnswer | null {
   const order = (left: InfoAnswer, right: InfoAnswer): number =>
     right.info.configNumber - left.info.configNumber || right.info.height - left.info.height;
-  return answers.toSorted(order)[0] ?? null;
+  return currentAnswers(answers).toSorted(order)[0] ?? null;
 }
 
 export function leaderAmong(answers: readonly InfoAnswer[]): InfoAnswer | null {
-  const claims = answers.filter(({ orderer, info }) => info.leader === orderer);
+  const claims = withoutFenced(answers).filter(({ orderer, info }) => info.leader === orderer);
   return claims.toSorted((left, right) => right.info.term - left.info.term)[0] ?? null;
 }
 
 /** Lists the members, followed by the former members that still vote. */
 export function membersOf(survey: ChannelAnswers, height: number): MemberStatus[] {
+  if (areAllFenced(survey.answers)) return knownOrderersOf(survey);
   const { members = [], voters = [] } = newestReply(survey.answers)?.info ?? {};
   const leaving = voters
     .filter(({ name }) => !members.some((member) => member.name === name))
@@ -89,6 +114,17 @@ export function membersOf(survey: ChannelAnswers, height: number): MemberStatus[
     ...members.map((member) => memberStatus(member, survey, height)),
     ...leaving.map((member) => ({ ...member, leaving: true as const })),
   ];
+}
+
+/** Without the channel's settings, lists the orderers that replied, and those that they defer to. */
+function knownOrderersOf(survey: ChannelAnswers): MemberStatus[] {
+  const { answers } = survey;
+  const listed = answers.flatMap(({ info }) => info.members);
+  const names = new Set([...answers.map(({ orderer }) => orderer), ...recoveredOrderers(answers)]);
+  return [...names].map((name) => {
+    const { id = 0, role = 'voter' } = listed.find((member) => member.name === name) ?? {};
+    return { ...memberStatus({ id, name, role }, survey, 0), lag: null };
+  });
 }
 
 function memberStatus(
@@ -107,14 +143,27 @@ function memberStatus(
   // An orderer that cannot open the channel lists no members. Its numbers are placeholders.
   if (own.info.members.length === 0)
     return { name, id, role, state: own.info.state, term: null, height: null, lag: null };
-  const { term, height: held, state: ownState, kept = 0 } = own.info;
-  const rest = { term, height: held, ...(kept > 0 && { kept }) };
+  const { term, height: held, state: ownState, kept = 0, fence, newestTimestampMs } = own.info;
+  const rest = {
+    term,
+    height: held,
+    ...(kept > 0 && { kept }),
+    ...(fence && { fence }),
+    ...(isFenced(own.info) && { newestTimestampMs }),
+  };
   // Report no lag for the leader, even if other members have received a block since the leader
   // replied.
   if (own === leader) return { name, id, role, state: 'leader', ...rest, lag: 0 };
   // A leader of an older term that has not noticed its successor counts as a follower.
   const state = ownState === 'leader' ? 'follower' : ownState;
-  return { name, id, role, state, ...rest, lag: height - held };
+  return {
+    name,
+    id,
+    role,
+    state,
+    ...rest,
+    lag: isForked(own.info) || held > height ? null : height - held,
+  };
 }
 
 /** Whether the member will not participate until its owner runs `cairn channel join`. */

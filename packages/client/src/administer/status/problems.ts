@@ -9,6 +9,14 @@ import {
   problemTable,
 } from '@cairn/transport';
 import {
+  areAllFenced,
+  describeFork,
+  describeTie,
+  describeUnreachableHistory,
+  isForked,
+} from './fenced-copies.ts';
+import {
+  currentAnswers,
   hasProblem,
   isImpaired,
   lacksManyBlocks,
@@ -87,8 +95,11 @@ export function problemsOf(
   survey: ChannelAnswers,
 ): Problem[] {
   const { channel, answers } = survey;
+  const current = currentAnswers(answers);
+  // The other problems of a member are relative to settings and a height, which are then unknown.
+  const members = areAllFenced(answers) ? [] : summary.members;
   return [
-    ...summary.members.flatMap((member) => problemsOfMember(member, summary, voters, survey)),
+    ...members.flatMap((member) => problemsOfMember(member, summary, voters, survey)),
     ...summary.members.flatMap(({ name, leaving }) =>
       problemsIn(
         {
@@ -102,7 +113,7 @@ export function problemsOf(
     ...nonParticipantProblems(voters, answers),
     ...routeProblems(answers),
     ...certificationProblems(summary, answers),
-    ...answers.flatMap(({ orderer, info: { staying } }) =>
+    ...current.flatMap(({ orderer, info: { staying } }) =>
       problemsIn(
         { OLD_BLOCKS_STAY: staying && `${orderer} cannot prune old blocks: ${staying}` },
         orderer,
@@ -110,7 +121,7 @@ export function problemsOf(
     ),
     ...problemsIn({
       CHANNEL_REMOVED:
-        answers.some(({ info }) => info.removed) &&
+        current.some(({ info }) => info.removed) &&
         `${channel} was removed and does not accept transactions: repeat "cairn channel remove -c ${channel}" to delete its blocks.`,
       FROZEN: summary.frozen && problemTable.FROZEN.message,
     }).slice(0, 1),
@@ -131,16 +142,29 @@ export const duplicateProcessProblems = (survey: ChannelAnswers, { members }: Su
 export const isFork = ({ code }: Pick<Problem, 'code' | 'message'>): boolean =>
   code === 'CHANNEL_FORKED';
 
+export const forkProblems = (summary: Summary, answers: readonly InfoAnswer[]): Problem[] =>
+  answers
+    .filter(({ info }) => isForked(info))
+    .map((answer) => ({
+      ...describeProblem('CHANNEL_FORKED', '', [answer.orderer]),
+      ...describeFork(answer, summary),
+    }));
+
+/** Explains the state of a channel for which only fenced copies have replied. */
+export function fencedProblems(summary: Summary, answers: readonly InfoAnswer[]): Problem[] {
+  const tie = describeTie(summary.channel, answers);
+  const problem = describeProblem(tie === null ? 'HISTORY_UNREACHABLE' : 'RECOVERIES_TIED', '');
+  return [{ ...problem, ...(tie ?? describeUnreachableHistory(summary, answers)) }];
+}
+
 export function problemsOfOrderer({ orderer, info }: InfoAnswer): Problem[] {
-  if (info.problem === null) return [];
+  if (info.problem === null || isForked(info)) return [];
   const { code, message } = info.problem;
   const hasStopped = info.state === 'stopped';
   const effect = hasStopped ? '. The orderer does not participate until then' : '';
   const stopped = `${orderer} has stopped ${info.channel} (${code}): ${message}`;
   return problemsIn(
     {
-      CHANNEL_FORKED:
-        code === 'CHANNEL_FORKED' && `${info.channel} has forked on ${orderer}: ${message}`,
       DISK_FULL:
         code === 'DISK_FULL' &&
         `The disk of ${orderer} is full: free some space or enlarge it${effect}.`,
@@ -224,6 +248,7 @@ function problemsOfMember(
   { answers, overdue }: ChannelAnswers,
 ): Problem[] {
   const { id, name, role, state, lag } = member;
+  if (answers.some(({ orderer, info }) => orderer === name && isForked(info))) return [];
   const remedy =
     leader === null
       ? 'mount or restore its data directory. A channel with a leader would send it the blocks.'
@@ -340,11 +365,14 @@ function certificationProblems(
 }
 
 /** Compares clocks with the median of all responding orderers' clocks and the local clock. */
-export function timeProblems({ channel, answers, ownClockMs }: ChannelAnswers): Problem[] {
+export function timeProblems(
+  { answers, ownClockMs }: ChannelAnswers,
+  { channel, newestTimestampMs = 0 }: Summary,
+): Problem[] {
   const clocks = [ownClockMs, ...answers.map(({ clockMs }) => clockMs)];
   const rightMs = medianClock(clocks.filter((clockMs) => clockMs != null));
   if (rightMs === null) return [];
-  const aheadMs = Math.max(0, ...answers.map(({ info }) => info.newestTimestampMs)) - rightMs;
+  const aheadMs = newestTimestampMs - rightMs;
   const wrong = answers.flatMap(({ orderer, clockMs = rightMs }) => {
     const offMs = clockMs - rightMs;
     const side = offMs > 0 ? 'ahead' : 'behind';

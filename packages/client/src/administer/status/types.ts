@@ -4,6 +4,7 @@ import type {
   ConsentState,
   DiskOutlook,
   HealthProblem,
+  InfoFence,
   InfoReply,
   NetworkView,
   RaftState,
@@ -25,12 +26,19 @@ export interface MemberStatus {
   readonly state: MemberState;
   readonly term: number | null;
   readonly height: number | null;
-  /** The number of blocks by which the member is behind. */
+  /** The number of blocks by which the member is behind. Null if its copy has forked. */
   readonly lag: number | null;
   /** The oldest block that is still on the orderer's disk. Omitted if nothing has been pruned. */
   readonly kept?: number;
   /** Present if the orderer was removed, but keeps its vote until its replacement is ready. */
   readonly leaving?: true;
+  /**
+   * Present if the member's copy lacks a recovery or has forked, so that its `height` is not that of
+   * the channel. Release 0.13 reports only the problem `CHANNEL_FORKED`.
+   */
+  readonly fence?: InfoFence;
+  /** The Unix time of the newest block in the member's copy. Present only if the copy is fenced. */
+  readonly newestTimestampMs?: number;
 }
 
 /** A problem of a channel, with the next step for an operator. */
@@ -46,8 +54,10 @@ export interface ChannelStatus extends Rating {
   readonly channelId: string | null;
   readonly leader: string | null;
   readonly term: number;
-  /** The highest number of blocks that any member reported. */
+  /** The highest number of blocks that any member reported, except for fenced copies. */
   readonly height: number;
+  /** The Unix time of the newest block. Omitted if it is unknown. */
+  readonly newestTimestampMs?: number;
   /** The number of blocks certified by a majority of voters. Omitted if none are known. */
   readonly certifiedHeight?: number;
   /**
