@@ -21,6 +21,7 @@ import {
 import { checkOldBlocks, type OrdererArchives } from './archives.ts';
 import { type Finding, finding } from './finding.ts';
 import { checkSpareKey } from './spare-key.ts';
+import { findStoppedArchivers } from './stopped-archivers.ts';
 import { explainWrongKeys, type KeySources } from './wrong-keys.ts';
 
 const SKEW_WARNING_MS = 1_000;
@@ -73,6 +74,7 @@ export async function examineCluster(
     ...(await checkSpareKey(status, connection)),
     ...checkSites(status),
     ...status.channels.flatMap((channel) => checkOldBlocks(channel, archives)),
+    ...(await findStoppedArchivers(status.channels, archives, connection)),
     ...(clocks.length < 1 ? [] : [checkDisks(status.orderers)]),
     ...(clocks.length < 2 ? [] : [checkClocks(clocks)]),
   ];

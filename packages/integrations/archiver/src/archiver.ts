@@ -147,7 +147,7 @@ export class Archiver {
     const older = await this.#archivedSize(checkpoint);
     this.#tiles ??= await this.#tilesAt(isChecking ? 0 : older, checkpoint);
     const tiles = this.#tiles;
-    if (!withRest && tiles.size >= complete) {
+    if (!withRest && tiles.size >= complete && !(await this.#predatesRecovery(checkpoint))) {
       return { ...same, blocks: Math.max(tiles.size, older - (older % TILE_WIDTH)) };
     }
     while (tiles.size < complete) {
@@ -220,6 +220,15 @@ export class Archiver {
       `${this.#files.nameOf('checkpoint')} covers blocks that a recovery of channel ${channel.name} abandoned, and may be the only evidence of them. ` +
       `Copy ${directory} to another location, where those blocks stay readable. Then move the checkpoint file out of the archive, and repeat this command.`;
     throw cairnError('ARCHIVE_CONTRADICTS', { channel: channel.name, message });
+  }
+
+  /**
+   * Such a checkpoint is replaced without waiting for a complete file, because it is the only sign
+   * by which `cairn doctor` can tell a stopped archiver from one that has resumed.
+   */
+  async #predatesRecovery({ origin }: SignedCheckpoint): Promise<boolean> {
+    const archived = await this.#archivedCheckpoint();
+    return !(archived instanceof LedgerError) && archived.origin !== origin;
   }
 
   /** Parses strictly, as other tools do, so that converted line endings are repaired. */
