@@ -38,12 +38,17 @@ export function Problems({ watch }: WatchProps) {
       <ul>
         {codes.map((code) => {
           const alike = problems.filter((problem) => problem.code === code);
-          const { severity, nextStep } = alike[0]!;
+          const { severity } = alike[0]!;
+          const nextSteps = [...new Set(alike.map(({ nextStep }) => nextStep))];
           return (
             <li key={code}>
               <b class={severity === 'error' ? 'bad' : 'warning'}>{problemTitle(code)}.</b>{' '}
               {alike.map(({ message }) => message).join(' ')}
-              <div class="quiet">{nextStep}</div>
+              {nextSteps.map((nextStep) => (
+                <div key={nextStep} class="quiet">
+                  {nextStep}
+                </div>
+              ))}
             </li>
           );
         })}

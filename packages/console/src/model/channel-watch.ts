@@ -199,13 +199,27 @@ export class ChannelWatch {
     return this.voters.find((name) => this.replayedRoleOf(name) === 'leader') ?? null;
   }
 
+  isForked(name: string): boolean {
+    const { problems = [] } = this.status.current ?? {};
+    return problems.some(
+      ({ code, members }) => code === 'CHANNEL_FORKED' && members.includes(name),
+    );
+  }
+
+  /** A stopped copy may have a longer history than the channel. Release 0.13 reports it as a follower. */
+  get #participants(): readonly OrdererState[] {
+    return [...this.orderers].flatMap(([name, state]) =>
+      state.role === 'stopped' || this.isForked(name) ? [] : state,
+    );
+  }
+
   get term(): number {
-    const terms = [...this.orderers.values()].map(({ term }) => term);
+    const terms = this.#participants.map(({ term }) => term);
     return Math.max(this.info.term, ...terms);
   }
 
   get height(): number {
-    const heights = [...this.orderers.values()].map(({ height }) => height);
+    const heights = this.#participants.map(({ height }) => height);
     return Math.max(this.info.height, (this.blocks.at(-1)?.number ?? 0) + 1, ...heights);
   }
 

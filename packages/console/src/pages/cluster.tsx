@@ -118,7 +118,8 @@ function Orderer({ name, at, watch }: WatchProps & { readonly name: string; read
   // second apart.
   const usualLag = HIDDEN_LAG_BLOCKS_MAX + watch.rate;
   const isSilent = role === 'down' || role === 'unknown';
-  const share = isSilent ? 0 : 1 / (1 + Math.max(0, lag - usualLag) / 20);
+  const isForked = !isSilent && watch.isForked(name);
+  const share = isSilent || isForked ? 0 : 1 / (1 + Math.max(0, lag - usualLag) / 20);
   return (
     <g class={`orderer ${role}`} transform={`translate(${at.x} ${at.y})`}>
       <circle class="lag" r={LAG_RADIUS} />
@@ -136,7 +137,7 @@ function Orderer({ name, at, watch }: WatchProps & { readonly name: string; read
         {name.replace(/^orderer(?=\d+$)/, '')}
       </text>
       <text class="role" y={role === 'leader' ? 20 : 15}>
-        {role}
+        {isForked ? 'forked' : role}
       </text>
     </g>
   );
@@ -192,7 +193,8 @@ function MemberTable({ watch, controls }: WatchProps & { readonly controls: Cont
             members.includes(name),
           );
           const known = watch.orderers.get(name)?.height;
-          const height = known === undefined ? undefined : Math.min(known, watch.height);
+          const isForked = watch.isForked(name);
+          const height = known === undefined || isForked ? known : Math.min(known, watch.height);
           return (
             <tr key={name} class={role}>
               <th scope="row" translate={false}>
@@ -200,7 +202,7 @@ function MemberTable({ watch, controls }: WatchProps & { readonly controls: Cont
               </th>
               <td>
                 <span class={`dot ${role} ${hasProblem ? 'warning' : ''}`} aria-hidden="true" />
-                {role}
+                {isForked && role !== 'down' ? 'forked' : role}
                 {memberRole === 'learner' && ', non-voting'}
               </td>
               <td class="number">{height === undefined ? '' : numberText(height)}</td>

@@ -83,9 +83,9 @@ export class RaftStatusPublisher {
   #publishIfChanged(channel: Channel, watched: WatchedChannel, nowMs: number): void {
     const { ports, subjects, ordererName } = this.#orderer;
     const state = {
-      role: stateOf(channel.statusSummary.role),
+      role: channel.takesPart ? stateOf(channel.statusSummary.role) : ('stopped' as const),
       term: channel.term,
-      leader: channel.leaderName,
+      leader: channel.takesPart ? channel.leaderName : null,
       height: channel.height,
       fill: channel.isLeader ? blockFillOf(channel, nowMs) : null,
     };
