@@ -1,6 +1,6 @@
 /** The collapsed rows of the channel dashboard. */
 import { badFromOne, statusWords, yesOrNo } from './colors.ts';
-import { clusterSize, votersUp } from './health.ts';
+import { clusterSize, unlessForked, votersUp } from './health.ts';
 import { failedInStep, overStep } from './history.ts';
 import type { Section } from './layout.ts';
 import { graph, stat, timeline } from './panels.ts';
@@ -96,11 +96,11 @@ const chain: Section = {
       unit: 'short',
       queries: [
         [
-          `${perChannel(ofChannel('cairn_ledger_height'))} - ${perChannel(ofChannel('cairn_ledger_certified_height'))}`,
+          `${perChannel(unlessForked(height))} - ${perChannel(unlessForked(ofChannel('cairn_ledger_certified_height')))}`,
           '{{channel}}',
         ],
         [
-          `min by (channel) (${ofChannel('cairn_ledger_uncertified_seconds')})`,
+          `min by (channel) ${unlessForked(ofChannel('cairn_ledger_uncertified_seconds'))}`,
           '{{channel}}, seconds',
         ],
       ],
@@ -246,7 +246,7 @@ const archive: Section = {
       width: 24,
       unit: 'short',
       queries: [
-        [`min by (channel) (${ofChannel('cairn_archive_height')})`, 'archived'],
+        [`min by (channel) ${unlessForked(ofChannel('cairn_archive_height'))}`, 'archived'],
         [perOrderer(ofChannel('cairn_archive_kept_block')), '{{instance}} from'],
       ],
       noData: 'The channel reports no archive.',

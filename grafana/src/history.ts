@@ -5,7 +5,7 @@
  * take each member's worst state in a window instead, and then combine the members.
  */
 import { unchecked } from './current.ts';
-import { disconnected, health, natsOutageOf, rankOf } from './health.ts';
+import { disconnected, health, natsOutageOf, rankOf, unlessMisled } from './health.ts';
 import { firstOf, noted, ofAny, ofChannel } from './selectors.ts';
 
 const STEP = '$__interval';
@@ -77,7 +77,7 @@ const natsOutageIn = ({ over }: Window): string =>
 export const worstVerdict = worstOf((window) =>
   firstOf(
     [],
-    `min(${extremePerSteadyMember(window, 'max', health)} != ${rankOf('unknown')})`,
+    `min(${unlessMisled(extremePerSteadyMember(window, 'max', health))} != ${rankOf('unknown')})`,
     noted(
       'At least half of the voters have lost NATS.',
       `${rankOf('unavailable')} * group(${natsOutageIn(window)})`,

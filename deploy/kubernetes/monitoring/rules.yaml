@@ -49,11 +49,15 @@ spec:
             (cairn_build_info or cairn_http_auth_unavailable or cairn_postgres_working)
         - record: cairn:member
           expr: |
-            (cairn_channel_info unless timestamp(cairn_channel_info) < ignoring (channel, ledger) group_left () cairn:cutoff)
-              or
-            (cairn_raft_cluster_size >= bool 0 unless ignoring (ledger) cairn_channel_info)
-              or
-            (0 * (cairn:member > 0) unless ignoring (ledger) (cairn_channel_info unless timestamp(cairn_channel_info) < ignoring (channel, ledger) group_left () cairn:cutoff))
+            (
+              (cairn_channel_info unless timestamp(cairn_channel_info) < ignoring (channel, ledger) group_left () cairn:cutoff)
+                or
+              (cairn_raft_cluster_size >= bool 0 unless ignoring (ledger) cairn_channel_info)
+                or
+              (0 * (cairn:member > 0) unless ignoring (ledger) (cairn_channel_info unless timestamp(cairn_channel_info) < ignoring (channel, ledger) group_left () cairn:cutoff))
+            )
+              unless ignoring (ledger)
+            (cairn_channel_forked == 1 unless ignoring (code) cairn_channel_health_cause{code="RECOVERIES_TIED"})
         - record: cairn:problem
           expr: |
             (cairn_channel_problem unless timestamp(cairn_channel_problem) < ignoring (channel, code, member, severity) group_left () cairn:cutoff)
@@ -371,12 +375,12 @@ spec:
             description: "{{ $labels.instance }} is configured to hold {{ $labels.channel }}, but no leader has sent it the channel for two minutes. It cannot tell whether the channel is available."
             runbook_url: docs/operations/alerts.md#cairnchannelmissing
         - alert: CairnChannelForked
-          expr: cairn_channel_forked == 1
+          expr: (cairn_channel_abandoned_blocks and cairn_channel_forked == 1) or -(cairn_channel_forked == 1)
           labels:
             severity: critical
           annotations:
             summary: "{{ $labels.channel }} has forked on {{ $labels.instance }}"
-            description: "{{ $labels.instance }} has committed blocks of {{ $labels.channel }} that the majority does not have. The channel has stopped on it, and receipts for these blocks are invalid."
+            description: '{{ $labels.channel }} continued with another history, and has stopped on {{ $labels.instance }}.{{ if ge $value 0.0 }} Abandoned blocks: {{ $value | printf "%.0f" }}.{{ end }} Once the channel has a leader, run "cairn member add {{ $labels.instance }} -c {{ $labels.channel }}", which keeps the abandoned blocks.'
             runbook_url: docs/operations/alerts.md#cairnchannelforked
         - alert: CairnContradiction
           expr: increase(cairn_ledger_evidence_total[10m]) > 0
@@ -651,7 +655,7 @@ spec:
             description: "{{ $labels.file }} is missing a block that {{ $labels.instance }} requested, or contains different bytes. {{ $labels.instance }} will not prune {{ $labels.channel }} until the archive is repaired."
             runbook_url: docs/operations/alerts.md#cairnarchivefaulty
         - alert: CairnOldBlocksStay
-          expr: cairn_archive_staying_seconds > 6 * 3600
+          expr: cairn_archive_staying_seconds > 6 * 3600 unless ignoring (cause) cairn_channel_forked == 1
           labels:
             severity: warning
           annotations:

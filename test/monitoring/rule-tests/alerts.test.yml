@@ -851,6 +851,10 @@ tests:
         values: "0x20"
       - series: 'cairn_channel_status{job="cairn",channel="mychannel",instance="orderer1"}'
         values: "1x8 3x20"
+      - series: 'cairn_channel_forked{job="cairn",channel="mychannel",instance="orderer3"}'
+        values: "0x8 1x20"
+      - series: 'cairn_channel_abandoned_blocks{job="cairn",channel="mychannel",instance="orderer3"}'
+        values: "_x9 1234567x20"
     alert_rule_test:
       - eval_time: 3m
         alertname: CairnChannelFailed
@@ -865,7 +869,16 @@ tests:
             exp_annotations:
               summary: "mychannel has forked on orderer1"
               runbook_url: docs/operations/alerts.md#cairnchannelforked
-              description: "orderer1 has committed blocks of mychannel that the majority does not have. The channel has stopped on it, and receipts for these blocks are invalid."
+              description: 'mychannel continued with another history, and has stopped on orderer1. Once the channel has a leader, run "cairn member add orderer1 -c mychannel", which keeps the abandoned blocks.'
+          - exp_labels:
+              job: cairn
+              instance: orderer3
+              channel: mychannel
+              severity: critical
+            exp_annotations:
+              summary: "mychannel has forked on orderer3"
+              runbook_url: docs/operations/alerts.md#cairnchannelforked
+              description: 'mychannel continued with another history, and has stopped on orderer3. Abandoned blocks: 1234567. Once the channel has a leader, run "cairn member add orderer3 -c mychannel", which keeps the abandoned blocks.'
   - name: "a damaged record on one disk"
     interval: 15s
     input_series:

@@ -10,6 +10,7 @@
  * reach it. After a salvage or a restore, a channel is ready only once its blocks are verified.
  * A channel without the owner's consent is reported but ignored, so that no other organization can
  * make this orderer unready. A half-replayed history that omits this orderer is not a removal.
+ * A fenced copy is never ready, whatever its own blocks say.
  */
 import { NORMAL_LAG_MAX } from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
@@ -93,7 +94,9 @@ export function channelFacts(channel: Channel, blocksBehind: number) {
   const lacksVote = membership.lacksVote && (isMember || isJoining);
   const recovery = channel.repair.isRecovering ? channel.repair.problem : null;
   const own = { state, problem, leaderName, hasBegun, incompatibleMembers, isMember, lacksVote };
-  return { ...own, blocksBehind, isJoining, isOutdated, ...(recovery && { recovery }) };
+  const fence = channel.fence.info;
+  const optional = { ...(recovery && { recovery }), ...(fence && { fence }) };
+  return { ...own, blocksBehind, isJoining, isOutdated, ...optional };
 }
 
 /**
@@ -178,8 +181,8 @@ function readinessIn(name: string, facts: ReadinessFacts): ChannelReadiness {
 }
 
 /** Only a leader can have invited an orderer that is joining or has no vote yet. */
-const hasHadLeader = ({ hasBegun, lacksVote, isJoining }: ChannelFacts): boolean =>
-  hasBegun || lacksVote || isJoining;
+const hasHadLeader = ({ hasBegun, lacksVote, isJoining, fence }: ChannelFacts): boolean =>
+  hasBegun || lacksVote || isJoining || fence !== undefined;
 
 /**
  * Returns whether the channel awaits its first leader. Its other members may not be running yet.
@@ -196,6 +199,8 @@ const disconnected = ({ whyDisconnected }: ReadinessFacts): string =>
 const DISK_FULL_MESSAGE = 'The disk of this orderer is full. Free some space, or enlarge the disk.';
 const CANNOT_VOTE_MESSAGE = 'This orderer is replicating the channel and cannot vote yet.';
 const JOINING_MESSAGE = 'This orderer is replicating the channel and has not caught up yet.';
+const FENCED_MESSAGE =
+  'This orderer is fenced until it has received a recovery of the channel from the other members.';
 const NO_CHANNELS_MESSAGE =
   'This data directory holds no channel. Members receive an existing channel from its leader, and "cairn channel create" creates a new one.';
 const NO_CONSENT_MESSAGE =
@@ -237,6 +242,7 @@ function reasonIn(channel: ChannelFacts): Reason | null {
   const isNeeded = isMember || lacksVote || channel.isJoining;
   if (state === 'failed' && (isNeeded || !isDataLost(problem?.code))) return stoppedBy(problem);
   if (!isNeeded) return null;
+  if (channel.fence !== undefined) return { code: 'CATCHING_UP', problem: FENCED_MESSAGE };
   if (leaderName === null) {
     const message = hasHadLeader(channel)
       ? 'This orderer sees no leader for the channel.'

@@ -1,7 +1,9 @@
 /**
  * Observes a channel from a member that does not lead it.
  *
- * Invariant: such a member reports a working channel only by relaying its current leader's report.
+ * Invariants:
+ * - Such a member reports a working channel only by relaying its current leader's report.
+ * - A fenced copy never rates the channel by its own voters or settings.
  */
 import { assessHealth, type ChannelHealth, type HealthProblem, isHeard } from '@cairn/transport';
 import type { Channel } from '../../channel/channel.ts';
@@ -36,9 +38,11 @@ export function assessAsFollower(view: MemberView): ChannelHealth {
   if (leaderOfOthers !== null) {
     return assessUnobserved(null, [problem('LEADER_UNREACHABLE', leaderOfOthers), ...own]);
   }
+  if (channel.problem?.code === 'CHANNEL_FORKED') return assessAsFenced(view);
   // A joining member may have replayed only a part of the history, so it does not know the voters.
   if (!channel.membership.isMember)
     return assessUnobserved(null, [problem('NO_VOTE', self), ...own]);
+  if (channel.fence.isFenced) return assessAsFenced(view);
   const health = assessWithoutLeader(view);
   // A member that ignores Raft messages would not notice a leader.
   return health.cause === 'NO_LEADER' && !isReplicating ? assessUnobserved(null, own) : health;
@@ -46,6 +50,16 @@ export function assessAsFollower(view: MemberView): ChannelHealth {
 
 function activeLeaderOf({ takesPart, leaderName, peers, statusSummary }: Channel): string | null {
   return takesPart && peers.isActive(statusSummary.leader, 2) ? leaderName : null;
+}
+
+function assessAsFenced({ channel, own, others }: MemberView): ChannelHealth {
+  if (channel.fence.info?.recovery?.isTied)
+    return assessUnobserved(null, [problem('RECOVERIES_TIED'), ...own]);
+  // A member of the current history that has no leader gives the better explanation.
+  const isAnyCurrent = others.some(
+    ({ name, report }) => report && !hasProblem(report.health.problems, 'CHANNEL_FORKED', name),
+  );
+  return assessUnobserved(null, isAnyCurrent ? own : [problem('HISTORY_UNREACHABLE'), ...own]);
 }
 
 function assessWithoutLeader(view: MemberView): ChannelHealth {

@@ -173,11 +173,12 @@ export const metricTable = {
   ),
   cairn_ledger_uncertified_seconds: perChannelSeries(
     [],
-    'How long blocks or a membership change have been waiting for signatures from a majority, or 0 if certification is keeping up. Absent if this orderer is not a member, or the channel was removed.',
+    'How long blocks or a membership change have been waiting for signatures from a majority, or 0 if certification is keeping up. Absent if this orderer is not a member, its copy is fenced, or the channel was removed.',
     // A removed member receives no more signatures. The alert takes the members' minimum, so a zero
     // would hide a real delay.
     ({ channel }, emit) => {
-      if (channel.membership.isCurrent) emit((channel.certification.delay()?.forMs ?? 0) / 1000);
+      if (channel.membership.isCurrent && !channel.fence.isFenced)
+        emit((channel.certification.delay()?.forMs ?? 0) / 1000);
     },
   ),
   cairn_ledger_evidence_total: perChannel(
@@ -400,8 +401,15 @@ export const metricTable = {
     ({ channel }) => [[channel.identity.channelId.slice(0, 16), 1]],
   ),
   cairn_channel_forked: perChannel(
-    '1 if the channel has stopped here because a majority committed different blocks, else 0.',
+    '1 if the channel has stopped here because it continued with another history, else 0. The heights and the cluster size that a forked copy reports are not those of the channel.',
     ({ channel }) => (channel.problem?.code === 'CHANNEL_FORKED' ? 1 : 0),
+  ),
+  cairn_channel_abandoned_blocks: perChannelSeries(
+    [],
+    'Number of committed blocks in this copy that the channel does not have. Absent unless the copy has forked.',
+    ({ channel: { fence } }, emit) => {
+      if (fence.info?.forkedAt != null) emit(fence.info.abandonedBlocks);
+    },
   ),
   cairn_channel_relation: perChannel(
     '0 other, 1 voter, 2 follower or replica, 3 learner.',
@@ -455,6 +463,7 @@ function leaderId({ channel, status }: ChannelSnapshot): number {
 function activeNodes(each: ChannelSnapshot): number {
   const { channel } = each;
   if (channel.isLeader) return channel.peers.activeVoters;
+  if (channel.fence.isFenced) return 0;
   const isSearching = leaderId(each) === 0 && clusterSize(each) > 0 && channel.state !== 'failed';
   return isSearching ? channel.peers.reachableVoters : 0;
 }
