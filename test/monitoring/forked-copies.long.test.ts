@@ -70,6 +70,11 @@ function checkMembers(
       return { series: `${name}{${labels}}`, values: `${value}x12` };
     }),
   );
+  for (let number = 1; number <= members.length; number++)
+    series.push({
+      series: `cairn_build_info{job="cairn",instance="orderer${number}"}`,
+      values: '1x12',
+    });
   const timed = checks.map(([query, expected]): Check => [query, NOW_SECONDS, expected]);
   return check(series, { intervalSeconds: 15 }, timed);
 }

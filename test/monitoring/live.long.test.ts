@@ -118,6 +118,7 @@ describe.skipIf(program === null).sequential('Prometheus next to a cluster', () 
   const isOfTrouble = (expression: string): boolean =>
     isOfAlerts(expression) ||
     /code="NO_LEADER"|^-group by|^topk by|result!="ok"/.test(expression) ||
+    /^[^{]*cairn_channel_abandoned_blocks/.test(expression) ||
     expression.includes('cairn_transport_peer_silent_seconds') ||
     absentHere.some((name) => expression.includes(name));
   /** An orderer reports its growth only an hour after its first block. */
@@ -186,10 +187,10 @@ describe.skipIf(program === null).sequential('Prometheus next to a cluster', () 
       ({ expr }) => expr.match(/\b(cairn|nodejs|process)_\w+/g) ?? [],
     );
     const missing = requested.filter(
-      // The incident tests cover causes and problems, which a healthy channel does not have.
+      // Other tests cover causes, problems and forks, which a healthy channel does not have.
       (name) =>
         !names.has(name) &&
-        !['cairn_channel_health_cause', 'cairn_channel_problem'].includes(name) &&
+        !/^cairn_channel_(health_cause|problem|abandoned_blocks)$/.test(name) &&
         !absentHere.some((each) => name.startsWith(each)),
     );
     expect(missing).toEqual([]);

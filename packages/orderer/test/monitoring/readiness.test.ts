@@ -42,6 +42,16 @@ const readinessWith = (changes: Partial<ReadinessFacts>, channel?: Partial<Chann
   readinessOf(facts(changes, channel));
 
 describe('readiness', () => {
+  test('waits for a fenced copy, even if it knows a leader or has never had one', () => {
+    const fence = { forkedAt: null, abandonedBlocks: 0, recovery: null };
+    for (const changes of [{}, { hasBegun: false, leaderName: null }]) {
+      expect(readinessWith({}, { ...changes, fence })).toMatchObject({
+        ready: false,
+        channels: [{ code: 'CATCHING_UP', problem: expect.stringContaining('fenced') }],
+      });
+    }
+  });
+
   test('requires only an open channel that has a leader and is caught up', () => {
     expect(readinessWith({})).toEqual({
       ready: true,
