@@ -64,7 +64,8 @@ export async function findNewestSettings(
   for (const { directory } of orderers) {
     // The check of the data directory reports one that is in use or unreadable.
     const stored = await readStoredConfigs(directory).catch(() => null);
-    for (const { number, config } of stored ?? []) consider(number, config, 'data');
+    for (const { number, config, isForked } of stored ?? [])
+      if (!isForked) consider(number, config, 'data');
   }
   const pinned = orderers.flatMap(({ channels }) => channels.map(({ genesis }) => genesis));
   for (const path of new Set([...pinned, ...savedGenesisFiles])) {

@@ -26,6 +26,8 @@ export interface StoredConfig {
   readonly number: number;
   readonly config: ChannelConfig;
   readonly isWithdrawn: boolean;
+  /** True if the configuration belongs to an abandoned history. */
+  readonly isForked: boolean;
 }
 
 /**
@@ -43,7 +45,8 @@ export const readStoredConfigs = (directory: string) =>
         toHex(catalogEntry.channelId),
         store.isWithdrawn(catalogEntry),
       ];
-      return { channelId, number, config: orThrow(configOf(block)), isWithdrawn };
+      const isForked = ledger.forkedAt() !== null;
+      return { channelId, number, config: orThrow(configOf(block)), isWithdrawn, isForked };
     });
   });
 
