@@ -80,7 +80,8 @@ test('the probes and the metrics of a forked member report its abandoned blocks'
 
 test('verify blames the forked members, although they are the majority', async () => {
   const { findings } = JSON.parse((await here('verify', ...CHANNEL, '--json')).stdout);
-  expect(findings.map(({ member }: { member: string }) => member).sort()).toEqual(RETURNED);
+  const blamed = new Set(findings.map(({ member }: { member: string }) => member));
+  expect(blamed).toEqual(new Set(RETURNED));
 }, 60_000);
 
 test('doctor gives one step for each forked member', async () => {

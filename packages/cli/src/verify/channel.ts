@@ -97,6 +97,17 @@ function findStoppedMembers(replies: readonly InfoAnswer[]): Finding[] {
   );
 }
 
+/** A forked copy is compared with the channel's blocks, but must not add to their number. */
+function limitForkedCopies(replies: readonly InfoAnswer[]): readonly InfoAnswer[] {
+  const heights = replies.filter(({ info }) => !isForked(info)).map(({ info }) => info.height);
+  const heightMax = Math.max(0, ...heights);
+  if (heightMax === 0) return replies;
+  return replies.map(({ orderer, info }) => ({
+    orderer,
+    info: { ...info, height: Math.min(info.height, heightMax) },
+  }));
+}
+
 export async function verifyMembers(
   session: Connection & Session,
   channel: string,
@@ -112,10 +123,8 @@ export async function verifyMembers(
     await client.channel(channel, { channelId: pinned ?? undefined, state }).info({ timeoutMs });
     throw unavailable('NOT_RUNNING', `No member of ${channel} answers; see "cairn status".`);
   }
-  // Forked copies are findings already, and could outvote the recovered history in the audit.
-  const unforked = answers.filter(({ info }) => !isForked(info));
-  const audited = unforked.length > 0 ? unforked : answers;
-  const { channelId, members, others } = membersOfLedger(audited, pinned);
+  const { channelId, members, others } = membersOfLedger(limitForkedCopies(answers), pinned);
+  const abandoned = answers.filter(({ info }) => isForked(info)).map(({ orderer }) => orderer);
   if (members.length === 0)
     readMatchingGenesis(input.genesis, channel, answers[0]?.info.channelId ?? '');
   const certified = client.channel(channel, { channelId, state });
@@ -130,7 +139,7 @@ export async function verifyMembers(
   const unverified = client.channel(channel, { verify: false, channelId });
   const note = (message: string) => terminal.note(`  ${message}`);
   const audit = await withProgress(terminal, `verifying ${channel}`, height, (progress) =>
-    auditMembers(unverified, members, progress, newest, { signal, note }),
+    auditMembers(unverified, members, progress, newest, { signal, note }, abandoned),
   );
   const findings = [...findStoppedMembers(answers), ...others, ...audit.findings];
   // Reuse the light client from before the audit, so that it detects if the orderers switched to a

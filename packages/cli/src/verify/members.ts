@@ -4,7 +4,7 @@
  *
  * Identical copies are verified once. A copy that differs is verified separately: it is a fork if
  * it is also valid, and damaged otherwise. After a finding, the audit continues with the copy that
- * most members have.
+ * most members have. Members that have stopped after a fork do not count, even if they are the majority.
  */
 import type { ChannelClient, InfoReply } from '@cairn/client';
 import { type ChainState, type Recovery, recoveryIn, toHex, verifyNext } from '@cairn/ledger';
@@ -85,7 +85,12 @@ interface Comparison {
 }
 
 /** Verifies every copy of one block against the chain before it, and compares the copies. */
-export function compareCopies(state: ChainState | null, row: Row, crypto = nodeCrypto): Comparison {
+export function compareCopies(
+  state: ChainState | null,
+  row: Row,
+  crypto = nodeCrypto,
+  abandoned: readonly string[] = [],
+): Comparison {
   const { number, copies } = row;
   const findings = unreadableIn(row);
   const versions: { bytes: Uint8Array; state: ChainState; members: string[] }[] = [];
@@ -100,9 +105,9 @@ export function compareCopies(state: ChainState | null, row: Row, crypto = nodeC
   if (copies.length === 0) {
     findings.push({ member: 'every member', number, message: 'no member has it' });
   }
-  const [chosen, ...others] = versions.sort(
-    (one, other) => other.members.length - one.members.length,
-  );
+  const votesOf = ({ members }: (typeof versions)[number]): number =>
+    members.filter((member) => !abandoned.includes(member)).length;
+  const [chosen, ...others] = versions.sort((one, other) => votesOf(other) - votesOf(one));
   const holders = chosen?.members ?? [];
   const forked = others.flatMap(({ members }) => members);
   const message = `it is a fork: it differs from that of ${holders.join(', ')}, and both are validly signed`;
@@ -134,6 +139,7 @@ export async function auditMembers(
   progress: (verified: number, height: number) => void,
   certified: CertifiedBlock | null = null,
   patience: RetryOptions = {},
+  abandoned: readonly string[] = [],
 ): Promise<MembersAudit> {
   const reader = new CopyReader(channel, members, patience);
   const findings: Finding[] = [];
@@ -151,7 +157,7 @@ export async function auditMembers(
         findings.push(...unreadableIn(row));
         continue;
       }
-      const compared = compareCopies(state, row, lookahead.crypto);
+      const compared = compareCopies(state, row, lookahead.crypto, abandoned);
       findings.push(...compared.findings);
       for (const member of compared.forked) forked.add(member);
       state = compared.state;
