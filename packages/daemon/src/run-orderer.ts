@@ -293,8 +293,8 @@ function createOrderer(
       channelLeft: (channel) => metrics.forget(channel),
       storeObserver: metrics.storeObserver,
       ticked: (lateMs) => metrics.eventLoopLag.recordLag(lateMs),
-      keepEvidence: (channel, reason, block) =>
-        keepEvidence(directory, `${channel}-${reason}`, 'block', block),
+      keepEvidence: (channel, reason, ...blocks) =>
+        keepEvidence(directory, `${channel}-${reason}`, 'block', Buffer.concat(blocks)),
       keepContradiction: (channel, text) =>
         keepEvidence(directory, `${channel}-contradiction`, 'txt', utf8(text)),
     },

@@ -14,7 +14,7 @@ import {
   type KeyPair,
   orThrow,
 } from '@cairn/ledger';
-import { type ChannelStore, deriveDirectoryId, Store } from '@cairn/store';
+import { type ChannelStore, deriveDirectoryId, type KeepBlocks, Store } from '@cairn/store';
 import {
   type DiskOutlook,
   type DrainReply,
@@ -198,15 +198,8 @@ export class Orderer {
       traffic,
       telemetry,
       logOf,
-      keepAbandoned: (channel: string, number: number, block: Uint8Array, why = 'abandoned') => {
-        telemetry.keepEvidence?.(channel, `${why}-${number}`, block);
-        const finding =
-          why === 'abandoned'
-            ? `Block [${number}] of this orderer is not part of the channel's history`
-            : `The old copy of block [${number}] could not be verified, and is probably damaged`;
-        const text = `${finding}. It was saved under evidence/ in the data directory.`;
-        logOf(channel).warn({}, text);
-      },
+      keepAbandoned: (channel: string, number: number, block: Uint8Array) =>
+        this.#keepBlocks(channel, number, [block], 'abandoned'),
       subjects: subjectsOf(this.#options.prefix),
       bootstrap,
       turns: new TurnScheduler({
@@ -474,7 +467,7 @@ export class Orderer {
       if (diskReserve.isSpent) continue;
       diskGrowth.tick();
       this.store.maintainIndexes(this.#reportIndexError);
-      this.store.clearReplaced(this.#record.keepAbandoned, this.#reportKeptCopy);
+      this.store.clearReplaced(this.#keepBlocks, this.#reportKeptCopy);
     }
     // Each call visits every channel, so one call is enough even if the orderer slept through
     // several ticks.
@@ -494,8 +487,21 @@ export class Orderer {
     if (channel?.damage.note(error) === null) channel.fail(problemOf(error));
   };
 
+  /** Saves the blocks in one file, because a file for each would stall the other channels. */
+  readonly #keepBlocks: KeepBlocks = (channel, number, blocks, why) => {
+    const { telemetry, logOf } = this.#record;
+    telemetry.keepEvidence?.(channel, `${why}-${number}`, ...blocks);
+    const finding =
+      why === 'unverified'
+        ? `The old copy of block [${number}] could not be verified, and is probably damaged. It was`
+        : blocks.length === 1
+          ? `Block [${number}] of this orderer is not part of the channel's history. It was`
+          : `${blocks.length} blocks of this orderer, starting with [${number}], are not part of the channel's history. They were`;
+    logOf(channel).warn({}, `${finding} saved under evidence/ in the data directory.`);
+  };
+
   readonly #reportKeptCopy = (channel: string, error: unknown): void => {
-    const text = `The damaged copy of this channel stays on disk until the next start: ${problemOf(error).message}`;
+    const text = `The old copy of this channel stays on disk until the next start: ${problemOf(error).message}`;
     this.#record.logOf(channel).error({}, text);
   };
 

@@ -128,6 +128,6 @@ export interface OrdererTelemetry {
   readonly storeObserver?: StoreObserver;
   /** Reports how late the process's periodic timer fired. */
   readonly ticked?: (lateMs: number) => void;
-  readonly keepEvidence?: (channel: string, reason: string, block: Uint8Array) => void;
+  readonly keepEvidence?: (channel: string, reason: string, ...blocks: Uint8Array[]) => void;
   readonly keepContradiction?: (channel: string, evidence: string) => void;
 }

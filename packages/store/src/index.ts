@@ -37,6 +37,7 @@ export {
 export { type DiskOptions, openLmdbDisk, withLmdbDisk } from './open-disk.ts';
 export { acceptLogLoss, dataSetAsideMs, openDataDirectory } from './recovery/damaged-data.ts';
 export { type ListedChannel, listStoredChannels } from './recovery/listing.ts';
+export type { KeepBlocks } from './recovery/replaced-copy.ts';
 export { LOST_RECORDS, renumberData, restoreData } from './recovery/restore.ts';
 export type { UnverifiedMark } from './recovery/unverified.ts';
 export { type StoreFinding, verifyStore } from './recovery/verify.ts';

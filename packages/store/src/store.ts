@@ -67,7 +67,7 @@ import { FILTER_CACHE_BYTES, FilterBudget } from './id-index/filters.ts';
 import { HASH_KEY_BYTES } from './id-index/hash.ts';
 import type { IndexResources } from './id-index/id-index.ts';
 import { PeerStarts } from './peer-starts.ts';
-import { type KeepBlock, ReplacedCopy } from './recovery/replaced-copy.ts';
+import { type KeepBlocks, ReplacedCopy } from './recovery/replaced-copy.ts';
 import { rebuiltState } from './recovery/state-rebuild.ts';
 import type {
   CatalogEntry,
@@ -242,11 +242,16 @@ export class Store {
     return readIntact(this.#disk, removedKey(channelId), CODECS.removed) !== null;
   }
 
-  /** Returns whether a damaged copy of the channel is waiting to be replaced by a new one. */
+  /** Returns whether an old copy of the channel is waiting to be replaced by a new one. */
   isReplacing(channelId: Uint8Array): boolean {
     return [...this.#replaced.keys()].some((catalogEntry) =>
       equalBytes(catalogEntry.channelId, channelId),
     );
+  }
+
+  /** Returns whether a forked copy of the channel still has blocks that are not saved elsewhere. */
+  isReplacingFork(name: string): boolean {
+    return [...this.#replaced.keys()].some((each) => each.name === name && this.isForked(each));
   }
 
   /** Returns whether a fork is recorded for the channel, even if it is too damaged to open. */
@@ -327,10 +332,10 @@ export class Store {
   }
 
   /**
-   * Deletes the blocks of damaged copies that open channels have replaced by now. If `keep` throws,
+   * Deletes the blocks of old copies that open channels have replaced by now. If `keep` throws,
    * `failed` receives the error, and that copy stays until the next start.
    */
-  clearReplaced(keep: KeepBlock, failed: (channel: string, error: unknown) => void): void {
+  clearReplaced(keep: KeepBlocks, failed: (channel: string, error: unknown) => void): void {
     for (const [catalogEntry, old] of this.#replaced) {
       const copy = this.#channels[this.#catalogEntryOf(catalogEntry.channelId)?.slot ?? -1];
       if (this.#isClosed || old.isBusy || copy === undefined) continue;

@@ -231,7 +231,7 @@ export class SimulatedNode {
           }
         };
       process.orderer = new (this.#options.codeOf(release))(options, ports, {
-        keepEvidence: (_channel, _reason, block) => this.disk.files.push(block),
+        keepEvidence: (_channel, _reason, ...blocks) => this.disk.files.push(...blocks),
         logOf: (channel) => {
           const line = write(channel);
           return { debug: () => {}, info: line, warn: line, error: line };

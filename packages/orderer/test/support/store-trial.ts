@@ -288,7 +288,8 @@ class Member {
     await Promise.all([...repairs, written((done) => this.#disk.commit([], done))]);
     const missing = this.#ledger.entries.slice(channel.load().last - 1);
     await this.append(missing.findIndex(({ block }) => block !== null && !peer.has(block.number)));
-    const keep = (_: string, __: number, bytes: Uint8Array) => void this.#saved.push(bytes);
+    const keep = (_: string, __: number, blocks: readonly Uint8Array[]) =>
+      void this.#saved.push(...blocks);
     this.#store.clearReplaced(keep, (_, error) => fatal(error as Error));
     if (channel.unverified === null || !this.#isScrubClean(channel)) return;
     await written((done) => channel.markUnverified(null, done));
