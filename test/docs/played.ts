@@ -196,6 +196,10 @@ export const elsewhere: readonly Elsewhere[] = [
     commands: [/^cairn (init|up|down)\b/, /^cairn orderer --config \.cairn/],
   },
   {
+    where: 'test/cli/returning-members.long.test.ts',
+    commands: [/^cairn fetch --abandoned /, /^cairn recover orderer1 .*--force/],
+  },
+  {
     where: 'test/cli/maintenance.long.test.ts',
     commands: [/^cairn recover /, /^cairn orderer restore PATH orderer4/],
   },

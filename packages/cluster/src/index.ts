@@ -17,6 +17,7 @@ export * from './channels/queries.ts';
 export * from './channels/recover.ts';
 export * from './channels/recovery-review.ts';
 export * from './channels/recreated.ts';
+export type { ReplacedFork } from './channels/rejoin.ts';
 export * from './channels/remove.ts';
 export * from './channels/roles.ts';
 export * from './channels/stale-copies.ts';

@@ -38,7 +38,9 @@ export function commandPrefixOf(
 
 /** Returns whether the command works without a cluster, as help and file verification do. */
 const needsNoCluster = (command: string): boolean =>
-  /^cairn (-|explain|cheat|version|completion|help)|--help\b/.test(command) ||
+  /^cairn (-|explain|cheat|version|completion|help)|--help\b|^cairn fetch --abandoned\b/.test(
+    command,
+  ) ||
   (/^cairn verify .*--(proof|evidence|genesis|data)\b/.test(command) &&
     !/ (-c|--receipt) /.test(command));
 

@@ -53,6 +53,7 @@ export const baselines: Readonly<Record<string, readonly [words: string, output:
   ],
   'submit --key': [`${C} --key seat --after 0 {"eventId":"a"}`, /seat@1 is transaction/],
   'submit <payload>': [`${C} first --id payment-1`, /payment-1 is .*already ordered/],
+  'fetch --abandoned': [`${C} --abandoned {scratch}`, /has no abandoned blocks of mychannel/],
   'fetch --id': [`${C} --id payment-1`, /first/],
   'fetch <block>': [`${C} 1`, /payment-1/],
   'history --newest': [`${C} account --newest`, /^ +2 .*"b"\}$/],
@@ -244,6 +245,7 @@ const evidence: Readonly<Record<string, Evidence>> = {
   'submit --newer-version': imports,
   'submit --similar': imports,
   'submit --unordered': ownTest,
+  'fetch --abandoned --json': testedIn('test/cli/returning-members.long'),
   'fetch --out': '{scratch}/fetched',
   'fetch --orderer': 'stranger',
   'history <key>': 'other-account',
@@ -453,6 +455,7 @@ const OFFLINE = [
   ),
   ...['config print', 'orderer rotate-key', 'orderer'].map((name) => `${name} --config`),
   ...[
+    'fetch --abandoned',
     'follow --archive',
     'logs -',
     'orderer restore',

@@ -1,6 +1,8 @@
-/** Follows the advice that `cairn recover` prints, immediately or a minute late, in virtual time. */
-import { expect, test } from 'vitest';
-import { Deployment } from './deployment.ts';
+/** Follows the steps that `cairn recover` prints, and undoes recoveries, in virtual time. */
+import { publicKeyOf } from '@cairn/cluster';
+import { describe, expect, test } from 'vitest';
+import { Deployment, type Layout, ownerOf } from './deployment.ts';
+import { CommandKilled } from './virtual-host.ts';
 
 const submit = (it: Deployment, text: string) => it.must(`submit -c trade --author {seed} ${text}`);
 
@@ -17,60 +19,66 @@ function recover(it: Deployment, options = '--yes'): Promise<string> {
   return it.must(`recover -c trade ${options}`);
 }
 
-const listedIn = (advice: string): string[] =>
-  /Old data on (.*) could fork/.exec(advice)?.[1]?.split(', ').sort() ?? [];
+function start(it: Deployment, ...names: string[]): void {
+  for (const name of names) it.startOrderer(name);
+  it.wait(5_000);
+}
 
-/** Takes the orderers and the conditions from the text. Returns the orderers that it emptied. */
-async function followAdvice(it: Deployment, advice: string): Promise<string[]> {
-  const conditions = /- It is still (.*)/
-    .exec(advice)![1]!
-    .split(', ')
-    .map((condition) => [...condition.matchAll(/"(.*?)"/g)].map(([, words]) => words!));
-  const emptied: string[] = [];
-  for (const name of listedIn(advice)) {
-    const { text } = await it.run('status');
-    expect(text).toMatch(/trade +leader orderer/);
-    const lines = text.split('\n').filter((line) => line.includes(name));
-    const isReported = (words: string) => lines.some((line) => line.includes(words));
-    if (!conditions.some((condition) => condition.every(isReported))) continue;
-    it.loseDisk(name);
-    it.startOrderer(name);
-    emptied.push(name);
-    it.wait(3_000);
-    expect(it.leader).toBeDefined();
-  }
-  return emptied;
+/** Runs each printed `member add` as the member's owner, and returns the members. */
+async function followSteps(it: Deployment, steps: string): Promise<string[]> {
+  const commands = [...steps.matchAll(/^ +cairn (member add (\S+) -c trade(?: --learner)?)/gm)];
+  for (const [, command, name] of commands) await it.must(command!, ownerOf(name!));
+  return commands.map(([, , name]) => name!);
 }
 
 async function expectFullStrength(it: Deployment, names: readonly string[]): Promise<void> {
-  it.wait(10_000);
+  it.wait(2_000);
   expect(it.voters.sort()).toEqual(names);
   await submit(it, 'last');
   await it.must('status');
 }
 
+const savedOn = (it: Deployment, name: string): number => it.host.evidence.get(name)?.length ?? 0;
+const isForked = (it: Deployment, name: string): boolean =>
+  it.host.orderer(name)!.channel('trade')?.problem?.code === 'CHANNEL_FORKED';
+
+const ABANDONED = 12;
+
+/** Recovers from the first member, which lacks blocks that the two other voters, now down, have. */
+async function abandonBlocks(layout: Layout = 'oneOwner', prepare?: string) {
+  const it = await Deployment.start(layout);
+  if (prepare !== undefined) await it.must(prepare);
+  const { first, second, third, spare } = it.names;
+  it.wait(2_000);
+  it.host.kill(first);
+  it.wait(5_000);
+  const from = it.copies[0]!.height;
+  for (let count = 0; count < ABANDONED; count++) await submit(it, `abandoned-${count}`);
+  it.wait(3_000);
+  it.host.kill(second, third, spare);
+  it.startOrderer(first);
+  return { it, from, steps: await recover(it) };
+}
+
 /** Each number of survivors that is no quorum. Without a survivor, a backup becomes the only one. */
-const losses = [
+test.each([
   [3, 1],
   [4, 1],
   [4, 2],
   [5, 1],
   [5, 2],
-] as const;
-
-test.each(losses.flatMap((loss) => [0, 60_000].map((delayMs) => [...loss, delayMs] as const)))(
-  'with %i voters and %i survivors, the advice restores every voter after %i ms',
-  async (voters, survivors, delayMs) => {
-    const { it, names } = await startWithVoters(voters);
-    const lost = names.slice(survivors);
-    it.host.kill(...lost);
-    const advice = await recover(it);
-    expect(listedIn(advice)).toEqual(lost);
-    it.wait(delayMs);
-    expect(await followAdvice(it, advice)).toEqual(lost);
-    await expectFullStrength(it, names);
-  },
-);
+])('with %i voters and %i survivors, the steps restore every voter', async (voters, survivors) => {
+  const { it, names } = await startWithVoters(voters);
+  const lost = names.slice(survivors);
+  it.host.kill(...lost);
+  const steps = await recover(it);
+  it.loseDisk(lost[0]!);
+  for (const name of lost) it.startOrderer(name);
+  expect(await followSteps(it, steps)).toHaveLength(voters - 1);
+  await expectFullStrength(it, names);
+  // No other copy was replaced.
+  for (const name of names) expect(it.host.orderer(name)!.store.left()).toEqual([]);
+});
 
 test.each([
   [3, 2],
@@ -81,45 +89,199 @@ test.each([
   const { it, names } = await startWithVoters(voters);
   it.host.kill(...names.slice(survivors));
   it.wait(6_000);
-  expect((await it.run('recover -c trade --yes')).text).toContain('needs no recovery');
+  for (const words of ['', ' orderer2 --force'])
+    expect((await it.run(`recover${words} -c trade --yes`)).text).toContain('needs no recovery');
 });
 
-test.each([1_000, 60_000])('a member that returned %i ms ago keeps its data', async (delayMs) => {
-  const { it, names } = await startWithVoters(3);
-  it.host.kill('orderer2', 'orderer3');
-  const advice = await recover(it);
-  it.startOrderer('orderer2');
-  it.wait(delayMs);
-  expect(await followAdvice(it, advice)).toEqual(['orderer3']);
-  await expectFullStrength(it, names);
+describe('member add', () => {
+  test.each(['oneOwner', 'organizations'] as const)(
+    'saves the abandoned blocks of members that have only just started (%s)',
+    async (layout) => {
+      const { it, steps } = await abandonBlocks(layout);
+      const { first, second, third } = it.names;
+      for (const name of [second, third]) it.startOrderer(name);
+      expect(await followSteps(it, steps)).toEqual([second, third]);
+      expect([savedOn(it, second), savedOn(it, third)]).toEqual([ABANDONED, ABANDONED]);
+      await expectFullStrength(it, [first, second, third]);
+    },
+  );
+
+  test("changes nothing in a dry run, without a leader, or for another owner's orderer", async () => {
+    const { it } = await abandonBlocks('organizations');
+    start(it, 'globex-1');
+    const line = 'member add globex-1 -c trade';
+    expect(await it.must(`${line} --dry-run`, 'globex')).toContain(
+      'would save the abandoned blocks',
+    );
+    expect((await it.run(line)).text).toContain(`once its owner runs: cairn ${line}`);
+    it.host.kill('acme-1');
+    expect(await it.run(line, 'globex')).toMatchObject({
+      exitCode: 4,
+      text: expect.stringContaining('have forked or lack a recovery'),
+    });
+    expect(isForked(it, 'globex-1')).toBe(true);
+  });
+
+  test.each(['-c trade', '--all'])('%s keeps a forked learner a learner', async (scope) => {
+    const { it, from } = await abandonBlocks('oneOwner', 'member add orderer4 -c trade --learner');
+    start(it, 'orderer4');
+    expect(await it.must(`member add orderer4 ${scope}`)).toContain(
+      `has saved the abandoned blocks ${from} to ${from + ABANDONED - 1}`,
+    );
+    expect(savedOn(it, 'orderer4')).toBe(ABANDONED);
+    expect(it.config.members.find(({ name }) => name === 'orderer4')!.role).toBe('learner');
+  });
+
+  test.each([false, true])(
+    'can be killed at any step and repeated (removed: %s)',
+    async (isRemoved) => {
+      for (let step = 0, isKilled = true; isKilled; step++) {
+        const { it } = await abandonBlocks();
+        if (isRemoved) await it.must('member remove orderer2,orderer3 -c trade');
+        start(it, 'orderer2');
+        it.host.killCommandAt(step);
+        isKilled = await it.must('member add orderer2 -c trade').then(
+          () => false,
+          (error) => error instanceof CommandKilled || Promise.reject(error),
+        );
+        await it.must('member add orderer2 -c trade');
+        expect(savedOn(it, 'orderer2')).toBe(ABANDONED);
+        expect(it.voters.sort()).toEqual(['orderer1', 'orderer2']);
+      }
+    },
+  );
+
+  test('survives a restart of the member at any moment', async () => {
+    for (const delayMs of [0, 50, 100, 200, 400, 1_000]) {
+      const { it } = await abandonBlocks();
+      start(it, 'orderer2');
+      await it.must('member add orderer2 -c trade --detach');
+      it.wait(delayMs);
+      it.host.kill('orderer2');
+      it.startOrderer('orderer2');
+      await it.must('member add orderer2 -c trade');
+      expect(savedOn(it, 'orderer2')).toBeGreaterThanOrEqual(ABANDONED);
+      expect(it.voters.sort()).toEqual(['orderer1', 'orderer2']);
+    }
+  });
 });
 
-test('running members with abandoned blocks are emptied, and do not break the status', async () => {
-  const { it, names } = await startWithVoters(3);
-  it.host.kill('orderer3');
-  for (let count = 0; count < 12; count++) await submit(it, `abandoned-${count}`);
-  it.wait(3_000);
-  it.host.kill('orderer1', 'orderer2');
-  it.startOrderer('orderer3');
-  const advice = await recover(it);
-  for (const name of ['orderer1', 'orderer2']) {
-    it.startOrderer(name);
-    it.wait(30_000);
-  }
-  it.host.respondsFirst = 'orderer1';
-  expect(await followAdvice(it, advice)).toEqual(['orderer1', 'orderer2']);
-  await expectFullStrength(it, names);
+describe('member leave', () => {
+  test('deletes a forked copy only with --force', async () => {
+    const { it } = await abandonBlocks();
+    await it.must('member remove orderer2,orderer3 -c trade');
+    start(it, 'orderer2');
+    const line = 'member leave orderer2 -c trade';
+    expect((await it.run(line)).text).toMatch(/Nothing was deleted.*only copy of abandoned blocks/);
+    expect(isForked(it, 'orderer2')).toBe(true);
+    await it.must(`${line} --force --yes`);
+    expect(it.storedHeights(['orderer2']).size).toBe(0);
+  });
+
+  test('keeps a recovered copy that the abandoned history has removed', async () => {
+    const it = await Deployment.start('oneOwner');
+    it.host.kill('orderer1');
+    it.wait(5_000);
+    await it.must('member remove orderer1 -c trade');
+    it.wait(3_000);
+    it.host.kill('orderer2', 'orderer3');
+    it.startOrderer('orderer1');
+    await recover(it);
+    // Only the command reaches both sides, so each has a leader.
+    it.host.delayMs = (from, to) =>
+      from?.startsWith('orderer') &&
+      to.startsWith('orderer') &&
+      (from === 'orderer1') !== (to === 'orderer1')
+        ? null
+        : 1;
+    start(it, 'orderer2', 'orderer3');
+    it.host.respondsFirst = 'orderer2';
+    const { exitCode, text } = await it.run('member leave orderer1 -c trade --dry-run');
+    expect(text).toMatch(/Nothing was deleted.*different history|is a member of trade/);
+    expect(exitCode).not.toBe(0);
+  });
 });
 
-test('a survivor with abandoned blocks is listed', async () => {
-  const { it, names } = await startWithVoters(5);
-  it.host.kill('orderer5');
-  await submit(it, 'abandoned');
-  it.wait(3_000);
-  it.host.kill('orderer1', 'orderer2', 'orderer3');
-  it.startOrderer('orderer5');
-  const advice = await recover(it, 'orderer5 --force --yes');
-  it.wait(60_000);
-  expect(await followAdvice(it, advice)).toEqual(names.slice(0, 4));
-  await expectFullStrength(it, names);
+describe('recover', () => {
+  test('undoes a recovery only with --force, and counts the blocks of the other history', async () => {
+    const { it, from } = await abandonBlocks();
+    await submit(it, 'mistaken');
+    const mistaken = it.host.orderer('orderer1')!.channel('trade')!.height - from;
+    start(it, 'orderer2', 'orderer3');
+    expect((await it.run('recover -c trade --force --yes')).text).toContain('needs no recovery');
+    expect((await it.run('recover orderer2 -c trade --yes')).text).toMatch(/Nothing was.*--force/);
+    const steps = await recover(it, 'orderer2 --force --yes');
+    expect(steps).toContain(`undoes the recovery of trade from orderer1 at block ${from}`);
+    expect(steps.match(/This abandons.*\)/g)).toEqual([
+      `This abandons ${mistaken} of the blocks of trade on orderer1 (${from} to ${from + mistaken - 1})`,
+    ]);
+    await followSteps(it, steps);
+    expect([savedOn(it, 'orderer1'), savedOn(it, 'orderer3')]).toEqual([mistaken, 0]);
+    await expectFullStrength(it, ['orderer1', 'orderer2', 'orderer3']);
+  });
+
+  test('undoes a recovery through a file', async () => {
+    const { it } = await abandonBlocks('organizations');
+    start(it, 'globex-1', 'globex-2');
+    await it.must('recover globex-1 -c trade --force --out @undo.yaml');
+    expect(await it.must('channel config diff -f @undo.yaml', 'globex')).toMatch(
+      /undoes the recovery.*loses 2 blocks that acme-1 has/s,
+    );
+    const apply = 'channel config apply -f @undo.yaml --yes';
+    expect((await it.run(apply, 'globex')).text).toContain('add --force');
+    await followSteps(it, await it.must(`${apply} --force`, 'globex'));
+    await expectFullStrength(it, ['acme-1', 'globex-1', 'globex-2']);
+  });
+
+  test('does not undo a recovery whose new administrators have not approved', async () => {
+    const { it } = await abandonBlocks();
+    start(it, 'orderer2');
+    const seed = it.directory().signingSeed('orderer4');
+    await it.must(
+      `admin add ${publicKeyOf(seed)} -c trade --required 2 --sign-with {seed},${seed}`,
+    );
+    const { text } = await it.run('recover orderer2 -c trade --force --yes');
+    expect(text).toContain('has other administrators on orderer1');
+  });
+
+  test('does not choose a fenced copy, even if no other one responds', async () => {
+    const { it } = await abandonBlocks();
+    start(it, 'orderer2');
+    it.host.kill('orderer1');
+    it.wait(6_000);
+    for (const words of ['-c trade', '-c trade --force', '--all --force'])
+      expect((await it.run(`recover ${words} --yes`)).text).toContain('more than one history');
+    expect((await it.run('recover orderer2 -c trade --yes')).text).toContain('add --force');
+    expect(isForked(it, 'orderer2')).toBe(true);
+  });
+
+  test('a second time does not count the blocks that are already abandoned', async () => {
+    const { it } = await abandonBlocks();
+    start(it, 'orderer2', 'orderer3');
+    await it.must('member add orderer2 -c trade');
+    it.host.kill('orderer2');
+    it.wait(6_000);
+    expect((await it.run('recover -c trade --yes')).text).toContain('more than one history');
+    const steps = await recover(it, 'orderer1 --yes');
+    expect(steps).toContain(`with ${ABANDONED} abandoned blocks`);
+    expect(steps).not.toContain('This abandons');
+    it.startOrderer('orderer2');
+    await followSteps(it, steps);
+    await expectFullStrength(it, ['orderer1', 'orderer2', 'orderer3']);
+  });
+
+  test('settles a tie', async () => {
+    const { it, from } = await abandonBlocks();
+    it.host.kill('orderer1');
+    it.startOrderer('orderer2');
+    await recover(it);
+    start(it, 'orderer1', 'orderer3');
+    it.wait(10_000);
+    expect((await it.run('recover -c trade --force --yes')).text).toContain('tied with');
+    const lost = it.storedHeights(['orderer2']).get(it.channelId)! - from;
+    const steps = await recover(it, 'orderer1 --force --yes');
+    expect(steps).toContain(`This abandons ${lost} of the blocks of trade on orderer2`);
+    await followSteps(it, steps);
+    await expectFullStrength(it, ['orderer1', 'orderer2', 'orderer3']);
+  });
 });

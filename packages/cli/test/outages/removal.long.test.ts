@@ -156,17 +156,7 @@ test('a channel that was recovered onto a later member is not reported as lost',
   expect(await it.must('up --detach')).not.toContain('mount or restore');
 });
 
-test('recovery advises renaming only the directories that may hold old data', async () => {
-  const it = await start();
-  for (const name of ['orderer2', 'orderer3']) it.loseDisk(name);
-  it.startOrderer('orderer2');
-  it.wait(5_000);
-  expect(await it.must('recover --all --yes')).toMatch(
-    /Old data on orderer3 could.*a quorum without it.\s+Only then/s,
-  );
-});
-
-test('a channel with one voter gets no advice to wait, or to rename directories', async () => {
+test('a channel with one voter gets no advice to wait, or to bring back members', async () => {
   const it = await start();
   it.write('books.yaml', 'channel: books\nmembers: [orderer1]');
   await it.must('channel create -f @books.yaml');
@@ -180,7 +170,7 @@ test('a channel with one voter gets no advice to wait, or to rename directories'
   it.wait(10_000);
   const advice = await it.must('recover --all --yes');
   expect(advice).toMatch(/leads books.*cairn verify/s);
-  expect(advice).not.toMatch(/rename/i);
+  expect(advice).not.toContain('member add');
 });
 
 test('an interrupted backup reports that the orderer continues', async () => {

@@ -70,6 +70,8 @@ export class VirtualHost {
   readonly disks = new Map<string, DiskContent>();
   readonly backups: string[] = [];
   readonly recordedBackups: string[] = [];
+  /** The abandoned blocks that each orderer has saved. */
+  readonly evidence = new Map<string, Uint8Array[]>();
   /** The orderers whose data a command fails to read. */
   readonly unreadable = new Set<string>();
   /** Returns how long a message takes, or null if it is lost. */
@@ -251,9 +253,14 @@ export class VirtualHost {
         discard: (discarded) => discarded(null),
       });
     const backups = { create, progress: null };
+    const keepEvidence = (_: string, reason: string, ...blocks: Uint8Array[]) => {
+      if (reason.startsWith('abandoned'))
+        this.evidence.set(name, [...(this.evidence.get(name) ?? []), ...blocks]);
+    };
     const orderer = new Orderer(
       { name, prefix, operators, version, crypto, signer, limits, backups },
       { clock, random: this.world.random, bus, memberBus: bus, disk },
+      { keepEvidence },
     );
     Object.assign(this.#processes.get(pid)!, { orderer, bus });
     orderer.open(channels.map((pin) => ({ ...pin, genesis: readFileSync(pin.genesis) })));

@@ -39,6 +39,7 @@ import {
   voterNamesOf,
 } from './plan.ts';
 import { type ClusterQueries, createQueries } from './queries.ts';
+import type { ReplacedFork } from './rejoin.ts';
 import { type ConfirmedState, clientOf, readChannelState, readConfirmedState } from './state.ts';
 
 export { failureAfterCommit };
@@ -62,6 +63,8 @@ export interface SentChange extends ChangePlan {
   readonly isUnsigned?: boolean;
   /** The file that was requested but not written, because there is nothing to change. */
   readonly unwritten?: string;
+  /** The forked copies that were replaced, or that would be in a preview. */
+  readonly replaced?: readonly ReplacedFork[];
   /** The file that the change was written to, and the approvals in it. */
   readonly saved?: { readonly file: string; readonly approvals: readonly Approval[] };
 }
@@ -247,5 +250,5 @@ export async function finishChange(
   const { warnings, isPreview } = sent;
   for (const warning of warnings) context.observer.onWarning(warning);
   if (isPreview) return sent;
-  return { ...sent, awaitingConsent: await completeChange({ ...sent, isPreview }, input, context) };
+  return { ...sent, ...(await completeChange({ ...sent, isPreview }, input, context)) };
 }

@@ -10,7 +10,7 @@ import { announceChannel } from '@cairn/client/internal';
 import { nodeOf } from '@cairn/ledger';
 import { writeFile } from '@cairn/platform/files';
 import { unavailable } from '@cairn/toolkit';
-import { CairnError, cairnError, type Receipt } from '@cairn/transport';
+import { CairnError, cairnError, type JoinReply, type Receipt } from '@cairn/transport';
 import type { Connection } from '../connection.ts';
 import { setChannelsListed } from '../directory/cluster-file.ts';
 import { recordConsent } from '../directory/consent.ts';
@@ -18,6 +18,7 @@ import { isWithdrawnHere } from '../directory/genesis.ts';
 import { organizationOf } from '../directory/own-organization.ts';
 import { type Administration, noReplyError } from './administration.ts';
 import { type ChangePlan, orderersToAwait, pendingMembershipSteps, roleOf } from './plan.ts';
+import { Rejoins, type ReplacedFork } from './rejoin.ts';
 import { clientOf, type KnownState, readChannelState } from './state.ts';
 
 /** A plan whose settings are in effect. The type keeps a preview from being completed. */
@@ -37,12 +38,12 @@ export function failureAfterCommit(channel: string, block: number, error: unknow
 const explainFailure = ({ receipt }: CommittedChange, error: unknown): unknown =>
   receipt === null ? error : failureAfterCommit(receipt.channel, receipt.block, error);
 
-/** Returns the members that still need their owner's consent. */
+/** Returns the members that still need their owner's consent, and the copies that were replaced. */
 export async function completeChange(
   change: CommittedChange,
   { detach }: { readonly detach?: boolean },
   context: Administration,
-): Promise<readonly string[]> {
+): Promise<{ awaitingConsent: readonly string[]; replaced: readonly ReplacedFork[] }> {
   await recordOwnConsent(change, context).catch((error: unknown) => {
     throw explainFailure(change, error);
   });
@@ -50,7 +51,7 @@ export async function completeChange(
   const isOrganization = organizationOf(context.clusterDir) !== null;
   const announcer = new Announcer(change, context);
   for (const name of change.joining) {
-    const error = await announcer.announce(name);
+    const error = await announcer.announce(name, change.before);
     if (error === null) continue;
     const { channel } = change.before;
     const remedy = detach ? ' If it does not join, repeat this command.' : '';
@@ -60,7 +61,7 @@ export async function completeChange(
     if (isOrganization && !error.retryable) awaitingConsent.push(name);
   }
   if (!detach) await waitForEndState({ ...change, awaitingConsent }, announcer, context);
-  return awaitingConsent;
+  return { awaitingConsent, replaced: announcer.rejoins.replaced };
 }
 
 /** An organization that adds its own orderer has consented, as with `cairn channel join`. */
@@ -80,6 +81,7 @@ const ANNOUNCE_INTERVAL_MS = 2_000;
 
 /** Tells new members to accept the leader's invitation. An orderer may forget that in a restart. */
 class Announcer {
+  readonly rejoins: Rejoins;
   readonly #change: CommittedChange;
   readonly #connection: Connection;
   readonly #reached = new Set<string>();
@@ -87,7 +89,8 @@ class Announcer {
   readonly #rejecting = new Set<string>();
   #dueMs = 0;
 
-  constructor(change: CommittedChange, connection: Connection) {
+  constructor(change: CommittedChange, connection: Administration) {
+    this.rejoins = new Rejoins(connection);
     this.#change = change;
     this.#connection = connection;
   }
@@ -99,8 +102,17 @@ class Announcer {
     );
   }
 
-  /** Returns the error, or null on success. */
-  async announce(name: string): Promise<CairnError | null> {
+  /** Returns the error, or null on success. Throws if a forked copy cannot be replaced. */
+  async announce(name: string, state: KnownState): Promise<CairnError | null> {
+    const reply = await this.#tell(name);
+    if (reply instanceof CairnError) return reply;
+    await this.rejoins.advance(reply, state).catch((error: unknown) => {
+      throw explainFailure(this.#change, error);
+    });
+    return null;
+  }
+
+  async #tell(name: string): Promise<JoinReply | CairnError> {
     const { before } = this.#change;
     const { patient } = this.#connection;
     try {
@@ -112,7 +124,7 @@ class Announcer {
       if (isNeeded && (await announceChannel(name, before, patient)) === null)
         return noReplyError(name);
       this.#reached.add(name);
-      return null;
+      return reply;
     } catch (error) {
       if (!(error instanceof CairnError)) throw error;
       if (!error.retryable) this.#rejecting.add(name);
@@ -122,11 +134,14 @@ class Announcer {
     }
   }
 
-  async repeatIfDue({ config }: KnownState): Promise<void> {
+  async repeatIfDue(state: KnownState): Promise<void> {
+    const { config } = state;
     if (performance.now() < this.#dueMs) return;
     const isMissing = (name: string) =>
       !this.#rejecting.has(name) && !(this.#reached.has(name) && nodeOf(config, name)?.votes);
-    await Promise.all(this.#change.joining.filter(isMissing).map((name) => this.announce(name)));
+    await Promise.all(
+      this.#change.joining.filter(isMissing).map((name) => this.announce(name, state)),
+    );
   }
 }
 
@@ -153,7 +168,10 @@ async function waitForEndState(
     const waitMs = waitLimitMs - elapsedMs();
     const state = await readChannelState(channel, context, { channelId, waitMs });
     if (state.kind === 'unknown') throw explainFailure(change, state.error);
-    const progress = describeRemainingWork(change, state, announcer.silent);
+    const progress = describeRemainingWork(change, state, [
+      ...announcer.silent.map((name) => `waiting for ${name}`),
+      ...(await announcer.rejoins.pendingSteps(state)),
+    ]);
     if (progress === null) return;
     if (progress !== last && progress !== '') onProgress(`${channel}: ${progress}`);
     last = progress;
@@ -174,14 +192,11 @@ async function waitForEndState(
 function describeRemainingWork(
   change: CommittedChange,
   { channel, kind, block, config }: KnownState,
-  silent: readonly string[],
+  otherSteps: readonly string[],
 ): string | null {
   const { before, settings, receipt } = change;
   const names = orderersToAwait(change);
-  const waiting = new Set([
-    ...pendingMembershipSteps(config, names),
-    ...silent.map((name) => `waiting for ${name}`),
-  ]);
+  const waiting = new Set([...pendingMembershipSteps(config, names), ...otherSteps]);
   // Even a stale view proves completion, provided that it includes the change.
   if (block >= Math.max(before.block, receipt?.block ?? 0)) {
     const undone = names.filter((name) => roleOf(config, name) !== roleOf(settings, name));

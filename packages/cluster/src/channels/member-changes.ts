@@ -11,9 +11,10 @@ import {
   ordererNames,
 } from './administration.ts';
 import { type ChangeInput, finishChange, type SentChange, sendChange } from './change.ts';
-import { describeKeyMismatches, resolveNewMember } from './member-keys.ts';
+import { describeKeyMismatches, isForeignOrderer, resolveNewMember } from './member-keys.ts';
 import { addedMembers, isInTransition, participantsOf, roleOf } from './plan.ts';
 import { createQueries } from './queries.ts';
+import { inspectFork, type ReplacedFork } from './rejoin.ts';
 import { isForeignOutage, isRemovedLedger } from './roles.ts';
 import { type ChannelState, type ConfirmedState, requireConfirmed } from './state.ts';
 
@@ -41,7 +42,11 @@ function findUncommitted(
 }
 
 /** Narrows a request to the part that is uncommitted, or that the orderers have not completed. */
-function findIncomplete(state: ConfirmedState, change: MemberChange): MemberChange {
+function findIncomplete(
+  state: ConfirmedState,
+  change: MemberChange,
+  forks: readonly ReplacedFork[],
+): MemberChange {
   const { config } = state;
   const { joining } = findUncommitted(state, change);
   // A removed channel invites nobody.
@@ -49,7 +54,10 @@ function findIncomplete(state: ConfirmedState, change: MemberChange): MemberChan
     !config.removed && roleOf(config, name) !== undefined && isInTransition(config, name);
   return {
     leaving: change.leaving.filter((name) => participantsOf(config).includes(name)),
-    joining: change.joining.filter((name) => joining.includes(name) || isJoining(name)),
+    joining: change.joining.filter(
+      (name) =>
+        joining.includes(name) || isJoining(name) || forks.some(({ orderer }) => orderer === name),
+    ),
   };
 }
 
@@ -92,6 +100,15 @@ function nextMembers(
 const NO_HANDOVER_WARNING =
   'The membership change is no longer waiting for its handover proof. If it completes without one, newer transactions cannot be verified from the genesis block alone. Give auditors a trusted state from "cairn channel info --state".';
 
+async function findForks(names: readonly string[], state: ConfirmedState, context: Administration) {
+  const forks = await Promise.all(names.map((name) => inspectFork(name, state, context)));
+  return forks.filter((fork) => fork !== null);
+}
+
+/** The owner runs the command. In quotation marks, it would get the reader's path and --dir. */
+const adviseOnForeignFork = ({ orderer }: ReplacedFork, { channel }: ConfirmedState): string =>
+  `The copy of ${channel} on ${orderer} has forked, and belongs to another organization. It rejoins once its owner runs: cairn member add ${orderer} -c ${channel}`;
+
 /** Commits `change`, and waits for `awaited`, which can include the work of an earlier run. */
 export async function changeMembers(
   state: ConfirmedState,
@@ -101,9 +118,16 @@ export async function changeMembers(
   awaited = change,
 ): Promise<SentChange> {
   const queries = createQueries(context);
-  const role = input.learner ? 'learner' : 'voter';
+  const forks = await findForks(awaited.joining, state, context);
+  const foreign = forks.filter(({ orderer }) => isForeignOrderer(context.clusterDir, orderer));
+  const member = foreign.find(({ orderer }) => roleOf(state.config, orderer) !== undefined);
+  if (member !== undefined) throw rejected(adviseOnForeignFork(member, state));
+  // The advice for a forked member does not mention its role, so a learner must not get a vote.
+  const staysLearner = (name: string) =>
+    forks.some(({ orderer }) => orderer === name) && roleOf(state.config, name) === 'learner';
+  const roleFor = (name: string) => (input.learner || staysLearner(name) ? 'learner' : 'voter');
   const added = await Promise.all(
-    change.joining.map((name) => resolveNewMember(name, role, state.channel, queries)),
+    change.joining.map((name) => resolveNewMember(name, roleFor(name), state.channel, queries)),
   );
   // A removal is repeated to wait for it, or with --force because it is stuck.
   const mayBeGone = (name: string) =>
@@ -119,9 +143,11 @@ export async function changeMembers(
   const warnings = [
     ...sent.warnings,
     ...describeKeyMismatches(context.clusterDir, added.filter(isNew)),
+    ...foreign.map((fork) => adviseOnForeignFork(fork, state)),
   ];
   if (receipt !== null && sameSettings(before.config, settings)) warnings.push(NO_HANDOVER_WARNING);
-  return await finishChange({ ...sent, warnings }, input, context);
+  const replaced = forks.filter((fork) => !foreign.includes(fork));
+  return await finishChange({ ...sent, warnings, replaced }, input, context);
 }
 
 /**
@@ -146,7 +172,10 @@ export async function changeMembersEverywhere(
     }
     try {
       const confirmed = requireConfirmed(state);
-      const incomplete = findIncomplete(confirmed, change);
+      // The settings do not show a fork, but the leader cannot reach a forked member.
+      const silent = change.joining.filter((name) => confirmed.silent.includes(name));
+      const forks = confirmed.config.removed ? [] : await findForks(silent, confirmed, context);
+      const incomplete = findIncomplete(confirmed, change, forks);
       if (namesIn(incomplete).length === 0) return;
       const part = findUncommitted(confirmed, change);
       onChanged(await changeMembers(confirmed, part, input, context, incomplete));

@@ -1,6 +1,9 @@
 /**
  * Restarts a channel that has lost its majority, from the orderer with the most complete log. There
  * is no confirmed state to plan from, so the plan lists whose copies it compared and who was silent.
+ *
+ * A recovery from a fenced copy undoes the recovery that fenced it. The choice between two histories
+ * is always the administrator's, who must name the orderer, and add --force for a fenced copy.
  */
 
 import { administer, askOrderer, channelStatus, surveyChannel } from '@cairn/client/administration';
@@ -8,6 +11,7 @@ import {
   type Approval,
   approveRecovery,
   asHash,
+  type ChannelConfig,
   checkRecoveryApprovals,
   fromHex,
   type RecoveryTarget,
@@ -16,13 +20,20 @@ import { nodeCrypto } from '@cairn/platform';
 import { movePath, removeFile } from '@cairn/platform/files';
 import {
   CommandError,
+  formatCount,
   notFound,
   nullOnCairnError,
   rejected,
   retryOnCode,
   until,
 } from '@cairn/toolkit';
-import { CairnError, cairnError, jsonIn, type RecoverReply } from '@cairn/transport';
+import {
+  CairnError,
+  cairnError,
+  type InfoReply,
+  jsonIn,
+  type RecoverReply,
+} from '@cairn/transport';
 import type { Connection } from '../connection.ts';
 import { isRemovedHere, isWithdrawnHere, removedId } from '../directory/genesis.ts';
 import {
@@ -33,27 +44,39 @@ import {
 } from './administration.ts';
 import { loadSigners, mergeApprovals, type SignerInput, signingAdvice } from './approvals.ts';
 import type { RecoveryFile } from './change-file.ts';
+import { type CopyView, findFork, hasForked, haveDiverged, rankOf, viewCopy } from './histories.ts';
 import { readAllChannelStates } from './inventory.ts';
 import { isForeignOrderer } from './member-keys.ts';
-import { participantsOf } from './plan.ts';
 import { isForeignOutage, isRemovedLedger } from './roles.ts';
 import { readOwnCopy } from './stale-copies.ts';
-import { readChannelState, type StaleState, type UnknownState } from './state.ts';
+import { type ChannelState, type ConfirmedState, readChannelState } from './state.ts';
 
 export interface Recovery {
   readonly channel: string;
+  /** The most complete log comes first, and forked copies come last. */
   readonly survivors: readonly RecoverReply[];
   readonly chosen: RecoverReply;
   /** The members that did not respond, and may have later blocks. */
   readonly silent: readonly string[];
-  /** The responding orderers that have blocks beyond those of `chosen`, even in a damaged copy. */
-  readonly abandoned: readonly { readonly orderer: string; readonly blocks: number }[];
-  /** The members other than `chosen`. */
-  readonly others: readonly string[];
-  /** The other members that may be unable to rejoin, because they may have abandoned blocks. */
-  readonly outdated: readonly string[];
+  /**
+   * The blocks that the responding orderers have and `chosen` lacks, even in a damaged copy. Omits
+   * the blocks that an earlier recovery has abandoned, unless this one undoes it.
+   */
+  readonly abandoned: readonly AbandonedBlocks[];
+  /** The settings and the state of `chosen`, which are not verified. */
+  readonly config: ChannelConfig;
+  readonly info: InfoReply;
+  /** The leader of the history that this recovery stops, or null if the channel has none. */
+  readonly deposed: string | null;
   /** Whether no other orderer is known to the channel or to the cluster. */
   readonly isAlone: boolean;
+}
+
+interface AbandonedBlocks {
+  readonly orderer: string;
+  /** The number of the first block. */
+  readonly from: number;
+  readonly blocks: number;
 }
 
 interface RecoveryInput {
@@ -65,7 +88,9 @@ interface RecoveryContext extends Administration {
   readonly input: SignerInput;
 }
 
-/** Returns the orderers that have data for the channel, most complete log first. */
+const isForked = ({ fence }: RecoverReply): boolean => typeof fence?.forkedAt === 'number';
+
+/** Returns the orderers that have data for the channel, in the order of `Recovery.survivors`. */
 async function survivorsOf(
   channel: string,
   names: readonly string[],
@@ -80,23 +105,86 @@ async function survivorsOf(
   const channelId = connection.channelIdOf(channel);
   return replies
     .filter((reply) => reply.channelId === (channelId ?? reply.channelId))
-    .sort((one, other) => other.lastTerm - one.lastTerm || other.lastIndex - one.lastIndex);
+    .sort(
+      (one, other) =>
+        Number(isForked(one)) - Number(isForked(other)) ||
+        other.lastTerm - one.lastTerm ||
+        other.lastIndex - one.lastIndex,
+    );
+}
+
+/** Returns the first block of `other` that a recovery from `chosen` would not keep. */
+async function findFirstLost(
+  [chosen, other]: readonly [RecoverReply, RecoverReply],
+  copies: readonly CopyView[],
+  connection: Connection,
+): Promise<number> {
+  const [own, theirs] = [chosen, other].map((it) =>
+    copies.find(({ orderer }) => orderer === it.orderer),
+  );
+  const fork = own && theirs ? await findFork(own, theirs, connection) : null;
+  if (fork !== null) return Math.min(fork, chosen.blocks);
+  // Uncommitted blocks cannot be compared, but those of an earlier history are not in a later one.
+  const isLater = rankOf(other.lastTerm) > rankOf(chosen.lastTerm);
+  return isLater && own !== undefined ? own.info.height : chosen.blocks;
 }
 
 async function abandonedBy(
-  { channel, channelId, blocks: kept }: RecoverReply,
+  chosen: RecoverReply,
   survivors: readonly RecoverReply[],
+  copies: readonly CopyView[],
   names: readonly string[],
   connection: Connection,
-): Promise<Recovery['abandoned']> {
+): Promise<AbandonedBlocks[]> {
+  const { channel, channelId } = chosen;
   const counts = names.map(async (orderer) => {
-    let height = survivors.find((each) => each.orderer === orderer)?.blocks ?? 0;
-    const copy = await askOrderer(orderer, channel, connection);
-    if ((copy?.channelId ?? channelId) === channelId)
-      height = Math.max(height, copy?.storedHeight ?? 0);
-    return { orderer, blocks: height - kept };
+    const other = survivors.find((each) => each.orderer === orderer);
+    const reply = await askOrderer(orderer, channel, connection);
+    // The stored height would include the blocks of a replaced fork.
+    const isStored = (reply?.channelId ?? channelId) === channelId && reply?.fork !== 'saving';
+    const height = Math.max(other?.blocks ?? 0, isStored ? (reply?.storedHeight ?? 0) : 0);
+    const end = chosen.fence === undefined ? (other?.fence?.forkedAt ?? height) : height;
+    const from =
+      other === undefined || other === chosen
+        ? chosen.blocks
+        : await findFirstLost([chosen, other], copies, connection);
+    return { orderer, from, blocks: end - from };
   });
   return (await Promise.all(counts)).filter(({ blocks }) => blocks > 0);
+}
+
+/** Describes which history a copy belongs to, or returns null if it represents the channel. */
+export function describeFence({ fence }: RecoverReply): string | null {
+  if (fence === undefined) return null;
+  const { forkedAt, abandonedBlocks, recovery } = fence;
+  const cause = recovery === null ? 'a recovery' : `the recovery from ${recovery.orderer}`;
+  if (forkedAt === null) return `lacks ${cause}`;
+  if (recovery?.isTied) return `forked at block ${forkedAt}, tied with ${cause}`;
+  return `forked at block ${forkedAt}, with ${formatCount(abandonedBlocks, 'abandoned block')}`;
+}
+
+/** Throws if taking the most complete log would decide between two histories. */
+async function requireOneHistory(
+  survivors: readonly RecoverReply[],
+  copies: readonly CopyView[],
+  connection: Connection,
+): Promise<void> {
+  const best = survivors[0]!;
+  const own = copies.find(({ orderer }) => orderer === best.orderer);
+  // A copy that has not reached the other side, or runs release 0.13, does not report its fork.
+  const differences = copies.map((copy) => own && haveDiverged(own, copy, connection));
+  const hasTwo =
+    best.fence !== undefined ||
+    survivors.some(({ fence }) => (fence?.abandonedBlocks ?? 0) > 0) ||
+    (await Promise.all(differences)).includes(true);
+  if (!hasTwo) return;
+  const sides = survivors.map((each) => {
+    const fence = describeFence(each);
+    return `${each.orderer} has ${formatCount(each.blocks, 'block')}${fence === null ? '' : ` (${fence})`}`;
+  });
+  throw rejected(
+    `Nothing was recovered, because ${best.channel} has more than one history: ${sides.join(', ')}. Compare them with "cairn status -c ${best.channel}". Then name the orderer whose history should continue, as in "cairn recover ORDERER -c ${best.channel}".`,
+  );
 }
 
 async function explainNoSurvivor(
@@ -119,11 +207,14 @@ async function explainNoSurvivor(
  * A restored orderer starts with any seed. Up to release 0.10, it would also sign a recovery with
  * that seed, and the chain would never verify again.
  */
-async function requireListedKey(chosen: RecoverReply, connection: Connection): Promise<void> {
+async function requireListedKey(
+  chosen: RecoverReply,
+  config: ChannelConfig,
+  connection: Connection,
+): Promise<void> {
   const { orderer, channel } = chosen;
   const reply = await askOrderer(orderer, channel, connection.patient);
   if (reply === null) throw noReplyError(orderer);
-  const { config } = await readOwnCopy(chosen, connection);
   const listed = config.nodes.find(({ name }) => name === orderer)?.key ?? reply.key;
   if (listed === reply.key) return;
   throw rejected(
@@ -131,39 +222,69 @@ async function requireListedKey(chosen: RecoverReply, connection: Connection): P
   );
 }
 
+function noRecoveryError({ channel, orderer }: ConfirmedState): CairnError {
+  const message = `${orderer} leads ${channel} and a majority of the voters is up, so it needs no recovery.`;
+  return cairnError('MAJORITY_ANSWERS', { message });
+}
+
+function unforcedUndoError(chosen: RecoverReply, { kind }: ChannelState): Error {
+  const { orderer, channel, fence } = chosen;
+  const alternative =
+    kind === 'confirmed'
+      ? `To let ${orderer} rejoin the running channel, run "cairn member add ${orderer} -c ${channel}".`
+      : fence?.recovery?.isTied
+        ? `Compare the two histories with "cairn status -c ${channel}".`
+        : 'To keep the other history, start its orderers.';
+  const message = `Nothing was recovered, because the copy of ${channel} on ${orderer} is fenced (${describeFence(chosen)}). ${alternative} To continue from ${orderer} and abandon the other history, add --force.`;
+  return kind === 'confirmed' ? cairnError('MAJORITY_ANSWERS', { message }) : rejected(message);
+}
+
 async function planFromCopies(
-  state: StaleState | UnknownState,
+  state: ChannelState,
   names: readonly string[],
   { orderer, force }: RecoveryInput,
   connection: Connection,
 ): Promise<Recovery> {
-  const { channel, silent } = state;
+  const { channel } = state;
   const survivors = await survivorsOf(channel, names, connection);
   const [best] = survivors;
+  const chosen = survivors.find((each) => each.orderer === (orderer ?? best?.orderer));
+  if (state.kind === 'confirmed' && (chosen === undefined || !isForked(chosen)))
+    throw noRecoveryError(state);
   if (best === undefined) {
     throw cairnError('NO_ANSWER', { message: await explainNoSurvivor(channel, names, connection) });
   }
-  const chosen = survivors.find((each) => each.orderer === (orderer ?? best.orderer));
   if (chosen === undefined) {
     throw notFound(`${orderer} did not respond or has no blocks of ${channel}.`);
   }
-  await requireListedKey(chosen, connection);
-  const abandoned = await abandonedBy(chosen, survivors, names, connection);
+  const views = await Promise.all(survivors.map((it) => viewCopy(it.orderer, it, connection)));
+  const copies = views.filter((view) => view !== null);
+  if (orderer === undefined) await requireOneHistory(survivors, copies, connection);
+  const { info, config } = await readOwnCopy(chosen, connection);
+  if (hasForked(info) && info.fence === undefined) {
+    throw rejected(
+      `Nothing was recovered, because the copy of ${channel} on ${chosen.orderer} has forked, and only release 0.14 or later can continue from such a copy. Upgrade ${chosen.orderer} first.`,
+    );
+  }
+  await requireListedKey(chosen, config, connection);
+  const abandoned = await abandonedBy(chosen, survivors, copies, names, connection);
   const isAlone = names.length === 1 && state.kind === 'stale' && state.config.members.length === 1;
-  const holders = [...survivors.map((each) => each.orderer), ...silent];
-  const members = state.kind === 'stale' ? participantsOf(state.config) : holders;
-  const others = [...new Set(members)].filter((name) => name !== chosen.orderer);
-  // A survivor without later blocks rejoins within seconds, and the quorum then needs its data.
-  // Otherwise, only an orderer's own reply rules out a copy. A withdrawn or damaged copy counts.
-  const replies = await queryOrderers(others, channel, connection);
-  const outdated = others.filter((name) => {
-    const isOwn = (each: { readonly orderer: string }) => each.orderer === name;
-    if (survivors.some(isOwn)) return abandoned.some(isOwn);
-    const reply = replies.find(isOwn);
-    return reply === undefined || reply.channelId === chosen.channelId;
-  });
-  const recovery = { channel, survivors, chosen, silent, abandoned, others, outdated, isAlone };
+  // A leader also counts forked members as silent.
+  const silent = state.silent.filter((name) => !survivors.some((each) => each.orderer === name));
+  const deposed = state.kind === 'confirmed' ? state.orderer : null;
+  const recovery = {
+    channel,
+    survivors,
+    chosen,
+    silent,
+    abandoned,
+    config,
+    info,
+    deposed,
+    isAlone,
+  };
   if (force) return recovery;
+  if (chosen.fence !== undefined) throw unforcedUndoError(chosen, state);
   if (chosen.lastTerm !== best.lastTerm || chosen.lastIndex !== best.lastIndex) {
     throw rejected(
       `${best.orderer} has a longer log than ${chosen.orderer}, and the extra entries would be lost. Add --force to proceed anyway.`,
@@ -182,10 +303,8 @@ export async function planRecovery(
   connection: Connection,
 ): Promise<Recovery> {
   const state = await readChannelState(channel, connection, { waitMs: 0 });
-  if (state.kind !== 'confirmed')
-    return await planFromCopies(state, await ordererNames(connection), input, connection);
-  const message = `${state.orderer} leads ${channel} and a majority of the voters is up, so it needs no recovery.`;
-  throw cairnError('MAJORITY_ANSWERS', { message });
+  if (state.kind === 'confirmed' && input.orderer === undefined) throw noRecoveryError(state);
+  return await planFromCopies(state, await ordererNames(connection), input, connection);
 }
 
 /** Plans a recovery for each channel without a leader. `skipped` lists those that stay without one. */
@@ -226,12 +345,33 @@ export async function collectApprovals(
   return { config, approvals: mergeApprovals(given, own).filter(({ key }) => keys.includes(key)) };
 }
 
+/** The other history stops only if its own administrators have approved. Otherwise, both would run. */
+async function requireRivalApproval(
+  { channel, chosen, survivors, abandoned }: Recovery,
+  approvals: readonly Approval[],
+  connection: Connection,
+): Promise<void> {
+  const rivals = survivors.filter(
+    (each) => !isForked(each) && abandoned.some(({ orderer }) => orderer === each.orderer),
+  );
+  for (const rival of rivals) {
+    const { config } = await readOwnCopy(rival, connection);
+    const accepted = approvals.filter(({ key }) => config.policies.admins?.keys.includes(key));
+    const lacking = checkRecoveryApprovals(nodeCrypto, config, recoveryTargetOf(chosen), accepted);
+    if (lacking === null) continue;
+    throw rejected(
+      `Nothing was recovered, because ${channel} has other administrators on ${rival.orderer}, which would not stop: ${lacking.message}. Only keys that are administrators in both histories count. Sign with such keys, or first restore the earlier policy with "cairn admin".`,
+    );
+  }
+}
+
 /** Returns the approvals to send, or throws if this directory cannot perform the recovery. */
 export async function requireApprovals(
-  { channel, chosen }: Recovery,
+  plan: Recovery,
   context: RecoveryContext,
   given?: readonly Approval[],
 ): Promise<Approval[]> {
+  const { channel, chosen } = plan;
   const { config, approvals } = await collectApprovals(chosen, context, given ?? []);
   const lacking = checkRecoveryApprovals(nodeCrypto, config, recoveryTargetOf(chosen), approvals);
   const viaFile =
@@ -241,6 +381,7 @@ export async function requireApprovals(
       `Nothing was recovered, because ${channel} lacks approval: ${lacking.message}. ${signingAdvice}, or ${viaFile}have the others run "cairn channel config sign".`,
     );
   }
+  if (chosen.fence !== undefined) await requireRivalApproval(plan, approvals, context);
   if (!isForeignOrderer(context.clusterDir, chosen.orderer)) return approvals;
   throw rejected(
     `Nothing was recovered, because ${chosen.orderer} belongs to another organization. To proceed, ${viaFile}send the file to that organization, which applies it.`,

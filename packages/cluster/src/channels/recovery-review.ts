@@ -8,7 +8,6 @@ import type { RecoverReply } from '@cairn/transport';
 import type { Connection } from '../connection.ts';
 import { readClusterFile } from '../directory/cluster-file.ts';
 import type { Recovery } from './recover.ts';
-import { readOwnCopy } from './stale-copies.ts';
 
 /** Returns whether `holder` serves the latest block of `copy`. Only committed blocks are served. */
 async function servesLatestBlock(
@@ -41,21 +40,35 @@ async function compareCopies(
     : null;
 }
 
-export async function compareRecovery(
-  { channel, chosen, survivors, abandoned }: Recovery,
-  connection: Connection,
-) {
+/** Returns null unless the recovery continues a history that another recovery has ended. */
+export function describeUndo({ channel, chosen, deposed }: Recovery): string | null {
+  if (chosen.fence === undefined) return null;
+  const { recovery } = chosen.fence;
+  const what =
+    recovery === null
+      ? `This abandons the other history of ${channel}.`
+      : `This ${recovery.isTied ? 'overrules' : 'undoes'} the recovery of ${channel} from ${recovery.orderer} at block ${recovery.block}, dated ${new Date(recovery.timestampMs).toISOString()}.`;
+  const leader = deposed === null ? '' : `${deposed} leads that history now, and will stop. `;
+  return `${what} ${leader}Receipts for its abandoned blocks become void.`;
+}
+
+export async function compareRecovery(plan: Recovery, connection: Connection) {
+  const { channel, chosen, survivors, abandoned, config } = plan;
   const { clusterDir } = connection;
   const effects = [
     `${chosen.orderer} will continue as the only voter in ${channel}, after block ${chosen.blocks - 1} (${chosen.hash}).`,
   ];
   const warnings = abandoned.map(
-    ({ orderer, blocks }) =>
-      `This recovery loses ${formatCount(blocks, 'block')} that ${orderer} has, starting with block ${chosen.blocks}.`,
+    ({ orderer, from, blocks }) =>
+      `This recovery loses ${formatCount(blocks, 'block')} that ${orderer} has, starting with block ${from}.`,
   );
+  const undo = describeUndo(plan);
+  if (undo !== null) warnings.unshift(undo);
   const names = readClusterFile(clusterDir)?.orderers.map(({ name }) => name) ?? [];
   const copies = survivors.filter(({ orderer }) => names.includes(orderer));
   for (const own of copies) {
+    // The warning above already counts the blocks of the other history.
+    if (undo !== null && abandoned.some(({ orderer }) => orderer === own.orderer)) continue;
     const relation = await compareCopies(own, chosen, connection);
     const risk = `Your orderer ${own.orderer} has ${formatCount(own.blocks, 'block')}, and some may be lost: the two copies differ, or end with uncommitted blocks that cannot be compared.`;
     if (relation === null) warnings.push(risk);
@@ -66,6 +79,5 @@ export async function compareRecovery(
       `None of your orderers responded with a copy of ${channel}. Compare the block number with your latest receipt: any later blocks will be lost.`,
     );
   }
-  const { config } = await readOwnCopy(chosen, connection);
   return { effects, warnings, config };
 }

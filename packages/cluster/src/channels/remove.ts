@@ -81,6 +81,7 @@ export async function planRemoval(channel: string, connection: Connection): Prom
   switch (ledger.status) {
     case 'member':
     case 'memberRemoved':
+    case 'forked':
       return {
         channel,
         step: 'commit',

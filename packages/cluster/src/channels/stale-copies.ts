@@ -3,12 +3,13 @@
  *
  * Invariant: a copy is deleted only after a verified removal of the channel or of the member, or
  * with its owner's confirmation. Members that are silent, or that have deleted their own copies,
- * prove nothing: they may have been replaced, and this copy may be the last one.
+ * prove nothing: they may have been replaced, and this copy may be the last one. Neither does a
+ * history that a recovery has abandoned.
  */
 
 import { leaveChannel } from '@cairn/client/administration';
 import { type Approval, type ChannelConfig, orThrow, parseConfig, settingsOf } from '@cairn/ledger';
-import { notFound, nullOnCairnError, retryOnCode, until } from '@cairn/toolkit';
+import { notFound, nullOnCairnError, rejected, retryOnCode, until } from '@cairn/toolkit';
 import { CairnError, cairnError, type InfoReply, type JoinReply } from '@cairn/transport';
 import type { Connection } from '../connection.ts';
 import { forgetConsent } from '../directory/consent.ts';
@@ -23,11 +24,13 @@ import {
 } from './administration.ts';
 import { loadApprovers, type SignerInput, signApprovals } from './approvals.ts';
 import type { ChangeInput } from './change.ts';
+import { hasForked, haveDiverged, rankOf, viewCopy } from './histories.ts';
 import { participantsOf } from './plan.ts';
 import { isRemovedLedger } from './roles.ts';
 import {
   type ChannelState,
   type ConfirmedState,
+  type KnownState,
   readChannelState,
   readFromCopy,
   requireKnown,
@@ -56,11 +59,13 @@ export type Copy = Holder &
   (
     | { readonly status: 'channelRemoved'; readonly state: ChannelState }
     | { readonly status: 'memberRemoved'; readonly state: ConfirmedState }
+    /** The member was removed, but may have the only copy of abandoned blocks. */
+    | { readonly status: 'forked'; readonly state: ConfirmedState }
     | { readonly status: 'member'; readonly state: ConfirmedState }
     | { readonly status: 'unverified'; readonly state: StaleState | UnknownState }
   );
 
-/** A plan that includes an `unverified` copy must describe the loss for the owner to confirm. */
+/** A plan that includes an `unverified` or `forked` copy must describe the loss for the owner to confirm. */
 export type Deletion = Exclude<Copy, { readonly status: 'member' }>;
 
 /**
@@ -94,6 +99,34 @@ function assessCopy(holder: Holder, state: ChannelState, isRemoved: boolean): Co
   return { ...holder, status: isRemoved ? 'channelRemoved' : 'unverified', state };
 }
 
+function abandonedState({ channel, orderer, silent }: KnownState, holder: string): UnknownState {
+  const message = `The copy on ${holder} is part of a different history than that on ${orderer}, which a recovery may have abandoned. See "cairn status -c ${channel}".`;
+  const error = cairnError('NO_LEADER', { channel, message });
+  return { kind: 'unknown', channel, silent, without: [], error };
+}
+
+/**
+ * Withdraws a verdict that would delete the blocks of another history. An abandoned history can still
+ * have a leader, if its members are cut off from the recovered side or run release 0.13.
+ */
+async function checkHistory(reply: JoinReply, copy: Copy, connection: Connection): Promise<Copy> {
+  const { state, status, orderer } = copy;
+  if (status === 'member' || status === 'unverified' || state.kind === 'unknown') return copy;
+  const own = orderer === state.orderer ? state : await viewCopy(orderer, state, connection);
+  const isForked = reply.fork !== undefined || (own !== null && hasForked(own.info));
+  const rank = rankOf(own?.info.term ?? 0);
+  const isContradicted =
+    own !== null &&
+    (rank > rankOf(state.info.term) ||
+      (rank > 0 && !isForked && (await haveDiverged(own, state, connection)) === true));
+  if (isContradicted)
+    return { ...reply, status: 'unverified', state: abandonedState(state, orderer) };
+  const hasAbandonedBlocks = isForked && own?.info.fence?.abandonedBlocks !== 0;
+  return hasAbandonedBlocks && copy.status === 'memberRemoved'
+    ? { ...copy, status: 'forked' }
+    : copy;
+}
+
 /** Judges the copies in these replies. Waits for a leader only if nothing proves a removal. */
 export async function assessCopies(
   replies: readonly JoinReply[],
@@ -106,9 +139,10 @@ export async function assessCopies(
     const judge = async (waitMs: number) => {
       const state = await readChannelState(channel, connection, { channelId, waitMs });
       const isRemoved = await isRemovalCorroborated(state, connection);
-      return holders
-        .filter((each) => each.channelId === channelId)
-        .map((each) => assessCopy(each, state, isRemoved));
+      const own = holders.filter((each) => each.channelId === channelId);
+      return await Promise.all(
+        own.map((each) => checkHistory(each, assessCopy(each, state, isRemoved), connection)),
+      );
     };
     const copies = await judge(0);
     return waitMs > 0 && copies[0]!.status === 'unverified' ? await judge(waitMs) : copies;
@@ -179,12 +213,24 @@ function planDeletion(
   const deletions = copies.filter((copy) => copy.status !== 'member');
   const unverified = deletions.filter((copy) => copy.status === 'unverified');
   const [first] = unverified;
-  if (first === undefined) return { deletions, loss: null };
+  if (first === undefined) return { deletions, loss: describeForkLoss(deletions, isForced) };
   if (!isForced) throw unverifiedError(unverified, first.state, clusterDir);
   const isShared = organizationOf(clusterDir) !== null;
   const approval = isShared ? '' : ', and your key may sign the removal of the whole channel';
   const risk = describeRisk(unverified, first.state);
   return { deletions, loss: `${risk} The blocks will be deleted permanently${approval}.` };
+}
+
+function describeForkLoss(deletions: readonly Deletion[], isForced: boolean): string | null {
+  const forked = deletions.filter(({ status }) => status === 'forked');
+  if (forked[0] === undefined) return null;
+  const { channel } = forked[0];
+  const names = forked.map(({ orderer }) => orderer);
+  const risk = `${names.join(', ')} may have the only copy of abandoned blocks of ${channel}.`;
+  if (isForced) return `${risk} The blocks will be deleted permanently.`;
+  throw rejected(
+    `Nothing was deleted. ${risk} To save them and rejoin, run "cairn member add ${names.join(',')} -c ${channel}". To delete them, add --force.`,
+  );
 }
 
 const describeRisk = (holders: readonly Holder[], state: StaleState | UnknownState): string =>
@@ -225,10 +271,12 @@ async function approveDeletion(
   const signers = loadApprovers(input, clusterDir, { config }, settings);
   if (signers.length === 0) return [];
   if (config.channel !== deletion.channel) return null;
-  if (deletion.status === 'memberRemoved') {
+  if (deletion.status === 'memberRemoved' || deletion.status === 'forked') {
     const { orderer, state } = deletion;
     const own = await readFromCopy({ orderer, info }, connection);
-    const isObsolete = own.block < state.block && own.settledBy !== state.settledBy;
+    // The block numbers of two histories cannot be compared.
+    const isOlder = own.block < state.block || hasForked(info);
+    const isObsolete = isOlder && own.settledBy !== state.settledBy;
     if (!isObsolete || own.settledBy !== info.settledBy) return null;
   }
   return signApprovals(signers, info, settings);

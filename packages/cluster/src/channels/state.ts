@@ -4,6 +4,7 @@
  * Any orderer that has a copy can reply for a channel, including one that missed its own removal.
  * Code that decides therefore takes a `ConfirmedState`, which only this module creates. Diagnostics,
  * and the commands that must work without a leader, may use a `StaleState`, and say whose view it is.
+ * Neither state ever comes from a fenced copy, whose settings a recovery may have abandoned.
  */
 import type { ChannelClient, Configuration } from '@cairn/client';
 import { type ChannelAnswers, type InfoAnswer, surveyChannel } from '@cairn/client/administration';
@@ -23,6 +24,7 @@ import { CairnError, cairnError, type InfoReply } from '@cairn/transport';
 import type { Connection } from '../connection.ts';
 import { organizationOf } from '../directory/own-organization.ts';
 import { listedOrderers } from './administration.ts';
+import { isFenced, rankOf } from './histories.ts';
 import { adviseOnSavedGenesis, followRecreated } from './recreated.ts';
 
 type VerifiedSettings = Omit<Configuration, 'confirmed'>;
@@ -141,8 +143,8 @@ export const clientOf = (
   { client }: Connection,
 ): ChannelClient => client.channel(channel, { channelId });
 
-const isFromLeader = ({ leader, state }: InfoReply): boolean =>
-  leader !== null && state === 'leader';
+const isFromLeader = (info: InfoReply): boolean =>
+  info.leader !== null && info.state === 'leader' && !isFenced(info);
 
 function returnCairnError(error: unknown): CairnError {
   if (error instanceof CairnError) return error;
@@ -184,6 +186,11 @@ async function readOnce(
         throw namesakeError(channel, survey.namesakes, silent, connection);
       }
       without = (survey.without ?? []).filter((name) => survey.consent?.get(name) !== 'withdrawn');
+      const fenced = survey.answers.filter(({ info }) => isFenced(info)).map((it) => it.orderer);
+      if (fenced.length > 0) {
+        const message = `${channel} has no leader, and the copies on ${fenced.join(', ')} have forked or lack a recovery.${describeSilence(silent)} See "cairn status -c ${channel}".`;
+        throw cairnError('NO_LEADER', { channel, message });
+      }
       const exists =
         any.channelId !== null || survey.answers.length > 0 || cluster?.channels.includes(channel);
       const outageCodes = exists ? ['NO_ANSWER', 'CHANNEL_NOT_FOUND'] : ['NO_ANSWER'];
@@ -218,14 +225,21 @@ function confirmedBy(view: Omit<View, 'silent'>): ConfirmedState {
   return { ...view, kind: 'confirmed', silent };
 }
 
-/** Prefers the leader, and then the newest copy. An orderer with a damaged copy lists no members. */
+/**
+ * Prefers the latest recovery, then the leader, and then the newest copy. An orderer with a damaged
+ * copy lists no members.
+ */
 function bestReply({ answers }: ChannelAnswers, channelId: string | null): InfoAnswer | undefined {
   return answers
     .filter(
-      ({ info }) => info.members.length > 0 && info.channelId === (channelId ?? info.channelId),
+      ({ info }) =>
+        info.members.length > 0 &&
+        !isFenced(info) &&
+        info.channelId === (channelId ?? info.channelId),
     )
     .sort(
       ({ info: one }, { info: other }) =>
+        rankOf(other.term) - rankOf(one.term) ||
         Number(isFromLeader(other)) - Number(isFromLeader(one)) ||
         other.configNumber - one.configNumber ||
         other.height - one.height,

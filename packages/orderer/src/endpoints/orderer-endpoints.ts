@@ -114,6 +114,12 @@ const joinSchema = z.discriminatedUnion('step', [
     channel: nameSchema,
     channelId: channelIdSchema,
   }),
+  z.strictObject({
+    step: z.literal('replace'),
+    channel: nameSchema,
+    channelId: channelIdSchema,
+    leader: nameSchema,
+  }),
 ]);
 
 const leaveSchema = z.strictObject({
@@ -146,7 +152,7 @@ const usage = {
   'backup-finish':
     'backup-finish takes JSON {"path", "outcome"} with the outcome "arrived" or "failed", and "missing" with the channels that the backup lacks.',
   download: 'download takes JSON {"key"} with the ephemeral public key of the caller.',
-  join: 'join takes JSON {"step": "ask", "channel"}, {"step": "prepare", "genesis", "instead"}, or {"step", "channel", "channelId"} with the step "begin", "expect" or "withdraw".',
+  join: 'join takes JSON {"step": "ask", "channel"}, {"step": "prepare", "genesis", "instead"}, {"step": "replace", "channel", "channelId", "leader"}, or {"step", "channel", "channelId"} with the step "begin", "expect" or "withdraw".',
   leave:
     'leave takes JSON {"channel"}, and {"ended": {"channelId", "approvals"}} for a ledger that its members have removed.',
   recover:
@@ -200,6 +206,8 @@ function serveEndpoints(admin: AdminContext): Subscription {
           responderFor(request)({ ...outcome, ...siteField });
         if (body.step === 'ask') bootstrap.report(body.channel, respond);
         else if (body.step === 'prepare') bootstrap.prepare(body.genesis, body.instead, respond);
+        else if (body.step === 'replace')
+          bootstrap.replaceFork(body.channel, body.channelId, body.leader, respond);
         else bootstrap[body.step](body.channel, body.channelId, respond);
       }),
       jsonEndpoint('leave', leaveSchema, ({ channel, ended }, request) =>

@@ -111,12 +111,17 @@ export class ChannelBootstrap {
       left: left.map(({ channelId }) => toHex(channelId)),
       ...(left.length > 0 && store.isRemoved(left.at(-1)!.channelId) && { wasRemoved: true }),
       ...(this.#deps.hasOperators && { hasOperators: true }),
+      ...(store.isReplacingFork(channel) && { fork: 'saving' as const }),
     };
     const active = store.channels().find(({ name }) => name === channel);
     if (active !== undefined) {
       const genesis = unlessDamaged(() => store.channel(active.channelId).block(0));
       const height = open?.height ?? null;
-      const copy = { height, ...(store.isWithdrawn(active) && { withdrawn: true }) };
+      const copy = {
+        height,
+        ...(store.isWithdrawn(active) && { withdrawn: true }),
+        ...(this.#hasForked(active) && { fork: 'stopped' as const }),
+      };
       return { ...known, state: 'active', ...copy, ...identityOf(active.channelId, genesis) };
     }
     const prepared = store.prepared().get(channel);
@@ -125,6 +130,13 @@ export class ChannelBootstrap {
     }
     const { channelId, genesis } = prepared;
     return { ...known, state: 'prepared', height: null, ...identityOf(channelId, genesis) };
+  }
+
+  /** A copy that is too damaged to open cannot catch up with a recovery either. */
+  #hasForked(held: CatalogEntry): boolean {
+    const { store, channel, problemOf } = this.#deps;
+    if (store.isWithdrawn(held) || !store.isForked(held)) return false;
+    return channel(held.name) === undefined || problemOf(held.name) === 'CHANNEL_FORKED';
   }
 
   /** Reports the channel's state once no step is in progress for it. */
@@ -221,25 +233,56 @@ export class ChannelBootstrap {
    * That proves nothing about the other blocks, so the store keeps each one until it is replaced.
    */
   renew(name: string, leader: string): void {
-    const { store, end: stop, problemOf } = this.#deps;
+    const { store, problemOf } = this.#deps;
     this.step<void>(name, ignore, (finish) => {
       const held = store.channels().find((catalogEntry) => catalogEntry.name === name);
-      // No other member has the blocks of a fork, so only an operator may discard them.
+      // No other member has the blocks of a fork, so only an operator may replace them.
       if (held === undefined || store.isForked(held)) return finish();
       const { channelId } = held;
       if (problemOf(name) === 'DATA_OLDER_THAN_ACKNOWLEDGED') {
         return this.renumber(name, channelId, null, () => finish());
       }
       this.#deps.fetch(leader, name, `${PRUNING_PROBE_BLOCK}`, (reply) => {
-        if (!this.#canServeAllBlocks(reply)) return finish();
-        stop(name, () =>
-          store.replaceChannel(channelId, () => {
-            finish();
-            this.invited(leader, name, channelId, true);
-          }),
-        );
+        if (this.#canServeAllBlocks(reply)) this.#replaceCopy(held, leader, finish);
+        else finish();
       });
     });
+  }
+
+  /**
+   * Replaces a forked copy with a new one from `leader`. The store saves the abandoned blocks before
+   * it deletes them. Any other copy is left alone, so the request can be repeated.
+   */
+  replaceFork(
+    name: string,
+    channelId: string,
+    leader: string,
+    done: (outcome: StepOutcome) => void,
+  ): void {
+    const { store, identity, fetch } = this.#deps;
+    this.step(name, done, (end) => {
+      const respond = (): void => end(this.#statusOf(name));
+      const held = store.channels().find((each) => isSameLedger(each, name, channelId));
+      if (held === undefined || !this.#hasForked(held)) return respond();
+      fetch(leader, name, `${PRUNING_PROBE_BLOCK}`, (reply) => {
+        // The recovery may have been undone meanwhile.
+        if (!this.#hasForked(held)) return respond();
+        if (this.#canServeAllBlocks(reply)) return this.#replaceCopy(held, leader, respond);
+        const message = `${identity.ordererName} keeps its copy of ${name}, because ${leader} did not send block ${PRUNING_PROBE_BLOCK}. If old blocks are pruned, check the archives with "cairn doctor". Then repeat the command.`;
+        end({ code: 'NO_ANSWER', message });
+      });
+    });
+  }
+
+  /** `endStep` must end the current step, because the new copy starts in the next one. */
+  #replaceCopy({ name, channelId }: CatalogEntry, leader: string, endStep: () => void): void {
+    const { store, end: stop } = this.#deps;
+    stop(name, () =>
+      store.replaceChannel(channelId, () => {
+        endStep();
+        this.invited(leader, name, channelId, true);
+      }),
+    );
   }
 
   /**

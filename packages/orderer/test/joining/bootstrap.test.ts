@@ -137,6 +137,7 @@ function invited(
     announcements: { has: () => false, add: (_: Uint8Array, done: () => void) => done() },
     hasLeft: () => hasLeft,
     isReplacing: () => false,
+    isReplacingFork: () => false,
   } as never;
   const bootstrap = new ChannelBootstrap({
     store,

@@ -534,6 +534,11 @@ export interface JoinReply {
   readonly hasOperators?: boolean;
   /** Present and true if the orderer keeps its copy, but its owner has withdrawn its consent. */
   readonly withdrawn?: boolean;
+  /**
+   * `stopped` if the copy has forked, and `saving` while the blocks of a replaced fork are being
+   * saved. Omitted otherwise, and by releases up to 0.13.
+   */
+  readonly fork?: 'stopped' | 'saving';
   readonly height: number | null;
   readonly channelId: string | null;
   /** The genesis block in base64, or null if the orderer has none. */
@@ -557,6 +562,7 @@ export const joinReplyShape = object<JoinReply>({
   site: text.optional(),
   hasOperators: boolean.optional(),
   withdrawn: boolean.optional(),
+  fork: oneOf(['stopped', 'saving'] as const).optional(),
   height: count.nullable().unchecked(),
   channelId: hash.nullable(),
   genesis: text.nullable(),

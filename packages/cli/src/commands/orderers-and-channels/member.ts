@@ -11,6 +11,7 @@ import {
   type MemberChange,
   pendingMembershipSteps,
   planLeave,
+  type ReplacedFork,
   readClusterFile,
   readConfirmedState,
   type SentChange,
@@ -18,12 +19,13 @@ import {
   transferLeadership,
   withProcessLock,
 } from '@cairn/cluster';
-import { usageError } from '@cairn/toolkit';
+import { formatRange, usageError } from '@cairn/toolkit';
 import { z } from 'zod';
 import {
   type CommandSession,
   defineCommand,
   printResult,
+  quoteForShell,
   type Result,
 } from '../../framework/command.ts';
 import { confirm } from '../../framework/confirm.ts';
@@ -36,7 +38,7 @@ import {
   optionalChannelOption,
   toggle,
 } from '../../framework/options.ts';
-import { quotedCommand } from '../../framework/typed-commands.ts';
+import { quotedCommand, typedCommand } from '../../framework/typed-commands.ts';
 import { tick } from '../../terminal/present.ts';
 import { warningLine } from '../../terminal/terminal.ts';
 import {
@@ -62,7 +64,7 @@ const schema = z.object({
   channel: optionalChannelOption,
   all: toggle('Apply to every channel that has these orderers as members', {
     descriptionByAction: {
-      add: 'Apply to every channel that does not have these orderers as members',
+      add: 'Apply to every channel that does not have these orderers as members, or where they have forked',
     },
   }),
   learner: toggle('Add as a learner, which replicates blocks but does not vote', {
@@ -73,7 +75,9 @@ const schema = z.object({
   }),
   ...changeOptions,
   force: toggle('Proceed even if too few voters are up; ordering may stop until they return', {
-    descriptionByAction: { leave: 'Delete the copy even if the channel has no leader' },
+    descriptionByAction: {
+      leave: 'Delete the copy even if the channel has no leader, or the copy has forked',
+    },
   }),
   yes: toggle('With --force: skip the confirmation prompt'),
   out: outOption,
@@ -90,6 +94,29 @@ function parseChange({ action, orderers = [], by = [] }: Input): MemberChange {
   throw usageError('replace requires the same number of old and new orderers.');
 }
 
+function describeReplacedFork(
+  { orderer, forkedAt, abandonedBlocks, evidence }: ReplacedFork,
+  { isPreview, settings: { channel } }: SentChange,
+  { input, terminal }: MemberSession,
+): string[] {
+  const isDone = !isPreview && !input.detach;
+  const outcome = isPreview ? 'would rejoin' : isDone ? 'has rejoined' : 'is rejoining';
+  const heading = `${tick} ${orderer} ${outcome} ${channel} with a new copy.`;
+  if (abandonedBlocks === 0) return [heading, '  Its old copy has no abandoned blocks.'];
+  const what =
+    forkedAt === null || abandonedBlocks === null
+      ? 'any abandoned blocks'
+      : `the abandoned ${formatRange('block', forkedAt, forkedAt + abandonedBlocks - 1)}`;
+  const verb = isPreview ? 'would save' : isDone ? 'has saved' : 'is saving';
+  const where = evidence ?? 'evidence/ in its data directory';
+  const saved = `  It ${verb} ${what} under ${where}.`;
+  if (isPreview) return [heading, saved];
+  const path = evidence === null ? 'DATA_DIRECTORY/evidence' : quoteForShell(evidence);
+  const command = typedCommand(terminal, `cairn fetch --abandoned ${path} -c ${channel}`);
+  const how = `  To read their transactions, run this command${evidence === null ? ' on its machine' : ''}:`;
+  return [heading, saved, how, `    ${command}`];
+}
+
 function changeResult(sent: SentChange, session: MemberSession): Result {
   const saved = savedChangeResult(session, sent);
   if (saved !== null) return saved;
@@ -102,8 +129,22 @@ function changeResult(sent: SentChange, session: MemberSession): Result {
   const verb = isUnchanged ? 'are already' : receipt === null ? 'would be' : 'are';
   const done = `${tick} The members of ${channel} ${verb} ${members.map(({ name }) => name).join(', ')}.`;
   const { dryRun } = session.input;
-  const json = { channel, ...receipt, dryRun, members, awaitingConsent, warnings };
-  return { json, text: [done, `  ${describeFaultTolerance(settings)}`], notes: changeNotes(sent) };
+  const { replaced = [] } = sent;
+  const json = {
+    channel,
+    ...receipt,
+    dryRun,
+    members,
+    awaitingConsent,
+    warnings,
+    ...(replaced.length > 0 && { replaced }),
+  };
+  const forks = replaced.flatMap((fork) => describeReplacedFork(fork, sent, session));
+  return {
+    json,
+    text: [...forks, done, `  ${describeFaultTolerance(settings)}`],
+    notes: changeNotes(sent),
+  };
 }
 
 async function changeOne(channel: string, request: MemberChange, session: MemberSession) {
@@ -225,7 +266,7 @@ export const memberCommand = defineCommand({
   name: 'member',
   summary: 'Change the members or the leader of a channel',
   actions: {
-    'add <orderers>': 'Add orderers to a channel',
+    'add <orderers>': 'Add orderers to a channel, or let forked members rejoin',
     'remove <orderers>': 'Remove orderers from a channel',
     'replace <orderers> <by>': 'Replace members of a channel in one change',
     'transfer-leader [orderers]': 'Transfer the leadership of a channel',

@@ -4,8 +4,9 @@ import {
   type Connection,
   collectApprovals,
   compareRecovery,
+  describeFence,
+  describeUndo,
   formatRecoveryFile,
-  organizationOf,
   planAllRecoveries,
   planRecovery,
   type Recovery,
@@ -29,6 +30,7 @@ import {
 } from '../../framework/options.ts';
 import { columns, tick } from '../../terminal/present.ts';
 import { changeOptions, describeSavedChange, outOption } from './channel/change.ts';
+import { describeRemainingSteps } from './channel/recovery-steps.ts';
 import { type Review, reviewSignatures } from './channel/review.ts';
 
 const schema = z.object({
@@ -38,7 +40,9 @@ const schema = z.object({
   channel: optionalChannelOption,
   all: toggle('Recover every channel that has lost its majority'),
   yes: toggle('Skip the confirmation prompt'),
-  force: toggle('Allow an orderer that has fewer blocks, or a channel that was removed'),
+  force: toggle(
+    'Allow an orderer that has fewer blocks, a fenced copy, or a channel that was removed',
+  ),
   signWith: changeOptions.signWith,
   out: outOption,
   ...connectionOptions,
@@ -76,27 +80,34 @@ export async function confirmRecovery(
   { yes, all }: Pick<Input, 'yes' | 'all'>,
   session: Session,
 ): Promise<void> {
-  const rows = recoveries.flatMap(({ channel, survivors }) =>
-    survivors.map(({ orderer, blocks, lastTerm }) => [
-      ...(all ? [`  ${channel}`, orderer] : [`  ${orderer}`]),
-      `${blocks} blocks`,
-      `term ${lastTerm}`,
+  const rows = recoveries.flatMap(({ channel, survivors, deposed }) =>
+    survivors.map((each) => [
+      ...(all ? [`  ${channel}`, each.orderer] : [`  ${each.orderer}`]),
+      `${each.blocks} blocks`,
+      `term ${each.lastTerm}`,
+      describeFence(each) ?? (each.orderer === deposed ? 'leader' : ''),
     ]),
   );
   session.terminal.note(columns(rows));
-  for (const { channel, chosen, abandoned, silent } of recoveries) {
+  for (const recovery of recoveries) {
+    const { channel, abandoned, silent } = recovery;
+    const undo = describeUndo(recovery);
+    if (undo !== null) session.terminal.note(undo);
     if (silent.length > 0) {
       session.terminal.note(
         `${silent.join(', ')} did not respond, and may have later blocks of ${channel}.`,
       );
     }
-    for (const { orderer, blocks } of abandoned) {
-      const range = `${chosen.blocks} to ${chosen.blocks + blocks - 1}`;
+    for (const { orderer, from, blocks } of abandoned) {
+      const range = `${from} to ${from + blocks - 1}`;
       session.terminal.note(
         `This abandons ${blocks} of the blocks of ${channel} on ${orderer} (${range}). They stay in its data directory.`,
       );
     }
   }
+  session.terminal.note(
+    'Stop any application that writes to keys before you continue, because lost versions can be assigned again.',
+  );
   const describe = ({ channel, chosen }: Recovery): string =>
     `${chosen.orderer} will continue as the only voter in ${channel}.`;
   const what = recoveries.map(describe).join(' ');
@@ -107,30 +118,6 @@ export async function confirmRecovery(
     word: all ? 'all' : recoveries[0]!.channel,
     yes,
   });
-}
-
-/**
- * Any member can return and regain its vote before the operator acts, so the advice depends on the
- * status at that time.
- */
-export function describeNextStep(
-  recoveries: readonly Recovery[],
-  { clusterDir }: Connection,
-): string {
-  if (recoveries.every(({ others }) => others.length === 0))
-    return '  Run "cairn verify -c CHANNEL" to find blocks that are missing or damaged.';
-  const join =
-    organizationOf(clusterDir) === null ? '' : 'Each owner must then run "cairn channel join". ';
-  const last = `  ${join}Running members without abandoned blocks rejoin automatically, and voters regain their votes. Keep their data, because the quorum will need them.`;
-  const outdated = [...new Set(recoveries.flatMap((each) => each.outdated))];
-  if (outdated.length === 0) return last;
-  return [
-    `  Old data on ${outdated.join(', ')} could fork a recovered channel. For one of these orderers at a time, run "cairn status" and check that:`,
-    '    - It is still "down", has "forked", or is "not participating" with "no vote yet".',
-    '    - Each of its channels, including the recovered ones, has a leader and a quorum without it.',
-    '  Only then stop it, rename its data directory, and start it. Otherwise, keep its data, and see "Bring back the other members" in docs/operations/recover.md.',
-    last,
-  ].join('\n');
 }
 
 async function recover(session: ConnectedSession<Input>): Promise<Result> {
@@ -165,7 +152,7 @@ async function recover(session: ConnectedSession<Input>): Promise<Result> {
     }
   }
   if (failure !== null) throw failure;
-  return { text: describeNextStep(recoveries, session) };
+  return { text: describeRemainingSteps(recoveries, session) };
 }
 
 export const recoverCommand = defineCommand({
@@ -177,6 +164,8 @@ export const recoverCommand = defineCommand({
     'cairn recover orderer4 -c mychannel --yes': 'recover from orderer4 without confirmation',
     'cairn recover orderer4 -c mychannel --out change.yaml':
       'write the recovery to a file for other administrators to sign',
+    'cairn recover orderer1 -c mychannel --force':
+      'undo a recovery, and continue from the forked copy on orderer1',
     'cairn recover --all': 'recover every channel that has lost its majority',
     'cairn orderer restore PATH orderer4': 'restore first if only a backup remains',
   },

@@ -20,6 +20,7 @@ import {
   argument,
   blockName,
   channelOption,
+  connectionOptionNames,
   connectionOptions,
   option,
   text,
@@ -27,6 +28,7 @@ import {
 import { blockView, transactionView } from '../../terminal/present.ts';
 import type { Terminal } from '../../terminal/terminal.ts';
 import { userNamesByKey } from '../orderers-and-channels/writer.ts';
+import { printAbandoned } from './abandoned-blocks.ts';
 
 const SHOWN_TRANSACTIONS_MAX = 20;
 
@@ -48,6 +50,10 @@ const schema = z.object({
     words: 'orderers',
     valueName: 'NAME',
   }),
+  abandoned: text(
+    'Print the abandoned blocks that an orderer has saved in this evidence directory, without the cluster',
+    { valueName: 'DIR' },
+  ),
   ...connectionOptions,
 });
 
@@ -138,15 +144,19 @@ export const fetchCommand = defineCommand({
     'cairn fetch payment-17 -c mychannel': 'show a transaction and its time; numeric ids need --id',
     'cairn fetch 42 -c mychannel --json': 'print block 42 as JSON',
     'cairn fetch config -c mychannel --out config.block': 'save the canonical bytes to a file',
+    'cairn fetch --abandoned cluster/data/orderer1/evidence -c mychannel':
+      'list the transactions that a recovery abandoned',
   },
   schema,
   modes: {
-    '--id': [],
-    '<block>': ['orderer'],
+    '--abandoned': [],
+    '--id': ['out', ...connectionOptionNames],
+    '<block>': ['orderer', 'out', ...connectionOptionNames],
   },
   run: async (input, session): Promise<Result> => {
     const { terminal } = session;
     const { out, orderer } = input;
+    if (input.abandoned !== undefined) return printAbandoned(input.abandoned, input, terminal);
     const wanted = parseTarget(input);
     if (out === '-' && terminal.liveOutput) {
       throw usageError(

@@ -17,8 +17,9 @@ import { writeOutput } from '@cairn/platform/files';
 import type { CommandSession, Result } from '../../../framework/command.ts';
 import { withAdministration } from '../../../framework/connection.ts';
 import { tick } from '../../../terminal/present.ts';
-import { confirmRecovery, describeNextStep, reviewRecovery } from '../recover.ts';
+import { confirmRecovery, reviewRecovery } from '../recover.ts';
 import { type ChannelInput, requireSigners, signedResult } from './config.ts';
+import { describeRemainingSteps } from './recovery-steps.ts';
 import { indentLines } from './review.ts';
 
 export const runRecoveryStep = (
@@ -54,5 +55,5 @@ export const runRecoveryStep = (
     await confirmRecovery([plan], { yes, all: false }, session);
     await recoverChannel(plan, approvals, connection, detach);
     const done = `${tick} ${chosen.orderer} has recovered ${channel}.`;
-    return { json, text: [done, describeNextStep([plan], connection)] };
+    return { json, text: [done, ...describeRemainingSteps([plan], connection)] };
   });
