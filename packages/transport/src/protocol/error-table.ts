@@ -370,7 +370,7 @@ const errorTable = {
     retryAfterMs: 1000,
     trueOfId: 'never',
     meaning:
-      'This orderer committed a block that differs from the block the majority committed, and has stopped the channel.',
+      'This orderer has stopped the channel, because a recovery or a majority continued with a different history.',
     whatToDo:
       'Retry under the same id: another orderer will respond. Operators: see the alert CairnChannelForked.',
   },
