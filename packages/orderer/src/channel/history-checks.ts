@@ -141,8 +141,10 @@ export class HistoryChecks {
 
   /** The members that may have a different history, because they share no leader with this copy. */
   get membersOutOfStep(): readonly string[] {
-    const { log, leader, peers } = this.#channel;
-    if (log.config.removed === true) return [];
+    const { log, leader, peers, orderer } = this.#channel;
+    // A removed orderer does not act for the channel, and may keep its copy forever.
+    const isMember = log.config.members.some(({ name }) => name === orderer.ordererName);
+    if (!isMember || log.config.removed === true) return [];
     if (!leader.isSelf)
       return leader.isMissingFor(LEADERLESS_MS_MIN, peers) ? this.#otherNames : [];
     const { nodes } = log.config;
