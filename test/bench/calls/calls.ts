@@ -64,7 +64,7 @@ async function runParts(workspace: Workspace, options: CallsOptions): Promise<vo
   if (parts.includes('idle')) {
     report('Idle', await measureIdle([...sides, ...peers], 'idle', options));
   }
-  if (parts.includes('channels') || parts.includes('scrapes'))
+  if (parts.some((part) => ['channels', 'scrapes', 'member-down'].includes(part)))
     await measureChannels(workspace, sides, options);
 }
 

@@ -1,6 +1,6 @@
 /**
- * The `channels` and `scrapes` parts of `calls`: the cost of hundreds of idle channels. The clusters
- * grow to each count in turn, so no channel is created twice.
+ * The `channels`, `scrapes` and `member-down` parts of `calls`: the cost of hundreds of idle channels.
+ * The clusters grow to each count in turn, so no channel is created twice.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,7 +9,9 @@ import type { Client } from '@cairn/client';
 import { say } from '../bench.ts';
 import { payloadOf, timeSeconds } from '../support/load.ts';
 import { type Figures, format, report } from '../support/report.ts';
+import { preciseCpuMs } from '../support/resources.ts';
 import { runRounds } from '../support/rounds.ts';
+import { sum } from '../support/statistics.ts';
 import type { Workspace } from '../support/workspace.ts';
 import { balanceLeaders } from './balance.ts';
 import type { CallsOptions } from './flags.ts';
@@ -66,8 +68,10 @@ export async function measureChannels(
       };
       series.push(...(await compare('one write to each', options.rounds, writeWhenIdle)));
     }
-    for (const { cluster } of sides) await balanceLeaders(cluster);
-    series.push(...(await measureIdle(sides, 'idle', options)));
+    if (options.parts.includes('channels') || options.parts.includes('scrapes')) {
+      for (const { cluster } of sides) await balanceLeaders(cluster);
+      series.push(...(await measureIdle(sides, 'idle', options)));
+    }
     if (options.parts.includes('scrapes')) {
       const messages = sides.map(async ({ system, cluster }) => ({
         system,
@@ -85,6 +89,24 @@ export async function measureChannels(
       say(`${system} took ${format(creationSeconds, 1)} s to create ${format(count)} channels.`);
     }
   }
+  if (!options.parts.includes('member-down')) return;
+  for (const side of sides) {
+    await side.cluster.killOrderer(side.cluster.orderers.at(-1)!);
+    await writeToEach(side, payload);
+  }
+  const idle = await measureIdle(sides, 'idle', options);
+  const restarts = await compare('full restart', options.rounds, restart);
+  report(`${format(sides[0]!.names.length)} channels, one member down`, [...idle, ...restarts]);
+}
+
+/** Measures the time until every channel has a leader again on every running orderer. */
+async function restart({ cluster }: Side): Promise<Figures> {
+  await cluster.stopAll();
+  const seconds = await timeSeconds(() => cluster.startAll());
+  const cpuMs = sum(cluster.orderers.map(({ pid }) => preciseCpuMs(pid)));
+  // The next measurement must not compete with the work that follows a start.
+  await sleep(IDLE_AFTER_MS);
+  return { Seconds: seconds, 'CPU of the orderers, ms': cpuMs };
 }
 
 /** Runs one `cairn channel create` on a directory of definitions. */

@@ -12,7 +12,7 @@ import { checkoutsOf, otherCheckout } from '../support/checkout.ts';
 import { PROFILE_NAMES } from '../support/volume/volume.ts';
 import { formatLoad, type Load, loadOf, parseLoad } from './loads.ts';
 
-const PARTS = ['write', 'idle', 'failover', 'channels', 'scrapes'] as const;
+const PARTS = ['write', 'idle', 'failover', 'channels', 'scrapes', 'member-down'] as const;
 const SYSTEMS = ['library', 'rest', 'etcd', 'jetstream'] as const;
 const DISKS = ['local', ...PROFILE_NAMES] as const;
 const REST_SERVERS = ['gateway', 'leader', 'follower'] as const;
@@ -34,7 +34,11 @@ export const flags = {
     value: 'local',
     meaning: `write: local, or emulated volumes (needs root): ${PROFILE_NAMES.join(', ')}`,
   },
-  'idle-channels': { value: '500,1000', meaning: 'channels, scrapes: counts, separated by commas' },
+  'idle-channels': {
+    value: '500,1000',
+    meaning: 'channels, scrapes, member-down: counts, separated by commas',
+  },
+  'apart-ms': { value: 0, meaning: 'member-down: round-trip time between the orderers' },
   rounds: { value: 5, meaning: 'measurements of each load on each system' },
   seconds: { value: 2, meaning: 'duration of one measurement' },
   'warm-up': { value: 4, meaning: 'unmeasured seconds of each kind of load before round 1' },
@@ -63,6 +67,9 @@ export function parseOptions(words: readonly string[]) {
   const disk = parseChoice('disk', values.disk, DISKS);
   if (disk !== 'local' && parts.some((part) => part !== 'write')) {
     throw new UsageError('--disk applies only to --parts write.');
+  }
+  if (values['apart-ms'] > 0 && parts.some((part) => part !== 'member-down')) {
+    throw new UsageError('--apart-ms applies only to --parts member-down.');
   }
   const loads =
     values.loads === '' ? combine(values) : values.loads.trim().split(/\s+/).map(parseLoad);

@@ -78,7 +78,11 @@ export async function startCairnSide(
   const token = options.token ? randomBytes(32).toString('base64url') : null;
   writeUsersFile(usersFile, token);
   const directories = await disks.allocate();
-  const cluster = await startCairn(workspace, checkout, { usersFile, directories });
+  const cluster = await startCairn(workspace, checkout, {
+    usersFile,
+    directories,
+    apartMs: options['apart-ms'],
+  });
   say(`Cairn in ${checkout.path}: writing ${format(blocks)} blocks`);
   await createChannels(cluster, options);
   const servers = { orderers: cluster.orderers, NATS: [cluster.broker] };
