@@ -124,6 +124,7 @@ END`);
     await deployment.administer(`cairn archive -c mychannel --to archive --once
       cairn archive --to archive --serve 0.0.0.0:8000 >archive.log 2>&1 &
       until grep -q Serving archive.log; do sleep 1; done
+      echo CAIRN_KEEP=30d >>cluster/cairn.env
       echo CAIRN_ARCHIVE=http://$(getent hosts ${administrator} | cut -d' ' -f1):8000 >>cluster/cairn.env`);
     for (const name of orderers) {
       await deployment.administer(
