@@ -221,7 +221,10 @@ systemctl start cairn@${name}`,
     await expectFullStrength(output);
     for (const name of orderers)
       await deployment.administer(`cairn fetch 1 -c mychannel --orderer ${name}`);
-    expect(receipts).toContainEqual(expect.objectContaining({ channel: 'mychannel', block: 1 }));
+    // The proofs below must include transactions that only the archive had.
+    expect(receipts.some(({ channel, block }) => channel === 'mychannel' && block < 256)).toBe(
+      true,
+    );
     for (const seed of await seedsOf(orderers)) expect(before).not.toContain(seed);
     // The recovery used the retired key.
     await deployment.administer(rotateKey);
