@@ -69,6 +69,8 @@ async function replay(wanted: RunOptions, { json, verbose }: SimulationOptions):
 }
 
 function countColumns({ profile = 'swarm', seed, plan }: RunOptions): number {
+  // A recovery run has a spare orderer.
+  if (profile === 'recovery') return ORDERERS_MAX + 1;
   if (applicationProfiles.includes(profile)) return ORDERERS_MAX;
   return plan?.change?.orderers ?? profileOf(profile, seed).orderers;
 }

@@ -5,19 +5,15 @@
  */
 import { ok } from 'node:assert';
 import type { CairnError } from '@cairn/client';
-import { administer } from '@cairn/client/administration';
-import { type Approval, approveRecovery, asHash, fromHex } from '@cairn/ledger';
-import { jsonIn, type RecoverReply } from '@cairn/transport';
 import { repeat } from '../clients/repeat.ts';
 import { ExitChecker } from '../faults/exit-checker.ts';
 import { FaultBudget } from '../faults/fault-budget.ts';
 import { Nemesis } from '../faults/nemesis.ts';
 import { planOf } from '../faults/planner.ts';
 import { profileOf } from '../faults/profile.ts';
+import { Recoverer } from '../recovery/recoverer.ts';
 import type { RunOptions, RunResult } from '../runs/run.ts';
-import { subjects } from '../world/cluster.ts';
 import type { SimulatedNode } from '../world/node.ts';
-import { clockOf } from '../world/node-clock.ts';
 import { createRng, type Rng } from '../world/random.ts';
 import { ApplicationRun } from './application-run.ts';
 import type { CallRecord } from './history.ts';
@@ -211,23 +207,7 @@ async function recoverFrom(run: ApplicationRun, survivor: SimulatedNode, rng: Rn
   workload.isExcused = (error, operation) =>
     isOutage(error, operation) ||
     hasCode(error, 'CHANNEL_MISMATCH', 'VERSION_CONFLICT', 'PIN_NEEDED');
-  await requestRecovery(run, survivor);
+  observer.acted(`the channel is recovered from ${survivor.name}`);
+  await new Recoverer(cluster).recoverFrom(survivor.name);
   await workload.drain(callRandomly(run, rng, 2_000));
-}
-
-async function requestRecovery({ cluster, observer }: ApplicationRun, { name }: SimulatedNode) {
-  observer.acted(`the channel is recovered from ${name}`);
-  const clock = clockOf(cluster.world, { rate: 1, wallAheadMs: 0 }, (run) => run());
-  const ports = { bus: cluster.connectClient('administrator'), subjects, clock, timeoutMs: 5_000 };
-  const request = async (hash: string | null, approvals: readonly Approval[]) => {
-    const body = { channel: cluster.channels[0], hash, approvals };
-    return jsonIn((await administer(name, 'recover', body, ports))!) as RecoverReply;
-  };
-  const { hash } = await request(null, []);
-  const place = {
-    channelId: cluster.genesis[0]!.hash,
-    previousHash: asHash(fromHex(hash)),
-    orderer: name,
-  };
-  await request(hash, [approveRecovery(cluster.administrator!, place)]);
 }

@@ -6,6 +6,7 @@ import { atomicMutants } from './atomic-mutants.ts';
 import { certificateMutants } from './certificate-mutants.ts';
 import { diskMutants } from './disk-mutants.ts';
 import { electionMutants } from './election-mutants.ts';
+import { fenceMutants } from './fence-mutants.ts';
 import { healthMutants } from './health-mutants.ts';
 import { idMutants } from './id-mutants.ts';
 import { invariantMutants } from './invariant-mutants.ts';
@@ -34,6 +35,7 @@ export const mutants: readonly Mutant[] = [
   ...releaseMutants,
   ...applicationMutants,
   ...healthMutants,
+  ...fenceMutants,
 ];
 
 export function mutantNamed(name: string): Mutant {

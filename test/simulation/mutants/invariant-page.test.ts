@@ -20,7 +20,9 @@ function invariantsReportedIn(directory: string): string[] {
 
 test('the page has exactly one row for each invariant that the simulator reports', () => {
   const reported = new Set(
-    ['application', 'oracle', 'clients', 'faults', 'runs'].flatMap(invariantsReportedIn),
+    ['application', 'oracle', 'clients', 'faults', 'recovery', 'runs'].flatMap(
+      invariantsReportedIn,
+    ),
   );
   expect(rows.map(({ invariant }) => invariant).sort()).toEqual([...reported].sort());
 });

@@ -24,6 +24,7 @@ test.each([
   // In seed 1009355034, a recovery discards a transaction while `prove` waits for it.
   { profile: 'client', seeds: [...firstSeeds(10), 1_009_355_034], seconds: 10 },
   { profile: 'health', seeds: firstSeeds(10), seconds: 10 },
+  { profile: 'recovery', seeds: firstSeeds(6), seconds: 30 },
   { profile: 'liveness', seeds: firstSeeds(10), seconds: 10 },
 ])(
   '$seeds.length seeds of $profile keep every guarantee for $seconds seconds',

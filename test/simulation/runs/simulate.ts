@@ -3,6 +3,7 @@ import { runClientMode } from '../application/client-mode.ts';
 import { runHealthMode } from '../application/health-mode.ts';
 import { runLivenessMode } from '../application/liveness-mode.ts';
 import { runOverloadMode } from '../application/overload-mode.ts';
+import { runRecoveryMode } from '../recovery/recovery-mode.ts';
 import { type RunOptions, type RunResult, run } from './run.ts';
 
 const modes = new Map([
@@ -10,9 +11,10 @@ const modes = new Map([
   ['health', runHealthMode],
   ['liveness', runLivenessMode],
   ['overload', runOverloadMode],
+  ['recovery', runRecoveryMode],
 ]);
 
-/** The profiles whose workload is the real client library. */
+/** The profiles that have their own script instead of a plan. */
 export const applicationProfiles = [...modes.keys()];
 
 export async function simulate(options: RunOptions): Promise<RunResult> {

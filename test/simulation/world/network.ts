@@ -32,8 +32,12 @@ export const calmNetwork: NetworkBehaviour = {
   hostileRate: 0,
 };
 
+const CLEAR_DELAY_MS_MAX = 50;
+
 interface Pair {
   isCut: boolean;
+  /** A second kind of cut, which the end of a planned fault does not undo. */
+  isSevered: boolean;
   clogUntilMs: number;
   /** The arrival time of the latest message, which keeps the link FIFO. */
   lastAtMs: number;
@@ -169,6 +173,20 @@ export class Network {
     return this.#pair(this.#party(from), to).isCut;
   }
 
+  /** Cuts a link regardless of `setCut` and `heal`. */
+  setSevered(from: string, to: string, isSevered: boolean): void {
+    this.#pair(this.#party(from), to).isSevered = isSevered;
+  }
+
+  /** Returns whether the link neither loses nor noticeably delays a message that is sent now. */
+  isClear(from: string, to: string): boolean {
+    const { isCut, isSevered, clogUntilMs, lastAtMs } = this.#pair(this.#party(from), to);
+    const { lossRate, latencyMs } = this.behaviour;
+    const backlogMs = Math.max(0, Math.max(clogUntilMs, lastAtMs) - this.#world.nowMs);
+    const isFast = backlogMs + latencyMs.mean <= CLEAR_DELAY_MS_MAX;
+    return !isCut && !isSevered && lossRate === 0 && isFast;
+  }
+
   /** Ends all partitions and clogs, and drops clogged messages and pending duplicates. */
   heal(): void {
     this.#generation += 1;
@@ -197,7 +215,7 @@ export class Network {
     const number = this.counts.sent;
     if (!sender.connected || !receiver.connected) return;
     const pair = this.#pair(sender, to);
-    if (pair.isCut || this.messageFaults.isLost(number)) {
+    if (pair.isCut || pair.isSevered || this.messageFaults.isLost(number)) {
       this.counts.lost += 1;
       return;
     }
@@ -256,7 +274,7 @@ export class Network {
   #pair(sender: Party, to: string): Pair {
     let pair = sender.pairs.get(to);
     if (pair === undefined) {
-      pair = { isCut: false, clogUntilMs: 0, lastAtMs: 0 };
+      pair = { isCut: false, isSevered: false, clogUntilMs: 0, lastAtMs: 0 };
       sender.pairs.set(to, pair);
     }
     return pair;

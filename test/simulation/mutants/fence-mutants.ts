@@ -1,0 +1,54 @@
+/** Each of these mutants removes one rule that keeps an abandoned history from continuing. */
+import type { Mutant } from './mutant.ts';
+
+const common = {
+  file: 'packages/orderer/src/channel/recovery-fence.ts',
+  expects: ['I-31', 'liveness'],
+  profile: 'recovery',
+};
+
+export const fenceMutants: readonly Mutant[] = [
+  {
+    ...common,
+    name: 'fence absent',
+    does: "an orderer overlooks the recoveries in the other members' histories",
+    find: 'history.later.filter(({ block }) => isRecovery(block));',
+    replace: 'history.later.slice(0, 0);',
+  },
+  {
+    ...common,
+    name: 'fence not durable',
+    does: 'a fenced copy acts for the channel again after a restart',
+    find: 'if (forkedAt !== null || store.awaitsRecovery()) {',
+    replace: 'if (forkedAt === 0) {',
+  },
+  {
+    ...common,
+    name: 'fence not awaited at a start',
+    does: 'an orderer serves the channel after a start without checking the other members',
+    file: 'packages/orderer/src/channel/history-checks.ts',
+    find: 'if (names.length === 0) return done();',
+    replace: 'if (names.length >= 0) return done();',
+  },
+  {
+    ...common,
+    name: 'fence ignores a tie',
+    does: 'two recoveries of equal rank both keep ordering',
+    find: 'if (rank !== this.#rank) return rank > this.#rank;',
+    replace: 'if (rank !== this.#rank || !this.isFenced) return rank > this.#rank;',
+  },
+  {
+    ...common,
+    name: 'fence keeps the old term',
+    does: 'a recovery from a fenced copy does not outrank the recovery that fenced it',
+    find: 'this.#channel.stepDown(term as Term);',
+    replace: 'this.#channel.stepDown(Math.min(term, this.#record.raft.term) as Term);',
+  },
+  {
+    ...common,
+    name: 'fence never lifts',
+    does: 'a copy stays fenced after it has applied the recovery',
+    find: 'if (visible.height <= number ||',
+    replace: 'if (visible.height >= number ||',
+  },
+];
