@@ -82,7 +82,7 @@ const rowsByTopic: Readonly<Record<string, readonly Row[]>> = {
     ['a log of another size counts as damaged', 'wal/log-file',
       'expectedBytes + 1', 'LOG_BYTES + 1', files('another size')],
     ['a restore requires the log', 'recovery/restore',
-      'from, acceptLostLog,', 'from,', files('only a warning')],
+      'from, acceptLostLog }', 'from }', files('only a warning')],
   ],
   'direct commits': [
     ['a new term is logged', 'channel/channel-store',
