@@ -9,17 +9,20 @@ import { startGuarded } from '../support/guarded-process.ts';
 import { startNatsServer } from '../support/nats-server.ts';
 import { until } from '../support/until.ts';
 
-async function requestWithoutToken(
-  directory: string,
-  host: string,
-  warning = 'no token is required',
-) {
+/** With a null `directory`, the gateway runs in an empty directory, and gets no --dir. */
+async function requestWithoutToken(directory: string | null, host: string) {
   const nats = await startNatsServer();
   onTestFinished(() => nats.stop());
   const outputFile = join(temporaryFolder(), 'gateway.log');
-  const options = ['--dir', directory, '--server', nats.url, '--host', host, '--port', '0'];
+  const dir = directory === null ? [] : ['--dir', directory];
+  const options = [...dir, '--server', nats.url, '--host', host, '--port', '0'];
   const parameters = [cairnProgram, 'gateway', ...options];
-  const gateway = await startGuarded({ command: process.execPath, parameters, outputFile });
+  const gateway = await startGuarded({
+    command: process.execPath,
+    parameters,
+    outputFile,
+    workingDirectory: temporaryFolder(),
+  });
   onTestFinished(async () => {
     gateway.signal('SIGTERM');
     await gateway.ended;
@@ -31,7 +34,7 @@ async function requestWithoutToken(
   };
   const port = await until('the gateway serves', readPort, 60_000);
   const { status } = await fetch(`http://127.0.0.1:${port}/v1/whoami`);
-  return { status, warns: readLog().includes(warning) };
+  return { status, warns: readLog().includes('no token is required') };
 }
 
 test('a gateway requires the tokens of its directory, and is closed if they are lost', async () => {
@@ -48,17 +51,16 @@ test.each([
   ['0.0.0.0', true],
   ['127.0.0.1', false],
 ])('a gateway without tokens warns if other machines can reach it: %s', async (host, warns) => {
-  expect(await requestWithoutToken(temporaryFolder(), host)).toEqual({ status: 200, warns });
+  expect(await requestWithoutToken(null, host)).toEqual({ status: 200, warns });
 });
 
-test('a gateway warns if the specified directory has no cluster', async () => {
-  const empty = temporaryFolder();
-  const warning = `${empty} is not a cluster directory`;
-  expect(await requestWithoutToken(empty, '127.0.0.1', warning)).toEqual({
-    status: 200,
-    warns: true,
-  });
-});
+test.each(['127.0.0.1', '0.0.0.0'])(
+  'a gateway on %s does not start if the specified directory has no cluster',
+  async (host) => {
+    const request = requestWithoutToken(temporaryFolder(), host);
+    await expect(request).rejects.toThrow('neither a cluster nor token files');
+  },
+);
 
 test('a gateway does not start if the specified directory does not exist', async () => {
   const mistyped = join(temporaryFolder(), 'clutser');

@@ -15,6 +15,7 @@ export interface GuardedCommand {
   /** Standard output and standard error are appended to this file. */
   readonly outputFile: string;
   readonly environment?: NodeJS.ProcessEnv;
+  readonly workingDirectory?: string;
 }
 
 export interface GuardedProcess {
@@ -53,7 +54,12 @@ export async function startGuarded(command: GuardedCommand): Promise<GuardedProc
   const guard = spawn(
     '/bin/sh',
     ['-c', guardScript, 'guard', outputFile, command.command, ...command.parameters],
-    { stdio: ['pipe', 'pipe', log], detached: true, env: environment },
+    {
+      stdio: ['pipe', 'pipe', log],
+      detached: true,
+      env: environment,
+      cwd: command.workingDirectory,
+    },
   );
   closeSync(log);
   guard.stdin?.on('error', () => {});

@@ -32,6 +32,7 @@ import {
 import { type ClusterFile, readClusterFile, writeClusterFile } from '../directory/cluster-file.ts';
 import { isEdited, isRemovedHere, knownChannels, readGenesisConfig } from '../directory/genesis.ts';
 import {
+  administratorsOf,
   ensureControlsKey,
   generateMissingKeys,
   generateSeed,
@@ -198,6 +199,11 @@ export function initialise(clusterDir: ClusterDirectory, options: InitOptions): 
   const replaced = predatesRoutePassword(clusterDir) ? keys : generated;
   if (!isNew && !isFirstRelease) warnings.push(...replaced.map(replacedKeyWarning));
   recordAdministrators(clusterDir);
+  if (administratorsOf(clusterDir) === undefined) {
+    warnings.push(
+      `${clusterDir.spareAdministrator} is missing, so new channels get no administrators, and the administrator's NATS login alone can change them. Restore the file, or list "policies.admins" in each channel's definition.`,
+    );
+  }
   const edited = files.filter((file) => isEdited(clusterDir, file, names));
   if (hasOneOwner) copyDefinitions(clusterDir, channelsDirectory);
   const channels = new Set([...knownChannels(clusterDir), ...files.map(({ channel }) => channel)]);

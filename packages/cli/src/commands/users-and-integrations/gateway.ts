@@ -102,7 +102,7 @@ async function serve(input: Input, session: Session): Promise<Result> {
   const files = { tls: certificateFilesOf(input), accessLog: accessLogOf(input) };
   const processLog = createLog({ name: 'gateway', log: { level: logLevel } });
   const log = processLog.channelLog(null);
-  const usersFile = chooseUsersFile(input, session, (message) => log.warn({}, message));
+  const usersFile = chooseUsersFile(input, session);
   return withConnection(input, session, async (connection) => {
     const { bus, servers, subjects } = connection;
     const options = {
@@ -142,23 +142,20 @@ async function serve(input: Input, session: Session): Promise<Result> {
 }
 
 /** Returns null if the API accepts anonymous requests. */
-function chooseUsersFile(input: Input, session: Session, warn: (message: string) => void) {
+function chooseUsersFile(input: Input, session: Session): string | null {
   const { dir } = input;
   const usersFile = input.usersFile ?? defaultUsersFileIn(resolve(dir));
   const isSpecified =
     session.typed?.includes('dir') ||
     variableIn(session.terminal.environment, 'CAIRN_DIR') !== undefined;
   if (usersFile !== null || !isSpecified) return usersFile;
-  if (!statSync(dir, { throwIfNoEntry: false })?.isDirectory()) {
-    throw usageError(
-      `There is no directory ${dir}, so the gateway cannot determine which tokens to require. Correct --dir or CAIRN_DIR, or pass --users-file.`,
-    );
-  }
-  // Released deployments can specify a directory that has no cluster.
-  warn(
-    `REST API: ${dir} is not a cluster directory, so anonymous requests are accepted. To require tokens, correct --dir or pass --users-file.`,
+  // An empty directory is what a volume that was not mounted looks like.
+  const finding = statSync(dir, { throwIfNoEntry: false })?.isDirectory()
+    ? `${dir} has neither a cluster nor token files`
+    : `There is no directory ${dir}`;
+  throw usageError(
+    `${finding}, so the gateway cannot determine which tokens to require. Correct --dir or CAIRN_DIR, or pass --users-file. To accept anonymous requests, omit the directory.`,
   );
-  return null;
 }
 
 function certificateFilesOf({ httpsCertFile: certFile, httpsKeyFile: keyFile }: Input) {

@@ -37,7 +37,7 @@ function unreachedWarnings(channel: string, unasked: readonly string[]): string[
 
 function resultOf(report: CreationReport): Result {
   const { genesis, outcome, silent, unasked } = report;
-  const { channel, members } = genesis.config;
+  const { channel, members, policies } = genesis.config;
   const channelId = toHex(genesis.block.hash);
   // Do not list unresponsive members for a channel that already existed, because its members may
   // have changed since its creation. `cairn status` reports members that are down.
@@ -49,6 +49,10 @@ function resultOf(report: CreationReport): Result {
     notes.push(
       'With a single voter, that one key can forge proofs for anyone who trusts only the genesis block. Once the channel has three voters, give auditors a trusted state.',
     );
+  }
+  if (outcome !== 'existed' && policies.admins === undefined) {
+    const warning = `${channel} has no administrators, because neither its definition nor the cluster directory has their keys. The administrator's NATS login alone can therefore change, remove or recover it. To require signatures, run "cairn admin add KEY -c ${channel}" from the directory that has the administrators' keys.`;
+    notes.push(warningLine(warning));
   }
   return {
     json: {
