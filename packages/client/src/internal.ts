@@ -8,7 +8,7 @@ export { announceChannel } from './administer/bootstrap.ts';
 export { rejectIfRemoved } from './administer/inspect-channels.ts';
 export { placeChannel, siteRisk } from './administer/placement.ts';
 export { withProblems } from './administer/status/channel-status.ts';
-export { isForked, longestOf, recoverCommand } from './administer/status/fenced-copies.ts';
+export { longestOf, recoverCommand } from './administer/status/fenced-copies.ts';
 export { canFormQuorum, hasVote, isNeeded } from './administer/status/guards.ts';
 export {
   awaitsConsent,

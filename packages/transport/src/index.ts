@@ -20,6 +20,7 @@ export * from './nats/tls-settings.ts';
 export * from './protocol/backup-contents.ts';
 export * from './protocol/batch-frame.ts';
 export * from './protocol/error-table.ts';
+export * from './protocol/fence.ts';
 export * from './protocol/fetch-request.ts';
 export * from './protocol/info-headers.ts';
 export * from './protocol/key-reads.ts';

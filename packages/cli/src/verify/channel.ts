@@ -1,11 +1,11 @@
 /** `cairn verify -c`: audits all reachable members of a channel, and reports the result. */
 import type { ChannelClient } from '@cairn/client';
 import { type InfoAnswer, surveyChannel } from '@cairn/client/administration';
-import { isForked, newestReply } from '@cairn/client/internal';
+import { newestReply } from '@cairn/client/internal';
 import type { LightClient } from '@cairn/client/verification';
 import type { Connection } from '@cairn/cluster';
 import { formatCount, formatNumber, unavailable } from '@cairn/toolkit';
-import { CairnError } from '@cairn/transport';
+import { CairnError, isForked } from '@cairn/transport';
 import type { Result, Session } from '../framework/command.ts';
 import {
   readGenesis,

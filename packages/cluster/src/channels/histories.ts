@@ -12,17 +12,6 @@ export interface CopyView {
 
 type Ledger = Pick<InfoReply, 'channel' | 'channelId'>;
 
-/** Each recovery raises the Raft term by this much, and a fenced copy adopts that term. */
-const RECOVERY_TERM_INCREMENT = 1_000_000;
-
-/** Of two histories, the one with the higher rank continues. The rank is 0 before any recovery. */
-export const rankOf = (term: number): number => Math.floor(term / RECOVERY_TERM_INCREMENT);
-
-export const hasForked = ({ problem }: InfoReply): boolean => problem?.code === 'CHANNEL_FORKED';
-
-/** Whether the copy does not represent the channel. Release 0.13 reports only the problem. */
-export const isFenced = (info: InfoReply): boolean => info.fence !== undefined || hasForked(info);
-
 /** The hashes are only compared with each other, so the signatures need no check. */
 const readerOf = ({ channel, channelId }: Ledger, { client }: Connection) =>
   client.channel(channel, { channelId, verify: false });

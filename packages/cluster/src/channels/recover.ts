@@ -31,8 +31,10 @@ import {
   CairnError,
   cairnError,
   type InfoReply,
+  isForked,
   jsonIn,
   type RecoverReply,
+  rankOf,
 } from '@cairn/transport';
 import type { Connection } from '../connection.ts';
 import { isRemovedHere, isWithdrawnHere, removedId } from '../directory/genesis.ts';
@@ -44,7 +46,7 @@ import {
 } from './administration.ts';
 import { loadSigners, mergeApprovals, type SignerInput, signingAdvice } from './approvals.ts';
 import type { RecoveryFile } from './change-file.ts';
-import { type CopyView, findFork, hasForked, haveDiverged, rankOf, viewCopy } from './histories.ts';
+import { type CopyView, findFork, haveDiverged, viewCopy } from './histories.ts';
 import { readAllChannelStates } from './inventory.ts';
 import { isForeignOrderer } from './member-keys.ts';
 import { isForeignOutage, isRemovedLedger } from './roles.ts';
@@ -88,7 +90,7 @@ interface RecoveryContext extends Administration {
   readonly input: SignerInput;
 }
 
-const isForked = ({ fence }: RecoverReply): boolean => typeof fence?.forkedAt === 'number';
+const hasStopped = ({ fence }: RecoverReply): boolean => typeof fence?.forkedAt === 'number';
 
 /** Returns the orderers that have data for the channel, in the order of `Recovery.survivors`. */
 async function survivorsOf(
@@ -107,7 +109,7 @@ async function survivorsOf(
     .filter((reply) => reply.channelId === (channelId ?? reply.channelId))
     .sort(
       (one, other) =>
-        Number(isForked(one)) - Number(isForked(other)) ||
+        Number(hasStopped(one)) - Number(hasStopped(other)) ||
         other.lastTerm - one.lastTerm ||
         other.lastIndex - one.lastIndex,
     );
@@ -249,7 +251,7 @@ async function planFromCopies(
   const survivors = await survivorsOf(channel, names, connection);
   const [best] = survivors;
   const chosen = survivors.find((each) => each.orderer === (orderer ?? best?.orderer));
-  if (state.kind === 'confirmed' && (chosen === undefined || !isForked(chosen)))
+  if (state.kind === 'confirmed' && (chosen === undefined || !hasStopped(chosen)))
     throw noRecoveryError(state);
   if (best === undefined) {
     throw cairnError('NO_ANSWER', { message: await explainNoSurvivor(channel, names, connection) });
@@ -261,7 +263,7 @@ async function planFromCopies(
   const copies = views.filter((view) => view !== null);
   if (orderer === undefined) await requireOneHistory(survivors, copies, connection);
   const { info, config } = await readOwnCopy(chosen, connection);
-  if (hasForked(info) && info.fence === undefined) {
+  if (isForked(info) && info.fence === undefined) {
     throw rejected(
       `Nothing was recovered, because the copy of ${channel} on ${chosen.orderer} has forked, and only release 0.14 or later can continue from such a copy. Upgrade ${chosen.orderer} first.`,
     );
@@ -352,7 +354,7 @@ async function requireRivalApproval(
   connection: Connection,
 ): Promise<void> {
   const rivals = survivors.filter(
-    (each) => !isForked(each) && abandoned.some(({ orderer }) => orderer === each.orderer),
+    (each) => !hasStopped(each) && abandoned.some(({ orderer }) => orderer === each.orderer),
   );
   for (const rival of rivals) {
     const { config } = await readOwnCopy(rival, connection);

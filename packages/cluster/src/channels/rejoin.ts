@@ -10,13 +10,13 @@ import { join } from 'node:path';
 import { askOrderer } from '@cairn/client/administration';
 import { nodeOf } from '@cairn/ledger';
 import { nullOnCairnError, rejected, until } from '@cairn/toolkit';
-import type { JoinReply } from '@cairn/transport';
+import { isForked, type JoinReply, rankOf } from '@cairn/transport';
 import type { Connection } from '../connection.ts';
 import { readClusterFile } from '../directory/cluster-file.ts';
 import { dataDirectoryOf } from '../directory/orderer-file.ts';
 import { hasDataFile } from '../directory/stored-data.ts';
 import { type Administration, requestFrom } from './administration.ts';
-import { type CopyView, hasForked, haveDiverged, rankOf, viewCopy } from './histories.ts';
+import { type CopyView, haveDiverged, viewCopy } from './histories.ts';
 import { type ConfirmedState, ELECTION_WAIT_MS, type KnownState } from './state.ts';
 
 export interface ReplacedFork {
@@ -73,7 +73,7 @@ export async function inspectFork(
       return null;
     }
     if (copy === null || copy.info.fence?.forkedAt === null) return { fork: null };
-    if (!hasForked(copy.info) && !(await haveDiverged(copy, state, context))) return { fork: null };
+    if (!isForked(copy.info) && !(await haveDiverged(copy, state, context))) return { fork: null };
     requireLeadingHistory(state, copy);
     return null;
   };

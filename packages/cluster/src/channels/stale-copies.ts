@@ -10,7 +10,14 @@
 import { leaveChannel } from '@cairn/client/administration';
 import { type Approval, type ChannelConfig, orThrow, parseConfig, settingsOf } from '@cairn/ledger';
 import { notFound, nullOnCairnError, rejected, retryOnCode, until } from '@cairn/toolkit';
-import { CairnError, cairnError, type InfoReply, type JoinReply } from '@cairn/transport';
+import {
+  CairnError,
+  cairnError,
+  type InfoReply,
+  isForked,
+  type JoinReply,
+  rankOf,
+} from '@cairn/transport';
 import type { Connection } from '../connection.ts';
 import { forgetConsent } from '../directory/consent.ts';
 import { organizationOf } from '../directory/own-organization.ts';
@@ -24,7 +31,7 @@ import {
 } from './administration.ts';
 import { loadApprovers, type SignerInput, signApprovals } from './approvals.ts';
 import type { ChangeInput } from './change.ts';
-import { hasForked, haveDiverged, rankOf, viewCopy } from './histories.ts';
+import { haveDiverged, viewCopy } from './histories.ts';
 import { participantsOf } from './plan.ts';
 import { isRemovedLedger } from './roles.ts';
 import {
@@ -113,15 +120,15 @@ async function checkHistory(reply: JoinReply, copy: Copy, connection: Connection
   const { state, status, orderer } = copy;
   if (status === 'member' || status === 'unverified' || state.kind === 'unknown') return copy;
   const own = orderer === state.orderer ? state : await viewCopy(orderer, state, connection);
-  const isForked = reply.fork !== undefined || (own !== null && hasForked(own.info));
+  const hasFork = reply.fork !== undefined || (own !== null && isForked(own.info));
   const rank = rankOf(own?.info.term ?? 0);
   const isContradicted =
     own !== null &&
     (rank > rankOf(state.info.term) ||
-      (rank > 0 && !isForked && (await haveDiverged(own, state, connection)) === true));
+      (rank > 0 && !hasFork && (await haveDiverged(own, state, connection)) === true));
   if (isContradicted)
     return { ...reply, status: 'unverified', state: abandonedState(state, orderer) };
-  const hasAbandonedBlocks = isForked && own?.info.fence?.abandonedBlocks !== 0;
+  const hasAbandonedBlocks = hasFork && own?.info.fence?.abandonedBlocks !== 0;
   return hasAbandonedBlocks && copy.status === 'memberRemoved'
     ? { ...copy, status: 'forked' }
     : copy;
@@ -275,7 +282,7 @@ async function approveDeletion(
     const { orderer, state } = deletion;
     const own = await readFromCopy({ orderer, info }, connection);
     // The block numbers of two histories cannot be compared.
-    const isOlder = own.block < state.block || hasForked(info);
+    const isOlder = own.block < state.block || isForked(info);
     const isObsolete = isOlder && own.settledBy !== state.settledBy;
     if (!isObsolete || own.settledBy !== info.settledBy) return null;
   }

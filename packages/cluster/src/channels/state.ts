@@ -20,11 +20,10 @@ import {
 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { until } from '@cairn/toolkit';
-import { CairnError, cairnError, type InfoReply } from '@cairn/transport';
+import { CairnError, cairnError, type InfoReply, isFenced, rankOf } from '@cairn/transport';
 import type { Connection } from '../connection.ts';
 import { organizationOf } from '../directory/own-organization.ts';
 import { listedOrderers } from './administration.ts';
-import { isFenced, rankOf } from './histories.ts';
 import { adviseOnSavedGenesis, followRecreated } from './recreated.ts';
 
 type VerifiedSettings = Omit<Configuration, 'confirmed'>;

@@ -15,7 +15,7 @@
  *   all members share. Both states are stored, and no block is deleted.
  * - Only a verified recovery fences a copy. A term or a silence can at most cause a check.
  * - A copy that has a recovery never follows a member that lacks it.
- * - Of two rival recoveries, the one with the higher rank wins (`state/recovery-rank.ts`). If their
+ * - Of two rival recoveries, the one with the higher rank wins (`rankOf`). If their
  *   ranks are equal, each fences the other, and the administrators must choose.
  */
 import {
@@ -30,12 +30,11 @@ import {
   votersOf,
 } from '@cairn/ledger';
 import { type Message, type Term, toIndex } from '@cairn/raft';
-import type { InfoFence, InfoRecovery } from '@cairn/transport';
+import { type InfoFence, type InfoRecovery, rankOf } from '@cairn/transport';
 import type { Conflict } from '../blocks/chain-log.ts';
 import { fetchWalkedBlock, type VerifiedConfig } from '../blocks/member-history.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
 import type { ChannelProblem } from '../state/problem.ts';
-import { rankOf } from '../state/recovery-rank.ts';
 import { describeFork } from './fork-message.ts';
 import { findForkPoint } from './fork-point.ts';
 import { type CheckedMember, HistoryChecks, type HistoryRecord } from './history-checks.ts';

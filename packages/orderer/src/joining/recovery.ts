@@ -5,7 +5,7 @@
  * No election or membership change is possible without a quorum, so the orderer directly appends
  * the entries that an election and a membership change would have produced:
  *
- * 1. A no-op in a term that no other copy has used (`state/recovery-rank.ts`).
+ * 1. A no-op in a term that no other copy has used (`rankOf`).
  * 2. If a membership change was in progress, the config block that completes it.
  * 3. A config block, marked as a recovery, that makes this orderer's new node the only voter.
  * 4. The config block that completes this membership change, as a leader would propose it.
@@ -40,14 +40,13 @@ import {
 } from '@cairn/ledger';
 import { type MemberId, type Term, toIndex } from '@cairn/raft';
 import type { ChannelUpdate, EntryToWrite } from '@cairn/store';
-import type { RecoverReply } from '@cairn/transport';
+import { RECOVERY_TERM_INCREMENT, type RecoverReply } from '@cairn/transport';
 import type { LogPoint } from '../blocks/chain-log.ts';
 import { toStored } from '../blocks/damage.ts';
 import { nextBlock, type Origin } from '../blocks/next-block.ts';
 import type { Channel } from '../channel/channel.ts';
 import { assert } from '../errors.ts';
 import { sentenceOf } from '../order/submissions/reply-writer.ts';
-import { RECOVERY_TERM_INCREMENT } from '../state/recovery-rank.ts';
 import { noDataMessage, type StepRejection } from './bootstrap.ts';
 import type { JoiningOrderer } from './joining-orderer.ts';
 

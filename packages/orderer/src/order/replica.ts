@@ -23,11 +23,11 @@ import {
   type Write,
 } from '@cairn/raft';
 import type { ChannelWrite, IndexBatch } from '@cairn/store';
+import { rankOf } from '@cairn/transport';
 import type { AppendCheck, AppendMessage, ChainLog, LogEntry } from '../blocks/chain-log.ts';
 import { toStored } from '../blocks/damage.ts';
 import { assert } from '../errors.ts';
 import { type ChannelRecord, ownNodeIn } from '../state/channel-record.ts';
-import { rankOf } from '../state/recovery-rank.ts';
 import { countReason } from '../telemetry.ts';
 
 /**

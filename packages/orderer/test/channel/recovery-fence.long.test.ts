@@ -12,9 +12,9 @@ import {
   utf8Decode,
 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
+import { RECOVERY_TERM_INCREMENT } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
 import { nextBlock } from '../../src/blocks/next-block.ts';
-import { RECOVERY_TERM_INCREMENT } from '../../src/state/recovery-rank.ts';
 import { type MemoryCluster, subjects } from '../support/memory-cluster.ts';
 import {
   A,

@@ -5,16 +5,8 @@
  * Invariant: such a copy is believed only about itself. Its history may be longer than the
  * channel's, and have newer settings.
  */
-import type { InfoFence, InfoRecovery, InfoReply } from '@cairn/transport';
+import { type InfoFence, type InfoRecovery, isFenced } from '@cairn/transport';
 import type { InfoAnswer, MemberStatus, Problem, Summary } from './types.ts';
-
-type Copy = Pick<InfoReply, 'fence' | 'problem'>;
-
-/** Whether the copy can never catch up. Release 0.13 reports only the problem. */
-export const isForked = ({ fence, problem }: Copy): boolean =>
-  problem?.code === 'CHANNEL_FORKED' || fence?.forkedAt != null;
-
-export const isFenced = (info: Copy): boolean => info.fence !== undefined || isForked(info);
 
 export const withoutFenced = (answers: readonly InfoAnswer[]): InfoAnswer[] =>
   answers.filter(({ info }) => !isFenced(info));

@@ -2,17 +2,13 @@
 import {
   type ChannelHealth,
   type InfoVoter,
+  isFenced,
+  isForked,
   NORMAL_LAG_MAX,
   type ProblemCode,
   problemTable,
 } from '@cairn/transport';
-import {
-  areAllFenced,
-  isFenced,
-  isForked,
-  recoveredOrderers,
-  withoutFenced,
-} from './fenced-copies.ts';
+import { areAllFenced, recoveredOrderers, withoutFenced } from './fenced-copies.ts';
 import type { ChannelAnswers, InfoAnswer, MemberStatus } from './types.ts';
 
 /** Null if no leader responded, or if the leader runs release 0.9 or earlier. */

@@ -2,6 +2,7 @@
 import {
   CLOCK_SKEW_MS_MAX,
   formatDuration,
+  isForked,
   isHeard,
   isLongSilent,
   medianClock,
@@ -13,7 +14,6 @@ import {
   describeFork,
   describeTie,
   describeUnreachableHistory,
-  isForked,
 } from './fenced-copies.ts';
 import {
   currentAnswers,
