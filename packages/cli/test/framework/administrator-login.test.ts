@@ -90,6 +90,7 @@ describe('the table of commands', () => {
       'logs',
       'logs -',
       'explain',
+      'fetch --abandoned',
       'follow --archive',
       'cheat',
       'version',
