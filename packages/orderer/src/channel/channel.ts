@@ -299,11 +299,13 @@ export class Channel {
 
   /** Starts the channel with an early pre-vote instead of waiting for an election timeout. */
   start(): void {
-    const { raft, host } = this.#record;
+    const { raft, host, leader, peers } = this.#record;
     this.membership.confirmSoon();
     this.membership.warnIfRemoved();
     this.fence.start(() => {
       if (this.state !== 'active' || this.fence.isFenced || raft.leader !== NO_MEMBER) return;
+      // After a long wait, the randomized timeout is due, and is less likely to split the vote.
+      if (leader.isMissingFor(peers.electionTimeoutMs, peers)) return;
       this.quiescence.wake(raft);
       raft.campaign();
       host.markDirty();
