@@ -220,6 +220,19 @@ describe('recover', () => {
     await expectFullStrength(it, ['orderer1', 'orderer2', 'orderer3']);
   });
 
+  test('does not undo a recovery while an orderer of release 0.13 would continue it', async () => {
+    const { it } = await abandonBlocks();
+    start(it, 'orderer2', 'orderer3');
+    const { bootstrap } = it.host.orderer('orderer1')!;
+    const step = bootstrap.step.bind(bootstrap);
+    const asReleased = { obeysRecoveries: undefined };
+    bootstrap.step = (name, done, work) =>
+      step(name, (outcome) => done(Object.assign({}, outcome, asReleased)), work);
+    const { text } = await it.run('recover orderer2 -c trade --force --yes');
+    expect(text).toContain('Upgrade orderer1');
+    expect(isForked(it, 'orderer2')).toBe(true);
+  });
+
   test('undoes a recovery through a file', async () => {
     const { it } = await abandonBlocks('organizations');
     start(it, 'globex-1', 'globex-2');
@@ -253,6 +266,16 @@ describe('recover', () => {
       expect((await it.run(`recover ${words} --yes`)).text).toContain('more than one history');
     expect((await it.run('recover orderer2 -c trade --yes')).text).toContain('add --force');
     expect(isForked(it, 'orderer2')).toBe(true);
+  });
+
+  test('is not preceded by advice to start an orderer that runs without its data', async () => {
+    const { it } = await abandonBlocks();
+    start(it, 'orderer2');
+    it.loseDisk('orderer1');
+    start(it, 'orderer1');
+    const { text } = await it.run('status -c trade');
+    expect(text).toContain('running without its data');
+    expect(text).not.toContain('Start orderer1');
   });
 
   test('a second time does not count the blocks that are already abandoned', async () => {

@@ -224,6 +224,24 @@ async function requireListedKey(
   );
 }
 
+/** An orderer of release 0.13 would keep ordering on its own history, and issue void receipts. */
+function requireStoppableRivals(
+  survivors: readonly RecoverReply[],
+  abandoned: readonly AbandonedBlocks[],
+  copies: readonly CopyView[],
+): void {
+  const rivals = survivors
+    .filter(({ obeysRecoveries }) => obeysRecoveries !== true)
+    .map(({ orderer }) => orderer)
+    .filter((name) => abandoned.some(({ orderer }) => orderer === name))
+    .filter((name) => !copies.some(({ orderer, info }) => orderer === name && isForked(info)))
+    .join(', ');
+  if (rivals === '') return;
+  throw rejected(
+    `Nothing was recovered, because the other history of ${survivors[0]!.channel} would keep running on ${rivals}. Release 0.13 and earlier do not obey a recovery. Upgrade ${rivals}, and repeat the command.`,
+  );
+}
+
 function noRecoveryError({ channel, orderer }: ConfirmedState): CairnError {
   const message = `${orderer} leads ${channel} and a majority of the voters is up, so it needs no recovery.`;
   return cairnError('MAJORITY_ANSWERS', { message });
@@ -270,6 +288,7 @@ async function planFromCopies(
   }
   await requireListedKey(chosen, config, connection);
   const abandoned = await abandonedBy(chosen, survivors, copies, names, connection);
+  if (chosen.fence !== undefined) requireStoppableRivals(survivors, abandoned, copies);
   const isAlone = names.length === 1 && state.kind === 'stale' && state.config.members.length === 1;
   // A leader also counts forked members as silent.
   const silent = state.silent.filter((name) => !survivors.some((each) => each.orderer === name));

@@ -135,6 +135,7 @@ function describeLog(
     hash: toHex(state.hash),
     administrators: policies.admins?.keys ?? [],
     recovered: false,
+    obeysRecoveries: true,
     ...(fence.info !== null && { fence: fence.info }),
   };
 }

@@ -493,6 +493,8 @@ export interface RecoverReply extends ChannelReply {
   readonly administrators?: readonly string[];
   /** False if the request was only a query. */
   readonly recovered: boolean;
+  /** The orderer stops its history when it learns of a recovery. Releases up to 0.13 omit it. */
+  readonly obeysRecoveries?: true;
   /** Present if this copy lacked a recovery, or had forked, when the request arrived. */
   readonly fence?: InfoFence;
 }

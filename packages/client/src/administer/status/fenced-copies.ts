@@ -95,6 +95,13 @@ export function describeUnreachableHistory(
     };
   }
   const names = recovered.join(' and ');
+  const isLost = (name: string) => members.some((it) => it.name === name && it.state === 'lost');
+  if (recovered.every(isLost)) {
+    return {
+      message: `${only} The channel was recovered on ${names}, which is running without its data.`,
+      nextStep: `Mount the data directory of ${names}, or start another member that has the recovered history. ${lastResort}`,
+    };
+  }
   return {
     message: `${only} The history that was recovered on ${names} cannot be reached from here, and may still be growing.`,
     nextStep: `Start ${names}, or repair its connection to NATS. ${lastResort}`,
