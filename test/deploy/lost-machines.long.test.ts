@@ -233,6 +233,15 @@ systemctl start cairn@${name}`,
     expect(await runProgram(lookup)).toBeNull();
     receipts.push(...(await submit('unsaved')));
     await expectReceiptsToVerify({ needsState: true });
+    const firstId = await runProgram<string>(`
+      const state = readFileSync('mychannel.state', 'utf8');
+      const channel = client.channel('mychannel', { state });
+      const [{ id }] = (await channel.block(1)).transactions;
+      verifyProof(await channel.prove(id), { genesis: readFileSync('/mnt/mychannel.genesis'), state });
+      return id;`);
+    expect(
+      await runProgram(`return client.channel('mychannel').lookup('${firstId}');`),
+    ).toMatchObject({ block: 1 });
   });
 
   test('the rebuilt cluster creates channels with its new keys', async () => {
