@@ -34,6 +34,9 @@ export async function startIdentityProvider(
       handle(request, response);
     },
   );
+  // Generating a key can block this process beyond the idle timeout, which would then close a
+  // connection that already carries the next request.
+  server.keepAliveTimeout = 0;
   const issuer = `https://127.0.0.1:${await listenOnLoopback(server)}`;
   const keys: object[] = [];
   /** Signs with a new key from now on, and keeps publishing the earlier keys. */

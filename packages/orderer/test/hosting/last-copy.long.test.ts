@@ -178,6 +178,8 @@ describe('blocks that a recovery abandons', () => {
     expect(cluster.world.runUntil(() => keysOf(cluster, 'orderer1').length === 0, 5_000)).toBe(
       true,
     );
-    expect(savedBy(cluster, 'orderer1')).toEqual(abandoned);
+    expect(cluster.node('orderer1').evidence).toMatchObject([
+      { reason: abandoned[0], blocks: abandoned.length },
+    ]);
   });
 });

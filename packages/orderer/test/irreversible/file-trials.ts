@@ -92,6 +92,8 @@ export async function acceptLossWhileLocked(): Promise<Trial> {
   const crash = await crashOrderer();
   const { directory, log, intact } = crash;
   rmSync(log);
+  // A reader locks only a directory in which an orderer has run.
+  mkdirSync(join(directory, 'lock'));
   const disk = await openLmdbDisk({ directory, fatal, readOnly: true, acceptLostLog() {} });
   return trialOf(
     crash,

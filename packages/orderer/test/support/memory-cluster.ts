@@ -59,7 +59,7 @@ export interface Node {
    * The channels that were ever created on this orderer, whether or not the disk still has them.
    */
   readonly founded: Set<string>;
-  readonly evidence: { channel: string; reason: string }[];
+  readonly evidence: { channel: string; reason: string; blocks: number }[];
   /** The number that identifies the orderer's data directory. */
   directory: number;
 }
@@ -294,7 +294,8 @@ export class MemoryCluster {
       },
       {
         ...this.observe(node.name),
-        keepEvidence: (channel, reason) => node.evidence.push({ channel, reason }),
+        keepEvidence: (channel, reason, ...blocks) =>
+          node.evidence.push({ channel, reason, blocks: blocks.length }),
       },
     );
     this.#open(node, isAlive);

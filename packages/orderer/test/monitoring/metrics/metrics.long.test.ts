@@ -160,6 +160,7 @@ describe('a scrape', () => {
       ...ofNats,
       'cairn_channel_health_cause',
       'cairn_channel_problem',
+      'cairn_channel_abandoned_blocks',
     ]);
     const value = (metric: string) => readingOf(samples, metric, 'mychannel');
     expect(value('cairn_raft_is_leader')).toBe(1);
