@@ -56,12 +56,17 @@ export const electionScenarios: readonly Scenario[] = [
     key: 'asked early',
     name: 'a starting member requests votes right after the handshake, not a full timeout later',
     play(harness) {
-      harness.begin();
-      harness.crash(...harness.names);
-      harness.start('orderer1');
-      harness.run(100);
-      harness.start('orderer2');
-      harness.until('one of them leads', () => harness.leader !== null, 500);
+      const startTwo = (): void => {
+        harness.start('orderer1');
+        harness.run(100);
+        harness.start('orderer2');
+        harness.until('one of them leads', () => harness.leader !== null, 500);
+      };
+      // Only a new channel campaigns before the handshake. A restarted one checks the members first.
+      startTwo();
+      harness.run(500);
+      harness.crash('orderer1', 'orderer2');
+      startTwo();
       harness.finish();
     },
   },
