@@ -139,17 +139,17 @@ export class HistoryChecks {
     this.#startTimer?.cancel();
   }
 
-  /** The members that may have a different history, because they share no leader with this copy. */
+  /** The members that may have a different history, because Raft hears nothing from them. */
   get membersOutOfStep(): readonly string[] {
     const { log, leader, peers, orderer } = this.#channel;
     // A removed orderer does not act for the channel, and may keep its copy forever.
     const isMember = log.config.members.some(({ name }) => name === orderer.ordererName);
     if (!isMember || log.config.removed === true) return [];
-    if (!leader.isSelf)
-      return leader.isMissingFor(LEADERLESS_MS_MIN, peers) ? this.#otherNames : [];
+    if (!leader.isSelf && !leader.isMissingFor(LEADERLESS_MS_MIN, peers)) return [];
+    const isHeard = (id: MemberId) => (leader.isSelf ? peers.isActive(id) : peers.isReachable(id));
     const { nodes } = log.config;
     return this.#otherNames.filter(
-      (name) => !nodes.some((node) => node.name === name && peers.isActive(node.id as MemberId)),
+      (name) => !nodes.some((node) => node.name === name && isHeard(node.id as MemberId)),
     );
   }
 

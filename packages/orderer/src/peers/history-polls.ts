@@ -14,6 +14,9 @@ import type { PeerTable } from './peer-table.ts';
 /** In 100 ms ticks. */
 const POLL_INTERVAL_TICKS = 10;
 
+/** An overloaded member also falls silent, and must not get a request for every channel. */
+const CHANNELS_PER_POLL_MAX = 32;
+
 export class HistoryPolls {
   readonly #orderer;
   readonly #table: PeerTable;
@@ -32,9 +35,10 @@ export class HistoryPolls {
     const round = this.#ticks / POLL_INTERVAL_TICKS;
     for (const [peer, channels] of this.#channelsByPeer()) {
       const isRunning = this.#responded.delete(peer) || peer.isHeard;
-      const due = isRunning ? channels : [channels[round % channels.length]!];
+      const count = Math.min(channels.length, isRunning ? CHANNELS_PER_POLL_MAX : 1);
       const onReply = () => this.#responded.add(peer);
-      for (const { fence } of due) fence.checks.check(peer.name, onReply);
+      for (let at = round * count; at < (round + 1) * count; at++)
+        channels[at % channels.length]!.fence.checks.check(peer.name, onReply);
     }
   }
 

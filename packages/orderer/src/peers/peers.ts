@@ -152,6 +152,8 @@ export class Peers {
         peer.lastFetchMs = Math.ceil(ports.clock.monotonicMs() - sentAtMs);
       done(toFetchResult(outcome.kind === 'reply' ? outcome.message.payload : null));
     });
-    ports.bus.flush();
+    // A start checks every channel at once, so those requests share one write.
+    if (request === 'config') this.#orderer.turns.endSoon();
+    else ports.bus.flush();
   }
 }
