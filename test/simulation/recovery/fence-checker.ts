@@ -43,7 +43,7 @@ export class FenceChecker implements Partial<Observer> {
   answered({ node, question, askedAtMs, receipt, found }: Answer): void {
     const explains = (timeline: Timeline): boolean =>
       (found === null || isInHistory(found, timeline)) &&
-      (found === receipt || !isInHistory(receipt, timeline));
+      (found === receipt || !this.#histories.isBinding(receipt, timeline));
     if (this.#reach.permittedFor(node, askedAtMs).some(explains)) return;
     const reply = found === null ? 'a denial' : describe(found);
     const text = `replies to ${question} at ${askedAtMs} ms with ${reply}`;

@@ -79,6 +79,16 @@ export class Histories implements Partial<Observer> {
     return this.timelines.filter((each) => each.rank === rank);
   }
 
+  /**
+   * Returns whether a receipt for the block holds on this timeline. A recovery commits its orderer's
+   * whole log, including blocks that their own timeline has never committed, and may replace.
+   */
+  isBinding(block: TreeBlock, timeline: Timeline): boolean {
+    if (block.timeline !== timeline) return isInHistory(block, timeline);
+    const isRecovered = this.timelines.some(({ base }) => isAncestor(block, base));
+    return !isRecovered || isAncestor(block, timeline.committed);
+  }
+
   blockWithHash(hash: string): TreeBlock {
     const block = this.#blocks.get(hash);
     if (block === undefined) throw new Error(`no disk has ever held the block ${hash}`);
