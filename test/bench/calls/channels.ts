@@ -51,7 +51,9 @@ export async function measureChannels(
       rounds,
     );
   const payload = payloadOf(options.size);
-  for (const count of options['idle-channels']) {
+  const counts = options['idle-channels'];
+  const isGrowthMeasured = options.parts.includes('channels') || options.parts.includes('scrapes');
+  for (const count of isGrowthMeasured ? counts : []) {
     // The channels are created in one step per round, which makes the creation a paired figure.
     const missing = count - sides[0]!.names.length;
     const step = Math.ceil(missing / options.rounds);
@@ -68,10 +70,8 @@ export async function measureChannels(
       };
       series.push(...(await compare('one write to each', options.rounds, writeWhenIdle)));
     }
-    if (options.parts.includes('channels') || options.parts.includes('scrapes')) {
-      for (const { cluster } of sides) await balanceLeaders(cluster);
-      series.push(...(await measureIdle(sides, 'idle', options)));
-    }
+    for (const { cluster } of sides) await balanceLeaders(cluster);
+    series.push(...(await measureIdle(sides, 'idle', options)));
     if (options.parts.includes('scrapes')) {
       const messages = sides.map(async ({ system, cluster }) => ({
         system,
@@ -91,22 +91,32 @@ export async function measureChannels(
   }
   if (!options.parts.includes('member-down')) return;
   for (const side of sides) {
+    await growTo(side, counts.at(-1)!);
     await side.cluster.killOrderer(side.cluster.orderers.at(-1)!);
     await writeToEach(side, payload);
   }
   const idle = await measureIdle(sides, 'idle', options);
+  // Only one cluster runs at a time, because even an idle one would slow down the other's start.
+  for (const { cluster } of sides) await cluster.stopAll();
   const restarts = await compare('full restart', options.rounds, restart);
   report(`${format(sides[0]!.names.length)} channels, one member down`, [...idle, ...restarts]);
 }
 
-/** Measures the time until every channel has a leader again on every running orderer. */
+/** Starts a stopped cluster, and measures the time until every channel has a leader again. */
 async function restart({ cluster }: Side): Promise<Figures> {
-  await cluster.stopAll();
   const seconds = await timeSeconds(() => cluster.startAll());
   const cpuMs = sum(cluster.orderers.map(({ pid }) => preciseCpuMs(pid)));
-  // The next measurement must not compete with the work that follows a start.
-  await sleep(IDLE_AFTER_MS);
+  await cluster.stopAll();
   return { Seconds: seconds, 'CPU of the orderers, ms': cpuMs };
+}
+
+/** Creates the missing channels without measuring that. */
+async function growTo({ system, cluster, names }: Side, count: number): Promise<void> {
+  const existing = names.length;
+  if (existing === count) return;
+  say(`${system}: creating ${format(count - existing)} channels`);
+  while (names.length < count) names.push(`tenant${names.length}`);
+  await cluster.addChannels(names.slice(existing));
 }
 
 /** Runs one `cairn channel create` on a directory of definitions. */

@@ -27,6 +27,7 @@ import type { Workspace } from './workspace.ts';
 const NAMES = ['orderer1', 'orderer2', 'orderer3'];
 const STOP_TIMEOUT_MS = 30_000;
 const START_TIMEOUT_MS = 20_000;
+const CONCURRENT_CREATIONS = 16;
 
 export class Orderer extends OrdererProcess {
   readonly name = this.place.name;
@@ -214,8 +215,16 @@ export class CairnCluster {
     const { batch = {}, policies = {} } = options;
     const voters = this.orderers.filter(({ name }) => options.voters?.includes(name) ?? true);
     const members = voters.map(({ name }) => ({ name, role: 'voter' as const }));
-    await createChannel(this.broker.url, { channel, batch, policies, members });
+    await createChannels(this.broker.url, [{ channel, batch, policies, members }]);
     await Promise.all(voters.map((orderer) => orderer.waitForProbe('/readyz')));
+  }
+
+  /** Creates many channels on all orderers, faster than `cairn channel create` does. */
+  async addChannels(channels: readonly string[]): Promise<void> {
+    const members = this.orderers.map(({ name }) => ({ name, role: 'voter' as const }));
+    const specs = channels.map((channel) => ({ channel, batch: {}, policies: {}, members }));
+    await createChannels(this.broker.url, specs);
+    await this.waitUntilReady();
   }
 
   async findRoles(channel: string): Promise<{ leader: [Orderer]; followers: Orderer[] }> {
@@ -281,8 +290,8 @@ export class CairnCluster {
   }
 }
 
-/** Retries until all of the channel's members have connected to NATS. */
-async function createChannel(url: string, spec: ChannelSpec): Promise<void> {
+/** Retries until all of a channel's members have connected to NATS. */
+async function createChannels(url: string, specs: readonly ChannelSpec[]): Promise<void> {
   const bus = await connectNatsBus({
     servers: [url],
     credentials: { kind: 'none' },
@@ -297,16 +306,22 @@ async function createChannel(url: string, spec: ChannelSpec): Promise<void> {
     kept: null,
     keep: () => {},
   };
-  const deadlineMs = performance.now() + START_TIMEOUT_MS;
-  try {
+  const create = async (spec: ChannelSpec) => {
+    const deadlineMs = performance.now() + START_TIMEOUT_MS;
     for (;;) {
       try {
-        await foundChannel(spec, ports);
-        return;
+        return await foundChannel(spec, ports);
       } catch (error) {
         if (performance.now() > deadlineMs) throw error;
       }
     }
+  };
+  const waiting = specs.values();
+  const createWaiting = async () => {
+    for (const spec of waiting) await create(spec);
+  };
+  try {
+    await Promise.all(Array.from({ length: CONCURRENT_CREATIONS }, createWaiting));
   } finally {
     await bus.close();
   }
