@@ -103,6 +103,11 @@ export class RecoveryFence {
     return this.#isStarting || this.isFenced;
   }
 
+  /** The rank of the latest recovery that this copy knows of. Lower ranks are abandoned. */
+  get rank(): number {
+    return this.#rank;
+  }
+
   get info(): InfoFence | null {
     if (this.#state === 'open') return null;
     const forkedAt = this.#state === 'forked' ? this.#forkedAt : null;

@@ -24,6 +24,14 @@ import { Peer, peerIdOf } from './peer.ts';
 interface LearnedConfig {
   readonly channelId: Uint8Array;
   readonly config: ConfigAt;
+  /** The rank of the configuration's history. Block numbers are comparable only within one rank. */
+  readonly rank: number;
+}
+
+function supersedes(next: LearnedConfig, known: LearnedConfig): boolean {
+  if (!equalBytes(next.channelId, known.channelId)) return true;
+  if (next.rank !== known.rank) return next.rank > known.rank;
+  return next.config.number > known.config.number;
 }
 
 interface ChannelPeers {
@@ -65,7 +73,7 @@ export class PeerTable {
    */
   of(channel: Channel, name: string): Peer | null {
     const configs = channel.log.known;
-    const learned = this.#learned.get(channel.name);
+    const learned = this.#learnedFor(channel);
     let known = this.#byChannel.get(channel);
     if (known?.configs !== configs || known.learned !== learned) {
       known = { configs, learned, byName: new Map() };
@@ -102,9 +110,15 @@ export class PeerTable {
     return configs.some((config) => keyIn(config, name) === key);
   }
 
+  /** Returns the learned configuration, unless a recovery has since abandoned its history. */
+  #learnedFor({ name, fence }: Channel): LearnedConfig | undefined {
+    const learned = this.#learned.get(name);
+    return learned !== undefined && learned.rank >= fence.rank ? learned : undefined;
+  }
+
   /** Returns the learned configuration if it is newer than those in the channel's log. */
   #newerConfig(channel: Channel): ChannelConfig | null {
-    const learned = this.#learned.get(channel.name);
+    const learned = this.#learnedFor(channel);
     const isNewer =
       learned !== undefined &&
       equalBytes(learned.channelId, channel.channelId) &&
@@ -149,13 +163,12 @@ export class PeerTable {
    * because a damaged channel is deleted and then fetched again from the peers that it lists. The
    * configurations of deleted channels are therefore dropped only here, which bounds their number.
    */
-  learn(channel: string, channelId: Uint8Array, config: ConfigAt): void {
+  learn(channel: string, learned: LearnedConfig): void {
     const known = this.#learned.get(channel);
-    const isSame = known !== undefined && equalBytes(known.channelId, channelId);
-    if (isSame && known.config.number >= config.number) return;
+    if (known !== undefined && !supersedes(learned, known)) return;
     const stored = new Set(this.#orderer.store.channels().map(({ name }) => name));
     for (const name of this.#learned.keys()) if (!stored.has(name)) this.#learned.delete(name);
-    this.#learned.set(channel, { channelId, config });
+    this.#learned.set(channel, learned);
     this.#byName.clear();
   }
 

@@ -9,7 +9,7 @@
 
 import type { Hash } from '@cairn/ledger';
 import type { CatalogEntry } from '@cairn/store';
-import { NORMAL_LAG_MAX } from '@cairn/transport';
+import { NORMAL_LAG_MAX, rankOf } from '@cairn/transport';
 import { fetchWalkedBlock, type HistorySource, readHistory } from '../blocks/member-history.ts';
 import type { Fetch } from '../fetch-result.ts';
 import type { OrdererRecord } from './orderer-record.ts';
@@ -104,8 +104,10 @@ export class UnknownPeerKeys {
       if (latest === null || isOld) return next();
       readHistory(source, latest, (history) => {
         // The keys of a history that branches off earlier may have been retired here.
-        if (typeof history !== 'string' && history.common.number >= applied)
-          this.#table.learn(name, channelId, history.later.at(-1)?.config ?? history.common);
+        if (typeof history !== 'string' && history.common.number >= applied) {
+          const config = history.later.at(-1)?.config ?? history.common;
+          this.#table.learn(name, { channelId, config, rank: rankOf(latest.header.term) });
+        }
         next();
       });
     });

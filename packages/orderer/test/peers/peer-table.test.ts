@@ -4,20 +4,17 @@ import { nodeCrypto } from '@cairn/platform';
 import { expect, test } from 'vitest';
 import { PeerTable } from '../../src/peers/peer-table.ts';
 import type { Ports } from '../../src/ports.ts';
-import { MemoryCluster } from '../support/memory-cluster.ts';
+import { recovered, SURVIVOR, startCluster } from '../support/recovery.ts';
 
-function createTable() {
-  const cluster = new MemoryCluster({ seed: 57, orderers: 3 });
-  cluster.start();
-  cluster.awaitLeader();
-  const channel = cluster.channelOf('orderer1');
-  const { signer } = cluster.node('orderer1');
+function createTable(cluster = startCluster({ seed: 57 })) {
+  const channel = cluster.channelOf(SURVIVOR);
+  const { signer } = cluster.node(SURVIVOR);
   const table = new PeerTable({
-    ordererName: 'orderer1',
+    ordererName: SURVIVOR,
     crypto: nodeCrypto,
     signer,
     ports: { random: cluster.world.random } as Partial<Ports> as Ports,
-    store: cluster.node('orderer1').orderer!.store,
+    store: cluster.node(SURVIVOR).orderer!.store,
     channels: () => [channel],
   });
   return { table, channel };
@@ -36,16 +33,34 @@ test('a newer configuration applies only to its own channel, not to a later chan
     config: { ...config, members: config.members.map(renew), nodes: config.nodes.map(renew) },
   };
   const present = table.of(channel, name)?.key;
-  table.learn(channel.name, new Uint8Array(32).fill(1), newer);
+  table.learn(channel.name, { channelId: new Uint8Array(32).fill(1), config: newer, rank: 0 });
   expect(table.of(channel, name)?.key).toBe(present);
-  table.learn(channel.name, channel.channelId, newer);
+  table.learn(channel.name, { channelId: channel.channelId, config: newer, rank: 0 });
   expect(table.of(channel, name)?.key).toBe(key);
+});
+
+test('a configuration from an abandoned history is ignored, however high its block number is', () => {
+  const { table, channel } = createTable(recovered(57, 0));
+  const { name, channelId, configAt } = channel;
+  const peer = table.of(channel, 'orderer2')!;
+  const withoutPeer = (number: number): ConfigAt => ({
+    ...configAt,
+    number: number as ConfigAt['number'],
+    config: { ...configAt.config, members: [], nodes: [] },
+  });
+  table.learn(name, { channelId, config: withoutPeer(70), rank: 0 });
+  expect(table.isListed(channel, peer)).toBe(true);
+  table.learn(name, { channelId, config: withoutPeer(20), rank: 1 });
+  expect(table.isListed(channel, peer)).toBe(false);
+  table.learn(name, { channelId, config: withoutPeer(80), rank: 0 });
+  expect(table.isListed(channel, peer)).toBe(false);
 });
 
 test('the configurations of deleted channels do not accumulate', () => {
   const { table, channel } = createTable();
   const peer = table.of(channel, 'orderer2')!;
   const names = [channel.name, 'deleted-1', 'deleted-2', 'deleted-3'];
-  for (const name of names) table.learn(name, channel.channelId, channel.configAt);
+  const learned = { channelId: channel.channelId, config: channel.configAt, rank: 0 };
+  for (const name of names) table.learn(name, learned);
   expect(names.filter((name) => table.isLearned(name, peer))).toEqual([channel.name, 'deleted-3']);
 });
