@@ -90,7 +90,7 @@ export class Channel {
    * disk transaction.
    */
   runTurn(): void {
-    const { raft, quorumChecks, blocks, log } = this.#record;
+    const { raft, quorumChecks } = this.#record;
     if (this.#record.state === 'failed') return;
     this.quiescence.wake(raft);
     this.leadership.transferIfDue();
@@ -107,9 +107,14 @@ export class Channel {
       if (this.state === 'failed') return;
     }
     this.#writeIndexIfDue();
-    this.visible.advance(blocks.heightAt(this.#replica.commitOnDisk, log.base));
+    this.#advanceVisible();
     this.fence.liftIfDue();
     this.certification.advance();
+  }
+
+  #advanceVisible(): void {
+    const { blocks, log } = this.#record;
+    this.visible.advance(blocks.heightAt(this.#replica.commitOnDisk, log.base));
   }
 
   #mayPropose(): boolean {
@@ -284,6 +289,9 @@ export class Channel {
       this.peers.noteCommit(clock.monotonicMs());
       this.#replica.chainNoop();
       this.#replica.release();
+    } else if (this.fence.isFenced) {
+      // A forked copy runs no further turn, but the other members need its latest config block.
+      this.#advanceVisible();
     }
     host.markDirty();
   }

@@ -6,8 +6,7 @@
  * can give one node id to different orderers, and each side then drops the other's frames.
  *
  * A member is checked when the channel starts, when its frames look foreign (`suspect`), and
- * periodically while it is not in step with this orderer (`peers/history-polls.ts`). A channel
- * whose members all follow one leader sends no requests.
+ * periodically unless Raft shows that it is in step with this orderer (`peers/history-polls.ts`).
  */
 import { type Block, type ConfigAt, equalBytes, type Hash } from '@cairn/ledger';
 import { type Cancellable, getOrCreate } from '@cairn/platform';
@@ -20,7 +19,7 @@ import {
   type MemberHistory,
   readHistory,
 } from '../blocks/member-history.ts';
-import type { ChannelRecord } from '../state/channel-record.ts';
+import { type ChannelRecord, ownNodeIn } from '../state/channel-record.ts';
 
 /** The minimum interval between two checks of a member, unless it claims a higher rank. */
 const CHECK_INTERVAL_MS = 500;
@@ -96,8 +95,11 @@ export class HistoryChecks {
    * within an election timeout, so a silent one delays the start by no more than that.
    */
   start(done: () => void): void {
-    // A new channel must not wait for its members, which may still be storing block 0.
-    const names = this.#channel.log.hasBegun ? this.#otherNames : [];
+    const { log, orderer } = this.#channel;
+    // A new channel must not wait for its members, which may still be storing block 0. An invited
+    // copy also has only that block, but is not listed in it.
+    const isNew = !log.hasBegun && ownNodeIn(log.config, orderer) !== null;
+    const names = isNew ? [] : this.#otherNames;
     if (names.length === 0) return done();
     // An orderer opens all of its channels in one pass, which must not count against the timeouts.
     this.#setStartTimer(0, () => {
@@ -141,16 +143,25 @@ export class HistoryChecks {
 
   /** The members that may have a different history, because Raft hears nothing from them. */
   get membersOutOfStep(): readonly string[] {
-    const { log, leader, peers, orderer } = this.#channel;
-    // A removed orderer does not act for the channel, and may keep its copy forever.
-    const isMember = log.config.members.some(({ name }) => name === orderer.ordererName);
-    if (!isMember || log.config.removed === true) return [];
-    if (!leader.isSelf && !leader.isMissingFor(LEADERLESS_MS_MIN, peers)) return [];
+    const { log, leader, peers } = this.#channel;
+    if (this.#isFollowing) return [];
     const isHeard = (id: MemberId) => (leader.isSelf ? peers.isActive(id) : peers.isReachable(id));
     const { nodes } = log.config;
     return this.#otherNames.filter(
       (name) => !nodes.some((node) => node.name === name && isHeard(node.id as MemberId)),
     );
+  }
+
+  /** The members that a follower knows nothing about, because it hears only from its leader. */
+  get otherFollowers(): readonly string[] {
+    if (!this.#isFollowing) return [];
+    const { name: leaderName } = this.#channel.leader;
+    return this.#otherNames.filter((name) => name !== leaderName);
+  }
+
+  get #isFollowing(): boolean {
+    const { leader, peers } = this.#channel;
+    return !leader.isSelf && !leader.isMissingFor(LEADERLESS_MS_MIN, peers);
   }
 
   get #otherNames(): string[] {

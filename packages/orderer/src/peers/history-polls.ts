@@ -1,41 +1,71 @@
 /**
- * Periodically checks the members that are out of step with this orderer, because they may have
- * continued with a recovery (`channel/history-checks.ts`).
+ * Periodically checks the members that may have continued with a recovery
+ * (`channel/history-checks.ts`).
  *
- * An orderer that is down is out of step in all of its channels. Until it responds, it is therefore
- * queried for only one channel at a time.
+ * A member that is out of step with this orderer is polled every second. A follower also polls the
+ * other followers, because it may reach a member that its leader cannot. That poll runs in every
+ * healthy cluster, so it is slower, and spreads the channels over a minute.
+ *
+ * An orderer that is down is silent in all of its channels. Until it responds, each poll therefore
+ * queries it for only one channel.
  */
 import { getOrCreate } from '@cairn/platform';
 import type { Channel } from '../channel/channel.ts';
+import type { HistoryChecks } from '../channel/history-checks.ts';
 import type { OrdererRecord } from './orderer-record.ts';
 import type { Peer } from './peer.ts';
 import type { PeerTable } from './peer-table.ts';
 
-/** In 100 ms ticks. */
-const POLL_INTERVAL_TICKS = 10;
+export interface PollSchedule {
+  /** In 100 ms ticks. */
+  readonly intervalTicks: number;
+  /** The number of polls over which a peer's channels are spread. */
+  readonly pollsPerCycle: number;
+  membersOf(checks: HistoryChecks): readonly string[];
+}
+
+export const OUT_OF_STEP_POLLS: PollSchedule = {
+  intervalTicks: 10,
+  pollsPerCycle: 1,
+  membersOf: (checks) => checks.membersOutOfStep,
+};
+
+export const FOLLOWER_POLLS: PollSchedule = {
+  intervalTicks: 30,
+  pollsPerCycle: 20,
+  membersOf: (checks) => checks.otherFollowers,
+};
 
 /** An overloaded member also falls silent, and must not get a request for every channel. */
 const CHANNELS_PER_POLL_MAX = 32;
 
+/** A removed orderer does not act for the channel, and may keep its copy forever. */
+const isPolled = ({ membership, config }: Channel): boolean =>
+  config.removed !== true && (membership.isInMembers || membership.isJoining);
+
 export class HistoryPolls {
   readonly #orderer;
   readonly #table: PeerTable;
+  readonly #schedule: PollSchedule;
   #ticks = 0;
   /** A peer whose key has changed responds to requests, although its frames are not heard. */
   readonly #responded = new Set<Peer>();
 
-  constructor(orderer: Pick<OrdererRecord, 'channels'>, table: PeerTable) {
+  constructor(orderer: Pick<OrdererRecord, 'channels'>, table: PeerTable, schedule: PollSchedule) {
     this.#orderer = orderer;
     this.#table = table;
+    this.#schedule = schedule;
   }
 
   tick(): void {
+    const { intervalTicks, pollsPerCycle } = this.#schedule;
     this.#ticks += 1;
-    if (this.#ticks % POLL_INTERVAL_TICKS !== 0) return;
-    const round = this.#ticks / POLL_INTERVAL_TICKS;
+    if (this.#ticks % intervalTicks !== 0) return;
+    const round = this.#ticks / intervalTicks;
     for (const [peer, channels] of this.#channelsByPeer()) {
       const isRunning = this.#responded.delete(peer) || peer.isHeard;
-      const count = Math.min(channels.length, isRunning ? CHANNELS_PER_POLL_MAX : 1);
+      const share = Math.ceil(channels.length / pollsPerCycle);
+      const count = Math.min(share, isRunning ? CHANNELS_PER_POLL_MAX : 1);
       const onReply = () => this.#responded.add(peer);
       for (let at = round * count; at < (round + 1) * count; at++)
         channels[at % channels.length]!.fence.checks.check(peer.name, onReply);
@@ -45,7 +75,8 @@ export class HistoryPolls {
   #channelsByPeer(): Map<Peer, Channel[]> {
     const byPeer = new Map<Peer, Channel[]>();
     for (const channel of this.#orderer.channels()) {
-      for (const name of channel.fence.checks.membersOutOfStep) {
+      if (!isPolled(channel)) continue;
+      for (const name of this.#schedule.membersOf(channel.fence.checks)) {
         const peer = this.#table.of(channel, name);
         if (peer !== null) getOrCreate(byPeer, peer, () => []).push(channel);
       }

@@ -15,7 +15,7 @@ import { Invitations } from '../joining/invitations.ts';
 import { LostData } from '../joining/lost-data.ts';
 import { Starts } from '../joining/starts.ts';
 import { ClockExchange } from './clock-exchange.ts';
-import { HistoryPolls } from './history-polls.ts';
+import { FOLLOWER_POLLS, HistoryPolls, OUT_OF_STEP_POLLS } from './history-polls.ts';
 import { Inbound } from './inbound.ts';
 import type { OrdererRecord } from './orderer-record.ts';
 import { Outbound } from './outbound.ts';
@@ -88,7 +88,8 @@ export class Peers {
       clocks,
       this.#inbound,
       invitations,
-      new HistoryPolls(orderer, this.table),
+      new HistoryPolls(orderer, this.table, OUT_OF_STEP_POLLS),
+      new HistoryPolls(orderer, this.table, FOLLOWER_POLLS),
       new StalledJoins(orderer),
       probes,
       this.#starts,

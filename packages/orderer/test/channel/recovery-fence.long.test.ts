@@ -233,6 +233,70 @@ describe.each([4, 5, 6])('a member without abandoned blocks (seed %i)', (seed) =
   });
 });
 
+describe.each([15, 16, 17])('a member that the recovered side never contacts (seed %i)', (seed) => {
+  /** The recovered history removes the other members, and so sends them nothing. */
+  function recoverAlone(cluster: MemoryCluster): void {
+    recoverOn(cluster, SURVIVOR);
+    const channel = cluster.channelOf(SURVIVOR);
+    const members = channel.config.members.filter(({ name }) => name === SURVIVOR);
+    expect(changeTo(channel, { members })).toEqual([]);
+    cluster.world.runFor(2_000);
+  }
+
+  /** B is stopped when it has accepted an invitation, and has only block 0. */
+  function invitedAndRecovered(): MemoryCluster {
+    const cluster = startCluster({ seed });
+    cluster.kill(B);
+    cluster.wipe(B);
+    cluster.start(B);
+    const hasCopy = () => cluster.node(B).orderer!.channels.length > 0;
+    expect(cluster.world.runUntil(hasCopy, 10_000)).toBe(true);
+    expect(cluster.channelOf(B).log.hasBegun).toBe(false);
+    for (const name of [A, B]) cluster.kill(name);
+    recoverAlone(cluster);
+    return cluster;
+  }
+
+  test('is fenced although it follows a leader that cannot reach the recovery', () => {
+    const cluster = startCluster({ seed });
+    isolate(cluster, SURVIVOR);
+    recoverAlone(cluster);
+    submit(cluster, 'lost', A);
+    cluster.isCut = (from, to) => [A, SURVIVOR].every((name) => name === from || name === to);
+    cluster.world.runFor(4_000);
+    expect(codesOf(cluster, A, B)).toEqual([null, FORKED]);
+  });
+
+  test('is fenced at its start if it was only invited', () => {
+    const cluster = invitedAndRecovered();
+    cluster.start(B);
+    cluster.world.runFor(200);
+    expect(cluster.channelOf(B).fence.isFenced).toBe(true);
+  });
+
+  test('is fenced later if it was only invited, and started without contact', () => {
+    const cluster = invitedAndRecovered();
+    isolate(cluster, SURVIVOR);
+    cluster.start(B);
+    cluster.world.runFor(3_000);
+    heal(cluster);
+    cluster.world.runFor(4_000);
+    expect(cluster.channelOf(B).fence.isFenced).toBe(true);
+  });
+});
+
+test('a forked copy serves the config block that it applied just before it stopped', () => {
+  const cluster = startCluster({ seed: 18 });
+  const channel = cluster.channelOf(B);
+  changeTo(cluster.channelOf(A), { frozen: true });
+  expect(cluster.world.runUntil(() => channel.config.frozen === true, 1_000)).toBe(true);
+  expect(channel.visible.height).toBeLessThan(channel.height);
+  channel.fence.stop(2);
+  cluster.world.runFor(100);
+  const { json } = cluster.call(subjects.fetchFrom(CHANNEL, B), 'config');
+  expect(json).toMatchObject({ block: { number: channel.configAt.number } });
+});
+
 test('the recovered side does not follow members that cannot be fenced', () => {
   const cluster = recovered(7, 4);
   cluster.start(A, B);
@@ -416,15 +480,16 @@ describe('the checks', () => {
     return requests;
   }
 
-  test('send nothing while every member follows the leader', () => {
-    expect(countRequests(startCluster({ seed: 13, channels }), 10_000)).toBe(0);
+  test('query each peer for one channel in three seconds while all follow the leader', () => {
+    const requests = countRequests(startCluster({ seed: 13, channels }), 30_000);
+    expect(requests).toBeLessThanOrEqual(3 * 2 * 10);
   });
 
-  test('query a stopped member once a second, however many channels it has', () => {
+  test('query a stopped member for one channel per poll, however many it has', () => {
     const cluster = startCluster({ seed: 13, channels });
     cluster.kill(SURVIVOR);
     cluster.world.runFor(20_000);
-    expect(countRequests(cluster, 10_000)).toBeLessThanOrEqual(2 * 10);
+    expect(countRequests(cluster, 30_000)).toBeLessThanOrEqual(2 * (30 + 10));
   });
 
   test('delay a start by at most one election timeout if a member is frozen', () => {
