@@ -46,6 +46,25 @@ export const fenceMutants: readonly Mutant[] = [
   },
   {
     ...common,
+    name: 'fence lets old candidates in',
+    does: 'a copy that waits for a recovery votes for a member that lacks it',
+    find: "this.#state === 'open' && !this.#mayBeAbandoned(message)",
+    replace:
+      "(this.#state === 'open' || message.type === 'vote') && !this.#mayBeAbandoned(message)",
+    expects: ['scenario'],
+    scenario: 'old candidate',
+  },
+  {
+    ...common,
+    name: 'fence lets old leaders in',
+    does: 'a copy that has a recovery follows a leader that lacks it',
+    find: 'return !this.#record.log.config.nodes.some(({ id, votes }) => votes && id === from);',
+    replace: 'return from < 0;',
+    expects: ['scenario'],
+    scenario: 'old leader',
+  },
+  {
+    ...common,
     name: 'fence never lifts',
     does: 'a copy stays fenced after it has applied the recovery',
     find: 'if (visible.height <= number ||',

@@ -9,6 +9,7 @@ import { indexScenarios } from './index-scenarios.ts';
 import { keyScenarios } from './key-scenarios.ts';
 import { membershipScenarios } from './membership-scenarios.ts';
 import { operatorScenarios } from './operator-scenarios.ts';
+import { recoveryScenarios } from './recovery-scenarios.ts';
 import { rejectionScenarios } from './rejection-scenarios.ts';
 import { releaseScenarios } from './release-scenarios.ts';
 import { removalScenarios } from './removal-scenarios.ts';
@@ -34,6 +35,7 @@ export const scenarios: readonly Scenario[] = [
   ...certificateScenarios,
   ...releaseScenarios,
   ...archiveScenarios,
+  ...recoveryScenarios,
 ];
 
 export function scenarioNamed(key: string): Scenario {

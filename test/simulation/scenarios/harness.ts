@@ -57,6 +57,7 @@ export class Harness {
   /** The error codes with which processes and channels may stop in this scenario. */
   readonly allowedErrors = new Set<string>();
   failure: Failure | null = null;
+  readonly #observer = observerOf([]);
   readonly #client: MemoryBus;
   readonly #signers: Signers;
   /** If set, violations of all other invariants are ignored. */
@@ -64,7 +65,7 @@ export class Harness {
 
   constructor(seed: number, options: Partial<ClusterOptions>, onlyInvariant?: string) {
     this.#onlyInvariant = onlyInvariant;
-    const observer = observerOf([]);
+    const observer = this.#observer;
     const pipeline = { ...standardLimits.pipeline, blocksInFlightMax: 10 };
     const limits = { ...standardLimits, pipeline };
     this.cluster = new Cluster({ seed, orderers: 3, limits, ...options }, observer);
@@ -74,6 +75,11 @@ export class Harness {
     Object.assign(observer, observerOf([this.interceptor, this.#recorder(), ...oracles]));
     this.#client = this.cluster.connectClient('client');
     this.#signers = new Signers(this.cluster, CHANNEL);
+  }
+
+  /** The oracles know only one history, so a scenario must stop them before a recovery. */
+  stopOracles(): void {
+    Object.assign(this.#observer, observerOf([this.interceptor, this.#recorder()]));
   }
 
   #recorder(): Partial<Observer> {

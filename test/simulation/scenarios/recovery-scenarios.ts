@@ -1,0 +1,77 @@
+/** Scenarios in which members without a recovery compete with members that know of it. */
+import { utf8 } from '@cairn/ledger';
+import { jsonIn, RECOVERY_TERM_INCREMENT, type RecoverReply } from '@cairn/transport';
+import { subjects } from '../world/cluster.ts';
+import { CHANNEL, dropping, type Harness } from './harness.ts';
+import type { Scenario } from './scenario.ts';
+
+const OLD = ['orderer1', 'orderer2'];
+const SURVIVOR = 'orderer3';
+
+/** Stops the old members, and recovers the channel on the survivor. */
+function loseMajority(harness: Harness): void {
+  harness.begin();
+  harness.crash(...OLD);
+  harness.run(5_000);
+  harness.stopOracles();
+  const bus = harness.cluster.connectClient('administrator');
+  const request = (hash: string | null): RecoverReply => {
+    const replies: RecoverReply[] = [];
+    const body = utf8(JSON.stringify({ channel: CHANNEL, hash }));
+    bus.request(subjects.admin(SURVIVOR, 'recover'), body, { timeoutMs: 5_000 }, (outcome) => {
+      if (outcome.kind === 'reply') replies.push(jsonIn(outcome.message) as RecoverReply);
+    });
+    harness.until('the survivor replies', () => replies.length > 0);
+    return replies[0]!;
+  };
+  harness.check(request(request(null).hash).recovered, 'the channel is recovered');
+  harness.untilLeader([SURVIVOR]);
+  harness.run(500);
+}
+
+export const recoveryScenarios: readonly Scenario[] = [
+  {
+    key: 'old candidate',
+    name: 'a copy that waits for a recovery does not vote for a member that lacks it',
+    play(harness) {
+      loseMajority(harness);
+      harness.interceptor.rule = () => 'drop';
+      harness.start('orderer1');
+      harness.until('orderer1 is fenced', () => harness.channel('orderer1').fence.isFenced);
+      harness.crash(SURVIVOR);
+      harness.pass();
+      const elections = harness.leaders.length;
+      harness.start('orderer2');
+      harness.run(20_000);
+      harness.check(harness.leaders.length === elections, 'the old history elects no leader');
+      harness.finish();
+    },
+  },
+  {
+    key: 'old leader',
+    name: 'a recovered copy does not follow an old leader, even in a higher term',
+    play(harness) {
+      loseMajority(harness);
+      harness.interceptor.rule = dropping(({ message }) => message.type === 'append');
+      harness.start(...OLD);
+      // Like orderers of release 0.13, these never check, and adopt the recovered leader's term.
+      for (const name of OLD) {
+        const { fence } = harness.channel(name);
+        fence.checks.check = () => {};
+        fence.admits = () => true;
+      }
+      const hasAdopted = (name: string) => harness.term(name) > RECOVERY_TERM_INCREMENT;
+      harness.until('the old members adopt the term', () => OLD.every(hasAdopted));
+      harness.crash(SURVIVOR);
+      harness.pass();
+      harness.committed('lost', harness.untilLeader(OLD));
+      // Each transfer raises the term, which ends up above that of the survivor's next election.
+      for (const name of [...OLD, ...OLD]) harness.lead(name);
+      harness.start(SURVIVOR);
+      const followsOld = () => OLD.includes(harness.channel(SURVIVOR).leaderName ?? '');
+      const hasFollowed = harness.cluster.world.runUntil(followsOld, 20_000);
+      harness.check(!hasFollowed, 'the survivor ignores the old leader');
+      harness.committed('later', SURVIVOR);
+    },
+  },
+];
