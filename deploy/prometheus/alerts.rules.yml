@@ -285,6 +285,30 @@ groups:
           summary: "{{ $labels.channel }} cannot tolerate another failure"
           description: "Only a bare quorum of the voters of {{ $labels.channel }} is working. Ordering stops if one more fails."
           runbook_url: docs/operations/alerts.md#cairnonefailurefromstopping
+      # Only the leader's count is used, because a joining member replays earlier configurations.
+      - record: cairn:channel_voters
+        expr: |
+          max by (job, namespace, cluster, channel, ledger) (
+            (cairn_raft_cluster_size and cairn_raft_is_leader == 1)
+              * ignoring (ledger) group_left (ledger) cairn:member
+          ) > 0
+      # Ignores the voters that a procedure adds only briefly.
+      - record: cairn:channel_voters:min30m
+        expr: min_over_time(cairn:channel_voters[30m])
+      # A removed member is not missing, so no other alert reports an unfinished rotation or replacement.
+      # `last_over_time` bridges elections. Hourly samples keep the range of three days cheap.
+      - alert: CairnFewerVoters
+        expr: |
+          last_over_time(cairn:channel_voters[5m]) < max_over_time(cairn:channel_voters:min30m[2h])
+            or
+          last_over_time(cairn:channel_voters[5m]) < max_over_time(cairn:channel_voters:min30m[3d:1h])
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.channel }} was left with fewer voters: {{ $value }}"
+          description: "For 30 minutes, {{ $labels.channel }} has had fewer voters than it had within the last three days. A key rotation or a replacement may be unfinished."
+          runbook_url: docs/operations/alerts.md#cairnfewervoters
       - alert: CairnManyLeaderChanges
         # Counts changes of the election time that the leader reports, which a follower's restart or
         # reconnect does not affect. Leadership transfers, as during an upgrade, cause no pause and

@@ -232,6 +232,26 @@ spec:
             summary: "{{ $labels.channel }} cannot tolerate another failure"
             description: Only a bare quorum of the voters of {{ $labels.channel }} is working. Ordering stops if one more fails.
             runbook_url: docs/operations/alerts.md#cairnonefailurefromstopping
+        - record: cairn:channel_voters
+          expr: |
+            max by (job, namespace, cluster, channel, ledger) (
+              (cairn_raft_cluster_size and cairn_raft_is_leader == 1)
+                * ignoring (ledger) group_left (ledger) cairn:member
+            ) > 0
+        - record: cairn:channel_voters:min30m
+          expr: min_over_time(cairn:channel_voters[30m])
+        - alert: CairnFewerVoters
+          expr: |
+            last_over_time(cairn:channel_voters[5m]) < max_over_time(cairn:channel_voters:min30m[2h])
+              or
+            last_over_time(cairn:channel_voters[5m]) < max_over_time(cairn:channel_voters:min30m[3d:1h])
+          for: 30m
+          labels:
+            severity: warning
+          annotations:
+            summary: "{{ $labels.channel }} was left with fewer voters: {{ $value }}"
+            description: For 30 minutes, {{ $labels.channel }} has had fewer voters than it had within the last three days. A key rotation or a replacement may be unfinished.
+            runbook_url: docs/operations/alerts.md#cairnfewervoters
         - alert: CairnManyLeaderChanges
           expr: |
             changes(

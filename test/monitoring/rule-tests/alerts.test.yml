@@ -146,6 +146,8 @@ tests:
       - eval_time: 50m
         alertname: CairnOneFailureFromStopping
       - eval_time: 50m
+        alertname: CairnFewerVoters
+      - eval_time: 50m
         alertname: CairnManyLeaderChanges
       - eval_time: 50m
         alertname: CairnFollowerLags
