@@ -97,6 +97,7 @@ export class Membership {
    * every frame as a forgery.
    */
   get isParticipating(): boolean {
+    if (this.#isOutdated) return false;
     return this.isMember || this.isInMembers || (this.isJoining && !this.isKeyUnlisted);
   }
 

@@ -186,7 +186,8 @@ export class Inbound {
       this.#deps.unknownPeerKeys.unauthenticated(from);
       channel?.fence.checks.suspect(from);
     }
-    return checked;
+    // A former member may have changed its key, and its name would give a forger no authority.
+    return checked === 'badCode' && !this.#deps.table.isMemberName(from) ? 'notMember' : checked;
   }
 
   /**

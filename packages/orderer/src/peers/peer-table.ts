@@ -110,6 +110,15 @@ export class PeerTable {
     return configs.some((config) => keyIn(config, name) === key);
   }
 
+  /** Returns whether the latest configuration of any local channel lists this name. */
+  isMemberName(name: string): boolean {
+    const listsName = (channel: Channel): boolean => {
+      const peer = this.of(channel, name);
+      return peer !== null && this.isListed(channel, peer);
+    };
+    return this.#orderer.channels().some(listsName) || this.#keysOutside(name).length > 0;
+  }
+
   /** Returns the learned configuration, unless a recovery has since abandoned its history. */
   #learnedFor({ name, fence }: Channel): LearnedConfig | undefined {
     const learned = this.#learned.get(name);

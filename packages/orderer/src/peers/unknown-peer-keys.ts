@@ -11,6 +11,7 @@ import type { Hash } from '@cairn/ledger';
 import type { CatalogEntry } from '@cairn/store';
 import { NORMAL_LAG_MAX, rankOf } from '@cairn/transport';
 import { fetchWalkedBlock, type HistorySource, readHistory } from '../blocks/member-history.ts';
+import type { Channel } from '../channel/channel.ts';
 import type { Fetch } from '../fetch-result.ts';
 import type { OrdererRecord } from './orderer-record.ts';
 import { CACHED_NAMES_MAX, type PeerTable } from './peer-table.ts';
@@ -73,11 +74,7 @@ export class UnknownPeerKeys {
   #outdatedChannels(): readonly ChannelRef[] {
     const channels = this.#orderer.channels();
     const open = channels.filter(
-      (channel) =>
-        channel.leaderName === null ||
-        channel.problem ||
-        channel.membership.isJoining ||
-        this.#orderer.catchUp.behind(channel) > NORMAL_LAG_MAX,
+      (channel) => channel.leaderName === null || channel.problem || this.#isReplaying(channel),
     );
     const names = new Set(channels.map(({ name }) => name));
     const { store } = this.#orderer;
@@ -89,9 +86,27 @@ export class UnknownPeerKeys {
     const [channelRef, ...others] = channelRefs;
     if (channelRef === undefined) return done();
     const next = (): void => this.#query(orderer, others, done);
-    const { name, channelId } = channelRef;
+    const channel = this.#orderer.channels().find(({ name }) => name === channelRef.name);
+    this.#learnFrom(orderer, channelRef, channel, () => {
+      // Two members that are both replaying history cannot learn their new keys from each other.
+      const leader =
+        channel !== undefined && this.#isReplaying(channel) ? channel.leaderName : null;
+      if (leader === null || leader === orderer) return next();
+      this.#learnFrom(leader, channelRef, channel, next);
+    });
+  }
+
+  #isReplaying(channel: Channel): boolean {
+    return channel.membership.isJoining || this.#orderer.catchUp.behind(channel) > NORMAL_LAG_MAX;
+  }
+
+  #learnFrom(
+    orderer: string,
+    { name, channelId }: ChannelRef,
+    channel: Channel | undefined,
+    next: () => void,
+  ): void {
     // If the channel's local data is unreadable, the walk ends at block 0.
-    const channel = this.#orderer.channels().find((each) => each.name === name);
     const applied = channel?.configAt.number ?? 0;
     const source: HistorySource = {
       crypto: this.#orderer.crypto,

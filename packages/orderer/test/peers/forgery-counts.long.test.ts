@@ -4,11 +4,13 @@ import { nodeCrypto } from '@cairn/platform';
 import { expect, test } from 'vitest';
 import { kindOf } from '../../src/frames/envelope.ts';
 import type { MemoryCluster } from '../support/memory-cluster.ts';
+import { A, B, recoverOn, SURVIVOR, startCluster } from '../support/recovery.ts';
 import {
   awaitVoters,
   changeMembers,
   followerIn,
   NAMES,
+  propose,
   remove,
   rotateKey,
   started,
@@ -85,6 +87,59 @@ test('a former member that keeps its copy is not counted after a rotation', () =
   const cluster = started(3, ['mychannel']);
   remove(cluster, 'orderer4');
   rotateKey(cluster, 'orderer3', NAMES.slice(0, 3));
+  cluster.world.runFor(60_000);
+  expect(countForged(cluster)).toBeLessThan(ROUTINE_MAX);
+});
+
+test.each(['its original key', 'a rotated key'])(
+  'new orderers that rejoin a survivor with %s under their old names are not counted',
+  (key) => {
+    const cluster = startCluster({ seed: 5 });
+    if (key === 'a rotated key') rotateKey(cluster, SURVIVOR, [A, B, SURVIVOR]);
+    for (const name of [A, B]) cluster.kill(name);
+    recoverOn(cluster, SURVIVOR);
+    changeMembers(cluster, (members) => members.filter(({ name }) => name === SURVIVOR));
+    cluster.between = (_, frame) => (kindOf(frame) === 'append' ? [] : [frame]);
+    for (const name of [A, B]) {
+      cluster.world.runFor(2_000);
+      cluster.wipe(name);
+      cluster.node(name).signer = nodeCrypto.createSigner(cluster.world.random.bytes(32));
+      cluster.start(name);
+      add(cluster, name, 'mychannel');
+    }
+    cluster.world.runFor(60_000);
+    cluster.between = (_, frame) => [frame];
+    awaitVoters(cluster, [A, B, SURVIVOR]);
+    expect(countForged(cluster)).toBeLessThan(ROUTINE_MAX);
+  },
+);
+
+/** Stops orderer4, and removes it from these channels without its knowledge. */
+function removeWhileDown(cluster: MemoryCluster, ...channels: string[]): void {
+  cluster.kill('orderer4');
+  for (const channel of channels) propose(cluster, 'orderer4', channel);
+  cluster.world.runFor(3_000);
+}
+
+test("an orderer that missed its removal from one channel and a peer's rotation is not counted", () => {
+  const cluster = started(6);
+  removeWhileDown(cluster, 'mychannel');
+  for (const channel of cluster.genesis.keys()) remove(cluster, 'orderer3', channel);
+  replaceKey(cluster, 'orderer3');
+  add(cluster, 'orderer3', 'mychannel');
+  cluster.start('orderer4');
+  cluster.awaitLeader('audit');
+  add(cluster, 'orderer3', 'audit');
+  cluster.world.runFor(60_000);
+  expect(countForged(cluster)).toBeLessThan(ROUTINE_MAX);
+});
+
+test('an orderer that missed its removal and then changed its key is not counted', () => {
+  const cluster = started(7, ['mychannel']);
+  removeWhileDown(cluster, 'mychannel');
+  cluster.start('orderer4');
+  cluster.world.runFor(5_000);
+  replaceKey(cluster, 'orderer4');
   cluster.world.runFor(60_000);
   expect(countForged(cluster)).toBeLessThan(ROUTINE_MAX);
 });
