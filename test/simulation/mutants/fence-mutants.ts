@@ -56,6 +56,15 @@ export const fenceMutants: readonly Mutant[] = [
   },
   {
     ...common,
+    name: 'fence lets a starting copy vote',
+    does: 'a copy votes before it has checked the other members',
+    find: '    return this.#isStarting;',
+    replace: '    return false;',
+    expects: ['scenario'],
+    scenario: 'starting voter',
+  },
+  {
+    ...common,
     name: 'fence lets old leaders in',
     does: 'a copy that has a recovery follows a leader that lacks it',
     find: 'return !this.#record.log.config.nodes.some(({ id, votes }) => votes && id === from);',

@@ -48,6 +48,25 @@ export const recoveryScenarios: readonly Scenario[] = [
     },
   },
   {
+    key: 'starting voter',
+    name: 'a starting copy does not vote until it has checked the other members',
+    play(harness) {
+      harness.begin();
+      harness.crash(...OLD, SURVIVOR);
+      harness.run(1_000);
+      const elections = harness.leaders.length;
+      harness.start(...OLD);
+      // This copy's checks take as long as its start waits for them.
+      const { fence } = harness.channel('orderer2');
+      fence.checks.check = () => {};
+      harness.run(500);
+      harness.check(fence.isHeld, 'orderer2 is still starting');
+      harness.check(harness.leaders.length === elections, 'nobody is elected with its vote');
+      harness.untilLeader(OLD);
+      harness.finish();
+    },
+  },
+  {
     key: 'old leader',
     name: 'a recovered copy does not follow an old leader, even in a higher term',
     play(harness) {

@@ -252,6 +252,7 @@ export class Channel {
     if (this.#record.state === 'failed') return host.leaveSharedEndpoints();
     // When the disk is full, drop the message. The sender will retransmit it.
     if (host.diskReserve.isSpent) return;
+    if (this.fence.defers(message)) return;
     if (message.type === 'append' && this.#appends.isHeld(message, this.#stepLater)) return;
     this.#step(message);
   }
@@ -310,7 +311,9 @@ export class Channel {
     const { raft, host, leader, peers } = this.#record;
     this.membership.confirmSoon();
     this.membership.warnIfRemoved();
-    this.fence.start(() => {
+    this.fence.start((deferred) => {
+      for (const message of deferred)
+        if (this.takesPart && this.fence.admits(message)) this.receive(message);
       if (this.state !== 'active' || this.fence.isFenced || raft.leader !== NO_MEMBER) return;
       // After a long wait, the randomized timeout is due, and is less likely to split the vote.
       if (leader.isMissingFor(peers.electionTimeoutMs, peers)) return;

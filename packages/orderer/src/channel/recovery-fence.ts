@@ -60,6 +60,9 @@ const survivorIn = ({ config }: VerifiedConfig): Node => votersOf(config.config)
 
 const rankOfBlock = ({ header }: Block): number => rankOf(header.term);
 
+/** Raft retransmits the messages that do not fit. */
+const DEFERRED_MESSAGES_MAX = 32;
+
 const ignore = (): void => {};
 
 export class RecoveryFence {
@@ -68,6 +71,8 @@ export class RecoveryFence {
   readonly #channel: FencedChannel;
   #state: 'open' | 'waiting' | 'forked' = 'open';
   #isStarting = true;
+  /** The messages that arrived during the start. */
+  readonly #deferred: Message[] = [];
   #forkedAt = 0;
   /** The latest recovery that this copy has applied. */
   #own: Block | null;
@@ -125,7 +130,7 @@ export class RecoveryFence {
   }
 
   /** Restores the stored fence, and calls `done` once the other members have been checked. */
-  start(done: () => void): void {
+  start(done: (deferred: readonly Message[]) => void): void {
     const { store, raft } = this.#record;
     const forkedAt = store.forkedAt();
     if (forkedAt !== null || store.awaitsRecovery()) {
@@ -139,11 +144,18 @@ export class RecoveryFence {
     this.checks.start(() => {
       this.#isStarting = false;
       this.#channel.holdChanged();
-      done();
+      done(this.#deferred.splice(0));
     });
   }
 
   // Filtering the members' messages.
+
+  /** A vote or an acknowledgement must wait for the checks, which may show that it helps the old history. */
+  defers(message: Message): boolean {
+    if (this.#isStarting && this.#deferred.length < DEFERRED_MESSAGES_MAX)
+      this.#deferred.push(message);
+    return this.#isStarting;
+  }
 
   /** Returns whether Raft may receive a message. If not, the sender's history is checked. */
   admits(message: Message): boolean {
