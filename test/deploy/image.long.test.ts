@@ -129,7 +129,7 @@ describe.runIf(builder !== null)('the image', { timeout: STEP_TIMEOUT_MS }, () =
     }
 
     const waitFor = (path: string) => (name: string) =>
-      `until curl -fso /dev/null http://${name}:9100/${path}; do kill -0 $(cat /mnt/${name}.pid); sleep 0.3; done`;
+      `until curl -fso /dev/null http://${name}:9100/${path}; do ssh ${name} kill -0 $(cat /mnt/${name}.pid); sleep 0.3; done`;
     const [untilStarted, untilReady] = [waitFor('metrics'), waitFor('readyz')];
 
     const expectVoters = (channel: string, voters: number) =>
@@ -168,7 +168,9 @@ describe.runIf(builder !== null)('the image', { timeout: STEP_TIMEOUT_MS }, () =
     afterAll(() => machines?.close());
 
     test('orderers run unprivileged, with a read-only root and read-only keys', async () => {
-      const output = await follow('cd /proc/$(cat /mnt/orderer1.pid)', 'cat status mounts');
+      const output = await follow(
+        'ssh orderer1 "cd /proc/$(cat /mnt/orderer1.pid) && cat status mounts"',
+      );
       expect(output).toMatch(/^Uid:\t1000\t/m);
       expect(output).toMatch(/^CapBnd:\t0+$/m);
       expect(output).toMatch(/^image \/ overlay ro,/m);
@@ -226,7 +228,7 @@ describe.runIf(builder !== null)('the image', { timeout: STEP_TIMEOUT_MS }, () =
       );
       await expectRecovered();
       expect(
-        await follow('chroot /proc/$(cat /mnt/orderer3.pid)/root ls /var/lib/cairn'),
+        await follow('ssh orderer3 chroot /proc/$(cat /mnt/orderer3.pid)/root ls /var/lib/cairn'),
       ).not.toContain('old-volume');
     });
 

@@ -35,7 +35,7 @@ const entryPoints = {
 type Part = keyof typeof entryPoints;
 
 /** The cache is inside node_modules, so that the bundles can import the installed packages. */
-const cache = join(checkout, 'node_modules', '.cache', 'cairn-releases');
+export const releaseCache = join(checkout, 'node_modules', '.cache', 'cairn-releases');
 
 const readJson = (...path: string[]) => JSON.parse(readFileSync(join(...path), 'utf8'));
 
@@ -99,8 +99,8 @@ function resolveImports(sources: string): Plugin {
 }
 
 async function build(commit: string, part: Part, file: string): Promise<void> {
-  mkdirSync(cache, { recursive: true });
-  const sources = mkdtempSync(join(cache, 'sources-'));
+  mkdirSync(releaseCache, { recursive: true });
+  const sources = mkdtempSync(join(releaseCache, 'sources-'));
   try {
     const archive = join(sources, 'sources.tar');
     const paths = ['package-lock.json', 'packages/*/package.json', 'packages/*/src/*'];
@@ -136,24 +136,27 @@ function cachedPath(commit: string, part: Part): string {
     .update(readFileSync(import.meta.filename))
     .update(readFileSync(join(checkout, 'test', 'package.json')))
     .digest('hex');
-  return join(cache, `${part}-${commit.slice(0, 8)}-${key.slice(0, 16)}.mjs`);
+  return join(releaseCache, `${part}-${commit.slice(0, 8)}-${key.slice(0, 16)}.mjs`);
 }
 
-/**
- * Returns the path of an ES module with one part of a release, building it on first use. If the
- * release's commit is missing, the calling test fails in CI and is skipped elsewhere.
- */
-export async function releasedCode(
-  release: string,
-  part: Part,
-  skip: TestContext['skip'],
-): Promise<string> {
+/** If the release's commit is missing, the calling test fails in CI and is skipped elsewhere. */
+export function requireCommit(release: string, skip: TestContext['skip']): string {
   const commit = findCommit(release);
   if (commit === '') {
     const message = `The git history does not contain release ${release}. Use a full clone, or run "git fetch --unshallow".`;
     if (process.env.CI === 'true') throw new Error(message);
     skip(message);
   }
+  return commit;
+}
+
+/** Returns the path of an ES module with one part of a release, building it on first use. */
+export async function releasedCode(
+  release: string,
+  part: Part,
+  skip: TestContext['skip'],
+): Promise<string> {
+  const commit = requireCommit(release, skip);
   const file = cachedPath(commit, part);
   if (!existsSync(file)) await build(commit, part, file);
   return file;

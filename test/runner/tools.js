@@ -1,6 +1,6 @@
 /** Finds, and on request installs, the optional programs that the long tests need. */
 import { spawnSync } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { checkout } from '../../tools/build/build.js';
 
@@ -8,9 +8,19 @@ export const mayInstall = process.argv.includes('--install') || process.env.CI =
 
 const say = (line) => process.stdout.write(`${line}\n`);
 
+/** Debian's package would start a server on the host, now and at every boot, unless this file exists. */
+function disableNewSshServer() {
+  if (existsSync('/usr/sbin/sshd')) return;
+  const marker = '/etc/ssh/sshd_not_to_be_run';
+  mkdirSync('/etc/ssh', { recursive: true });
+  writeFileSync(marker, "Cairn's tests installed sshd only for their simulated machines.\n");
+  say(`The SSH server will not run on this host unless you delete ${marker}.`);
+}
+
 function installWithApt(name, packages) {
   if (process.getuid?.() !== 0 || spawnSync('apt-get', ['--version']).status !== 0) return;
   say(`Installing ${name}`);
+  if (name === 'sshd') disableNewSshServer();
   const options = { stdio: 'ignore', env: { ...process.env, DEBIAN_FRONTEND: 'noninteractive' } };
   const parameters = ['install', '-y', '-q', '--no-install-recommends', ...packages.split(' ')];
   if (spawnSync('apt-get', parameters, options).status === 0) return;

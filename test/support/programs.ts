@@ -48,6 +48,15 @@ export const programs = {
   buildah: usual('buildah', '1.28', 'the build of the image without Docker'),
   debootstrap: usual('debootstrap', '1.0', 'the build of the image without Docker'),
   systemd: usual('systemd-analyze', '251', 'the validation of the systemd units', 'systemd'),
+  'systemd-nspawn': usual('systemd-nspawn', '251', 'simulated machines', 'systemd-container dbus'),
+  sshd: {
+    // Older servers have no option that prints their version.
+    probe: ['sh', '-c', 'test -x /usr/sbin/sshd && ssh -V'],
+    versionMin: '8',
+    packages: 'openssh-server',
+    neededFor: 'simulated machines',
+  },
+  sudo: usual('sudo', '1.8', 'simulated machines'),
   chromium: usual('/usr/bin/chromium', '120', 'the tests in a browser', 'chromium'),
   rclone: usual('rclone', '1.53', 'archives in a mounted bucket'),
   fusermount3: usual('fusermount3', '3', 'archives in a mounted bucket', 'fuse3'),

@@ -1,16 +1,26 @@
 /**
- * Simulated machines on one switch, each with its own network, host name and system directories.
+ * Simulated machines on one switch. Each is a systemd-nspawn container that boots systemd and runs
+ * sshd, and has Node.js, npm, nats-server and the host's other programs, but not Cairn.
  *
- * They are anonymous Linux namespaces inside a PID namespace whose first process reads from the
- * test. When the test exits for any reason, the kernel kills their processes and removes their
- * networks and files. The host is not modified.
+ * - Root of the machine `administrator` can log in to every machine as `root`, and as `ubuntu`, who
+ *   can use sudo without a password.
+ * - All machines share /mnt. They can read the checkout in /run/checkout.
+ *
+ * The containers run inside a PID namespace whose first process reads from the test. When the test
+ * exits for any reason, the kernel kills their processes and removes their networks and disks. The
+ * host is not modified. See machines.sh for the details.
  */
 import { execFile, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
+import { realpathSync } from 'node:fs';
+import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { promisify } from 'node:util';
 import { checkout } from '../../docs/checkout.ts';
+import { makeGuardedDirectory } from '../../support/guarded-directory.ts';
 import { findNatsServer } from '../../support/nats-server.ts';
+import { hasProgram } from '../../support/programs.ts';
+import { runOnHost } from './packages.ts';
 
 export interface Ended {
   readonly exitCode: number;
@@ -21,7 +31,11 @@ export interface Ended {
 export interface Machines {
   /** Runs shell commands as root in its home directory. Variables do not persist between calls. */
   run(machine: string, script: string): Promise<Ended>;
-  /** Destroys a machine without warning its peers, and boots an empty one with the same address. */
+  /** Kills a machine without warning its peers, and keeps its disk. */
+  stop(machine: string): Promise<void>;
+  /** Boots a stopped machine from its disk, and waits until systemd has started the enabled units. */
+  start(machine: string): Promise<void>;
+  /** Destroys a machine without warning its peers, and boots an empty one with its address and host key. */
   replace(machine: string): Promise<void>;
   /** Stops all processes on all machines. */
   close(): Promise<void>;
@@ -31,140 +45,71 @@ export interface Machines {
 export function whyNoMachines(): string | null {
   if (process.platform !== 'linux') return 'only Linux has network namespaces';
   if (process.getuid?.() !== 0) return 'only root can create network namespaces';
-  for (const tool of ['ip -V', 'systemd-sysusers --version', 'curl --version', 'openssl version']) {
-    const [command = '', ...parameters] = tool.split(' ');
-    if (spawnSync(command, parameters).status !== 0) return `there is no ${command}`;
-  }
+  const programs = ['systemd-nspawn', 'sshd', 'sudo', 'ss', 'pkill', 'curl'] as const;
+  const missing = programs.find((name) => !hasProgram(name));
+  if (missing !== undefined) return `there is no ${missing}`;
+  if (spawnSync('openssl', ['version']).status !== 0) return 'there is no openssl';
   const layers = 'mount -t tmpfs t /mnt && mkdir /mnt/a /mnt/b';
   const overlay = 'mount -t overlay o -o lowerdir=/etc,upperdir=/mnt/a,workdir=/mnt/b /etc';
   const bridge = 'ip link add switch type bridge && ip link add veth1 type veth peer name veth2';
-  const script = `${layers} && ${overlay} && ${bridge}`;
+  const cgroups = 'test -w "$(findmnt -nf -t cgroup2 -o TARGET)"';
+  const script = [layers, overlay, bridge, cgroups].join(' && ');
   const { status } = spawnSync('unshare', ['--net', '--mount', 'sh', '-c', script]);
-  return status === 0 ? null : 'this kernel or container allows no namespaces, bridges or overlays';
+  if (status === 0) return null;
+  return 'this kernel or container allows no namespaces, bridges, overlays or control groups';
 }
 
-/** All machines share /mnt, which holds each machine's process id and the stand-ins. */
-const roomScript = `
-  set -e
-  read -r pid rest </proc/self/stat
-  mount -t proc proc /proc
-  mount -t tmpfs room /mnt
-  ip link add switch type bridge
-  ip link set switch up
-  printf '%s' "$SSH" >/mnt/ssh
-  printf '%s' "$NPM" >/mnt/npm
-  chmod +x /mnt/ssh /mnt/npm
-  echo "$pid"
-  # Not "exec": the shell also waits for processes that lost their parent.
-  cat >/dev/null
-`;
+const machinesScript = join(checkout, 'test', 'deploy', 'support', 'machines.sh');
 
-/** Runs in the room. The cable is pulled first, so that no connection is closed properly. */
-const bootScript = `
-  number=$1 name=$2
-  if [ -e "/mnt/$name" ]; then
-    ip link delete "port$number"
-    old=$(readlink "/proc/$(cat "/mnt/$name")/ns/uts")
-    rm "/mnt/$name"
-    for process in /proc/[0-9]*; do
-      if [ "$(readlink "$process/ns/uts")" = "$old" ]; then kill -KILL "\${process#/proc/}" || true; fi
-    done
-  fi
-  unshare --net --mount --uts sh -ec "$MACHINE" machine "$@" </dev/null >"/mnt/$name.log" 2>&1 &
-  until [ -e "/mnt/$name" ]; do
-    [ -e /proc/$! ] || { cat "/mnt/$name.log" >&2; exit 1; }
-    sleep 0.02
-  done
-`;
+/** The manual's loops wait forever. Ending them lets a test show their output. */
+const SCRIPT_TIMEOUT_S = 300;
+
+/** The machines reach no registry, so their npm works offline from a cache that the host fills. */
+async function prepareNpm(directory: string, tarballs: readonly string[]) {
+  const cache = join(directory, 'cache');
+  // The option --prefix would otherwise hide the host's global configuration.
+  const config = await runOnHost(directory, 'npm', 'config', 'get', 'globalconfig');
+  for (const [at, tarball] of tarballs.entries()) {
+    const places = ['--cache', cache, '--prefix', join(directory, `prefix${at}`)];
+    const options = [
+      '--global',
+      '--globalconfig',
+      config,
+      '--ignore-scripts',
+      '--no-audit',
+      '--no-fund',
+    ];
+    await runOnHost(directory, 'npm', 'install', ...places, ...options, tarball);
+  }
+  const executable = await runOnHost(directory, 'sh', '-c', 'command -v npm');
+  return {
+    NPM: join(realpathSync(executable), '..', '..'),
+    NPM_CACHE: cache,
+    NPM_REGISTRY: await runOnHost(directory, 'npm', 'config', 'get', 'registry'),
+  };
+}
 
 /**
- * Changes to system directories stay on the machine. Cairn is not installed: the package is in
- * /run/package, and the checkout is in /run/checkout, for the tests' own programs.
+ * Boots the machines, which can read `packageDirectory` in /run/package. Their npm can install the
+ * dependencies of `tarballs`, which are absolute paths on the host.
  */
-const machineScript = `
-  number=$1 name=$2
-  shift 2
-  hostname "$name"
-  ip link set lo up
-  ip link add eth0 type veth peer name "port$number" netns 1
-  nsenter --target 1 --net ip link set "port$number" master switch up
-  ip address add "10.0.0.$number/24" dev eth0
-  # The peers of a replaced machine have cached this address.
-  ip link set eth0 address "02:00:00:00:00:0$number" up
-
-  mount -t tmpfs run /run
-  mkdir /run/checkout /run/package
-  mount --bind -o ro "$CHECKOUT" /run/checkout
-  mount --bind -o ro "$PACKAGE" /run/package
-  # Node.js may need the shared libraries that are installed beside it.
-  mkdir /run/nodejs
-  mount --bind "$(dirname "$NODE")/.." /run/nodejs
-  touch /run/nats-server
-  mount --bind "$NATS_SERVER" /run/nats-server
-  for directory in /etc /opt /usr /var; do
-    mkdir -p "/run/changed$directory" "/run/work$directory"
-    mount -t overlay overlay -o "lowerdir=$directory,upperdir=/run/changed$directory,workdir=/run/work$directory" "$directory"
-  done
-  mount -t tmpfs tmp /tmp
-  chmod 1777 /tmp
-  mount -t tmpfs root /root
-  mkdir -p /etc/systemd/system
-  # Hide an installation on the host. This changes only the overlays.
-  rm -rf --one-file-system /etc/cairn /opt/cairn /var/lib/cairn /usr/local/lib/node_modules/@cairn
-  cd /usr/local/bin
-  rm -f cairn node nats-server npm ssh systemctl
-  ln -s /run/nodejs/bin/node /run/nats-server /mnt/npm /mnt/ssh .
-  ln -s /run/checkout/test/deploy/support/systemctl.sh systemctl
-
-  echo 127.0.0.1 localhost >/etc/hosts
-  number=1
-  for each; do
-    echo "10.0.0.$number $each" >>/etc/hosts
-    number=$((number + 1))
-  done
-  echo $$ >/run/holder
-  mv /run/holder "/mnt/$name"
-  exec sleep infinity
-`;
-
-const sshScript = `#!/bin/sh
-host=\${1#*@}
-shift
-path=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
-exec nsenter --target "$(cat "/mnt/$host")" --net --mount --uts \\
-  env -i PATH=$path HOME=/root sh -c "cd && $*"
-`;
-
-/** The machines cannot reach a registry, so this copies what the real npm installed on the host. */
-const npmScript = `#!/bin/sh
-set -ex
-[ "$*" = "install --global --prefix /usr/local ./cairn-cli-VERSION.tgz" ]
-[ ! -e /usr/local/bin/cairn ] || [ -e /usr/local/lib/node_modules/@cairn/cli ]
-cp -R --remove-destination /run/package/. /usr/local
-`;
-
-/** `installedPackage` is the npm prefix into which the CLI package was installed. */
 export async function startMachines(
   names: readonly string[],
-  installedPackage: string,
+  packageDirectory: string,
+  tarballs: readonly string[] = [],
 ): Promise<Machines> {
+  const npmDirectory = makeGuardedDirectory('cairn-machines-npm-');
   const env = {
     PATH: process.env.PATH,
+    NAMES: names.join(' '),
     CHECKOUT: checkout,
-    PACKAGE: installedPackage,
-    NODE: process.execPath,
+    PACKAGE: packageDirectory,
+    NODE_PREFIX: join(process.execPath, '..', '..'),
     NATS_SERVER: findNatsServer(),
-    MACHINE: machineScript,
-    SSH: sshScript,
-    NPM: npmScript,
+    ...(await prepareNpm(npmDirectory.path, tarballs)),
   };
-  const namespaces = ['--net', '--mount', '--pid', '--fork', '--kill-child'];
-  const room = spawn('unshare', [...namespaces, 'sh', '-c', roomScript], {
-    stdio: ['pipe', 'pipe', 'pipe'],
-    detached: true,
-    env,
-  });
-  const ended = once(room, 'exit');
+  const room = spawn(machinesScript, ['guard'], { detached: true, env });
+  const ended = once(room, 'close');
   let faults = '';
   room.stderr.on('data', (chunk: Buffer) => {
     faults += chunk.toString();
@@ -172,28 +117,35 @@ export async function startMachines(
   const line = once(createInterface(room.stdout), 'line').then(([text]) => `${text}`);
   const pid = await Promise.race([line, ended.then(() => null)]);
   if (pid === null) throw new Error(`There are no machines: ${faults}`);
-  const boot = async (name: string): Promise<void> => {
-    const inRoom = ['--target', pid, '--net', '--mount', '--pid', 'sh', '-ec', bootScript, 'boot'];
-    const number = `${names.indexOf(name) + 1}`;
-    await promisify(execFile)('nsenter', [...inRoom, number, name, ...names], { env });
+
+  const inRoom = (command: string, machine: string): string[] => {
+    if (!names.includes(machine)) throw new Error(`There is no machine "${machine}".`);
+    return ['--target', pid, '--net', '--mount', '--pid', machinesScript, command, machine];
   };
-  await Promise.all(names.map(boot));
-  return {
-    run: (machine, script) => runIn(pid, machine, script),
-    replace: boot,
+  const control = (command: string) => async (machine: string) => {
+    await promisify(execFile)('nsenter', inRoom(command, machine), { env });
+  };
+  const machines: Machines = {
+    run: (machine, script) => runIn([...inRoom('run', machine), `${SCRIPT_TIMEOUT_S}`, script]),
+    stop: control('stop'),
+    start: control('start'),
+    replace: control('replace'),
     close: async () => {
       room.stdin.end();
       await ended;
+      await npmDirectory.remove();
     },
   };
+  try {
+    await Promise.all(names.map(machines.replace));
+  } catch (error) {
+    await machines.close();
+    throw error;
+  }
+  return machines;
 }
 
-/** The manual's loops wait forever. Ending them lets a test show their output. */
-const SCRIPT_TIMEOUT_S = 300;
-
-async function runIn(room: string, machine: string, script: string): Promise<Ended> {
-  const command = ['timeout', `${SCRIPT_TIMEOUT_S}`, '/mnt/ssh', machine, script];
-  const parameters = ['--target', room, '--mount', '--pid', ...command];
+async function runIn(parameters: readonly string[]): Promise<Ended> {
   const process = spawn('nsenter', parameters, { stdio: ['ignore', 'pipe', 'pipe'] });
   let output = '';
   for (const stream of [process.stdout, process.stderr]) {

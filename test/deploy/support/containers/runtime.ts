@@ -32,7 +32,10 @@ const quote = (word: string): string => `'${word.replaceAll("'", `'\\''`)}'`;
 
 /** Runs a script with this process's input and output. A failure becomes this process's exit code. */
 export function shell(script: string, machine = 'administrator'): void {
-  const { status } = spawnSync('ssh', [machine, `set -e\n${script}`], { stdio: 'inherit' });
+  // Unlike a local shell, ssh would consume the input that is meant for a later script.
+  const [program, word] = machine === 'administrator' ? ['sh', '-c'] : ['ssh', machine];
+  const options = { stdio: 'inherit', cwd: '/root' } as const;
+  const { status } = spawnSync(program, [word, `set -e\n${script}`], options);
   if (status !== 0) process.exit(status ?? 1);
 }
 
@@ -69,10 +72,13 @@ export function start(machine: string, script: string): void {
 }
 
 export function stop(machine: string): void {
-  shell(`pid=$(cat /mnt/${machine}.pid)
+  shell(
+    `pid=$(cat /mnt/${machine}.pid)
     kill -TERM -$pid
     while kill -0 -$pid 2>/dev/null; do sleep 0.05; done
-    rm /mnt/${machine}.pid`);
+    rm /mnt/${machine}.pid`,
+    machine,
+  );
 }
 
 /** Starts or reloads the one NATS server that replaces a deployment's three. */
