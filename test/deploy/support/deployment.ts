@@ -1,14 +1,11 @@
 /** A deployment on simulated machines, installed from the packed CLI with the manual's commands. */
-import { execFile } from 'node:child_process';
-import { join } from 'node:path';
-import { promisify } from 'node:util';
 import { expect } from 'vitest';
-import { checkout } from '../../docs/checkout.ts';
 import { type GuardedDirectory, makeGuardedDirectory } from '../../support/guarded-directory.ts';
 import { hasProgram } from '../../support/programs.ts';
 import { until } from '../../support/until.ts';
 import { type Machines, startMachines } from './machines.ts';
 import { commandsIn } from './manual.ts';
+import { packCli } from './packages.ts';
 
 export const orderers = ['orderer1', 'orderer2', 'orderer3'];
 export const administrator = 'administrator';
@@ -19,22 +16,6 @@ const WAIT_MS = 120_000;
 
 /** A reader stays in one shell, but the tests run each script in a new one. */
 const [variables] = commandsIn('deploy.md#configure-the-cli');
-
-/** Packs the CLI, and installs it with the real npm. Returns the prefix. */
-async function installPackage(directory: string): Promise<string> {
-  const env = Object.fromEntries(
-    Object.entries(process.env).filter(([name]) => !name.startsWith('npm_')),
-  );
-  const run = (command: string, ...words: string[]) =>
-    promisify(execFile)(command, words, { cwd: directory, env });
-  const pack = join(checkout, 'tools', 'release', 'pack.js');
-  const { stdout } = await run(process.execPath, pack, '--built', '--to', '.');
-  const [tarball] = /^.*cairn-cli-[^/]*\.tgz$/m.exec(stdout)!;
-  const prefix = join(directory, 'prefix');
-  const offline = ['--prefer-offline', '--no-audit', '--no-fund'];
-  await run('npm', 'install', '--global', '--prefix', prefix, ...offline, tarball);
-  return prefix;
-}
 
 /**
  * Checks the output of a procedure that ends with `doctor` on these machines and the administrator's.
@@ -60,8 +41,9 @@ export class Deployment {
   /** Boots these machines and the administrator's, without installing anything. */
   static async boot(names: readonly string[]): Promise<Deployment> {
     const directory = makeGuardedDirectory('cairn-machines-');
-    const prefix = await installPackage(directory.path);
-    return new Deployment(await startMachines([...names, administrator], prefix), directory);
+    const tarball = await packCli(directory.path);
+    const machines = await startMachines([...names, administrator], directory.path, [tarball]);
+    return new Deployment(machines, directory);
   }
 
   async close(): Promise<void> {
@@ -78,7 +60,7 @@ export class Deployment {
   }
 
   async #logsOf(name: string): Promise<string> {
-    const tail = 'tail -n 15 /var/log/*@*.log /var/log/nats*.log';
+    const tail = "journalctl -n 30 -u 'cairn@*' -u nats-server";
     return `── ${name}\n${(await this.machines.run(name, tail)).output}`;
   }
 
@@ -94,6 +76,7 @@ export class Deployment {
 
   async install(machine: string): Promise<void> {
     const [software, units] = commandsIn('deploy.md#install-the-software');
+    await this.run(machine, 'cp /run/package/cairn-cli-*.tgz cairn-cli-VERSION.tgz');
     await this.run(machine, machine === administrator ? software : `${software}${units}`);
   }
 
